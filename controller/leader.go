@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -194,6 +195,7 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 	c.boundaries.Reset()
 	var lastScanned *state.State
 	var lastExpired time.Time
+	var rewrites <-chan time.Time // nil unless a rewrite needs its next step soon
 	for {
 		var err error
 		select {
@@ -213,7 +215,10 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 			}
 		case <-keys.C:
 			err = c.offsets.PauseIfKeysOverlap(ctx)
+		case <-rewrites:
+			rewrites, err = c.hurryRewrites(ctx)
 		case <-jobs.C:
+			rewrites = time.After(0)
 			if err = errors.Join(c.jobs.StepAll(ctx), c.boundaries.Reconcile(ctx)); err == nil && gc.IsErasing(c.State()) {
 				if err = c.gc.DropRetired(ctx); err == nil {
 					lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
@@ -314,4 +319,13 @@ func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 			return nil
 		},
 	}
+}
+
+// hurryRewrites steps the urgent rewrites. It returns the timer for their next step, or nil.
+func (c *Controller) hurryRewrites(ctx context.Context) (<-chan time.Time, error) {
+	found, err := c.subtasks.HurryRewrites(ctx)
+	if !found {
+		return nil, err
+	}
+	return time.After(subtasks.RewritePeriod), err
 }

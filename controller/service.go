@@ -276,5 +276,13 @@ func (c *Controller) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 	if len(r.Commands) > 0 && r.Commands[0].GetUndropTable() != nil {
 		return c.backups.Undrop(ctx, r)
 	}
+	if len(r.Commands) == 1 && r.Commands[0].GetChangeTable().GetRewrite() {
+		tab, layout, err := c.tables.PlanRewrite(r.Commands[0].GetChangeTable())
+		if err != nil || layout == nil {
+			return &pb.ApplyDDLResponse{}, err
+		}
+		job, err := c.subtasks.BeginRewrite(ctx, tab, layout, r.User)
+		return &pb.ApplyDDLResponse{Index: job.GetNumber()}, err
+	}
 	return c.tables.ApplyDDL(ctx, r)
 }

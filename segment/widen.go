@@ -12,7 +12,7 @@ func Widen(v *column.Vector, t schema.Type) (*column.Vector, error) {
 	out := *v
 	out.Type = t
 	switch {
-	case v.Kind() == t.Kind() && v.Type.Elem().Kind() == t.Elem().Kind() && sameScale(v.Type, t):
+	case v.Kind() == t.Kind() && v.Type.Elem().Kind() == t.Elem().Kind() && sameScale(v.Type, t) && !schema.Rescales(v.Type, t):
 		return &out, nil
 	case !schema.Widens(v.Type, t):
 		return nil, Unsupportedf("cannot convert a column from type %v to type %v", v.Type, t)
@@ -20,8 +20,35 @@ func Widen(v *column.Vector, t schema.Type) (*column.Vector, error) {
 		var err error
 		out.Elems, err = Widen(v.Elems, t.Elem())
 		return &out, err
+	case schema.Rescales(v.Type, t):
+		return rescale(v, t)
 	}
 	return widenNumbers(v, t), nil
+}
+
+// rescale converts integers or numerics to a numeric type with at least as many decimal places.
+func rescale(v *column.Vector, t schema.Type) (_ *column.Vector, err error) {
+	out := column.New(t, v.N)
+	for i := range v.N {
+		x := v.Value(i)
+		switch {
+		case x.Null:
+		case t.IsScaled():
+			for range t.Scale - v.Type.Scale {
+				x.I *= 10
+			}
+		case v.Kind() != schema.KindDecimal:
+			x.D, err = column.DecimalFromInt64(x.I, v.Type.Scale).Rescale(t.Scale)
+		case !x.D.IsSpecial():
+			x.D, err = x.D.Rescale(t.Scale)
+		}
+		if err != nil {
+			return nil, err
+		}
+		x.Type = t
+		out.Append(x)
+	}
+	return out, nil
 }
 
 // widenNumbers converts integers, floats or scaled numerics to a type that holds them exactly.

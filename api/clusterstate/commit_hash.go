@@ -11,6 +11,9 @@ import (
 // commitHashTag starts the input of every commit hash. It names the version of the hash format.
 const commitHashTag = "alluvium commit 2"
 
+// importHashTag replaces commitHashTag in a commit that imports history.
+const importHashTag = "alluvium imported commit 2"
+
 // HashInput builds the input of a hash. docs/security/hash-format.md specifies the encoding.
 type HashInput []byte
 
@@ -36,7 +39,12 @@ func (h *HashInput) Sum() []byte {
 // docs/security/hash-format.md specifies the format.
 func CommitHash(c *pb.Commit) []byte {
 	h := make(HashInput, 0, 512) // enough for a typical commit
-	h.Text(commitHashTag)
+	if c.GetImportedMicros() == 0 {
+		h.Text(commitHashTag)
+	} else {
+		h.Text(importHashTag)
+		h.Number(uint64(c.ImportedMicros))
+	}
 	h.Number(c.GetNumber())
 	h.Number(uint64(c.GetTimeMicros()))
 	h.Number(c.GetIndex())
@@ -77,8 +85,12 @@ func (h *HashInput) rowRange(t *pb.TableCommit) {
 		h.Number(uint64(block.GetSchemaVersion()))
 		h.Bytes(block.GetDigest())
 	}
-	r := t.GetRemoval()
-	h.Number(flag(r != nil))
+	h.Number(flag(t.GetRewrite() != nil)<<1 | flag(t.GetRemoval() != nil))
+	h.removal(t.GetRemoval())
+	h.removal(t.GetRewrite())
+}
+
+func (h *HashInput) removal(r *pb.Removal) {
 	if r == nil {
 		return
 	}

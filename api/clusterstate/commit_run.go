@@ -72,7 +72,7 @@ func SummarizeCommits(list []*pb.Commit) *pb.CommitRun {
 		r.Times = binary.AppendUvarint(binary.AppendUvarint(r.Times, uint64(c.TimeMicros-micros)), c.Index-index)
 		micros, index = c.TimeMicros, c.Index
 		for _, t := range c.Tables {
-			addToRun(r, c.Number, t)
+			addToRun(r, c, t)
 		}
 		r.Definitions = append(r.Definitions, c.Definitions...)
 		if c.Token != "" && !c.Streamed {
@@ -82,7 +82,8 @@ func SummarizeCommits(list []*pb.Commit) *pb.CommitRun {
 	return r
 }
 
-func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
+func addToRun(r *pb.CommitRun, commit *pb.Commit, c *pb.TableCommit) {
+	number := commit.Number
 	at := slices.IndexFunc(r.Tables, func(t *pb.TableRun) bool {
 		return t.TableId == c.TableId && schema.BucketOfSeq(t.FirstSeq) == schema.BucketOfSeq(c.FirstSeq)
 	})
@@ -96,10 +97,18 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 	}
 	t := r.Tables[at]
 	t.Commits = binary.AppendUvarint(binary.AppendUvarint(t.Commits, number-t.Last), c.EndSeq-t.EndSeq)
-	if erased := c.Removal.GetErased(); first || erased || c.Rollback > 0 || c.SchemaVersion != version || c.FirstSeq != t.EndSeq {
-		t.Marks = append(t.Marks, &pb.CommitMark{Number: number, FirstSeq: c.FirstSeq, SchemaVersion: c.SchemaVersion, Rollback: c.Rollback, Erased: erased})
+	if m := MarkOf(commit, c); first || m.Erased || m.ImportedMicros != 0 || c.Rollback > 0 || c.SchemaVersion != version || c.FirstSeq != t.EndSeq {
+		t.Marks = append(t.Marks, m)
 	}
 	t.Last, t.EndSeq = number, c.EndSeq
+}
+
+// MarkOf summarizes what the entry tc of commit c did besides adding rows.
+func MarkOf(c *pb.Commit, tc *pb.TableCommit) *pb.CommitMark {
+	return &pb.CommitMark{
+		Number: c.Number, FirstSeq: tc.FirstSeq, SchemaVersion: tc.SchemaVersion, Rollback: tc.Rollback,
+		Erased: tc.Removal.GetErased(), ImportedMicros: c.ImportedMicros,
+	}
 }
 
 // DecodeCommits decodes the records that PackCommits produced and computes their hashes. It checks

@@ -22,6 +22,9 @@ const (
 	// CodeLockHeld means that another session holds a table lock that excludes writers. The caller
 	// can wait for the lock and send the same commit again.
 	CodeLockHeld = http.StatusNotAcceptable
+	// CodeLayoutSwitching means that a table accepts no rows because a rewrite is about to switch it to
+	// a new layout. See WritesBlockedUntil.
+	CodeLayoutSwitching = http.StatusUpgradeRequired
 	// CodeTokenReused means that the commit's idempotency token was already used for a commit with
 	// different changes.
 	CodeTokenReused = http.StatusLocked

@@ -118,8 +118,9 @@ func objectBody(o *pb.SQLObject) []byte {
 // retention or partitioning settings.
 func tableBody(t *pb.Table) []byte {
 	var config struct {
-		Name     string         `json:"tableName"`
-		Temporal map[string]any `json:"temporalConfig"`
+		Name      string         `json:"tableName"`
+		Temporal  map[string]any `json:"temporalConfig"`
+		BucketKey []string       `json:"bucketKey,omitempty"`
 	}
 	_ = json.Unmarshal(t.ConfigJson, &config) // the proposer has validated the config
 	maps.DeleteFunc(config.Temporal, func(key string, _ any) bool {
@@ -140,6 +141,13 @@ func tableBody(t *pb.Table) []byte {
 	}
 	if t.LastBucket > 0 {
 		fields["buckets"] = Buckets(t)
+	}
+	var layouts []map[string]any
+	for _, l := range t.Layouts {
+		layouts = append(layouts, map[string]any{"id": l.Id, "buckets": l.Buckets, "key": append([]uint32{}, l.Key...), "commit": l.Commit, "position": l.Position})
+	}
+	if layouts != nil {
+		fields["layouts"] = layouts
 	}
 	body, _ := json.Marshal(fields) // these types always encode
 	return body

@@ -252,8 +252,9 @@ const RemovalRejected = "no rows were removed because verification failed"
 // BucketEnds records how far a table had been written at one point in time. For each hash bucket of
 // the table, it holds the sequence number of the next row.
 type BucketEnds struct {
-	First  uint64   `json:"written,omitempty"` // for bucket 0; Others holds buckets 1 and up
-	Others []uint64 `json:"otherWritten,omitempty"`
+	First  uint64              `json:"written,omitempty"` // for bucket 0; Others holds buckets 1 and up
+	Others []uint64            `json:"otherWritten,omitempty"`
+	Layout schema.BucketLayout `json:"layout,omitempty"`
 }
 
 // Of returns the sequence number of the next row in hash bucket b, or 0 if the table has no such

@@ -58,7 +58,9 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if then {
 		sch, cfg = past, cfg.Renamed(names)
 	}
-	return schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg), nil
+	def := schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg)
+	def.BucketLayout, def.Visible().BucketLayout = LayoutID(t), LayoutID(t)
+	return def, nil
 }
 
 // ingestionAt sets cfg.Ingestion to the ingestion rules that applied at a schema version, adjusted

@@ -63,10 +63,10 @@ func Buckets(tab *pb.Table) schema.Bucket { return schema.Bucket(tab.GetLastBuck
 
 // WritePartitions returns the initial state of the partitions that receive rows written through SQL
 // or HTTP, one per hash bucket. They must be created before the table's first such write.
-func WritePartitions(buckets schema.Bucket) []*pb.Partition {
+func WritePartitions(layout schema.BucketLayout, buckets schema.Bucket) []*pb.Partition {
 	out := make([]*pb.Partition, buckets)
 	for b := range buckets {
-		out[b] = &pb.Partition{Id: b.Partition(), Name: "writes", StartOffset: WriteOffset(b.FirstSeq()), StartOffsetText: WriteOffsetText(b.FirstSeq())}
+		out[b] = &pb.Partition{Id: b.Partition(layout), Name: "writes", StartOffset: WriteOffset(b.FirstSeq()), StartOffsetText: WriteOffsetText(b.FirstSeq())}
 		if buckets > 1 {
 			out[b].Name = "bucket " + strconv.Itoa(int(b))
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // A cloned or restored temporal table inherits the commits of its ancestors (the tables that it was
@@ -28,8 +29,12 @@ type commitHistory struct {
 // link rebuilds the commit history of t, including inherited commits. t must be the builder's
 // mutable copy.
 func (b *builder) link(t *Table) {
-	t.past = make([]commitHistory, clusterstate.Buckets(t.msg))
-	for bucket := range clusterstate.Buckets(t.msg) {
+	buckets := clusterstate.Buckets(t.msg)
+	for _, l := range t.msg.GetLayouts() {
+		buckets = max(buckets, schema.Bucket(l.Buckets))
+	}
+	t.past = make([]commitHistory, buckets)
+	for bucket := range buckets {
 		past := &t.past[bucket]
 		for _, a := range t.msg.GetAncestors() {
 			past.add(ofBucket(b.commits.of[a.TableId], bucket), a.Last)
@@ -43,6 +48,7 @@ func (h *commitHistory) add(c tableCommits, last uint64) {
 	h.parts = append(h.parts, ancestor{c, last})
 	h.rollbacks = appendUpTo(h.rollbacks, c.rollbacks, func(r Rollback) bool { return r.Commit > last })
 	h.schemas = appendUpTo(h.schemas, c.schemas, func(s schemaCommit) bool { return s.commit > last })
+	h.imports = appendUpTo(h.imports, c.imports, func(i importedCommit) bool { return i.commit > last })
 	h.erasures = appendUpTo(h.erasures, c.erasures, func(n uint64) bool { return n > last })
 }
 

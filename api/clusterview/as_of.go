@@ -62,7 +62,7 @@ func (t *Table) LacksColumn(version, id uint32) bool {
 // The cost depends on the number of segments that have changed since the snapshot. Staged segments and
 // those that were already retired stay in the result, where they are as invisible as in t.
 func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
-	out := *t
+	out := *t.InLayout(t.LayoutAsOf(index))
 	p := &Past{Table: &out, Cut: map[uint32]uint64{}}
 	unchanged := func(s *segmentSummary) bool {
 		end, bounded := ends[s.firstPartition]

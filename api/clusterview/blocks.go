@@ -66,7 +66,7 @@ func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
 	if !schema.IsWritePartition(seg.Partition) {
 		return
 	}
-	b := t.BucketOf(seg.Partition)
+	b := t.Bucket(schema.BucketOfPartition(seg.Partition))
 	switch {
 	case !gone && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
 		t.writes = withBucket(t.writes, b.ID, seg)

@@ -1,8 +1,10 @@
 package clusterview
 
 import (
+	"cmp"
 	"iter"
 	"slices"
+	"sort"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -21,7 +23,7 @@ func (t *Table) Bucket(id schema.Bucket) Bucket { return Bucket{id, t} }
 
 // BucketOf returns the Bucket for a write partition's ID. t may be nil.
 func (t *Table) BucketOf(partition uint32) Bucket {
-	return t.Bucket(schema.BucketOfPartition(partition))
+	return t.InLayout(schema.LayoutOfPartition(partition)).Bucket(schema.BucketOfPartition(partition))
 }
 
 // Buckets iterates over the write partitions of t. t may be nil.
@@ -60,8 +62,11 @@ func (b Bucket) Partition() *pb.Partition {
 	if b.table == nil {
 		return nil
 	}
-	return b.table.Partitions[b.ID.Partition()]
+	return b.table.Partitions[b.PartitionID()]
 }
+
+// PartitionID returns the ID of the bucket's write partition.
+func (b Bucket) PartitionID() uint32 { return b.ID.Partition(b.table.LayoutID()) }
 
 // NextSeq returns the sequence number that follows the bucket's committed rows.
 func (b Bucket) NextSeq() uint64 { return clusterstate.NextSeq(b.ID, b.Partition()) }
@@ -100,7 +105,10 @@ func (b Bucket) past() *commitHistory {
 // RowsAt returns the sequence number one past the last row that had been written to the bucket as
 // of commit. It applies to temporal tables.
 func (b Bucket) RowsAt(commit uint64) uint64 {
-	if c, ok := b.nextCommit(commit); ok {
+	if b.table.Moved(commit) {
+		return b.ID.FirstSeq() + b.table.positionAt(commit)
+	}
+	if c, ok := b.nextCommit(commit); ok && !b.table.replacedAt(c.Number) {
 		return c.FirstSeq
 	}
 	return b.NextSeq()
@@ -122,7 +130,7 @@ func (b Bucket) CommitCount() (n int) {
 	for i := range b.past().parts {
 		n += b.past().parts[i].archived + b.past().parts[i].m.Len()
 	}
-	return n
+	return n + len(b.table.movedCommits())
 }
 
 // VisibleAt returns the ascending row ranges visible at a commit: all rows written by then that
@@ -130,7 +138,7 @@ func (b Bucket) CommitCount() (n int) {
 func (b Bucket) VisibleAt(commit uint64) []SeqRange {
 	var out []SeqRange
 	end := b.RowsAt(commit)
-	for _, r := range slices.Backward(b.past().rollbacks) {
+	for _, r := range slices.Backward(b.Rollbacks()) {
 		if r.Commit > commit {
 			continue
 		}
@@ -156,8 +164,31 @@ func (b Bucket) CommitOf(seq uint64) (commit uint64, micros int64) {
 	return 0, 0
 }
 
-// CommitRows iterates over the commits that wrote rows at or after seq.
+// CommitRows iterates over the commits that wrote rows at or after seq, with their system times. If a
+// rewrite has moved a commit's rows, the bucket has only some of the rows in its range.
 func (b Bucket) CommitRows(seq uint64) iter.Seq[CommitSpan] {
+	return func(yield func(CommitSpan) bool) {
+		emit := func(c CommitSpan) bool {
+			c.Micros = cmp.Or(b.table.importedMicros(c.Number), c.Micros)
+			return !b.table.replacedAt(c.Number) && yield(c)
+		}
+		moved, base := b.table.movedCommits(), b.ID.FirstSeq()
+		for _, c := range moved[sort.Search(len(moved), func(i int) bool { return base+moved[i].Rows.To > seq }):] {
+			if c.Rows = (SeqRange{base + c.Rows.From, base + c.Rows.To}); !emit(c) {
+				return
+			}
+		}
+		if len(moved) == 0 {
+			b.loggedRows(seq)(emit)
+		} else {
+			b.loggedRows(max(seq, base+b.table.layout().Position))(emit)
+		}
+	}
+}
+
+// loggedRows is like CommitRows, but returns what the log has recorded for the bucket's number, in all
+// layouts.
+func (b Bucket) loggedRows(seq uint64) iter.Seq[CommitSpan] {
 	return func(yield func(CommitSpan) bool) {
 		for i := range b.past().parts {
 			part, more := &b.past().parts[i], true
@@ -177,7 +208,19 @@ func (b Bucket) CommitRows(seq uint64) iter.Seq[CommitSpan] {
 
 // Rollbacks returns the commits that reverted the temporal table to an earlier commit, oldest
 // first.
-func (b Bucket) Rollbacks() []Rollback { return b.past().rollbacks }
+func (b Bucket) Rollbacks() []Rollback {
+	if b.table == nil || b.table.layouts == nil {
+		return b.past().rollbacks
+	}
+	out := slices.Clone(b.table.Bucket(0).past().rollbacks) // only bucket 0 exists in every layout
+	for i := range out {
+		out[i].FirstSeq = b.RowsAt(out[i].Commit - 1)
+	}
+	return out
+}
+
+// SystemMicros is State.SystemMicros for the bucket's table.
+func (b Bucket) SystemMicros(st *State, commit uint64) int64 { return st.SystemMicros(b.table, commit) }
 
 // LastErasure returns the latest ERASE commit that rewrote the bucket, or 0.
 func (b Bucket) LastErasure() uint64 {

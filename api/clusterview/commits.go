@@ -74,6 +74,7 @@ type commitEvents struct {
 	schemas   []schemaCommit
 	// erasures holds the numbers of ERASE commits.
 	erasures []uint64
+	imports  []importedCommit // only in bucket 0
 }
 
 // tableCommit pairs a commit with its changes to one table.
@@ -103,13 +104,7 @@ func (b *builder) addCommit(c *pb.Commit) {
 		t, key := e.bucket(tc.TableId, tc.FirstSeq), keyOfCommit(c)
 		key.end = tc.EndSeq
 		t.m = treemap.Set(t.m, key, tableCommit{tc, c})
-		t.recordEvents(&pb.CommitMark{
-			Number:        c.Number,
-			FirstSeq:      tc.FirstSeq,
-			SchemaVersion: tc.SchemaVersion,
-			Rollback:      tc.Rollback,
-			Erased:        tc.Removal.GetErased(),
-		})
+		t.recordEvents(clusterstate.MarkOf(c, tc))
 	}
 	b.setCommits(&e)
 }
@@ -153,7 +148,7 @@ func (b *builder) setCommits(e *commitsEdit) {
 	}
 }
 
-// recordEvents records a commit's rollback, erasure or schema change. It is idempotent.
+// recordEvents records a commit's rollback, erasure, import or schema change. It is idempotent.
 func (t *tableCommits) recordEvents(m *pb.CommitMark) {
 	if last := len(t.rollbacks) - 1; m.Rollback > 0 && (last < 0 || t.rollbacks[last].Commit < m.Number) {
 		back := Rollback{Commit: m.Number, To: m.Rollback, FirstSeq: m.FirstSeq}
@@ -164,6 +159,9 @@ func (t *tableCommits) recordEvents(m *pb.CommitMark) {
 	}
 	if last := len(t.erasures) - 1; m.Erased && (last < 0 || t.erasures[last] < m.Number) {
 		t.erasures = append(slices.Clip(t.erasures), m.Number)
+	}
+	if last := len(t.imports) - 1; m.ImportedMicros != 0 && schema.BucketOfSeq(m.FirstSeq) == 0 && (last < 0 || t.imports[last].commit < m.Number) {
+		t.imports = append(slices.Clip(t.imports), importedCommit{m.Number, m.ImportedMicros})
 	}
 	was, last := uint32(firstSchema), len(t.schemas)-1
 	if last >= 0 {
@@ -226,7 +224,7 @@ func (s *State) CommitAsOf(index uint64) uint64 {
 // NextCommit returns the table's first commit after the given commit number, or 0. It includes
 // commits inherited through a clone or restore.
 func (t *Table) NextCommit(commit uint64) (next uint64) {
-	for b := range t.Buckets() {
+	for b := range t.loggedBuckets {
 		if c, ok := b.nextCommit(commit); ok && (next == 0 || c.Number < next) {
 			next = c.Number
 		}
@@ -304,7 +302,7 @@ type Rollback struct{ Commit, To, FirstSeq uint64 }
 // Erasures returns the ERASE commits after the given commit. A read as of that commit may lack the
 // erased rows.
 func (t *Table) Erasures(after uint64) (out []uint64) {
-	for b := range t.Buckets() {
+	for b := range t.loggedBuckets {
 		list := b.past().erasures
 		out = append(out, list[sort.Search(len(list), func(i int) bool { return list[i] > after }):]...)
 	}

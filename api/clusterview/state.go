@@ -36,6 +36,9 @@ type Table struct {
 	blocks      blocks
 	writes      []*pb.Segment   // segment that receives each write partition's new rows, or nil
 	past        []commitHistory // commit history of each bucket; set only for temporal tables
+	layouts     *layoutHistory  // nil if the table has had only one layout
+	// replacedBy is set only in a result of InLayout. It is the layout that followed.
+	replacedBy *pb.BucketLayout
 }
 
 // Lineage returns an ID that survives renames and restores, and that the table shares with its
@@ -390,6 +393,7 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 	}
 	t := b.table(p.Id)
 	t.Name, t.msg = p.Name, p
+	t.layouts = newLayoutHistory(p, t.layouts)
 	b.link(t)
 	t.describeStop()
 	t.Def, t.Err = clusterstate.DecodeTable(p)

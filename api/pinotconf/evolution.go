@@ -24,7 +24,9 @@ func CheckChange(old, next *schema.TableConfig) error {
 		"segmentsConfig.timeColumnName cannot change from %q to %q: sealed segments depend on it", old.TimeColumn, next.TimeColumn)
 	refuse(!slices.Equal(old.ArrivalColumns, next.ArrivalColumns),
 		"ingestionConfig: the record timestamp columns cannot change: replayed records would produce different rows")
-	refuse(max(old.Buckets, 1) != max(next.Buckets, 1), "buckets cannot change after the table is created; create a new table")
+	refuse(max(old.Buckets, 1) != max(next.Buckets, 1) || !slices.Equal(old.BucketKey, next.BucketKey),
+		"buckets cannot change in this way: a temporal or upsert table needs a separate ALTER TABLE … SET (buckets = …, bucket_key = …), "+
+			"and other tables must be created again")
 	refuse(old.MaxRecordSize != next.MaxRecordSize,
 		"%s cannot change: replayed records would produce different rows", keyMaxRecord)
 	changesVersions := !reflect.DeepEqual(old.Upsert, next.Upsert) || !reflect.DeepEqual(old.Dedup, next.Dedup)

@@ -105,6 +105,7 @@ func (r *tableReader) read(o *object) {
 	r.readEncryption(o.child("encryptionConfig"))
 	r.readRouting(o.child("routing"))
 	r.cfg.Buckets, _ = o.integer("buckets", 1)
+	r.cfg.BucketKey = o.names("bucketKey")
 	r.cfg.UniqueKey = o.boolean("uniqueKey", false)
 	if r.cfg.UniqueKey && r.typ == schema.Realtime {
 		o.fail("uniqueKey", "applies only to tables without a stream")

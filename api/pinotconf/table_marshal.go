@@ -144,6 +144,7 @@ func tableFields(cfg *schema.TableConfig) fields {
 		"encryptionConfig":            fields{"mode": EncryptionModes[cfg.Encryption.SSE], "kmsKeyId": cfg.Encryption.KMSKey, "key": cfg.Encryption.Key},
 		"routing":                     fields{"instanceSelectorType": selectorNames[cfg.Selector]},
 		"buckets":                     cfg.Buckets,
+		"bucketKey":                   cfg.BucketKey,
 		"uniqueKey":                   cfg.UniqueKey,
 		"isDimTable":                  cfg.Dimension,
 		"upsertConfig":                upsertFields(cfg.Upsert),

@@ -38,7 +38,7 @@ func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	v.privacy(cfg)
 	v.tasks(cfg.Tasks)
 	v.uniqueKey(cfg)
-	v.buckets(cfg)
+	v.buckets(cfg, s)
 	v.upsertColumns(cfg)
 	v.temporal(cfg)
 	slices.SortFunc(v.errs, func(a, b error) int { return compareText(a.Error(), b.Error()) })
@@ -64,11 +64,19 @@ func (v *validator) fail(format string, args ...any) {
 	v.errs = append(v.errs, fmt.Errorf(format, args...))
 }
 
-func (v *validator) buckets(cfg *schema.TableConfig) {
+func (v *validator) buckets(cfg *schema.TableConfig, s *schema.Schema) {
+	key := (&schema.Table{Schema: s, Config: cfg}).VersionKey()
+	for i, name := range cfg.BucketKey {
+		if !slices.Contains(key, name) {
+			v.fail("bucketKey: column %q is not part of the key of a temporal or upsert table", name)
+		} else if slices.Contains(cfg.BucketKey[:i], name) {
+			v.fail("bucketKey: column %q appears twice", name)
+		}
+	}
 	switch {
 	case cfg.Buckets > schema.MaxBuckets:
 		v.fail("buckets: must be at most %d", schema.MaxBuckets)
-	case cfg.Buckets > 1 && cfg.Source() == schema.SourceStream:
+	case (cfg.Buckets > 1 || len(cfg.BucketKey) > 0) && cfg.Source() == schema.SourceStream:
 		v.fail("buckets: applies only to tables that accept SQL writes; this table uses the partitions of its stream instead")
 	}
 }

@@ -170,13 +170,13 @@ func (r relation) rows(ctx *fn.Context, log commitlog.Log, need []int, numbers [
 	needs := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(need, r.def.Index[name]) })
 	}
-	needsTime, needsRecord := needs("committed_at"), needs("token", "rows", "rollback_to", "hash", "removed_rows")
+	needsTime, needsRecord := needs("committed_at"), needs("token", "rows", "rollback_to", "hash", "removed_rows", "imported_at")
 	// A commit's summary lists its tables, which determine whether the session may see the commit.
 	// Read the summary even if no requested column needs it, unless the session may see all
 	// commits.
 	needsSummary := needs("author", "message", "tables") || r.access(ctx, nil) == accessNothing
 	out := newRowset(r.def.Only(need), "commit", "committed_at", "parent", "author", "message", "token",
-		"tables", "rows", "rollback_to", "hash", "removed_rows")
+		"tables", "rows", "rollback_to", "hash", "removed_rows", "imported_at")
 	for _, n := range numbers {
 		var c *pb.Commit
 		var s commitlog.Summary
@@ -206,7 +206,7 @@ func (r relation) rows(ctx *fn.Context, log commitlog.Log, need []int, numbers [
 		}
 		out.Add(n, micros, nullUnless(n > 1, n-1), text(s.Author), text(s.Message), text(c.GetToken()), tables,
 			nullUnless(access >= accessCounts, x.rows), rollback, nullUnless(access == accessEverything, c.GetHash()),
-			nullUnless(access >= accessCounts, x.removed))
+			nullUnless(access >= accessCounts, x.removed), nullUnless(c.GetImportedMicros() != 0, c.GetImportedMicros()))
 	}
 	return out.Done(nil), ctx.Err()
 }

@@ -357,7 +357,9 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 		}
 		next.Missing = was.Missing
 		convertDefault(f, &next)
-		if t.Converts(f.ID) || pinotconf.CheckField(was, &next) != nil || def.RawDefault != nil && !t.isIdentityConversion(def.RawDefault, f.Name, next.Type) {
+		// Unique and foreign keys compare stored values, so only tables that cannot have them rescale on read.
+		stays := pinotconf.CheckField(was, &next) == nil && (t.old.Model().Versioned() || !schema.Rescales(was.Type, next.Type))
+		if t.Converts(f.ID) || !stays || def.RawDefault != nil && !t.isIdentityConversion(def.RawDefault, f.Name, next.Type) {
 			if err := t.convert(&next, def.RawDefault); err != nil {
 				return err
 			}
@@ -412,8 +414,8 @@ func (t *Table) checkConvertible(f *schema.Field) error {
 		// would lack that column, so time travel queries would see NULL.
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting a temporal table is not supported").
 			WithDetail("The history of column %q cannot be converted.", f.Name).
-			WithHint("Add a column of the new type and fill it with UPDATE.")
-	case t.Type == schema.Realtime, t.old.Config.TimeColumn == f.Name, slices.Contains(t.old.BucketKey(), f.Name):
+			WithHint("Choose a type that holds every value of the old type, or add a column of the new type and fill it with UPDATE.")
+	case t.Type == schema.Realtime, t.old.Config.TimeColumn == f.Name, slices.Contains(t.old.VersionKey(), f.Name):
 		what := "the table's time column or upsert key"
 		if t.Type == schema.Realtime {
 			what = "a stream table"
@@ -497,6 +499,10 @@ func (t *Table) reset(list []*pg.Node) error {
 			err = t.setOption(name, "")
 		case "auto_column_limit", "avro_aliases":
 			err = t.setOption(name, "0")
+		case "buckets":
+			t.config.Buckets = 0
+		case "bucket_key":
+			t.config.BucketKey = nil
 		case "replication":
 			t.config.Replication = 0
 		case "tenant":

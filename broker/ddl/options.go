@@ -47,6 +47,7 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 		t.config.Buckets = n
 		return nil
 	},
+	"bucket_key":         (*Table).setBucketKey,
 	"tenant":             func(t *Table, v string) error { t.config.ServerTenant, t.config.BrokerTenant = v, v; return nil },
 	"server_tenant":      func(t *Table, v string) error { t.config.ServerTenant = v; return nil },
 	"broker_tenant":      func(t *Table, v string) error { t.config.BrokerTenant = v; return nil },
@@ -424,21 +425,48 @@ func (t *Table) setMode(mode string) error {
 	return nil
 }
 
-// setPrimaryKey names the key columns without a PRIMARY KEY constraint. pg_dump adds constraints
-// only after the rows, but a mode needs its key when the table is created. The list is a CSV record,
-// so that it can hold any column name.
-func (t *Table) setPrimaryKey(list string) error {
+// keyList resolves the value of an option that lists the columns of a key. The list is a CSV record, so
+// that it can hold any column name.
+func (t *Table) keyList(option, list, what string) ([]string, error) {
 	r := csv.NewReader(strings.NewReader(list))
 	r.TrimLeadingSpace = true
 	record, err := r.Read()
 	if err != nil {
-		return badOption("primary_key", list, "a list of columns")
+		return nil, badOption(option, list, "a list of columns")
 	}
 	var names []*pg.Node
 	for _, name := range record {
 		names = append(names, sqltree.StringNode(name))
 	}
-	key, err := t.keyFields(names, nil, "a primary key", -1)
+	return t.keyFields(names, nil, what, -1)
+}
+
+func (t *Table) setBucketKey(list string) (err error) {
+	t.config.BucketKey, err = t.keyList("bucket_key", list, "the bucket key")
+	return err
+}
+
+// ChangesOnlyBuckets reports whether a is an ALTER TABLE that only sets or resets the options buckets and
+// bucket_key. a may be nil.
+func ChangesOnlyBuckets(a *pg.AlterTableStmt) bool {
+	for _, n := range a.GetCmds() {
+		c := n.GetAlterTableCmd()
+		if c.Subtype != pg.AlterTableType_AT_SetRelOptions && c.Subtype != pg.AlterTableType_AT_ResetRelOptions {
+			return false
+		}
+		for _, option := range c.Def.GetList().GetItems() {
+			if name := optionName(option.GetDefElem()); name != "buckets" && name != "bucket_key" {
+				return false
+			}
+		}
+	}
+	return a != nil
+}
+
+// setPrimaryKey names the key columns without a PRIMARY KEY constraint. pg_dump adds constraints
+// only after the rows, but a mode needs its key when the table is created.
+func (t *Table) setPrimaryKey(list string) error {
+	key, err := t.keyList("primary_key", list, "a primary key")
 	switch {
 	case err != nil || slices.Equal(key, t.Schema.PrimaryKey):
 		return err

@@ -115,6 +115,9 @@ func (t *Table) takeOptions() map[string]string {
 	if n := take(&cfg.Replication); n > 0 {
 		found["replication"] = strconv.Itoa(n)
 	}
+	if key := take(&cfg.BucketKey); len(key) > 0 {
+		found["bucket_key"] = csvRecord(key)
+	}
 	if n := take(&cfg.Buckets); n > 1 {
 		found["buckets"] = strconv.Itoa(n)
 	}

@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -109,6 +110,42 @@ func (t *Table) makeTemporal() error {
 		return err
 	}
 	return t.Retain(v.Retain)
+}
+
+// AddVersioning makes a table with a primary key temporal, or gives a system-versioned table the period
+// in v. It returns the definition with which the caller must write the existing rows again.
+func (t *Table) AddVersioning(v sql.Versioning) (*schema.Table, error) {
+	old := t.config.Temporal
+	switch {
+	case old != nil && !old.SystemOnly():
+		return nil, sqlerr.Unsupported("more than one period in a table")
+	case t.old.Source().HasStream():
+		return nil, sqlerr.Unsupported("adding system versioning or a period to a table with a stream").WithHint("Create a temporal table on the same stream.")
+	case old != nil:
+		v.Key = old.Key
+	case t.config.UniqueKey:
+		v.Key, v.Implicit = t.Schema.PrimaryKey, v.From != ""
+	}
+	t.Versioning, t.Schema.PrimaryKey, t.config.UniqueKey = &v, nil, false
+	for i := range t.Schema.Fields {
+		t.Schema.Fields[i].Missing = ""
+	}
+	if err := t.makeTemporal(); err != nil {
+		return nil, err
+	}
+	if added := t.config.Temporal; old != nil {
+		old.PeriodName, old.ValidFrom, old.ValidTo = added.PeriodName, added.ValidFrom, added.ValidTo
+		t.config.Temporal = old
+	}
+	if v.From != "" {
+		t.notice("the primary key now includes the period: a key can have several rows whose periods do not overlap")
+	}
+	if err := pinotconf.Validate(t.config, t.Schema); err != nil {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s", InSQLTerms(err.Error()))
+	}
+	columns := t.Schema.Clone()
+	columns.Version++
+	return schema.NewTable(t.old.ID, t.old.Version, t.old.Name, t.Type, columns, t.config), t.checkComputedOnRead()
 }
 
 // systemTimeColumn makes a ROW START or ROW END column a generated column that stores a placeholder,

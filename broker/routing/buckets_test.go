@@ -24,7 +24,7 @@ func bucketState(servers []string, buckets int) *clusterview.State {
 			Status:   pb.SegmentStatus_SEGMENT_CONSUMING,
 		}
 		for _, seg := range []*pb.Segment{sealed, open} {
-			seg.Partition, seg.Replicas = schema.Bucket(b).Partition(), []string{servers[b%len(servers)], servers[(b+1)%len(servers)]}
+			seg.Partition, seg.Replicas = schema.Bucket(b).Partition(0), []string{servers[b%len(servers)], servers[(b+1)%len(servers)]}
 			segs = append(segs, seg)
 		}
 	}
@@ -74,7 +74,7 @@ func TestColocateMovesOnlyWholeBuckets(t *testing.T) {
 	}
 	got := partitionsAt(st, r.Colocate(st, 1, route(t, r, st, leafOf(nil)).Parts, wanted, "b"))
 	for b, want := range []string{"b", "b", "a", "b", ""} {
-		if at := got[schema.Bucket(b).Partition()]; at != want {
+		if at := got[schema.Bucket(b).Partition(0)]; at != want {
 			t.Errorf("bucket %d is read on %q, want %q", b, at, want)
 		}
 	}

@@ -147,7 +147,7 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 	if err := l.checkOwnConflicts(ctx); err != nil {
 		return nil, err
 	}
-	return l.withOwnWrites(route), nil
+	return l.withOwnWrites(route)
 }
 
 // routeConsuming routes the leaf to its consuming segments only.

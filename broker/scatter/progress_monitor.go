@@ -185,7 +185,7 @@ func (m *progressMonitor) updateFed(st *clusterview.State) {
 		}
 	}
 	for id, times := range fed {
-		for _, at := range st.Tables[id].Bucket(0).Partition().GetStreamPositions() {
+		for _, at := range st.Tables[id].StreamState().GetStreamPositions() {
 			active[partitionKey{id, at.Partition}] = !at.Done
 			if times[at.Partition].IsZero() {
 				times[at.Partition] = time.Now()

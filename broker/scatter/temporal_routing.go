@@ -48,14 +48,15 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 	if err != nil {
 		return nil, err
 	}
-	return l.withOwnWrites(route), nil
+	return l.withOwnWrites(route)
 }
 
 // sameHistory reports whether the temporal table still has, in the newer cluster state st, all the
-// history that it had when the scan was routed: nothing has expired or been erased since.
+// history that it had when the scan was routed: nothing has expired, been erased or changed buckets since.
 func (l *leafRun) sameHistory(st *clusterview.State) bool {
 	then, now := l.src.st.Tables[l.leaf.Table.ID], st.Tables[l.leaf.Table.ID]
-	return now != nil && proto.Equal(then.Horizon(), now.Horizon()) && len(now.Erasures(l.src.st.Head())) == 0
+	return now != nil && now.LayoutID() == then.LayoutID() &&
+		proto.Equal(then.Horizon(), now.Horizon()) && len(now.Erasures(l.src.st.Head())) == 0
 }
 
 // place reassigns the segments of asg for a retry or a hedge. See Router.Place.

@@ -27,10 +27,10 @@ func TestBucketsMoveDuringQuery(t *testing.T) {
 			synctest.Wait()
 		}
 		segment := func(name string, b schema.Bucket, replicas ...string) *pb.Change {
-			seg := &pb.Segment{TableId: 2, Name: name, Partition: b.Partition(), Status: pb.SegmentStatus_SEGMENT_CONSUMING, Replicas: replicas}
+			seg := &pb.Segment{TableId: 2, Name: name, Partition: b.Partition(0), Status: pb.SegmentStatus_SEGMENT_CONSUMING, Replicas: replicas}
 			return &pb.Change{Deleted: replicas == nil, Entity: &pb.Change_Segment{Segment: seg}}
 		}
-		written := plan.SnapshotMark{Partition: schema.Bucket(1).Partition(), Seq: schema.Bucket(1).FirstSeq() + 5}
+		written := plan.SnapshotMark{Partition: schema.Bucket(1).Partition(0), Seq: schema.Bucket(1).FirstSeq() + 5}
 		apply(&pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{
 			Id: 2, Name: "h", Type: "OFFLINE", Temporal: true, LastBucket: 2, SchemaVersion: 1,
 			Schema:     clusterstate.MustParseSchema(`{"schemaName":"h","dimensionFieldSpecs":[{"name":"k","dataType":"INT"},{"name":"d","dataType":"DATE"}]}`),

@@ -23,15 +23,16 @@ import (
 // microseconds. All leaves of a statement start from the pinned state, so they agree on the current
 // commit.
 type timeResolver struct {
-	ctx *fn.Context
-	st  *clusterview.State
-	now uint64 // number of the commit that the statement treats as the latest
+	ctx   *fn.Context
+	st    *clusterview.State
+	now   uint64 // number of the commit that the statement treats as the latest
+	table uint32
 }
 
 // TableAt returns a temporal table's definition as of a system time. For an invalid time it returns
 // def; execution reports the error.
 func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint) (*schema.Table, error) {
-	tr := timeResolver{ctx: ctx, st: s.view.State()}
+	tr := timeResolver{ctx: ctx, st: s.view.State(), table: def.ID}
 	tr.now = tr.st.Head()
 	t := tr.st.Tables[def.ID]
 	if t == nil {
@@ -57,7 +58,7 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 // atTimes resolves the time clauses of a temporal leaf. If the leaf needs commits that the pinned
 // state lacks, newer is a state that has them.
 func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
-	tr := timeResolver{ctx: ctx, st: r.pinned()}
+	tr := timeResolver{ctx: ctx, st: r.pinned(), table: leaf.Table.ID}
 	tr.now = cmp.Or(r.opt.Present, tr.st.Head())
 	snap, err := r.explicitSnapshot(leaf)
 	if err != nil {
@@ -273,7 +274,7 @@ func (tr *timeResolver) commit(p plan.TimePoint, before int64) (int64, error) {
 	if at == math.MaxInt64 {
 		return int64(tr.now), nil
 	}
-	return int64(min(tr.st.CommitAt(at-before), tr.now)), nil
+	return int64(tr.st.CommitAtSystemTime(tr.st.Tables[tr.table], at-before, tr.now)), nil
 }
 
 // valid resolves a valid-time clause to days or microseconds, depending on t.

@@ -30,22 +30,27 @@ func (l *leafRun) ownWrites() (none txn.TableChanges) {
 
 // withOwnWrites applies the transaction's inserts and truncation to a route. It does not modify
 // route, which is shared.
-func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
+func (l *leafRun) withOwnWrites(route *routing.Route) (*routing.Route, error) {
 	own := l.ownWrites()
 	if !own.Truncated && len(own.Blocks) == 0 {
-		return route
+		return route, nil
+	}
+	layout := uint32(l.src.st.Tables[l.leaf.Table.ID].LayoutID())
+	if slices.ContainsFunc(own.Blocks, func(b *pb.WriteBlock) bool { return b.Layout != layout }) {
+		return nil, sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent change of the buckets of table %q", l.leaf.Table.Name).
+			WithHint("The transaction might succeed if retried.")
 	}
 	out := *route
 	if own.Truncated {
 		out.Parts, out.Unserved = nil, nil
 	} else if l.leaf.Table.Model().Versioned() {
 		out.Parts = l.withOwnBuckets(route, own.Blocks)
-		return &out
+		return &out, nil
 	}
 	if len(own.Blocks) > 0 {
 		out.Parts = append(slices.Clip(out.Parts), l.uncommittedPart(routing.BucketSet{}))
 	}
-	return &out
+	return &out, nil
 }
 
 // withOwnBuckets returns the assignments of a versioned table's route, with each bucket's uncommitted

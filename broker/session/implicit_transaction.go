@@ -6,6 +6,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -42,9 +43,11 @@ func (s *Session) BeginImplicit(parsed *sql.Statement, scope txn.Scope) {
 // such a statement takes effect immediately.
 func runsAlone(parsed *sql.Statement) bool {
 	if parsed.Command != nil {
-		return slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE", "UNDROP TABLE", "PURGE DROPPED TABLE"}, parsed.Command.Name)
+		return parsed.Command.Versioning != nil ||
+			slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE", "UNDROP TABLE", "PURGE DROPPED TABLE"}, parsed.Command.Name)
 	}
-	return parsed.Node.GetVacuumStmt().GetIsVacuumcmd() || parsed.Node.GetDiscardStmt().GetTarget() == pg.DiscardMode_DISCARD_ALL
+	return parsed.Node.GetVacuumStmt().GetIsVacuumcmd() || parsed.Node.GetDiscardStmt().GetTarget() == pg.DiscardMode_DISCARD_ALL ||
+		ddl.ChangesOnlyBuckets(parsed.Node.GetAlterTableStmt())
 }
 
 // CommitImplicit commits the implicit transaction, if there is one. After an error, the

@@ -12,8 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // blockState is the session-level state of a transaction: its start time, saved settings,
@@ -159,7 +162,28 @@ func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) 
 		return "ROLLBACK", nil
 	}
 	s.txn.CommitClause = clauseOf(r)
+	var err error
+	if s.txn.ImportedMicros, err = s.importTime(ctx, s.txn.CommitClause); err != nil {
+		s.endBlock(s.block.before, false)
+		return "", err
+	}
+	defer func() { s.txn.ImportedMicros = 0 }()
 	return "COMMIT", s.commitBlock(ctx, t.Chain)
+}
+
+// importTime authorizes and evaluates COMMIT IMPORTED AT. It returns 0 if c, which may be nil, lacks that option.
+func (s *Session) importTime(ctx context.Context, c *sql.CommitClause) (micros int64, _ error) {
+	if c == nil || c.ImportedAt == nil {
+		return 0, nil
+	}
+	if err := s.authz.Require(access.Operate); err != nil {
+		return 0, err
+	}
+	v, err := textio.ParseText(s.FnContext(ctx), []byte(*c.ImportedAt), schema.TimestampTZ)
+	if err == nil && v.I <= 0 {
+		err = sqlerr.New(sqlerr.InvalidParameter, "the time of IMPORTED AT must be after the start of 1970")
+	}
+	return v.I, err
 }
 
 // commitBlock commits the open transaction, or rolls it back if that fails.

@@ -41,6 +41,10 @@ type Writer interface {
 	// When it returns, this broker sees them. After an error with the code TransactionUnknown, they
 	// may or may not have committed.
 	Publish(ctx context.Context, cmds []*pb.Command) error
+	// AwaitLayoutSwitch waits until no rewrite holds off the writers of the tables.
+	AwaitLayoutSwitch(ctx context.Context, tables []uint32) error
+	// AwaitJob waits until a job has ended. It returns nil if the job's record has been deleted.
+	AwaitJob(ctx context.Context, number uint64) (*pb.Job, error)
 	// Written returns how many rows committed writes have added to a table, according to this
 	// broker's cluster state.
 	Written(table uint32) uint64
@@ -66,10 +70,6 @@ type CommitLog interface {
 	// AwaitCommit waits, with a timeout, until this broker's cluster state includes the commit with
 	// the given number.
 	AwaitCommit(ctx context.Context, number uint64) (*clusterview.State, error)
-	// OwnCommits returns a predicate that reports whether a commit, made to the table with ID id,
-	// is part of the given table's history. The two IDs can differ, because a clone inherits the
-	// earlier commits of its source table.
-	OwnCommits(table uint32) func(id uint32, commit uint64) bool
 	// TableAtCommit returns a temporal table with the columns that it had at a commit.
 	TableAtCommit(id uint32, commit uint64) (*schema.Table, error)
 }

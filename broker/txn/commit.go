@@ -50,7 +50,7 @@ func (tx *Txn) addCommitInfo(s *WriteSet, cmds []*pb.Command) error {
 	}
 	if c := tx.CommitClause; !found && c != nil {
 		return sqlerr.New(sqlerr.ObjectNotInState,
-			"the COMMIT options MESSAGE, TOKEN and IF HEAD cannot be used because the transaction did not write to a temporal table").
+			"the COMMIT options MESSAGE, TOKEN, IF HEAD and IMPORTED AT cannot be used because the transaction did not write to a temporal table").
 			WithHint("Use a plain COMMIT instead.")
 	}
 	return nil
@@ -75,6 +75,7 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 		if c.Token != "" {
 			info.Token = c.Token
 		}
+		info.ImportedMicros = tx.ImportedMicros
 		if c.HasHead {
 			info.HasHead, info.IfHead = true, c.Head
 		}

@@ -9,13 +9,23 @@ import (
 	"github.com/alluviumdb/alluvium/broker/locks"
 )
 
-var errLockHeld = &api.Error{Code: clusterstate.CodeLockHeld}
+var (
+	errLockHeld        = &api.Error{Code: clusterstate.CodeLockHeld}
+	errLayoutSwitching = &api.Error{Code: clusterstate.CodeLayoutSwitching}
+)
 
 // WhenUnlocked calls commit. If LOCK TABLE in another session makes the commit fail, WhenUnlocked
 // waits for ROW EXCLUSIVE locks on the written tables and calls commit again. Writers take no lock
-// otherwise, so table locks cost them nothing while no session uses LOCK TABLE.
+// otherwise, so table locks cost them nothing while no session uses LOCK TABLE. It also waits for
+// the last round of a rewrite.
 func (tx *Txn) WhenUnlocked(ctx context.Context, written func() []uint32, commit func() error) error {
-	if err := commit(); !errors.Is(err, errLockHeld) {
+	err := commit()
+	for errors.Is(err, errLayoutSwitching) {
+		if err = tx.Writer.AwaitLayoutSwitch(ctx, written()); err == nil {
+			err = commit()
+		}
+	}
+	if !errors.Is(err, errLockHeld) {
 		return err
 	}
 	if err := tx.LockForWrite(ctx, written()); err != nil {

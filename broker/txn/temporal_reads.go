@@ -222,7 +222,7 @@ func (reads tableReads) splitKeys(t *clusterview.Table, keys *column.Batch) map[
 	if keys == nil {
 		return nil
 	}
-	out, buckets, row := map[schema.Bucket]*column.Batch{}, rowblock.BucketsOf(keys, reads[0].table.Buckets()), 0
+	out, buckets, row := map[schema.Bucket]*column.Batch{}, rowblock.BucketsOfKeys(t.Def, keys), 0
 	for _, r := range reads {
 		unseen := map[schema.Bucket]uint64{}
 		for end := row + r.keys.N; row < end; row++ {

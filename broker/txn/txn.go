@@ -91,6 +91,8 @@ type current struct {
 	// the statement has none.
 	View         *statementView
 	CommitClause *sql.CommitClause // metadata for the next commit, or nil
+	// ImportedMicros is the value of CommitClause.ImportedAt, which the session has authorized, or 0.
+	ImportedMicros int64
 }
 
 // New returns a Txn with no open transaction.

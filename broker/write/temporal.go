@@ -43,14 +43,6 @@ func (w *Writer) AwaitCommit(ctx context.Context, number uint64) (*clusterview.S
 	return w.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Head() >= number })
 }
 
-// OwnCommits implements txn.CommitLog.
-func (w *Writer) OwnCommits(table uint32) func(id uint32, commit uint64) bool {
-	if t := w.view.State().Tables[table]; t != nil {
-		return t.OwnCommit
-	}
-	return func(id uint32, _ uint64) bool { return id == table }
-}
-
 // TableAtCommit implements txn.CommitLog.
 func (w *Writer) TableAtCommit(id uint32, commit uint64) (*schema.Table, error) {
 	t := w.view.State().Tables[id]

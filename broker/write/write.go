@@ -161,7 +161,7 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
 		Id: clusterstate.BlockID(w.id, n), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
-		SchemaVersion: t.Schema.Version, RejectedBytes: uint32(len(tail)),
+		SchemaVersion: t.Schema.Version, RejectedBytes: uint32(len(tail)), Layout: uint32(t.BucketLayout),
 	}
 	if t.Model().KeepsHistory() {
 		b.Digest = rowblock.Digest(rows)
@@ -207,7 +207,8 @@ func uploadError(ctx context.Context, err error) error {
 // have been assigned to the segment.
 func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket schema.Bucket) error {
 	assigned := func(st *clusterview.State) bool {
-		return len(st.Tables[t.ID].Bucket(bucket).Segment().GetReplicas()) > 0
+		// After a rewrite, the bucket may be gone. The commit then fails, and can be retried.
+		return len(st.Tables[t.ID].Bucket(bucket).Segment().GetReplicas()) > 0 || st.Tables[t.ID].LayoutID() > t.BucketLayout
 	}
 	if assigned(w.view.State()) {
 		return nil
@@ -217,7 +218,7 @@ func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket
 	if w.view.State().Tables[t.ID].Bucket(bucket).Segment() == nil {
 		_, err := w.ctl.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
 			ProtocolVersion: api.ProtocolVersion, TableId: t.ID, TimeMicros: time.Now().UnixMicro(),
-			Partitions: clusterstate.WritePartitions(t.Buckets()),
+			Partitions: clusterstate.WritePartitions(t.BucketLayout, t.Buckets()),
 		})
 		if err != nil {
 			return controllerError(err)
@@ -232,6 +233,19 @@ func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket
 
 // Release implements txn.Writer.
 func (w *Writer) Release(blocks []*pb.WriteBlock) { w.uploader.Release(blocks) }
+
+// AwaitLayoutSwitch implements txn.Writer.
+func (w *Writer) AwaitLayoutSwitch(ctx context.Context, tables []uint32) error {
+	return w.view.AwaitLayoutSwitch(ctx, tables...)
+}
+
+// AwaitJob implements txn.Writer.
+func (w *Writer) AwaitJob(ctx context.Context, number uint64) (*pb.Job, error) {
+	st, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool {
+		return st.Index >= number && (st.Jobs[number] == nil || st.Jobs[number].FinishedMicros > 0)
+	})
+	return st.Jobs[number], err
+}
 
 // Written implements txn.Writer.
 func (w *Writer) Written(table uint32) uint64 { return w.view.State().Tables[table].Written() }
@@ -343,7 +357,7 @@ func controllerError(err error) error {
 		return sqlerr.New("2BP01", "%w", err)
 	case clusterstate.CodeNoUniqueKey:
 		return sqlerr.New("42830", "%w", err)
-	case http.StatusConflict, http.StatusPreconditionFailed, clusterstate.CodeLockHeld:
+	case http.StatusConflict, http.StatusPreconditionFailed, clusterstate.CodeLockHeld, clusterstate.CodeLayoutSwitching:
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: %w", err).WithHint("The transaction might succeed if retried.")
 	case http.StatusBadRequest:
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)

@@ -45,7 +45,7 @@ func (g *group) anchorPlacement(r *Rules) [][]int32 {
 	}
 	placement, count := make([][]int32, r.def.Buckets()), make([]int, len(g.c.servers))
 	for b := range r.def.Buckets() {
-		segs := slices.Collect(g.c.st.PartitionSegments(anchor, b.Partition()))
+		segs := slices.Collect(g.c.st.PartitionSegments(anchor, clusterstate.BucketPartition(g.c.st.Table(anchor), b)))
 		if len(segs) == 0 {
 			return nil
 		}
@@ -80,6 +80,9 @@ func (g *group) colocate(r *Rules) bool {
 	placement := g.anchorPlacement(r)
 	if placement == nil || !g.scope.Consuming {
 		return false
+	}
+	if slices.ContainsFunc(g.items, func(it item) bool { return schema.LayoutOfPartition(it.seg.Partition) != r.def.BucketLayout }) {
+		return false // the table also has the buckets of another layout, because of a rewrite
 	}
 	incoming := make([]item, len(g.c.servers))
 	for i := range g.items {

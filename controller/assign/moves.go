@@ -122,8 +122,13 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 	out := make([][]string, 0, len(segments))
 	groups := map[groupKey]*group{}
 	var anchor [][]int32
+	placed := map[uint32][]string{} // the servers of partitions that had no segments
 	for _, seg := range segments {
 		if r.Together {
+			if ids, ok := placed[seg.Partition]; ok {
+				out = append(out, slices.Clone(ids))
+				continue
+			}
 			if all := slices.Collect(c.st.PartitionSegments(r.TableID, seg.Partition)); len(all) > 0 && len(leadOf(all).Replicas) > 0 {
 				out = append(out, slices.Clone(leadOf(all).Replicas))
 				continue
@@ -136,7 +141,7 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 			groups[key], anchor = g, g.anchorPlacement(r)
 		}
 		g.items = []item{{seg: seg, segs: 1, weight: weight(seg), remote: r.remote(seg, now)}}
-		if anchor != nil {
+		if anchor != nil && schema.LayoutOfPartition(seg.Partition) == r.def.BucketLayout {
 			g.replace(&g.items[0], anchor[schema.BucketOfPartition(seg.Partition)])
 		}
 		g.complete()
@@ -144,7 +149,7 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 		for _, s := range g.items[0].servers {
 			ids = append(ids, c.servers[s].id)
 		}
-		out = append(out, ids)
+		out, placed[seg.Partition] = append(out, ids), ids
 	}
 	return out
 }

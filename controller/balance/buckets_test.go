@@ -18,7 +18,7 @@ func (s *sim) createBucketedTable(name string, replication int, buckets schema.B
 "temporalConfig":{"keyColumns":["a"],"mode":"SYSTEM"}}`, name, replication, buckets)
 	sch := fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[{"name":"a","dataType":"INT","notNull":true}]}`, name)
 	return s.create(&pb.Table{Name: name, Type: "OFFLINE", Schema: clusterstate.MustParseSchema(sch), ConfigJson: config,
-		Temporal: true, LastBucket: uint32(buckets - 1)}, clusterstate.WritePartitions(buckets))
+		Temporal: true, LastBucket: uint32(buckets - 1)}, clusterstate.WritePartitions(0, buckets))
 }
 
 // addServers adds reliable servers in one pool.

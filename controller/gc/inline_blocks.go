@@ -72,7 +72,7 @@ func (c *Collector) uploadInlineBlocks(ctx context.Context, st *state.State) (mo
 				skipped = fmt.Errorf("table %q: %w", tab.Name, err)
 				break
 			}
-			stub := &pb.WriteBlock{TableId: b.TableId, FirstSeq: b.FirstSeq}
+			stub := &pb.WriteBlock{TableId: b.TableId, Layout: b.Layout, FirstSeq: b.FirstSeq}
 			object.Add(stub, stored)
 			stub.Location.Object = ""
 			move.Blocks = append(move.Blocks, stub)

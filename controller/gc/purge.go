@@ -86,7 +86,7 @@ func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, 
 	for other := range c.Cluster.State().Jobs() {
 		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil &&
 			slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
-			if err := c.Jobs.SetStatusAll(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
+			if err := c.Jobs.SetStatusAll(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge or rewrite of the table is in progress"); err != nil {
 				return nil, err
 			}
 		}
@@ -118,6 +118,10 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 	tab := st.Table(job.TableId)
 	if tab == nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table no longer exists"}, nil
+	}
+	var how PurgeParameters
+	if json.Unmarshal(job.Parameters, &how) == nil && tab.Temporal && how.Layout != clusterstate.LayoutID(tab) {
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the buckets of the table changed concurrently"}, nil
 	}
 	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab)}
 	seen, open, failed := map[string]bool{}, "", ""

@@ -225,12 +225,13 @@ func (mgr *Manager) Abort(ctx context.Context, a *pb.AbortLoad) (*pb.Load, error
 }
 
 // AbortIdle aborts the open loads that have been idle for longer than the load expiry.
+// The loads of a rewrite stay open for as long as its job.
 func (mgr *Manager) AbortIdle(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	limit := settings.Duration(st, settings.LoadExpiry, mgr.LoadExpiry)
 	oldest := mgr.Now().Add(-limit).UnixMicro()
 	for l := range st.Loads() {
-		if l.Status != pb.LoadStatus_LOAD_OPEN || l.TouchedMicros > oldest {
+		if l.Status != pb.LoadStatus_LOAD_OPEN || l.TouchedMicros > oldest || st.JobByNumber(l.Job).GetKind() == schema.TaskRewrite {
 			continue
 		}
 		reason := fmt.Sprintf("no activity for %v", limit)

@@ -1,9 +1,11 @@
 package placement
 
 import (
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // AssignServers chooses servers for the new partitions or segments in cmd. The leader does so before it
@@ -20,6 +22,11 @@ func (mgr *Manager) AssignServers(cmd *pb.Command) {
 		mgr.placeStaged(st, b.StageSegment)
 	case *pb.Command_StageSwap:
 		mgr.placeSwapped(st, b.StageSwap)
+	case *pb.Command_SwitchLayout:
+		if tab := st.Table(st.JobByNumber(b.SwitchLayout.Job).GetTableId()); tab.GetRewrite() != nil {
+			l := tab.Rewrite.Layout
+			b.SwitchLayout.Placements = mgr.place(st, tab, clusterstate.WritePartitions(schema.BucketLayout(l.Id), schema.Bucket(l.Buckets)))
+		}
 	case *pb.Command_EndSegment:
 		e := b.EndSegment
 		seg := st.Segment(e.GetRequest().GetSegment())

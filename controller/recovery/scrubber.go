@@ -11,12 +11,12 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // fullScrubTimePerObject stretches the interval between two checks of all objects in a large cluster.
@@ -231,7 +231,7 @@ func (s *scrubber) tablesWithLostRows(ctx context.Context) map[uint32]bool {
 		damaged[r.key] = true
 	}
 	for b := range st.Blocks() {
-		if damaged[b.Location.GetObject()] && consumed[partition{b.TableId, schema.Bucket(b.Bucket).Partition()}] < b.FirstSeq+b.Rows {
+		if damaged[b.Location.GetObject()] && consumed[partition{b.TableId, clusterstate.BlockPartition(b)}] < b.FirstSeq+b.Rows {
 			lost[b.TableId] = true
 		}
 	}

@@ -226,6 +226,10 @@ func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 		return t.beginSwap(b.BeginSwap)
 	case *pb.Command_StageSwap:
 		return t.stageSwap(b.StageSwap)
+	case *pb.Command_BeginRewriteRound:
+		return nil, t.beginRewriteRound(b.BeginRewriteRound)
+	case *pb.Command_SwitchLayout:
+		return nil, t.switchLayout(b.SwitchLayout)
 	case *pb.Command_DeleteJobs:
 		return nil, t.work.DeleteJobs(t.entry(), b.DeleteJobs)
 	case *pb.Command_RecordRefresh:

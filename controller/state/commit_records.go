@@ -1,6 +1,8 @@
 package state
 
 import (
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -80,9 +82,44 @@ func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites) error {
 			"table %q retains no history before commit %d and cannot be rolled back to commit %d",
 			tab.Name, tab.Horizon.Commit, w.Rollback)
 	}
+	if err := t.recordImport(tab, w); err != nil {
+		return err
+	}
 	for _, c := range t.bucketChanges(tab, w) {
 		t.record(c)
 	}
+	return nil
+}
+
+// recordImport enforces that the system times of a table increase: imported history precedes all other
+// writes, is in order, and lies in the past.
+func (t *tx) recordImport(tab *pb.Table, w *pb.TableWrites) error {
+	at, p := t.newCommit.GetImportedMicros(), t.Partition(tab.Id, clusterstate.WritePartition)
+	format := func(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.RFC3339Nano) }
+	switch {
+	case at == 0 && w.Rollback > 0 && p.GetImportedRows() > 0:
+		p = clone(p)
+		p.ImportedRows = 0 // ends the import
+		t.setPartition(p)
+		return nil
+	case at == 0:
+		return nil
+	case p == nil:
+		return apierr.Invalid("the first imported commit of table %q must add rows", tab.Name)
+	case t.written(tab.Id) != p.ImportedRows:
+		return apierr.Invalid("cannot import history into table %q: imports must precede all other changes to its rows", tab.Name)
+	case at <= p.ImportedMicros:
+		return apierr.Invalid("cannot import history at %s: table %q already has history up to %s", format(at), tab.Name, format(p.ImportedMicros))
+	case at > t.cmd.TimeMicros:
+		return apierr.Invalid("cannot import history at %s, which is in the future", format(at))
+	}
+	p = clone(p)
+	p.ImportedMicros = at
+	for _, b := range w.Blocks {
+		p.ImportedRows += b.Rows
+	}
+	t.setPartition(p)
+	t.record(t.emptyChange(tab, 0)) // readers find a table's imports in bucket 0
 	return nil
 }
 
@@ -124,6 +161,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 		return false, err
 	}
 	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c)
+	t.newCommit.ImportedMicros = info.ImportedMicros
 	return false, nil
 }
 

@@ -115,7 +115,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, deletes []*pb.SegmentRows) []*pb
 
 // segmentAt returns the segment that holds, or will hold, the row with the given sequence number.
 func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
-	for seg := range s.PartitionSegments(table, schema.BucketOfSeq(seq).Partition()) {
+	for seg := range s.PartitionSegments(table, s.bucketPartition(table, schema.BucketOfSeq(seq))) {
 		if seg.Load == 0 && clusterstate.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
 			found = seg
 		}

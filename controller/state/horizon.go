@@ -29,10 +29,8 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	if next == nil {
 		return nil
 	}
-	next.Number, next.Written = t.commits.Head()+1, t.NextSeq(tab.Id, 0)
-	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
-		next.OtherWritten = append(next.OtherWritten, t.NextSeq(tab.Id, b))
-	}
+	ends := t.BucketEnds(tab)
+	next.Number, next.Written, next.OtherWritten = t.commits.Head()+1, ends[0], ends[1:]
 	removal := &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid}
 	removal.Pins, removal.PartialPins = clusterstate.PinDigests(next.Pins)
 	t.recordTableChange(tab, removal)
@@ -53,7 +51,7 @@ func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 // table's bucket with segments that omit expired or erased rows.
 func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	tab := t.Table(l.TableId)
-	if !tab.GetTemporal() {
+	if !tab.GetTemporal() || len(replaced) == 0 {
 		return nil
 	}
 	gone := uint64(0)

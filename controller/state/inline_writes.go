@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Small writes are inlined in their commit (WriteBlock.data), so that they do not wait for the deep
@@ -16,7 +15,7 @@ import (
 // InlineBytes returns the total size of a table's inline blocks.
 func (s *State) InlineBytes(tab *pb.Table) (n uint64) {
 	for bucket := range clusterstate.Buckets(tab) {
-		n += s.Partition(tab.Id, bucket.Partition()).GetInlineBytes()
+		n += s.Partition(tab.Id, clusterstate.BucketPartition(tab, bucket)).GetInlineBytes()
 	}
 	return n
 }
@@ -25,7 +24,7 @@ func (s *State) InlineBytes(tab *pb.Table) (n uint64) {
 func (s *State) InlineBlocks(tab *pb.Table) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		for bucket := range clusterstate.Buckets(tab) {
-			p := s.Partition(tab.Id, bucket.Partition())
+			p := s.Partition(tab.Id, clusterstate.BucketPartition(tab, bucket))
 			if p.GetInlineBytes() == 0 {
 				continue
 			}
@@ -45,10 +44,10 @@ func (t *tx) moveInlineBlocks(c *pb.MoveInlineBlocks) {
 	for _, moved := range c.Blocks {
 		key := blockKey(moved.TableId, moved.FirstSeq)
 		b, _ := t.blocks.Get(key)
-		if len(b.GetData()) == 0 || t.CheckUpload(b.TableId, c.Object) != nil {
+		if len(b.GetData()) == 0 || b.Layout != moved.Layout || t.CheckUpload(b.TableId, c.Object) != nil {
 			continue
 		}
-		if id := schema.Bucket(b.Bucket).Partition(); p.GetTableId() != b.TableId || p.Id != id {
+		if id := clusterstate.BlockPartition(b); p.GetTableId() != b.TableId || p.Id != id {
 			if p != nil {
 				t.setPartition(p)
 			}

@@ -119,6 +119,9 @@ func (tr *jobTracker) AdvanceJob(e logEntry, c *pb.AdvanceJob) (proto.Message, e
 		return nil, apierr.Conflict("job %s was modified concurrently", j.Id)
 	}
 	j.Progress, j.Done, j.Total, j.Error = c.Progress, c.Done, c.Total, c.Error
+	if len(c.Parameters) > 0 {
+		j.Parameters = c.Parameters
+	}
 	switch c.Status {
 	case pb.JobStatus_JOB_STATUS_UNSPECIFIED, pb.JobStatus_JOB_RUNNING:
 		tr.setJob(e, j)

@@ -62,9 +62,12 @@ func (t *tx) sealConsuming(tab *pb.Table, skipStream bool) (awaited []string) {
 // position of each write partition. All rows written with SQL must already be sealed.
 func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
 	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id, 0)}
+	if clusterstate.LayoutID(tab) > 0 { // out.Written has only the stream offsets
+		out.OtherWritten = []*pb.Partition{s.Partition(tab.Id, clusterstate.BucketPartition(tab, 0))}
+	}
 	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
 		if next := s.writeSegment(tab.Id, b); next != nil {
-			out.OtherWritten, out.OtherNext = append(out.OtherWritten, s.Partition(tab.Id, b.Partition())), append(out.OtherNext, next)
+			out.OtherWritten, out.OtherNext = append(out.OtherWritten, s.Partition(tab.Id, next.Partition)), append(out.OtherNext, next)
 		}
 	}
 	if tab.Temporal {
@@ -91,6 +94,9 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	tab := s.Table(seal.TableId)
 	if tab == nil {
 		return nil, apierr.NotFound("the table was dropped concurrently")
+	}
+	if clusterstate.CurrentLayout(tab).GetIndex() > seal.Index {
+		return nil, apierr.Conflict("the buckets of table %q changed concurrently: retry the request", tab.Name)
 	}
 	m, err := s.singleManifest(tab, seal)
 	if offline := s.Counterpart(tab); err == nil && offline != nil {
@@ -130,6 +136,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 		SchemaHistory: tab.SchemaHistory,
 		Lineage:       clusterstate.Lineage(tab),
 		LastBucket:    tab.LastBucket,
+		Layouts:       tab.Layouts,
 	}}
 	if tab.Temporal {
 		m.Table.Temporal, m.Table.Horizon = true, withoutHolds(seal.Horizon)
@@ -301,6 +308,10 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 		old.ReplacedIndex = 0 // the manifest may come from a cluster with another log
 	}
 	tab.Lineage, tab.Ancestors, tab.Horizon, tab.Boundary, tab.TaskWatermarks = from.Lineage, from.Ancestors, from.Horizon, from.Boundary, from.TaskWatermarks
+	tab.Layouts = clone(from).Layouts
+	for _, l := range tab.Layouts {
+		l.Index = 0
+	}
 	tab.DuplicateKeysAccepted = from.DuplicateKeysAccepted
 	if GuardsKeys(from.Pause) { // the manifest has the added partitions, so discovery would not pause the table again
 		tab.Pause = from.Pause

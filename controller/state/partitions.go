@@ -5,8 +5,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // proposePartitions registers new stream partitions. It opens a consuming segment for each one,
@@ -19,6 +21,9 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 		return nil, apierr.NotFound("table with id %d does not exist", r.GetTableId())
 	}
 	for _, p := range r.Partitions {
+		if schema.IsWritePartition(p.Id) && schema.LayoutOfPartition(p.Id) != clusterstate.LayoutID(tab) {
+			continue // the proposer has missed a rewrite
+		}
 		if old := t.Partition(tab.Id, p.Id); old != nil {
 			t.changePartition(old, p)
 			continue

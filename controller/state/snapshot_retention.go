@@ -43,7 +43,7 @@ func (t *tx) expireSnapshotsOf(seg *pb.Segment) {
 }
 
 // written returns the total number of rows ever committed to a table's write partitions. The number
-// only grows, so conflict checks use it as the table's version.
+// only grows until the layout changes, so conflict checks use it as the table's version.
 func (s *State) written(tableID uint32) (rows uint64) {
 	for b := range clusterstate.Buckets(s.Table(tableID)) {
 		rows += s.NextSeq(tableID, b) - b.FirstSeq()

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Tasks rewrite segments. A task is a job whose parameters list its subtasks, and each attempt at a
@@ -257,6 +258,9 @@ func (t *tx) checkSwapReady(l *pb.Load) error {
 	}
 	if job := t.JobByNumber(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
 		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, JobStatusName(job.GetStatus()))
+	}
+	if t.JobByNumber(l.Job).Kind == schema.TaskRewrite && t.cmd.GetSwitchLayout() == nil {
+		return apierr.Conflict("load %d belongs to a rewrite, which commits all of its loads together", l.Id)
 	}
 	if !l.Built {
 		return apierr.Conflict("cannot commit load %d: its subtask is still in progress", l.Id)

@@ -5,6 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
@@ -111,8 +113,30 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 		}
 	}
 	tab.UniqueKey = c.UniqueKey
+	if c.AddsVersioning {
+		if err := t.addVersioning(tab); err != nil {
+			return nil, err
+		}
+	}
 	t.define(tab, c.Change)
 	return tab, nil
+}
+
+// addVersioning makes a table temporal. Its rows belong to no commit, so they are retired, and the
+// transaction writes them again. A table that is temporal already can gain a period until its first row.
+func (t *tx) addVersioning(tab *pb.Table) error {
+	if tab.Temporal {
+		if t.nextPosition(tab) == clusterstate.Layouts(tab)[0].Position {
+			return nil
+		}
+		return api.Errorf(api.ErrUnsupported.Code,
+			"cannot add a period to table %q, because that would change the meaning of its history; use ADD PERIOD before ADD SYSTEM VERSIONING", tab.Name)
+	}
+	t.truncate(t.Table(tab.Id))
+	t.expireSnapshots(tab.Id)
+	tab.Temporal = true
+	tab.Layouts = []*pb.BucketLayout{{Buckets: uint32(clusterstate.Buckets(tab)), Position: t.written(tab.Id)}}
+	return nil
 }
 
 // applySchema sets the table's schema, and keeps the old version for the existing segments.

@@ -3,6 +3,7 @@ package state
 import (
 	"iter"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -134,7 +135,7 @@ func (i Interest) others(s watchedState) func(yield func(*pb.Segment) bool) {
 
 // blockPartition returns a dummy segment that identifies the partition of b.
 func blockPartition(b *pb.WriteBlock) *pb.Segment {
-	return &pb.Segment{TableId: b.TableId, Partition: schema.Bucket(b.Bucket).Partition()}
+	return &pb.Segment{TableId: b.TableId, Partition: clusterstate.BlockPartition(b)}
 }
 
 // blocks iterates over the blocks of SQL-written rows in the partitions that the watching server

@@ -45,7 +45,7 @@ func (s *State) BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBloc
 // NextSeq returns the sequence number that the next row written to a bucket (write partition) will
 // get.
 func (s *State) NextSeq(tableID uint32, b schema.Bucket) uint64 {
-	return clusterstate.NextSeq(b, s.Partition(tableID, b.Partition()))
+	return clusterstate.NextSeq(b, s.Partition(tableID, s.bucketPartition(tableID, b)))
 }
 
 // commitWrites atomically publishes the writes of transactions. It is idempotent.
@@ -89,6 +89,9 @@ func (t *tx) write(w *pb.TableWrites) error {
 	}
 	if w.Horizon != nil {
 		return t.moveHorizon(tab, w.Horizon)
+	}
+	if err := t.checkNotSwitching(tab, w); err != nil {
+		return err
 	}
 	if err := checkReferrersKnown(tab, w); err != nil {
 		return err
@@ -163,17 +166,22 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		return err
 	}
 	changed := make([]*pb.Partition, clusterstate.Buckets(tab))
-	changed[0] = first
+	if clusterstate.LayoutID(tab) == 0 {
+		changed[0] = first
+	} else if len(w.OffsetRanges) > 0 {
+		changed = append(changed, first)
+	}
 	for _, in := range w.Blocks {
 		if err := t.checkBlock(tab, in); err != nil {
 			return err
 		}
 		bucket := schema.Bucket(in.Bucket)
 		if changed[bucket] == nil {
-			changed[bucket] = clone(t.Partition(tab.Id, bucket.Partition()))
+			changed[bucket] = clone(t.Partition(tab.Id, clusterstate.BucketPartition(tab, bucket)))
 		}
 		p, b := changed[bucket], clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, clusterstate.NextSeq(bucket, p), t.cmd.TimeMicros
+		b.Layout = uint32(clusterstate.LayoutID(tab))
 		b.KeyHashes = nil // the commit log keeps its own copy for conflict detection
 		if p.Written = b.FirstSeq + b.Rows; schema.BucketOfSeq(p.Written) != bucket {
 			return apierr.Invalid("bucket %d of table %q has run out of row numbers", bucket, tab.Name)
@@ -203,10 +211,10 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 // rows are in this log entry, or in an object that cannot have been deleted.
 func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock) error {
 	switch {
-	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, schema.Bucket(b.Bucket).Partition()).GetOpened():
-		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)
 	case b.SchemaVersion > tab.SchemaVersion || b.SchemaVersion+tab.WritableOldVersions < tab.SchemaVersion:
 		return columnsModified(tab)
+	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, clusterstate.BucketPartition(tab, schema.Bucket(b.Bucket))).GetOpened():
+		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)
 	case len(b.Data) > 0:
 		return nil
 	case b.Location == nil:
@@ -218,7 +226,7 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock) error {
 // releaseBlocks removes the write blocks that hold a segment's rows. They are no longer needed once
 // the segment is in the deep store or has been deleted.
 func (t *tx) releaseBlocks(seg *pb.Segment) {
-	if !schema.IsWritePartition(seg.Partition) || seg.Load != 0 {
+	if seg.Partition != t.bucketPartition(seg.TableId, schema.BucketOfPartition(seg.Partition)) || seg.Load != 0 {
 		return
 	}
 	to := seg.FirstSeq + seg.Rows
@@ -243,7 +251,7 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 		t.blocks.Delete(blockKey(b.TableId, b.FirstSeq))
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_WriteBlock{WriteBlock: b}})
 	}
-	if p := t.Partition(tableID, schema.BucketOfSeq(from).Partition()); held > 0 && p != nil {
+	if p := t.Partition(tableID, t.bucketPartition(tableID, schema.BucketOfSeq(from))); held > 0 && p != nil {
 		p = clone(p)
 		p.InlineBytes -= held
 		t.setPartition(p)
@@ -281,7 +289,7 @@ func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.Partitio
 
 // writeSegment returns the consuming segment that receives a bucket's SQL writes, or nil.
 func (s *State) writeSegment(tableID uint32, b schema.Bucket) *pb.Segment {
-	for seg := range s.segments.PendingIn(tableID, b.Partition()) {
+	for seg := range s.segments.PendingIn(tableID, s.bucketPartition(tableID, b)) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			return seg
 		}
@@ -311,6 +319,11 @@ func (t *tx) sealWrites(tab *pb.Table, reason string) {
 // endWritten seals a segment that receives SQL writes at the last committed row, and opens its
 // successor.
 func (t *tx) endWritten(tab *pb.Table, seg *pb.Segment, reason string) {
+	t.openNext(tab, t.endAtLastRow(tab, seg, reason), 0, &pb.EndSegmentRequest{})
+}
+
+// endAtLastRow is like endWritten, but returns the ended segment instead of opening a successor.
+func (t *tx) endAtLastRow(tab *pb.Table, seg *pb.Segment, reason string) *pb.Segment {
 	written := t.NextSeq(tab.Id, schema.BucketOfPartition(seg.Partition))
 	ended := clone(seg)
 	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
@@ -322,7 +335,7 @@ func (t *tx) endWritten(tab *pb.Table, seg *pb.Segment, reason string) {
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, reason
 	t.setSegment(ended)
 	t.clearStop(ended)
-	t.openNext(tab, ended, 0, &pb.EndSegmentRequest{})
+	return ended
 }
 
 // truncate retires all rows of a table. Sequence numbers continue in a new segment.

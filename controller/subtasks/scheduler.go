@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Config holds the dependencies of Scheduler. Options are documented in controller.Config.
@@ -236,6 +237,9 @@ func (s *Scheduler) Step(ctx context.Context, st *state.State, job *pb.Job) (*pb
 		if err := s.failAttempt(ctx, l, reason); err != nil {
 			return nil, err
 		}
+	}
+	if job.Kind == schema.TaskRewrite {
+		return s.stepRewrite(ctx, st, job, plan)
 	}
 	for l := range st.JobLoads(job.Number) {
 		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Built {

@@ -30,6 +30,8 @@ type ChangeOptions struct {
 	// rowsValidated means that the broker has checked the existing rows, so columns may become
 	// notNull.
 	rowsValidated bool
+	// addsVersioning means that the table becomes temporal, and that the broker writes its rows again.
+	addsVersioning bool
 	// Restore allows the schema to have columns that were dropped, which makes their data visible
 	// again.
 	Restore bool
@@ -112,6 +114,9 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, old, next *schema.Schema, cfg
 			dropped = append(dropped, f.Name)
 			continue
 		}
+		if o.addsVersioning {
+			f.Missing = ""
+		}
 		if o.rowsValidated {
 			f.NotNull = next.Fields[at].NotNull
 		}
@@ -120,6 +125,9 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, old, next *schema.Schema, cfg
 		}
 		if err := pinotconf.CheckField(&f, &next.Fields[at]); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
+		}
+		if now := next.Fields[at].Type; schema.Rescales(f.Type, now) && !cfg.Model().Versioned() {
+			return apierr.Conflict("schema %q: cannot change column %q from %s to %s: the rows must be rewritten", next.Name, f.Name, f.Type, now)
 		}
 		if err := cfg.CheckComparisonType(next.Fields[at].Name, f.Type, next.Fields[at].Type); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
@@ -271,11 +279,15 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		return nil, err
 	}
 	o.renamed = d.Schema.RenamedSince(old)
+	if o.addsVersioning {
+		def.Config.Temporal = d.Config.Temporal // exempts it from the checks of a changed config
+	}
 	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
 		return nil, err
 	}
 	cmd := &pb.ChangeTable{
 		TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated, UniqueKey: d.Config.UniqueKey,
+		AddsVersioning: o.addsVersioning,
 	}
 	cmd.NewIngestion = changesIngestion(o.withNewColumns(def), d.Config)
 	if other := mgr.Cluster.State().Counterpart(tab); other != nil && o.Other != nil {
@@ -286,7 +298,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		cmd.NewIngestion = cmd.NewIngestion || changesIngestion(o.withNewColumns(counterpart), o.Other.Config)
 	}
 	switch {
-	case !clusterstate.SameSchema(tab.Schema, d.Stored) || repartitions(def, d) || cmd.NewIngestion:
+	case !clusterstate.SameSchema(tab.Schema, d.Stored) || repartitions(def, d) || cmd.NewIngestion || o.addsVersioning:
 		cmd.Schema = d.Stored
 		cmd.AppendsColumns = !o.rowsValidated && !o.Restore && jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) && def.OnlyGainsColumns(d.Schema)
 	case o.name != "" || !sameDocument(tab.Schema, d.Stored):

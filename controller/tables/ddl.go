@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // ddlChecker validates DDL commands in sequence, applying each to a private copy of the state.
@@ -168,8 +169,34 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 		}
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
-	o := ChangeOptions{AllowDrop: true, rowsValidated: c.Validated, Description: cmp.Or(c.Change, "altered")}
+	o := ChangeOptions{AllowDrop: true, rowsValidated: c.Validated, addsVersioning: c.AddsVersioning, Description: cmp.Or(c.Change, "altered")}
 	return d.redefine(ctx, tab, def, o)
+}
+
+// PlanRewrite validates a change of a table's buckets. It returns the new layout, or nil for a no-op.
+func (mgr *Manager) PlanRewrite(c *pb.ChangeTable) (*pb.Table, *pb.BucketLayout, error) {
+	tab := mgr.Cluster.State().Table(c.TableId)
+	if tab.GetVersion() != c.ExpectedVersion {
+		return nil, nil, apierr.Conflict("the table was modified concurrently")
+	}
+	old, err := clusterstate.DecodeTable(tab)
+	if err != nil {
+		return nil, nil, err
+	}
+	next, err := mgr.Define(tab.GetSecrets(), c.ConfigJson, tab.Schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	layout := clusterstate.DeclaredLayout(&schema.Table{Schema: old.Schema, Config: next.Config})
+	switch upsert, dedup := old.Config.Upsert, old.Config.Dedup; {
+	case proto.Equal(layout, clusterstate.DeclaredLayout(old)):
+		return tab, nil, nil
+	case !old.Model().Versioned() || !old.Source().AcceptsSQL():
+		err = api.Errorf(api.ErrUnsupported.Code, "only temporal and upsert tables that accept SQL writes can change their buckets")
+	case upsert != nil && upsert.TTL+upsert.DeletedTTL > 0, dedup != nil && dedup.TTL > 0:
+		err = api.Errorf(api.ErrUnsupported.Code, "a table with a key TTL cannot change its buckets, because its keys expire by the other rows of their bucket")
+	}
+	return tab, layout, err
 }
 
 // redefine validates a table change and returns the command to propose. It converts conflict errors

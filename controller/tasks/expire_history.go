@@ -67,7 +67,7 @@ func expiryWatermarkKey(b schema.Bucket) string {
 // Uploaded segments beyond written are included too. Whenever history is removed, the commit log
 // records a digest of all rows below some sequence number, and that number must never decrease.
 func durablePrefix(st *state.State, table uint32, b schema.Bucket, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
-	for seg := range st.PartitionSegments(table, b.Partition()) {
+	for seg := range st.PartitionSegments(table, clusterstate.BucketPartition(st.Table(table), b)) {
 		switch {
 		case !clusterstate.Visible(seg):
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE && seg.FirstSeq >= written:

@@ -53,6 +53,8 @@ type Plan struct {
 	// Settings is the config used for planning.
 	Settings schema.TaskConfig `json:"settings,omitempty"`
 	Subtasks []Subtask         `json:"subtasks"`
+	// Layout is the target of a rewrite.
+	Layout *pb.BucketLayout `json:"layout,omitempty"`
 }
 
 // Scope is the input of Type.Plan.

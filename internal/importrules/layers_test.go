@@ -37,7 +37,7 @@ var layers = map[string][]string{
 		"sqlbind costmodel", "rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
 	},
 	"server": {
-		"transform expiry metrics servertest", "load instance pushed", "minion segstore peer",
+		"transform expiry metrics servertest", "load instance pushed rebucket", "minion segstore peer",
 		"pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",
 	},
 }

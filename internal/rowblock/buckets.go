@@ -2,6 +2,7 @@ package rowblock
 
 import (
 	"math/bits"
+	"slices"
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
@@ -33,6 +34,15 @@ func BucketsOf(keys *column.Batch, buckets schema.Bucket) []schema.Bucket {
 		out[i] = schema.Bucket(b)
 	}
 	return out
+}
+
+// BucketsOfKeys is like BucketsOf, but keys has the columns of t.VersionKey.
+func BucketsOfKeys(t *schema.Table, keys *column.Batch) []schema.Bucket {
+	hashed := &column.Batch{N: keys.N}
+	for _, name := range t.BucketKey() {
+		hashed.Cols = append(hashed.Cols, keys.Cols[slices.Index(t.VersionKey(), name)])
+	}
+	return BucketsOf(hashed, t.Buckets())
 }
 
 // SplitByKey divides rows, which have the columns of t, by their bucket, and preserves their order.

@@ -16,7 +16,7 @@ import (
 // KeyColumns returns the key columns of rows of a temporal or upsert table, without copying them.
 func KeyColumns(t *schema.Table, rows *column.Batch) *column.Batch {
 	keys := &column.Batch{N: rows.N}
-	for _, name := range t.BucketKey() {
+	for _, name := range t.VersionKey() {
 		keys.Cols = append(keys.Cols, rows.Cols[t.Schema.Index(name)])
 	}
 	return keys

@@ -66,6 +66,9 @@ func Widens(from, to Type) bool {
 	if from.List != to.List {
 		return false
 	}
+	if Rescales(from, to) {
+		return true
+	}
 	if from.ID == to.ID && (from.ID == TypeChar || from.ID == TypeBit) {
 		// char(n) and bit(n) values have exactly length n, so these types cannot be widened.
 		return from == to
@@ -75,6 +78,23 @@ func Widens(from, to Type) bool {
 		return wider && (to.Precision == 0 || from.Precision != 0 && from.Scale == to.Scale && from.Precision <= to.Precision)
 	}
 	return slices.Contains(widenings[from.ID], to.ID) && to.Precision == 0 && to.Length == 0
+}
+
+// integerDigits holds the number of decimal digits that each integer type needs.
+var integerDigits = map[TypeID]int{TypeInt16: 5, TypeInt32: 10, TypeInt64: 19}
+
+// Rescales reports whether to is a numeric(p, s) that holds every value of from, which is an integer
+// type or a numeric with a smaller scale. Equal values of the two types are stored differently, even
+// if the types have the same Kind.
+func Rescales(from, to Type) bool {
+	if to.ID != TypeNumeric || to.Precision == 0 {
+		return false
+	}
+	room := int(to.Precision) - int(to.Scale)
+	if digits, ok := integerDigits[from.ID]; ok {
+		return digits <= room
+	}
+	return from.ID == TypeNumeric && from.Precision != 0 && from.Scale < to.Scale && int(from.Precision)-int(from.Scale) <= room
 }
 
 // OnlyGainsColumns reports whether next differs from the table's schema only by appended columns in

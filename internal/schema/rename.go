@@ -24,15 +24,18 @@ const (
 type ExpressionRenamer func(text string, kind ExpressionKind, names map[string]string) (string, error)
 
 // Renamed returns a copy of the config with new column names in TimeColumn, ArrivalColumns,
-// Temporal and Ingestion. names maps new names to old ones.
+// BucketKey, Temporal and Ingestion. names maps new names to old ones.
 func (c *TableConfig) Renamed(names map[string]string) *TableConfig {
 	if len(names) == 0 {
 		return c
 	}
 	out := *c
 	out.ArrivalColumns, out.Temporal = slices.Clone(c.ArrivalColumns), c.Temporal.Renamed(names)
-	out.Ingestion = c.Ingestion.Renamed(names)
+	out.Ingestion, out.BucketKey = c.Ingestion.Renamed(names), slices.Clone(c.BucketKey)
 	for now, was := range names {
+		if i := slices.Index(c.BucketKey, was); i >= 0 {
+			out.BucketKey[i] = now
+		}
 		if c.TimeColumn == was {
 			out.TimeColumn = now
 		}

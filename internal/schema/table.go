@@ -22,6 +22,9 @@ const (
 // Table is a table as the cluster knows it: identity, schema and config. A
 // Table is immutable once published; a change makes a new Version.
 type Table struct {
+	// BucketLayout identifies the write partitions that hold the buckets.
+	BucketLayout BucketLayout `json:",omitempty"`
+
 	// ID is assigned by the controller and never reused.
 	ID      uint32
 	Version uint32
@@ -156,6 +159,8 @@ type TableConfig struct {
 	Hourly bool `json:",omitzero"`
 	// Buckets is the number of write partitions; 0 means 1. See Bucket.
 	Buckets int `json:",omitempty"`
+	// BucketKey lists the key columns whose hash selects a row's bucket. Empty means all of them.
+	BucketKey []string `json:",omitempty"`
 	// UniqueKey enforces the primary key. It applies only to tables written by SQL.
 	UniqueKey bool `json:",omitempty"`
 	// Upsert and Dedup handle rows with an existing primary key. If both are nil, all rows are

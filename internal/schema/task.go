@@ -20,6 +20,7 @@ const (
 	TaskOrphans           = "OrphanDeletionTask"
 	TaskExpireHistory     = "ExpireHistoryTask" // purges the expired history of temporal tables
 	TaskErase             = "EraseTask"         // removes the rows of keys that were erased with ERASE
+	TaskRewrite           = "RewriteLayoutTask" // copies the rows of a temporal or upsert table to other buckets
 	TaskReencrypt         = "ReencryptTask"     // rewrites segments whose encryption differs from the config
 )
 

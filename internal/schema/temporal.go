@@ -116,7 +116,7 @@ func sameKeys(a, b Type) bool {
 		return is == KindFloat32 || is == KindFloat64
 	default:
 		// Changing a char(n) column changes the blank padding of its values.
-		return is == a.Kind() && (a == b || a.ID != TypeChar)
+		return is == a.Kind() && (a == b || a.ID != TypeChar) && !Rescales(a, b)
 	}
 }
 

@@ -17,7 +17,7 @@ func Comparable(t Type) bool {
 func CheckKey(old, next *Schema) error {
 	same := func(oldName, nextName string) bool {
 		was, is := &old.Fields[old.Index(oldName)], &next.Fields[next.Index(nextName)]
-		return was.ID == is.ID && was.Type.Kind() == is.Type.Kind()
+		return was.ID == is.ID && (was.Type.IsInteger() && is.Type.IsInteger() || was.Type.Kind() == is.Type.Kind() && !Rescales(was.Type, is.Type))
 	}
 	if !slices.EqualFunc(old.PrimaryKey, next.PrimaryKey, same) {
 		return errors.New("cannot change the primary key or the types of its columns, because existing rows were deduplicated by that key; create a new table")
@@ -30,7 +30,7 @@ func CheckKey(old, next *Schema) error {
 // and floats differently.
 func (c *TableConfig) CheckComparisonType(column string, from, to Type) error {
 	compared := c.Upsert != nil && c.Upsert.ComparedBy(column) || c.Dedup != nil && c.Dedup.Time == column
-	if compared && from.IsInteger() && !to.IsInteger() {
+	if compared && (from.IsInteger() && !to.IsInteger() || Rescales(from, to)) {
 		return fmt.Errorf("cannot change column %q from %s to %s because it determines the order of rows with the same key", column, from, to)
 	}
 	return nil

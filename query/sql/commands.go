@@ -9,9 +9,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
-// CommitClause holds the options of COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n, which may
-// appear in any order.
+// CommitClause holds the options of COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n
+// IMPORTED AT 'time', which may appear in any order.
 type CommitClause struct {
+	// ImportedAt is the original system time of imported history, or nil.
+	ImportedAt *string
+
 	Message, Token string
 	HasHead        bool
 	Head           uint64
@@ -42,6 +45,9 @@ func commitClause(s *source, toks []token, i int) (int, error) {
 		case s.is(toks, k, "token") && text:
 			c.Token = s.literal(toks[k+1])
 			k += 2
+		case s.is(toks, k, "imported") && s.is(toks, k+1, "at") && k+2 < len(toks) && toks[k+2].kind == tokString:
+			c.ImportedAt = new(s.literal(toks[k+2]))
+			k += 3
 		case s.is(toks, k, "if") && s.is(toks, k+1, "head"):
 			n, next, err := s.count(toks, k+2)
 			if err != nil {
@@ -122,6 +128,7 @@ type Command struct {
 	PartitionBy []PartitionTerm
 	Mask        *MaskClause // set by CREATE MASK and DROP MASK
 	Segments    []string    // set by FREEZE SEGMENTS
+	Versioning  *Versioning // set by ALTER TABLE … ADD SYSTEM VERSIONING and ADD PERIOD
 }
 
 // Retention holds the clause RETAIN SYSTEM_TIME 'period' VALID_TIME 'period'. A field is nil if its

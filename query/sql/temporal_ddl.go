@@ -279,7 +279,7 @@ func (s *source) partitionBy(toks []token, i int, terms *[]PartitionTerm) (int, 
 	return i + 1, nil
 }
 
-// alterTemporal parses ALTER TABLE … RETAIN … and ALTER TABLE … PARTITION BY (…), which
+// alterTemporal parses ALTER TABLE with RETAIN, PARTITION BY, ADD SYSTEM VERSIONING or ADD PERIOD, which
 // PostgreSQL's grammar lacks.
 func alterTemporal(s *source, toks []token, i int) (int, error) {
 	if !s.begins(toks, i) || !s.is(toks, i+1, "table") {
@@ -291,7 +291,8 @@ func alterTemporal(s *source, toks []token, i int) (int, error) {
 	}
 	_, clause := s.dotted(toks, at)
 	partitions := s.is(toks, clause, "partition") && s.is(toks, clause+1, "by")
-	if !partitions && !s.is(toks, clause, "retain") {
+	adds := s.is(toks, clause, "add") && (s.follows(toks, clause, "system", "versioning") || s.follows(toks, clause, "period", "for"))
+	if !partitions && !adds && !s.is(toks, clause, "retain") {
 		return 0, nil
 	}
 	return command("ALTER TABLE", []string{"table"}, func(s *source, toks []token, _ int, c *Command) (int, error) {
@@ -299,9 +300,31 @@ func alterTemporal(s *source, toks []token, i int) (int, error) {
 		switch {
 		case err != nil:
 			return next, err
+		case adds:
+			return s.addVersioning(toks, next, c)
 		case partitions:
 			return s.partitionBy(toks, next, &c.PartitionBy)
 		}
 		return s.retain(toks, next, &c.Retain)
 	})(s, toks, i)
+}
+
+// addVersioning parses ADD SYSTEM VERSIONING or ADD PERIOD FOR name (from, to) at token i.
+func (s *source) addVersioning(toks []token, i int, c *Command) (next int, err error) {
+	c.Versioning, next = &Versioning{At: toks[i].start}, i+3
+	if s.is(toks, i+1, "period") {
+		if s.is(toks, i+3, "system_time") {
+			return 0, sqlerr.Unsupported("ALTER TABLE … ADD PERIOD FOR SYSTEM_TIME").At(toks[i].start).
+				WithHint("Use ADD SYSTEM VERSIONING, and read the system time from _sys_from and _sys_to.")
+		}
+		if i+4 >= len(toks) || toks[i+4].kind != '(' || s.nameAt(toks, i+3) == "" {
+			return 0, sqlerr.New(sqlerr.SyntaxError, "ADD PERIOD FOR requires a name and a list of two columns").At(toks[i].start)
+		}
+		next = s.closed(toks, i+4)
+		_, err = s.versionedPart(toks[:next], i+1, c.Versioning)
+	}
+	if err == nil && next < len(toks) && toks[next].kind == ',' {
+		err = s.unsupportedAlter(toks[i], "SYSTEM VERSIONING or PERIOD")
+	}
+	return next, err
 }

@@ -1,8 +1,6 @@
 package sql
 
 import (
-	"strings"
-
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -40,6 +38,10 @@ func unsupportedRowTime(s *source, toks []token, i int) (int, error) {
 }
 
 func (s *source) unsupportedAlter(action token, what string) error {
-	return sqlerr.Unsupported("ALTER TABLE … " + strings.ToUpper(s.text[action.start:action.end]) + " " + what).At(action.start).
+	if isWord(s.text, action, "add") {
+		return sqlerr.Unsupported("ADD " + what + " in this form").At(action.start).
+			WithHint("Use a separate ALTER TABLE, without IF EXISTS and without other subcommands.")
+	}
+	return sqlerr.Unsupported("ALTER TABLE … DROP " + what).At(action.start).
 		WithHint("Create a new table with the required definition, and copy the rows into it.")
 }

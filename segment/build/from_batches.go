@@ -21,6 +21,7 @@ type Builder struct {
 	cfg  Config
 	cols []*accumulator
 	n    int
+	seqs []int64 // see Number
 }
 
 // NewBuilder returns an empty Builder.
@@ -71,6 +72,10 @@ func (b *Builder) Add(batch *column.Batch) error {
 	b.n += batch.N
 	return nil
 }
+
+// Number assigns ascending sequence numbers to the next rows. It must cover all rows or none. Without
+// it, the rows are numbered consecutively.
+func (b *Builder) Number(seqs []int64) { b.seqs = append(b.seqs, seqs...) }
 
 // Write writes the rows as a segment, as Segment does. The Builder must not be used afterwards.
 func (b *Builder) Write(ctx context.Context, fsys vfs.FS, path string) (Result, error) {
@@ -207,7 +212,12 @@ type builderSource struct{ b *Builder }
 
 func (s builderSource) rows() int { return s.b.n }
 
-func (s builderSource) seqs() ([]int64, error) { return nil, nil }
+func (s builderSource) seqs() ([]int64, error) {
+	if n := len(s.b.seqs); n == 0 || s.b.seqs[n-1] == int64(s.b.cfg.Meta.FirstSeq)+int64(n-1) {
+		return nil, nil
+	}
+	return s.b.seqs, nil
+}
 
 // load returns a column. It copies the ids, because the build modifies them and loads the sort
 // column twice.

@@ -48,7 +48,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 		if rows.From >= to {
 			break
 		}
-		if d.count(rows.From, to) == to-rows.From {
+		if d.count(rows.From, to) == to-rows.From && !t.Moved(c.Number) {
 			continue // none of this commit's rows is removed
 		}
 		if version := t.SchemaAt(c.Number); d.def == nil || d.def.Schema.Version != version {
@@ -234,14 +234,36 @@ func (d *digester) gather(from, to uint64) {
 // read fetches rows using the schema of their commit.
 func (d *digester) read(rows []row) (*column.Batch, error) {
 	out := &column.Batch{N: len(rows)}
+	rows, order := inStorageOrder(rows)
 	for i := range d.def.Schema.Fields {
 		v, err := d.readColumn(&d.def.Schema.Fields[i], rows)
 		if err != nil {
 			return nil, err
 		}
+		if order != nil {
+			stored := v
+			v = column.New(stored.Type, len(order))
+			for _, at := range order {
+				v.AppendFrom(stored, at)
+			}
+		}
 		out.Cols = append(out.Cols, v)
 	}
 	return out, nil
+}
+
+// inStorageOrder sorts rows by segment and document, so that each segment is read in one call. order
+// holds the new index of each row, or is nil if no row has moved.
+func inStorageOrder(rows []row) (sorted []row, order []int) {
+	compare := func(a, b row) int { return cmp.Or(cmp.Compare(a.of, b.of), cmp.Compare(a.doc, b.doc)) }
+	if slices.IsSortedFunc(rows, compare) {
+		return rows, nil
+	}
+	sorted, order = slices.SortedFunc(slices.Values(rows), compare), make([]int, len(rows))
+	for i, r := range rows {
+		order[i], _ = slices.BinarySearchFunc(sorted, r, compare)
+	}
+	return sorted, order
 }
 
 func (d *digester) readColumn(f *schema.Field, rows []row) (*column.Vector, error) {
@@ -287,7 +309,7 @@ func (d *digester) extend(v *column.Vector, f *schema.Field, rows []row) error {
 	if err := col.Gather(docs, part); err != nil {
 		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, f.Name, err)
 	}
-	if part.Kind() != v.Kind() {
+	if part.Kind() != v.Kind() || schema.Rescales(f.Type, part.Type) || schema.Rescales(part.Type, f.Type) {
 		if part = convertExactly(part.Flatten(), f.Type); part == nil {
 			return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, f.Name, errColumnType)
 		}

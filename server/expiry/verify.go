@@ -122,7 +122,7 @@ func VerifyBeforeRemoval(
 	}
 	return v.verify(ctx, commits, end, func(r rowRange) (bool, error) {
 		to := min(r.EndSeq, end)
-		return r.FirstSeq < to && after.count(r.FirstSeq, to) != to-r.FirstSeq, nil
+		return r.FirstSeq < to && (clusterstate.Moved(t, r.commit) || after.count(r.FirstSeq, to) != to-r.FirstSeq), nil
 	})
 }
 
@@ -132,26 +132,23 @@ func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 	// A removal is the record of rows that were expired or erased. Only the latest one is needed,
 	// because it has digests of the remaining rows of all commits that have lost rows.
 	var removal *pb.Removal
+	positions := clusterstate.NewRowPositions(v.Table)
 	for c, err := range commits {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
 		v.head = c.Number
-		for _, tc := range c.Tables {
-			if schema.BucketOfSeq(tc.FirstSeq) != v.Bucket || !clusterstate.OwnCommit(v.Table, tc.TableId, c.Number) {
-				continue
-			}
-			r := rowRange{tc, c.Number}
-			if tc.Removal.GetRows() > 0 {
-				removal = tc.Removal
-			}
-			selected, err := selects(r)
-			if err == nil && selected {
-				err = v.checkBlocks(r, end)
-			}
-			if err != nil {
-				return err
-			}
+		r := rowRange{clusterstate.StoredRange(v.Table, positions.Entries(c), v.Bucket), c.Number}
+		if r.TableCommit == nil {
+			continue
+		}
+		removal = cmp.Or(clusterstate.RemainderDigests(r.TableCommit), removal)
+		selected, err := selects(r)
+		if err == nil && selected {
+			err = v.checkBlocks(r, end)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return v.checkRemainders(ctx, removal, end)
@@ -177,7 +174,8 @@ func (v *RowVerifier) useSchema(version uint32) (err error) {
 // block have been removed. It adds a commit with missing rows to v.incomplete, which
 // checkRemainders verifies later.
 func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
-	if to := min(r.EndSeq, end); v.rows.count(r.FirstSeq, to) != to-r.FirstSeq {
+	moved := clusterstate.Moved(v.Table, r.commit) // the commit's other rows are in other buckets
+	if to := min(r.EndSeq, end); moved && r.FirstSeq < to || v.rows.count(r.FirstSeq, to) != to-r.FirstSeq {
 		v.incomplete = append(v.incomplete, r)
 	}
 	from := r.FirstSeq
@@ -191,7 +189,7 @@ func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
 			}
 		}
 		v.Verified += uint64(len(rows))
-		if uint64(len(rows)) == b.Rows && b.Rows > 0 {
+		if uint64(len(rows)) == b.Rows && b.Rows > 0 && !moved {
 			if err := v.checkBlock(r, b, rows); err != nil {
 				return err
 			}
@@ -283,7 +281,7 @@ func (v *RowVerifier) checkAddedColumns(commit uint64, version uint32, from, end
 // removal recorded for their remaining rows. removal may be nil.
 func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, end uint64) error {
 	const unrecorded, changed = "are incomplete, and no recorded erasure or expiry explains the missing rows",
-		"do not match the digest recorded by the last erasure or expiry"
+		"do not match the digest recorded by the last erasure, expiry or rewrite"
 	var rest []byte
 	groups := removal.GetRemainders()
 	sums, group := make([][]byte, len(groups)), 0
@@ -303,7 +301,9 @@ func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, 
 		if err != nil {
 			return fmt.Errorf("commit %d: %w", r.commit, err)
 		}
-		v.Removed += covered - r.FirstSeq - v.rows.count(r.FirstSeq, covered)
+		if !clusterstate.Moved(v.Table, r.commit) {
+			v.Removed += covered - r.FirstSeq - v.rows.count(r.FirstSeq, covered)
+		}
 		v.countUncovered(r, covered)
 		rest = rowblock.Join(rest, sum)
 		sums[group] = joinRemainder(sums[group], r.commit, sum)
@@ -342,15 +342,29 @@ const maxRemainders = 1024
 
 // groupRemainders takes one digest of remaining rows per commit, and combines consecutive digests
 // into at most maxRemainders groups, as stored in a pb.Removal.
-func groupRemainders(commits []*pb.Remainder) (groups []*pb.Remainder) {
-	for part := range slices.Chunk(commits, max(1, (len(commits)+maxRemainders-1)/maxRemainders)) {
-		g := &pb.Remainder{First: part[0].First, Last: part[len(part)-1].Last}
-		for _, c := range part {
-			g.Digest = joinRemainder(g.Digest, c.First, c.Digest)
-		}
-		groups = append(groups, g)
+func groupRemainders(commits []*pb.Remainder) []*pb.Remainder {
+	g := RemainderGroups{Span: uint64(len(commits)+maxRemainders-1) / maxRemainders}
+	for _, c := range commits {
+		g.Add(c.First, c.Digest)
 	}
-	return groups
+	return g.Groups
+}
+
+// RemainderGroups combines the digests of the remaining rows of commits, Span commits at a time.
+type RemainderGroups struct {
+	Span   uint64
+	Groups []*pb.Remainder
+	added  uint64
+}
+
+// Add adds the digest of the next commit.
+func (g *RemainderGroups) Add(commit uint64, digest []byte) {
+	if g.added%g.Span == 0 {
+		g.Groups = append(g.Groups, &pb.Remainder{First: commit})
+	}
+	g.added++
+	last := g.Groups[len(g.Groups)-1]
+	last.Last, last.Digest = commit, joinRemainder(last.Digest, commit, digest)
 }
 
 func joinRemainder(before []byte, commit uint64, digest []byte) []byte {

@@ -99,7 +99,7 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 	}
 	fragment := &plan.Fragment{
 		Leaf: leaf, NowMicros: time.Now().UnixMicro(), Consuming: []string{bucket.Segment().Name},
-		ReadWatermarks: []plan.SnapshotMark{{Partition: id.Partition(), Seq: bucket.NextSeq()}},
+		ReadWatermarks: []plan.SnapshotMark{{Partition: bucket.PartitionID(), Seq: bucket.NextSeq()}},
 	}
 	for _, seg := range t.Sorted() {
 		if clusterstate.Visible(seg) && schema.BucketOfPartition(seg.Partition) == id {

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -189,6 +191,9 @@ func (f *feeder) propose(c *pb.CommitWrites, also ...*pb.Command) (index uint64,
 		var refused *api.Error
 		if err == nil {
 			return res.Index, nil
+		}
+		if errors.Is(err, &api.Error{Code: clusterstate.CodeLayoutSwitching}) {
+			return 0, cmp.Or(f.env.View.AwaitLayoutSwitch(f.ctx, f.table.ID), errSessionObsolete)
 		}
 		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
 		if f.ctx.Err() != nil || errors.As(err, &refused) && !errors.Is(err, api.ErrUnavailable) {

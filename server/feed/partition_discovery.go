@@ -81,7 +81,7 @@ func fullyCommitted(p ingest.Partition, at *pb.StreamPosition) bool {
 
 // streamPositions returns the committed stream positions of t, which may be nil.
 func streamPositions(t *clusterview.Table) []*pb.StreamPosition {
-	return t.Bucket(0).Partition().GetStreamPositions()
+	return t.StreamState().GetStreamPositions()
 }
 
 // committedPositions returns the table's committed stream positions, keyed by partition ID.

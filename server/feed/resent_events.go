@@ -63,7 +63,7 @@ func (s *sequencer) marksOf(e *changeEvent) sourceMarks {
 		return sourceMarks{}
 	}
 	if s.marks == nil {
-		s.marks = proto.CloneOf(cmp.Or(s.f.state().Bucket(0).Partition().GetChangeMarks(), &pb.ChangeMarks{}))
+		s.marks = proto.CloneOf(cmp.Or(s.f.state().StreamState().GetChangeMarks(), &pb.ChangeMarks{}))
 	}
 	i := slices.IndexFunc(s.marks.Sources, func(m *pb.SourceMarks) bool { return m.Source == e.WAL.Source })
 	if i < 0 {

@@ -15,7 +15,7 @@ import (
 // storedVersions returns the latest row version of each key as of a cluster state. In a temporal table,
 // that is the version whose valid time has no end. The map is keyed by encoded primary key.
 func (f *feeder) storedVersions(st *clusterview.State, keys *column.Batch) (map[string]version, error) {
-	buckets := rowblock.BucketsOf(keys, f.table.Buckets())
+	buckets := rowblock.BucketsOfKeys(f.table, keys)
 	results := make([][]*column.Batch, f.table.Buckets())
 	var queries safego.Group
 	queries.SetLimit(maxBucketQueries)

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -65,15 +67,8 @@ func (w *Work) removeTemporalRows(
 	for _, seg := range w.Attempt.Replaces {
 		end = max(end, seg.FirstSeq+clusterstate.SeqCount(seg))
 	}
-	commits := clusterstate.AllCommits(st.OldCommits(), st.Commits(0), func(r *pb.CommitRun) ([]byte, error) {
-		records, err := w.m.cfg.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
-		return records.GetData(), err
-	})
-	if err := expiry.VerifyBeforeRemoval(ctx, w.Attempt.Table, commits, end, segs, gone); err != nil {
-		if errors.As(err, new(*expiry.MismatchError)) || errors.As(err, new(*expiry.MisplacedRowError)) {
-			return fmt.Errorf("%s: %w", clusterstate.RemovalRejected, err)
-		}
-		return err
+	if err := expiry.VerifyBeforeRemoval(ctx, w.Attempt.Table, w.commits(ctx, st, 0, st.Head()), end, segs, gone); err != nil {
+		return verificationError(err)
 	}
 	told, err := expiry.Digests(ctx, t, end, segs, gone)
 	if err != nil {
@@ -84,6 +79,33 @@ func (w *Work) removeTemporalRows(
 		return err
 	}
 	return w.Result(told)
+}
+
+// commits iterates over the commits in (after, last].
+func (w *Work) commits(ctx context.Context, st *clusterview.State, after, last uint64) iter.Seq2[*pb.Commit, error] {
+	records := map[uint64][]byte{} // compressed; a rewrite iterates once per bucket
+	runs := slices.DeleteFunc(slices.Clone(st.OldCommits()), func(r *pb.CommitRun) bool { return r.Last <= after })
+	all := clusterstate.AllCommits(runs, st.Commits(after), func(r *pb.CommitRun) ([]byte, error) {
+		if records[r.First] != nil {
+			return records[r.First], nil
+		}
+		res, err := w.m.cfg.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
+		records[r.First] = res.GetData()
+		return res.GetData(), err
+	})
+	return func(yield func(*pb.Commit, error) bool) {
+		all(func(c *pb.Commit, err error) bool {
+			return err == nil && c.Number <= after || c.GetNumber() <= last && yield(c, err)
+		})
+	}
+}
+
+// verificationError marks an error about tampered rows, so that the subtask is not retried.
+func verificationError(err error) error {
+	if errors.As(err, new(*expiry.MismatchError)) || errors.As(err, new(*expiry.MisplacedRowError)) {
+		return fmt.Errorf("%s: %w", clusterstate.RemovalRejected, err)
+	}
+	return err
 }
 
 // stateSyncTimeout limits the wait for the cluster view to catch up with the subtask.

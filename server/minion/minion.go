@@ -235,7 +235,7 @@ func (m *Minion) runLeaseLoop() {
 			if err != nil {
 				wait = backoff.Next()
 			} else {
-				wait = m.cfg.Poll
+				wait = m.pollInterval()
 				backoff.Reset()
 			}
 			for _, a := range res.GetAttempts() {

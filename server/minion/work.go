@@ -38,6 +38,7 @@ var executors = map[string]Executor{
 	schema.TaskMerge:         merge,
 	schema.TaskOrphans:       deleteOrphans,
 	schema.TaskPurge:         purge,
+	schema.TaskRewrite:       rewriteLayout,
 	schema.TaskRefresh:       refresh,
 
 	schema.TaskRealtimeToOffline: move,

@@ -265,7 +265,7 @@ func (part *Partition) skipGap(row uint64) uint64 {
 	var after *pb.Segment
 	for seg := range t.From(part.id.Partition, 0) {
 		switch {
-		case seg.Staged:
+		case isReplacement(t, seg):
 		case seg.FirstSeq > row:
 			if after == nil || seg.FirstSeq < after.FirstSeq {
 				after = seg

@@ -8,6 +8,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -43,7 +45,13 @@ func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
 // indexable reports whether the primary-key index may read a segment. It must skip segments that
 // are not visible yet (staged) and segments that a purge has replaced.
 func indexable(t *clusterview.Table, h *segstore.Handle, m *segment.Metadata) bool {
-	return t == nil || !t.Segment(h.Name).GetStaged() && !(h.HasFile() && ReplacedByPurge(t, m))
+	return t == nil || !isReplacement(t, t.Segment(h.Name)) && !(h.HasFile() && ReplacedByPurge(t, m))
+}
+
+// isReplacement reports whether seg is staged to replace other segments of its partition. The staged
+// segments of a rewrite have their own partitions, and are indexed before queries switch to them.
+func isReplacement(t *clusterview.Table, seg *pb.Segment) bool {
+	return seg.GetStaged() && schema.LayoutOfPartition(seg.Partition) == t.LayoutID()
 }
 
 // ReplacedByPurge reports whether a purge has replaced a sealed segment, which may therefore still

@@ -156,7 +156,7 @@ func (s *Set) rescan(t *clusterview.Table, id instance.PartitionID, from uint64)
 	resumed := spans.prefixEnd
 	spans.all = spans.prefix
 	for seg := range t.From(id.Partition, resumed) {
-		if s.extend(&spans.all, seg); seg.Sequence < from {
+		if s.extend(&spans.all, t, seg); seg.Sequence < from {
 			spans.prefix, spans.prefixEnd = spans.all, seg.Sequence+1
 		}
 	}
@@ -241,8 +241,8 @@ type partitionSpans struct {
 }
 
 // extend adds a partition's next segment to a scan.
-func (s *Set) extend(span *spanScan, seg *pb.Segment) {
-	if seg.Staged {
+func (s *Set) extend(span *spanScan, t *clusterview.Table, seg *pb.Segment) {
+	if isReplacement(t, seg) {
 		return
 	}
 	if !span.begun {

@@ -70,5 +70,5 @@ func (c *commitTimes) Micros(commit uint64) int64 {
 			return l.micros[i]
 		}
 	}
-	return cmp.Or(c.st.CommitMicros(commit), c.now)
+	return cmp.Or(c.bucket.SystemMicros(c.st, commit), c.now)
 }

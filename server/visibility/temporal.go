@@ -34,6 +34,9 @@ type temporalFilter struct {
 type bucketKey struct {
 	table  uint32
 	bucket schema.Bucket
+	layout schema.BucketLayout
+	// hasPeriod changes with ADD PERIOD. Rows that were rolled back may have left an index before that.
+	hasPeriod bool
 }
 
 type temporalTable struct {
@@ -43,7 +46,7 @@ type temporalTable struct {
 
 // find returns a bucket's index, creating it if necessary. The caller must release it.
 func (f *temporalFilter) find(def *schema.Table, bucket schema.Bucket) *temporalTable {
-	id := bucketKey{def.ID, bucket}
+	id := bucketKey{def.ID, bucket, def.BucketLayout, !def.Temporal().SystemOnly()}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	x := f.m[id]
@@ -82,7 +85,11 @@ func (f *temporalFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 // them.
 func (f *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, error) {
 	fctx, leaf, segs := in.Eval, in.Leaf, in.Segments
-	table, err := f.awaitCommits(fctx, leaf)
+	var layout schema.BucketLayout // the broker may have routed the query before or after a rewrite
+	if len(segs) > 0 {
+		layout = schema.LayoutOfPartition(segs[0].Metadata().Partition)
+	}
+	table, err := f.awaitCommits(fctx, leaf, layout)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -91,7 +98,7 @@ func (f *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, e
 	}
 	r, out := f.newRead(in, table)
 	for _, b := range r.buckets {
-		b.index = f.find(leaf.Table, b.ID)
+		b.index = f.find(table.Def, b.ID)
 	}
 	defer f.releaseIndexes(r)
 	if err := r.restrictKeys(out); err != nil {
@@ -142,6 +149,7 @@ func anyRetiredBy(t *clusterview.Table, segs []segment.Segment, micros int64) bo
 type temporalRead struct {
 	Scan
 	st      *clusterview.State
+	def     *schema.Table // has the layout of the segments
 	cols    temporal.Columns
 	buckets []*bucketRead // only the buckets that have events
 }
@@ -159,12 +167,12 @@ type bucketRead struct {
 // returns a non-temporal copy of the scan's leaf plan, to run over the row versions that those
 // queries produce.
 func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf) {
-	r := &temporalRead{Scan: in, st: f.env.View.State(), cols: temporal.ColumnsOf(in.Leaf.Table)}
+	r := &temporalRead{Scan: in, st: f.env.View.State(), def: table.Def, cols: temporal.ColumnsOf(in.Leaf.Table)}
 	asked, out := in.Leaf.Temporal, *in.Leaf
 	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq,
 		Reserve: in.Eval.Memory.Reserve, UnderPressure: in.Eval.Memory.UnderPressure}
 	out.Temporal, out.Cols = nil, r.bindColumns(&q, in.Leaf.Cols)
-	byBucket := make([][]segment.Segment, in.Leaf.Table.Buckets())
+	byBucket := make([][]segment.Segment, r.def.Buckets())
 	for _, seg := range in.Segments {
 		b := schema.BucketOfPartition(seg.Metadata().Partition)
 		byBucket[b] = append(byBucket[b], seg)
@@ -361,15 +369,19 @@ func rowsOf(list []clusterview.SeqRange) []temporal.Rows {
 	return out
 }
 
-// awaitCommits waits until the view includes the commits that a leaf reads.
-func (f *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
+// awaitCommits waits until the view includes the commits and the layout that a leaf reads.
+func (f *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf, layout schema.BucketLayout) (*clusterview.Table, error) {
 	want := uint64(max(leaf.Temporal.System.From, leaf.Temporal.System.To-1))
 	st := f.env.View.State()
-	if st.Head() < want {
+	ready := func(st *clusterview.State) bool {
+		t := st.Tables[leaf.Table.ID]
+		return st.Head() >= want && (t == nil || t.LayoutID() >= layout)
+	}
+	if !ready(st) {
 		wait, cancel := context.WithTimeout(ctx, f.env.WaitForSegments)
 		defer cancel()
 		var err error
-		if st, err = f.env.View.WaitFor(wait, func(st *clusterview.State) bool { return st.Head() >= want }); err != nil {
+		if st, err = f.env.View.WaitFor(wait, ready); err != nil {
 			if ctx.Err() != nil {
 				return nil, instance.CancellationError(ctx)
 			}
@@ -381,5 +393,5 @@ func (f *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf) (*cl
 	if t == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q is not known to this server", leaf.Table.Name)
 	}
-	return t, nil
+	return t.InLayout(layout), nil
 }

@@ -139,7 +139,7 @@ const temporalIdleTime = 36 * time.Hour
 func (c *TemporalCache) Sweep(st *clusterview.State, holds func(instance.PartitionID) bool) {
 	c.dropIf(func(x *temporalIndex) bool {
 		t := st.Tables[x.id.table]
-		return t == nil || !holds(instance.PartitionID{Table: x.id.table, Partition: x.id.bucket.Partition()}) ||
+		return t == nil || !holds(instance.PartitionID{Table: x.id.table, Partition: x.id.bucket.Partition(x.id.layout)}) ||
 			t.Bucket(x.id.bucket).LastErasure() > x.created || time.Since(x.used) > temporalIdleTime
 	})
 }

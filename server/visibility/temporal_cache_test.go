@@ -34,7 +34,7 @@ func TestSweepDropsMovedBuckets(t *testing.T) {
 	for b := range schema.Bucket(len(dropped)) {
 		c.release(c.add(bucketKey{1, b}, temporal.Columns{Key: []uint32{1}}, 0, func() { dropped[b] = true }), "t")
 	}
-	local := []instance.PartitionID{{Table: 1, Partition: schema.Bucket(1).Partition()}, {Table: 2, Partition: schema.Bucket(2).Partition()}}
+	local := []instance.PartitionID{{Table: 1, Partition: schema.Bucket(1).Partition(0)}, {Table: 2, Partition: schema.Bucket(2).Partition(0)}}
 	c.Sweep(&clusterview.State{Tables: map[uint32]*clusterview.Table{1: {}}}, func(id instance.PartitionID) bool { return slices.Contains(local, id) })
 	if dropped != [3]bool{true, false, true} {
 		t.Errorf("dropped, by bucket: %v", dropped)

@@ -54,7 +54,7 @@ const splitProbeBytes = 8 + 4 + 4
 // processes each bucket. A bucket gets only its own probes, so the total work does not grow with
 // the number of buckets.
 func (r *temporalRead) probeBuckets(n int, keys []*column.Vector, at *column.Vector, f func(*bucketRead, *temporal.Probes) error) error {
-	buckets := r.Leaf.Table.Buckets()
+	buckets := r.def.Buckets()
 	if buckets == 1 { // all probe rows belong to the one bucket, so pass them without copying
 		return r.eachBucket(func(b *bucketRead) error { return f(b, &temporal.Probes{N: n, Key: keys, At: at}) })
 	}
@@ -65,7 +65,7 @@ func (r *temporalRead) probeBuckets(n int, keys []*column.Vector, at *column.Vec
 	}
 	defer r.Eval.Memory.Release(bytes)
 	rows := slices.Repeat([][]uint32{{}}, int(buckets))
-	for i, b := range rowblock.BucketsOf(&column.Batch{N: n, Cols: keys}, buckets) {
+	for i, b := range rowblock.BucketsOfKeys(r.def, &column.Batch{N: n, Cols: keys}) {
 		rows[b] = append(rows[b], uint32(i))
 	}
 	return r.eachBucket(func(b *bucketRead) error {
@@ -319,7 +319,7 @@ func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *colu
 	}
 	for _, back := range bucket.Rollbacks() {
 		if i, found := slices.BinarySearch(commits, back.Commit); !found {
-			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, st.CommitMicros(back.Commit))
+			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, bucket.SystemMicros(st, back.Commit))
 		}
 	}
 	most := countAtMost(commits, last)

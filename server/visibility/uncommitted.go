@@ -83,6 +83,7 @@ func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >=
 // for each schema version and, in a temporal or upsert table, for each bucket. Sequence numbers continue
 // from one schema version to the next, because they order the versions of a key and make ctid unique.
 func (u *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
+	layout := u.env.View.State().Tables[f.Leaf.Table.ID].LayoutAsOf(f.Fence.Index)
 	for b, list := range u.blocksByBucket(f) {
 		bucket := schema.Bucket(b)
 		for firstSeq := uncommittedSeq + bucket.FirstSeq(); len(list) > 0; {
@@ -90,7 +91,7 @@ func (u *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []seg
 			for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
 				n++
 			}
-			seg, err := u.buildSegment(ctx, f.Leaf.Table.ID, bucket, firstSeq, list[:n], f.UncommittedDeletes)
+			seg, err := u.buildSegment(ctx, f.Leaf.Table.ID, bucket.Partition(layout), firstSeq, list[:n], f.UncommittedDeletes)
 			if err != nil {
 				segstore.ReleaseAll(out)
 				return nil, err
@@ -109,7 +110,7 @@ func (u *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.UncommittedBlock
 	if t == nil || !t.Def.Model().Versioned() {
 		return [][]plan.UncommittedBlock{f.UncommittedBlocks}
 	}
-	out := make([][]plan.UncommittedBlock, t.Def.Buckets())
+	out := make([][]plan.UncommittedBlock, t.InLayout(t.LayoutAsOf(f.Fence.Index)).Def.Buckets())
 	for _, b := range f.UncommittedBlocks {
 		out[b.Bucket] = append(out[b.Bucket], b)
 	}
@@ -117,7 +118,7 @@ func (u *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.UncommittedBlock
 }
 
 func (u *Uncommitted) buildSegment(
-	ctx context.Context, table uint32, bucket schema.Bucket, firstSeq uint64,
+	ctx context.Context, table, partition uint32, firstSeq uint64,
 	blocks []plan.UncommittedBlock, deleted []plan.DeletedRows,
 ) (segment.Segment, error) {
 	r := u.find(blocks[0].ID, time.Now())
@@ -139,7 +140,7 @@ func (u *Uncommitted) buildSegment(
 		if r.live, err = mutable.New(mutable.Config{
 			Name:          clusterstate.UncommittedSegment(blocks[0].ID),
 			Table:         def,
-			Partition:     bucket.Partition(),
+			Partition:     partition,
 			FirstSeq:      firstSeq,
 			CreatedMicros: time.Now().UnixMicro(),
 		}); err != nil {

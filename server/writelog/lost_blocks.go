@@ -23,7 +23,7 @@ func (r *writeReader) lostRange(ctx context.Context, t *clusterview.Table, first
 		return err
 	}
 	to := first.FirstSeq + first.Rows
-	for b := range t.Bucket(r.bucket).Blocks(to) {
+	for b := range t.BucketOf(r.partition).Blocks(to) {
 		if b.FirstSeq != to || !errors.Is(r.w.store.Check(ctx, b), blockstore.ErrDamaged) {
 			break
 		}

@@ -32,7 +32,7 @@ func (w *writeSource) Partitions(context.Context) ([]ingest.Partition, error) {
 		return nil, instance.ErrNoTable
 	}
 	var out []ingest.Partition
-	for _, p := range clusterstate.WritePartitions(t.Def.Buckets()) {
+	for _, p := range clusterstate.WritePartitions(t.LayoutID(), t.Def.Buckets()) {
 		out = append(out, ingest.Partition{ID: p.Id, Name: p.Name})
 	}
 	return out, nil
@@ -60,7 +60,7 @@ func (w *writeSource) Bounds(_ context.Context, partition uint32) (earliest, end
 
 // Open implements ingest.Source.
 func (w *writeSource) Open(_ context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
-	r := &writeReader{w: w, bucket: schema.BucketOfPartition(partition), next: clusterstate.ParseWriteOffset(string(at.Offset))}
+	r := &writeReader{w: w, partition: partition, next: clusterstate.ParseWriteOffset(string(at.Offset))}
 	r.changed, r.cancel = w.store.env.View.Subscribe()
 	return r, nil
 }
@@ -90,11 +90,11 @@ func (w *writeSource) Close() error { return nil }
 // writeReader returns one committed block per batch, so the segment is published at every commit
 // boundary.
 type writeReader struct {
-	w       *writeSource
-	bucket  schema.Bucket
-	next    uint64
-	changed <-chan struct{}
-	cancel  func()
+	w         *writeSource
+	partition uint32
+	next      uint64
+	changed   <-chan struct{}
+	cancel    func()
 }
 
 // LastResponse implements ingest.Reader.
@@ -107,7 +107,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if t == nil {
 			return nil, instance.ErrNoTable
 		}
-		bucket := t.Bucket(r.bucket)
+		bucket := t.BucketOf(r.partition)
 		for b := range bucket.Blocks(r.next) {
 			return r.read(ctx, t, b)
 		}
@@ -130,12 +130,12 @@ func (r *writeReader) outOfRange(from uint64) *ingest.OutOfRangeError {
 }
 
 func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) (*ingest.RawBatch, error) {
-	written := t.Bucket(r.bucket).NextSeq()
+	written := t.BucketOf(r.partition).NextSeq()
 	if b.FirstSeq != r.next {
 		return nil, r.outOfRange(b.FirstSeq)
 	}
 	if b.Location != nil {
-		r.w.store.Prefetch(t.Bucket(r.bucket).Blocks(r.next))
+		r.w.store.Prefetch(t.BucketOf(r.partition).Blocks(r.next))
 	}
 	data, err := r.w.store.Read(ctx, b)
 	switch {

@@ -3,6 +3,7 @@ package modeltest
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -71,6 +72,17 @@ func (r *runner) renameColumn(st step) error {
 	})
 }
 
+// padDecimals returns a function that gives a row's number in a column that many decimal places.
+func padDecimals(id, scale int) func(row) row {
+	return func(old row) row {
+		if old.get(id) == null {
+			return old
+		}
+		whole, fraction, _ := strings.Cut(old.get(id), ".")
+		return old.with(id, whole+"."+fraction+strings.Repeat("0", scale-len(fraction)))
+	}
+}
+
 // retypeColumn widens a type, casts a column to text, or maps its values to another type.
 func (r *runner) retypeColumn(st step) error {
 	return r.alterColumn(st, func(columns []column, i int) (string, *alteration) {
@@ -79,6 +91,10 @@ func (r *runner) retypeColumn(st step) error {
 		switch {
 		case len(from.widensTo) > 0 && st.seed.chance("widen", 70):
 			c.typ = typeNamed(pick(st.seed, "wider", from.widensTo...))
+			var precision, scale int
+			if _, err := fmt.Sscanf(c.typ.name, "numeric(%d,%d)", &precision, &scale); err == nil {
+				a.rewrite = padDecimals(c.id, scale)
+			}
 		case c.hasDefault:
 			// Skip the column, because its default would have to be converted too.
 			return "", nil

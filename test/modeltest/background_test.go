@@ -94,6 +94,16 @@ func (r *runner) merge(st step) error {
 
 func (r *runner) refresh(st step) error { return r.runInvisibleTask(st, "RefreshSegmentTask", nil) }
 
+// rewrite moves the rows to other buckets, which no query may notice.
+func (r *runner) rewrite(st step) error {
+	// A transaction that has altered the table cannot continue after another change of its definition.
+	if r.tx != nil && slices.ContainsFunc(r.tx.changes, func(c change) bool { return c.alteration != nil }) {
+		r.tx.unspecified = true
+	}
+	sql := fmt.Sprintf("ALTER TABLE %s SET (buckets = %d)", r.name, pick(st.seed, "buckets", 1, 3, 4, 7))
+	return r.write(st, otherSession, statement{sql: sql})
+}
+
 // move moves the rows of the oldest unmoved day from the REALTIME table of a hybrid table to its
 // OFFLINE table.
 func (r *runner) move(st step) error {

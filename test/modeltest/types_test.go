@@ -21,7 +21,7 @@ type columnType struct {
 	compare func(a, b string) int
 	// toJSON encodes a value for a stream record or a file. It is nil if only SQL writes the type.
 	toJSON func(string) string
-	// widensTo names the types to which a column can change without a rewrite.
+	// widensTo names the types to which a column can change without USING.
 	widensTo []string
 	searches []search
 	// hasMinMax is true if min and max accept the type.
@@ -41,7 +41,7 @@ type search struct {
 
 var (
 	intType = &columnType{name: "int", values: []string{"-2147483648", "-1", "0", "1", "2", "7", "70000"},
-		compare: compareNumbers, toJSON: verbatim, hasMinMax: true, widensTo: []string{"bigint", "numeric"}}
+		compare: compareNumbers, toJSON: verbatim, hasMinMax: true, widensTo: []string{"bigint", "numeric", "numeric(30,4)"}}
 	bigintType = &columnType{name: "bigint", values: []string{"-5000000000", "0", "1", "3", "9007199254740993", "9223372036854775807"},
 		compare: compareNumbers, toJSON: verbatim, hasMinMax: true, widensTo: []string{"numeric"}}
 	timestampType = &columnType{
@@ -73,7 +73,7 @@ var (
 var columnTypes = []*columnType{
 	intType, bigintType, timestampType, textType,
 	{name: "smallint", values: []string{"-32768", "0", "1", "2", "32767"}, compare: compareNumbers, toJSON: verbatim, hasMinMax: true,
-		widensTo: []string{"int", "bigint", "numeric", "real", "float8"}},
+		widensTo: []string{"int", "bigint", "numeric", "numeric(10,2)", "real", "float8"}},
 	{name: "real", values: []string{"-Infinity", "-1.5", "-0", "0", "0.25", "NaN"}, compare: compareNumbers, toJSON: strconv.Quote, hasMinMax: true,
 		widensTo: []string{"float8"}},
 	{name: "float8", values: []string{"-2.25", "-0", "0", "0.1", "1e+100", "Infinity", "NaN"}, compare: compareNumbers, toJSON: strconv.Quote, hasMinMax: true},
@@ -85,7 +85,8 @@ var columnTypes = []*columnType{
 		hasMinMax: true,
 	},
 	{name: "numeric(10,2)", values: []string{"-99999999.99", "0.00", "0.01", "2.50"}, compare: compareNumbers, toJSON: verbatim, hasMinMax: true,
-		widensTo: []string{"numeric"}},
+		widensTo: []string{"numeric", "numeric(14,4)", "numeric(30,4)"}},
+	{name: "numeric(14,4)", values: []string{"-1.0000", "0.0001", "0.0250", "2.5000"}, compare: compareNumbers, toJSON: verbatim, hasMinMax: true},
 	{
 		name:      "numeric(30,4)",
 		values:    []string{"-1.0000", "0.0000", "2.5000", "12345678901234567890.1234"},

@@ -267,7 +267,7 @@ func (ci *copyToIceberg) commit(env *stmt.Env, ex *stmt.Execution) (*iceberg.Sna
 	to := env.Txn.BaseCommit()
 	if ci.asOf.Node != nil {
 		var err error
-		if to, err = history.CommitAt(env, ex, ci.asOf); err != nil {
+		if to, err = history.CommitAt(env, ex, ci.table.ID, ci.asOf); err != nil {
 			return nil, nil, err
 		}
 	}

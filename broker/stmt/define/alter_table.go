@@ -57,6 +57,9 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}
+	if ddl.ChangesOnlyBuckets(a) {
+		return rewriteLayout(ctx, env, rel.Table, t)
+	}
 	if err := resolveAlteration(ctx, env, ex, rel, t); err != nil {
 		return err
 	}

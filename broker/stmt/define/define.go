@@ -86,6 +86,9 @@ func HandlerOf(n *pg.Node) Handler {
 
 // CommandHandler is like HandlerOf, for a statement outside PostgreSQL's grammar.
 func CommandHandler(c *sql.Command) Handler {
+	if c.Versioning != nil {
+		return addVersioning
+	}
 	switch c.Name {
 	case "UNDROP TABLE":
 		return undropTable

@@ -359,7 +359,7 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 	if err := ins.checkDocuments(out); err != nil {
 		return nil, err
 	}
-	if err := normalizePeriods(ctx, ins.table, out); err != nil {
+	if err := NormalizePeriods(ctx, ins.table, out); err != nil {
 		return nil, err
 	}
 	return out, ins.rules.Check(ctx, ins.table, out)

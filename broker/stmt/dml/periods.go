@@ -36,9 +36,9 @@ func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
 	return nil
 }
 
-// normalizePeriods validates the key and the valid time of rows for a temporal table. A NULL end
+// NormalizePeriods validates the key and the valid time of rows for a temporal table. A NULL end
 // becomes infinity, and an empty period is an error.
-func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
+func NormalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	x := t.Temporal()
 	if x == nil {
 		return nil

@@ -121,8 +121,9 @@ func temporalTable(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar) (*schema.T
 }
 
 // CommitAt resolves a version, tag or timestamp to a commit number. It returns the latest commit if
-// p is empty (p.Node is nil).
-func CommitAt(env *stmt.Env, ex *stmt.Execution, p sql.TimePoint) (uint64, error) {
+// p is empty (p.Node is nil). A timestamp is a system time of the table with the given ID, which matters
+// if the table has imported history. The ID may be 0.
+func CommitAt(env *stmt.Env, ex *stmt.Execution, tableID uint32, p sql.TimePoint) (uint64, error) {
 	if p.Node == nil {
 		return env.Txn.Head(), nil
 	}
@@ -132,6 +133,16 @@ func CommitAt(env *stmt.Env, ex *stmt.Execution, p sql.TimePoint) (uint64, error
 		table, condition = "tags", sql.Equal(sql.Column("tag"), syntax.CastNode(p.Node, schema.Text))
 	case sql.PointTime:
 		condition = sql.Op(sql.Column("committed_at"), "<=", syntax.CastNode(p.Node, schema.TimestampTZ))
+		if tableID == 0 {
+			break
+		}
+		at, err := env.ValueOf(ex, syntax.CastNode(p.Node, schema.TimestampTZ))
+		if err != nil {
+			return 0, err
+		}
+		if st := env.Txn.Writer.Log().State; !at.Null && at.I < st.CommitMicros(st.Head()) {
+			condition = sql.Op(sql.Column("commit"), "<=", sql.Int(int64(st.CommitAtSystemTime(st.Tables[tableID], at.I, st.Head()))))
+		}
 	}
 	v, err := env.Scalar(ex, sql.Select{
 		Columns: []*pg.Node{syntax.CastNode(sql.Call("max", sql.Column("commit")), schema.Int64)},

@@ -117,10 +117,11 @@ func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 
 func bucketEnds(st *clusterview.State, t *schema.Table) clusterstate.BucketEnds {
 	var ends []uint64
-	for b := range t.Buckets() {
-		ends = append(ends, st.Tables[t.ID].Bucket(b).NextSeq())
+	known := st.Tables[t.ID]
+	for b := range clusterstate.Buckets(known.Record()) {
+		ends = append(ends, known.Bucket(b).NextSeq())
 	}
-	return clusterstate.BucketEnds{First: ends[0], Others: ends[1:]}
+	return clusterstate.BucketEnds{First: ends[0], Others: ends[1:], Layout: known.LayoutID()}
 }
 
 // checkLegalHold fails if a legal hold covers any key that is to be erased.

@@ -22,7 +22,7 @@ func rollbackTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	to, err := CommitAt(env, ex, c.At)
+	to, err := CommitAt(env, ex, t.ID, c.At)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func showSnapshot(env *stmt.Env, ex *stmt.Execution, _ *sql.Command) error {
 		n := env.Txn.BaseCommit()
 		if t := p.SystemTime; t != nil {
 			var err error
-			if n, err = CommitAt(env, ex, sql.TimePoint{Kind: t.From.Kind, Node: literalOf(t.From.Expr)}); err != nil {
+			if n, err = CommitAt(env, ex, 0, sql.TimePoint{Kind: t.From.Kind, Node: literalOf(t.From.Expr)}); err != nil {
 				return err
 			}
 		}

@@ -38,7 +38,7 @@ func createTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 			return err
 		}
 	}
-	if tag.Commit, err = CommitAt(env, ex, c.At); err != nil {
+	if tag.Commit, err = CommitAt(env, ex, tag.Table, c.At); err != nil {
 		return err
 	}
 	if c.Valid.Node != nil {

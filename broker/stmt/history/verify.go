@@ -45,6 +45,7 @@ var severities = []string{verified, partlyRemoved, partlyChecked, digestMismatch
 type commitResult struct {
 	commit, rows, removed uint64
 	state                 string
+	moved                 bool // the commit's rows are covered by the digests of a rewrite
 }
 
 // combineResults returns the output of VERIFY for the results of all buckets.
@@ -108,6 +109,9 @@ func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		// only in the retried bucket, so their results would be incomplete.
 		results = append(results, slices.DeleteFunc(v.results, func(x commitResult) bool { return x.commit > head })...)
 	}
+	if err := checkLayout(t, log); err != nil {
+		return err
+	}
 	ex.Batches = []*column.Batch{combineResults(results)}
 	if c.From > 1 || c.To != 0 || len(results) == 0 {
 		return nil
@@ -125,46 +129,65 @@ const verifyAttempts = 3
 
 // planVerification recomputes the hashes of all commits. It returns one verification per hash
 // bucket of t, listing the commits between c.From and c.To to check, and the latest commit number.
+// A last verification checks the rows that rewrites have moved against their original digests.
 func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log txn.CommitLog) (buckets []*verification, head uint64, _ error) {
 	for range t.Buckets() {
 		buckets = append(buckets, &verification{table: t})
 	}
-	own := log.OwnCommits(t.ID)
+	record := log.Log().State.Tables[t.ID].Record()
+	positions, originals := clusterstate.NewRowPositions(record), &verification{table: t, byPosition: true}
 	for x, err := range log.Commits(ctx) {
 		if err != nil {
 			return nil, 0, err
 		}
 		intact := bytes.Equal(clusterstate.CommitHash(x), x.Hash)
 		head = x.Number
-		if !intact && !slices.ContainsFunc(x.Tables, func(tc *pb.TableCommit) bool { return own(tc.TableId, x.Number) }) {
+		entries := positions.Entries(x)
+		if !intact && len(entries) == 0 {
 			// The corrupt commit belongs to other tables, so VERIFY has no result row in which to
 			// report it. Fail the statement instead.
 			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "verification failed for commit %d: %s", x.Number, corruptRecord)
 		}
-		for _, tc := range x.Tables {
-			if !own(tc.TableId, x.Number) {
-				continue
+		moved, wanted := clusterstate.Moved(record, x.Number), x.Number >= c.From && (c.To == 0 || x.Number <= c.To)
+		for _, e := range entries {
+			if b := schema.BucketOfSeq(e.FirstSeq); !moved && b >= t.Buckets() {
+				return nil, 0, cmp.Or[error](checkLayout(t, log),
+					sqlerr.New(sqlerr.DataCorrupted, "the record of commit %d is corrupt: table %q has no bucket %d", x.Number, t.Name, b))
 			}
-			b := schema.BucketOfSeq(tc.FirstSeq)
-			if b >= t.Buckets() {
-				return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "the record of commit %d is corrupt: table %q has no bucket %d", x.Number, t.Name, b)
+			if moved && wanted {
+				rows := &pb.TableCommit{FirstSeq: e.Position, EndSeq: e.Position + e.Rows(), SchemaVersion: e.SchemaVersion, Blocks: e.Blocks}
+				originals.todo = append(originals.todo, checkedCommit{number: x.Number, TableCommit: rows, intact: intact})
 			}
-			v := buckets[b]
-			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {
-				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact})
+			if e.Removal.GetRows() > 0 { // the verifications of the buckets check what is left
+				originals.removal, originals.removedEnd = &pb.Removal{}, math.MaxUint64
 			}
-			if tc.Removal.GetRows() > 0 {
-				v.removal, v.removedEnd = tc.Removal, max(v.removedEnd, tc.Removal.End)
+		}
+		for b, v := range buckets {
+			tc := clusterstate.StoredRange(record, entries, schema.Bucket(b))
+			if tc != nil && wanted {
+				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, moved})
+			}
+			if r := clusterstate.RemainderDigests(tc); r != nil {
+				v.removal, v.removedEnd = r, max(v.removedEnd, r.End)
 			}
 		}
 	}
-	return buckets, head, nil
+	return append(buckets, originals), head, nil
+}
+
+// checkLayout fails if a rewrite has renumbered the rows of t since the statement began.
+func checkLayout(t *schema.Table, log txn.CommitLog) error {
+	if log.Log().State.Tables[t.ID].LayoutID() == t.BucketLayout {
+		return nil
+	}
+	return sqlerr.New(sqlerr.SerializationFailure, "the buckets of table %q changed during VERIFY", t.Name).WithHint("Retry the statement.")
 }
 
 type checkedCommit struct {
 	number uint64
 	*pb.TableCommit
 	intact bool // the record matches its hash
+	moved  bool // the range is shared by all buckets; see clusterstate.StoredRange
 }
 
 // deferredBlock is a block that was written before its commit changed the columns.
@@ -180,6 +203,8 @@ type deferredBlock struct {
 type verification struct {
 	table *schema.Table
 	todo  []checkedCommit
+	// byPosition selects the rows of all buckets, with their positions instead of sequence numbers.
+	byPosition bool
 	// block is the index of the block being verified within the commit todo[0], and first is the
 	// sequence number of that block's first row.
 	block   int
@@ -228,7 +253,7 @@ func (v *verification) run(read func(*verification) error, whole bool) error {
 // recheck reads a block with its own schema version, and returns verified or digestMismatch.
 func (v *verification) recheck(read func(*verification) error, b deferredBlock) (string, error) {
 	rows := &pb.TableCommit{FirstSeq: b.firstSeq, EndSeq: b.firstSeq + b.Rows, SchemaVersion: b.SchemaVersion, Blocks: []*pb.CommitBlock{b.CommitBlock}}
-	alone := verification{table: v.table, todo: []checkedCommit{{number: b.commit.number, TableCommit: rows, intact: true}}}
+	alone := verification{table: v.table, byPosition: v.byPosition, todo: []checkedCommit{{number: b.commit.number, TableCommit: rows, intact: true}}}
 	if err := read(&alone); err != nil {
 		return "", err
 	}
@@ -280,6 +305,9 @@ func (v *verification) query(ctx context.Context, env *stmt.Env, log txn.CommitL
 	var b sql.Builder
 	events := sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: sql.Version(v.todo[0].number)}}
 	seq, end := sql.Column("_seq"), v.todo[len(v.todo)-1].EndSeq
+	if v.byPosition {
+		seq = sql.Op(seq, "%", sql.Int(int64(schema.Bucket(1).FirstSeq())))
+	}
 	q := sql.Select{
 		From:    sql.From(b.WithTimes(env.TableRef(v.table, ""), events)),
 		Where:   []*pg.Node{sql.Op(seq, ">=", sql.Int(int64(v.first))), sql.Op(seq, "<", sql.Int(int64(end)))},
@@ -287,7 +315,9 @@ func (v *verification) query(ctx context.Context, env *stmt.Env, log txn.CommitL
 	}
 	// Read only this bucket's partition, so that a row stored in the wrong bucket is reported as
 	// missing.
-	q.Where = append(q.Where, sql.Equal(sql.Column("_partition"), sql.Int(int64(schema.BucketOfSeq(v.first).Partition()))))
+	if !v.byPosition {
+		q.Where = append(q.Where, sql.Equal(sql.Column("_partition"), sql.Int(int64(schema.BucketOfSeq(v.first).Partition(0)))))
+	}
 	for _, f := range then.Visible().Schema.Fields {
 		q.Columns = append(q.Columns, sql.Column(f.Name))
 	}
@@ -330,7 +360,7 @@ func (v *verification) compare(b *pb.CommitBlock) {
 		there = uint64(v.rows.N)
 	}
 	switch c := v.todo[0]; {
-	case b.Rows == 0:
+	case b.Rows == 0, c.moved:
 	case there == b.Rows && b.SchemaVersion != c.SchemaVersion:
 		v.deferred = append(v.deferred, deferredBlock{CommitBlock: b, firstSeq: v.first, commit: c, result: len(v.results)})
 	case there == b.Rows:
@@ -352,6 +382,8 @@ func (v *verification) checkSurvivingRows(whole bool) {
 	v.proven = !whole || bytes.Equal(v.rest, v.removal.GetRest())
 	for i := range v.results {
 		switch x := &v.results[i]; {
+		case x.moved && x.state == verified && !v.proven:
+			x.state = digestMismatch
 		case x.removed == 0 || x.state != verified:
 		case !whole:
 			x.state = partlyChecked
@@ -385,7 +417,9 @@ func (v *verification) take(b *column.Batch, from int) int {
 	}
 	written := &column.Batch{N: b.N, Cols: b.Cols[:values]}
 	part := written.Slice(from, to)
-	v.rows.Extend(part)
+	if !v.todo[0].moved {
+		v.rows.Extend(part)
+	}
 	for i := part.N - 1; v.removal != nil && i >= 0 && seq(from+i) >= v.removedEnd; i-- {
 		v.after++
 	}
@@ -403,7 +437,7 @@ func (v *verification) take(b *column.Batch, from int) int {
 // end emits the result for the current commit and advances to the next.
 func (v *verification) end() {
 	c := v.todo[0]
-	if v.removed > 0 {
+	if v.removed > 0 || c.moved {
 		v.rest = rowblock.Join(v.rest, v.left.Sum())
 	}
 	v.left = rowblock.RemainderDigest{}
@@ -414,7 +448,11 @@ func (v *verification) end() {
 	case v.wrong:
 		state = digestMismatch
 	}
-	v.results = append(v.results, commitResult{c.number, c.EndSeq - c.FirstSeq, v.removed, state})
+	result := commitResult{commit: c.number, rows: c.EndSeq - c.FirstSeq, removed: v.removed, state: state}
+	if c.moved { // the verification by position counts the rows
+		result.rows, result.moved = 0, result.rows > 0
+	}
+	v.results = append(v.results, result)
 	v.todo, v.block, v.rows, v.after, v.wrong, v.removed = v.todo[1:], 0, nil, 0, false, 0
 	if len(v.todo) > 0 {
 		v.first = v.todo[0].FirstSeq

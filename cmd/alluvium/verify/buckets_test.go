@@ -39,13 +39,13 @@ func testBucketForgeries(t *testing.T, authentic *forger) {
 	const extra = schema.Bucket(3)
 	blockOf := func(f *forger, seg *pb.Segment) *pb.WriteBlock {
 		return pick(f, slices.DeleteFunc(entities(f, (*pb.Change).GetWriteBlock), func(b *pb.WriteBlock) bool {
-			return b.TableId != seg.TableId || schema.Bucket(b.Bucket).Partition() != seg.Partition
+			return b.TableId != seg.TableId || schema.Bucket(b.Bucket).Partition(0) != seg.Partition
 		}))
 	}
 	inBucket := func(e *pb.Change, seg *pb.Segment) bool {
 		s, p, b := e.GetSegment(), e.GetPartition(), e.GetWriteBlock()
 		return s.GetTableId() == seg.TableId && s.Partition == seg.Partition || p.GetTableId() == seg.TableId && p.Id == seg.Partition ||
-			b.GetTableId() == seg.TableId && schema.Bucket(b.Bucket).Partition() == seg.Partition
+			b.GetTableId() == seg.TableId && schema.Bucket(b.Bucket).Partition(0) == seg.Partition
 	}
 	for _, tc := range []struct {
 		name  string
@@ -90,7 +90,7 @@ func testBucketForgeries(t *testing.T, authentic *forger) {
 		}},
 		{"add a bucket with a segment", func(f *forger, seg, _ *pb.Segment) {
 			seg = proto.CloneOf(seg)
-			seg.Name, seg.Partition, seg.FirstSeq = "added", extra.Partition(), extra.FirstSeq()
+			seg.Name, seg.Partition, seg.FirstSeq = "added", extra.Partition(0), extra.FirstSeq()
 			f.add(&pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 		}},
 		{"add a bucket with a block", func(f *forger, seg, _ *pb.Segment) {
@@ -103,7 +103,7 @@ func testBucketForgeries(t *testing.T, authentic *forger) {
 			f := authentic.attempt()
 			segmentOf := func(b schema.Bucket) *pb.Segment {
 				return pick(f, slices.DeleteFunc(f.sealedSegments(), func(s *pb.Segment) bool {
-					return s.TableId != f.st.TableByName("b").Id || s.Partition != b.Partition()
+					return s.TableId != f.st.TableByName("b").Id || s.Partition != b.Partition(0)
 				}))
 			}
 			tc.forge(f, segmentOf(b), segmentOf((b+1)%extra))

@@ -57,6 +57,20 @@ func (t *tableCheck) discloseErasures() {
 	}
 }
 
+// discloseImports reports the commits whose system times are only claimed.
+func (t *tableCheck) discloseImports() {
+	var last *pb.Commit
+	for number := range t.ownCommits {
+		if c := t.commit(number); c.ImportedMicros != 0 {
+			last = c
+		}
+	}
+	if last != nil {
+		t.warnAbout(last.Number, "completed an import of the history of table %q: its system times up to %s are the importer's claim",
+			t.table.Name, time.UnixMicro(last.ImportedMicros).UTC().Format(time.RFC3339))
+	}
+}
+
 // discloseDroppedTables reports the tables whose rows can no longer be verified.
 func (v *verifier) discloseDroppedTables() {
 	for _, d := range v.definitions {

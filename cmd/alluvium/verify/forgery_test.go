@@ -209,11 +209,11 @@ func (f *forger) table() uint64 {
 }
 
 func (f *forger) commitOfRow(table uint32, seq uint64) (uint64, *pb.TableCommit) {
+	positions := clusterstate.NewRowPositions(f.st.Table(table))
 	for _, c := range entities(f, (*pb.Change).GetCommit) {
-		for _, tc := range c.Tables {
-			if tc.TableId == table && tc.FirstSeq <= seq && seq < tc.EndSeq {
-				return c.Number, tc
-			}
+		tc := clusterstate.StoredRange(f.st.Table(table), positions.Entries(c), schema.BucketOfSeq(seq))
+		if tc.GetFirstSeq() <= seq && seq < tc.GetEndSeq() {
+			return c.Number, tc
 		}
 	}
 	panic(fmt.Sprintf("no commit wrote row %d", seq))

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -187,8 +188,12 @@ func queryReceipt(ctx context.Context, url string, r *attestation.Receipt) (*att
 // are copied.
 func (v *verifier) exportState(out *bytes.Buffer) error {
 	var entities []*pb.Change
+	replaced := map[uint32]uint64{} // by table ID, the first commit in a later layout than the receipt's
 	for _, id := range v.report.Receipt.Tables {
-		t, err := isolatedTable(v.st.Table(id))
+		t, replacedBy, err := v.receiptLayout(v.st.Table(id))
+		if replaced[id] = replacedBy; err == nil {
+			t, err = isolatedTable(t)
+		}
 		if err != nil {
 			return err
 		}
@@ -201,6 +206,11 @@ func (v *verifier) exportState(out *bytes.Buffer) error {
 		}
 	}
 	for _, c := range v.commits {
+		inLaterLayout := func(tc *pb.TableCommit) bool { return c.Number >= cmp.Or(replaced[tc.TableId], math.MaxUint64) }
+		if slices.ContainsFunc(c.Tables, inLaterLayout) {
+			c = proto.CloneOf(c)
+			c.Tables = slices.DeleteFunc(c.Tables, inLaterLayout)
+		}
 		if len(c.Definitions) > 0 {
 			// The excerpt may lack the commit that dropped a tag, so the query must not see its creation.
 			c = proto.CloneOf(c)
@@ -226,10 +236,11 @@ func (v *verifier) exportState(out *bytes.Buffer) error {
 // and needs no keys, tenants or replicas.
 func isolatedTable(t *pb.Table) (_ *pb.Table, err error) {
 	var config struct {
-		Name     string         `json:"tableName"`
-		Type     string         `json:"tableType"`
-		Temporal map[string]any `json:"temporalConfig"`
-		Buckets  any            `json:"buckets"`
+		Name      string         `json:"tableName"`
+		Type      string         `json:"tableType"`
+		Temporal  map[string]any `json:"temporalConfig"`
+		Buckets   any            `json:"buckets"`
+		BucketKey []string       `json:"bucketKey,omitempty"`
 	}
 	if err := json.Unmarshal(t.ConfigJson, &config); err != nil {
 		return nil, fmt.Errorf("config of table %q: %w", t.Name, err)
@@ -237,8 +248,11 @@ func isolatedTable(t *pb.Table) (_ *pb.Table, err error) {
 	maps.DeleteFunc(config.Temporal, func(key string, _ any) bool { return strings.HasPrefix(key, "retain") || key == "partitionBy" })
 	t = proto.CloneOf(t)
 	t = &pb.Table{
-		Id: t.Id, Version: 1, Name: t.Name, Type: string(schema.Offline), Temporal: true, LastBucket: t.LastBucket,
+		Id: t.Id, Version: 1, Name: t.Name, Type: string(schema.Offline), Temporal: true, LastBucket: t.LastBucket, Layouts: t.Layouts,
 		Schema: t.Schema, SchemaVersion: t.SchemaVersion, SchemaHistory: t.SchemaHistory, Ancestors: t.Ancestors, Horizon: t.Horizon,
+	}
+	for _, l := range t.Layouts {
+		l.Index = 0
 	}
 	for _, s := range t.SchemaHistory {
 		s.ConfigJson = nil

@@ -70,24 +70,51 @@ type tableCheck struct {
 	*verifier
 	table  *pb.Table
 	blocks *blockstore.Reader
+	// namePrefix distinguishes the files of rebuildForReceipt.
+	namePrefix string
 }
 
 func (t *tableCheck) run(ctx context.Context) error {
-	if err := cmp.Or(t.checkConfig(), t.checkPlacement(), t.checkRewritesSigned(), t.checkPins(), t.exportSchemas()); err != nil {
+	if err := cmp.Or(t.checkConfig(), t.checkLayouts(), t.checkPlacement(), t.checkRewritesSigned(), t.checkPins(), t.exportSchemas()); err != nil {
 		return err
 	}
 	t.blocks = blockstore.NewReader(t.Store, t.Keyring)
 	defer t.blocks.Close()
 	sum := TableReport{Name: t.table.Name}
+	var buckets []*bucketCheck
 	for id := range clusterstate.Buckets(t.table) {
 		b := &bucketCheck{tableCheck: t, rows: expiry.RowVerifier{Table: t.table, Bucket: id}}
-		if err := b.run(ctx); err != nil {
-			return err
-		}
+		defer b.close()
+		buckets = append(buckets, b)
+	}
+	check := t.checkBuckets
+	if clusterstate.Moved(t.table, 0) {
+		check = t.checkRewrittenBuckets
+	}
+	if err := check(ctx, buckets); err != nil {
+		return err
+	}
+	for _, b := range buckets {
 		sum.Verified, sum.Removed, sum.Uncovered = sum.Verified+b.rows.Verified, sum.Removed+b.rows.Removed, sum.Uncovered+b.rows.Uncovered
 	}
 	t.report.Tables = append(t.report.Tables, sum)
 	t.discloseErasures()
+	t.discloseImports()
+	return nil
+}
+
+// checkBuckets verifies the buckets one at a time.
+func (t *tableCheck) checkBuckets(ctx context.Context, buckets []*bucketCheck) error {
+	for _, b := range buckets {
+		if err := b.load(ctx); err != nil {
+			return err
+		}
+		if err := b.verify(ctx); err != nil {
+			return err
+		}
+		b.recordRebuilt(b.endSeq())
+		b.close()
+	}
 	return nil
 }
 
@@ -141,7 +168,7 @@ func (t *tableCheck) checkConfig() error {
 		}
 	}
 	for number, tc := range t.ownCommits {
-		if b := schema.BucketOfSeq(tc.FirstSeq); b >= def.Buckets() {
+		if b := schema.BucketOfSeq(tc.FirstSeq); b >= def.Buckets() && !clusterstate.Moved(t.table, number) {
 			return forged(number, "bucket %d of table %q is missing", b, t.table.Name)
 		}
 	}
@@ -153,12 +180,12 @@ func (t *tableCheck) checkConfig() error {
 func (t *tableCheck) checkPlacement() error {
 	buckets := clusterstate.Buckets(t.table)
 	for seg := range t.st.TableSegments(t.table.Id) {
-		if b := schema.BucketOfSeq(seg.FirstSeq); clusterstate.Visible(seg) && (b >= buckets || seg.Partition != b.Partition()) {
+		if b := schema.BucketOfSeq(seg.FirstSeq); clusterstate.Visible(seg) && (b >= buckets || seg.Partition != clusterstate.BucketPartition(t.table, b)) {
 			return t.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s is in the wrong partition", seg.Name))
 		}
 	}
 	for block := range t.st.TableBlocks(t.table.Id) {
-		if b := schema.BucketOfSeq(block.FirstSeq); b >= buckets || schema.Bucket(block.Bucket) != b {
+		if b := schema.BucketOfSeq(block.FirstSeq); b >= buckets || clusterstate.BlockPartition(block) != clusterstate.BucketPartition(t.table, b) {
 			return t.damaged(block.FirstSeq, block.Rows, errors.New("a block of committed rows is stored in the wrong bucket"))
 		}
 	}
@@ -176,26 +203,32 @@ type bucketCheck struct {
 	rebuilt []*pb.Segment
 }
 
-func (c *bucketCheck) run(ctx context.Context) error {
-	defer func() {
-		for _, seg := range c.open {
-			seg.Release()
-		}
-	}()
+func (c *bucketCheck) partition() uint32 { return clusterstate.BucketPartition(c.table, c.rows.Bucket) }
+
+func (c *bucketCheck) close() {
+	for _, seg := range c.open {
+		seg.Release()
+	}
+	c.open = nil
+}
+
+// load opens the bucket's rows.
+func (c *bucketCheck) load(ctx context.Context) error {
 	if c.Export != nil {
 		c.rows.OnBlock = c.exportBlock
 	}
 	if err := c.checkBounds(); err != nil {
 		return err
 	}
-	for seg := range c.st.PartitionSegments(c.table.Id, c.rows.Bucket.Partition()) {
+	for seg := range c.st.PartitionSegments(c.table.Id, c.partition()) {
 		if err := c.addSegment(ctx, seg); err != nil {
 			return err
 		}
 	}
-	if err := c.addBlocks(ctx); err != nil {
-		return err
-	}
+	return c.addBlocks(ctx)
+}
+
+func (c *bucketCheck) verify(ctx context.Context) error {
 	// Verify the rows before the metadata, because a digest identifies the exact commit.
 	if err := c.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(c.commits), nil)); err != nil {
 		return err
@@ -211,7 +244,6 @@ func (c *bucketCheck) run(ctx context.Context) error {
 			return cmp.Or(ctx.Err(), c.damagedSegment(s.record, err))
 		}
 	}
-	c.recordRebuilt()
 	return c.checkRanges()
 }
 
@@ -222,7 +254,7 @@ func (c *bucketCheck) endSeq() uint64 { return c.st.NextSeq(c.table.Id, c.rows.B
 // unsealed segments from these ranges, so a false range would drop or repeat rows.
 func (c *bucketCheck) checkRanges() error {
 	next := c.rows.Bucket.FirstSeq()
-	for seg := range c.st.PartitionSegments(c.table.Id, c.rows.Bucket.Partition()) {
+	for seg := range c.st.PartitionSegments(c.table.Id, c.partition()) {
 		if !clusterstate.Visible(seg) {
 			continue
 		}
@@ -248,12 +280,12 @@ func (c *bucketCheck) checkRanges() error {
 // recordRebuilt describes the bucket to the temporary node: the rebuilt files, followed by an empty
 // consuming segment. Nothing is copied from the stored records, so they can neither change the result
 // nor make the node wait for rows that do not exist.
-func (c *bucketCheck) recordRebuilt() {
+func (c *bucketCheck) recordRebuilt(end uint64) {
 	slices.SortFunc(c.rebuilt, func(a, b *pb.Segment) int { return cmp.Compare(a.FirstSeq, b.FirstSeq) })
 	segs := append(c.rebuilt, &pb.Segment{
-		Name: c.nextName(), Status: pb.SegmentStatus_SEGMENT_CONSUMING, FirstSeq: c.endSeq(), SchemaVersion: c.table.SchemaVersion,
+		Name: c.nextName(), Status: pb.SegmentStatus_SEGMENT_CONSUMING, FirstSeq: end, SchemaVersion: c.table.SchemaVersion,
 	})
-	partition := &pb.Partition{TableId: c.table.Id, Id: c.rows.Bucket.Partition(), Opened: true, Written: c.endSeq(), InlineFrom: c.endSeq()}
+	partition := &pb.Partition{TableId: c.table.Id, Id: c.partition(), Opened: true, Written: end, InlineFrom: end}
 	c.verified = append(c.verified, &pb.Change{Entity: &pb.Change_Partition{Partition: partition}})
 	for i, seg := range segs {
 		seg.TableId, seg.Partition, seg.Sequence = c.table.Id, partition.Id, uint64(i)
@@ -284,15 +316,16 @@ func (c *bucketCheck) checkBounds() error {
 	last, written := c.report.Commits, b.FirstSeq()
 	var horizon *pb.Removal
 	for number, tc := range c.ownCommits {
+		if tc.Removal != nil && tc.Removal.Rows == 0 {
+			horizon = tc.Removal
+		}
 		if schema.BucketOfSeq(tc.FirstSeq) != b {
 			continue
 		}
 		if tc.FirstSeq < written || tc.EndSeq < tc.FirstSeq {
 			return forged(number, "the commit claims rows of table %q that earlier commits wrote", c.table.Name)
 		}
-		if last, written = number, tc.EndSeq; tc.Removal != nil && tc.Removal.Rows == 0 {
-			horizon = tc.Removal
-		}
+		last, written = number, tc.EndSeq
 	}
 	if c.endSeq() != written {
 		return forged(last, "the row count of table %q differs from what the commit recorded", c.table.Name)
@@ -307,9 +340,11 @@ func (c *bucketCheck) checkBounds() error {
 // names the commits that wrote those rows.
 func (t *tableCheck) damaged(first, count uint64, cause error) error {
 	e := &ForgeryError{Reason: fmt.Sprintf("table %q: %v", t.table.Name, cause)}
-	for number, tc := range t.ownCommits {
-		if max(first, tc.FirstSeq) < min(first+count, tc.EndSeq) {
-			e.First, e.Last = cmp.Or(e.First, number), number
+	positions := clusterstate.NewRowPositions(t.table)
+	for _, c := range t.commits {
+		tc := clusterstate.StoredRange(t.table, positions.Entries(c), schema.BucketOfSeq(first))
+		if max(first, tc.GetFirstSeq()) < min(first+count, tc.GetEndSeq()) {
+			e.First, e.Last = cmp.Or(e.First, c.Number), c.Number
 		}
 	}
 	if e.First == 0 {
@@ -324,13 +359,13 @@ func (t *tableCheck) damagedSegment(seg *pb.Segment, cause error) error {
 
 // nextName returns an unused name for a segment or a file.
 func (c *bucketCheck) nextName() string {
-	return fmt.Sprintf("verified_%d_%d_%d", c.table.Id, c.rows.Bucket, len(c.open))
+	return fmt.Sprintf("%sverified_%d_%d_%d", c.namePrefix, c.table.Id, c.rows.Bucket, len(c.open))
 }
 
 // buildConfig returns the path and the configuration of the next file that the verifier builds.
 func (c *bucketCheck) buildConfig(def *schema.Table, firstSeq uint64) (string, build.Config) {
 	meta := &segment.Metadata{
-		Name: c.nextName(), Table: c.table.Name, TableID: c.table.Id, Streamed: true, Partition: c.rows.Bucket.Partition(), FirstSeq: firstSeq,
+		Name: c.nextName(), Table: c.table.Name, TableID: c.table.Id, Streamed: true, Partition: c.partition(), FirstSeq: firstSeq,
 	}
 	return filepath.Join(c.localStore(), "segments", meta.Name+".seg"), build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}}
 }

@@ -89,7 +89,7 @@ func (c *Column) openPseudo(seg segment.Segment, lc *plan.LeafCol) error {
 	case pseudoSegment:
 		c.Const = column.NewConst(column.BytesValue(lc.Type, []byte(m.Name)), 1)
 	case pseudoPartition:
-		v := column.IntValue(lc.Type, int64(m.Partition))
+		v := column.IntValue(lc.Type, int64(schema.PartitionColumnValue(m.Partition)))
 		v.Null = !m.Streamed
 		c.Const = column.NewConst(v, 1)
 	case pseudoSeq, pseudoRow, pseudoLoadedRow:

@@ -79,7 +79,7 @@ func RowOf(tid int64) (partition, seq int64, ok bool) {
 		return schema.WritePartition, id - bucketIDs + schema.FirstUncommittedSeq, true
 	case id < lowPartitionIDs:
 		bucket := schema.Bucket((id - bucketIDs) / bucketRows)
-		return int64(bucket.Partition()), int64(bucket.FirstSeq()) + id%bucketRows, true
+		return int64(bucket.Partition(0)), int64(bucket.FirstSeq()) + id%bucketRows, true
 	case id < highPartitionIDs:
 		return (id - lowPartitionIDs) / lowPartitionRows, id % lowPartitionRows, true
 	default:

@@ -28,8 +28,8 @@ func TestRowID(t *testing.T) {
 	f(schema.WritePartition, schema.FirstUncommittedSeq)
 	f(schema.WritePartition, schema.FirstUncommittedSeq+1<<38-1)
 	for _, b := range []schema.Bucket{1, 2, schema.MaxBuckets - 1} {
-		f(int64(b.Partition()), int64(b.FirstSeq()))
-		f(int64(b.Partition()), int64(b.FirstSeq())+1<<38-1)
+		f(int64(b.Partition(0)), int64(b.FirstSeq()))
+		f(int64(b.Partition(0)), int64(b.FirstSeq())+1<<38-1)
 	}
 	for _, p := range []int64{0, 1, 255} {
 		f(p, 0)

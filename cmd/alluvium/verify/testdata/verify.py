@@ -92,16 +92,17 @@ def consistency_roots(older, size, known, proof):
 
 
 def commit_hash(c):
-    b = text("alluvium commit 2") + num(c["number"], c["timeMicros"], c["index"])
+    imported = int(c["importedMicros"])
+    b = text("alluvium imported commit 2") + num(imported) if imported else text("alluvium commit 2")
+    b += num(c["number"], c["timeMicros"], c["index"])
     b += text(c["author"], c["message"], c["token"]) + num(c["streamed"])
     b += counted(c["definitions"], definition)
     b += num(len(c["tables"]))
     for t in c["tables"]:
         b += num(t["tableId"], int(t["firstSeq"]) >> 46, t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
         b += counted(t["blocks"], lambda x: num(x["rows"], x["schemaVersion"]) + binary(x["digest"]))
-        r = t["removal"]
-        b += num(r is not None)
-        if r is not None:
+        b += num(2 * (t["rewrite"] is not None) + (t["removal"] is not None))
+        for r in filter(None, [t["removal"], t["rewrite"]]):
             b += num(r["commit"], 2 * r["hasValid"] + r["erased"], r["valid"]) + binary(r["pins"]) + binary(r["partialPins"])
             b += num(r["rows"]) + binary(r["digest"]) + binary(r["rest"]) + num(r["end"])
             b += counted(r["remainders"], lambda x: num(x["first"], x["last"]) + binary(x["digest"]))

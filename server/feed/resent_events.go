@@ -27,6 +27,11 @@ const (
 	maxKeyChangeAge = time.Hour
 )
 
+// maxCommitTimeInversion is how far a transaction's commit time can exceed that of a transaction that follows
+// it in the log. PostgreSQL reads the clock before it writes the commit record. A mark covers the commit times
+// of the events that were applied, but not of those whose first copy was lost. A failover takes longer.
+const maxCommitTimeInversion = time.Second
+
 // mark returns the position of e.
 func (e *changeEvent) mark() *pb.ChangeMark {
 	w := e.WAL
@@ -39,7 +44,7 @@ func (e *changeEvent) compareToMark(m *pb.ChangeMark) int {
 	switch w := e.WAL; {
 	case w.LSN == 0 || m == nil:
 		return +1
-	case e.Time > m.CommitMicros: // after a failover or a restore, new events can have lower positions
+	case e.Time-m.CommitMicros > maxCommitTimeInversion.Microseconds(): // after a failover or a restore, new events can have lower positions
 		return +1
 	case w.Transaction == m.Transaction: // PreviousCommit is the connector's own state, which a restart may change
 		return cmp.Compare(w.LSN, m.Lsn)

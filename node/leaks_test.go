@@ -174,3 +174,69 @@ func TestMasksSurviveDump(t *testing.T) {
 		}
 	}
 }
+
+// A user who may read a view but not its tables cannot make the view's query reveal what it hides.
+func TestViewsKeepTheirDataHidden(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	admin := login(t, n, "admin")
+	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'",
+		"CREATE TABLE people (id int, tenant text, name text, status text, at timestamptz)",
+		`INSERT INTO people VALUES (1, 'ann', '1', 'open', '2026-01-01 23:30Z'), (2, 'ann', 'hidden', 'secret', '2026-01-01 01:00Z'),
+			(3, 'other', '3', 'open', '2026-01-01 01:00Z')`,
+		"ALTER TABLE people ENABLE ROW LEVEL SECURITY", "CREATE POLICY own ON people USING (tenant = current_user)",
+		"CREATE MASK statuses ON people (status) AS ('masked')",
+		"CREATE TABLE opt_outs AS SELECT 2 AS id", "ALTER TABLE opt_outs ENABLE ROW LEVEL SECURITY")
+	ann := login(t, n, "ann")
+	const denied = "ERROR 42501"
+	views := 0
+	create := func(kind, query string) (name string) {
+		views++
+		name = fmt.Sprint("v", views)
+		run(t, admin, "CREATE "+fmt.Sprintf(kind, name)+" AS "+query, "GRANT SELECT ON "+name+" TO ann")
+		return name
+	}
+	check := func(query, want string) {
+		t.Helper()
+		if got := answer(ann, query); got != want {
+			t.Errorf("%s: got %s, want %s", query, got, want)
+		}
+	}
+	const materialized = "MATERIALIZED VIEW %s"
+	for query, want := range map[string]string{
+		"SELECT status, count(*) FROM people GROUP BY 1":                                          "1",
+		"SELECT tenant FROM people GROUP BY 1 HAVING count(*) > 0":                                "1",
+		"WITH p AS (SELECT * FROM people) SELECT status FROM p WHERE id <> 2 UNION SELECT 'x'":    "2",
+		"SELECT name, o.id FROM people p LEFT JOIN opt_outs o ON o.id = p.id":                     "2",
+		"SELECT name FROM people WHERE id IN (SELECT id FROM opt_outs)":                           "0",
+		"SELECT name, count(*) FROM people WHERE status <> 'secret' GROUP BY 1":                   denied,
+		"SELECT CASE WHEN s <> 'secret' THEN name END FROM (SELECT name, status s FROM people) p": denied,
+		"SELECT tenant, max(name) FILTER (WHERE status <> 'secret') FROM people GROUP BY 1":       denied,
+		"SELECT status, max(name) FROM people GROUP BY 1 HAVING count(*) > 1":                     denied,
+		"SELECT name FROM people ORDER BY status, id LIMIT 2":                                     denied,
+		"SELECT name FROM people WHERE id NOT IN (SELECT id FROM opt_outs)":                       denied,
+		"SELECT name FROM people p WHERE NOT EXISTS (SELECT FROM opt_outs o WHERE o.id = p.id)":   denied,
+		"SELECT name FROM people p LEFT JOIN opt_outs o ON o.id = p.id WHERE o.id IS NULL":        denied,
+		"SELECT name FROM people, (SELECT count(*) n FROM opt_outs) o WHERE n = 0":                denied,
+		"SELECT name FROM people, (SELECT 1 FROM opt_outs HAVING count(*) = 0) o":                 denied,
+		"SELECT id FROM people EXCEPT SELECT id FROM opt_outs":                                    denied,
+	} {
+		for _, kind := range []string{materialized, "VIEW %s WITH (security_barrier)"} {
+			check("SELECT count(*) FROM "+create(kind, query)+" -- "+query, want)
+		}
+	}
+
+	filtered := create(materialized, "SELECT name, count(*) FROM people WHERE id % 2 = 1 GROUP BY 1")
+	check("SELECT name FROM "+filtered+" WHERE name::int > 0", "1")
+	check("TABLE "+create(materialized, "SELECT name FROM people WHERE id::text = current_setting('application_name')"), denied)
+
+	days := create(materialized, "SELECT date_trunc('day', at), at::date, count(*) FROM people GROUP BY 1, 2")
+	texts := create(materialized, "SELECT to_char(at, 'DD'), count(*) FROM people GROUP BY 1")
+	run(t, ann, "PREPARE texts AS SELECT count(*) FROM "+texts)
+	check("EXECUTE texts", "1")
+	run(t, ann, "SET TimeZone = 'Europe/Berlin'")
+	check("SELECT count(*) FROM "+days, "1")
+	check("EXECUTE texts", denied)
+	run(t, admin, "GRANT SELECT ON people TO ann")
+	check("EXECUTE texts", "2")
+}

@@ -64,6 +64,15 @@ func (g *guard) Function(f *plan.Function, within []uint32) error {
 	return nil
 }
 
+// MayRead implements plan.Guard.
+func (g *guard) MayRead(tables []uint32) bool {
+	privileges := g.az.Privileges()
+	return privileges.Key() == "" || !slices.ContainsFunc(tables, func(oid uint32) bool {
+		o, ok := g.az.catalog().Protected(oid)
+		return !ok || CheckSchemaUsage(privileges, o) != nil || !privileges.On(o, 0).Has(access.Select)
+	})
+}
+
 // Barrier implements plan.Guard.
 func (g *guard) Barrier(v *plan.View) (bool, error) {
 	privileges := g.az.Privileges()

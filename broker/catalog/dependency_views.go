@@ -193,6 +193,9 @@ func (*columnRecorder) SideEffect(*plan.Call, []uint32) error { return nil }
 // Barrier implements plan.Guard.
 func (*columnRecorder) Barrier(*plan.View) (bool, error) { return false, nil }
 
+// MayRead implements plan.Guard.
+func (*columnRecorder) MayRead([]uint32) bool { return true }
+
 // constraintTableRows builds constraint_table_usage, which lists the referenced table for a foreign
 // key.
 func constraintTableRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {

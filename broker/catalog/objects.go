@@ -58,6 +58,8 @@ type Definition struct {
 	Empty  bool   `json:"empty,omitempty"`
 	// RefreshInterval is the schedule of a stored view, or 0.
 	RefreshInterval time.Duration `json:"refreshInterval,omitempty"`
+	// Zone is the TimeZone of the session that created a materialized view; "" means UTC.
+	Zone string `json:"zone,omitempty"`
 	// BaseColumns lists the IDs of the columns of table Rollup from which frozen groups are computed.
 	BaseColumns []uint32 `json:"baseColumns,omitempty"`
 
@@ -334,6 +336,9 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 		Catalog: &boundCatalog{c, e.view.Refs},
 		Barrier: e.view.Barrier,
 		Invoker: e.view.Invoker,
+	}
+	if e.materialized() {
+		v.Materialized, v.Stored, v.Zone = true, e.view.Rollup == 0, e.view.Zone
 	}
 	if e.view.Rollup != 0 {
 		v.Frozen = e.store

@@ -17,7 +17,9 @@ type Guard interface {
 	Function(f *Function, within []uint32) error
 	// SideEffect returns an error if a built-in function with a side effect must not be called.
 	SideEffect(call *Call, within []uint32) error
-	// Barrier reports whether the security_barrier option of view v must be enforced for the
+	// MayRead reports whether the current user has SELECT on all tables with the given OIDs.
+	MayRead(tables []uint32) bool
+	// Barrier reports whether the security barrier of view v must be enforced for the
 	// current user. It returns an error if the statement would leak the rows that the view filters
 	// out, as the statistics of EXPLAIN ANALYZE would.
 	Barrier(v *View) (bool, error)

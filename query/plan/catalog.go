@@ -153,6 +153,10 @@ type View struct {
 	Names []string
 	// Barrier and Invoker are the options security_barrier and security_invoker.
 	Barrier, Invoker bool
+	// Materialized is true for the query of a materialized view, and Stored is true if that query is read
+	// instead of the view's stored rows. Zone is the view's time zone; "" means UTC.
+	Materialized, Stored bool
+	Zone                 string
 	// Frozen, if set, is the table in which a live materialized view keeps the groups of expired rows.
 	Frozen *schema.Table
 }

@@ -46,7 +46,7 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 	if err != nil {
 		return tag, err
 	}
-	v.def.Empty = c.Into.SkipData
+	v.def.Empty, v.def.Zone = c.Into.SkipData, env.FnContext(ctx).Zone
 	refresh, options, err := readRefreshOption(c.Into.Options)
 	if err != nil {
 		return tag, err
@@ -326,7 +326,9 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (
 	if err != nil {
 		return nil, err
 	}
-	_, tree, err := startree.Rollup(env.FnContext(ctx), q.Root)
+	created := *env.FnContext(ctx)
+	created.Zone = d.Zone
+	_, tree, err := startree.Rollup(&created, q.Root)
 	return tree, err
 }
 

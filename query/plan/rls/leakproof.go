@@ -18,6 +18,8 @@
 package rls
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -59,6 +61,18 @@ func PassesBarrier(q *logical.Query, rel *logical.Relation, cond plan.Expr) bool
 	body, ok := q.Body.(*logical.SelectBody)
 	return ok && Leakproof(cond, norm.FoldsAtBind) && !plan.Contains(cond, func(e plan.Expr) bool {
 		v, ok := e.(*logical.ColumnVar)
-		return ok && v.Rel == rel && !Leakproof(body.Targets[v.Col].Expr, func(plan.Expr) bool { return false })
+		return ok && v.Rel == rel && !Leakproof(body.Targets[v.Col].Expr, isTimeBucket)
 	})
+}
+
+// isTimeBucket reports whether e rounds a column down by constant arguments. Except at the limits of its type,
+// such a call fails for all rows or for none.
+func isTimeBucket(e plan.Expr) bool {
+	call, ok := e.(*plan.Call)
+	if !ok || call.Fn.Name != "date_trunc" && call.Fn.Name != "time_bucket" {
+		return false
+	}
+	varying := slices.DeleteFunc(slices.Clone(call.Args), func(a plan.Expr) bool { _, ok := a.(*plan.Const); return ok })
+	_, isColumn := call.Args[1].(*logical.ColumnVar)
+	return isColumn && len(varying) == 1
 }

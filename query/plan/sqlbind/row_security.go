@@ -37,15 +37,15 @@ type restrictedItem struct {
 
 // securityState is the binder's access control state.
 type securityState struct {
-	inView      uint32   // OID of the enclosing view; see plan.Use.View
-	definitions []uint32 // OIDs of the enclosing views and functions; see plan.Use.Within
-	inPolicies  []uint32 // the tables whose policies are being bound
-	restricted  []restrictedItem
-	barriers    []*logical.Query // queries of security_barrier views
-	reads       []uint32
-	unchecked   []plan.SideEffect // calls with side effects that no Guard checked
-	storedReads int               // number of references to stored tables
-	leaks       rls.Analysis
+	inView        uint32   // OID of the enclosing view; see plan.Use.View
+	definitions   []uint32 // OIDs of the enclosing views and functions; see plan.Use.Within
+	inPolicies    []uint32 // the tables whose policies are being bound
+	restricted    []restrictedItem
+	barriers      []*logical.Query // queries of views that are security barriers
+	reads         []uint32
+	unchecked     []plan.SideEffect // calls with side effects that no Guard checked
+	scannedTables []uint32          // the OID for each reference to a stored table
+	leaks         rls.Analysis
 	// hides is true if a row policy or column mask applies to the statement. policyReads is true if
 	// the expression of a policy or mask reads a stored table.
 	hides, policyReads bool
@@ -61,7 +61,7 @@ func (b *binder) allow(found *plan.Relation, name *pg.RangeVar) (*plan.Relation,
 		b.reads = append(b.reads, found.OID)
 	}
 	if found.Table != nil {
-		b.storedReads++
+		b.scannedTables = append(b.scannedTables, found.OID)
 	}
 	x, err := b.opt.Guard.Relation(found, plan.Use{Name: name, View: b.inView, Within: b.definitions})
 	if x != nil && x.Replacement != nil {
@@ -269,7 +269,7 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 		}
 		row.Cols = append(row.Cols, scopeColumn{Name: rule.Reads[id], Expr: rel.Ref(rel.StoredColumn(i), -1)})
 	}
-	ctx, asOf, times, view, reads := b.Ctx, b.asOf, b.times, b.inView, b.storedReads
+	ctx, asOf, times, view, reads := b.Ctx, b.asOf, b.times, b.inView, len(b.scannedTables)
 	defer func() { b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = ctx, asOf, times, view, false }()
 	defer b.enter(rel.Table.OID)()
 	plain := *ctx
@@ -281,7 +281,7 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 		out, err = bind(x, sel.TargetList[0].GetResTarget().GetVal())
 		return err
 	})
-	b.policyReads = b.policyReads || b.storedReads > reads
+	b.policyReads = b.policyReads || len(b.scannedTables) > reads
 	return out, err
 }
 

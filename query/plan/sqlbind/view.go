@@ -64,25 +64,16 @@ func (b *binder) view(v *plan.View) (*logical.Relation, error) {
 	}
 	defer b.enter(v.OID)()
 	var q *logical.Query
+	scans, restricted := len(b.scannedTables), len(b.restricted)
 	err := b.within(v.Stmt, v.Catalog, "view "+v.Name, func(sel *pg.SelectStmt) (err error) {
-		if v.Frozen != nil {
-			q, err = b.withFrozenGroups(sel, v)
-		} else if q, err = b.query(sel, nil); err == nil {
-			err = b.ResolveUnknownColumns(q, -1)
-		}
+		q, err = b.viewQuery(sel, v)
 		return err
 	})
+	if err == nil {
+		err = b.protectView(v, q, b.scannedTables[scans:], b.restricted[restricted:])
+	}
 	if err != nil {
 		return nil, err
-	}
-	if v.Barrier && b.opt.Guard != nil {
-		barrier, err := b.opt.Guard.Barrier(v)
-		if err != nil {
-			return nil, err
-		}
-		if barrier {
-			b.barriers = append(b.barriers, q)
-		}
 	}
 	rel := logical.NewQueryRelation(v.Name, q)
 	if visible := rel.Visible(); 0 < len(v.Names) && len(v.Names) < len(visible) {
@@ -91,4 +82,24 @@ func (b *binder) view(v *plan.View) (*logical.Relation, error) {
 		}
 	}
 	return rel, rel.Rename(v.Names)
+}
+
+// viewQuery binds sel, the query of v.
+func (b *binder) viewQuery(sel *pg.SelectStmt, v *plan.View) (*logical.Query, error) {
+	if v.Frozen != nil {
+		return b.withFrozenGroups(sel, v)
+	}
+	if v.Materialized {
+		exact := b.opt.ExactFloatSums
+		defer b.ignoreSession()()
+		b.Ctx.Zone, b.opt.ExactFloatSums = v.Zone, exact
+	}
+	q, err := b.query(sel, nil)
+	if err == nil {
+		err = b.ResolveUnknownColumns(q, -1)
+	}
+	if err == nil && v.Materialized {
+		err = b.pinTimeBuckets(q, v.Zone)
+	}
+	return q, err
 }

@@ -325,6 +325,14 @@ type Change struct {
 	Position string
 	// WAL is zero unless the source is PostgreSQL. The rows of a full snapshot have only its Source.
 	WAL WALPosition
+	// Transaction identifies the source's transaction, or is "" if the event does not name one.
+	Transaction string
+	// Ordinal numbers the events that Transaction has for the source table Table, starting at 1. Both are
+	// zero unless the event has Debezium's transaction metadata.
+	Ordinal uint32
+	Table   string
+	// Snapshot is set if the event reports an existing row instead of a change.
+	Snapshot bool
 	// KeyOnly is set for a delete event that has no row, so that only the record's key identifies the row.
 	KeyOnly bool
 	// Unchanged lists the columns whose values the event omits because they did not change.

@@ -77,7 +77,7 @@ func TestDebeziumHistory(t *testing.T) {
 	conn := c.connect()
 	create := func(name, columns, topic, options string) string {
 		sql := streamTableSQL(name, "id int, op int NOT NULL, body text NOT NULL, "+columns, brokers,
-			topic, "stream.decoder = debezium, stream.commit_time = '20ms'"+options)
+			topic, "stream.decoder = debezium, stream.commit_rows = 1"+options)
 		return strings.Replace(sql, "WITH", "WITH SYSTEM VERSIONING WITH", 1)
 	}
 	const period = "since timestamptz, until timestamptz NOT NULL DEFAULT '9999-12-31', KEY (id), PERIOD FOR VALID_TIME (since, until)"

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
-var changeSeeds = flag.Uint64("change-seeds", 1, "number of seeds for TestChangeEventsInSeveralPartitions")
+var changeSeeds = flag.Uint64("change-seeds", 1, "number of seeds for the randomized tests of change events and deliveries")
 
 // changeSource simulates a PostgreSQL table (id, n, body) whose changes Debezium sends to a Kafka topic.
 type changeSource struct {

@@ -38,16 +38,22 @@ const (
 // statement after the columns. It must end in an unclosed WITH list, to which the stream options
 // are appended.
 func newSharedFeed(t *testing.T, partitions int, options string) *sharedFeed {
-	w := &replicatedWrites{t: t, servers: startServers(t, 3, partitions, func(*cluster) {})}
+	f := startFeedCluster(t, partitions, func(*cluster) {})
+	f.exec("CREATE TABLE fed (id int PRIMARY KEY, n int NOT NULL, body text) " + options +
+		", buckets = 6, stream = kafka, stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest)")
+	f.awaitLeases(partitions, f.servers...)
+	return f
+}
+
+// startFeedCluster starts the cluster without a table.
+func startFeedCluster(t *testing.T, partitions int, configure func(*cluster)) *sharedFeed {
+	w := &replicatedWrites{t: t, servers: startServers(t, 3, partitions, configure)}
 	for _, c := range w.servers {
 		w.running.Store(c.id, c.srv)
 	}
 	f := &sharedFeed{replicatedWrites: w, first: w.servers[0], sent: map[uint32]int{}}
 	f.first.serveController()
 	w.conn = connectTo(t, f.first.ctl, w)
-	f.exec("CREATE TABLE fed (id int PRIMARY KEY, n int NOT NULL, body text) " + options +
-		", buckets = 6, stream = kafka, stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest)")
-	f.awaitLeases(partitions, f.servers...)
 	return f
 }
 
@@ -250,23 +256,6 @@ func TestFeedersFollowResharding(t *testing.T) {
 		f.first.callJSON("POST", "/tables/fed/resumeConsumption?consumeFrom=largest", "", &status)
 		f.awaitLeases(3, f.servers...)
 		f.checkRows(3 * keysPerGroup)
-	})
-}
-
-// When a partition moves to another feeder, the old feeder must not commit records whose commit
-// marker has not arrived yet.
-func TestHandoverPreservesMarkers(t *testing.T) {
-	testutil.VirtualTime(t, func(t *testing.T) {
-		f := newSharedFeed(t, feedPartitions, versionedFeed+", stream.commit_marker = 'end'")
-		f.stop(f.servers[2])
-		f.awaitLeases(feedPartitions, f.servers[:2]...)
-		f.produce(time.Second, time.Minute)
-		f.start(f.servers[2])
-		f.awaitLeases(feedPartitions, f.servers...)
-		for p := range uint32(feedPartitions) {
-			f.first.stream.Add(p, `{"end":true}`)
-		}
-		awaitResult(t, f.conn, "SELECT rows, count(*) FROM system.commits WHERE rows > 0 GROUP BY 1", "4 6\n")
 	})
 }
 

@@ -183,16 +183,14 @@ func testMarkersEndCommits(t *testing.T) {
 	add(0, 70)
 	c.stream.Add(0, `{"batch end":true}`)
 	add(0, 5) // never committed, because no marker follows
-	want := "kafka:rates first 0:0-61 120\nkafka:rates <nil> 0:61-132 140\n"
+	c.stream.Add(1, `{"batch end":"first"}`)
+	want := "kafka:rates first 0:0-61 1:0-4 126\n"
 	const commits = "SELECT author, message, token, rows FROM system.commits ORDER BY commit"
-	got := awaitRows(t, conn, commits, "two commits", func(rows string) bool { return strings.Count(rows, "\n") >= 2 })
-	if got != want {
-		t.Errorf("commits:\n%s\nwant:\n%s", got, want)
-	}
+	awaitResult(t, conn, commits, want)
 	c.kill()
 	c.start()
-	c.stream.Add(1, `{"batch end":"other"}`)
-	want += "kafka:rates other 1:0-4 6\n"
+	c.stream.Add(1, `{"batch end":true}`)
+	want += "kafka:rates <nil> 0:61-132 1:4-5 140\n"
 	awaitResult(t, conn, commits, want)
 }
 

@@ -129,6 +129,7 @@ func New(cfg Config) (*Server, error) {
 	s.keys = pkindex.NewSet(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.QuarantineCorrupt(segs, cause) })
 	s.writes = writelog.NewStore(env, blockstore.NewReader(cfg.DeepStore, cfg.Keys))
 	s.feeds = feed.New(env, s.peers, cfg.Keys)
+	s.feeds.Blocks = s.writes.Reader
 	s.consumers = consume.New(env, s.segments, s.peers, s.keys, s.writes, s.feeds, consume.Config{
 		Config:      streams.Config{OpenSource: s.cfg.OpenSource, Scheduler: scheduler, DiscoveryInterval: cfg.DiscoveryInterval, StuckAfter: cfg.StuckAfter},
 		LeaveStream: cfg.LeaveStream,

@@ -269,9 +269,7 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 	if cfg.Dimension {
 		v.primaryKey("isDimTable")
 	}
-	if s := cfg.Stream; s != nil && s.Format.Wrapped() && s.Commits.Marker != "" {
-		v.fail("streamConfigs: commit markers are not supported with compressed records or the Glue Schema Registry")
-	}
+	v.commitBoundaries(cfg)
 	if s := cfg.Stream; s != nil && len(s.Others) > 0 && (cfg.Model() == schema.ModelUpsert || cfg.Source() != schema.SourceStream) {
 		v.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps: an upsert or dedup table can consume only one stream, " +
 			"because records are not ordered across streams")

@@ -82,6 +82,7 @@ func streamMaps(cfg *schema.TableConfig) []map[string]string {
 			keyCommitRows:                          s.Commits.Rows,
 			keyCommitTime:                          formatPeriod(s.Commits.Time),
 			keyCommitMarker:                        s.Commits.Marker,
+			keyTransactions:                        s.Commits.TransactionTopic,
 			keyOp:                                  s.Commits.Op,
 			keyWritable:                            s.Writable,
 			keyOnGap:                               cfg.OnGap,

@@ -21,6 +21,7 @@ const (
 	keyCommitRows   = "alluvium.commit.rows"
 	keyCommitTime   = "alluvium.commit.time"
 	keyCommitMarker = "alluvium.commit.marker"
+	keyTransactions = "alluvium.commit.transaction.topic"
 	keyOp           = "alluvium.op"
 	keyWritable     = "alluvium.writable"
 )
@@ -233,8 +234,27 @@ func (r *tableReader) readCommits(o *object) {
 		c.Time = d
 	}
 	c.Marker, _ = o.str(keyCommitMarker)
+	c.TransactionTopic, _ = o.str(keyTransactions)
 	c.Op, _ = o.str(keyOp)
 	r.cfg.Stream.Writable = o.boolean(keyWritable, false)
+}
+
+// commitBoundaries validates the settings that let the source decide where commits end.
+func (v *validator) commitBoundaries(cfg *schema.TableConfig) {
+	switch s := cfg.Stream; {
+	case s == nil:
+	case s.Commits.TransactionTopic != "" && (!cfg.AppliesChanges() || s.Kind != "kafka"):
+		v.fail("streamConfigs: stream.transaction_topic requires an upsert or system-versioned table that reads Debezium events from Kafka")
+	case s.Commits.TransactionTopic != "" && s.Properties["stream.kafka.partition.ids"] != "":
+		v.fail("streamConfigs: stream.transaction_topic cannot be combined with a subset of the partitions")
+	case s.Commits.Marker == "":
+	case cfg.ReadsChanges():
+		v.fail("streamConfigs: stream.commit_marker is not supported with the debezium decoder")
+	case s.Format.Wrapped():
+		v.fail("streamConfigs: commit markers are not supported with compressed records or the Glue Schema Registry")
+	case s.Commits.Rows > 0:
+		v.fail("streamConfigs: stream.commit_rows cannot be combined with stream.commit_marker, because a delivery is one commit")
+	}
 }
 
 // keepProperties copies the unread keys to StreamConfig.Properties. The stream source interprets

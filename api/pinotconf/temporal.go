@@ -63,8 +63,6 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig; add one to allow SQL writes to this table", keyWritable)
 		case s.Commits != (schema.StreamCommits{}) && (cfg.Source() == schema.SourceStream || s.Commits.Op != ""):
 			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.* and alluvium.op apply only to temporal tables (temporalConfig)")
-		case s.Commits.Marker != "" && cfg.ReadsChanges():
-			v.fail("tableIndexConfig.streamConfigs: stream.commit_marker is not supported with the debezium decoder")
 		}
 		return
 	}
@@ -205,8 +203,8 @@ func (v *validator) temporalChanges(cfg *schema.TableConfig) {
 			v.fail(prefix+"valid time must be a timestamp period that starts at %s; change or remove the valid-time columns", sourceTime)
 		}
 	}
-	if c := cfg.Stream.Commits; c.Op != "" || c.Marker != "" {
-		v.fail(prefix + "stream.op and stream.commit_marker are not supported")
+	if cfg.Stream.Commits.Op != "" {
+		v.fail(prefix + "stream.op is not supported")
 	}
 	unnests := func(f schema.Field) bool { return strings.Contains(f.Path, "[*]") }
 	if c := cfg.Ingestion.Complex; c != nil && len(c.Unnest) > 0 || slices.ContainsFunc(v.schema.Fields, unnests) {

@@ -103,7 +103,7 @@ var streamOptions = map[string]string{
 	"decoder": "stream.KIND.decoder.class.name", "flush_rows": "realtime.segment.flush.threshold.rows",
 	"flush_time": "realtime.segment.flush.threshold.time", "on_gap": "alluvium.on.gap",
 	"commit_rows": "alluvium.commit.rows", "commit_time": "alluvium.commit.time", "commit_marker": "alluvium.commit.marker", "op": "alluvium.op",
-	"writable": "alluvium.writable", "path": "stream.KIND.topic.name",
+	"transaction_topic": "alluvium.commit.transaction.topic", "writable": "alluvium.writable", "path": "stream.KIND.topic.name",
 	"compression": "stream.KIND.decoder.prop.compression", "registry": "stream.KIND.decoder.prop.schema.registry.type",
 	"topic.consumption.rate.limit": "topic.consumption.rate.limit",
 }

@@ -198,8 +198,8 @@ func (r *avroRows) document(s *avroStep, depth int) (reason string) {
 // avroEnvelope is the decoding plan for a Debezium change event.
 type avroEnvelope struct {
 	fields []avroschema.Field
-	// Indexes into fields; source is -1 if absent.
-	before, after, op, source int
+	// Indexes into fields; source and transaction are -1 if absent.
+	before, after, op, source, transaction int
 	// rows holds the decoding plans of the before and after row images.
 	rows [2]avroStep
 	// starts holds the start of each field in the current record.
@@ -212,7 +212,7 @@ func (d *jsonDecoder) planEnvelope(t *avroschema.Type) *avroEnvelope {
 	at := func(name string) int {
 		return slices.IndexFunc(t.Fields, func(f avroschema.Field) bool { return f.Name == name })
 	}
-	e := &avroEnvelope{fields: t.Fields, before: at("before"), after: at("after"), op: at("op"), source: at("source")}
+	e := &avroEnvelope{fields: t.Fields, before: at("before"), after: at("after"), op: at("op"), source: at("source"), transaction: at("transaction")}
 	if e.before < 0 || e.after < 0 || e.op < 0 || !isAvroText(t.Fields[e.op].Type) {
 		return nil
 	}
@@ -242,7 +242,9 @@ func (r *avroRows) change() (row bool, reason string) {
 		return false, ""
 	}
 	dbz := r.d.changes
-	dbz.source = r.sourceInfo()
+	dbz.source = sourceInfo{}
+	r.readBlock(e.source, &dbz.source)
+	r.readBlock(e.transaction, &dbz.source)
 	kind := dbz.begin(op)
 	defer dbz.end()
 	body, at := &e.rows[1], e.after
@@ -272,12 +274,12 @@ func (r *avroRows) seek(field int) *avroschema.Type {
 	return r.in.begin(r.envelope.fields[field].Type, 1)
 }
 
-// sourceInfo reads the source block of the current change event, which is known to be well-formed.
-func (r *avroRows) sourceInfo() (info sourceInfo) {
-	if r.envelope.source < 0 {
-		return info
+// readBlock adds a block of the current change event, which is known to be well-formed, to info.
+func (r *avroRows) readBlock(field int, info *sourceInfo) {
+	if field < 0 {
+		return
 	}
-	for _, f := range r.seek(r.envelope.source).Fields {
+	for _, f := range r.seek(field).Fields {
 		switch t := r.in.begin(f.Type, 2); t.Kind {
 		case avroschema.String:
 			info.set(f.Name, r.in.Sized())
@@ -287,7 +289,6 @@ func (r *avroRows) sourceInfo() (info sourceInfo) {
 			r.in.skip(t, 2)
 		}
 	}
-	return info
 }
 
 // targetsOf returns the columns that are filled from the given record key.

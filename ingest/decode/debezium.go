@@ -96,8 +96,10 @@ func (dbz *debezium) current() *ingest.Change { return &dbz.changes[dbz.d.record
 // call end.
 func (dbz *debezium) begin(op []byte) ingest.ChangeOp {
 	change := dbz.current()
-	change.WAL = dbz.source.walPosition(string(op) == opSnapshot)
-	if string(op) != opSnapshot {
+	change.Snapshot = string(op) == opSnapshot
+	change.WAL = dbz.source.walPosition(change.Snapshot)
+	dbz.source.describeTransaction(change)
+	if !change.Snapshot {
 		// A snapshot's position can be after changes that it does not include, because their transactions
 		// were still open.
 		change.Position = dbz.source.position()
@@ -233,6 +235,7 @@ func isPlaceholder(value []byte) bool {
 type jsonEvent struct {
 	schema, payload           []byte
 	op, before, after, source []byte
+	transaction               []byte
 	unwrapped                 bool // true if the object has members other than schema and payload
 }
 
@@ -256,6 +259,8 @@ func (e *jsonEvent) parse(s *jsonscan.Scanner, b []byte) bool {
 			e.after = value
 		case "source":
 			e.source = value
+		case "transaction":
+			e.transaction = value
 		}
 		e.unwrapped = true
 		return true
@@ -318,15 +323,23 @@ func (dbz *debezium) readTyped(b []byte, typ *connectType) (reason string) {
 	return reason
 }
 
-func (dbz *debezium) envelope(e *jsonEvent, typ *connectType) (reason string) {
-	if dbz.source = (sourceInfo{}); isObject(e.source) {
-		dbz.d.Members(e.source, 0, func(key, value []byte) bool {
-			if value[0] != 'n' {
-				dbz.source.set(string(key), bytes.Trim(value, `"`))
-			}
-			return true
-		})
+// readBlock adds the source block or the transaction block of an event, if present, to dbz.source.
+func (dbz *debezium) readBlock(block []byte) {
+	if !isObject(block) {
+		return
 	}
+	dbz.d.Members(block, 0, func(key, value []byte) bool {
+		if value[0] != 'n' {
+			dbz.source.set(string(key), bytes.Trim(value, `"`))
+		}
+		return true
+	})
+}
+
+func (dbz *debezium) envelope(e *jsonEvent, typ *connectType) (reason string) {
+	dbz.source = sourceInfo{}
+	dbz.readBlock(e.source)
+	dbz.readBlock(e.transaction)
 	op := e.op[1:2]
 	kind := dbz.begin(op)
 	defer dbz.end()

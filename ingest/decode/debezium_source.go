@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
@@ -16,10 +17,39 @@ type sourceInfo struct {
 	place [3][]byte
 	ord   []byte // MongoDB's counter within the second of millis
 
-	name, snapshot, sequence, transaction []byte
+	name, snapshot, sequence, transaction, gtid, table []byte
+
+	// metadataID and ordinal come from the event's transaction block.
+	metadataID, ordinal []byte
 }
 
-// set records a field of the source block if it is of interest.
+// describeTransaction sets the fields of c that place it in a transaction.
+func (s *sourceInfo) describeTransaction(c *ingest.Change) {
+	switch {
+	case string(s.snapshot) == "incremental":
+	case c.Snapshot:
+		c.Transaction = "snapshot"
+	case s.metadataID != nil && s.ordinal != nil:
+		ordinal, _ := parseInt(s.ordinal) // an event with an invalid number is not counted
+		c.Transaction, c.Ordinal, c.Table = TransactionID(string(s.metadataID)), uint32(ordinal), string(s.table)
+	case s.transaction != nil:
+		c.Transaction = string(s.transaction)
+	default:
+		c.Transaction = string(s.gtid)
+	}
+}
+
+// TransactionID returns the part of an ID in Debezium's transaction metadata that is the same in all events
+// of a transaction. PostgreSQL's connector appends the LSN of each event, as in "571:53195528".
+func TransactionID(id string) string {
+	const digits = "0123456789"
+	if strings.Trim(id, digits) == ":" {
+		id, _, _ = strings.Cut(id, ":")
+	}
+	return id
+}
+
+// set records a field of the source block or the transaction block if it is of interest.
 func (s *sourceInfo) set(name string, text []byte) {
 	switch name {
 	case "ts_ms":
@@ -30,13 +60,23 @@ func (s *sourceInfo) set(name string, text []byte) {
 		s.snapshot = text
 	case "txId":
 		s.transaction = text
+	case "id":
+		s.metadataID = text
+	case "data_collection_order":
+		s.ordinal = text
+	case "gtid":
+		s.gtid = text
+	case "table", "collection":
+		s.table = text
 	case "sequence":
 		s.sequence = text
 		// PostgreSQL sends transactions in commit order, so the LSNs of changes do not ascend. The
 		// sequence is a JSON array that starts with the LSN of the previous commit, or null.
 		commit, _, _ := bytes.Cut(text, []byte(","))
 		s.place[0] = bytes.TrimFunc(commit, func(r rune) bool { return r < '0' || r > '9' })
-	case "file", "commit_lsn", "commit_scn": // MySQL and MariaDB; SQL Server and Db2; Oracle
+	case "commit_lsn": // SQL Server and Db2
+		s.place[0], s.transaction = text, text
+	case "file", "commit_scn": // MySQL and MariaDB; Oracle
 		s.place[0] = text
 	case "lsn", "pos", "change_lsn", "scn":
 		s.place[1] = text

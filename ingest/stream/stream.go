@@ -56,7 +56,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFun
 	if !ok {
 		return nil, nil, fmt.Errorf("streamType %q is not supported (supported: %s)", cfg.Kind, strings.Join(schema.StreamKinds(), ", "))
 	}
-	if len(cfg.Others) > 0 {
+	if cfg = cfg.WithTransactionTopic(); len(cfg.Others) > 0 {
 		return openTopics(ctx, d.open, cfg, onRetry)
 	}
 	return openEnriched(ctx, d.open, cfg, onRetry)

@@ -49,13 +49,16 @@ type StreamConfig struct {
 // commits.
 type StreamCommits struct {
 	// Buffered records are committed when they amount to Rows rows, or when Time has passed since
-	// the first of them, whichever comes first. Zero means the default, or no limit if Marker is
-	// set.
+	// the first of them, whichever comes first, but never within a transaction of the source. Zero means
+	// the default. If Marker is set, Rows is zero, and Time is how long a marker waits for the markers of
+	// the other partitions, or zero to wait forever.
 	Rows int
 	Time time.Duration
-	// Marker, if set, is the field that marks a commit record. Such a record yields no rows,
-	// commits the preceding records of its partition and supplies the commit message.
+	// Marker, if set, is the field of the records that end a delivery, one in each partition. A delivery
+	// becomes one commit, whose message is the value of the field.
 	Marker string
+	// TransactionTopic, if set, is the stream of Debezium's transaction metadata.
+	TransactionTopic string `json:",omitempty"`
 	// Op is the path of the field with the operation: PUT, DELETE or CLOSE. It defaults to "op".
 	Op string
 }
@@ -113,6 +116,17 @@ const (
 	MaxTopics       = 64
 	TopicPartitions = 10_000
 )
+
+// WithTransactionTopic returns the config from which to open the source. The transaction topic, if any, is
+// its second stream, so that the table commits its offsets like those of other partitions.
+func (s *StreamConfig) WithTransactionTopic() *StreamConfig {
+	if s.Commits.TransactionTopic == "" {
+		return s
+	}
+	both, metadata := *s, *s
+	metadata.Topic, both.Others = s.Commits.TransactionTopic, []*StreamConfig{&metadata}
+	return &both
+}
 
 // All returns s followed by its additional streams.
 func (s *StreamConfig) All() []*StreamConfig { return append([]*StreamConfig{s}, s.Others...) }

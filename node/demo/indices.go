@@ -2,13 +2,18 @@ package demo
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
+	"hash/crc32"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
@@ -55,7 +60,8 @@ func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 }
 
 // Append appends the next record to dst and returns its partition key, which identifies the bond
-// index. Once the feed is exhausted, Append returns dst unchanged and last is true.
+// index, or "" for a commit marker, which goes to all partitions. Once the feed
+// is exhausted, Append returns dst unchanged and last is true.
 func (f *IndexFeed) Append(dst []byte) (record []byte, key string, last bool) {
 	if f.n > 0 {
 		f.n--
@@ -67,7 +73,10 @@ func (f *IndexFeed) Append(dst []byte) (record []byte, key string, last bool) {
 	}
 	line := f.story[0]
 	f.story = f.story[1:]
-	return append(dst, line...), "EUR-GOV", false
+	if !strings.HasPrefix(line, `{"commit"`) {
+		key = "EUR-GOV"
+	}
+	return append(dst, line...), key, false
 }
 
 // appendIndex appends a generated bond index as JSON. Each bond's rate is valid either for the
@@ -103,24 +112,36 @@ func WriteIndices(w io.Writer, f *IndexFeed) error {
 	}
 }
 
+const indexPartitions = 4
+
 // SendIndices produces a feed to a Kafka topic at full speed, partitioned by bond index. A missing
-// topic is created with one partition, because a commit marker applies only to its own partition.
+// topic is created with four partitions.
 func SendIndices(ctx context.Context, brokers []string, topic string, f *IndexFeed) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	if err := ensureTopic(ctx, cl, topic, 1); err != nil {
+	if err := ensureTopic(ctx, cl, topic, indexPartitions); err != nil {
 		return err
 	}
+	topics, err := kadm.NewClient(cl).ListTopics(ctx, topic)
+	if err != nil {
+		return err
+	}
+	partitions := uint32(cmp.Or(len(topics[topic].Partitions), indexPartitions)) // a new topic may not be listed yet
 	sent := firstProduceError{}
 	for {
 		record, key, last := f.Append(nil)
 		if last {
 			break
 		}
-		cl.Produce(ctx, &kgo.Record{Key: []byte(key), Value: record}, sent.promise)
+		for p := range partitions {
+			if key == "" || crc32.ChecksumIEEE([]byte(key))%partitions == p {
+				cl.Produce(ctx, &kgo.Record{Partition: int32(p), Key: []byte(key), Value: record}, sent.promise)
+			}
+		}
 	}
 	if err := cl.Flush(ctx); err != nil {
 		return err
@@ -137,14 +158,40 @@ func SendIndicesKinesis(ctx context.Context, endpoint, region, stream string, f 
 	var entries []types.PutRecordsRequestEntry
 	for {
 		record, key, last := f.Append(nil)
-		if !last {
+		if key != "" {
 			entries = append(entries, types.PutRecordsRequestEntry{Data: record, PartitionKey: &key})
 		}
-		if len(entries) == kinesisBatch || last {
+		if len(entries) == kinesisBatch || key == "" {
 			if err := putAll(ctx, cl, stream, entries); err != nil || last {
 				return err
 			}
 			entries = nil
 		}
+		if key == "" {
+			if err := putInEveryShard(ctx, cl, stream, record); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// putInEveryShard sends a record to each open shard.
+func putInEveryShard(ctx context.Context, cl *kinesis.Client, stream string, record []byte) error {
+	for request := (&kinesis.ListShardsInput{StreamName: &stream}); ; {
+		request.MaxResults = new(int32(kinesisBatch))
+		page, err := cl.ListShards(ctx, request)
+		if err != nil {
+			return err
+		}
+		var entries []types.PutRecordsRequestEntry
+		for _, s := range page.Shards {
+			if s.SequenceNumberRange.EndingSequenceNumber == nil {
+				entries = append(entries, types.PutRecordsRequestEntry{Data: record, PartitionKey: s.ShardId, ExplicitHashKey: s.HashKeyRange.StartingHashKey})
+			}
+		}
+		if err := putAll(ctx, cl, stream, entries); err != nil || page.NextToken == nil {
+			return err
+		}
+		request = &kinesis.ListShardsInput{NextToken: page.NextToken}
 	}
 }

@@ -72,7 +72,7 @@ func (rt *tableRuntime) update(def *schema.Table) {
 // sameStream reports whether two configs can share a connection.
 func sameStream(a, b *schema.StreamConfig) bool {
 	return a.Kind == b.Kind && a.Topic == b.Topic && a.Metadata == b.Metadata && maps.Equal(a.Properties, b.Properties) &&
-		slices.EqualFunc(a.Others, b.Others, sameStream)
+		a.Commits.TransactionTopic == b.Commits.TransactionTopic && slices.EqualFunc(a.Others, b.Others, sameStream)
 }
 
 // writeStream is the synthetic stream config for consumers that read committed SQL writes.

@@ -1,43 +1,63 @@
 package feed
 
 import (
+	"bytes"
 	"cmp"
-	"maps"
+	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// batcher groups the decoded rows from partition readers (feedParts) into micro-batches, which
-// close after a time or a row count. If the stream has commit markers, each partition has its own
-// micro-batches, which close at a marker.
+// batcher groups units into commits, which close after a time or a row count. A unit is a micro-batch that
+// must not be divided: a delivery, a transaction of the source, or else the records of one fetch.
+//
+// INVARIANT: the batcher takes a unit only if every table of the commit group has then reached its end.
 type batcher struct {
-	f      *feeder
-	limits schema.StreamCommits
-	open   map[uint32]*microBatch // micro-batches that still accept rows, keyed by batchKey
-	ready  []*microBatch          // micro-batches that accept no more rows, in commit order
+	s       *session
+	offered map[*feeder]*microBatch                   // the units that wait for other tables
+	taken   map[*feeder]map[uint32]*pb.StreamPosition // the positions after the units taken so far, by partition
+	open    *pendingCommit                            // still accepts units; may be nil
+	ready   []*pendingCommit                          // accept no more units; in commit order
 }
 
-// commitLimits returns the table's commit limits with their defaults.
-func (f *feeder) commitLimits() schema.StreamCommits {
-	limits := f.table.Config.Stream.Commits
-	if limits.Marker == "" {
-		limits.Rows, limits.Time = cmp.Or(limits.Rows, schema.DefaultCommitRows), cmp.Or(limits.Time, schema.DefaultCommitTime)
+// submit passes a unit to the batcher. If taken is false, another table of the commit group cannot end a commit
+// at the same record. The caller must then add its next unit to this one, and submit it again.
+func (f *feeder) submit(ctx context.Context, unit *microBatch) (taken bool, err error) {
+	if err := send(ctx, f.units, unit); err != nil || boundaryTopic(f.table) == "" {
+		return err == nil, err
 	}
-	return limits
+	return receive(ctx, f.verdicts)
 }
 
-// gather groups decoded rows into micro-batches and sends them to runCommits until the session
-// ends.
-func (f *feeder) gather() error {
-	b := batcher{f: f, limits: f.commitLimits(), open: map[uint32]*microBatch{}}
+func (f *feeder) commitRows() int {
+	return cmp.Or(f.table.Config.Stream.Commits.Rows, schema.DefaultCommitRows)
+}
+
+func (f *feeder) commitTime() time.Duration {
+	return cmp.Or(f.table.Config.Stream.Commits.Time, schema.DefaultCommitTime)
+}
+
+// gather groups units into commits and sends them to runCommits until the session ends.
+func (s *session) gather() error {
+	b := batcher{s: s, offered: map[*feeder]*microBatch{}, taken: map[*feeder]map[uint32]*pb.StreamPosition{}}
+	for _, f := range s.feeders {
+		b.taken[f] = map[uint32]*pb.StreamPosition{}
+	}
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
+		for slices.ContainsFunc(s.feeders, b.tryTake) { // each unit that is taken may unblock others
+		}
 		next, wait := b.next()
+		if len(b.offered) > 0 { // another table may yet register a start position after the unit
+			wait = min(wait, s.svc.ElectionInterval)
+		}
 		timer.Reset(wait)
-		in, out := f.parts, f.batches
+		in, out := s.units, s.commits
 		if next == nil {
 			out = nil
 		}
@@ -45,37 +65,127 @@ func (f *feeder) gather() error {
 			in = nil // backpressure: commits are slower than the stream
 		}
 		select {
-		case p := <-in:
-			if err := b.add(p); err != nil {
-				return err
-			}
-		case r := <-f.stopped:
+		case unit := <-in:
+			b.offered[unit.f] = unit
+		case r := <-s.stopped:
 			b.flush(r)
 		case out <- next:
-			b.ready = slices.DeleteFunc(b.ready, func(mb *microBatch) bool { return mb == next })
-			maps.DeleteFunc(b.open, func(_ uint32, mb *microBatch) bool { return mb == next })
+			if next == b.open {
+				b.open = nil
+			} else {
+				b.ready = slices.Delete(b.ready, 0, 1)
+			}
 		case <-timer.C:
-		case <-f.ctx.Done():
+		case <-s.ctx.Done():
 			return nil
 		}
 	}
 }
 
-// next returns the micro-batch to commit next, or nil, and how long that result is valid.
-//
-// A micro-batch that is due keeps growing for one more interval while the previous commit is in
-// progress. Slow commits then become larger instead of stalling the readers.
-func (b *batcher) next() (next *microBatch, wait time.Duration) {
-	wait = time.Hour
-	for key, mb := range b.open {
-		left := b.timeLeft(mb)
-		if mb.periodic = left <= 0; mb.periodic {
-			next, left = mb, left+b.limits.Time
+// tryTake takes the unit that f offers, if any, with the units that the other tables need to reach its end.
+// It reports whether it did.
+func (b *batcher) tryTake(f *feeder) bool {
+	if b.offered[f] == nil {
+		return false
+	}
+	units := []*microBatch{b.offered[f]}
+	for i := 0; i < len(units); i++ {
+		unit := units[i]
+		for _, other := range b.s.feeders {
+			switch offer := b.offered[other]; {
+			case other == unit.f || b.hasReached(other, unit.end):
+			case offer != nil && reaches(offer.rangeOf(unit.end.Partition).GetTo(), unit.end):
+				if !slices.Contains(units, offer) {
+					units = append(units, offer)
+				}
+			case offer != nil && !b.hasReached(unit.f, offer.end): // the offer ends within unit
+				b.answer(other, false)
+				return false
+			default:
+				f.waits.begin(waitForTable, func() error {
+					return fmt.Errorf("the commit is waiting for table %q, which is fed from the same stream; pause that table to continue without it", other.table.Name)
+				})
+				return false
+			}
 		}
-		if left <= 0 {
-			b.close(key)
-		} else {
-			wait = min(wait, left)
+	}
+	b.take(units)
+	return true
+}
+
+// hasReached reports whether the units taken from f extend to end, which may be nil.
+func (b *batcher) hasReached(f *feeder, end *pb.StreamPosition) bool {
+	if end == nil {
+		return true
+	}
+	at := b.taken[f][end.Partition]
+	if at == nil {
+		at = committedPositions(f.state())[end.Partition]
+	}
+	return reaches(at, end)
+}
+
+// reaches reports whether at, which may be nil, is not before end. Positions from before and after a stream
+// was recreated have no order, and do not wait for each other.
+func reaches(at, end *pb.StreamPosition) bool {
+	return at != nil && (at.Done || at.Stream != end.Stream || bytes.Compare(at.Offset, end.Offset) >= 0)
+}
+
+// answer ends the call of submit by f.
+func (b *batcher) answer(f *feeder, taken bool) {
+	if delete(b.offered, f); boundaryTopic(f.table) != "" {
+		f.waits.end(waitForTable)
+		f.verdicts <- taken
+	}
+}
+
+// take adds units of different tables to one commit.
+func (b *batcher) take(units []*microBatch) {
+	// A commit truncates first, and stores its staged rows before all others.
+	if slices.ContainsFunc(units, func(u *microBatch) bool { return u.truncates || len(u.staged) > 0 }) {
+		b.close()
+	}
+	if b.open == nil {
+		b.open = &pendingCommit{begun: time.Now()}
+	}
+	closes := false
+	for _, unit := range units {
+		f := unit.f
+		for _, r := range unit.ranges {
+			b.taken[f][r.To.Partition] = r.To
+			closes = closes || r.To.Done // other servers wait for this commit to read the child partitions
+		}
+		mb := b.open.add(unit)
+		closes = closes || f.deliveries != nil || mb.rows >= f.commitRows() || mb.bytes >= f.svc.MaxBufferedBytes
+		b.answer(f, true)
+	}
+	if closes {
+		b.open.periodic = false
+		b.close()
+	}
+}
+
+func (b *batcher) close() {
+	if b.open != nil {
+		b.ready, b.open = append(b.ready, b.open), nil
+	}
+}
+
+// next returns the commit to propose next, or nil, and how long that result is valid.
+//
+// A commit that is due keeps growing for one more interval while the previous commit is in
+// progress. Slow commits then become larger instead of stalling the readers.
+func (b *batcher) next() (next *pendingCommit, wait time.Duration) {
+	wait = time.Hour
+	if c := b.open; c != nil {
+		for _, mb := range c.tables {
+			wait = min(wait, c.timeLeft(mb))
+		}
+		if c.periodic = wait <= 0; c.periodic {
+			next, wait = c, wait+c.tables[0].f.commitTime()
+		}
+		if wait <= 0 {
+			b.close()
 		}
 	}
 	if len(b.ready) > 0 {
@@ -84,77 +194,32 @@ func (b *batcher) next() (next *microBatch, wait time.Duration) {
 	return next, wait
 }
 
-// timeLeft returns the time until a micro-batch is due.
-func (b *batcher) timeLeft(mb *microBatch) time.Duration {
-	begun, interval := mb.begun, b.limits.Time
+// timeLeft returns the time until one of the micro-batches of c is due.
+func (c *pendingCommit) timeLeft(mb *microBatch) time.Duration {
+	f, begun, interval := mb.f, c.begun, mb.f.commitTime()
 	switch {
-	case interval == 0:
-		return time.Hour
-	case len(mb.stopped) > 0: // commit soon, because another server is waiting to take over a partition
+	case len(c.stopped) > 0: // commit soon, because another server is waiting to take over a partition
 		interval = min(interval, schema.DefaultCommitTime)
-	case mb.rows == 0 && !mb.truncates():
+	case mb.rows == 0 && !mb.truncates:
 		interval = max(interval, emptyBatchDelay)
 	}
 	// Feeders align their commit intervals to the wall clock. The servers that read one stream then
 	// send their proposals to the Raft leader together, and the tables of one server share an upload
 	// instead of waiting for each other's. Add keeps the monotonic clock reading, which Truncate would drop.
-	if (b.f.feed.sharesStream() || b.f.svc.Sessions.Load() > 1) && b.limits.Marker == "" {
-		begun = begun.Add(-time.Duration(begun.UnixNano()) % min(interval, b.limits.Time))
+	if f.feed.sharesStream() || f.svc.Sessions.Load() > 1 {
+		begun = begun.Add(-time.Duration(begun.UnixNano()) % min(interval, f.commitTime()))
 	}
 	return time.Until(begun.Add(interval))
 }
 
-func (b *batcher) batchKey(partition uint32) uint32 {
-	if b.limits.Marker == "" {
-		return 0
-	}
-	return partition
-}
-
-func (b *batcher) close(key uint32) {
-	b.ready = append(b.ready, b.open[key])
-	delete(b.open, key)
-}
-
-func (b *batcher) add(p *feedPart) error {
-	key := b.batchKey(p.advances[0].to.Partition)
-	if b.open[key] != nil && p.startsCommit {
-		b.close(key)
-	}
-	if b.open[key] == nil {
-		b.open[key] = &microBatch{}
-	}
-	mb := b.open[key]
-	mb.add(p)
-	full := mb.bytes >= b.f.svc.MaxBufferedBytes/int64(len(b.open))
-	switch {
-	case p.ends, b.limits.Rows > 0 && mb.rows >= b.limits.Rows,
-		slices.ContainsFunc(p.advances, func(a *advance) bool { return a.to.Done }), // the partition has ended, and its child partitions wait for this commit
-		// Commit change events instead of spilling them. They may omit unchanged values, which are
-		// filled in only at commit time, so the rows cannot be staged early.
-		full && b.f.changes != nil:
-		mb.message, mb.periodic = p.message, false
-		b.close(key)
-	case full:
-		return b.f.spill(mb)
-	}
-	return nil
-}
-
-// flush arranges for r.flushed to be set once the stopped reader's last rows are committed. Records
-// that are still waiting for a commit marker are discarded, and the server that takes over the
-// partition rereads them.
+// flush arranges for r.flushed to be set once the units taken so far are committed.
 func (b *batcher) flush(r *blockSink) {
-	key := b.batchKey(r.part.ID)
-	if b.limits.Marker != "" {
-		delete(b.open, key)
-	}
-	mb := b.open[key]
-	if mb == nil {
+	c := b.open
+	if c == nil {
 		if len(b.ready) == 0 {
-			b.ready = append(b.ready, &microBatch{})
+			b.ready = append(b.ready, &pendingCommit{})
 		}
-		mb = b.ready[len(b.ready)-1]
+		c = b.ready[len(b.ready)-1]
 	}
-	mb.stopped = append(mb.stopped, r)
+	c.stopped = append(c.stopped, r)
 }

@@ -1,10 +1,8 @@
 package feed
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -12,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -29,7 +26,7 @@ type blockSink struct {
 	at          *pb.StreamPosition // stream position after the last records sent to the batcher
 	dec         ingest.Decoder
 	out         ingest.Decoded
-	marker      *markerDetector
+	marker      markerDetector
 	reader      *streams.Reader
 	progress    *streams.Progress
 	switchTimer streams.SwitchTimer
@@ -44,18 +41,15 @@ type blockSink struct {
 // feedPart holds the rows decoded from consecutive records of one partition, or from consecutive change
 // events of all partitions. It is committed as a whole.
 type feedPart struct {
-	advances []*advance    // never empty
+	advances []*advance
 	rows     *column.Batch // the rows, if the records are change events; split by bucket just before the commit
 	buckets  []bucketRows  // the rows by hash bucket, if the records are not change events
 	n        int           // row count
 	rejected writelog.RejectedRecords
-	ends     bool // the part is a commit marker
-	message  string
 
-	startsCommit bool            // the rows must not share a commit with earlier rows
-	truncates    bool            // the part is a TRUNCATE event; implies startsCommit
-	omissions    []omission      // the rows whose change events omit unchanged values, in row order
-	marks        *pb.ChangeMarks // as of the end of the part, but with the version that the session started from
+	firstSent time.Time  // timestamp of the first record, if any
+	marker    *marker    // set if the part is a commit marker
+	omissions []omission // the rows whose change events omit unchanged values, in row order
 }
 
 // advance moves the position of a stream partition.
@@ -81,6 +75,7 @@ func (p *feedPart) size() (n int64) {
 	if p.rows != nil {
 		n += column.MemoryBytes(p.rows.Cols)
 	}
+	n += int64(len(p.omissions)) * eventBytes
 	for _, x := range p.buckets {
 		n += x.rows.MemoryBytes()
 		for _, b := range x.blocks {
@@ -95,14 +90,23 @@ func (f *feeder) newBlockSink(p ingest.Partition, at *pb.StreamPosition) (r *blo
 	r.reader.Tracker = f.feed.Track(p.ID, time.Time{})
 	r.progress.SetState(streams.ConsumerCatchingUp, nil)
 	r.progress.SetWaiting(false) // the time between sessions is no silence of the stream
-	if r.dec, err = f.rules.decoder(); err != nil {
+	if f.isTransactionTopic(p.ID) {
+		r.dec, err = newEndDecoder(f.table.Config.Stream, p.ID)
+	} else {
+		r.dec, err = f.rules.decoder()
+	}
+	if err != nil {
 		return nil, err
 	}
 	if f.changes != nil {
 		r.lane, r.deletedKey = f.changes.open(at, r.progress), at.DeletedKey
 	}
-	r.marker, err = newMarkerDetector(f.table.Config.Stream.Commits.Marker)
-	return r, err
+	r.marker = newMarkerDetector(f.table.Config.Stream.Commits.Marker)
+	return r, nil
+}
+
+func (f *feeder) isTransactionTopic(partition uint32) bool {
+	return f.table.Config.Stream.Commits.TransactionTopic != "" && partition >= transactionPartition
 }
 
 // Start implements streams.Sink.
@@ -156,17 +160,14 @@ func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, 
 	r.switchTimer.Reset()
 	p := &feedPart{}
 	var events []changeEvent
-	if b, p.message, p.ends = r.nextPiece(b); !p.ends {
+	if len(b.Records) > 0 {
+		p.firstSent = time.UnixMicro(b.Records[0].Timestamp)
+	}
+	if b, p.marker = r.nextPiece(b); p.marker == nil {
 		err = r.reader.WithCPUSlot(b, func() (err error) {
 			begun, t := time.Now(), r.f.table
 			b = r.reader.Decode(r.dec, b, &r.out)
-			r.unmatched = r.f.feed.Fields.Observe(t.Schema, &r.out, r.unmatched, begun)
-			if r.lane != nil {
-				p.rows, p.n = flatten(r.out.Runs, r.out.Rows.N), r.out.Rows.N
-				events = r.changeEvents(b, p.rows)
-			} else {
-				err = p.setRows(t, r.out.Runs, r.out.Rows.N)
-			}
+			events, err = r.takeRows(b, p)
 			p.rejected = r.reader.Rejections(t, b, r.out.Rejected...)
 			r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
 			// Record only the decoding time as usage. The rows are counted after the commit, when a
@@ -179,54 +180,69 @@ func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, 
 		return 0, fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
 	}
 	summary := r.reader.Summarize(b, p.n, p.rejected)
-	return len(b.Records), r.send(p, &advance{to: r.position(b.Next, cmp.Or(b.Mark, r.at.Mark)), summary: &summary}, events...)
+	to := r.position(b.Next, cmp.Or(b.Mark, r.at.Mark))
+	to.AfterMarker = p.marker != nil
+	return len(b.Records), r.send(p, &advance{to: to, summary: &summary}, events...)
+}
+
+// takeRows copies the decoded rows of b to p. If the table has a sequencer, it returns the events for it.
+func (r *blockSink) takeRows(b *ingest.RawBatch, p *feedPart) (events []changeEvent, err error) {
+	if t := r.f.table; r.f.isTransactionTopic(r.part.ID) {
+		events = r.endRecords(b)
+	} else {
+		r.unmatched = r.f.feed.Fields.Observe(t.Schema, &r.out, r.unmatched, time.Now())
+		if r.lane == nil {
+			return nil, p.setRows(t, r.out.Runs, r.out.Rows.N)
+		}
+		p.rows, p.n = flatten(r.out.Runs, r.out.Rows.N), r.out.Rows.N
+		events = r.changeEvents(b, p.rows)
+	}
+	for _, x := range r.out.Rejected {
+		events[x.Record].rejected = r.reader.Rejections(r.f.table, b, x)
+	}
+	return events, nil
 }
 
 // nextPiece returns the commit marker with which b begins, or else the records before the first marker,
 // up to about decodeBytes. The next fetch returns the rest of b.
-func (r *blockSink) nextPiece(b *ingest.RawBatch) (piece *ingest.RawBatch, message string, isMarker bool) {
+func (r *blockSink) nextPiece(b *ingest.RawBatch) (piece *ingest.RawBatch, m *marker) {
 	n := 0
-	for size := 0; n < len(b.Records) && size < decodeBytes && !isMarker; n++ {
-		text, ok := r.marker.match(&b.Records[n])
-		if ok && n > 0 {
+	for size := 0; n < len(b.Records) && size < decodeBytes && m == nil; n++ {
+		found := r.marker.match(&b.Records[n])
+		if found != nil && n > 0 {
 			break
 		}
-		message, isMarker, size = text, ok, size+len(b.Records[n].Value)
+		m, size = found, size+len(b.Records[n].Value)
 	}
 	if n < len(b.Records) {
 		var rest *ingest.RawBatch
 		b, rest = b.SplitAt(n)
 		r.reader.Unread(rest)
 	}
-	return b, message, isMarker
+	return b, m
 }
 
-// send passes a part that ends with advance a to the batcher. If the records are change events, it passes
-// those to the sequencer instead. It fails once the reader is stopped. The reader must then exit, because
+// send passes a part that ends with advance a to the stage that forms units, or the events if the
+// records are change events. It fails once the reader is stopped. The reader must then exit, because
 // the next part would cover the offsets of the unsent part without containing its rows.
 func (r *blockSink) send(p *feedPart, a *advance, events ...changeEvent) (err error) {
 	a.from, a.progress, p.advances = r.at, r.progress, []*advance{a}
 	r.progress.SetWaiting(true)
 	defer r.progress.SetWaiting(false)
-	if r.lane != nil {
+	switch {
+	case r.lane != nil:
 		err = r.f.changes.enqueue(r.ctx, r.lane, append(events, changeEvent{end: a, bytes: p.size() + int64(len(events))*eventBytes}))
-	} else {
-		err = r.f.addPart(r.ctx, p)
+	case r.f.deliveries != nil:
+		err = r.f.deliveries.add(r.ctx, r.part, p)
+	default:
+		unit := &microBatch{f: r.f}
+		unit.add(p)
+		_, err = r.f.submit(r.ctx, unit)
 	}
 	if err == nil {
 		r.at = a.to
 	}
 	return err
-}
-
-// addPart passes a part to the batcher.
-func (f *feeder) addPart(ctx context.Context, p *feedPart) error {
-	select {
-	case f.parts <- p:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // Recover implements streams.Sink. It commits the end of a partition, and a gap if the stream was recreated
@@ -262,39 +278,4 @@ func (r *blockSink) skipTo(to ingest.Offset, stream string, g *pb.Gap) error {
 	r.f.env.Log.Error("resuming ingestion after an offset gap", "table", r.f.table.Name, "partition", r.part.ID,
 		"from", g.FromText, "to", g.ToText, "missing", g.Missing)
 	return r.send(&feedPart{}, &advance{to: next, gaps: []*pb.Gap{g}})
-}
-
-// markerDetector recognizes the records that end a commit.
-type markerDetector struct {
-	quoted []byte // the marker key in JSON quotes
-	dec    ingest.Decoder
-	out    ingest.Decoded
-}
-
-// newMarkerDetector returns a detector of records that have the given JSON key, or nil if key is
-// empty.
-func newMarkerDetector(key string) (*markerDetector, error) {
-	if key == "" {
-		return nil, nil
-	}
-	s := &schema.Schema{Name: "marker", Fields: []schema.Field{{Name: key, Type: schema.JSON}}}
-	dec, err := decode.NewJSON(s, decode.Options{})
-	return &markerDetector{quoted: []byte(`"` + key + `"`), dec: dec}, err
-}
-
-// match reports whether a record is a marker, and returns its commit message.
-func (m *markerDetector) match(r *ingest.Record) (message string, ok bool) {
-	if m == nil || !bytes.Contains(r.Value, m.quoted) {
-		return "", false
-	}
-	m.dec.Decode([]ingest.Record{*r}, &m.out)
-	if m.out.Rows.N != 1 || m.out.Rows.Cols[0].IsNull(0) {
-		return "", false
-	}
-	if text := m.out.Rows.Cols[0].Bytes(0); text[0] == '"' {
-		if err := json.Unmarshal(text, &message); err != nil {
-			return "", false // unreachable: the decoder has validated the JSON
-		}
-	}
-	return message, true
 }

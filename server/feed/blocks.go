@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -207,4 +208,6 @@ func coalesce(t *schema.Table, parts []*feedPart, bucket schema.Bucket, hashKeys
 }
 
 // commitAuthor returns the author that is recorded for a stream's commits.
-func commitAuthor(t *schema.Table) string { return t.Config.Stream.Kind + ":" + t.Config.Stream.Topic }
+func commitAuthor(t *schema.Table) string {
+	return t.Config.Stream.Kind + ":" + cmp.Or(boundaryTopic(t), t.Config.Stream.Topic)
+}

@@ -51,7 +51,7 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, index uint64, emit
 		}
 	}
 	f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
-	return fmt.Errorf("could not look up the current values of columns that the CDC events omit: %w", err)
+	return fmt.Errorf("could not read the stored rows of bucket %d: %w", bucket, err)
 }
 
 func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket, index uint64, emit func(*column.Batch) error) error {

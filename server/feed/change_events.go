@@ -43,19 +43,15 @@ type changeEvent struct {
 }
 
 // eventBytes is roughly the size of a changeEvent.
-const eventBytes = 336
+const eventBytes = 384
 
-// changeEvents returns an event for each record of b, which has been decoded to rows.
-func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []changeEvent {
+// newEvents returns an event for each record of b, which has just been decoded.
+func (r *blockSink) newEvents(b *ingest.RawBatch) []changeEvent {
 	out, now, format := &r.out, time.Now(), r.reader.Source().FormatOffset
-	keys := rowblock.KeyColumns(r.f.table, rows)
-	reject := func(record int, reason string) writelog.RejectedRecords {
-		return r.reader.Rejections(r.f.table, b, ingest.Rejected{Record: record, Reason: reason})
-	}
-	events, redundant, first := make([]changeEvent, len(b.Records), len(b.Records)+1), make([]bool, len(b.Records)), 0
+	events, first := make([]changeEvent, len(b.Records), len(b.Records)+1), 0
 	for i := range events {
 		e, rec := &events[i], &b.Records[i]
-		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, rows: rows, first: first, n: out.RowsOf(i)}
+		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, first: first, n: out.RowsOf(i)}
 		e.order = eventOrder{e.Position, time.UnixMicro(rec.Timestamp), e.Op == ingest.ChangeDelete || e.Op == ingest.ChangeTombstone, hasKeyChangeHeader(rec)}
 		if i == 0 {
 			e.offset = b.Offset(0)
@@ -65,7 +61,24 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 		if e.next = b.Next; i+1 < len(events) {
 			e.next = b.Offset(i + 1)
 		}
-		if first += e.n; e.n > 0 {
+		first += e.n
+	}
+	return events
+}
+
+// changeEvents returns an event for each record of b, which has been decoded to rows.
+func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []changeEvent {
+	out, keys := &r.out, rowblock.KeyColumns(r.f.table, rows)
+	reject := func(record int, reason string) writelog.RejectedRecords {
+		return r.reader.Rejections(r.f.table, b, ingest.Rejected{Record: record, Reason: reason})
+	}
+	events, redundant := r.newEvents(b), make([]bool, len(b.Records))
+	for i := range events {
+		e, rec := &events[i], &b.Records[i]
+		if e.Snapshot && !r.f.table.Model().KeepsHistory() { // a snapshot can be huge, and only a history would keep its parts
+			e.Transaction = ""
+		}
+		if e.rows = rows; e.n > 0 {
 			e.key = encodeKey(keys, e.first)
 		}
 		// Debezium follows a delete event with a tombstone, only so that Kafka can compact the key away.
@@ -86,10 +99,11 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 		}
 	}
 	out.Rejected = slices.DeleteFunc(out.Rejected, func(x ingest.Rejected) bool { return redundant[x.Record] })
-	for _, x := range out.Rejected {
-		events[x.Record].rejected = reject(x.Record, x.Reason)
-	}
 	return events
+}
+
+func (e *changeEvent) rejection(reason string) writelog.RejectedRecords {
+	return rejection(e.lane.progress, e.format(e.offset), e.order.sent, reason)
 }
 
 // eventOrder is what decides the order of change events.
@@ -122,37 +136,8 @@ func (e eventOrder) wasOvertakenBy(applied eventOrder) bool {
 	return e.position != "" && e.position < applied.position && e.before(applied)
 }
 
-// maxTrackedKeys bounds the memory of the maps by key of a sequencer and its versionTracker.
+// maxTrackedKeys bounds the memory of the maps of a sequencer.
 const maxTrackedKeys = 1 << 16
-
-// versionTracker decides where to split the change events of a temporal table into commits. If a row
-// version were replaced within the commit that created it, it would never be visible and would be missing
-// from the history.
-type versionTracker struct {
-	// validFrom maps each encoded primary key to the valid-time start of its latest event. It is
-	// cleared whenever add starts a new commit.
-	validFrom map[string]int64
-}
-
-// add records a change event and reports whether the event must start a new commit. A second event
-// for the same primary key can share the commit if its valid time is later, because the earlier row
-// version then stays visible for its own period.
-func (t *versionTracker) add(rules *eventRules, e *changeEvent) (startsCommit bool) {
-	if !rules.table.Model().KeepsHistory() {
-		return false
-	}
-	key, validFrom := e.key, int64(0)
-	if rules.from >= 0 {
-		validFrom = e.rows.Cols[rules.from].Value(e.first).I
-	}
-	previous, seen := t.validFrom[key]
-	startsCommit = seen && validFrom <= previous || len(t.validFrom) == maxTrackedKeys
-	if startsCommit || t.validFrom == nil {
-		t.validFrom = map[string]int64{}
-	}
-	t.validFrom[key] = validFrom
-	return startsCommit
-}
 
 func (p *feedPart) appendRow(rows *column.Batch, row int) {
 	if p.rows == nil {

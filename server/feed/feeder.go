@@ -38,24 +38,28 @@ var errSessionObsolete = errors.New("ingestion must restart because the table's 
 // Run ingests the table's stream whenever this server is chosen to do so (see isFeeder). It returns
 // when the table's context is canceled.
 func (fd *Feed) Run() {
+	fd.svc.feeds.Store(fd.Def().ID, fd)
+	defer fd.svc.feeds.CompareAndDelete(fd.Def().ID, fd)
 	safego.Daemon(&fd.env.WG, fd.runStatusLoop)
 	// The server that reports a paused table needs the stream to measure the lag.
-	needed := func() bool { return fd.session.Load() != nil || len(fd.Stream.Tracked()) > 0 }
+	needed := func() bool { return fd.feeder.Load() != nil || len(fd.Stream.Tracked()) > 0 }
 	safego.Daemon(&fd.env.WG, func() { fd.Stream.Poll(needed, fd.discovered) })
 	var wait retry.Backoff
 	for fd.Ctx.Err() == nil {
 		// Wait briefly for replicas to be assigned, which takes milliseconds for a new table.
 		fd.awaitState(fd.Ctx, func() bool { return len(fd.bucketHolders()) > 0 })
-		def := fd.Def()
-		feeds, paused := fd.isFeeder()
-		if !feeds || paused {
-			fd.setInactive(paused && feeds)
+		group := fd.commitGroup()
+		feeds, paused := group[0].isFeeder()
+		if !feeds || paused || group[0] != fd {
+			if (!feeds || paused) && fd.feeder.Load() == nil {
+				fd.setInactive(paused && feeds)
+			}
 			retry.Sleep(fd.Ctx, fd.svc.ElectionInterval)
 			continue
 		}
 		begun := time.Now()
 		fd.svc.Sessions.Add(1)
-		err := safego.Call(func() error { return fd.runSession(def) })
+		err := safego.Call(func() error { return fd.svc.runSession(group) })
 		fd.svc.Sessions.Add(-1)
 		if fd.Ctx.Err() != nil || errors.Is(err, errSessionObsolete) {
 			continue
@@ -63,8 +67,10 @@ func (fd *Feed) Run() {
 		if time.Since(begun) > backoffResetAfter {
 			wait.Reset()
 		}
-		fd.reportError(err)
-		fd.env.Log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
+		for _, member := range group {
+			member.reportError(err)
+		}
+		fd.env.Log.Warn("transactional stream ingestion interrupted", "table", fd.Def().Name, "err", err)
 		retry.Sleep(fd.Ctx, wait.Next())
 	}
 }
@@ -77,83 +83,65 @@ func (fd *Feed) awaitState(ctx context.Context, holds func() bool) {
 	_, _ = fd.env.View.WaitFor(ctx, func(*clusterview.State) bool { return holds() })
 }
 
-// feeder is one ingestion session. It reads the stream from the committed offsets until an error
-// occurs or the table's settings change. It is a pipeline: one reader per leased partition decodes
-// records, gather groups the rows into micro-batches, and runCommits commits each micro-batch while
-// the next is being gathered. Change events pass through a sequencer before they are gathered.
+// feeder reads the stream of one table during a session. One reader per leased partition decodes records. The
+// readers submit their rows as units, either directly or through a sequencer or a deliveryAssembler.
 type feeder struct {
-	env      *instance.Env
-	svc      *Service
-	feed     *Feed
-	table    *schema.Table
-	rules    *eventRules
-	changes  *sequencer // nil unless the records are change events
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	parts    chan *feedPart
-	batches  chan *microBatch
-	listings chan map[uint32]ingest.Partition // carries the stream's partition list from discovered to runReaders
-	stopped  chan *blockSink                  // notifies the batching goroutine (gather) that a reader will send no more rows
-	id       string                           // prefix of the IDs of the row blocks that this ingestion session writes
-	resets   uint32                           // how often the table's offsets had been reset when the session started
-	unlisted map[uint32]time.Time             // see addExpired
+	*session
+	feed       *Feed
+	table      *schema.Table
+	rules      *eventRules
+	changes    *sequencer                       // nil unless the records are change events
+	deliveries *deliveryAssembler               // nil unless the stream has commit markers
+	verdicts   chan bool                        // carries the result of submit from the batcher
+	listings   chan map[uint32]ingest.Partition // carries the stream's partition list from discovered to runReaders
+	id         string                           // prefix of the IDs of the row blocks that this feeder writes
+	resets     uint32                           // how often the table's offsets had been reset when the session started
+	unlisted   map[uint32]time.Time             // see addExpired
+	ended      sync.Map                         // *pb.StreamPosition by partition; see positions
+	waits      waitSet
 
 	blockCount     atomic.Uint64 // number of blocks created
 	partitionCount atomic.Int32  // number of partitions being read, across all servers
-	committedIndex atomic.Uint64 // log index of the session's last commit
+	uncommitted    atomic.Int32  // number of pending commits with records of the table
 	markCommits    uint64        // number of commits with change marks; owned by runCommits
+}
+
+func newFeeder(s *session, fd *Feed) *feeder {
+	def := fd.Def()
+	f := &feeder{
+		session: s, feed: fd, table: def, rules: newEventRules(def), id: newFeedID(), resets: fd.offsetResets(),
+		verdicts: make(chan bool, 1), listings: make(chan map[uint32]ingest.Partition),
+	}
+	if def.Config.AppliesChanges() {
+		f.changes = newSequencer(f)
+	} else if def.Config.Stream.Commits.Marker != "" {
+		f.deliveries = &deliveryAssembler{f: f, parts: make(chan deliveryPart), shares: map[uint32]*share{}, unit: &microBatch{f: f}}
+	}
+	return f
+}
+
+// stages returns the functions that the session must run concurrently.
+func (f *feeder) stages() []func() error {
+	switch {
+	case f.changes != nil:
+		return []func() error{f.runReaders, f.changes.run}
+	case f.deliveries != nil:
+		return []func() error{f.runReaders, f.deliveries.run}
+	}
+	return []func() error{f.runReaders}
+}
+
+// close releases the feeder's blocks and leases, after its stages have returned.
+func (f *feeder) close() {
+	f.svc.uploader.ReleaseAll(f.id)
+	f.feed.leases.resign(f.committedIndex.Load())
+	f.feed.announce()
+	f.feed.feeder.Store(nil)
 }
 
 func (f *feeder) state() *clusterview.Table { return f.feed.state() }
 
-// runSession runs one feeder session with the given table definition.
-func (fd *Feed) runSession(def *schema.Table) error {
-	s := fd.svc
-	ctx, cancel := context.WithCancelCause(fd.Ctx)
-	f := &feeder{
-		env: s.env, svc: s, feed: fd, table: def, rules: newEventRules(def), ctx: ctx, cancel: cancel, id: newFeedID(), resets: fd.offsetResets(),
-		parts: make(chan *feedPart), batches: make(chan *microBatch), listings: make(chan map[uint32]ingest.Partition), stopped: make(chan *blockSink),
-	}
-	if def.Config.AppliesChanges() {
-		f.changes = newSequencer(f)
-	}
-	s.env.Log.Info("transactional stream ingestion started", "table", def.Name)
-	fd.session.Store(f)
-	defer fd.session.Store(nil)
-	fd.Stream.RequestDiscovery()
-	var tasks sync.WaitGroup
-	if f.changes != nil {
-		safego.Go(&tasks, f.changes.run, f.abortOn)
-	}
-	for _, run := range []func() error{f.watch, f.runReaders, f.gather, f.runCommits} {
-		safego.Go(&tasks, run, f.abortOn)
-	}
-	tasks.Wait()
-	cancel(nil)
-	s.uploader.ReleaseAll(f.id)
-	fd.leases.resign(f.committedIndex.Load())
-	fd.announce()
-	return context.Cause(ctx)
-}
-
-// abortOn ends the session with err, unless err is nil.
-func (f *feeder) abortOn(err error) {
-	if err != nil {
-		f.cancel(err)
-	}
-}
-
-// watch ends the session when the definition or the offsets change, the table is paused, or another
-// server takes over.
-func (f *feeder) watch() error {
-	for retry.Sleep(f.ctx, f.svc.ElectionInterval) {
-		if feeds, _ := f.feed.isFeeder(); !feeds || f.obsolete() {
-			return errSessionObsolete
-		}
-	}
-	return nil
-}
-
+// obsolete reports whether the table's definition or offsets have changed, or the table is paused.
 func (f *feeder) obsolete() bool {
 	t := f.state()
 	return t == nil || t.Pause() != nil || f.feed.Def() != f.table || f.feed.offsetResets() != f.resets

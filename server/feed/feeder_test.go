@@ -18,7 +18,7 @@ func TestNothingFollowsLostPart(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	at := &pb.StreamPosition{OffsetText: "1"}
-	r := &blockSink{ctx: ctx, progress: new(streams.Progress), f: &feeder{parts: make(chan *feedPart)}, at: at}
+	r := &blockSink{ctx: ctx, progress: new(streams.Progress), f: &feeder{session: &session{}}, at: at}
 	if err := r.send(&feedPart{}, &advance{to: &pb.StreamPosition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
 		t.Errorf("error %v, at %v", err, r.at)
 	}

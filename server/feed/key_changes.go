@@ -14,15 +14,18 @@ import (
 // sends both again, and the sequencer drops what the partition has received since the lone half. Nothing is
 // committed during the wait, so a new feeder comes to the same decision.
 
-// otherHalfTimeout is how far the connector's clock must have moved on before a half is applied alone.
-// Retention, compaction or a filter has then removed the other half.
-const otherHalfTimeout = time.Minute
+// lossTimeout is how far the connector must have moved on before a missing record counts as lost. Retention,
+// compaction or a filter has then removed it.
+const lossTimeout = time.Minute
 
-// awaitedHalf locates the half of a key change that has been waiting since a given time.
-type awaitedHalf struct {
-	since     time.Time
-	partition uint32
-	offset    string
+// sourceTime holds when the source committed an event and when the connector sent it, in Unix µs.
+type sourceTime struct{ committed, sent int64 }
+
+func (e *changeEvent) sourceTime() sourceTime { return sourceTime{e.Time, e.order.sent.UnixMicro()} }
+
+// isLongAfter reports whether both clocks have advanced by lossTimeout. One alone also does in a backlog or an outage.
+func (t sourceTime) isLongAfter(o sourceTime) bool {
+	return min(t.committed-o.committed, t.sent-o.sent) > lossTimeout.Microseconds()
 }
 
 // hasKeyChangeHeader reports whether Debezium has marked r as part of a key change.
@@ -36,7 +39,8 @@ func hasKeyChangeHeader(r *ingest.Record) bool {
 func (e *changeEvent) isHalf() bool { return e.order.changesKey && e.WAL.LSN != 0 }
 
 // needsOrder reports whether e must wait for its turn. A half without rows does, so that the other half finds it.
-func (e *changeEvent) needsOrder() bool { return e.n > 0 || e.isHalf() }
+// So does any event of a transaction, so that tables with different filters find the same boundaries.
+func (e *changeEvent) needsOrder() bool { return e.n > 0 || e.isHalf() || e.Transaction != "" }
 
 // awaitsOtherHalf reports whether e, the first event of all lanes, must wait. It may instead drop the rows
 // of e in its queue, or set s.insertLane.
@@ -66,8 +70,8 @@ func (s *sequencer) awaitsOtherHalf(e *changeEvent) bool {
 // cannotReadOn reports whether full queues keep the half at the head of l from ever seeing the events that
 // would end its wait. The caller holds s.mu.
 func (s *sequencer) cannotReadOn(l *lane) bool {
-	h := s.awaiting.Load()
-	return s.isFull(l) || h != nil && l.drainedAt.Sub(h.since) > otherHalfTimeout && slices.ContainsFunc(s.ordered, s.isFull)
+	h := s.f.waits[waitForOtherHalf].Load()
+	return s.isFull(l) || h != nil && l.drainedAt.Sub(h.since) > lossTimeout && slices.ContainsFunc(s.ordered, s.isFull)
 }
 
 // eventBeforeInsert returns the head of another lane if the second half of e is queued behind it, or nil.
@@ -104,7 +108,7 @@ func (s *sequencer) queuedInsert(e *changeEvent) *changeEvent {
 		if l == e.lane {
 			queue = queue[1:]
 		}
-		i := slices.IndexFunc(queue, func(x changeEvent) bool { return x.needsOrder() })
+		i := slices.IndexFunc(queue, func(x changeEvent) bool { return x.n > 0 || x.isHalf() })
 		if i >= 0 && e.order.deletes && queue[i].Op == ingest.ChangeInsert && queue[i].WAL == e.WAL {
 			return &queue[i]
 		}
@@ -124,7 +128,7 @@ func (s *sequencer) lookAhead(e *changeEvent) (resent, movedOn *changeEvent) {
 			// An earlier event in another partition proves nothing, because it may just be late.
 			case x.rewinds(mark) && (order < 0 && l == e.lane || order == 0 && x.Op == e.Op):
 				return x, nil
-			case movedOn == nil && order > 0 && x.order.sent.Sub(e.order.sent) > otherHalfTimeout && x.Time-e.Time > otherHalfTimeout.Microseconds():
+			case movedOn == nil && order > 0 && x.sourceTime().isLongAfter(e.sourceTime()):
 				movedOn = x
 			}
 		}
@@ -142,7 +146,7 @@ func (l *lane) hasReached(e *changeEvent) bool {
 func (l *lane) dropSentBefore(t time.Time) {
 	for i := range l.queue {
 		if e := &l.queue[i]; e.WAL.LSN != 0 && e.WAL.Source == l.queue[0].WAL.Source && e.order.sent.Before(t) {
-			e.n, e.order.changesKey, e.rejected = 0, false, writelog.RejectedRecords{}
+			e.n, e.Transaction, e.order.changesKey, e.rejected = 0, "", false, writelog.RejectedRecords{}
 		}
 	}
 }

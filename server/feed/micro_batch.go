@@ -1,18 +1,17 @@
 package feed
 
 import (
-	"errors"
-	"fmt"
+	"cmp"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -24,149 +23,156 @@ const (
 	// maxUnappendedRows is the number of committed rows that a server's consuming segments may lack
 	// before backpressure applies. Queries have to wait for those rows.
 	maxUnappendedRows = 1 << 20
-	// maxBufferedBytes limits the memory of all open micro-batches of a table.
+	// maxBufferedBytes limits the memory of a micro-batch.
 	maxBufferedBytes = 128 << 20
 )
 
-// microBatch accumulates the records of one commit.
+// microBatch holds records of one table that are committed together: first a unit (see batcher), and then all
+// units of the table in one commit.
 type microBatch struct {
-	all      []*feedPart
+	f        *feeder
+	staged   []*pb.WriteBlock // the first rows, if they were staged early to free memory
 	parts    []*feedPart      // decoded rows that have not been encoded for upload (staged) yet
-	staged   []*pb.WriteBlock // blocks that were staged early to free memory
+	advances []*advance
 	ranges   []*pb.OffsetRange
-	begun    time.Time
 	rows     int   // total row count, staged or not
 	bytes    int64 // memory used by the rows in parts
-	message  string
 	rejected writelog.RejectedRecords
-	pause    *pb.Command // if not nil, pauses the table together with the commit
-	// periodic is true if the micro-batch was closed because the commit interval elapsed. Only then
-	// may the leader delay the commit to combine it with other feeders' commits, because this
-	// feeder has nothing else to commit meanwhile.
-	periodic bool
-	// stopped lists the partition readers that have exited. Once this micro-batch commits, none of
-	// their rows remain uncommitted.
-	stopped []*blockSink
+	// end is the position after the record that has ended the unit, in the table's boundaryTopic. It is nil if
+	// the unit does not concern other tables.
+	end  *pb.StreamPosition
+	read *pb.CommitKeys // the stored rows that the commit depends on, or nil
+
+	// For a delivery:
+	marker     marker
+	incomplete string // why the rows may not be exactly those of the delivery, or ""
+
+	// For change events:
+	truncates bool            // the commit empties the table before it adds its rows
+	marks     *pb.ChangeMarks // as of the last event, but with the version that the session started from
+	pause     *pb.Command     // if not nil, pauses the table together with the commit
 }
 
 func (mb *microBatch) add(p *feedPart) {
-	if mb.begun.IsZero() {
-		mb.begun = time.Now()
-	}
-	mb.all, mb.parts = append(mb.all, p), append(mb.parts, p)
+	mb.parts = append(mb.parts, p)
 	mb.rows += p.n
 	mb.bytes += p.size()
 	mb.rejected.Add(p.rejected)
-	for _, a := range p.advances {
-		if i := slices.IndexFunc(mb.ranges, func(r *pb.OffsetRange) bool { return r.To.Partition == a.to.Partition }); i >= 0 {
-			mb.ranges[i].To, mb.ranges[i].Gaps = a.to, append(mb.ranges[i].Gaps, a.gaps...)
+	mb.advance(p.advances)
+}
+
+// merge appends the records of next. If next has staged rows, all rows of mb must be staged.
+func (mb *microBatch) merge(next *microBatch) {
+	mb.staged, mb.parts = append(mb.staged, next.staged...), append(mb.parts, next.parts...)
+	mb.rows += next.rows
+	mb.bytes += next.bytes
+	mb.rejected.Add(next.rejected)
+	mb.advance(next.advances)
+	mb.marks, mb.pause = next.marks, cmp.Or(mb.pause, next.pause)
+}
+
+func (mb *microBatch) advance(list []*advance) {
+	mb.advances = append(mb.advances, list...)
+	for _, a := range list {
+		if r := mb.rangeOf(a.to.Partition); r != nil {
+			r.To, r.Gaps = a.to, append(r.Gaps, a.gaps...)
 		} else {
 			mb.ranges = append(mb.ranges, &pb.OffsetRange{From: a.from, To: a.to, Gaps: a.gaps})
 		}
 	}
 }
 
-// truncates reports whether the commit empties the table before it adds its rows.
-func (mb *microBatch) truncates() bool { return mb.all[0].truncates }
-
-// spill stages the buffered rows of an open micro-batch to free their memory.
-func (f *feeder) spill(mb *microBatch) error {
-	list, err := f.stage(mb.parts, writelog.RejectedRecords{}, false)
-	for _, p := range mb.parts {
-		p.rows, p.buckets = nil, nil
-	}
-	mb.staged, mb.parts, mb.bytes = append(mb.staged, list...), nil, 0
-	return err
-}
-
-// runCommits commits micro-batches in order.
-func (f *feeder) runCommits() error {
-	defer f.feed.committingSince.Store(nil)
-	for {
-		f.feed.committingSince.Store(nil)
-		select {
-		case mb := <-f.batches:
-			f.feed.committingSince.Store(new(time.Now()))
-			if err := f.commit(mb); err != nil {
-				return err
-			}
-			for _, r := range mb.stopped {
-				r.flushed.Store(true)
-				f.feed.leases.notify()
-			}
-			if err := f.awaitConsumers(); err != nil {
-				return err
-			}
-		case <-f.ctx.Done():
-			return nil
+// rangeOf returns the offsets of a partition's records, or nil.
+func (mb *microBatch) rangeOf(partition uint32) *pb.OffsetRange {
+	for _, r := range mb.ranges {
+		if r.To.Partition == partition {
+			return r
 		}
-	}
-}
-
-func (f *feeder) commit(mb *microBatch) error {
-	if len(mb.all) == 0 {
-		return nil
-	}
-	begun := time.Now()
-	info := &pb.CommitInfo{Author: commitAuthor(f.table), Message: mb.message, Token: formatRanges(mb.ranges)}
-	if err := f.restoreOmitted(mb, info); err != nil {
-		return err
-	}
-	list, err := f.stage(mb.parts, mb.rejected, len(mb.staged) == 0)
-	if err != nil {
-		return err
-	}
-	w := &pb.TableWrites{TableId: f.table.ID, Blocks: append(mb.staged, list...), OffsetRanges: mb.ranges}
-	defer f.svc.uploader.Release(w.Blocks)
-	if err := f.retryUpload(func() error { return f.svc.uploader.Await(f.ctx, w.Blocks) }); err != nil {
-		return err
-	}
-	if mb.truncates() && f.table.Model().KeepsHistory() {
-		w.Truncate, w.Rollback = true, clusterstate.RollbackToEmpty
-	}
-	proposal := &pb.CommitWrites{Tables: []*pb.TableWrites{w}, Info: info}
-	if limits := f.commitLimits(); mb.periodic && limits.Marker == "" && f.feed.leases.hasPeers() {
-		proposal.Combine = &pb.CombineHint{Feeder: f.env.Instance.Id, IntervalMicros: limits.Time.Microseconds()}
-	}
-	if w.ChangeMarks = mb.all[len(mb.all)-1].marks; w.ChangeMarks != nil {
-		f.markCommits++
-		w.ChangeMarks.Version += f.markCommits
-	}
-	var also []*pb.Command
-	if len(list) == 0 && mb.rejected.Count > 0 {
-		also = append(also, blockstore.LogRejected(f.table.ID, mb.rejected.List))
-	}
-	if mb.pause != nil {
-		also = append(also, mb.pause)
-	}
-	index, err := f.propose(proposal, also...)
-	if err != nil {
-		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
-			retry.Sleep(f.ctx, f.svc.ElectionInterval/4)
-		}
-		return err
-	}
-	f.committedIndex.Store(index)
-	f.feed.status.recordCommit()
-	f.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
-	for _, p := range mb.all {
-		for _, a := range p.advances {
-			a.report()
-		}
-	}
-	if mb.pause != nil {
-		f.feed.awaitState(f.ctx, f.obsolete)
-		return errSessionObsolete
 	}
 	return nil
 }
 
-// formatRanges formats the offset ranges of a commit, for example "0:100-250" for offsets [100,
-// 250) of partition 0.
-func formatRanges(list []*pb.OffsetRange) string {
-	out := make([]string, len(list))
-	for i, r := range list {
-		out[i] = fmt.Sprintf("%d:%s-%s", r.To.Partition, r.From.OffsetText, r.To.OffsetText)
+// truncate discards the rows so far, and makes the commit empty the table.
+func (mb *microBatch) truncate() {
+	mb.f.svc.uploader.Release(mb.staged)
+	mb.staged, mb.parts, mb.rows, mb.bytes, mb.truncates = nil, nil, 0, 0, true
+}
+
+func (mb *microBatch) omitsValues() bool {
+	return slices.ContainsFunc(mb.parts, func(p *feedPart) bool { return len(p.omissions) > 0 })
+}
+
+// recordRead makes the commit fail, and the feeder read the records again, if a SQL statement changes or erases
+// the given keys of a temporal table after st.
+func (mb *microBatch) recordRead(st *clusterview.State, keys *column.Batch) {
+	hashes := rowblock.KeyHashes(keys, clusterstate.MaxCommitKeys-len(mb.read.GetHashes()))
+	switch {
+	case !mb.f.table.Model().KeepsHistory():
+	case mb.read == nil:
+		mb.read = &pb.CommitKeys{TableId: mb.f.table.ID, Commit: st.Head(), Hashes: hashes}
+	case hashes == nil || mb.read.Hashes == nil: // too many keys, so any change is a conflict
+		mb.read.Hashes = nil
+	default:
+		mb.read.Hashes = slices.Compact(slices.Sorted(slices.Values(append(hashes, mb.read.Hashes...))))
 	}
-	return strings.Join(out, " ")
+}
+
+// spill stages the buffered rows to free their memory.
+func (mb *microBatch) spill() error {
+	f := mb.f
+	for mb.omitsValues() && f.uncommitted.Load() > 0 { // the values may be in an earlier unit
+		if err := retry.Wait(f.ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+	if err := f.restoreOmitted(mb); err != nil {
+		return err
+	}
+	list, err := f.stage(mb.parts, writelog.RejectedRecords{}, false)
+	mb.staged, mb.parts, mb.bytes = append(mb.staged, list...), nil, 0
+	return err
+}
+
+func (mb *microBatch) awaitUploads() error {
+	return mb.f.retryUpload(func() error { return mb.f.svc.uploader.Await(mb.f.ctx, mb.staged) })
+}
+
+// scanStaged reads the staged rows of a bucket back from the deep store, in order.
+func (mb *microBatch) scanStaged(bucket schema.Bucket, visit func(*column.Batch)) error {
+	err := mb.awaitUploads()
+	for _, b := range mb.staged {
+		if err == nil && schema.Bucket(b.Bucket) == bucket {
+			var data []byte
+			if data, err = mb.f.svc.Blocks.Read(mb.f.ctx, b); err == nil {
+				err = visitBlock(data, visit)
+			}
+		}
+	}
+	return err
+}
+
+// scan visits the rows that readers have assigned to a bucket, whether or not they are staged.
+func (mb *microBatch) scan(bucket schema.Bucket, visit func(*column.Batch)) error {
+	for _, p := range mb.parts {
+		if p.buckets == nil {
+			continue
+		}
+		if rows := p.buckets[bucket].rows; rows != nil {
+			visit(flatten(rows, rows.Len()))
+		}
+		for _, b := range p.buckets[bucket].blocks {
+			if err := visitBlock(b.data, visit); err != nil {
+				return err
+			}
+		}
+	}
+	return mb.scanStaged(bucket, visit)
+}
+
+func visitBlock(data []byte, visit func(*column.Batch)) error {
+	cols, n, err := rowblock.Decode(data)
+	if err == nil {
+		visit(flatten(cols, n))
+	}
+	return err
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -30,27 +29,14 @@ type version struct {
 }
 
 // restoreOmitted fills in the unchanged column values that change events omit. It takes them from
-// the key's previous row version, in the micro-batch or in the table. For a temporal table, it records the
-// keys that it reads in info, so that the commit fails and is retried if a SQL statement changes or erases
-// those rows in the meantime.
-func (f *feeder) restoreOmitted(mb *microBatch, info *pb.CommitInfo) error {
-	if !slices.ContainsFunc(mb.parts, func(p *feedPart) bool { return len(p.omissions) > 0 }) {
+// the key's previous row version, in the micro-batch or in the table.
+func (f *feeder) restoreOmitted(mb *microBatch) (err error) {
+	if !mb.omitsValues() {
 		return nil
 	}
-	st, err := f.env.View.WaitFor(f.ctx, func(st *clusterview.State) bool { return st.Index >= f.committedIndex.Load() })
-	if err != nil {
+	r := restorer{f: f}
+	if r.current, err = f.previousVersions(mb, f.keysToRestore(mb)); err != nil {
 		return err
-	}
-	r := restorer{f: f, current: map[string]version{}}
-	if !mb.truncates() {
-		keys := f.keysToRestore(mb)
-		if f.table.Model().KeepsHistory() {
-			info.Base, info.Reads = st.Head(), []uint32{f.table.ID}
-			info.ReadKeys = []*pb.CommitKeys{{TableId: f.table.ID, Commit: st.Head(), Hashes: rowblock.KeyHashes(keys, clusterstate.MaxCommitKeys)}}
-		}
-		if r.current, err = f.storedVersions(st, keys); err != nil {
-			return err
-		}
 	}
 	for _, p := range mb.parts {
 		mb.rejected.Add(r.restore(p))

@@ -15,7 +15,7 @@ import (
 
 // discovered registers the stream's new partitions and passes the listing to the running session, if any.
 func (fd *Feed) discovered(l streams.Listing) error {
-	f := fd.session.Load()
+	f := fd.feeder.Load()
 	if f == nil {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (fd *Feed) discovered(l streams.Listing) error {
 // partitionEvents returns a counter that increases whenever a stream partition is registered or
 // read to its end.
 func (f *feeder) partitionEvents() (n int) {
-	for _, at := range streamPositions(f.state()) {
+	for _, at := range f.positions(f.state()) {
 		if n++; at.Done {
 			n++
 		}
@@ -62,7 +62,7 @@ func (f *feeder) partitionEvents() (n int) {
 // interval.
 func (f *feeder) addExpired(parts map[uint32]ingest.Partition, before map[uint32]time.Time) map[uint32]time.Time {
 	unlisted := map[uint32]time.Time{}
-	for id, at := range committedPositions(f.state()) {
+	for id, at := range f.positions(f.state()) {
 		if _, listed := parts[id]; listed || at.Done || len(parts) == 0 {
 			continue
 		}
@@ -89,6 +89,16 @@ func committedPositions(t *clusterview.Table) map[uint32]*pb.StreamPosition {
 	out := map[uint32]*pb.StreamPosition{}
 	for _, at := range streamPositions(t) {
 		out[at.Partition] = at
+	}
+	return out
+}
+
+// positions is like committedPositions, but includes the ends of partitions that have only reached a unit. That
+// unit may need records of the child partitions before it can be committed.
+func (f *feeder) positions(t *clusterview.Table) map[uint32]*pb.StreamPosition {
+	out := committedPositions(t)
+	for id, at := range f.ended.Range {
+		out[id.(uint32)] = at.(*pb.StreamPosition)
 	}
 	return out
 }

@@ -85,7 +85,7 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 		health = pb.FeederHealth_FEEDER_IMPAIRED
 	}
 	st := f.env.View.State()
-	positions := committedPositions(st.Tables[f.table.ID])
+	positions := f.positions(st.Tables[f.table.ID])
 	readable := s.readable(positions)
 	f.partitionCount.Store(int32(len(readable)))
 	fd.leases.want(readable, health)
@@ -97,14 +97,14 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 		return pollInterval, nil
 	}
 	acquired, surplus, behind := fd.leases.decide(st.Index)
-	if len(surplus) > 0 && f.changes != nil { // two servers were elected, and a sequencer needs all partitions
+	if len(surplus) > 0 && boundaryTopic(f.table) != "" { // two servers were elected, and a unit needs all partitions
 		return 0, errSessionObsolete
 	}
 	for _, id := range surplus {
 		s.readers[id].stop()
 	}
 	// Reload the positions, because announce may have blocked for a while on a failed peer.
-	positions = committedPositions(f.state())
+	positions = f.positions(f.state())
 	for _, id := range acquired {
 		if err := s.start(s.listed[id], positions[id]); err != nil {
 			return 0, err
@@ -139,11 +139,7 @@ func (s *readerSet) start(p ingest.Partition, at *pb.StreamPosition) error {
 	safego.Go(&s.running, func() error {
 		defer r.reader.Release()
 		r.reader.Run(r.ctx, r, r.progress)
-		select {
-		case s.f.stopped <- r:
-		case <-s.f.ctx.Done():
-		}
-		return nil
+		return send(s.f.ctx, s.f.stopped, r)
 	}, s.f.abortOn)
 	return nil
 }

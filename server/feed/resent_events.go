@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -61,16 +60,21 @@ func (e *changeEvent) rewinds(m *pb.ChangeMark) bool {
 // sourceMarks maintains the marks of one connector.
 type sourceMarks struct{ *pb.SourceMarks }
 
+// changeMarks returns the table's marks. From then on, every commit carries them.
+func (s *sequencer) changeMarks() *pb.ChangeMarks {
+	if s.marks == nil {
+		s.marks = proto.CloneOf(cmp.Or(s.f.state().Bucket(0).Partition().GetChangeMarks(), &pb.ChangeMarks{}))
+	}
+	return s.marks
+}
+
 // marksOf returns the marks of the connector that sent e. If e has no WAL position, they are empty and are
 // not committed.
 func (s *sequencer) marksOf(e *changeEvent) sourceMarks {
 	if e.WAL.LSN == 0 {
 		return sourceMarks{}
 	}
-	if s.marks == nil {
-		s.marks = proto.CloneOf(cmp.Or(s.f.state().Bucket(0).Partition().GetChangeMarks(), &pb.ChangeMarks{}))
-	}
-	i := slices.IndexFunc(s.marks.Sources, func(m *pb.SourceMarks) bool { return m.Source == e.WAL.Source })
+	i := slices.IndexFunc(s.changeMarks().Sources, func(m *pb.SourceMarks) bool { return m.Source == e.WAL.Source })
 	if i < 0 {
 		i, s.marks.Sources = len(s.marks.Sources), append(s.marks.Sources, &pb.SourceMarks{Source: e.WAL.Source})
 	}
@@ -98,9 +102,7 @@ func (m sourceMarks) hasForgotten(e *changeEvent) bool {
 func (e *changeEvent) forgottenReport() writelog.RejectedRecords {
 	const reason = "the connector resends events from before the recorded key changes, and they are skipped from here on; " +
 		"take an incremental snapshot if some of them had never reached the stream"
-	return writelog.RejectedRecords{Count: 1, List: []segment.RowError{
-		{Partition: e.lane.at.Partition, Offset: e.format(e.offset), Time: e.order.sent.UnixMicro(), Reason: reason},
-	}}
+	return e.rejection(reason)
 }
 
 // recordEvent records that e is applied.

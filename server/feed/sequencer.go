@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -40,9 +39,6 @@ const (
 // INVARIANT: a commit covers a prefix of the merged order, so a new session continues from the committed
 // positions and marks, and needs no other state (but see resentValues).
 type sequencer struct {
-	// awaiting is the half of a key change that waits for the other one, or nil.
-	awaiting atomic.Pointer[awaitedHalf]
-
 	f       *feeder
 	changed chan struct{} // signals run that a lane has changed
 
@@ -58,13 +54,20 @@ type sequencer struct {
 	// The order of the latest event and of the latest TRUNCATE.
 	newest, lastTruncate eventOrder
 	recent               map[string]eventOrder // the latest event of recent keys
-	marks                *pb.ChangeMarks       // nil until the first event with a WAL position
+	marks                *pb.ChangeMarks       // see changeMarks
 	insertLane           *lane                 // if not nil, its next event is the second half of the latest one
 	reportedForgotten    bool                  // the latest event was skipped because of sourceMarks.hasForgotten
 	carried              map[*pb.ChangeMark]resentValues
-	versions             versionTracker
-	part                 *feedPart              // the events that the batcher has not received yet
+	unit                 *microBatch            // the events that the batcher has not taken yet
+	submitted            time.Time              // when a unit was last submitted
+	part                 *feedPart              // the events that follow those of unit
 	moved                map[*lane]*changeEvent // each lane's last event in part, unless an advance covers it
+
+	transaction string    // of the latest event that has one
+	lastArrival time.Time // of the events with a transaction
+	// uncounted is true if only another transaction or a quiet period can show that the transaction has ended.
+	uncounted bool
+	log       transactionLog
 }
 
 // lane is the queue of one stream partition.
@@ -73,7 +76,7 @@ type lane struct {
 	bytes     int64     // memory used by queue
 	drainedAt time.Time // when the partition had no records other than those that were queued
 	closed    bool      // the end of the partition is queued
-	ended     bool      // the batcher has received the end of the partition
+	ended     bool      // the end of the partition is in a unit
 
 	at       *pb.StreamPosition // position after the lane's last advance; owned by sequencer.run
 	progress *streams.Progress
@@ -82,7 +85,8 @@ type lane struct {
 func newSequencer(f *feeder) *sequencer {
 	return &sequencer{
 		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
-		recent: map[string]eventOrder{}, carried: map[*pb.ChangeMark]resentValues{},
+		recent: map[string]eventOrder{}, carried: map[*pb.ChangeMark]resentValues{}, unit: &microBatch{f: f},
+		log: transactionLog{open: map[string]*openTransaction{}, completed: map[string]bool{}},
 	}
 }
 
@@ -91,7 +95,9 @@ func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lan
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := &lane{at: at, progress: progress}
-	s.lanes[at.Partition], s.ordered = l, append(slices.DeleteFunc(s.ordered, func(l *lane) bool { return l.ended }), l)
+	if s.lanes[at.Partition] = l; !s.f.isTransactionTopic(at.Partition) {
+		s.ordered = append(slices.DeleteFunc(s.ordered, func(l *lane) bool { return l.ended }), l)
+	}
 	return l
 }
 
@@ -101,7 +107,7 @@ func (s *sequencer) isFull(l *lane) bool {
 }
 
 // enqueue adds the events of a batch, of which the last is its end. It then blocks while the lane is full.
-// At the end of a partition it blocks until the batcher has all events, which the caller's exit implies.
+// At the end of a partition it blocks until all events are in a unit, which the caller's exit implies.
 func (s *sequencer) enqueue(ctx context.Context, l *lane, events []changeEvent) error {
 	var drainedAt time.Time
 	last := &events[len(events)-1]
@@ -129,6 +135,10 @@ func (s *sequencer) push(l *lane, drainedAt time.Time, events ...changeEvent) {
 	if n := len(events); n > 0 {
 		l.queue, l.bytes, l.closed = append(l.queue, events...), l.bytes+events[n-1].bytes, events[n-1].end.to.Done
 	}
+	s.wake()
+}
+
+func (s *sequencer) wake() {
 	select {
 	case s.changed <- struct{}{}:
 	default:
@@ -157,36 +167,51 @@ func (s *sequencer) run() error {
 
 // step releases the first event if its turn has come. It returns false if it must wait for the readers.
 func (s *sequencer) step() (progressed bool, err error) {
+	if passed, err := s.passEnd(); passed || err != nil {
+		return passed, err
+	}
 	e := s.first()
 	switch {
 	case e == nil && len(s.held) == 0:
-		return false, nil
+		return s.endIfQuiet()
 	case e == nil:
 		if ok, err := s.isSettled(s.held[0]); !ok || s.first() != nil {
 			return ok, err
 		}
-		return true, s.releaseHeld(nil)
-	case e.needsOrder() && s.insertLane != nil:
-		s.insertLane = nil
+		s.releaseHeld(nil)
+		return true, nil
+	case s.insertLane != nil:
+		if e.isHalf() || e.n > 0 {
+			s.insertLane = nil
+		}
 	case e.needsOrder():
 		// An earlier event may arrive between the first look at the lanes and the check.
 		if ok, err := s.isSettled(e); !ok || s.first() != e {
 			return ok, err
 		}
+		if ready, err := s.beginEvent(e); !ready || err != nil {
+			return false, err
+		}
 		if s.awaitsOtherHalf(e) {
-			s.awaiting.CompareAndSwap(nil, &awaitedHalf{time.Now(), e.lane.at.Partition, e.format(e.offset)})
+			s.f.waits.update(waitForOtherHalf, fmt.Errorf(
+				"the key change at offset %s of partition %d is waiting for its other event; check that the connector is running", e.format(e.offset), e.lane.at.Partition))
 			return false, nil
 		}
-		s.awaiting.Store(nil)
+		s.f.waits.end(waitForOtherHalf)
 	}
+	s.release(s.pop(e.lane)) // not e, because the queue may have moved before awaitsOtherHalf changed it
+	return true, nil
+}
+
+// pop removes the first event of a lane.
+func (s *sequencer) pop(l *lane) *changeEvent {
 	s.mu.Lock()
-	l := e.lane
-	e = &l.queue[0] // the queue may have moved before awaitsOtherHalf changed it
+	defer s.mu.Unlock()
+	e := &l.queue[0]
 	if l.queue, l.bytes = l.queue[1:], l.bytes-e.bytes; len(l.queue) == 0 {
 		l.queue = nil // free the rows of an idle partition
 	}
-	s.mu.Unlock()
-	return true, s.release(e)
+	return e
 }
 
 // first returns the first event of all lanes, or nil. Events without rows need no order and come first.
@@ -215,6 +240,12 @@ func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
 	if sent := e.order.sent.Add(maxClockSkew); sent.Before(existed) {
 		existed = sent
 	}
+	return s.hasReadPast(existed)
+}
+
+// hasReadPast reports whether every partition that existed at a time has a queued event, or had no further
+// record reorderWindow later.
+func (s *sequencer) hasReadPast(existed time.Time) (bool, error) {
 	listed := s.lastEnd
 	if s.f.table.Config.Stream.Kind == "kafka" && existed.After(listed) { // other streams gain partitions only by ending one
 		listed = existed
@@ -252,35 +283,31 @@ func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
 }
 
 // release adds the next event of the merged order to the part, or holds it back.
-func (s *sequencer) release(e *changeEvent) error {
-	if e.n > 0 {
+func (s *sequencer) release(e *changeEvent) {
+	if s.trackTransaction(e); e.n > 0 {
 		s.admit(e)
 	}
 	switch {
 	case e.n == 0 && len(s.held) > 0:
 		s.held = append(s.held, e)
-		return nil
+		return
 	case e.n == 0:
 		s.add(e, false)
-		return nil
+		return
 	}
 	s.newest = e.order
-	if s.completesKeyChange(e) {
-		return s.releaseHeld(e)
+	if s.protectPast(e); s.completesKeyChange(e) {
+		s.releaseHeld(e)
+		return
 	}
-	if err := s.releaseHeld(nil); err != nil {
-		return err
-	}
-	switch {
-	case e.Op == ingest.ChangeDelete:
+	switch s.releaseHeld(nil); e.Op {
+	case ingest.ChangeDelete:
 		s.held = append(s.held, e)
-		return nil
-	case e.Op == ingest.ChangeTruncate:
-		return s.truncate(e)
+	case ingest.ChangeTruncate:
+		s.truncate(e)
+	default:
+		s.add(e, false)
 	}
-	err := s.startCommitIf(s.versions.add(s.f.rules, e))
-	s.add(e, false)
-	return err
 }
 
 // admit removes the rows of e if it must have no effect. Otherwise it records e as applied.
@@ -292,7 +319,6 @@ func (s *sequencer) admit(e *changeEvent) {
 		e.n, e.rejected = 0, writelog.RejectedRecords{}
 	case marks.hasForgotten(e):
 		e.n, e.rejected, s.reportedForgotten = 0, e.forgottenReport(), true
-		e.lane.progress.RecordRejected(e.rejected)
 	case truncates && e.order.wasOvertakenBy(s.newest):
 		e.n = 0
 		e.lane.progress.RecordRejected(e.rejected)
@@ -318,19 +344,13 @@ func (s *sequencer) isStale(e *changeEvent) bool {
 
 // releaseHeld adds the held events to the part. insert, if not nil, is the second half of their key change,
 // and follows them in the same part.
-func (s *sequencer) releaseHeld(insert *changeEvent) error {
-	if len(s.held) == 0 {
-		return nil
+func (s *sequencer) releaseHeld(insert *changeEvent) {
+	held := s.held
+	if len(held) == 0 {
+		return
 	}
-	held, starts := s.held, s.versions.add(s.f.rules, s.held[0])
 	if s.held = nil; insert != nil {
-		if held = append(held, insert); s.versions.add(s.f.rules, insert) {
-			starts = true
-			s.versions.add(s.f.rules, held[0])
-		}
-	}
-	if err := s.startCommitIf(starts); err != nil {
-		return err
+		held = append(held, insert)
 	}
 	switch marks := s.marksOf(held[0]); {
 	case insert != nil && len(insert.Unchanged) > 0:
@@ -341,31 +361,19 @@ func (s *sequencer) releaseHeld(insert *changeEvent) error {
 	for _, e := range held {
 		s.add(e, e == insert)
 	}
-	return nil
 }
 
-// truncate passes a TRUNCATE event to the batcher as a part of its own.
-func (s *sequencer) truncate(e *changeEvent) error {
-	if err := s.startCommitIf(true); err != nil {
-		return err
-	}
-	s.lastTruncate, s.versions, s.part.truncates, s.moved[e.lane] = e.order, versionTracker{}, true, e
+// truncate applies a TRUNCATE event to the unit.
+func (s *sequencer) truncate(e *changeEvent) {
+	s.lastTruncate, s.moved[e.lane] = e.order, e
+	s.endPart()
+	s.unit.truncate()
 	clear(s.recent)
 	s.marksOf(e).recordTruncate(e)
 	if t := s.f.table; !t.Model().KeepsHistory() {
 		marker := bucketRows{rows: rowblock.RunsOf(e.firstRow())}
-		s.part.buckets, s.part.n = slices.Repeat([]bucketRows{marker}, int(t.Buckets())), 1
+		s.unit.add(&feedPart{buckets: slices.Repeat([]bucketRows{marker}, int(t.Buckets())), n: 1})
 	}
-	return s.flush()
-}
-
-func (s *sequencer) startCommitIf(starts bool) error {
-	if !starts {
-		return nil
-	}
-	err := s.flush()
-	s.part.startsCommit = true
-	return err
 }
 
 // add appends an event to the part. keyChange is true if it is the second half of a key change.
@@ -390,28 +398,42 @@ func (s *sequencer) add(e *changeEvent, keyChange bool) {
 	}
 }
 
-// flush passes the part to the batcher, unless it is empty.
+// flush submits the unit if it consists of whole transactions. Otherwise it bounds the unit's memory.
 func (s *sequencer) flush() error {
+	if s.endPart(); s.betweenTransactions() && len(s.unit.advances) > 0 {
+		s.unit.marks = proto.CloneOf(s.marks)
+		taken, err := s.f.submit(s.f.ctx, s.unit)
+		if err != nil {
+			return err
+		}
+		if taken {
+			s.unit, s.submitted = &microBatch{f: s.f}, time.Now()
+		}
+	}
+	if s.unit.bytes < s.f.svc.MaxBufferedBytes {
+		return nil
+	}
+	return s.unit.spill()
+}
+
+// endPart moves the part to the unit, unless it is empty.
+func (s *sequencer) endPart() {
 	p := s.part
 	for l, e := range s.moved {
 		to := s.f.movedPosition(l.at, e.next, e.format(e.next), l.at.Mark, e.deletedKey)
 		p.advances, l.at = append(p.advances, &advance{from: l.at, to: to, progress: l.progress}), to
 	}
 	if clear(s.moved); len(p.advances) == 0 {
-		return nil
+		return
 	}
-	var ended []uint32
-	for _, a := range p.advances {
-		if a.to.Done {
-			ended = append(ended, a.to.Partition)
-		}
-	}
-	s.part, p.marks = &feedPart{}, proto.CloneOf(s.marks)
-	err := s.f.addPart(s.f.ctx, p)
+	s.unit.add(p)
+	s.part = &feedPart{}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, id := range ended {
-		s.lanes[id].ended, s.lastEnd = true, time.Now()
+	for _, a := range p.advances {
+		if a.to.Done {
+			s.lanes[a.to.Partition].ended, s.lastEnd = true, time.Now()
+			s.f.ended.Store(a.to.Partition, a.to)
+		}
 	}
-	return err
 }

@@ -4,7 +4,7 @@
 // of records to the table's buckets (hash partitions by key), just as a broker commits SQL writes.
 // Package consume then appends the committed rows to segments.
 //
-// A table with one bucket or with change events elects one feeder. Otherwise, every server that holds
+// A table with one bucket, commit markers or change events elects one feeder. Otherwise, every server that holds
 // a bucket is a feeder and leases a share of the stream's partitions.
 //
 // Elections and leases are best effort, and it is safe for two feeders to read the same partition.
@@ -19,6 +19,7 @@ package feed
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -47,10 +48,14 @@ type Service struct {
 	// Execute runs a fragment on this server. It must be set before the first feed starts.
 	Execute func(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 
+	// Blocks reads spilled rows back. It must be set before the first feed starts.
+	Blocks *blockstore.Reader
+
 	// Sessions is the number of running sessions, which a draining server waits for.
 	Sessions atomic.Int32
 
 	env      *instance.Env
+	feeds    sync.Map // the running feeds, as *Feed by table ID
 	peers    *peer.Pool
 	uploader *blockstore.Uploader
 	inline   blockstore.InlineBudget
@@ -90,20 +95,18 @@ func (s *Service) client(server string) (pb.ServerClient, error) {
 }
 
 // Feed manages transactional stream ingestion for one table on this server. It outlives individual
-// ingestion sessions (see feeder) and is safe for concurrent use.
+// ingestion sessions (see session) and is safe for concurrent use.
 type Feed struct {
 	*streams.Table
 	Stream *streams.Stream // the table's stream; the owner of the Feed must close it
 
 	env       *instance.Env
 	svc       *Service
-	session   atomic.Pointer[feeder] // nil while this server does not read the stream
+	feeder    atomic.Pointer[feeder] // nil while this server does not read the stream
 	appended  func(table uint32) map[schema.Bucket]uint64
 	status    feedStatus
 	leases    *leaseTable
 	announced atomic.Uint64 // version of the status that the peers were last sent
-	// committingSince is when the commit in progress began, or nil.
-	committingSince atomic.Pointer[time.Time]
 	// listedMillis is the time of this server's last listing whose partitions are all registered, or 0.
 	listedMillis atomic.Int64
 }
@@ -148,5 +151,5 @@ func (fd *Feed) Progress() (out []*pb.PartitionProgress) {
 
 // AwaitsPartitions reports whether this server should read the stream but has not started on any partition.
 func (fd *Feed) AwaitsPartitions() bool {
-	return fd.session.Load() != nil && len(fd.Stream.Tracked()) == 0
+	return fd.feeder.Load() != nil && len(fd.Stream.Tracked()) == 0
 }

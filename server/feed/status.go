@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 // feedStatus is what a table's feeder remembers between ingestion sessions, besides the progress of its
@@ -46,20 +49,64 @@ func (fd *Feed) retainReports(keep func(partition uint32) bool) {
 // stuckCommitTime is how long one commit may take before the feeder reports that it is not ingesting.
 const stuckCommitTime = 5 * time.Second
 
+// waitKind is something that a unit can wait for.
+type waitKind int
+
+const (
+	waitForTable waitKind = iota
+	waitForOtherHalf
+	waitForMarker
+	waitForTransaction
+	waitKinds
+)
+
+// waitSet holds what a feeder is waiting for, by kind. Only one goroutine writes each kind.
+type waitSet [waitKinds]atomic.Pointer[wait]
+
+type wait struct {
+	since  time.Time
+	reason error
+}
+
+// begin records a wait, unless it has already begun.
+func (s *waitSet) begin(kind waitKind, reason func() error) {
+	if s[kind].Load() == nil {
+		s.update(kind, reason())
+	}
+}
+
+// update begins a wait or changes its reason.
+func (s *waitSet) update(kind waitKind, reason error) {
+	s[kind].Store(&wait{cmp.Or(s[kind].Load(), &wait{since: time.Now()}).since, reason})
+}
+
+func (s *waitSet) end(kind waitKind) { s[kind].Store(nil) }
+
+// rejection describes a problem with a record that the decoder has accepted, and counts it in progress.
+func rejection(progress *streams.Progress, offset string, sent time.Time, reason string) writelog.RejectedRecords {
+	x := writelog.RejectedRecords{Count: 1, List: []segment.RowError{{Partition: progress.Partition, Offset: offset, Time: sent.UnixMicro(), Reason: reason}}}
+	progress.RecordRejected(x)
+	return x
+}
+
 // heldUp returns how long the commit in progress has taken, or 0.
 func (fd *Feed) heldUp() time.Duration {
-	if since := fd.committingSince.Load(); since != nil {
-		return time.Since(*since)
+	if f := fd.feeder.Load(); f != nil {
+		if since := f.committingSince.Load(); since != nil {
+			return time.Since(*since)
+		}
 	}
 	return 0
 }
 
 // stuckCommit returns an error if the commit in progress has taken longer than stuckCommitTime, or if
-// the next one has waited that long for half of a key change.
+// the next one has waited that long for records.
 func (fd *Feed) stuckCommit() error {
-	if f := fd.session.Load(); f != nil && f.changes != nil {
-		if h := f.changes.awaiting.Load(); h != nil && time.Since(h.since) > stuckCommitTime {
-			return fmt.Errorf("the key change at offset %s of partition %d is waiting for its other event; check that the connector is running", h.offset, h.partition)
+	if f := fd.feeder.Load(); f != nil {
+		for i := range f.waits {
+			if w := f.waits[i].Load(); w != nil && time.Since(w.since) > stuckCommitTime {
+				return w.reason
+			}
 		}
 	}
 	stuck := fd.heldUp()

@@ -18,9 +18,9 @@ const pollInterval = 10 * time.Millisecond
 
 // sharesStream reports whether the stream's partitions are divided among several servers. A table
 // with one bucket uses a single server, because that bucket's replicas have to append every row
-// anyway. So does a table of change events, which a sequencer must put in one order.
+// anyway. So does a table whose deliveries or transactions span partitions.
 func (fd *Feed) sharesStream() bool {
-	return fd.Def().Buckets() > 1 && !fd.Def().Config.AppliesChanges()
+	return fd.Def().Buckets() > 1 && boundaryTopic(fd.Def()) == ""
 }
 
 // bucketHolders returns the replicas of all buckets.

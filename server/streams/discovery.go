@@ -145,7 +145,7 @@ func WithMissed[P interface{ GetStream() string }](parts []ingest.Partition, cfg
 		place  uint32 // index among the table's streams; distinguishes streams whose source reports no ID
 	}
 	of := func(stream string, id uint32) topic {
-		if len(cfg.Others) == 0 {
+		if len(cfg.WithTransactionTopic().Others) == 0 {
 			return topic{stream: stream}
 		}
 		return topic{stream, id / schema.TopicPartitions}

@@ -83,7 +83,7 @@ continuously until you stop it.`,
 	f.StringVar(&o.topic, "topic", "", "topic or stream to write to. If the example has several sets of records, this name also selects which set to send")
 	f.IntVar(&o.rate, "rate", 3000, "events per second (web-transactions example only)")
 	f.IntVar(&o.indices, "indices", 1000, "number of financial indices in the daily burst of the benchmark-indices example")
-	f.StringVar(&o.batches, "batches", "1-7", "range of record batches to send in the benchmark-indices example; batch 1 contains the daily burst")
+	f.StringVar(&o.batches, "batches", "1-8", "range of record batches to send in the benchmark-indices example; batch 1 contains the daily burst")
 	return cli.WithOutput(cmd)
 }
 

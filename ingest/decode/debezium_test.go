@@ -241,3 +241,19 @@ func TestDebeziumPositions(t *testing.T) {
 	ascend(`"commit_lsn":"0027:0758:0005","change_lsn":"0027:0758:0003"`, `"commit_lsn":"0027:0ac0:0001","change_lsn":"0027:0700:0001"`)
 	ascend(`"ts_ms":1000,"ord":9`, `"ts_ms":1000,"ord":10`, `"ts_ms":2000,"ord":1`)
 }
+
+func TestDebeziumTransactions(t *testing.T) {
+	w := &ingest.WriterSchema{ID: 1, Format: formatAvro, Text: `{"type":"record","name":"Envelope","fields":[
+		{"name":"before","type":["null",{"type":"record","name":"Value","fields":[{"name":"id","type":"int"},{"name":"added","type":"int"}]}]},
+		{"name":"after","type":["null","Value"]},{"name":"op","type":"string"},{"name":"transaction","type":["null",
+			{"type":"record","name":"T","fields":[{"name":"id","type":"string"},{"name":"data_collection_order","type":"long"}]}]}]}`}
+	out := decodeRecords(decoderOf(t, "debezium", registered, schema.Field{Name: "id", Type: schema.Int32}),
+		framed(w, avro(0, 1, 1, 1, "u", 1, "571:53195528", 2)), framed(w, avro(0, 1, 1, 1, "u", 1, "3e11fa47-71ca:23", 1)), framed(w, avro(0, 1, 1, 1, "u", 0)))
+	got := fmt.Sprint(out.Unmatched)
+	for _, c := range out.Changes {
+		got += fmt.Sprintf(" %s#%d", c.Transaction, c.Ordinal)
+	}
+	if want := "[added] 571#2 3e11fa47-71ca:23#1 #0"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -185,7 +185,7 @@ func (d *deliveryAssembler) missingPartitions(marked []*share, listedAfter time.
 	if err != nil {
 		return nil, false, fmt.Errorf("could not list stream partitions: %w", err)
 	}
-	if !newest.followsMarker() || d.unit.incomplete != "" {
+	if r := cmp.Or(d.unit.rangeOf(newest.last.from.ID), newest.rows.ranges[0]); !r.From.AfterMarker {
 		// No delivery has been complete without the other partitions, so their producer may just be slow.
 		sent = sent.Add(maxClockSkew)
 	}

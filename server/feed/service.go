@@ -56,6 +56,7 @@ type Service struct {
 
 	env      *instance.Env
 	feeds    sync.Map // the running feeds, as *Feed by table ID
+	owners   atomic.Pointer[tableOwners]
 	peers    *peer.Pool
 	uploader *blockstore.Uploader
 	inline   blockstore.InlineBudget

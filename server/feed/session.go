@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
@@ -42,12 +43,28 @@ func (fd *Feed) commitGroup() []*Feed {
 		return group
 	}
 	for _, value := range fd.svc.feeds.Range {
-		if other := value.(*Feed); other != fd && shareBoundaries(def, other.Def()) && other.isActive() {
+		if other := value.(*Feed); other != fd && shareBoundaries(def, other.Def()) && other.isActive() && fd.svc.sameOwner(def, other.Def()) {
 			group = append(group, other)
 		}
 	}
 	slices.SortFunc(group, func(a, b *Feed) int { return cmp.Compare(a.Def().ID, b.Def().ID) })
 	return group
+}
+
+// sameOwner reports whether two tables have the same owner. One user's table must not hold up another's.
+func (s *Service) sameOwner(a, b *schema.Table) bool {
+	st, known := s.env.View.State(), s.owners.Load()
+	if known == nil || known.version != st.TablesVersion {
+		known = &tableOwners{st.TablesVersion, access.New(maps.Values(st.Users), maps.Values(st.Objects), nil)}
+		s.owners.Store(known)
+	}
+	return known.model.Owner(a.ID) == known.model.Owner(b.ID)
+}
+
+// tableOwners caches the access model of one clusterview.State.TablesVersion.
+type tableOwners struct {
+	version uint64
+	model   *access.Model
 }
 
 // isActive reports whether the table can take records.

@@ -237,7 +237,9 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 	p.adjustForSilence(r, now)
 	if sinkError := p.stream.SinkError; sinkError != nil && r.State != ConsumerEnded {
 		if err := sinkError(); err != nil { // the lag dates from the last batch, and the lag probe measures the current one
-			r.State, r.Error, r.LagRecords, r.LagMillis = ConsumerRetrying, err.Error(), -1, -1
+			if r.LagRecords, r.LagMillis = -1, -1; r.Error == "" { // the partition's own error may be what the sink waits for
+				r.State, r.Error = ConsumerRetrying, err.Error()
+			}
 		}
 	}
 	if p.stuck.Load() {

@@ -36,8 +36,8 @@ const (
 	fewStatements = 8
 	// maxWaiting limits the length of the global queue.
 	maxWaiting = 10_000
-	// customerTurn is how long a running statement can delay the next one of its customer.
-	customerTurn = 2 * defaultGracePeriod
+	// shortestTurn and maxTurnGrowths bound how long a running statement can delay the next one of its customer.
+	shortestTurn, maxTurnGrowths = 2 * defaultGracePeriod, 4
 )
 
 // NewAdmissionQueue returns an empty queue.
@@ -51,11 +51,9 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 	if aq == nil {
 		return func() {}, nil
 	}
-	var mine *queue
+	leaveLane := func() {}
 	if lane != nil {
-		mine = aq.countCallers(lane.Name, 1)
-		if err := aq.enter(ctx, mine, lane.Slots, lane.Queue, lane.Name); err != nil {
-			aq.countCallers(lane.Name, -1)
+		if leaveLane, err = aq.enterLane(ctx, lane.Name, lane); err != nil {
 			return nil, err
 		}
 	}
@@ -70,10 +68,7 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 		if ordinary {
 			aq.leave(&aq.all)
 		}
-		if mine != nil {
-			aq.leave(mine)
-			aq.countCallers(lane.Name, -1)
-		}
+		leaveLane()
 	}
 	if err != nil {
 		release()
@@ -83,22 +78,16 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 }
 
 // EnterCustomer is Enter for one of the many customers of an application. A customer's short statements
-// use at most half of the cores, so that other customers find one free. A statement that has run for
-// customerTurn no longer counts toward that limit, because it is either blocked or has a low priority in
-// the CPUScheduler by then.
+// use at most half of the cores, so that other customers find one free. A statement that outlasts its turn no
+// longer counts toward that limit, because it may be waiting for a later statement of the same customer.
 func (aq *AdmissionQueue) EnterCustomer(ctx context.Context, user string, lane *Rule) (leave func(), err error) {
 	if aq == nil {
 		return func() {}, nil
 	}
-	name := "\x00" + user // no workload class has such a name
-	own := aq.countCallers(name, 1)
-	if err := aq.enter(ctx, own, max(Cores()/2, 1), maxWaiting, ""); err != nil {
-		aq.countCallers(name, -1)
+	slots := max(Cores()/2, 1)
+	endTurn, err := aq.enterLane(ctx, "\x00"+user, &Rule{Slots: slots, Queue: maxWaiting}) // no workload class has such a name
+	if err != nil {
 		return nil, err
-	}
-	endTurn := func() {
-		aq.leave(own)
-		aq.countCallers(name, -1)
 	}
 	// Keep the customer's slot while waiting here, so that one customer cannot fill the shared queues.
 	release, err := aq.Enter(ctx, user, lane)
@@ -106,11 +95,32 @@ func (aq *AdmissionQueue) EnterCustomer(ctx context.Context, user string, lane *
 		endTurn()
 		return nil, err
 	}
-	timer := time.AfterFunc(customerTurn, endTurn)
+	timer := time.AfterFunc(aq.turn(user, slots), endTurn)
 	return func() {
 		if release(); timer.Stop() {
 			endTurn()
 		}
+	}, nil
+}
+
+// turn returns how long a customer's newest statement keeps its slot. Turns grow fourfold with each set of
+// statements that have outlasted theirs, so a flood of slow statements runs only a few at a time.
+func (aq *AdmissionQueue) turn(user string, slots int) time.Duration {
+	aq.mu.Lock()
+	defer aq.mu.Unlock()
+	return shortestTurn << (2 * min((aq.byUser[user]-1)/slots, maxTurnGrowths))
+}
+
+// enterLane waits for a slot of the lane with the given key and limits.
+func (aq *AdmissionQueue) enterLane(ctx context.Context, key string, limits *Rule) (leave func(), err error) {
+	q := aq.countCallers(key, 1)
+	if err := aq.enter(ctx, q, limits.Slots, limits.Queue, limits.Name); err != nil {
+		aq.countCallers(key, -1)
+		return nil, err
+	}
+	return func() {
+		aq.leave(q)
+		aq.countCallers(key, -1)
 	}, nil
 }
 

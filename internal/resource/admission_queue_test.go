@@ -161,7 +161,11 @@ func TestCustomerDelaysOnlyItself(t *testing.T) {
 		if _, err := aq.EnterCustomer(canceled, "busy", nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("a canceled wait returned %v", err)
 		}
-		for _, leave := range append(running, enter("other", 0), enter("busy", customerTurn)) {
+		running = append(running, enter("other", 0), enter("busy", shortestTurn))
+		for range Cores()/2 - 1 {
+			running = append(running, enter("busy", 0))
+		}
+		for _, leave := range append(running, enter("busy", 4*shortestTurn)) {
 			leave()
 		}
 		if synctest.Wait(); len(aq.lanes)+len(aq.byUser)+aq.all.running > 0 {

@@ -161,7 +161,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 	}
 	object.ReportNotices(ex, t)
 	unverified, fields, before := t.Unverified(), t.Schema.Fields, *x
-	blocks, err := reshape(env, x, fields)
+	blocks, err := reshape(env, ex, x, fields)
 	if err != nil {
 		return err
 	}
@@ -178,29 +178,37 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 
 // reshape converts the rows of a temporary table to a new list of columns. Existing columns are
 // matched by ID, and new columns get their missing value.
-func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.TempBlock, error) {
-	next := txn.TempTable{Table: x.Table}
-	read := env.Txn.Temps.Rows(x)
-	for {
-		b, err := read()
-		if b == nil || err != nil {
-			return next.Blocks, err
-		}
-		out := &column.Batch{N: b.N}
-		for i := range fields {
-			f := &fields[i]
-			if f.ID != 0 {
-				out.Cols = append(out.Cols, b.Cols[x.Table.Schema.IndexID(f.ID)])
-				continue
-			}
-			v, err := column.DecodeMissing(f.Missing, f.Type)
-			if err != nil {
+func reshape(env *stmt.Env, ex *stmt.Execution, x *txn.TempTable, fields []schema.Field) (_ []txn.TempBlock, err error) {
+	missing, addedBytes := make([]column.Value, len(fields)), 1
+	for i := range fields {
+		if f := &fields[i]; f.ID == 0 {
+			if missing[i], err = column.DecodeMissing(f.Missing, f.Type); err != nil {
 				return nil, err
 			}
-			out.Cols = append(out.Cols, column.NewConst(v, b.N).Flatten())
+			addedBytes += fn.TextBytes(column.NewConst(missing[i], 1), 0, 1)
 		}
-		if err := env.Txn.AddTempRows(&next, out); err != nil {
-			return nil, err
+	}
+	next, read := txn.TempTable{Table: x.Table}, env.Txn.Temps.Rows(x)
+	for {
+		block, err := read()
+		if block == nil || err != nil {
+			return next.Blocks, err
+		}
+		for from, step := 0, 1+fn.WideBytes/addedBytes; from < block.N; from += step {
+			b := block.Slice(from, min(from+step, block.N))
+			out := &column.Batch{N: b.N, Cols: make([]*column.Vector, len(fields))}
+			for i := range fields {
+				out.Cols[i] = column.NewCharged(ex.Memory, fields[i].Type, b.N)
+				if id := fields[i].ID; id != 0 {
+					out.Cols[i].Extend(b.Cols[x.Table.Schema.IndexID(id)])
+				} else {
+					out.Cols[i].Extend(column.NewConst(missing[i], b.N))
+				}
+				out.Cols[i].Detach()
+			}
+			if err := cmp.Or(env.Txn.AddTempRows(&next, out), context.Cause(ex.Ctx)); err != nil {
+				return nil, err
+			}
 		}
 	}
 }

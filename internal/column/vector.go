@@ -269,6 +269,10 @@ func (v *Vector) Append(x Value) {
 // AppendFrom appends row i of src, which has the same kind.
 func (v *Vector) AppendFrom(src *Vector, i int) {
 	v.Inherit(src)
+	if src.Kind() == schema.KindBytes && !src.IsNull(i) { // a Value costs more than the copy
+		v.AppendBytes(src.Bytes(i))
+		return
+	}
 	v.Append(src.Value(i))
 }
 

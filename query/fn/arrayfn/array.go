@@ -17,7 +17,7 @@ import (
 func registerArray(r *fn.Registry) {
 	bound := func(lower bool) fn.RowFunc {
 		return func(c *fn.Call, i int) error {
-			n := dimensionLength(c.List(0, i), c.Int32(1, i))
+			n := argumentLength(c, i)
 			if n == 0 {
 				return c.PutNull()
 			}
@@ -31,7 +31,7 @@ func registerArray(r *fn.Registry) {
 	r.Row("array_lower(anyarray,int4) int4", bound(true))
 	r.Row("array_upper(anyarray,int4) int4", bound(false))
 	r.Row("array_length(anyarray,int4) int4", func(c *fn.Call, i int) error {
-		if n := dimensionLength(c.List(0, i), c.Int32(1, i)); n > 0 {
+		if n := argumentLength(c, i); n > 0 {
 			return c.PutInt32(n)
 		}
 		return c.PutNull()
@@ -353,6 +353,15 @@ func parseIdent(c *fn.Call, i int) error {
 
 func invalidIdent(s string) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "string is not a valid identifier: %q", s)
+}
+
+// argumentLength is dimensionLength for the arguments of row i. The first dimension needs only the offsets.
+func argumentLength(c *fn.Call, i int) int32 {
+	if dimension := c.Int32(1, i); dimension != 1 {
+		return dimensionLength(c.List(0, i), dimension)
+	}
+	_, from, to := c.ElementRange(0, i)
+	return int32(to - from)
 }
 
 // dimensionLength returns the length of a dimension, numbered from 1, or 0 if there is no such dimension.

@@ -235,7 +235,7 @@ RESET SESSION AUTHORIZATION
 		`{"tableName":"pinot_OFFLINE","isMaterializedView":true,"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":"SELECT n FROM pay"}}}}`)
 	c.eventually("SELECT count(*) FROM pinot", 2)
 	const having = `SELECT string_agg(name, ' ' ORDER BY name) FROM (
-		SELECT regexp_replace(table_name, '[~_].*', '') AS name FROM system.keys WHERE key = 'aws-kms:%s' AND (is_current OR segments > 0)) k`
+		SELECT regexp_replace(table_name, '_.*', '') AS name FROM system.keys WHERE key = 'aws-kms:%s' AND (is_current OR segments > 0)) k`
 	awaitAnswer(t, c.conn, fmt.Sprintf(having, "first"), "cloned nested pay pinot stored")
 	awaitAnswer(t, c.conn, fmt.Sprintf(having, "other"), "fee joined")
 	c.expectInt("SELECT count(*) FROM system.table_versions WHERE table_name LIKE 'stored%' AND version > 2", 0)

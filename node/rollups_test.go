@@ -174,3 +174,24 @@ func TestScheduledRefresh(t *testing.T) {
 	run(t, f.admin, "DELETE FROM calls", "REFRESH MATERIALIZED VIEW broken")
 	f.want(f.admin, status, "broken|t|f|NULL\npairs|t|f|NULL")
 }
+
+func TestIndexesOfStoredView(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "INSERT INTO calls VALUES (now(), 'north', 5), (now(), 'south', 5)",
+		"GRANT SELECT ON calls TO ann", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	run(t, ann, "CREATE MATERIALIZED VIEW draft AS SELECT customer, units FROM calls WITH NO DATA",
+		"CREATE UNIQUE INDEX one ON draft (customer)", "REFRESH MATERIALIZED VIEW draft", "ALTER MATERIALIZED VIEW draft RENAME TO copied",
+		"CREATE UNIQUE INDEX folded ON copied (lower(customer))", "ALTER MATERIALIZED VIEW copied SET (inverted = 'units')",
+		"REFRESH MATERIALIZED VIEW CONCURRENTLY copied")
+	f.want(ann, "SELECT indexname FROM pg_indexes WHERE tablename = 'copied' ORDER BY 1", "folded\none")
+	f.want(ann, "CREATE UNIQUE INDEX ON copied (units)", "ERROR 23505")
+	f.want(ann, "ALTER MATERIALIZED VIEW copied ADD extra int", "ERROR 42809")
+	for _, c := range [][2]string{{"folded", "North"}, {"one", "north"}} {
+		run(t, f.admin, "INSERT INTO calls VALUES (now(), '"+c[1]+"')")
+		f.want(ann, "REFRESH MATERIALIZED VIEW copied", "ERROR 23505")
+		run(t, ann, "DROP INDEX "+c[0], "REFRESH MATERIALIZED VIEW copied")
+	}
+	f.want(ann, "SELECT count(*) FROM copied", "4")
+	run(t, ann, "DROP MATERIALIZED VIEW copied", "CREATE TABLE copied (a int)")
+}

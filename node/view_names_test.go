@@ -28,15 +28,18 @@ func TestViewsAreListedByName(t *testing.T) {
 		{"/v1/tables", `"name":"counts","kind":"materialized view","type":""`},
 		{"/v1/tables", `"name":"shops","kind":"view"`},
 		{"/tables", `["copied","orders"]`},
+		{"/tables/copied", `"copied_OFFLINE"`},
+		{"/schemas", `"copied"`},
+		{"/v1/tables/copied/segments", `__`},
+		{"/metrics", `table="copied"`},
 		{"/v1/events?table=copied", `"subject":"copied"`},
 	} {
 		if body := await(c[0], c[1]); strings.Contains(body, "~") {
 			t.Errorf("%s shows an internal name: %s", c[0], body)
 		}
 	}
-	await("/metrics", `table="copied"`)
 
-	_, refusal := ask(t, n, "controller-addr", "POST /v1/tables/copied/loads", func(r *http.Request) { r.SetBasicAuth("admin", testPassword) })
+	_, refusal := callAs(t, n, "controller-addr", "admin", "POST /v1/tables/copied/loads", `{"key":"k"}`)
 	if !strings.Contains(refusal, "cannot load rows into materialized view") {
 		t.Errorf("a load into the view got %s", refusal)
 	}

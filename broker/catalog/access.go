@@ -131,15 +131,7 @@ func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 // with the given ID: that table, its hybrid table or a materialized view.
 func (c *Catalog) ProtectedStorage(table uint32) (access.Object, bool) {
 	s := c.snapshot()
-	if e := s.entryByID(table); e != nil {
-		return e.protected()
-	}
-	for _, e := range s.entries {
-		if e.store != nil && e.store.ID == table {
-			return e.protected()
-		}
-	}
-	return access.Object{}, false
+	return cmp.Or(s.entryByID(table), s.byStoreID[table]).protected()
 }
 
 // ProtectedTable is like Protected, but looks up a table or view by its name in the cluster state.

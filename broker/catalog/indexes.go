@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -69,7 +70,7 @@ func (s *snapshot) addIndexes() {
 		if o.Kind != KindIndex || len(o.Uses) == 0 {
 			continue
 		}
-		e := s.byOID[tableOID(o.Uses[0])]
+		e := cmp.Or(s.byOID[tableOID(o.Uses[0])], s.byStoreID[o.Uses[0]])
 		def := &ddl.Index{}
 		if e == nil || json.Unmarshal(o.SQLObject.Definition, def) != nil {
 			continue

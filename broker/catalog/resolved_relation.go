@@ -22,6 +22,13 @@ type ResolvedRelation struct {
 	Live    bool          // the relation is a live materialized view, so Store holds only its frozen groups
 	// Temporary marks a temporary table, and System a read-only built-in relation.
 	Temporary, System bool
+	// Unpopulated is true for a materialized view WITH NO DATA, which cannot be read.
+	Unpopulated bool
+}
+
+// Storage returns the storage table of a materialized view as a relation. rel.Store must be set.
+func (rel *ResolvedRelation) Storage() *ResolvedRelation {
+	return &ResolvedRelation{ID: rel.Store.ID, Raw: rel.Raw, Table: rel.Store, Unpopulated: rel.Unpopulated}
 }
 
 // Find resolves a name that the parser has case-folded. It returns nil if there is no such
@@ -48,8 +55,11 @@ func (c *Catalog) ByID(id uint32) *ResolvedRelation {
 }
 
 // ByTableID is like ByID, but finds a hybrid table by the ID of either its OFFLINE or its REALTIME
-// part.
+// part. It also finds the storage table of a materialized view.
 func (c *Catalog) ByTableID(id uint32) *ResolvedRelation {
+	if e := c.snapshot().byStoreID[id]; e != nil {
+		return e.resolved().Storage()
+	}
 	if e := c.snapshot().entryByID(id); e != nil && id != 0 {
 		return e.resolved()
 	}
@@ -70,7 +80,7 @@ func (c *Catalog) Columns(rel *ResolvedRelation) *schema.Table {
 func (e *entry) resolved() *ResolvedRelation {
 	rel := &ResolvedRelation{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
 	if e.view != nil {
-		rel.Object, rel.Store, rel.Live = e.view.SQLObject, e.store, e.view.Rollup != 0
+		rel.Object, rel.Store, rel.Live, rel.Unpopulated = e.view.SQLObject, e.store, e.view.Rollup != 0, e.view.Empty
 	} else if e.seq != nil {
 		rel.Object = e.seq.SQLObject
 	} else if e.temp == nil {

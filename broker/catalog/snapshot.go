@@ -69,6 +69,8 @@ type snapshot struct {
 	byPartID map[uint32]*entry     // hybrid tables, by the table IDs of both their OFFLINE and REALTIME parts
 	indexed  map[uint32]*entry     // tables by the OIDs of their indexes other than the primary key's
 	refers   map[string][]Referrer // foreign keys by referenced table
+	// byStoreID holds materialized views by the IDs of their storage tables.
+	byStoreID map[uint32]*entry
 	// indexNames holds all indexes, including those of keys, by schema.JoinSchema of their names.
 	indexNames map[string]*index
 
@@ -101,6 +103,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 		folded:     map[string][]*entry{},
 		byOID:      map[uint32]*entry{},
 		byPartID:   map[uint32]*entry{},
+		byStoreID:  map[uint32]*entry{},
 		indexed:    map[uint32]*entry{},
 		rows:       map[*relationDef]*column.Batch{},
 		defs:       relationDefs(),
@@ -118,6 +121,9 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 		low := strings.ToLower(schema.JoinSchema(e.namespace, e.name))
 		s.folded[low] = append(s.folded[low], e)
 		s.byOID[e.oid] = e
+		if e.store != nil {
+			s.byStoreID[e.store.ID] = e
+		}
 		if e.hasPrimaryKey() {
 			s.byOID[e.indexOID()], s.byOID[e.constraintOID()] = e, e
 		}

@@ -104,13 +104,26 @@ func (c *Catalog) visibleRows(privileges *access.EffectivePrivileges, d *relatio
 	return rows.Where(func(i int) bool {
 		name := string(rows.Cols[col].Value(i).B)
 		if _, known := shown[name]; !known {
-			o, ok := c.snapshot().exact[rawName(name)].protected()
-			if shown[name] = ok && privileges.ReadsAll(o); !exposesRowValues[d.Name] {
-				shown[name] = ok && privileges.CanViewStats(o) || !ok && privileges.Can(access.Monitor) && !c.storesHiddenRows(privileges, rawName(name))
-			}
+			shown[name] = c.showsTable(privileges, rawName(name), exposesRowValues[d.Name])
 		}
 		return shown[name]
 	})
+}
+
+// showsTable reports whether the session may see the statistics of the table named raw or, if values is
+// true, its values.
+func (c *Catalog) showsTable(privileges *access.EffectivePrivileges, raw string, values bool) bool {
+	e := c.snapshot().exact[raw]
+	o, ok := e.protected()
+	switch {
+	case !ok:
+		return !values && privileges.Can(access.Monitor)
+	case e.store != nil: // it can hold groups that the view does not return
+		return !values && privileges.Can(access.Monitor) && c.CanViewSize(privileges, e.oid)
+	case values:
+		return privileges.ReadsAll(o)
+	}
+	return privileges.CanViewStats(o)
 }
 
 // CanViewSize reports whether a session may see the size of a relation.
@@ -127,14 +140,6 @@ func (c *Catalog) hasHiddenSource(privileges *access.EffectivePrivileges, oid ui
 	// returns the source tables even then.
 	from, _, _ := c.MaterializedSources(oid)
 	return slices.ContainsFunc(from, func(o access.Object) bool { return privileges.Restricted(o) && !privileges.CanViewStats(o) })
-}
-
-// storesHiddenRows reports whether raw names the backing table of a materialized view whose size
-// the user must not see (see hasHiddenSource).
-func (c *Catalog) storesHiddenRows(privileges *access.EffectivePrivileges, raw string) bool {
-	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool {
-		return e.store != nil && e.store.Name == raw && c.hasHiddenSource(privileges, e.oid)
-	})
 }
 
 // readsAny reports whether the session may read at least one of the named tables.

@@ -1,8 +1,6 @@
 package scatter
 
 import (
-	"strings"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -15,9 +13,7 @@ func (r *runner) checkEnabled(t *schema.Table) error {
 	if tab == nil || tab.Disabled() == nil {
 		return nil
 	}
-	// The backing table of a materialized view has a "~" suffix. Report the view's name instead.
-	name, _, _ := strings.Cut(t.Name, "~")
-	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", clusterstate.Paused(name, tab.Disabled())).
+	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", clusterstate.Paused(t.Name, tab.Disabled())).
 		WithHint("An administrator can enable the table by sending PUT /tables/%s/state?state=enable to a controller.", t.Name)
 	if tab.Disabled().Code == clusterstate.TableLocked {
 		err = err.WithHint("No data is lost. The table becomes available automatically when its encryption key is accessible again. See system.keys.")

@@ -53,6 +53,9 @@ func TestMaterializedViewOptions(t *testing.T) {
 		create materialized view m with (retention = '1 year') as select date_trunc('day', at), sum(v) from t group by 1 => 0A000
 		create materialized view m with (retention = '1 year') as select day, sum(v) from t where at < now() group by 1 => 0A000
 		create materialized view m with (retention = '1 year') as select time_bucket('1 day', at), sum(v) from t group by 1 => 0A000
+		create materialized view m with (retention = '1 year', time_column = day) as select day, v from t => 0A000
+		create table plain (day date not null, k int) with (no_dictionary = 'k')
+		create materialized view m with (retention = '1 year', time_column = day) as select day, k from plain group by 1, 2 => 0A000
 		create materialized view dumped with (refresh=live, time_column=day, retention='43200 minutes') as select day, sum(v) from t group by 1 with no data
 		refresh materialized view dumped
 		select count(*) from dumped => 0

@@ -33,7 +33,7 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 	privileges := rs.Authz.Privileges(r.Context())
 	// The name must resolve as it does in Tables, or a handler could reach a table that was not checked.
 	raw, _ := schema.SplitTableName(r.PathValue("table"))
-	table, ofTable := authz.ObjectOfTables(lookup.TablesNamed(rs.Cluster.State(), raw))
+	table, ofTable := authz.ObjectOfTables(rs.Cluster.State().TablesNamed(raw))
 	switch reads := !rt.mutates(); {
 	case need != 0:
 	case rt.SelfService && len(privileges.Filters()) > 0:
@@ -70,7 +70,7 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 func (rs *Resolver) Tables(r *http.Request) ([]*pb.Table, error) {
 	name := r.PathValue("table")
 	raw, typ := schema.SplitTableName(name)
-	list := lookup.TablesNamed(rs.Cluster.State(), raw)
+	list := rs.Cluster.State().TablesNamed(raw)
 	if typ != "" {
 		list = ofType(list, string(typ))
 	}
@@ -121,7 +121,7 @@ func (rs *Resolver) HybridTable(r *http.Request) (*pb.Table, *schema.Table, erro
 		return nil, nil, err
 	}
 	raw, _ := schema.SplitTableName(r.PathValue("table"))
-	list := lookup.TablesNamed(rs.Cluster.State(), raw)
+	list := rs.Cluster.State().TablesNamed(raw)
 	if len(list) < 2 {
 		return nil, nil, apierr.NotFound("table %s isn't a hybrid table: it has no %s table",
 			raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])

@@ -92,6 +92,8 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	def, err := clusterstate.DecodeTable(tab)
 	switch {
 	case err != nil:
+	case tab.View != nil:
+		return apierr.Invalid("cannot load rows into materialized view %q: use REFRESH MATERIALIZED VIEW", tab.Name)
 	case def.HasKeyConstraints():
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: "+
 			"load a staging table, then run INSERT INTO %s SELECT from the staging table",

@@ -133,7 +133,7 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 	if b.lastError = err.Error(); b.lastError == before {
 		return
 	}
-	mgr.Log.Warn("could not load table", "table", lookup.PublicName(mgr.Cluster.State(), b.msg), "err", err)
+	mgr.Log.Warn("could not load table", "table", b.msg.Name, "err", err)
 	if l == nil && b.msg.View == nil {
 		if l, err = mgr.Begin(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
 			mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.lastError}) // if the abort fails, the load expires later

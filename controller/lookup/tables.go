@@ -31,12 +31,12 @@ func ColumnNames(s *schema.Schema) []string {
 }
 
 // TableNames returns the sorted names, without the type suffix, of the tables of type typ, or of
-// all tables if typ is "". The storage table of a materialized view is listed by the view's name.
+// all tables if typ is "".
 func TableNames(st *state.State, typ string) []string {
 	out := []string{}
 	for t := range st.Tables() {
 		if typ == "" || strings.EqualFold(typ, t.Type) {
-			out = append(out, PublicName(st, t))
+			out = append(out, t.Name)
 		}
 	}
 	slices.Sort(out)

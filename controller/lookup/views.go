@@ -1,9 +1,7 @@
 package lookup
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -13,26 +11,6 @@ import (
 
 // IsView reports whether o is a view or a materialized view.
 func IsView(o *pb.SQLObject) bool { return o.Kind == "view" || o.Kind == "materialized view" }
-
-// PublicName returns the name by which users know a table. For the storage table of a materialized view,
-// that is the view's name. The table's own name is internal, and stays the same when the view is renamed.
-func PublicName(st *state.State, tab *pb.Table) string {
-	return cmp.Or(st.ViewOf(tab).GetName(), tab.Name)
-}
-
-// TablesNamed is like State.TablesNamed, but also resolves the name of a stored materialized view to
-// its storage table.
-func TablesNamed(st *state.State, name string) []*pb.Table {
-	if list := st.TablesNamed(name); len(list) > 0 || name == "" {
-		return list
-	}
-	for tab := range st.Tables() {
-		if strings.EqualFold(st.ViewOf(tab).GetName(), name) {
-			return []*pb.Table{tab}
-		}
-	}
-	return nil
-}
 
 // SourcesOfQuery returns the tables that the query of a Pinot materialized view reads. parseNames
 // returns names without their SQL schema, so tables with those names in any schema are included.

@@ -80,10 +80,11 @@ func (objs *objectCatalog) Named(kind, name string) *pb.SQLObject {
 	return nil
 }
 
-// CheckRelationName rejects a name used by a view, sequence or index other than self.
+// CheckRelationName rejects a name used by a view, sequence or index other than self. A materialized
+// view shares its name with its storage table.
 func (objs *objectCatalog) CheckRelationName(name string, self uint32) error {
 	for _, kind := range relationKinds {
-		if o := objs.Named(kind, name); o != nil && o.Id != self {
+		if o := objs.Named(kind, name); o != nil && o.Id != self && (self == 0 || definitionOf(o).Store != self) {
 			return apierr.Conflict("%s %q already exists", o.Kind, o.Name)
 		}
 	}

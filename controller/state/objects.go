@@ -83,7 +83,7 @@ func (s *State) checkObjectName(o *pb.SQLObject) error {
 	if !slices.Contains(relationKinds, o.Kind) {
 		return nil
 	}
-	if tab := s.TableByName(o.Name); tab != nil {
+	if tab := s.TableByName(o.Name); tab != nil && tab.Id != definitionOf(o).Store {
 		return apierr.Conflict("table %q already exists", tab.Name)
 	}
 	return s.objects.CheckRelationName(o.Name, o.Id)

@@ -114,6 +114,8 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 		switch {
 		case old.Name != in.Name:
 			return nil, apierr.Conflict("table name %q is not available: it differs only by case from table %q", in.Name, old.Name)
+		case old.View != nil:
+			return nil, apierr.Conflict("materialized view %q already exists", old.Name)
 		case old.Type == in.Type:
 			return nil, apierr.Conflict("table %s_%s already exists", old.Name, old.Type)
 		case len(t.FrozenInto(old.Id)) > 0:

@@ -92,7 +92,7 @@ func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 	for t := range st.Tables() {
 		info := rp.TableInfo(t, observed)
 		if view := st.ViewOf(t); view != nil {
-			info.Name, info.Kind = view.Name, view.Kind
+			info.Kind = view.Kind
 		}
 		info.Rows -= min(superseded[t.Id], info.Rows)
 		info.Problem = cmp.Or(rp.IngestionProblem(st, t, faults), lost[t.Id].problem(observed))

@@ -273,9 +273,12 @@ func (r *runner) createOutlivingView(st step) error {
 	if r.hasOutlivingView || !st.seed.chance("view", 60) {
 		return nil
 	}
-	r.hasOutlivingView = true
 	_, err := r.exec(otherSession, fmt.Sprintf("CREATE MATERIALIZED VIEW kept_%s WITH (retention = '100 years') AS "+
 		"SELECT time_bucket('30 min', ts) AS ts, id, count(*), sum(n) FROM %[1]s GROUP BY 1, 2", r.name))
+	r.hasOutlivingView = err == nil
+	if sqlState(err) == "0A000" && strings.Contains(err.Error(), "has no dictionary") {
+		return nil
+	}
 	return err
 }
 

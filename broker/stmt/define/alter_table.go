@@ -43,7 +43,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 		if handled, err := alterMaterialized(ctx, env, ex, rel, a); handled {
 			return err
 		}
-		rel = &catalog.ResolvedRelation{ID: rel.Store.ID, Raw: rel.Store.Name, Table: rel.Store}
+		rel = rel.Storage()
 	case rel.Object != nil:
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("Use CREATE OR REPLACE VIEW to change a view.")
 	}

@@ -89,7 +89,7 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 	case rel.Temporary:
 		return createTemporaryIndex(env, ex, rel, x)
 	case rel.Store != nil && !rel.Live:
-		rel = &catalog.ResolvedRelation{ID: rel.Store.ID, Raw: rel.Raw, Table: rel.Store}
+		rel = rel.Storage()
 	case rel.Object != nil && rel.Object.Kind == catalog.KindMaterialized:
 		text := "the index has no effect because this view is stored pre-aggregated in the segments of its table"
 		if x.Unique {
@@ -207,7 +207,7 @@ func dropIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o *pb.SQL
 			others = append(others, x)
 		}
 	}
-	rel := env.Catalog().ByID(o.Uses[0])
+	rel := env.Catalog().ByTableID(o.Uses[0])
 	if rel == nil {
 		return sqlerr.New(sqlerr.UndefinedTable, "the table of index %q does not exist", o.Name)
 	}

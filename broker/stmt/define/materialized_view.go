@@ -59,7 +59,8 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 		if why == nil {
 			return tag, createRollup(ctx, env, ex, at, v, table, tree, options)
 		}
-		if refresh.live {
+		// A user who asks for a retention period expects the totals to outlive the rows, which they do not in a stored view.
+		if refresh.live || slices.ContainsFunc(options, isRetentionOption) {
 			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.Base, why).
 				WithHint("Use a schedule, as in WITH (refresh = '5 minutes'), or use WITH (refresh = manual) and REFRESH MATERIALIZED VIEW.")
 		}
@@ -67,6 +68,10 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 	}
 	v.def.RefreshInterval = refresh.interval
 	return createStored(ctx, env, ex, at, v, options)
+}
+
+func isRetentionOption(n *pg.Node) bool {
+	return strings.EqualFold(n.GetDefElem().Defname, "retention")
 }
 
 // refreshOption is the option refresh of a materialized view. The zero value means that it is absent.
@@ -142,9 +147,10 @@ func editRollups(env *stmt.Env, ex *stmt.Execution, table uint32, change func(*d
 	return editHybrid(env, ex, rel, change)
 }
 
-// newStorage returns the definition of a storage table for the view at.
+// newStorage returns the definition of a storage table for the view at. It has the view's name, so
+// that metrics, logs, errors and the REST API need no translation.
 func newStorage(at object.Name, cols []plan.OutCol) (*ddl.Table, error) {
-	t := ddl.New(at.Raw + "~" + txn.RandomText())
+	t := ddl.New(at.Raw)
 	for _, c := range cols {
 		if c.Type.ID == schema.TypeUnknown {
 			c.Type = schema.Text
@@ -215,10 +221,13 @@ func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	}
 	cmd, live := a.Cmds[0].GetAlterTableCmd(), d.Rollup != 0
 	if len(a.Cmds) > 1 || cmd.Subtype != pg.AlterTableType_AT_SetRelOptions {
-		if !live {
-			return false, nil
+		switch {
+		case live:
+			return true, sqlerr.Unsupported("altering a live materialized view other than with a single SET (option = value, …)")
+		case slices.ContainsFunc(a.Cmds, changesMoreThanStorage):
+			return true, sqlerr.New(sqlerr.WrongObjectType, "cannot alter the columns or constraints of materialized view %q", a.Relation.Relname)
 		}
-		return true, sqlerr.Unsupported("altering a live materialized view other than with a single SET (option = value, …)")
+		return false, nil
 	}
 	refresh, options, err := readRefreshOption(cmd.Def.GetList().GetItems())
 	switch {
@@ -235,13 +244,20 @@ func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	case !live || len(options) == 0:
 		return live, nil
 	}
-	edit, err := editHybrid(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store}, func(t *ddl.Table) error {
+	edit, err := editHybrid(env, ex, rel.Storage(), func(t *ddl.Table) error {
 		return setFrozenOptions(ctx, env, d, t, options)
 	})
 	if err != nil {
 		return true, err
 	}
 	return true, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, edit...)
+}
+
+func changesMoreThanStorage(cmd *pg.Node) bool {
+	return !slices.Contains([]pg.AlterTableType{
+		pg.AlterTableType_AT_SetRelOptions, pg.AlterTableType_AT_ResetRelOptions, pg.AlterTableType_AT_SetStatistics,
+		pg.AlterTableType_AT_SetStorage, pg.AlterTableType_AT_ClusterOn, pg.AlterTableType_AT_DropCluster,
+	}, cmd.GetAlterTableCmd().Subtype)
 }
 
 // refreshMaterialized executes REFRESH MATERIALIZED VIEW. Other sessions read the old rows until it
@@ -301,22 +317,28 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 	if err := env.Authz.CheckRefresh(d); err != nil && !none {
 		return err
 	}
-	restore := env.Authz.LimitToOwner(d.ID)
-	defer restore()
-	source, err := viewSource(ctx, env, d.Stmt, d.Catalog, catalog.OID(d.ID))
-	if err != nil {
+	return env.Txn.Atomically(ctx, func() error {
+		// The view must count as populated first, because the check of its unique indexes reads it.
+		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
+			return err
+		}
+		defer env.Authz.LimitToOwner(d.ID)()
+		source, err := viewSource(ctx, env, d.Stmt, d.Catalog, catalog.OID(d.ID))
+		if err != nil {
+			return err
+		}
+		return replaceRows(ctx, env, ex, store, source, none)
+	})
+}
+
+// replaceRows replaces the rows of store with those of source, or with none. The transaction must defer its commit.
+func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared, none bool) error {
+	if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
 		return err
 	}
-	return env.Txn.Atomically(ctx, func() error {
-		if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
-			return err
-		}
-		if _, err := dml.FillTable(env, ex, store, source, none); err != nil {
-			return err
-		}
-		restore()
-		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...)
-	})
+	ex.Runner = env.OpenRunner(ex, false) // sees the truncation
+	_, err := dml.FillTable(env, ex, store, source, none)
+	return err
 }
 
 // rollupTree returns the configuration of the star-tree index that backs a materialized view, using

@@ -124,8 +124,7 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, re
 	if err != nil || rel.Store == nil || rel.Store.Schema.Index(n.Subname) < 0 { // frozen groups have only the keys
 		return errors.Join(err, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, put))
 	}
-	store, err := object.EditCommand(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store},
-		func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	store, err := object.EditCommand(env, ex, rel.Storage(), func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil {
 		return err
 	}
@@ -187,7 +186,11 @@ func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		if err != nil {
 			return err
 		}
-		return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, slices.Concat(users, indexes, []*pb.Command{put})...)
+		cmds := slices.Concat(users, indexes, []*pb.Command{put})
+		if rel.Store != nil {
+			cmds = append(cmds, ddl.RenameTableCommand(rel.Store.ID, rel.Store.Version, raw))
+		}
+		return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, cmds...)
 	}
 	others, err := editReferencingKeys(env, ex, rel.Raw, func(f *schema.ForeignKey) { f.Table = raw })
 	if err != nil {
@@ -242,7 +245,7 @@ func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.R
 		return ddl.DuplicateRelationError(n.Newname)
 	}
 	return env.Txn.Atomically(ctx, func() error {
-		if rel := env.Catalog().ByID(o.Uses[0]); rel != nil && rel.Table != nil {
+		if rel := env.Catalog().ByTableID(o.Uses[0]); rel != nil && rel.Table != nil {
 			// The name of a unique index is also stored in the table's schema, so rename it there
 			// too.
 			err := object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })

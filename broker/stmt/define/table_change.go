@@ -119,7 +119,10 @@ func (c *tableChange) apply(ctx context.Context) error {
 // validate checks the rows of table, which has its new definition.
 func (c *tableChange) validate(ctx context.Context, table *schema.Table, list *ddl.Constraints) error {
 	c.ex.Runner = c.env.OpenRunner(c.ex, false) // sees the rewritten rows
-	err := constraint.Validate(c.env, c.ex, table, list)
+	var err error
+	if !c.rel.Unpopulated {
+		err = constraint.Validate(c.env, c.ex, table, list)
+	}
 	switch {
 	case c.enforced:
 		return err

@@ -59,8 +59,6 @@ type search struct {
 	targets []*target // the tables that have one of the given columns
 	dropped []string  // the names of the dropped tables that have one; they cannot be queried
 	tables  []string  // the names of all tables
-	// stores maps the name of each stored materialized view to the name of its storage table.
-	stores map[string]string
 	// unsearched describes the columns that could hold a value but cannot be searched for it.
 	unsearched []string
 }
@@ -80,7 +78,11 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 	if err := c.Do(cmd.Context(), "GET", "/tables", nil, &list); err != nil {
 		return nil, err
 	}
-	found = &search{stores: map[string]string{}}
+	views, err := rest.Query[[1]string](cmd.Context(), c, "SELECT view_name FROM system.materialized_views LIMIT 2000000000")
+	if err != nil {
+		return nil, fmt.Errorf("could not list materialized views: %w", err)
+	}
+	found = &search{}
 	used := map[string]bool{}
 	for _, name := range list.Tables {
 		parts, err := loadTables(cmd, c, name)
@@ -89,8 +91,8 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 		}
 		for _, t := range parts {
 			found.tables = append(found.tables, t.def.Name)
-			if t.view != "" {
-				found.stores[t.view] = t.def.Name
+			if slices.Contains(views, [1]string{name}) {
+				t.view = name
 			}
 			for _, err := range t.buildPredicates(values, used) {
 				found.unsearched = append(found.unsearched, fmt.Sprintf("table %s: %v", t.name, err))
@@ -126,7 +128,6 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 // stored materialized view, it returns the storage table.
 func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*target, err error) {
 	var docs struct {
-		TableName                 string
 		Schema, Offline, Realtime json.RawMessage
 	}
 	if err := c.Do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
@@ -136,10 +137,6 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 	if err != nil {
 		return nil, fmt.Errorf("invalid schema of table %q: %w", name, err)
 	}
-	var view string
-	if docs.TableName != name {
-		view, name = name, docs.TableName
-	}
 	for _, doc := range []json.RawMessage{docs.Offline, docs.Realtime} {
 		if len(doc) == 0 || string(doc) == "null" {
 			continue
@@ -148,7 +145,7 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 		if err != nil {
 			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}
-		tables = append(tables, &target{name: name + "_" + string(typ), view: view, def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
+		tables = append(tables, &target{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
 	}
 	return tables, nil
 }

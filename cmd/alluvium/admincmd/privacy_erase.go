@@ -84,7 +84,7 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			r.eraseTables(cmd, c, slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.view == "" }))
 			person := valuePattern(args)
 			// List backups after the purge, to include any that were taken while it ran.
-			if err := errors.Join(r.handleViews(cmd, c, targets, found.stores, refreshViews),
+			if err := errors.Join(r.handleViews(cmd, c, targets, found.tables, refreshViews),
 				r.handleBackups(cmd, c, targets, tables, deleteBackups), r.checkRejectedRecords(cmd, c, person)); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}

@@ -1,7 +1,6 @@
 package admincmd
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,7 +62,7 @@ func dependentViews(rows [][3]string, tables []string) (views []dependentView) {
 
 // handleViews deals with the materialized views that could not be purged. If refreshes is true, it
 // refreshes them; otherwise it lists them in the receipt.
-func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*target, stores map[string]string, refreshes bool) error {
+func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*target, tables []string, refreshes bool) error {
 	rows, err := rest.Query[[3]string](cmd.Context(), c, viewsQuery)
 	if err != nil {
 		return fmt.Errorf("could not list materialized views: %w", err)
@@ -74,7 +73,7 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 	}
 	var purged []string
 	for _, t := range targets {
-		purged = append(purged, cmp.Or(t.view, t.def.Name))
+		purged = append(purged, t.def.Name)
 	}
 	views := dependentViews(rows, purged)
 	transforming, err := transformingViews(cmd, c, views, rows, targets)
@@ -82,9 +81,8 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 		return err
 	}
 	for _, v := range views {
-		store := stores[v.name]
 		switch {
-		case store == "" || slices.Contains(purged, v.name) && !transforming[v.name]:
+		case !slices.Contains(tables, v.name) || slices.Contains(purged, v.name) && !transforming[v.name]:
 		case slices.Contains(live, [1]string{v.name}):
 			r.Left = append(r.Left, fmt.Sprintf("materialized view %q does not group by the unchanged values of the given columns, so it may still include "+
 				"the person's expired rows: they cannot be recomputed, and remain until they expire or the view is dropped", v.name))
@@ -92,7 +90,7 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 			r.Left = append(r.Left, fmt.Sprintf(
 				"materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
 		default:
-			if err := v.refresh(cmd, c, store); err != nil {
+			if err := v.refresh(cmd, c); err != nil {
 				return fmt.Errorf("could not refresh materialized view %s: %w", v.name, err) // stop, because later views may read this one
 			}
 			r.RefreshedViews = append(r.RefreshedViews, v.name)
@@ -160,13 +158,13 @@ func columnName(n *pg.Node) string {
 
 // refresh recomputes a view. It then runs a purge that matches no rows, which deletes the old files
 // of the view's backing table.
-func (v dependentView) refresh(cmd *cobra.Command, c *rest.Client, store string) error {
+func (v dependentView) refresh(cmd *cobra.Command, c *rest.Client) error {
 	if v.populated {
 		if _, err := rest.Query[any](cmd.Context(), c, "REFRESH MATERIALIZED VIEW "+sqlName(v.name)); err != nil {
 			return err
 		}
 	}
-	id, err := c.PurgeForErasure(cmd.Context(), store+"_"+string(schema.Offline), "false", false)
+	id, err := c.PurgeForErasure(cmd.Context(), v.name+"_"+string(schema.Offline), "false", false)
 	if err != nil {
 		return err
 	}

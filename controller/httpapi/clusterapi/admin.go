@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -175,7 +174,7 @@ func (h *Handlers) verifyAccess(r *http.Request) (any, error) {
 	switch kind := strings.ToUpper(r.URL.Query().Get("accessType")); kind {
 	case "", "READ":
 		name, _ := schema.SplitTableName(r.URL.Query().Get("tableName"))
-		table, named := authz.ObjectOfTables(lookup.TablesNamed(h.Cluster.State(), name))
+		table, named := authz.ObjectOfTables(h.Cluster.State().TablesNamed(name))
 		return !named || auth.IsAdmin(r.Context()) || h.Authz.Privileges(r.Context()).OnAnyColumn(table).Has(access.Select), nil
 	case "CREATE", "UPDATE", "DELETE":
 		return h.Authz.Require(r.Context(), access.Operate) == nil, nil

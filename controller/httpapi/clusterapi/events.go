@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/plural"
 )
@@ -54,7 +53,7 @@ func (h *Handlers) listEvents(r *http.Request) (any, error) {
 	all := jobEvents(st, only)
 	for tab := range st.Tables() {
 		if only == nil || only.Id == tab.Id {
-			all = append(all, tableEvents(st, tab, lookup.PublicName(st, tab))...)
+			all = append(all, tableEvents(st, tab)...)
 		}
 	}
 	for g := range st.Gaps() {
@@ -87,11 +86,11 @@ func jobEvents(st *state.State, only *pb.Table) (out []eventInfo) {
 	return out
 }
 
-func tableEvents(st *state.State, tab *pb.Table, name string) []eventInfo {
-	out := []eventInfo{{Time: tab.CreatedMicros / 1000, Kind: "table", Subject: name, Text: "created"}}
+func tableEvents(st *state.State, tab *pb.Table) []eventInfo {
+	out := []eventInfo{{Time: tab.CreatedMicros / 1000, Kind: "table", Subject: tab.Name, Text: "created"}}
 	for v := range st.TableVersions(tab.Id) {
 		if v.Version > 1 {
-			out = append(out, eventInfo{Time: v.TimeMicros / 1000, Kind: "table", Subject: name, Text: cmp.Or(v.Change, "changed"), User: v.User})
+			out = append(out, eventInfo{Time: v.TimeMicros / 1000, Kind: "table", Subject: tab.Name, Text: cmp.Or(v.Change, "changed"), User: v.User})
 		}
 	}
 	for l := range st.TableLoads(tab.Id) {
@@ -99,7 +98,7 @@ func tableEvents(st *state.State, tab *pb.Table, name string) []eventInfo {
 			out = append(out, eventInfo{
 				Time:    l.FinishedMicros / 1000,
 				Kind:    "load",
-				Subject: name,
+				Subject: tab.Name,
 				Text:    fmt.Sprintf("%d %s loaded", l.Rows, plural.Form(l.Rows, "row was", "rows were")),
 			})
 		}

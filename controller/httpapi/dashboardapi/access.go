@@ -130,7 +130,7 @@ func readsNamed(st *state.State, privileges *access.EffectivePrivileges, name st
 	}
 	var found []access.Object
 	for tab := range st.Tables() {
-		if matches(tab.Name) {
+		if matches(tab.Name) && tab.View == nil {
 			o, _ := authz.ObjectOfTables(st.TablesNamed(tab.Name))
 			found = append(found, o)
 		}

@@ -181,9 +181,6 @@ func (h *Handlers) postRejectedRows(r *http.Request, tab *pb.Table) (any, error)
 }
 
 func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
-	if view := h.Cluster.State().ViewOf(tab); view != nil {
-		return nil, apierr.Invalid("cannot load rows into materialized view %q: use REFRESH MATERIALIZED VIEW", view.Name)
-	}
 	raw, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err

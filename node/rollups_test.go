@@ -195,3 +195,24 @@ func TestIndexesOfStoredView(t *testing.T) {
 	f.want(ann, "SELECT count(*) FROM copied", "4")
 	run(t, ann, "DROP MATERIALIZED VIEW copied", "CREATE TABLE copied (a int)")
 }
+
+func TestExtendRetentionOfRollup(t *testing.T) {
+	f := newRollupFixture(t)
+	const insert = "INSERT INTO calls VALUES (now() - interval '40 days', 'kept', 1), (now() - interval '80 days', 'cut', 1)"
+	run(t, f.admin, `CREATE MATERIALIZED VIEW daily WITH (retention = '60 days') AS
+		SELECT time_bucket('1 day', at) AS day, time_bucket('1 hour', at) AS hour, customer, sum(units) FROM calls GROUP BY 1, 2, 3`, insert)
+	f.expireAll()
+	f.want(f.admin, "ALTER TABLE calls SET (retention = '60 days')", "ERROR 22023")
+	f.want(f.admin, "ALTER MATERIALIZED VIEW daily SET (time_column = 'hour')", "ERROR 22023")
+	run(t, f.admin, "ALTER MATERIALIZED VIEW daily SET (retention = '1 year')", "ALTER MATERIALIZED VIEW daily SET (retention = '2 years')",
+		"ALTER MATERIALIZED VIEW daily RENAME day TO start", "ALTER MATERIALIZED VIEW daily RENAME TO totals",
+		"ALTER TABLE calls SET (retention = '60 days')", insert)
+	f.want(f.admin, "SELECT customer, sum(sum) FROM totals GROUP BY 1", "kept|2")
+
+	if _, body := callAs(t, f.node, "controller-addr", "admin", "POST /v1/tables/calls/backup", ""); !strings.Contains(body, "omits the groups") {
+		t.Errorf("the backup has no warning: %s", body)
+	}
+	dumpView := "SELECT pg_catalog.pg_get_viewdef('" + answer(f.admin, "SELECT 'totals'::regclass::oid") + "'::pg_catalog.oid) AS viewdef"
+	run(t, f.admin, "SET application_name = pg_dump", dumpView, "WITH RECURSIVE w AS ( SELECT d1.objid FROM pg_depend d1) TABLE w")
+	f.want(f.admin, dumpView, "ERROR 0A000")
+}

@@ -74,6 +74,8 @@ type BackupInfo struct {
 	Rows     uint64 `json:"rows"`
 	Bytes    uint64 `json:"bytes"`
 	Manifest string `json:"manifest"`
+	// Warnings says what a new backup omits.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // CopyInfo describes a restored, cloned or branched table.

@@ -62,6 +62,11 @@ type Definition struct {
 	Zone string `json:"zone,omitempty"`
 	// BaseColumns lists the IDs of the columns of table Rollup from which frozen groups are computed.
 	BaseColumns []uint32 `json:"baseColumns,omitempty"`
+	// Retention is that of the frozen groups, and BucketWidth is the longest time that one of them spans.
+	Retention   time.Duration `json:"retention,omitempty"`
+	BucketWidth time.Duration `json:"bucketWidth,omitempty"`
+	// CompleteFromMicros is plan.View.CompleteFromMicros. The state machine sets it when Retention grows.
+	CompleteFromMicros int64 `json:"completeFromMicros,omitempty"`
 
 	Sequence *Sequence `json:"sequence,omitempty"`
 
@@ -341,7 +346,7 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 		v.Materialized, v.Stored, v.Zone = true, e.view.Rollup == 0, e.view.Zone
 	}
 	if e.view.Rollup != 0 {
-		v.Frozen = e.store
+		v.Frozen, v.CompleteFromMicros = e.store, e.view.CompleteFromMicros
 	}
 	for _, col := range e.view.Columns {
 		v.Names = append(v.Names, col.Name)

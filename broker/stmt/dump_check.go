@@ -1,6 +1,10 @@
 package stmt
 
 import (
+	"cmp"
+	"fmt"
+	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -8,13 +12,39 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// checkDumpable fails if p is pg_dump's query for the rows of a FORWARD table that has gaps, which are
-// periods in which a key has no row. A dump holds only rows, and the restored row before a gap would
-// be valid throughout it.
+// checkDumpable fails if p is a query of pg_dump, and the dump would silently lose data.
 func (env *Env) checkDumpable(ex *Execution, p *Prepared) error {
 	if env.Settings.Parsed().Application != "pg_dump" {
 		return nil
 	}
+	return cmp.Or(env.checkNoFrozenGroups(p.Text()), env.checkNoGaps(ex, p))
+}
+
+// pg_dump sends refreshOrderQuery unless it dumps only the schema, and then viewQuery for each view in the dump.
+const (
+	refreshOrderQuery = "WITH RECURSIVE w AS ( SELECT d1.objid"
+	viewQuery         = "SELECT pg_catalog.pg_get_viewdef('%d'"
+)
+
+// checkNoFrozenGroups fails if a dump with rows includes a view that has frozen groups. pg_dump never reads
+// the rows of a materialized view, because it assumes that REFRESH can compute them again.
+func (env *Env) checkNoFrozenGroups(query string) error {
+	env.dumpsRows = env.dumpsRows || strings.HasPrefix(query, refreshOrderQuery)
+	var oid uint32
+	if n, _ := fmt.Sscanf(query, viewQuery, &oid); n == 0 || !env.dumpsRows {
+		return nil
+	}
+	view := env.Catalog().ByID(catalog.ObjectID(oid))
+	if view == nil || !view.Live || view.Store == nil || env.Txn.CommittedRows(view.Store.ID) == 0 {
+		return nil
+	}
+	return sqlerr.New(sqlerr.FeatureNotSupported, "a dump cannot contain the groups that materialized view %q keeps for expired rows", view.Raw).
+		WithHint("Leave the view out with --exclude-table. To keep its totals, copy them with CREATE TABLE AS first.")
+}
+
+// checkNoGaps fails if p reads the rows of a FORWARD table that has gaps, which are periods in which a key
+// has no row. A dump holds only rows, and the restored row before a gap would be valid throughout it.
+func (env *Env) checkNoGaps(ex *Execution, p *Prepared) error {
 	from := p.Parsed.Node.GetSelectStmt().GetFromClause()
 	if len(from) != 1 || from[0].GetRangeVar() == nil {
 		return nil

@@ -61,7 +61,8 @@ type Env struct {
 	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
 	PlannedBytes int64
 
-	lookups map[lookupID]*KeyLookup
+	dumpsRows bool // the client is pg_dump, without --schema-only
+	lookups   map[lookupID]*KeyLookup
 }
 
 // Catalog returns the session's view of the catalog.

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -10,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // viewDefinition holds the fields of a materialized view's JSON definition that the state machine
@@ -19,6 +23,11 @@ type viewDefinition struct {
 	Empty           bool
 	RefreshInterval time.Duration
 	BaseColumns     []uint32
+
+	Retention, BucketWidth time.Duration
+	CompleteFromMicros     int64
+	// ExtendedIndex is the log index at which Retention last grew. Only the state machine uses it.
+	ExtendedIndex uint64
 }
 
 // definitionOf returns the zero value unless o is a materialized view.
@@ -59,6 +68,51 @@ func (t *tx) linkStorage(o *pb.SQLObject) {
 	t.setTable(tab)
 }
 
+// recordExtension notes in next, a new version of the view old, which groups an earlier retention period may
+// have cut. They must stay hidden under a longer period. Only the time of the commit bounds them, so the
+// broker cannot do this.
+func (t *tx) recordExtension(old, next *pb.SQLObject) (err error) {
+	def := definitionOf(old)
+	if def.Retention == 0 {
+		return nil
+	}
+	if definitionOf(next).Retention > def.Retention {
+		def.ExtendedIndex = t.Index
+		if t.Table(def.Store).GetRefresh().GetSucceededMicros() != 0 { // otherwise no row has been frozen
+			limit := time.UnixMicro(t.cmd.TimeMicros).Truncate(time.Minute).Add(time.Minute - def.Retention) // rounded as in queries
+			def.CompleteFromMicros = max(cmp.Or(def.CompleteFromMicros, math.MinInt64), limit.UnixMicro())
+		}
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(next.Definition, &fields); err != nil || fields == nil {
+		return apierr.Invalid("the definition of materialized view %q is not a JSON object", next.Name)
+	}
+	fields["completeFromMicros"], fields["extendedIndex"] = fmt.Append(nil, def.CompleteFromMicros), fmt.Append(nil, def.ExtendedIndex)
+	next.Definition, err = json.Marshal(fields)
+	return err
+}
+
+// CheckViewRetention rejects a change of a table's config that contradicts the retention of a live view. The
+// table can be the base table or the storage table of that view.
+func (s *State) CheckViewRetention(table uint32, was, next *schema.TableConfig) error {
+	own := s.ViewOf(s.Table(table))
+	switch period := definitionOf(own).Retention; {
+	case period != 0 && next.TimeColumn != was.TimeColumn:
+		return apierr.Invalid("cannot change the time column of materialized view %q, because its groups expire by that column", own.Name)
+	case next.Retention == was.Retention:
+		return nil
+	case period != 0 && next.Retention != period:
+		return apierr.Invalid("use ALTER MATERIALIZED VIEW to change the retention of %q", own.Name)
+	}
+	for _, id := range s.FrozenInto(table) {
+		view := s.ViewOf(s.Table(id))
+		if def := definitionOf(view); next.Retention+def.BucketWidth > def.Retention {
+			return apierr.Invalid("the retention of materialized view %q must cover the table's retention plus one time bucket: extend it first", view.Name)
+		}
+	}
+	return nil
+}
+
 // recordRefresh records the outcome of a refresh, unless the table has been dropped. failure is "" for a success.
 func (t *tx) recordRefresh(table uint32, failure string) {
 	if t.Table(table) == nil {
@@ -89,6 +143,10 @@ func (t *tx) acceptFreeze(c *pb.DeleteSegments) error {
 		}
 	}
 	for _, id := range c.FrozenInto {
+		// The broker may have skipped groups that the longer period keeps.
+		if view := t.ViewOf(t.Table(id)); definitionOf(view).ExtendedIndex > c.ReadIndex {
+			return apierr.Conflict("the retention of materialized view %q changed while segments expired", view.Name)
+		}
 		t.recordRefresh(id, "")
 	}
 	return nil

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -21,8 +22,11 @@ func TestExpiryMustFreezeEachSegmentOnce(t *testing.T) {
 	m.must(putSchema("groups", "a"))
 	m.must(createTable("groups", "a"))
 	store := m.st.TableByName("groups").Id
+	keptFor := func(period time.Duration) []byte {
+		return fmt.Appendf(nil, `{"rollup":%d,"store":%d,"retention":%d}`, base, store, period)
+	}
 	view := &pb.SQLObject{
-		Kind: "materialized view", Name: "daily", Uses: []uint32{base, store}, Definition: fmt.Appendf(nil, `{"rollup":%d,"store":%d}`, base, store),
+		Kind: "materialized view", Name: "daily", Uses: []uint32{base, store}, Definition: keptFor(time.Hour),
 	}
 	m.must(&pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: view}}})
 	expire := func(segment string, readIndex uint64, into ...uint32) *pb.Command {
@@ -40,6 +44,11 @@ func TestExpiryMustFreezeEachSegmentOnce(t *testing.T) {
 	m.must(deleteRows(base, "day2", read, 0))
 	m.rejected(api.ErrConflict, "changed", expire("day2", read, store))
 	m.sees(base, "day2")
+
+	read = m.index
+	view.Id, view.Definition = m.st.Table(store).View.Id, keptFor(2*time.Hour)
+	m.must(putObject(view, 1))
+	m.rejected(api.ErrConflict, "retention of materialized view", expire("day2", read, store))
 
 	m.must(expire("day2", m.index, store))
 	if got := m.st.LoadedFiles(base, start.GetBeginLoad().Files); got[0].State != FileLoaded {

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -211,7 +212,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "partitionBy"})
 		return err
 	}
-	if err := mgr.CheckConfig(ctx, def, d.Config); err != nil {
+	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config), mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config, d.Config)); err != nil {
 		return err
 	}
 	if err := mgr.CheckHybrid([]*Definition{d}); err != nil {
@@ -272,6 +273,9 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	}
 	o.renamed = d.Schema.RenamedSince(old)
 	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(o.state, mgr.Cluster.State()).CheckViewRetention(tab.Id, o.withNewColumns(def).Config, d.Config); err != nil {
 		return nil, err
 	}
 	cmd := &pb.ChangeTable{

@@ -159,6 +159,8 @@ type View struct {
 	Zone                 string
 	// Frozen, if set, is the table in which a live materialized view keeps the groups of expired rows.
 	Frozen *schema.Table
+	// CompleteFromMicros, if not 0, hides the groups with an earlier time, which a former retention period has cut.
+	CompleteFromMicros int64
 }
 
 // Function is a user-defined SQL function. The binder inlines its body.

@@ -75,6 +75,8 @@ type Freeze struct {
 	// If TimeColumn is set, planning fails unless the groups can expire by that column after Retention.
 	TimeColumn string
 	Retention  time.Duration
+	// BucketWidth is set by the binder to the longest time that a group of TimeColumn can span.
+	BucketWidth time.Duration
 }
 
 // TagCatalog answers the planner's questions about tags (named snapshots).

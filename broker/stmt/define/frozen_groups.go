@@ -24,7 +24,7 @@ import (
 )
 
 // defineFrozenGroups returns the definition of the table in which a new live view keeps the groups of the
-// expired rows of base. It also sets v.def.BaseColumns.
+// expired rows of base. It also records them in v.def.
 func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *viewDefinition, base *schema.Table, options []*pg.Node) (*ddl.Table, error) {
 	// The view keeps data beyond the table's retention, and stops the expiry if its query fails.
 	if err := env.Authz.CheckOwner(base.ID, base.Name); err != nil {
@@ -48,7 +48,7 @@ func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *v
 		return nil, sqlerr.New(sqlerr.InternalError, "the plan of live materialized view %q does not scan one table", at.Base)
 	}
 	for _, c := range leaf.Cols {
-		v.def.BaseColumns = append(v.def.BaseColumns, c.ID)
+		d.BaseColumns = append(d.BaseColumns, c.ID)
 	}
 	t, err := newStorage(at, q.Columns)
 	if err != nil {
@@ -60,10 +60,13 @@ func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *v
 		}
 	}
 	t.PlaceWith(base)
-	return t, setFrozenOptions(ctx, env, d, t, options)
+	err = setFrozenOptions(ctx, env, d, t, options)
+	v.def = d.Definition
+	return t, err
 }
 
 // setFrozenOptions sets the options of t, which holds the frozen groups of d, and checks them against d's query.
+// It records the retention in d.
 func setFrozenOptions(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition, t *ddl.Table, options []*pg.Node) error {
 	if err := t.SetFrozen(options); err != nil {
 		return err
@@ -71,6 +74,7 @@ func setFrozenOptions(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinit
 	var f plan.Freeze
 	f.TimeColumn, f.Retention = t.Retention()
 	_, err := planFreeze(ctx, env, d, &f)
+	d.Retention, d.BucketWidth = f.Retention, f.BucketWidth
 	return err
 }
 

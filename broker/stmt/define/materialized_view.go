@@ -250,7 +250,12 @@ func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	if err != nil {
 		return true, err
 	}
-	return true, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, edit...)
+	// The view changes first, because the controller checks the table's retention against it.
+	put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, rel.Object.Name), d.Definition)
+	if err != nil {
+		return true, err
+	}
+	return true, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, slices.Insert(edit, 0, put)...)
 }
 
 func changesMoreThanStorage(cmd *pg.Node) bool {

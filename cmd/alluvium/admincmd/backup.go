@@ -102,6 +102,9 @@ func backupCreate(m *manifestFlags) *cobra.Command {
 			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", req, &b); err != nil {
 				return err
 			}
+			for _, warning := range b.Warnings {
+				cmd.PrintErrln("warning: " + warning)
+			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s of table %s in %s.\n",
 				b.Name, cli.CountOf(b.Rows, "row"), b.Table, cli.CountOf(b.Segments, "segment"))
 			return nil

@@ -92,6 +92,8 @@ func (h *Handlers) listBackups(*http.Request) (any, error) {
 	return out, nil
 }
 
+const copyTotals = "copy the view with CREATE TABLE AS, and back up that table"
+
 func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	var req rest.BackupRequest
 	if err := readManifestRequest(r, &req); err != nil {
@@ -102,6 +104,8 @@ func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	case notInBackupName.MatchString(name) || strings.HasPrefix(name, ".") || len(name) > maxBackupName:
 		return nil, apierr.Invalid("invalid backup name %q: use up to %d letters, digits, underscores, hyphens and periods, not starting with a period",
 			name, maxBackupName)
+	case tab.View.GetBaseTable() != 0: // a restore would yield a table of aggregate states, without the live rows
+		return nil, apierr.Invalid("cannot back up live materialized view %q: %s", tab.Name, copyTotals)
 	case h.Cluster.State().Backup(name) != nil:
 		return nil, apierr.Conflict("backup %q already exists", name)
 	}
@@ -110,7 +114,12 @@ func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 		return nil, err
 	}
 	b, err := h.Backups.Create(r.Context(), name, m)
-	return backupInfoOf(b), err
+	info, st := backupInfoOf(b), h.Cluster.State()
+	for _, id := range st.FrozenInto(tab.Id) {
+		info.Warnings = append(info.Warnings,
+			fmt.Sprintf("the backup omits the groups that materialized view %q keeps for expired rows: %s", st.Table(id).Name, copyTotals))
+	}
+	return info, err
 }
 
 func (h *Handlers) backupOf(r *http.Request) (*pb.Backup, error) {

@@ -8,6 +8,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -160,23 +161,23 @@ func (b *binder) freeze(sel *pg.SelectStmt, f *plan.Freeze) (*Result, error) {
 	if err := checkFrozenColumns(f.Into, q); err != nil {
 		return nil, err
 	}
-	return b.result(q), b.limitToRetention(body, f.Into)
+	return b.result(q), b.limitToRetention(body, f.Into, 0)
 }
 
 // checkTimeKey rejects a time column that is NULL for some rows, whose groups could not be stored, and a
 // retention that ends before the last rows of a group have expired from the base table.
 func (r *rollup) checkTimeKey(key plan.Expr, f *plan.Freeze) error {
 	base, nullable := r.base.Table.Table, false
-	least := base.Config.Retention
+	f.BucketWidth = 0
 	logical.WalkDeep(key, func(e plan.Expr) {
-		least += bucketWidth(e)
+		f.BucketWidth += bucketWidth(e)
 		if v, ok := e.(*logical.ColumnVar); ok {
 			nullable = nullable || slices.ContainsFunc(base.Schema.Fields, func(c schema.Field) bool {
 				return c.ID == r.base.ColumnID(v.Col) && !c.NotNull && c.Name != base.Config.TimeColumn
 			})
 		}
 	})
-	switch {
+	switch least := base.Config.Retention + f.BucketWidth; {
 	case nullable && logical.IsStrictIn(key, logical.RelSet{r.base: true}):
 		return cannotFreeze(fmt.Sprintf("cannot have the time column %q, which can be NULL", f.TimeColumn)).
 			WithHint("Compute it from the table's time column or from NOT NULL columns, or use coalesce.")
@@ -221,8 +222,8 @@ func checkFrozenColumns(t *schema.Table, partial *logical.Query) error {
 
 // limitToRetention filters out the groups of body that are past the retention period of the table frozen.
 // The rows of a group can be in several segments of that table, which do not expire together, so such a
-// group could be incomplete.
-func (b *binder) limitToRetention(body *logical.SelectBody, frozen *schema.Table) error {
+// group could be incomplete. So could a group before completeFromMicros; see plan.View.
+func (b *binder) limitToRetention(body *logical.SelectBody, frozen *schema.Table, completeFromMicros int64) error {
 	at := frozen.Schema.Index(frozen.Config.TimeColumn)
 	if frozen.Config.Retention == 0 || at < 0 || at >= len(body.GroupBy) {
 		return nil
@@ -230,6 +231,9 @@ func (b *binder) limitToRetention(body *logical.SelectBody, frozen *schema.Table
 	// The limit is rounded up to a minute, so that servers can reuse cached results.
 	limit := fmt.Sprintf("pg_catalog.date_trunc('minute', pg_catalog.statement_timestamp() AT TIME ZONE 'UTC') - interval '%d minutes'",
 		int64(frozen.Config.Retention.Minutes())-1)
+	if completeFromMicros != 0 {
+		limit = fmt.Sprintf("greatest(%s, timestamp '%s')", limit, time.UnixMicro(completeFromMicros).UTC().Format(time.DateTime))
+	}
 	if body.GroupBy[at].Type().ID == schema.TypeTimestampTZ {
 		limit = "(" + limit + ") AT TIME ZONE 'UTC'"
 	}
@@ -270,7 +274,7 @@ func (b *binder) withFrozenGroups(sel *pg.SelectStmt, v *plan.View) (*logical.Qu
 	r.body.RewriteOutput(func(e plan.Expr) plan.Expr {
 		return plan.Rewrite(e, func(x plan.Expr) plan.Expr { return r.overGroups(x, groups) })
 	})
-	return r.query, b.limitToRetention(r.body, v.Frozen)
+	return r.query, b.limitToRetention(r.body, v.Frozen, v.CompleteFromMicros)
 }
 
 // keyIndex returns the position of e among the keys, or -1.

@@ -139,9 +139,6 @@ type Config struct {
 	// QueryOffset returns the byte offset of the query that follows leading SET statements. If
 	// QueryOffset is nil, the offset is assumed to be 0.
 	QueryOffset func(sql string) int
-	// WithDefaultLimit adds a LIMIT to a query that has none. If it is nil, materialized views cannot
-	// be refreshed.
-	WithDefaultLimit func(sql string, limit int64) string
 	// ReadsOnly reports whether a statement is read-only and can be retried on another broker. If
 	// ReadsOnly is nil, no statement is treated as read-only.
 	ReadsOnly func(sql string) bool

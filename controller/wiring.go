@@ -99,7 +99,7 @@ func (c *Controller) wireServices() {
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Usage: c.usage,
 		Boundaries: c.boundaries, Encryption: c.encryption, Archive: c.archive, Log: c.log, UploadDir: c.uploadDir(),
 		Secret: cfg.Secret, DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, LoadExpiry: cfg.LoadExpiry,
-		Now: cfg.Now, TableNames: cfg.TableNames, WithDefaultLimit: cfg.WithDefaultLimit,
+		Now: cfg.Now, TableNames: cfg.TableNames,
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
 		FindFiles: cfg.FindFiles, Rejected: obs.RejectedRecords(cfg.Registerer),
 	})

@@ -72,20 +72,4 @@ func TestServersBuildFileLoads(t *testing.T) {
 	}
 	post("/v2/segments?tableName=pushed", string(archive))
 	builtOnServer("SELECT least(count(*), 1) FROM pushed", "1")
-
-	// The result of a Pinot materialized view's query goes through the table's ingestion config,
-	// like a file: the filter drops id 100, the transform computes a column, and the row with the
-	// invalid id is skipped. SQL writes to the same table bypass all of this.
-	post("/schemas", `{"schemaName":"v","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"twice","dataType":"INT"}]}`)
-	post("/tables", `{"tableName":"v_OFFLINE","isMaterializedView":true,
-		"ingestionConfig":{"filterConfig":{"filterFunction":"id > 50"},"transformConfigs":[{"columnName":"twice","transformFunction":"id * 2"}]},
-		"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":"SELECT CASE WHEN id = 1 THEN 'x' ELSE CAST(id AS VARCHAR) END AS id FROM t"}}}}`)
-	builtOnServer("SELECT string_agg(twice::text, ' ' ORDER BY id) FROM v", "20 40")
-	run(t, conn, "INSERT INTO v (id) VALUES (100)")
-	if got := answer(conn, "SELECT count(*) FROM v WHERE id = 100 AND twice IS DISTINCT FROM 200"); got != "1" {
-		t.Errorf("got %s untransformed rows after INSERT, want 1", got)
-	}
-	if got := answer(conn, "INSERT INTO v (id) VALUES ('x')"); got != "ERROR 22P02" {
-		t.Errorf("INSERT of an invalid row: %s", got)
-	}
 }

@@ -90,7 +90,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		CheckTable:    n.checkTable, CheckCondition: match.Check, TableNames: sqltree.TableNames,
 		ReadsOnly: sqltree.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles,
 		FindPartitions: findPartitions, Suggest: n.suggest, Memory: n.memory,
-		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
+		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, Disk: n.disk,
 	})
 	if err != nil {

@@ -97,6 +97,14 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 	c.do("POST", "/tables", config(`SELECT "day" * 86400000 AS ts, SUM(delay) AS delays FROM flights GROUP BY "day" * 86400000`), nil)
 	c.eventually("SELECT count(*) FROM daily", 50)
 	c.eventually("SELECT delays FROM daily WHERE ts = '1970-01-02'", 1+51)
+	// A run with unchanged sources is recorded, but writes nothing.
+	const written = "SELECT min(_segment || _seq) FROM daily"
+	before := answer(conn, written)
+	awaitAnswer(t, conn, "SELECT refreshed_at > "+answer(conn, "SELECT quote_literal(now() + interval '0.5 s')")+
+		" FROM system.materialized_views WHERE view_name = 'daily'", "t")
+	if after := answer(conn, written); after != before || !strings.HasPrefix(after, "daily") {
+		t.Errorf("the first row was %s, and is now %s", before, after)
+	}
 	// The view's query runs in Pinot's dialect, which reads a NULL integer as MinInt32.
 	script(t, conn, "INSERT INTO flights VALUES (1, NULL)")
 	c.eventually("SELECT delays FROM daily WHERE ts = '1970-01-02'", 1+51+math.MinInt32)
@@ -105,12 +113,17 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 
 	c.do("PUT", "/tables/daily_OFFLINE", config("SELECT delay AS delais FROM flights"), nil)
 	if status, raw := c.try("POST", "/tasks/schedule?taskType=MaterializedViewTask&tableName=daily_OFFLINE",
-		nil); !strings.Contains(string(raw), "did you mean delays") {
+		nil); !strings.Contains(string(raw), `has no column \"delais\"`) {
 		t.Errorf("a wrong column: %d %s", status, raw)
 	}
 	c.eventually("SELECT count(*) FROM daily", 2)
 	c.do("PUT", "/tables/daily_OFFLINE", config("SELECT delay AS delays FROM flights WHERE delay > 1000 LIMIT 5;"), nil)
 	c.eventually("SELECT count(*) FROM daily", 0)
+
+	// A query that reads the clock runs even though its sources are unchanged.
+	c.do("PUT", "/tables/daily_OFFLINE", config("SET enableNullHandling = true; SELECT now() AS delays FROM flights WHERE delay IS NULL"), nil)
+	c.eventually("SELECT count(*) FROM daily", 1)
+	awaitAnswer(t, conn, "SELECT delays > "+answer(conn, "SELECT delays FROM daily")+" FROM daily", "t")
 }
 
 // TestAllConfigErrorsReportedTogether checks that one response reports the config errors found by the parser, the

@@ -136,7 +136,8 @@ func (c *Collector) freeze(ctx context.Context, tab *pb.Table, segments []string
 	for _, name := range segments {
 		parts = append(parts, sqlquote.Literal(name))
 	}
-	return c.Proxy.Execute(ctx, []*pb.Table{tab}, strings.Join(parts, ", "))
+	_, err := c.Proxy.Execute(ctx, []*pb.Table{tab}, strings.Join(parts, ", "))
+	return err
 }
 
 // failFreeze returns the outcome of a step whose freeze has failed. The step is repeated after a conflict.

@@ -47,20 +47,19 @@ type Config struct {
 	Encryption *tables.KeyMonitor
 	Archive    *recovery.Archive
 
-	Rejected         *prometheus.CounterVec // see obs.RejectedRecords
-	Log              *slog.Logger
-	UploadDir        string
-	Secret           string
-	DeepStore        objstore.Store
-	TempFS           vfs.FS
-	LoadExpiry       time.Duration
-	Now              func() time.Time
-	TableNames       func(sql string) ([]string, error)
-	WithDefaultLimit func(sql string, limit int64) string
-	BuildFile        func(ctx context.Context, l *FileLoad) (names, unused []string, err error)
-	FindPartitions   func(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error)
-	OpenFile         func(ctx context.Context, uri string) (io.ReadCloser, error)
-	FindFiles        func(ctx context.Context, s schema.BatchSource) ([]BatchFile, error)
+	Rejected       *prometheus.CounterVec // see obs.RejectedRecords
+	Log            *slog.Logger
+	UploadDir      string
+	Secret         string
+	DeepStore      objstore.Store
+	TempFS         vfs.FS
+	LoadExpiry     time.Duration
+	Now            func() time.Time
+	TableNames     func(sql string) ([]string, error)
+	BuildFile      func(ctx context.Context, l *FileLoad) (names, unused []string, err error)
+	FindPartitions func(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error)
+	OpenFile       func(ctx context.Context, uri string) (io.ReadCloser, error)
+	FindFiles      func(ctx context.Context, s schema.BatchSource) ([]BatchFile, error)
 }
 
 // Manager begins, stages, commits and aborts loads.

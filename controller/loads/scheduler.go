@@ -49,6 +49,8 @@ type batchTable struct {
 	next      time.Time
 	running   atomic.Bool
 	lastError string // error of the last run; owned by the running goroutine
+	// refreshedFrom is the fingerprint of the inputs of a view's last refresh, or 0 if the next one must run.
+	refreshedFrom uint64
 }
 
 // RunScheduler loads tables that have a SegmentGenerationAndPushTask or are materialized views,
@@ -76,7 +78,7 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 				continue
 			}
 			seats := loadSeats
-			if tab.View != nil {
+			if b.isView() {
 				seats = viewSeats
 			}
 			b.running.Store(true)
@@ -97,6 +99,8 @@ func taskOf(tab *pb.Table, def *schema.Table) string {
 	}
 	return lookup.LoadTask(def)
 }
+
+func (b *batchTable) isView() bool { return taskOf(b.msg, b.def) == schema.TaskMaterializedView }
 
 // due reports whether the table should be loaded now, and if so schedules the next run.
 func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
@@ -122,7 +126,7 @@ func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 	before := b.lastError
 	b.lastError = ""
-	l, err := mgr.loadBatch(ctx, b.msg, b.def)
+	l, err := mgr.loadBatch(ctx, b)
 	if err == nil || ctx.Err() != nil {
 		return
 	}
@@ -134,7 +138,7 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 		return
 	}
 	mgr.Log.Warn("could not load table", "table", b.msg.Name, "err", err)
-	if l == nil && b.msg.View == nil {
+	if l == nil && !b.isView() {
 		if l, err = mgr.Begin(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
 			mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.lastError}) // if the abort fails, the load expires later
 		}
@@ -143,10 +147,11 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 
 // loadBatch appends new files or, in refresh mode, replaces all rows if the set of files has
 // changed. It returns nil if it began no load.
-func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
-	if taskOf(tab, def) == schema.TaskMaterializedView {
-		return mgr.refreshView(ctx, tab, def)
+func (mgr *Manager) loadBatch(ctx context.Context, b *batchTable) (*pb.Load, error) {
+	if b.isView() {
+		return nil, mgr.refreshView(ctx, b)
 	}
+	tab, def := b.msg, b.def
 	var files []BatchFile
 	listed := map[uint64]bool{} // deduplicates files that are in several sources
 	for _, s := range def.Config.Batch.Sources {
@@ -180,15 +185,10 @@ func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Ta
 	if err != nil {
 		return nil, err
 	}
-	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Files: files})
-}
-
-func (mgr *Manager) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {
-	_, _, _, err := mgr.BuildAndCommit(ctx, tab, l, what)
-	if err != nil {
+	if _, _, _, err = mgr.BuildAndCommit(ctx, tab, l, &FileLoad{Files: files}); err != nil {
 		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // no effect if the load has already ended
 	}
-	return err
+	return l, err
 }
 
 func marksOf(files []BatchFile) (out []uint64) {
@@ -241,7 +241,7 @@ func (mgr *Manager) RunNow(ctx context.Context, kind, table string) (names []str
 		if def == nil || lookup.LoadTask(def) != kind || mgr.FindFiles == nil {
 			continue
 		}
-		l, err := mgr.loadBatch(ctx, tab, def)
+		l, err := mgr.loadBatch(ctx, &batchTable{msg: tab, def: def})
 		if err != nil {
 			return names, apierr.Invalid("table %s: %v", tab.Name, err)
 		}

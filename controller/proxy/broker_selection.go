@@ -15,7 +15,7 @@ import (
 func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance {
 	live := c.LiveBrokers(ctx)
 	var tables [][]*pb.Table
-	if c.RunParser(ctx, func() { tables = c.TablesOfQuery(text) }) != nil {
+	if c.RunParser(ctx, func() { tables = c.tablesOfQuery(text) }) != nil {
 		return live // the request has ended, so forwarding it fails
 	}
 	own := slices.DeleteFunc(slices.Clone(live), func(in *pb.Instance) bool { return !ServesAll(in, tables) })
@@ -39,9 +39,9 @@ func ServesAll(broker *pb.Instance, tables [][]*pb.Table) bool {
 	})
 }
 
-// TablesOfQuery returns the tables that a query reads. The REALTIME and OFFLINE tables of a hybrid
+// tablesOfQuery returns the tables that a query reads. The REALTIME and OFFLINE tables of a hybrid
 // table share one element of the result.
-func (c *Client) TablesOfQuery(text string) (out [][]*pb.Table) {
+func (c *Client) tablesOfQuery(text string) (out [][]*pb.Table) {
 	if c.TableNames == nil {
 		return nil
 	}

@@ -23,8 +23,8 @@ import (
 const statementTimeout = 30 * time.Minute
 
 // Execute runs a statement in PostgreSQL's dialect, with the cluster's privileges, on a broker that serves
-// the given tables. It returns api.ErrUnavailable or api.ErrConflict if a retry may succeed.
-func (c *Client) Execute(ctx context.Context, tables []*pb.Table, statement string) error {
+// the given tables. It returns the notices. The error is api.ErrUnavailable or api.ErrConflict if a retry may succeed.
+func (c *Client) Execute(ctx context.Context, tables []*pb.Table, statement string) (notices []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
 	// Override the defaults from ALTER DATABASE that would make the statement read incomplete or old data.
@@ -33,27 +33,29 @@ func (c *Client) Execute(ctx context.Context, tables []*pb.Table, statement stri
 		"default_transaction_read_only": "off", "statement_timeout": statementTimeout.Milliseconds(),
 	}
 	request := map[string]any{"sql": statement, "settings": settings}
-	res, err := c.PostToBroker(ctx, slices.Collect(slices.Chunk(tables, 1)), "/v1/query", "application/json", request)
+	res, err := c.postQuery(ctx, slices.Collect(slices.Chunk(tables, 1)), request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer res.Body.Close()
-	if res.StatusCode == http.StatusOK {
-		return nil
+	var outcome struct {
+		Error, SQLState string
+		Warnings        []string
 	}
-	var failure struct{ Error, SQLState string }
-	if err := json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes)).Decode(&failure); err != nil {
-		return fmt.Errorf("could not read the broker's response with status %s: %w", res.Status, err)
+	switch err := json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes)).Decode(&outcome); {
+	case res.StatusCode == http.StatusOK:
+		return outcome.Warnings, nil
+	case err != nil:
+		return nil, fmt.Errorf("could not read the broker's response with status %s: %w", res.Status, err)
+	case res.StatusCode == http.StatusConflict && !strings.HasPrefix(outcome.SQLState, "40"):
+		return nil, errors.New(outcome.Error) // for example a constraint violation, which a retry would repeat
 	}
-	if res.StatusCode == http.StatusConflict && !strings.HasPrefix(failure.SQLState, "40") {
-		return errors.New(failure.Error) // for example a constraint violation, which a retry would repeat
-	}
-	return api.Errorf(res.StatusCode, "%s", failure.Error)
+	return nil, api.Errorf(res.StatusCode, "%s", outcome.Error)
 }
 
-// PostToBroker sends a JSON request with the cluster secret to a broker that serves tables (see ServesAll).
+// postQuery sends a JSON request with the cluster secret to a broker that serves tables (see ServesAll).
 // The caller closes the response body.
-func (c *Client) PostToBroker(ctx context.Context, tables [][]*pb.Table, path, accept string, request any) (*http.Response, error) {
+func (c *Client) postQuery(ctx context.Context, tables [][]*pb.Table, request any) (*http.Response, error) {
 	brokers := slices.DeleteFunc(c.LiveBrokers(ctx), func(in *pb.Instance) bool { return !ServesAll(in, tables) })
 	if len(brokers) == 0 {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "no broker is available to query the materialized view's source tables")
@@ -63,12 +65,12 @@ func (c *Client) PostToBroker(ctx context.Context, tables [][]*pb.Table, path, a
 		return nil, err
 	}
 	broker := brokers[c.NextBrokerIndex()%len(brokers)]
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+broker.HttpAddr+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+broker.HttpAddr+"/v1/query", bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+c.Secret)
-	req.Header.Set("Accept", accept)
+	req.Header.Set("Accept", "application/json")
 	res, err := c.HTTP.Do(req)
 	if err != nil {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not reach broker %s: %v", broker.Id, err)

@@ -57,10 +57,13 @@ func (mgr *Manager) checkViewQuery(t *schema.Table) error {
 		return nil
 	}
 	names, err := mgr.TableNames(text)
+	in := &t.Config.Ingestion
 	switch own, _ := schema.SplitTableName(t.Name); {
 	case err != nil:
 	case !mgr.ReadsOnly(text):
 		err = errors.New("a materialized view's query must be read-only")
+	case len(in.Transforms) > 0 || in.Filter != "" || in.Complex != nil:
+		err = errors.New("a materialized view cannot have ingestion transforms, a filter or a complexTypeConfig: move them into its query")
 	case len(names) == 0:
 		err = errors.New("a materialized view's query must read from at least one table")
 	case slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, own) }):

@@ -125,3 +125,31 @@ func joinTables(root plan.Node) []uint32 {
 	})
 	return slices.Sorted(maps.Keys(ids))
 }
+
+// DependsOnlyOnRows reports whether the query's result stays the same until the rows of its tables change.
+func (q *Query) DependsOnlyOnRows() bool {
+	return !q.Volatile && !q.Uncacheable && !q.dynamic && !readsEnvironment(q.Root, map[*plan.CTE]bool{})
+}
+
+// readsEnvironment reports whether a plan depends on the time, the session, chance or a system table.
+func readsEnvironment(n plan.Node, seen map[*plan.CTE]bool) bool {
+	switch n := n.(type) {
+	case *plan.VirtualScan, *plan.FunctionScan:
+		return true
+	case *plan.Leaf:
+		if n.Temporal != nil || n.Sample != nil {
+			return true
+		}
+	case *plan.CTEScan:
+		if !seen[n.CTE] {
+			seen[n.CTE] = true
+			return readsEnvironment(n.CTE, seen)
+		}
+	}
+	inSubquery := func(e plan.Expr) bool {
+		q, ok := e.(*plan.Subquery)
+		return ok && readsEnvironment(q.Plan, seen)
+	}
+	return slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return !norm.Reproducible(e) || plan.Contains(e, inSubquery) }) ||
+		slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return readsEnvironment(in, seen) })
+}

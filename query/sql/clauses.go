@@ -1,7 +1,5 @@
 package sql
 
-import "strconv"
-
 // DefiningQuery returns the text of the query of CREATE TABLE AS or CREATE MATERIALIZED VIEW,
 // without the WITH [NO] DATA clause.
 func (s *Statement) DefiningQuery() string {
@@ -31,30 +29,4 @@ func QueryOffset(text string) int {
 		}
 	}
 	return 0
-}
-
-// WithDefaultLimit adds a LIMIT clause to a query in Pinot's dialect unless the outermost query has
-// one. A text that does not parse is returned unchanged.
-func WithDefaultLimit(text string, limit int64) string {
-	// Ignore a syntax error here. It is reported when the text is executed.
-	list, _ := Parse(text, true)
-	for i := range list {
-		stmt := &list[i]
-		query := stmt.Node.GetSelectStmt()
-		if query == nil || query.LimitCount != nil {
-			continue
-		}
-		own := text[stmt.Offset:stmt.End]
-		toks := tokens(own)
-		last := len(toks) - 1
-		for k := 1; k < last; k++ {
-			// LIMIT must be inserted before Pinot's OPTION (…) suffix.
-			if isWord(own, toks[k], "option") && closing(toks, k+1) == last && len(stmt.Options) > 0 {
-				last = k - 1
-			}
-		}
-		end := stmt.Offset + toks[last].end
-		return text[:end] + " LIMIT " + strconv.FormatInt(limit, 10) + text[end:]
-	}
-	return text
 }

@@ -33,22 +33,6 @@ func TestQueryOffset(t *testing.T) {
 	}
 }
 
-func TestWithDefaultLimit(t *testing.T) {
-	for _, c := range [][2]string{
-		{"SELECT a FROM t;", "SELECT a FROM t LIMIT 9;"},
-		{"SELECT a FROM t -- limit 5", "SELECT a FROM t LIMIT 9 -- limit 5"},
-		{"SET x = 1; SELECT a FROM (SELECT a FROM t LIMIT 5)", "SET x = 1; SELECT a FROM (SELECT a FROM t LIMIT 5) LIMIT 9"},
-		{"SELECT a FROM t OPTION(x=1)", "SELECT a FROM t LIMIT 9 OPTION(x=1)"},
-		{"SELECT a FROM t LIMIT 5 -- x", "SELECT a FROM t LIMIT 5 -- x"},
-		{"SELECT a FROM t LIMIT 2, 5", "SELECT a FROM t LIMIT 2, 5"},
-		{"SELECT a FROM t FETCH FIRST 5 ROWS ONLY", "SELECT a FROM t FETCH FIRST 5 ROWS ONLY"},
-	} {
-		if got := WithDefaultLimit(c[0], 9); got != c[1] {
-			t.Errorf("%q: got %q, want %q", c[0], got, c[1])
-		}
-	}
-}
-
 // A CHECK constraint is stored by deparsing its syntax tree, so the parser must not move long IN
 // lists out of that tree.
 func TestDefinitionsKeepAllConstants(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -23,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // A materialized view is a query with a star-tree, a storage table, or both; see broker/session/DESIGN.md.
@@ -274,6 +276,8 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	switch {
 	case err != nil:
 		return tag, err
+	case rel.Table != nil && rel.Table.Config.Tasks[schema.TaskMaterializedView] != nil:
+		return tag, refreshPinotView(ctx, env, ex, rel.Table, n.SkipData)
 	case rel.Object == nil || rel.Object.Kind != catalog.KindMaterialized:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a materialized view", n.Relation.Relname).At(int(n.Relation.Location))
 	case n.Concurrent && n.SkipData:
@@ -340,6 +344,9 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared, none bool) error {
 	if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
 		return err
+	}
+	if env.Authz.User == auth.ClusterUser && source.Query.DependsOnlyOnRows() {
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, rest.NoticeDependsOnlyOnRows)
 	}
 	ex.Runner = env.OpenRunner(ex, false) // sees the truncation
 	_, err := dml.FillTable(env, ex, store, source, none)

@@ -41,7 +41,7 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(loc)
 	case rel.Virtual != nil && rel.Virtual.Schema == catalog.TempSchema:
 		return env.Txn.Temps.Find(rel.Virtual.Name).Table, nil
-	case isMaterialized(env.Catalog(), rel):
+	case isMaterialized(env.Catalog(), rel), rel.Table != nil && rel.Table.Config.Tasks[schema.TaskMaterializedView] != nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).
 			WithHint("Write to its underlying tables instead.")
 	case rel.View != nil:

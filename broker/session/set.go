@@ -199,7 +199,11 @@ func (s *Session) applyStored() {
 			roles = append(roles, stored.SettingsOf(role))
 		}
 	}
-	for _, list := range []map[string]string{stored.SettingsOf(""), settings.StrictestLimits(roles), stored.SettingsOf(s.opt.User)} {
+	var ofKey map[string]string
+	if p := s.opt.Principal; p != nil && p.ApplicationSigned() { // the role of the signing key stands in for the user
+		ofKey = stored.SettingsOf(p.Roles[0])
+	}
+	for _, list := range []map[string]string{stored.SettingsOf(""), ofKey, settings.StrictestLimits(roles), stored.SettingsOf(s.opt.User)} {
 		for name, value := range list {
 			if err := s.settings.Set(name, value, "user"); err != nil {
 				s.eng.cfg.Logger.Warn("could not apply stored setting", "user", s.opt.User, "setting", strings.ToLower(name), "err", err)

@@ -140,6 +140,9 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet) error {
 		cmds = slices.Insert(cmds, 0, validation)
 	}
 	if len(cmds) > len(s.definitions()) {
+		for _, c := range s.definitions() {
+			c.User = tx.User // selects the default privileges of new objects
+		}
 		err := tx.Writer.Publish(ctx, cmds)
 		if err == nil && slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetCommitWrites().GetInfo() != nil }) {
 			tx.settings.LastCommit = tx.Head()

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 
 	"google.golang.org/protobuf/proto"
@@ -168,7 +169,7 @@ func (t *tx) batch(c *pb.Batch) (proto.Message, error) {
 			return nil, apierr.Invalid("command batches cannot be nested")
 		}
 		t.cmd = clone(part)
-		t.cmd.User, t.cmd.TimeMicros = outer.User, outer.TimeMicros
+		t.cmd.User, t.cmd.TimeMicros = cmp.Or(part.User, outer.User), outer.TimeMicros
 		if _, err := t.run(t.cmd); err != nil {
 			return nil, err
 		}

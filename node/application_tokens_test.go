@@ -100,6 +100,23 @@ func TestApplicationTokens(t *testing.T) {
 	expect(a, "GET /v1/endpoints/fails", "invalid input syntax")
 	expect(first("a", `,"endpoints":{"fails":{"above":1}}`), "GET /v1/endpoints/fails", `"error":"the query failed","sqlstate":"22P02"`)
 
+	run(t, admin, "ALTER ROLE customer SET result_cache = off")
+	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, a, ""), "SELECT 'cache ' || current_setting('result_cache')", "cache off")
+
+	// A token opens only the dashboard that it names, and only if that dashboard lists its role.
+	const panels = `"panels":[{"sql":"SELECT 'total ' || s FROM cached()"}]`
+	ac.call(t, asAdmin, "PUT /v1/dashboards/private", `{`+panels+`}`, "200")
+	ac.call(t, asAdmin, "PUT /v1/dashboards/usage", `{"embedRoles":["customer"],`+panels+`}`, "200")
+	panel := func(token string) string { return "POST /v1/shared/" + token + "/panels/0" }
+	embedding := first("a", `,"dashboard":"usage"`)
+	ac.call(t, "", panel(embedding), "{}", `"total 3"`)
+	ac.call(t, "", panel(first("b", `,"dashboard":"usage"`)), "{}", `"total 40"`)
+	ac.call(t, "", panel(first("a", `,"dashboard":"private"`)), "{}", "embedRoles")
+	ac.call(t, "", panel(a), "{}", "the link is invalid")
+	expect(embedding, cached, "only in the URL of the dashboard")
+	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, embedding, ""), whoAmI, "only in the URL of the dashboard")
+	expect(first("a", `,"dashboard":null`), cached, "must be the name of a dashboard")
+
 	// Each subject has its own allowance, whichever key signs its token.
 	ac.call(t, asAdmin, "POST /cluster/configs", `{"alluvium.quota.customers": "role=customer; each=user; queries=2/1d"}`, "200")
 	expect(a, live, "53400")
@@ -114,6 +131,7 @@ func TestApplicationTokens(t *testing.T) {
 	ac.call(t, asAdmin, "GET /v1/roles/customer", "", `"attributes":{"region":"north"}`)
 	ac.call(t, asAdmin, "DELETE /v1/roles/customer/signingKeys/first", "", "200")
 	endsWith(t, ofA, "revoked")
+	ac.call(t, "", panel(embedding), "{}", "the link is invalid")
 	expect(a, cached, "does not name a signing key")
 	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, b, ""), whoAmI, "I am app:customer:b.")
 	run(t, admin, "DROP ROLE customer", "CREATE ROLE customer")

@@ -28,6 +28,8 @@ type Dashboard struct {
 	TimeRange string   `json:"timeRange,omitempty"`
 	Filters   []Filter `json:"filters"`
 	Panels    []Panel  `json:"panels"`
+	// EmbedRoles lists the roles whose application tokens can open the dashboard.
+	EmbedRoles []string `json:"embedRoles,omitempty"`
 }
 
 // Filter is a value that the viewer chooses. Queries refer to it as {name}.

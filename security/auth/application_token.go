@@ -153,7 +153,10 @@ func (g *Gate) verifyApplicationToken(token string) (*Login, error) {
 		Roles:      []string{key.Role},
 		Attributes: claims.Attributes,
 	}
-	return &Login{Principal: p, Method: ByToken, Until: claims.Expiry.Time(), Endpoints: claims.Endpoints, keyID: key.ID(), verifier: key.Salt}, nil
+	return &Login{
+		Principal: p, Method: ByToken, Until: claims.Expiry.Time(), Endpoints: claims.Endpoints,
+		dashboard: string(claims.Dashboard), keyID: key.ID(), verifier: key.Salt,
+	}, nil
 }
 
 // applicationClaims is the payload of an application token.
@@ -161,6 +164,7 @@ type applicationClaims struct {
 	jwt.Claims
 	Attributes attributeClaim `json:"attributes"`
 	Endpoints  EndpointScope  `json:"endpoints"`
+	Dashboard  dashboardClaim `json:"dashboard"`
 }
 
 func readClaims(payload []byte, now time.Time) (*applicationClaims, error) {
@@ -176,10 +180,26 @@ func readClaims(payload []byte, now time.Time) (*applicationClaims, error) {
 		return nil, errors.New(`"nbf" is in the future`)
 	case len(c.Audience) > 0 && !c.Audience.Contains(audience):
 		return nil, fmt.Errorf(`"aud" must be absent or include %q`, audience)
+	case c.Dashboard != "" && c.Endpoints != nil:
+		return nil, errors.New(`"dashboard" and "endpoints" cannot be combined`)
 	case c.Subject == "":
 		return nil, errors.New(`"sub" is required`)
 	}
 	return c, checkSubject(c.Subject)
+}
+
+// errOnlyDashboard rejects a valid token for anything but its dashboard.
+const errOnlyDashboard = loginError("the token is valid only in the URL of the dashboard that it names")
+
+// dashboardClaim is the name of the only dashboard that a token can open.
+type dashboardClaim string
+
+// UnmarshalJSON implements json.Unmarshaler. It rejects null and "", which would lift the restriction.
+func (d *dashboardClaim) UnmarshalJSON(text []byte) error {
+	if json.Unmarshal(text, (*string)(d)) != nil || *d == "" {
+		return errors.New(`"dashboard" must be the name of a dashboard`)
+	}
+	return nil
 }
 
 // attributeClaim holds attributes by their lower-case names, as policies look them up.

@@ -45,6 +45,8 @@ type Login struct {
 	// keyID is the ID of the key that signed an application token. For such a token, verifier holds the
 	// key's salt, so the login becomes invalid if the key is replaced.
 	keyID string
+	// dashboard restricts an application token. A Gate accepts such a login only in Linked.
+	dashboard string
 	// forwarded is true if another cluster process verified the credentials.
 	forwarded bool
 }
@@ -223,7 +225,9 @@ func (g *Gate) bearer(ctx context.Context, c Client, token string) (*Login, erro
 	a := Attempt{Client: c, Method: ByToken}
 	l, err := g.resume(token)
 	if errors.Is(err, errForeignToken) {
-		l, err = g.applicationLogin(token)
+		if l, err = g.applicationLogin(token); err == nil && l.dashboard != "" {
+			err = errOnlyDashboard
+		}
 	}
 	switch issuer := g.providers().Issuer; {
 	case err == nil:

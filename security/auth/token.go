@@ -112,15 +112,17 @@ func checkSubject(subject string) error {
 	return nil
 }
 
-// IsToken reports whether a string looks like a token returned by Mint.
-func IsToken(text string) bool { return strings.HasPrefix(text, ticketPrefix) }
-
-// Linked authenticates a token from a URL and returns the one resource it allows. The caller must
-// enforce that restriction.
+// Linked authenticates a token from a URL and returns the one resource it allows: TokenRequest.Only, or the
+// claim "dashboard" of an application token. The caller must enforce that restriction.
 func (g *Gate) Linked(r *http.Request, token string) (l *Login, only string, err error) {
-	l, use, err := g.redeem(token)
-	only, ok := strings.CutPrefix(use, useOnly)
-	if err == nil && !ok {
+	var restricted bool
+	if strings.HasPrefix(token, ticketPrefix) {
+		l, only, err = g.redeem(token)
+		only, restricted = strings.CutPrefix(only, useOnly)
+	} else if l, err = g.applicationLogin(token); err == nil {
+		only, restricted = l.dashboard, l.dashboard != ""
+	}
+	if err == nil && !restricted {
 		err = ErrBadLogin
 	}
 	l, err = g.finishAttempt(Attempt{Client: clientOf(r), Method: ByToken}, l, err)

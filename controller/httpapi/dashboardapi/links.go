@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -147,6 +148,10 @@ func (h *handlers) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard,
 	if err != nil {
 		return nil, nil, g, err
 	}
+	if g.login != nil && g.login.Principal.ApplicationSigned() {
+		o, d, err := h.embedded(r, g.what, g.login.Principal.Roles[0])
+		return o, d, g, err
+	}
 	id, _, _ := strings.Cut(strings.TrimPrefix(g.what, "dashboard "), " ")
 	n, _ := strconv.ParseUint(id, 10, 32)
 	o := h.Cluster.State().Object(uint32(n))
@@ -161,10 +166,24 @@ func (h *handlers) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard,
 	return nil, nil, g, api.Errorf(http.StatusForbidden, "the dashboard was deleted or its queries have changed: request a new link")
 }
 
+// embedded returns the dashboard that an application token of role names. Unlike a link, the token was not
+// created by someone who can see the dashboard, so the dashboard must list the role.
+func (h *handlers) embedded(r *http.Request, name, role string) (*pb.SQLObject, *dashboard.Dashboard, error) {
+	if o := h.doc(kindDashboard, name); o != nil {
+		if err := httpapi.Reserve(r, decodedCopies*len(o.Definition)); err != nil {
+			return nil, nil, err
+		}
+		if d, err := readDashboard(o); err == nil && slices.Contains(d.EmbedRoles, role) {
+			return o, d, nil
+		}
+	}
+	return nil, nil, api.Errorf(http.StatusForbidden, "dashboard %q does not exist, or does not have role %q in embedRoles", name, role)
+}
+
 // readLink verifies the token in the request path.
 func (h *handlers) readLink(r *http.Request) (grant, error) {
 	token := r.PathValue("token")
-	if !auth.IsToken(token) {
+	if strings.HasPrefix(token, grantPrefix) {
 		return h.grants().verify(token)
 	}
 	l, what, err := h.Gate.Linked(r, token)

@@ -51,6 +51,7 @@ export async function addToDashboard(sql: string, view: View | undefined) {
       const body: Dashboard = { title: old.title, filters: old.filters, panels: [...old.panels, { title: v["title"]!.trim(), sql, ...(view ? { view } : {}) }] };
       if ("refreshSeconds" in old && old.refreshSeconds) body.refreshSeconds = old.refreshSeconds;
       if ("timeRange" in old && old.timeRange) body.timeRange = old.timeRange;
+      if ("embedRoles" in old && old.embedRoles) body.embedRoles = old.embedRoles;
       await call("PUT /v1/dashboards/{dashboard}", { dashboard: name, version }, { body });
       toast(`Added the panel to ${old.title || name}`);
     },

@@ -35,6 +35,7 @@ function pageFields(d: Dashboard): Field[] {
     { name: "title", label: "Title" },
     { name: "refresh", label: "Refresh", kind: "select", options: withOption(refreshes, String(d.refreshSeconds ?? 0), `Every ${d.refreshSeconds} s`) },
     { name: "timeRange", label: "Default time range", kind: "select", options: withOption(ranges, d.timeRange ?? "", rangeLabel(d.timeRange ?? "")), hint: "Adds a time range picker. Use {from}, {to} and {interval} in queries." },
+    { name: "embedRoles", label: "Roles that can embed", hint: "Comma-separated. Tokens signed with their keys can open the dashboard." },
   ];
 }
 
@@ -82,6 +83,7 @@ export function EditDashboard(p: { dashboard: DashboardResponse }) {
     const { title, refreshSeconds = 0, timeRange = "", filters, panels } = p.dashboard;
     return { title, refreshSeconds, timeRange, filters, panels };
   });
+  const [roles, setRoles] = useState(p.dashboard.embedRoles?.join(", ") ?? "");
   const [error, setError] = useState<Error>();
   const [busy, setBusy] = useState(false);
   const back = url("dashboards", p.dashboard.name);
@@ -89,7 +91,8 @@ export function EditDashboard(p: { dashboard: DashboardResponse }) {
     setBusy(true);
     setError(undefined);
     try {
-      await call("PUT /v1/dashboards/{dashboard}", { dashboard: p.dashboard.name, version: p.dashboard.version }, { body: d });
+      const embedRoles = roles.split(",").map((role) => role.trim()).filter(Boolean);
+      await call("PUT /v1/dashboards/{dashboard}", { dashboard: p.dashboard.name, version: p.dashboard.version }, { body: { ...d, embedRoles } });
       refreshAll();
       navigate(back);
     } catch (e) {
@@ -109,8 +112,11 @@ export function EditDashboard(p: { dashboard: DashboardResponse }) {
       <ErrorAlert error={error} what="Could not save the dashboard." />
       <Card>
         <div class="inline-fields">
-          <Fields fields={pageFields(d)} values={{ title: d.title, timeRange: d.timeRange ?? "", refresh: String(d.refreshSeconds ?? 0) }}
-            change={(v) => change({ ...d, title: v["title"]!, timeRange: v["timeRange"]!, refreshSeconds: Number(v["refresh"]) })} />
+          <Fields fields={pageFields(d)} values={{ title: d.title, timeRange: d.timeRange ?? "", refresh: String(d.refreshSeconds ?? 0), embedRoles: roles }}
+            change={(v) => {
+              setRoles(v["embedRoles"]!);
+              change({ ...d, title: v["title"]!, timeRange: v["timeRange"]!, refreshSeconds: Number(v["refresh"]) });
+            }} />
         </div>
       </Card>
       <Card title="Filters" actions={<button type="button" onClick={() => change({ ...d, filters: [...d.filters, { name: `filter${d.filters.length + 1}` }] })}>Add filter</button>}>

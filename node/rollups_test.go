@@ -203,7 +203,7 @@ func TestExtendRetentionOfRollup(t *testing.T) {
 		SELECT time_bucket('1 day', at) AS day, time_bucket('1 hour', at) AS hour, customer, sum(units) FROM calls GROUP BY 1, 2, 3`, insert)
 	f.expireAll()
 	f.want(f.admin, "ALTER TABLE calls SET (retention = '60 days')", "ERROR 22023")
-	f.want(f.admin, "ALTER MATERIALIZED VIEW daily SET (time_column = 'hour')", "ERROR 22023")
+	f.want(f.admin, "ALTER MATERIALIZED VIEW daily SET (time_column = 'hour')", "ERROR 0A000")
 	run(t, f.admin, "ALTER MATERIALIZED VIEW daily SET (retention = '1 year')", "ALTER MATERIALIZED VIEW daily SET (retention = '2 years')",
 		"ALTER MATERIALIZED VIEW daily RENAME day TO start", "ALTER MATERIALIZED VIEW daily RENAME TO totals",
 		"ALTER TABLE calls SET (retention = '60 days')", insert)
@@ -215,4 +215,14 @@ func TestExtendRetentionOfRollup(t *testing.T) {
 	dumpView := "SELECT pg_catalog.pg_get_viewdef('" + answer(f.admin, "SELECT 'totals'::regclass::oid") + "'::pg_catalog.oid) AS viewdef"
 	run(t, f.admin, "SET application_name = pg_dump", dumpView, "WITH RECURSIVE w AS ( SELECT d1.objid FROM pg_depend d1) TABLE w")
 	f.want(f.admin, dumpView, "ERROR 0A000")
+}
+
+func TestDefaultPrivilegesInCommitWithWrites(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann", "ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC",
+		"BEGIN", "INSERT INTO calls VALUES (now())", "CREATE MATERIALIZED VIEW copied AS SELECT at FROM calls",
+		"CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'", "COMMIT")
+	ann := login(t, f.node, "ann")
+	f.want(ann, "SELECT count(*) FROM copied", "1")
+	f.want(ann, "SELECT one()", "ERROR 42501")
 }

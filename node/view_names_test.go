@@ -28,7 +28,7 @@ func TestViewsAreListedByName(t *testing.T) {
 		{"/v1/tables", `"name":"counts","kind":"materialized view","type":""`},
 		{"/v1/tables", `"name":"shops","kind":"view"`},
 		{"/tables", `["copied","orders"]`},
-		{"/tables/copied", `"copied_OFFLINE"`},
+		{"/tables/copied", `"tableName":"copied"`},
 		{"/schemas", `"copied"`},
 		{"/v1/tables/copied/segments", `__`},
 		{"/metrics", `table="copied"`},
@@ -39,7 +39,7 @@ func TestViewsAreListedByName(t *testing.T) {
 		}
 	}
 
-	_, refusal := callAs(t, n, "controller-addr", "admin", "POST /v1/tables/copied/loads", `{"key":"k"}`)
+	_, refusal := callAs(t, n, "controller-addr", "admin", "POST /v1/tables/copied/loads", `{"key":"k","mode":"append"}`)
 	if !strings.Contains(refusal, "cannot load rows into materialized view") {
 		t.Errorf("a load into the view got %s", refusal)
 	}

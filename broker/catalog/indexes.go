@@ -79,7 +79,7 @@ func (s *snapshot) addIndexes() {
 		for _, i := range def.Fields(e.table.Schema) {
 			x.columns = append(x.columns, int16(i+1))
 		}
-		x.resolveExpressions(e.table.Schema)
+		x.resolveExpressions(cmp.Or(e.store, e.table).Schema)
 		for _, id := range def.Include {
 			if at := e.table.Schema.IndexID(id); at >= 0 {
 				x.include = append(x.include, int16(at+1))

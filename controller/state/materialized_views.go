@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // viewDefinition holds the fields of a materialized view's JSON definition that the state machine
@@ -92,21 +91,19 @@ func (t *tx) recordExtension(old, next *pb.SQLObject) (err error) {
 	return err
 }
 
-// CheckViewRetention rejects a change of a table's config that contradicts the retention of a live view. The
+// CheckViewRetention rejects a change of a table's retention that contradicts that of a live view. The
 // table can be the base table or the storage table of that view.
-func (s *State) CheckViewRetention(table uint32, was, next *schema.TableConfig) error {
+func (s *State) CheckViewRetention(table uint32, was, next time.Duration) error {
 	own := s.ViewOf(s.Table(table))
 	switch period := definitionOf(own).Retention; {
-	case period != 0 && next.TimeColumn != was.TimeColumn:
-		return apierr.Invalid("cannot change the time column of materialized view %q, because its groups expire by that column", own.Name)
-	case next.Retention == was.Retention:
+	case next == was:
 		return nil
-	case period != 0 && next.Retention != period:
+	case period != 0 && next != period:
 		return apierr.Invalid("use ALTER MATERIALIZED VIEW to change the retention of %q", own.Name)
 	}
 	for _, id := range s.FrozenInto(table) {
 		view := s.ViewOf(s.Table(id))
-		if def := definitionOf(view); next.Retention+def.BucketWidth > def.Retention {
+		if def := definitionOf(view); next+def.BucketWidth > def.Retention {
 			return apierr.Invalid("the retention of materialized view %q must cover the table's retention plus one time bucket: extend it first", view.Name)
 		}
 	}

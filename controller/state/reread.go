@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -160,10 +161,14 @@ func (t *tx) closeGaps(l *pb.Load) {
 	}
 }
 
-// freeName returns an unused name for seg's replacement.
+// freeName returns an unused name for a new segment with the partition and sequence of seg.
 func (t *tx) freeName(tab *pb.Table, seg *pb.Segment) string {
+	table := tab.Name
+	if at := strings.LastIndexByte(table, '~'); at > 0 && tab.Pending != nil { // the segment outlives the temporary name
+		table = table[:at]
+	}
 	for at := time.UnixMicro(t.cmd.TimeMicros).UTC(); ; at = at.Add(time.Millisecond) {
-		name := segment.Name(tab.Name, seg.Partition, seg.Sequence, at.Format(createdLayout))
+		name := segment.Name(table, seg.Partition, seg.Sequence, at.Format(createdLayout))
 		if t.Segment(name) == nil {
 			return name
 		}

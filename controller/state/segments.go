@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // createdLayout formats the time in segment names. Milliseconds keep names unique if a table is
@@ -19,8 +17,7 @@ const createdLayout = "20060102T150405.000Z"
 
 // openSegment names and initializes a new consuming segment, and adds it to the state.
 func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
-	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdLayout)
-	seg.Name = segment.Name(tab.Name, seg.Partition, seg.Sequence, created)
+	seg.Name = t.freeName(tab, seg)
 	seg.TableId = tab.Id
 	seg.Status = pb.SegmentStatus_SEGMENT_CONSUMING
 	seg.SchemaVersion = tab.SchemaVersion

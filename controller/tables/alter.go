@@ -212,7 +212,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "partitionBy"})
 		return err
 	}
-	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config), mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config, d.Config)); err != nil {
+	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config), mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention)); err != nil {
 		return err
 	}
 	if err := mgr.CheckHybrid([]*Definition{d}); err != nil {
@@ -275,7 +275,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(o.state, mgr.Cluster.State()).CheckViewRetention(tab.Id, o.withNewColumns(def).Config, d.Config); err != nil {
+	if err := cmp.Or(o.state, mgr.Cluster.State()).CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention); err != nil {
 		return nil, err
 	}
 	cmd := &pb.ChangeTable{

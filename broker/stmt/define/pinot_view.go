@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -48,6 +50,9 @@ func pinotViewSource(ctx *fn.Context, env *stmt.Env, store *schema.Table) (*stmt
 		return nil, err
 	}
 	q, err := env.Compile(ctx, &list[0], opt)
+	if err == nil {
+		err = checkSourcesKnown(env, store, q.Root)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -56,6 +61,20 @@ func pinotViewSource(ctx *fn.Context, env *stmt.Env, store *schema.Table) (*stmt
 	}
 	q.Columns, q.Restartable = q.Root.Columns(), false
 	return &stmt.Prepared{Parsed: &list[0], Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil
+}
+
+// checkSourcesKnown fails if query reads a table that was not found in the text of the view. The view would
+// not follow that table's policies, encryption key and changes.
+func checkSourcesKnown(env *stmt.Env, store *schema.Table, query plan.Node) error {
+	known, _, err := env.Catalog().MaterializedSources(catalog.OID(store.ID))
+	plan.EachLeaf(query, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+		read, _ := env.Catalog().ProtectedStorage(l.Table.ID)
+		if !slices.ContainsFunc(known, func(o access.Object) bool { return o.ID == read.ID }) {
+			err = sqlerr.New(sqlerr.FeatureNotSupported,
+				"materialized view %q cannot read table %q through a function or a WITH query of the same name", store.Name, l.Table.Name)
+		}
+	})
+	return err
 }
 
 // pinotRules reads the query options of a view. Null handling is off by default, as in Pinot.

@@ -8,7 +8,6 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"

@@ -2,6 +2,7 @@ package sqltree
 
 import (
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -23,6 +24,11 @@ func TableNames(text string) ([]string, error) {
 			switch n := m.Interface().(type) {
 			case *pg.RangeVar:
 				names = append(names, n.Relname)
+			case *pg.FuncCall:
+				if len(n.Args) > 0 && strings.EqualFold(strings.Join(NameParts(n.Funcname), "."), "lookup") {
+					qualified := n.Args[0].GetAConst().GetSval().GetSval()
+					names = append(names, qualified[strings.LastIndexByte(qualified, '.')+1:])
+				}
 			case *pg.CommonTableExpr:
 				defined[n.Ctename] = true
 			}

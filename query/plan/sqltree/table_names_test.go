@@ -17,6 +17,7 @@ func TestTableNames(t *testing.T) {
 	}
 	f("select 1", "[] <nil>")
 	f("with x as (select * from b) select * from x join A on true where c in (select d from \"E\") limit 1, 2; select 1 from b", "[E a b] <nil>")
+	f("select lookUp('s.teams', 'name', 'id', team) from games", "[games teams] <nil>")
 	if _, err := sqltree.TableNames("select from from"); err == nil {
 		t.Error("found tables in invalid SQL")
 	}

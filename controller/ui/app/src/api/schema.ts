@@ -130,6 +130,7 @@ export interface BackupInfo {
   "segments": number;
   "table": string;
   "user": string;
+  "warnings"?: string[];
 }
 
 export interface BackupList {
@@ -325,6 +326,7 @@ export interface CronTrigger {
 }
 
 export interface Dashboard {
+  "embedRoles"?: string[];
   "filters": Filter[];
   "panels": Panel[];
   "refreshSeconds"?: number;
@@ -344,6 +346,7 @@ export interface DashboardList {
 
 export interface DashboardResponse {
   "editable": boolean;
+  "embedRoles"?: string[];
   "filters": Filter[];
   "name": string;
   "owner": string;

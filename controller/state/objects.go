@@ -43,7 +43,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if t.lacksDependency(next) {
 		return nil, apierr.NotFound("%s %q: a dependency was dropped concurrently", next.Kind, next.Name)
 	}
-	if err := cmp.Or(t.checkRetained(next), t.roles.CheckReferences(t.entry(), next)); err != nil {
+	if err := cmp.Or(t.checkRetained(next), t.roles.CheckReferences(t.entry(), next), t.recordExtension(old, next)); err != nil {
 		return nil, err
 	}
 	next.Version = old.GetVersion() + 1
@@ -83,7 +83,7 @@ func (s *State) checkObjectName(o *pb.SQLObject) error {
 	if !slices.Contains(relationKinds, o.Kind) {
 		return nil
 	}
-	if tab := s.TableByName(o.Name); tab != nil {
+	if tab := s.TableByName(o.Name); tab != nil && tab.Id != definitionOf(o).Store {
 		return apierr.Conflict("table %q already exists", tab.Name)
 	}
 	return s.objects.CheckRelationName(o.Name, o.Id)

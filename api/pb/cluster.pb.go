@@ -5138,6 +5138,7 @@ type StreamPosition struct {
 	ListedMillis int64 `protobuf:"varint,8,opt,name=listed_millis,json=listedMillis,proto3" json:"listed_millis,omitempty"`
 	// If the previous record is a Debezium delete event, a hash of its key. Its tombstone may follow.
 	DeletedKey    uint64 `protobuf:"fixed64,10,opt,name=deleted_key,json=deletedKey,proto3" json:"deleted_key,omitempty"`
+	AfterMarker   bool   `protobuf:"varint,11,opt,name=after_marker,json=afterMarker,proto3" json:"after_marker,omitempty"` // the previous record is a commit marker, so a delivery begins here
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5235,13 +5236,22 @@ func (x *StreamPosition) GetDeletedKey() uint64 {
 	return 0
 }
 
+func (x *StreamPosition) GetAfterMarker() bool {
+	if x != nil {
+		return x.AfterMarker
+	}
+	return false
+}
+
 // ChangeMarks says which change events of PostgreSQL a feeder must not apply when a connector resends them.
 type ChangeMarks struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // a commit must increase it by one
-	Sources       []*SourceMarks         `protobuf:"bytes,2,rep,name=sources,proto3" json:"sources,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // a commit must increase it by one
+	Sources []*SourceMarks         `protobuf:"bytes,2,rep,name=sources,proto3" json:"sources,omitempty"`
+	// The latest start of valid time that a change has had, in Unix µs. Snapshots do not count.
+	LatestChangeMicros int64 `protobuf:"varint,3,opt,name=latest_change_micros,json=latestChangeMicros,proto3" json:"latest_change_micros,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ChangeMarks) Reset() {
@@ -5286,6 +5296,13 @@ func (x *ChangeMarks) GetSources() []*SourceMarks {
 		return x.Sources
 	}
 	return nil
+}
+
+func (x *ChangeMarks) GetLatestChangeMicros() int64 {
+	if x != nil {
+		return x.LatestChangeMicros
+	}
+	return 0
 }
 
 // SourceMarks holds the marks of one connector.
@@ -19873,7 +19890,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vwiped_index\x18\xc1\x02 \x01(\x04R\n" +
 	"wipedIndex\x12(\n" +
 	"\x0fimported_micros\x18\xbc\x05 \x01(\x03R\x0eimportedMicros\x12$\n" +
-	"\rimported_rows\x18\xbd\x05 \x01(\x04R\fimportedRows\"\x89\x02\n" +
+	"\rimported_rows\x18\xbd\x05 \x01(\x04R\fimportedRows\"\xac\x02\n" +
 	"\x0eStreamPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\fR\x06offset\x12\x1f\n" +
@@ -19886,11 +19903,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rlisted_millis\x18\b \x01(\x03R\flistedMillis\x12\x1f\n" +
 	"\vdeleted_key\x18\n" +
 	" \x01(\x06R\n" +
-	"deletedKeyJ\x04\b\t\x10\n" +
-	"\"c\n" +
+	"deletedKey\x12!\n" +
+	"\fafter_marker\x18\v \x01(\bR\vafterMarkerJ\x04\b\t\x10\n" +
+	"\"\x95\x01\n" +
 	"\vChangeMarks\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12:\n" +
-	"\asources\x18\x02 \x03(\v2 .alluvium.cluster.v1.SourceMarksR\asources\"\x9e\x02\n" +
+	"\asources\x18\x02 \x03(\v2 .alluvium.cluster.v1.SourceMarksR\asources\x120\n" +
+	"\x14latest_change_micros\x18\x03 \x01(\x03R\x12latestChangeMicros\"\x9e\x02\n" +
 	"\vSourceMarks\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\aR\x06source\x127\n" +
 	"\x06latest\x18\x02 \x01(\v2\x1f.alluvium.cluster.v1.ChangeMarkR\x06latest\x12=\n" +

@@ -58,8 +58,15 @@ type Definition struct {
 	Empty  bool   `json:"empty,omitempty"`
 	// RefreshInterval is the schedule of a stored view, or 0.
 	RefreshInterval time.Duration `json:"refreshInterval,omitempty"`
+	// Zone is the TimeZone of the session that created a materialized view; "" means UTC.
+	Zone string `json:"zone,omitempty"`
 	// BaseColumns lists the IDs of the columns of table Rollup from which frozen groups are computed.
 	BaseColumns []uint32 `json:"baseColumns,omitempty"`
+	// Retention is that of the frozen groups, and BucketWidth is the longest time that one of them spans.
+	Retention   time.Duration `json:"retention,omitempty"`
+	BucketWidth time.Duration `json:"bucketWidth,omitempty"`
+	// CompleteFromMicros is plan.View.CompleteFromMicros. The state machine sets it when Retention grows.
+	CompleteFromMicros int64 `json:"completeFromMicros,omitempty"`
 
 	Sequence *Sequence `json:"sequence,omitempty"`
 
@@ -335,8 +342,11 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 		Barrier: e.view.Barrier,
 		Invoker: e.view.Invoker,
 	}
+	if e.materialized() {
+		v.Materialized, v.Stored, v.Zone = true, e.view.Rollup == 0, e.view.Zone
+	}
 	if e.view.Rollup != 0 {
-		v.Frozen = e.store
+		v.Frozen, v.CompleteFromMicros = e.store, e.view.CompleteFromMicros
 	}
 	for _, col := range e.view.Columns {
 		v.Names = append(v.Names, col.Name)

@@ -13920,7 +13920,8 @@ type ChangeTable struct {
 	// The table becomes temporal and loses its rows, which the same transaction writes again.
 	AddsVersioning bool `protobuf:"varint,700,opt,name=adds_versioning,json=addsVersioning,proto3" json:"adds_versioning,omitempty"`
 	// In ApplyDDL only: start a rewrite to the layout in config_json. The response's index is its job.
-	Rewrite       bool `protobuf:"varint,701,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
+	Rewrite       bool   `protobuf:"varint,701,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
+	AddedBuckets  uint32 `protobuf:"varint,702,opt,name=added_buckets,json=addedBuckets,proto3" json:"added_buckets,omitempty"` // only in a table whose rows can be in any bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14058,6 +14059,13 @@ func (x *ChangeTable) GetRewrite() bool {
 		return x.Rewrite
 	}
 	return false
+}
+
+func (x *ChangeTable) GetAddedBuckets() uint32 {
+	if x != nil {
+		return x.AddedBuckets
+	}
+	return 0
 }
 
 // PutObject creates or updates an object.
@@ -20695,7 +20703,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"unique_key\x18\xa4\x03 \x01(\bR\tuniqueKey\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcd\x05\n" +
 	"\vChangeTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\x124\n" +
@@ -20713,7 +20721,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rnew_ingestion\x18< \x01(\bR\fnewIngestion\x12'\n" +
 	"\x0fappends_columns\x18F \x01(\bR\x0eappendsColumns\x12(\n" +
 	"\x0fadds_versioning\x18\xbc\x05 \x01(\bR\x0eaddsVersioning\x12\x19\n" +
-	"\arewrite\x18\xbd\x05 \x01(\bR\arewrite\x1a:\n" +
+	"\arewrite\x18\xbd\x05 \x01(\bR\arewrite\x12$\n" +
+	"\radded_buckets\x18\xbe\x05 \x01(\rR\faddedBuckets\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x01\n" +

@@ -24,9 +24,12 @@ func CheckChange(old, next *schema.TableConfig) error {
 		"segmentsConfig.timeColumnName cannot change from %q to %q: sealed segments depend on it", old.TimeColumn, next.TimeColumn)
 	refuse(!slices.Equal(old.ArrivalColumns, next.ArrivalColumns),
 		"ingestionConfig: the record timestamp columns cannot change: replayed records would produce different rows")
-	refuse(max(old.Buckets, 1) != max(next.Buckets, 1) || !slices.Equal(old.BucketKey, next.BucketKey),
-		"buckets cannot change in this way: a temporal or upsert table needs a separate ALTER TABLE … SET (buckets = …, bucket_key = …), "+
-			"and other tables must be created again")
+	if added := max(next.Buckets, 1) - max(old.Buckets, 1); old.Model().Versioned() {
+		refuse(added != 0 || !slices.Equal(old.BucketKey, next.BucketKey),
+			"buckets cannot change in this way, because the rows must be rewritten: use a separate ALTER TABLE … SET (buckets = …, bucket_key = …)")
+	} else {
+		refuse(added < 0, "buckets cannot decrease in a table that assigns rows to buckets at random")
+	}
 	refuse(old.MaxRecordSize != next.MaxRecordSize,
 		"%s cannot change: replayed records would produce different rows", keyMaxRecord)
 	changesVersions := !reflect.DeepEqual(old.Upsert, next.Upsert) || !reflect.DeepEqual(old.Dedup, next.Dedup)

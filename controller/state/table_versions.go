@@ -114,6 +114,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 		}
 	}
 	tab.UniqueKey = c.UniqueKey
+	tab.LastBucket += c.AddedBuckets // the first write to a new bucket creates its partition
 	if c.AddsVersioning {
 		if err := t.addVersioning(tab); err != nil {
 			return nil, err

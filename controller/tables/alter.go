@@ -226,7 +226,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 	if err := mgr.CheckHybrid([]*Definition{d}); err != nil {
 		return err
 	}
-	if changesIngestion(def, d.Config) {
+	if changesIngestion(def, d.Config) || d.Config.Buckets > int(def.Buckets()) {
 		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "config"})
 		return err
 	}
@@ -291,7 +291,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	}
 	cmd := &pb.ChangeTable{
 		TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated, UniqueKey: d.Config.UniqueKey,
-		AddsVersioning: o.addsVersioning,
+		AddsVersioning: o.addsVersioning, AddedBuckets: uint32(max(d.Config.Buckets, 1)) - uint32(def.Buckets()),
 	}
 	cmd.NewIngestion = changesIngestion(o.withNewColumns(def), d.Config)
 	if other := mgr.Cluster.State().Counterpart(tab); other != nil && o.Other != nil {

@@ -192,7 +192,7 @@ func (mgr *Manager) PlanRewrite(c *pb.ChangeTable) (*pb.Table, *pb.BucketLayout,
 	case proto.Equal(layout, clusterstate.DeclaredLayout(old)):
 		return tab, nil, nil
 	case !old.Model().Versioned() || !old.Source().AcceptsSQL():
-		err = api.Errorf(api.ErrUnsupported.Code, "only temporal and upsert tables that accept SQL writes can change their buckets")
+		err = api.Errorf(api.ErrUnsupported.Code, "only temporal and upsert tables that accept SQL writes can be rewritten")
 	case upsert != nil && upsert.TTL+upsert.DeletedTTL > 0, dedup != nil && dedup.TTL > 0:
 		err = api.Errorf(api.ErrUnsupported.Code, "a table with a key TTL cannot change its buckets, because its keys expire by the other rows of their bucket")
 	}

@@ -315,7 +315,7 @@ func (s *source) addVersioning(toks []token, i int, c *Command) (next int, err e
 	if s.is(toks, i+1, "period") {
 		if s.is(toks, i+3, "system_time") {
 			return 0, sqlerr.Unsupported("ALTER TABLE … ADD PERIOD FOR SYSTEM_TIME").At(toks[i].start).
-				WithHint("Use ADD SYSTEM VERSIONING, and read the system time from _sys_from and _sys_to.")
+				WithHint("Use ADD SYSTEM VERSIONING, and read the system time from _asserted_at.")
 		}
 		if i+4 >= len(toks) || toks[i+4].kind != '(' || s.nameAt(toks, i+3) == "" {
 			return 0, sqlerr.New(sqlerr.SyntaxError, "ADD PERIOD FOR requires a name and a list of two columns").At(toks[i].start)

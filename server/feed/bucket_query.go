@@ -92,6 +92,9 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 		return err
 	}
 	t := st.Tables[leaf.Table.ID]
+	if t.Record().GetVersion() != leaf.Table.Version { // after a rewrite, the bucket has other keys
+		return errSessionObsolete
+	}
 	bucket := t.Bucket(id)
 	// If this server is not a replica, its view does not list all segments of the bucket.
 	if !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) {

@@ -181,7 +181,11 @@ func (f *feeder) propose(c *pb.CommitWrites, also ...*pb.Command) (index uint64,
 			return res.Index, nil
 		}
 		if errors.Is(err, &api.Error{Code: clusterstate.CodeLayoutSwitching}) {
-			return 0, cmp.Or(f.env.View.AwaitLayoutSwitch(f.ctx, f.table.ID), errSessionObsolete)
+			var tables []uint32
+			for _, w := range c.Tables {
+				tables = append(tables, w.TableId)
+			}
+			return 0, cmp.Or(f.env.View.AwaitLayoutSwitch(f.ctx, tables...), errSessionObsolete)
 		}
 		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
 		if f.ctx.Err() != nil || errors.As(err, &refused) && !errors.Is(err, api.ErrUnavailable) {

@@ -3,11 +3,21 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,11 +27,13 @@ import (
 )
 
 // TestBenchmarkIndices sends daily full compositions over four partitions to the table of the example. While
-// a delivery lacks its last marker, the servers are killed, the table is altered, or rows are erased.
+// a delivery lacks its last marker, the servers are killed, the table gets 8 buckets, it is altered, or rows are
+// erased. The first day is published before all that, and is corrected and verified at the end.
 func TestBenchmarkIndices(t *testing.T) {
 	t.Parallel()
 	const partitions, indices, bonds = 4, 50, 10
-	c, topic := Up(t), CreateTopic(t, partitions)
+	audit := newAuditor(t)
+	c, topic := Up(t, audit.clusterFlags()...), CreateTopic(t, partitions)
 	conn, err := connect(t.Context(), c.Role("broker")[0].Addresses["pg"])
 	must(t, err)
 	defer conn.Close(t.Context())
@@ -58,6 +70,20 @@ func TestBenchmarkIndices(t *testing.T) {
 	faults := []func(){
 		func() {},
 		func() {
+			exec("CREATE VIEW levels AS SELECT index_id, round(avg(rate), 2) AS level FROM streamed GROUP BY index_id")
+			exec("CREATE TAG 'day 1' ON streamed VALID_TIME DATE '2024-06-01'")
+			audit.requestReceipt(c, "SELECT level FROM levels FOR TAG 'day 1' WHERE index_id = 'I7'")
+			rewriteUnderLoad(t, c, "buckets = 8, bucket_key = 'index_id'", func() {})
+		},
+		func() {
+			rewriteUnderLoad(t, c, "bucket_key = 'bond'", func() {
+				leader, err := c.Leader(t.Context())
+				must(t, err)
+				for _, name := range []string{c.Role("minion")[0].Name, leader.Name} {
+					c.Kill(t, name)
+					c.Start(t, name)
+				}
+			})
 			for _, p := range c.Role("server") {
 				c.Kill(t, p.Name)
 				c.Start(t, p.Name)
@@ -99,4 +125,102 @@ func TestBenchmarkIndices(t *testing.T) {
 			t.Errorf("commit %d shows day %d, want %d (error: %v)", commit, day, i+1, err)
 		}
 	}
+	exec("UPDATE streamed FOR PORTION OF VALID_TIME FROM '2024-06-01' TO '2024-06-02' SET rate = 2 WHERE index_id = 'I7' AND bond = 'B1'")
+	var impact string
+	must(t, conn.QueryRow(t.Context(), "SELECT string_agg(concat_ws(' ', t.tag, index_id, old_level, new_level), ', ') "+
+		"FROM system.tags t, LATERAL (SELECT * FROM DIFF(levels, TAG (t.tag), COMMITTED)) d").Scan(&impact))
+	if want := "day 1 I7 1.00 1.10"; impact != want {
+		t.Errorf("the correction changes %q, want %q", impact, want)
+	}
+	audit.verifyReceipt(c, "1.00")
+}
+
+// rewriteUnderLoad changes the buckets of the example's table while one session writes rows of the year 2000 and
+// another reads them. No statement may fail. disturb runs once the rewrite has begun.
+func rewriteUnderLoad(t *testing.T, c *Cluster, options string, disturb func()) {
+	run := func(sql string) []string {
+		rows, err := Texts(t.Context(), c.Role("broker")[0].Addresses["pg"], sql)
+		if err != nil {
+			c.Errorf(t, "%s: %v", sql, err)
+		}
+		return rows
+	}
+	prefix := rand.Text()
+	var written, slowestWrite, slowestRead atomic.Int64
+	repeat := func(slowest *atomic.Int64, f func()) (stop func()) {
+		return background(t, func(ctx context.Context) {
+			for ctx.Err() == nil && !t.Failed() {
+				begun := time.Now()
+				f()
+				slowest.Store(max(slowest.Load(), time.Since(begun).Milliseconds()))
+			}
+		})
+	}
+	read := func() {
+		least := written.Load()
+		rows := int64(len(run("SELECT bond FROM streamed WHERE bond LIKE '" + prefix + "%'")))
+		if most := written.Load() + 1; rows < least || rows > most {
+			c.Errorf(t, "a query sees %d rows, want %d to %d", rows, least, most)
+		}
+	}
+	stopReads := repeat(&slowestRead, read)
+	stopWrites := repeat(&slowestWrite, func() {
+		run(fmt.Sprintf("PUT INTO streamed VALUES ('I%d', '%s%[1]d', 1, 1, '2000-01-01', '2001-01-01')", written.Load(), prefix))
+		written.Add(1)
+	})
+	var alter sync.WaitGroup
+	alter.Go(func() { run("ALTER TABLE streamed SET (" + options + ")") })
+	time.Sleep(1500 * time.Millisecond)
+	disturb()
+	alter.Wait()
+	stopWrites()
+	stopReads()
+	read()
+	t.Logf("%s: %d writes; the slowest took %d ms, and the slowest query %d ms", options, written.Load(), slowestWrite.Load(), slowestRead.Load())
+}
+
+// auditor holds the files with which an outsider checks a figure.
+type auditor struct {
+	t   *testing.T
+	dir string
+}
+
+func newAuditor(t *testing.T) auditor {
+	a := auditor{t, t.TempDir()}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	must(t, err)
+	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
+	must(t, err)
+	must(t, os.WriteFile(a.dir+"/key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
+	must(t, os.WriteFile(a.dir+"/public.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600))
+	return a
+}
+
+func (a auditor) clusterFlags() []string {
+	flag := "=--signing-key file:" + a.dir + "/key.pem"
+	return []string{"CLUSTER_FLAGS_broker" + flag, "CLUSTER_FLAGS_controller" + flag}
+}
+
+func (a auditor) requestReceipt(c *Cluster, query string) {
+	rows, err := Texts(a.t.Context(), c.Role("broker")[0].Addresses["pg"], "RECEIPT FOR "+query)
+	must(a.t, err)
+	must(a.t, os.WriteFile(a.dir+"/receipt.json", []byte(rows[0]), 0o600))
+}
+
+// verifyReceipt runs alluvium verify until the controllers have signed the table's latest definition.
+func (a auditor) verifyReceipt(c *Cluster, figure string) {
+	until(a.t, "the receipt verifies", func() error {
+		cmd := exec.Command(cmp.Or(os.Getenv("ALLUVIUM_BIN"), "bin/alluvium"), "verify", "--deep-store", "s3://alluvium/cluster", "--s3-endpoint", c.S3,
+			"--public-key", a.dir+"/public.pem", "--receipt", a.dir+"/receipt.json")
+		cmd.Dir = c.Root
+		cmd.Env = append([]string{"AWS_ACCESS_KEY_ID=alluvium", "AWS_SECRET_ACCESS_KEY=alluvium-secret", "AWS_REGION=us-east-1"}, os.Environ()...)
+		out, err := cmd.CombinedOutput()
+		if err != nil || !strings.Contains(string(out), figure) {
+			return errors.Join(err, errors.New(string(out)))
+		}
+		a.t.Logf("%s", out)
+		return nil
+	})
 }

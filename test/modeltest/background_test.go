@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // requestSeal asks the node to seal the table's consuming segments, if it has any.
@@ -101,6 +102,10 @@ func (r *runner) rewrite(st step) error {
 		r.tx.unspecified = true
 	}
 	sql := fmt.Sprintf("ALTER TABLE %s SET (buckets = %d)", r.name, pick(st.seed, "buckets", 1, 3, 4, 7))
+	if r.model != temporalModel && !r.writable { // the table needs no rewrite, and can only gain buckets
+		st.op = &operation{name: "add buckets"}
+		return r.write(st, otherSession, statement{sql: sql, rejections: []string{sqlerr.FeatureNotSupported}})
+	}
 	return r.write(st, otherSession, statement{sql: sql})
 }
 

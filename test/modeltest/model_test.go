@@ -95,7 +95,7 @@ func TestModel(t *testing.T) {
 	// would pass. Check that the basic operations took effect.
 	for _, step := range []string{
 		opInsert.name, opModify.name, opAdd.name, opRetype.name, "index inverted", opSeal.name,
-		opMerge.name, opRestart.name, opQuery.name,
+		opMerge.name, opRestart.name, opQuery.name, "rewrite",
 	} {
 		if coverage[step] == 0 {
 			t.Errorf("no %q step had an effect in %d programs", step, done)

@@ -94,7 +94,6 @@ type operation struct {
 
 func always(definition) bool         { return true }
 func writtenBySQL(d definition) bool { return !d.hasStream() || d.writable }
-func canRewrite(d definition) bool   { return writtenBySQL(d) && d.hasKey() && d.model != keyedModel }
 func takesFiles(d definition) bool {
 	return d.model == appendModel && !d.hasStream() && d.jsonTypesOnly
 }
@@ -120,7 +119,7 @@ var (
 		{"drop column", 2, always, (*runner).dropColumn},
 		{"rename column", 2, always, (*runner).renameColumn},
 		{"undrop", 2, always, (*runner).undrop},
-		{"rewrite", 3, canRewrite, (*runner).rewrite},
+		{"rewrite", 3, writtenBySQL, (*runner).rewrite},
 		{"reindex", 3, always, (*runner).reindex},
 		{"refresh", 2, func(d definition) bool { return d.model != temporalModel }, (*runner).refresh},
 		{"rollup", 8, func(d definition) bool { return d.model == appendModel && d.hasTimeColumn }, (*runner).rollup},

@@ -57,7 +57,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}
-	if ddl.ChangesOnlyBuckets(a) {
+	if ddl.ChangesOnlyBuckets(a) && rel.Table.Model().Versioned() {
 		return rewriteLayout(ctx, env, rel.Table, t)
 	}
 	if err := resolveAlteration(ctx, env, ex, rel, t); err != nil {

@@ -2,9 +2,14 @@ package verify
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -211,10 +216,11 @@ func TestAddVersioning(t *testing.T) {
 func TestImportedHistory(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
+	const rowTimes = "s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)"
 	c.run(`
 		CREATE TABLE other (id int PRIMARY KEY) WITH SYSTEM VERSIONING
 		INSERT INTO other VALUES (1)
-		CREATE TABLE t (id int PRIMARY KEY, v int) WITH SYSTEM VERSIONING WITH (buckets = 4)
+		CREATE TABLE t (id int PRIMARY KEY, v int, ` + rowTimes + `) WITH SYSTEM VERSIONING WITH (buckets = 4)
 		BEGIN; PUT INTO t VALUES (1, 1), (2, 2); COMMIT IMPORTED AT '2019-01-01'
 		BEGIN; UPDATE t SET v = 10 WHERE id = 1; COMMIT IMPORTED AT '2020-01-01' MESSAGE 'restated'
 		BEGIN; DELETE FROM t; COMMIT IMPORTED AT '2020-01-01' => 55000
@@ -229,7 +235,7 @@ func TestImportedHistory(t *testing.T) {
 		SELECT sum(v) FROM t FOR SYSTEM_TIME AS OF '2022-01-01' => 10
 		SELECT sum(v) FROM t FOR SYSTEM_TIME FROM '2019-06-01' TO '2020-06-01' => 13
 		SELECT count(*) FROM other FOR SYSTEM_TIME AS OF '2022-01-01' => 0
-		SELECT _sys_from::date, _sys_to::date FROM t FOR SYSTEM_TIME ALL WHERE id = 2 => 2019-01-01 2021-01-01
+		SELECT s::date, e::date, _asserted_at = s FROM t FOR SYSTEM_TIME ALL WHERE id = 2 => 2019-01-01 2021-01-01 t
 		SELECT old_v, new_v FROM DIFF(t, TIMESTAMP '2019-06-01', TIMESTAMP '2020-06-01') => 1 10
 		ROLLBACK TABLE t TO '2019-06-01'
 		SELECT sum(v) FROM t => 3
@@ -247,4 +253,40 @@ func TestImportedHistory(t *testing.T) {
 	if out, err := runPython(t, "", "", c.publicKey, evidence.Bytes(), receipt); err != nil {
 		t.Errorf("verify.py: %v: %s", err, out)
 	}
+}
+
+// TestRewriteOfCapturedChanges rewrites an upsert table while a feeder commits to it and queries read it.
+func TestRewriteOfCapturedChanges(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t")))
+	t.Cleanup(kafka.Close)
+	out := must(kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.DefaultProduceTopic("t")))
+	defer out.Close()
+	send := func(format string, args ...any) {
+		check(out.ProduceSync(t.Context(), kgo.StringRecord(`{"source": {"ts_ms": 1}, "op": `+fmt.Sprintf(format, args...)+`}`)).FirstErr())
+	}
+	const put, keys = `"u", "after": {"id": %d, "v": %d}`, 20
+	for id := range 2 * keys {
+		if send(put, 2*keys-1-id, 0); id == keys-1 {
+			send(`"t"`)
+		}
+	}
+	c := startCluster(t)
+	c.run("CREATE TABLE t (id int PRIMARY KEY, v int, gone bool) WITH (mode = upsert, deleted_by = gone, buckets = 3, stream = kafka, stream.topic = 't', " +
+		"stream.start = 'smallest', stream.decoder = debezium, stream.commit_time = '20 ms', stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
+	c.await("SELECT count(*), max(id) FROM t", "20 19")
+	c.run("ALTER TABLE t ALTER COLUMN id TYPE bigint, ALTER COLUMN v TYPE numeric(12,2)")
+	admin := must(pgconn.Connect(t.Context(), fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", password, c.node.Addr("pg-addr"))))
+	defer admin.Close(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- admin.Exec(t.Context(), "ALTER TABLE t SET (buckets = 2)").Close() }()
+	sent := 0
+	for ; len(done) == 0 && !t.Failed(); sent++ {
+		send(put, sent%(keys/2), sent/(keys/2)+1) // adds 1 to the sum
+		c.run("SELECT count(*), max(id) FROM t => 20 19")
+	}
+	check(<-done)
+	send(`"d", "before": {"id": 19}`)
+	c.await("SELECT count(*), sum(v), count(DISTINCT _partition) FROM t", fmt.Sprintf("19 %d.00 2", sent))
 }

@@ -12,7 +12,7 @@ import (
 // temporalProgrammes is the number of random histories that TestTemporalModel writes and queries.
 var temporalProgrammes = flag.Int("temporal-programmes", 6, "random histories of temporal tables that are compared with the model over SQL")
 
-// TestTemporalModel compares as-of queries with a model after random writes, rollbacks and seals.
+// TestTemporalModel compares as-of queries with a model after random writes, rollbacks, seals and rewrites.
 func TestTemporalModel(t *testing.T) {
 	t.Parallel()
 	n := start(t, testConfig(t))
@@ -21,6 +21,11 @@ func TestTemporalModel(t *testing.T) {
 		tab := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, nil, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))
 		for i := range 3 + int(seed*7%4) {
 			tab.Step(t)
+			if i == 2 && seed%4 == 1 {
+				if _, err := conn.Exec(t.Context(), "ALTER TABLE "+tab.Name+" SET (buckets = 4)"); err != nil {
+					t.Fatal(err)
+				}
+			}
 			tab.Check(t, uint64(len(tab.Commits)))
 			if i%3 == 1 && one[int64](t, conn, "SELECT count(*) FROM "+tab.Name) > 0 {
 				post(t, n, "/tables/"+tab.Name+"/forceCommit", "")

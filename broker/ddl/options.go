@@ -446,6 +446,11 @@ func (t *Table) setBucketKey(list string) (err error) {
 	return err
 }
 
+// ChangesBuckets reports whether an existing table gets another bucket count or bucket key.
+func (t *Table) ChangesBuckets() bool {
+	return max(t.config.Buckets, 1) != int(t.old.Buckets()) || !slices.Equal(t.config.BucketKey, t.old.Config.BucketKey)
+}
+
 // ChangesOnlyBuckets reports whether a is an ALTER TABLE that only sets or resets the options buckets and
 // bucket_key. a may be nil.
 func ChangesOnlyBuckets(a *pg.AlterTableStmt) bool {

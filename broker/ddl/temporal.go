@@ -59,7 +59,8 @@ func (t *Table) makeTemporal() error {
 	case v == nil:
 		return nil
 	case len(v.Key)+len(t.temporalKey) == 0:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "a temporal table requires KEY (columns) or a PRIMARY KEY").At(v.At)
+		return sqlerr.New(sqlerr.FeatureNotSupported, "a temporal table requires KEY (columns) or a PRIMARY KEY").At(v.At).
+			WithHint("Declare the columns that identify a row across its versions.")
 	case t.Schema.Index(v.Period) >= 0:
 		return sqlerr.New(sqlerr.DuplicateColumn, "period %q has the same name as a column", v.Period).At(v.At)
 	case v.Implicit:

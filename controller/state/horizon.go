@@ -51,7 +51,7 @@ func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 // table's bucket with segments that omit expired or erased rows.
 func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	tab := t.Table(l.TableId)
-	if !tab.GetTemporal() || len(replaced) == 0 {
+	if !tab.GetTemporal() || t.JobByNumber(l.Job).GetKind() == schema.TaskRewrite { // its gaps are the rows of other buckets
 		return nil
 	}
 	gone := uint64(0)

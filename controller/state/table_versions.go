@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"iter"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -135,6 +136,12 @@ func (t *tx) addVersioning(tab *pb.Table) error {
 			"cannot add a period to table %q, because that would change the meaning of its history; use ADD PERIOD before ADD SYSTEM VERSIONING", tab.Name)
 	}
 	t.truncate(t.Table(tab.Id))
+	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
+		// Its blocks lack the operation column of a temporal table, so no server could replay them.
+		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED || seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
+			t.dropSegment(seg)
+		}
+	}
 	t.expireSnapshots(tab.Id)
 	tab.Temporal = true
 	tab.Layouts = []*pb.BucketLayout{{Buckets: uint32(clusterstate.Buckets(tab)), Position: t.written(tab.Id)}}

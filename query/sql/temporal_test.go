@@ -228,7 +228,7 @@ func TestParseCommands(t *testing.T) {
 	f("verify px from 2 to 7", "VERIFY .px  0 false false  2 7")
 
 	list, err := Parse("commit message 'it''s' token 't' if head = 47", false)
-	if err != nil || *list[0].CommitClause() != (CommitClause{"it's", "t", true, 47}) || list[0].Node.GetTransactionStmt() == nil {
+	if err != nil || *list[0].CommitClause() != (CommitClause{nil, "it's", "t", true, 47}) || list[0].Node.GetTransactionStmt() == nil {
 		t.Errorf("COMMIT: %v %v", list, err)
 	}
 	for text, want := range map[string]string{

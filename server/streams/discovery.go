@@ -161,6 +161,9 @@ func WithMissed[P interface{ GetStream() string }](parts []ingest.Partition, cfg
 	}
 	out := slices.Clip(parts)
 	for _, p := range parts {
+		if schema.IsWritePartition(p.ID) {
+			continue // buckets never expire, and their IDs are not consecutive
+		}
 		for id := next[of(p.Stream, p.ID)]; id > 0 && id < p.ID; id++ {
 			if !listed[id] {
 				listed[id] = true

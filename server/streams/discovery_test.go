@@ -31,3 +31,10 @@ func TestMissedPartitions(t *testing.T) {
 	f("[4 5]", &pb.Partition{Id: 0, Stream: "s"}, &pb.Partition{Id: 3, Stream: "s"})
 	f("[]", &pb.Partition{Id: 3, Stream: "s"}, &pb.Partition{Id: 6, Stream: "s"})
 }
+
+func TestAddedBucketsMissNoPartitions(t *testing.T) {
+	parts := []ingest.Partition{{ID: schema.WritePartition}, {ID: schema.Bucket(1).Partition(0)}}
+	if got := WithMissed(parts, &schema.StreamConfig{}, map[uint32]*pb.Partition{schema.WritePartition: {}}); len(got) != len(parts) {
+		t.Errorf("got %d partitions", len(got))
+	}
+}

@@ -32,7 +32,7 @@ func TestSweepDropsMovedBuckets(t *testing.T) {
 	c, dropped := NewTemporalCache(slog.New(slog.DiscardHandler), 0, t.TempDir()), [3]bool{}
 	defer c.Clear()
 	for b := range schema.Bucket(len(dropped)) {
-		c.release(c.add(bucketKey{1, b}, temporal.Columns{Key: []uint32{1}}, 0, func() { dropped[b] = true }), "t")
+		c.release(c.add(bucketKey{table: 1, bucket: b}, temporal.Columns{Key: []uint32{1}}, 0, func() { dropped[b] = true }), "t")
 	}
 	local := []instance.PartitionID{{Table: 1, Partition: schema.Bucket(1).Partition(0)}, {Table: 2, Partition: schema.Bucket(2).Partition(0)}}
 	c.Sweep(&clusterview.State{Tables: map[uint32]*clusterview.Table{1: {}}}, func(id instance.PartitionID) bool { return slices.Contains(local, id) })

@@ -57,7 +57,14 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}
-	if ddl.ChangesOnlyBuckets(a) && rel.Table.Model().Versioned() {
+	switch { // no statement may write to buckets that are not committed
+	case !t.ChangesBuckets():
+	case !ddl.ChangesOnlyBuckets(a):
+		return sqlerr.Unsupported("changing the buckets of a table together with anything else").
+			WithHint("Use a separate ALTER TABLE … SET (buckets = …, bucket_key = …).")
+	case env.Txn.DefersCommit():
+		return sqlerr.New(sqlerr.ActiveTransaction, "the buckets of a table cannot change inside a transaction block")
+	case rel.Table.Model().Versioned():
 		return rewriteLayout(ctx, env, rel.Table, t)
 	}
 	if err := resolveAlteration(ctx, env, ex, rel, t); err != nil {

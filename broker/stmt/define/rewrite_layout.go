@@ -14,9 +14,6 @@ import (
 
 // rewriteLayout moves the rows of a table to the buckets of the definition next, and waits for that.
 func rewriteLayout(ctx context.Context, env *stmt.Env, table *schema.Table, next *ddl.Table) error {
-	if env.Txn.DefersCommit() {
-		return sqlerr.New(sqlerr.ActiveTransaction, "the buckets of a table cannot change inside a transaction block")
-	}
 	cmd, err := object.ChangeCommand(table, next)
 	if cmd == nil || err != nil {
 		return err

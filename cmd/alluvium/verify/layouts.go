@@ -26,7 +26,7 @@ func (t *tableCheck) checkLayouts() error {
 			continue
 		}
 		layouts = layouts[1:]
-		valid := len(layouts) > 0 && layouts[0].Commit == c.Number && int(layouts[0].Buckets) == len(entries)
+		valid := len(layouts) > 0 && layouts[0].Commit == c.Number && layouts[0].Index <= c.Index && int(layouts[0].Buckets) == len(entries)
 		for b, e := range entries {
 			valid = valid && e.Position == layouts[0].Position && e.FirstSeq == schema.Bucket(b).FirstSeq()+e.Position && e.Rewrite.GetEnd() == e.EndSeq
 		}

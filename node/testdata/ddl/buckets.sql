@@ -9,9 +9,11 @@ SELECT reloptions FROM pg_class WHERE relname = 'spread'
 ALTER TABLE spread SET (buckets = 2)
 > ERROR 0A000
 ALTER TABLE spread RESET (buckets)
-> ERROR 22023
-CREATE TABLE spread2 (k int); ALTER TABLE spread2 SET (buckets = 2)
 > ERROR 0A000
+ALTER TABLE spread SET (bucket_key = k)
+> ERROR 22023
+ALTER TABLE spread SET (buckets = 6)
+> ALTER TABLE
 CREATE TABLE spread2 (LIKE spread INCLUDING ALL)
 > CREATE TABLE
 SELECT reloptions FROM pg_class WHERE relname = 'spread2'

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 
@@ -89,7 +90,13 @@ func redundantCast(ctx *fn.Context, literal string, cast *pg.TypeName, typ schem
 		return false
 	}
 	direct, err := textio.ParseText(ctx, []byte(literal), typ)
-	return err == nil && textio.FormatValue(ctx, v) == textio.FormatValue(ctx, direct)
+	if err != nil {
+		return false
+	}
+	// Unlike FormatValue, a cast charges for the text.
+	v, err = castfn.CastValue(ctx, v, schema.Text)
+	direct, directErr := castfn.CastValue(ctx, direct, schema.Text)
+	return err == nil && directErr == nil && bytes.Equal(v.B, direct.B)
 }
 
 // checkRules validates generated columns, and rejects defaults and constraints that a stream table

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -61,7 +62,11 @@ func (h host) AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (b
 	return h.s.acquireLock(wait, request)
 }
 
-func (h host) FnContext(ctx context.Context) *fn.Context { return h.s.FnContext(ctx) }
+func (h host) FnContext(ctx context.Context) *fn.Context {
+	out := h.s.FnContext(ctx)
+	out.Memory = resource.NewAccount(h.s.planningLimit()) // even a literal can expand without bound
+	return out
+}
 
 // ParseInner implements stmt.Host.
 func (h host) ParseInner(text string) ([]sql.Statement, error) { return h.s.parse(text, false) }

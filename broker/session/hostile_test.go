@@ -86,6 +86,10 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT repeat('a.', 1000000)::regclass", want: sqlerr.UndefinedTable},
 		{text: "SELECT text_match(repeat('a ', 1000000), 'b')", want: sqlerr.OutOfMemory},
 		{text: "SELECT st_geomfromtext('MULTIPOINT(' || repeat('1 1,', 200000) || '1 1)')", want: sqlerr.OutOfMemory},
+		{text: `SELECT * FROM json_to_record('{"a":[` + strings.Repeat("1,", 200) + `1]}') t(a char(1000000)[])`, want: sqlerr.OutOfMemory},
+		{text: "SELECT concat(VARIADIC string_to_array(repeat('a', 200000), NULL))", want: sqlerr.OutOfMemory},
+		{text: "SELECT percentile_disc(array_fill(0.5::float8, ARRAY[200])) WITHIN GROUP (ORDER BY repeat('x', 1000000))", want: sqlerr.OutOfMemory},
+		{text: "SELECT json_strip_nulls(concat('[', repeat('1,', 500000), '1]')::json)", want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

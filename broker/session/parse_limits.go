@@ -17,6 +17,14 @@ const longText = 16 << 10
 // minPlanningBytes is the memory that planning may use even if memory_limit is lower.
 const minPlanningBytes = 16 << 20
 
+// planningLimit returns the bytes that planning may use, or 0 for no limit.
+func (s *Session) planningLimit() int64 {
+	if limit := s.MemoryLimit(); limit > 0 {
+		return max(limit, minPlanningBytes)
+	}
+	return 0
+}
+
 // parse parses SQL. As in PostgreSQL, a pass of the grammar over the text cannot be interrupted. Its time
 // is bounded, and a canceled statement waits for it, so that no work outlives the statement. A text that
 // may be slow first waits for one of its user's slots, and that wait can be interrupted.
@@ -43,17 +51,14 @@ func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err err
 // to cancel requests, statement_timeout and memory_limit, because even a short statement can expand
 // views or fold constants without end. The caller must call done.
 func (s *Session) beginPlanning(ctx context.Context, text string) (_ *fn.Context, done func()) {
-	timeout, memoryLimit := s.eng.cfg.MaxStatementTime, s.MemoryLimit()
+	timeout := s.eng.cfg.MaxStatementTime
 	if t := s.settings.Parsed().Timeout; t > 0 {
 		timeout = min(timeout, t)
-	}
-	if memoryLimit > 0 {
-		memoryLimit = max(memoryLimit, minPlanningBytes)
 	}
 	ctx, stop := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	ctx, cancel := context.WithCancelCause(ctx)
 	planning := s.FnContext(ctx)
-	planning.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), memoryLimit, cancel)
+	planning.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.planningLimit(), cancel)
 	outer := s.cancelPlanning.Swap(&cancel)
 	var q *stmt.Running
 	if len(text) >= longText && s.running.Load() == nil {

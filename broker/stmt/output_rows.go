@@ -40,7 +40,7 @@ func (o *outputRows) Next() (*column.Batch, error) {
 	if size > OutputBatchBytes {
 		// Reserve twice the row's size, because the encoder's old and new buffers coexist while the
 		// buffer grows.
-		if err := o.memory.Set(2 * int64(size)); err != nil {
+		if err := o.memory.Set(2 * int64(size+fn.EscapeBytes(b.Cols, from))); err != nil {
 			return nil, err
 		}
 	}

@@ -82,6 +82,16 @@ func (v *Vector) setAccountOfAll(a *resource.Account) {
 	}
 }
 
+// Detached returns a view of v that belongs to no statement. Copying from the view never aborts.
+func (v *Vector) Detached() *Vector {
+	if v == nil || v.mem.account == nil {
+		return v
+	}
+	view := *v
+	view.mem.account, view.Elems = nil, v.Elems.Detached()
+	return &view
+}
+
 // Detached returns a view of b whose variable-length columns belong to no statement. Copying from
 // the view never aborts. b may be nil.
 func (b *Batch) Detached() *Batch {

@@ -3,10 +3,12 @@
 package saferegexp
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"regexp/syntax"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -27,6 +29,9 @@ func (c *Compiler) Compile(pattern string) (*Regexp, error) {
 	if len(pattern) > maxBytes {
 		return nil, fmt.Errorf("the pattern is longer than %d bytes", maxBytes)
 	}
+	if FoldsTooMuch(pattern) {
+		return nil, errors.New("the pattern has too many wide character ranges to ignore case")
+	}
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		return nil, err
@@ -37,6 +42,16 @@ func (c *Compiler) Compile(pattern string) (*Regexp, error) {
 	}
 	re, err := regexp.Compile(pattern)
 	return &Regexp{re, size}, err
+}
+
+// ignoresCase matches the flag i, and wideRange matches the end of a range that may be far beyond ASCII.
+var ignoresCase, wideRange = regexp.MustCompile(`\(\?[a-zA-Z]*i`), regexp.MustCompile(`-([^\x00-\x{fff}]|\\[xuU]\{?[[:xdigit:]]{4})`)
+
+// FoldsTooMuch reports whether parsing a pattern could take seconds. To ignore case, the parser visits every
+// character of a range, and it cannot be interrupted.
+func FoldsTooMuch(pattern string) bool {
+	const maxRanges = 64
+	return strings.Count(pattern, "-") > maxRanges && ignoresCase.MatchString(pattern) && len(wideRange.FindAllStringIndex(pattern, maxRanges+1)) > maxRanges
 }
 
 // ProgramSize estimates the number of instructions that a parsed pattern compiles to.

@@ -9,6 +9,9 @@
 package agg
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -43,11 +46,34 @@ func (l Limits) check() error {
 	return l.Check()
 }
 
+// wideStep is the number of rows with wide numerics between two checks. Squaring one can take milliseconds.
+const wideStep = 32
+
+// Update is like acc.Update, but stops within a slow batch if check returns an error.
+func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, check func() error) error {
+	if !slices.ContainsFunc(args, (*column.Vector).Wide) {
+		return acc.Update(groups, n, args)
+	}
+	for from := 0; from < n; from += wideStep {
+		rows, ids := (&column.Batch{N: n, Cols: args}).Slice(from, min(from+wideStep, n)), groups
+		if groups != nil {
+			ids = groups[from : from+rows.N]
+		}
+		if err := cmp.Or(acc.Update(ids, rows.N, rows.Cols), check()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Final is like acc.Final, where acc is an accumulator of s, but observes limits. The result of one
 // group can take many milliseconds if it divides numerics or takes their square root, because a numeric
 // can have 147,000 digits, or if it comes from sortedRows. All other results take time proportional to
 // their states.
 func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, limits Limits) error {
+	if dst.Type.List && limits.Memory != nil { // an array can repeat a value of the state many times
+		dst.SetAccount(limits.Memory)
+	}
 	switch a := acc.(type) {
 	case *distinct:
 		return a.final(from, to, dst, limits)

@@ -75,7 +75,7 @@ func openDigest(limit float64) func(s *Spec) accum.Accumulator {
 		desc := s.descending()
 		return approx.NewTDigest(s.sketchConfig(1, digestCompression), func(d approx.Quantiler) column.Value {
 			// Reading a quantile cannot fail.
-			v, _ := pickAll(s.Params[0], contResult(s), ranking{}, func(_ ranking, p float64) (column.Value, error) {
+			v, _ := pickAll(s.Params[0], &column.Vector{Type: contResult(s)}, ranking{}, func(_ ranking, p float64) (column.Value, error) {
 				if p /= limit; desc {
 					p = 1 - p
 				}

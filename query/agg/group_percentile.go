@@ -44,7 +44,7 @@ func groupPercentileDef(id accum.ID, of *definition, pick pickFunc) *definition 
 				}
 				p, err := fractions(s, a.fractions.vals.Value(int(at-1)), 1)
 				if err == nil {
-					p, err = pickAll(p, dst.Type, r, pick)
+					p, err = pickAll(p, dst, r, pick)
 				}
 				if err == nil {
 					dst.Append(p)

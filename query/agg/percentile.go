@@ -58,7 +58,7 @@ func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect
 			cfg := s.rankConfig(true)
 			cfg.ManyRanks = result(s).List
 			return newRankAccumulator(cfg, func(dst *column.Vector, r ranking) error {
-				v, err := pickAll(s.Params[0], result(s), r, pick)
+				v, err := pickAll(s.Params[0], dst, r, pick)
 				if err == nil {
 					dst.Append(v)
 				}
@@ -159,8 +159,9 @@ func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 }
 
 // pickAll computes the percentile for the fraction p, or an array of percentiles for an
-// array of fractions.
-func pickAll(p column.Value, t schema.Type, r ranking, pick pickFunc) (column.Value, error) {
+// array of fractions. dst supplies the type of the result and the account that pays for it.
+func pickAll(p column.Value, dst *column.Vector, r ranking, pick pickFunc) (column.Value, error) {
+	t := dst.Type
 	switch {
 	case p.Null:
 		return column.NullValue(t), nil
@@ -168,6 +169,7 @@ func pickAll(p column.Value, t schema.Type, r ranking, pick pickFunc) (column.Va
 		return pick(r, p.F)
 	}
 	list := column.New(t.Elem(), p.List.N)
+	list.Inherit(dst)
 	for i := range p.List.N {
 		if p.List.IsNull(i) {
 			list.AppendNull()

@@ -2,12 +2,15 @@ package fn
 
 import (
 	"bytes"
+	"context"
 	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // A result can be far larger than its arguments, as in repeat('x', 1e9), so a function reserves
@@ -45,6 +48,25 @@ func (ctx *Context) CheckMemory(n int64) error {
 	}
 	ctx.Memory.Release(n)
 	return nil
+}
+
+// NewVector returns an empty vector that charges the statement before it grows. Functions use it for
+// the rows of a set and for arrays. ctx may be nil.
+func (ctx *Context) NewVector(t schema.Type) *column.Vector {
+	v := column.New(t, 0)
+	for part := v; part != nil; part = part.Elems {
+		part.SetAccount(ctx.Account())
+	}
+	return v
+}
+
+// backgroundBytes is the same on all servers, so that replicas reject the same rows.
+const backgroundBytes = 256 << 20
+
+// Background returns a context for an expression of a table's definition, which runs outside any statement.
+// Evaluation can call sqlerr.Abort.
+func Background(d Dialect) *Context {
+	return &Context{Context: context.Background(), Dialect: d, Memory: resource.NewAccount(backgroundBytes)}
 }
 
 // MulSize multiplies two sizes, saturating at MaxInt64/4 so that a few results can be added safely.
@@ -145,6 +167,9 @@ func (c *Call) reserveForRow(i int) error {
 	n := c.TotalArgSize(i)
 	if c.Out.N > 0 && ResultBytes(c.Out)+n > WideBytes {
 		return ErrWide
+	}
+	if id := c.Out.Type.ID; n > SmallBytes && (id == schema.TypeJSON || id == schema.TypeJSONB) {
+		n += EscapeBytes(c.Args, i)
 	}
 	return c.Reserve(MulSize(n, WorkFactor))
 }
@@ -313,4 +338,21 @@ func TextSize(v column.Value) (size, quotes int) {
 		size, quotes = min(size+s+q+3, MaxValueBytes+1), min(quotes+2*q+2, MaxValueBytes+1)
 	}
 	return size, quotes
+}
+
+// EscapeBytes returns how much the strings of a row grow in JSON, where a control character takes six bytes.
+func EscapeBytes(cols []*column.Vector, row int) (n int) {
+	for _, v := range cols {
+		if v = v.Slice(row, row+1); v.Kind() == schema.KindList && !v.IsNull(0) {
+			v = pgtype.Flat(v.Value(0).List)
+		}
+		for i := 0; i < v.N && v.Kind() == schema.KindBytes && v.Type.ID != schema.TypeBytea; i++ {
+			for _, c := range v.Bytes(i) {
+				if c < ' ' {
+					n += 5
+				}
+			}
+		}
+	}
+	return n
 }

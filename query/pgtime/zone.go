@@ -25,6 +25,9 @@ var (
 
 const maxCachedZones, maxCachedZoneBytes = 4096, 64
 
+// maxZoneBytes is PostgreSQL's limit for the name of a zone, which can be printed with every timestamp.
+const maxZoneBytes = 255
+
 //go:embed zone_names.txt
 var zoneNames string
 
@@ -131,6 +134,9 @@ func LoadZone(name string) (*time.Location, error) {
 
 // FindZone is LoadZone without the cache and the error messages.
 func FindZone(name string) (*time.Location, bool) {
+	if len(name) > maxZoneBytes {
+		return nil, false
+	}
 	if name == "" || strings.EqualFold(name, "local") {
 		return nil, false
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strconv"
 	"strings"
@@ -97,6 +98,11 @@ func QuoteName(name string, index int) string {
 func literalString(v column.Value) string {
 	if v.Null {
 		return "NULL"
+	}
+	// The text of wide numerics and nested rows can be thousands of times larger than the value. The digest keeps
+	// the strings of different expressions different.
+	if fn.TextBytes(column.NewConst(v, 1), 0, 1) > fn.WideBytes+fn.WorkFactor*fn.ValueBytes(v) {
+		return fmt.Sprintf("<%s with SHA-256 %x>", v.Type, sha256.Sum256(column.AppendValue(nil, v)))
 	}
 	text := textio.FormatValue(&fn.Context{}, v)
 	switch {

@@ -57,6 +57,10 @@ const maxBytes = 32 << 10
 // search can hold.
 const maxThreadSlots = 1 << 21
 
+func tooComplex() error {
+	return sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: regular expression is too complex")
+}
+
 // programSize estimates the instructions of an expression in Go's syntax, or returns 0 if the
 // expression is invalid.
 func programSize(text string) int {
@@ -96,13 +100,16 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
+	if saferegexp.FoldsTooMuch(re.flags + pattern) {
+		return nil, tooComplex()
+	}
 	text := re.flags + re.root.text(true)
 	// Estimate the worst-case time and memory of a search. Package regexp runs up to one NFA thread
 	// per instruction, and each thread stores the positions of all capture groups.
 	size := programSize(text)
 	re.cost = size * (1 + re.groups/16)
 	if size > saferegexp.MaxInstructions || size*(re.groups+1) > maxThreadSlots {
-		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: regular expression is too complex")
+		return nil, tooComplex()
 	}
 	if re.test, err = regexp.Compile(text); err != nil {
 		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: %s", message(err))

@@ -149,7 +149,7 @@ func (g *grouping) update(i int, in aggInput, n int) error {
 		}
 		return g.accs[i].Merge(ids, n, in.vecs)
 	}
-	return g.accs[i].Update(ids, n, in.vecs)
+	return agg.Update(g.accs[i], ids, n, in.vecs, g.a.rt.Check)
 }
 
 // columns selects this set's keys from all grouping columns.

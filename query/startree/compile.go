@@ -5,12 +5,12 @@
 package startree
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -70,12 +70,13 @@ type metric struct {
 }
 
 // compile plans m as a query over t, so that it gets the same casts and key as in user queries.
-func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
-	ctx := &fn.Context{Context: context.Background()}
+func compile(t *schema.Table, m *schema.StarTreeMetric) (_ *metric, err error) {
+	defer sqlerr.RecoverAbort(&err)
+	ctx := fn.Background(fn.Postgres)
 	text := "SELECT " + m.String() + " FROM t"
 	leaf, err := compiler.LeafOf(ctx, t, text)
 	if err != nil { // some aggregates, such as SUMMV, exist only in Pinot's dialect
-		pinot := &fn.Context{Context: ctx.Context, Dialect: fn.Pinot}
+		pinot := fn.Background(fn.Pinot)
 		if l, other := compiler.PinotLeafOf(pinot, t, text); other == nil {
 			ctx, leaf, err = pinot, l, nil
 		}
@@ -128,7 +129,8 @@ func (met *metric) Columns() []uint32 {
 }
 
 // Args implements segment.StarTreeMetric.
-func (met *metric) Args(n int, cols []*column.Vector) ([]*column.Vector, error) {
+func (met *metric) Args(n int, cols []*column.Vector) (_ []*column.Vector, err error) {
+	defer sqlerr.RecoverAbort(&err)
 	met.in.N, met.in.Cols = n, cols
 	for i, p := range met.progs {
 		if ref, ok := met.call.Args[i].(*plan.ColRef); ok {
@@ -139,7 +141,7 @@ func (met *metric) Args(n int, cols []*column.Vector) ([]*column.Vector, error) 
 		if err != nil {
 			return nil, err
 		}
-		met.args[i] = v
+		met.args[i] = v.Detached()
 	}
 	return met.args, nil
 }

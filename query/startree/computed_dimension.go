@@ -1,11 +1,11 @@
 package startree
 
 import (
-	"context"
 	"errors"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -24,8 +24,9 @@ var errNotComputable = errors.New("a computed dimension must be a scalar express
 const maxComputedNodes = 64
 
 // CompileStarTreeDimension implements segment.StarTreeCompiler.
-func (Compiler) CompileStarTreeDimension(t *schema.Table, expression string) (*segment.StarTreeExpression, error) {
-	ctx := &fn.Context{Context: context.Background()}
+func (Compiler) CompileStarTreeDimension(t *schema.Table, expression string) (_ *segment.StarTreeExpression, err error) {
+	defer sqlerr.RecoverAbort(&err)
+	ctx := fn.Background(fn.Postgres)
 	leaf, err := compiler.LeafOf(ctx, t, "SELECT ("+expression+"), count(*) FROM t GROUP BY 1")
 	if err != nil {
 		return nil, err
@@ -42,12 +43,16 @@ func (Compiler) CompileStarTreeDimension(t *schema.Table, expression string) (*s
 	if err != nil {
 		return nil, err
 	}
-	compute := func(v *column.Vector) (*column.Vector, error) {
+	compute := func(v *column.Vector) (_ *column.Vector, err error) {
+		defer sqlerr.RecoverAbort(&err)
 		out, err := prog.Eval(ctx, &column.Batch{N: v.N, Cols: []*column.Vector{v}}, nil)
-		if err == nil && out.Wide() {
+		if err != nil {
+			return nil, err
+		}
+		if out.Wide() {
 			return nil, errors.New("a numeric value has too many digits to be stored")
 		}
-		return out, err
+		return out.Detached(), nil
 	}
 	return &segment.StarTreeExpression{Key: key, Column: leaf.Cols[0].ID, Type: e.Type(), Eval: compute}, nil
 }

@@ -1,6 +1,7 @@
 package subcolumn
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -90,10 +91,11 @@ func withArgs(e *plan.Call, first ...plan.Expr) plan.Expr {
 // lookup returns an expression equivalent to the SQL expression value #> steps.
 func lookup(value plan.Expr, steps []string) plan.Expr {
 	f := newFunc("lookup_path", schema.JSONB, func(c *fn.Call, i int) error {
-		if b := jsonfn.LookupPath(c.Bytes(0, i), steps); b != nil {
-			return c.PutBytes(b)
+		b, err := jsonfn.LookupPath(c, c.Bytes(0, i), steps)
+		if b == nil {
+			return cmp.Or(err, c.PutNull())
 		}
-		return c.PutNull()
+		return c.PutBytes(b)
 	})
 	return apply(f, value, textConst(fmt.Sprintf("%q", steps)))
 }

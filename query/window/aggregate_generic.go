@@ -2,6 +2,7 @@ package window
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -25,7 +26,7 @@ func genericAggregate(r *run, f *frames, args []*column.Vector) (*column.Vector,
 			grows = s.lo[i] == s.lo[i-1] || s.lo[i] >= s.hi[i-1]
 		}
 	}
-	fa := frameAggregator{run: r, f: f, args: args, out: r.emptyResult(f.n)}
+	fa := frameAggregator{run: r, f: f, args: args, out: r.emptyResult(f.n), step: firstStep}
 	switch {
 	case total <= f.n*shortFrame, !grows && (r.Agg.OrderSensitive() || r.Agg.SortsRows()):
 		return fa.out, fa.all()
@@ -42,6 +43,17 @@ type frameAggregator struct {
 	args []*column.Vector
 	out  *column.Vector
 	part rowSelection
+	step int // the most groups that the next accumulator may have
+}
+
+// The size of a state is known only afterwards, and can be a megabyte. Accumulators therefore start with
+// firstStep groups, and grow towards stepBytes.
+const firstStep, stepBytes = 16, 8 << 20
+
+// endStep checks the limits, and chooses the next step from an accumulator with the given number of groups.
+func (fa *frameAggregator) endStep(acc accum.Accumulator, groups int) error {
+	fa.step = min(4*fa.step, partRows, 1+int(stepBytes*int64(groups)/(1+acc.Bytes())))
+	return fa.checkLimits(acc)
 }
 
 // rowSelection is the input of one accumulator update: rows[i], an input row or a partial aggregate
@@ -82,7 +94,7 @@ func (fa *frameAggregator) checkLimits(acc accum.Accumulator) error {
 func (fa *frameAggregator) all() error {
 	for from := 0; from < fa.f.n; {
 		to, rows := from, 0
-		for to < fa.f.n && (to == from || rows+fa.f.rows(to) <= partRows) {
+		for to < min(fa.f.n, from+fa.step) && (to == from || rows+fa.f.rows(to) <= partRows) {
 			rows += fa.f.rows(to)
 			to++
 		}
@@ -95,11 +107,11 @@ func (fa *frameAggregator) all() error {
 		acc := fa.Agg.New()
 		acc.Grow(to - from)
 		if len(fa.part.rows) > 0 {
-			if err := acc.Update(fa.part.groups, len(fa.part.rows), fa.part.take(fa.args)); err != nil {
+			if err := agg.Update(acc, fa.part.groups, len(fa.part.rows), fa.part.take(fa.args), fa.limits.Check); err != nil {
 				return err
 			}
 		}
-		if err := fa.checkLimits(acc); err != nil {
+		if err := fa.endStep(acc, to-from); err != nil {
 			return err
 		}
 		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.aggLimits()); err != nil {
@@ -126,7 +138,7 @@ func (fa *frameAggregator) growing() error {
 			for k, v := range fa.args {
 				vecs[k] = v.Slice(int(at), int(s.hi[i]))
 			}
-			if err := acc.Update(nil, n, vecs); err != nil {
+			if err := agg.Update(acc, nil, n, vecs, fa.limits.Check); err != nil {
 				return err
 			}
 			at = s.hi[i]

@@ -1,6 +1,11 @@
 package window
 
-import "github.com/alluviumdb/alluvium/internal/column"
+import (
+	"cmp"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg"
+)
 
 // blockRows is the fanout of the segment tree.
 const blockRows = 16
@@ -14,8 +19,8 @@ func (fa *frameAggregator) segmentTree() error {
 	}
 	const frames = 1024 // frames per step
 	parts := make([]rowSelection, len(levels)+1)
-	for from := 0; from < fa.f.n; from += frames {
-		to := min(from+frames, fa.f.n)
+	for from, to := 0, 0; from < fa.f.n; from = to {
+		to = min(from+frames, from+fa.step, fa.f.n)
 		for k := range parts {
 			parts[k].reset()
 		}
@@ -27,7 +32,7 @@ func (fa *frameAggregator) segmentTree() error {
 		acc := fa.Agg.New()
 		acc.Grow(to - from)
 		if s := &parts[0]; len(s.rows) > 0 {
-			if err := acc.Update(s.groups, len(s.rows), s.take(fa.args)); err != nil {
+			if err := agg.Update(acc, s.groups, len(s.rows), s.take(fa.args), fa.limits.Check); err != nil {
 				return err
 			}
 		}
@@ -38,7 +43,7 @@ func (fa *frameAggregator) segmentTree() error {
 				}
 			}
 		}
-		if err := fa.checkLimits(acc); err != nil {
+		if err := fa.endStep(acc, to-from); err != nil {
 			return err
 		}
 		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.aggLimits()); err != nil {
@@ -65,33 +70,34 @@ func cover(parts []rowSelection, group, lo, hi uint32) {
 // levels builds the segment tree, lowest level first.
 func (fa *frameAggregator) levels() ([][]*column.Vector, error) {
 	var levels [][]*column.Vector
-	n := fa.args[0].N
-	for n > blockRows {
-		blocks := (n + blockRows - 1) / blockRows
-		groups := make([]uint32, n)
-		for i := range groups {
-			groups[i] = uint32(i / blockRows)
+	below := &column.Batch{N: fa.args[0].N, Cols: fa.args}
+	for below.N > blockRows {
+		level := &column.Batch{Cols: fa.Agg.NewStates()}
+		for from := 0; from < below.N; from = level.N * blockRows {
+			if err := fa.appendNodes(level, below.Slice(from, min(from+fa.step*blockRows, below.N)), len(levels) > 0); err != nil {
+				return nil, err
+			}
 		}
-		acc := fa.Agg.New()
-		acc.Grow(blocks)
-		var err error
-		if len(levels) == 0 {
-			err = acc.Update(groups, n, fa.args)
-		} else {
-			err = acc.Merge(groups, n, levels[len(levels)-1])
-		}
-		if err != nil {
-			return nil, err
-		}
-		if err := fa.checkLimits(acc); err != nil {
-			return nil, err
-		}
-		states := fa.Agg.NewStates()
-		if err := acc.State(0, blocks, states); err != nil {
-			return nil, err
-		}
-		levels = append(levels, states)
-		n = blocks
+		levels, below = append(levels, level.Cols), level
 	}
 	return levels, nil
+}
+
+// appendNodes appends one state to level for each block of children, which are rows or states.
+func (fa *frameAggregator) appendNodes(level, children *column.Batch, areStates bool) (err error) {
+	blocks, groups := (children.N+blockRows-1)/blockRows, make([]uint32, children.N)
+	for i := range groups {
+		groups[i] = uint32(i / blockRows)
+	}
+	acc := fa.Agg.New()
+	if acc.Grow(blocks); areStates {
+		err = acc.Merge(groups, children.N, children.Cols)
+	} else {
+		err = agg.Update(acc, groups, children.N, children.Cols, fa.limits.Check)
+	}
+	if err := cmp.Or(err, fa.endStep(acc, blocks), fa.limits.CheckMemory(column.MemoryBytes(level.Cols))); err != nil {
+		return err
+	}
+	level.N += blocks
+	return acc.State(0, blocks, level.Cols)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// ErrIndexTooLarge is returned when an index would exceed the limits of its format.
+// ErrIndexTooLarge is returned when an index would exceed the limits of its format, or be far larger than its column.
 var ErrIndexTooLarge = errors.New("the index exceeds the size limit of the segment format")
 
 // maxJSONDepth is the maximum nesting depth that is indexed.
@@ -57,7 +57,14 @@ type JSONBuilder struct {
 	// records is parallel to postTo: record records[i] contains term postTo[i]. Record numbers
 	// ascend.
 	records []uint32
+	// allowance is the number of bytes that paths and copied terms may still take. Once it is negative, the
+	// index is abandoned.
+	allowance int
 }
+
+// Flattening repeats a key for each of its descendants, and a scalar for each element of an array beside it,
+// so its size can be quadratic. These constants keep the index proportional to the documents.
+const minJSONAllowance, maxJSONExpansion = 32 << 20, 16
 
 // jsonNode is a JSON path and the distinct scalar values seen at that path.
 type jsonNode struct {
@@ -74,7 +81,7 @@ type jsonNode struct {
 
 // NewJSONBuilder returns a builder.
 func NewJSONBuilder(o segment.JSONOptions) *JSONBuilder {
-	b := &JSONBuilder{options: o, starts: []int64{0}}
+	b := &JSONBuilder{options: o, starts: []int64{0}, allowance: minJSONAllowance}
 	b.root = b.node(nil, 0, false)
 	return b
 }
@@ -88,6 +95,7 @@ func (b *JSONBuilder) node(key []byte, depth int, skip bool) *jsonNode {
 		n.skip = n.skip || !slices.ContainsFunc(o.Include, func(r string) bool { return isUnder(r, string(key)) })
 	}
 	b.nodes = append(b.nodes, n)
+	b.allowance -= len(key)
 	return n
 }
 
@@ -116,6 +124,9 @@ func (b *JSONBuilder) elementOf(n *jsonNode) *jsonNode {
 // Flatten returns the flattened records of a document as lists of term ids. There is at least one
 // record.
 func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
+	if b.allowance >= 0 {
+		b.allowance += maxJSONExpansion * len(doc)
+	}
 	records := b.flatten(b.root, doc)
 	if len(records) == 0 {
 		records = [][]uint32{nil}
@@ -126,7 +137,7 @@ func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
 // AddRecords adds the next document, given the result of Flatten, or nil for NULL.
 func (b *JSONBuilder) AddRecords(records [][]uint32) error {
 	next := b.starts[len(b.starts)-1]
-	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts {
+	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts || b.allowance < 0 {
 		return ErrIndexTooLarge
 	}
 	for i, terms := range records {
@@ -142,7 +153,7 @@ func (b *JSONBuilder) AddRecords(records [][]uint32) error {
 // flatten returns the records of a value, or nil if it contains no indexed scalar.
 func (b *JSONBuilder) flatten(n *jsonNode, value []byte) [][]uint32 {
 	i := jsontext.SkipSpace(value, 0)
-	if n.skip || i >= len(value) {
+	if n.skip || i >= len(value) || b.allowance < 0 {
 		return nil
 	}
 	switch value[i] {
@@ -175,6 +186,9 @@ func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 	var single []uint32
 	var many [][]uint32
 	eachLastMember(value, func(key, v []byte) {
+		if b.allowance < 0 {
+			return
+		}
 		switch records := b.flatten(b.member(n, key), v); len(records) {
 		case 0:
 		case 1:
@@ -188,6 +202,9 @@ func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 			return nil
 		}
 		return [][]uint32{single}
+	}
+	if b.allowance -= 4 * len(many) * len(single); b.allowance < 0 {
+		return nil
 	}
 	for i := range many {
 		many[i] = append(many[i], single...)

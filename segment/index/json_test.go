@@ -191,3 +191,19 @@ func FuzzOpenJSON(f *testing.F) {
 		_ = x.Check()
 	})
 }
+
+func TestJSONIndexOfQuadraticSizeIsAbandoned(t *testing.T) {
+	var members strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&members, `"m%d":1,`, i)
+	}
+	for _, doc := range []string{
+		`{"` + strings.Repeat("k", 20_000) + `":{` + members.String() + `"z":1}}`,
+		`{` + members.String() + `"z":[` + strings.Repeat("1,", 5000) + `1]}`,
+	} {
+		b := NewJSONBuilder(segment.JSONOptions{})
+		if err := b.AddRecords(b.Flatten([]byte(doc))); !errors.Is(err, ErrIndexTooLarge) {
+			t.Errorf("%.20s: got %v", doc, err)
+		}
+	}
+}

@@ -2,7 +2,6 @@ package transform
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -404,7 +403,8 @@ func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 // stepOf compiles the expression and the inputs of a rule whose result is converted to type to.
 func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 	r.emitted = true
-	s := &step{ctx: fn.Context{Context: context.Background(), Dialect: r.dialect, UncheckedJSONB: true}}
+	s := &step{ctx: *fn.Background(r.dialect)}
+	s.ctx.UncheckedJSONB = true
 	for _, id := range r.expr.Names {
 		if id.Name == r.name {
 			s.inputs = append(s.inputs, c.raw(id.Name))

@@ -101,7 +101,8 @@ func (s *step) eval(in *column.Batch) (v *column.Vector, err error) {
 			err = sqlerr.Panic(r)
 		}
 	}()
-	return s.program.Eval(&s.ctx, in, nil)
+	v, err = s.program.Eval(&s.ctx, in, nil)
+	return v.Detached(), err
 }
 
 // rows appends rows [from, to) given their evaluation result. After an error it bisects the range

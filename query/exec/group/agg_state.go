@@ -275,7 +275,7 @@ func (a *aggState) fold(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 		}
 		a.vecs[k] = v
 	}
-	return a.acc.Update(groups, c.N, a.vecs)
+	return agg.Update(a.acc, groups, c.N, a.vecs, a.inp.Ctx.Canceled)
 }
 
 // collect records the argument of each row of c in a.codes, as an integer code, instead of passing

@@ -41,6 +41,12 @@ func ExpandVariadic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 }
 
 func spreadRow(ctx *fn.Context, name string, fixed []*column.Vector, list *column.Vector, i int, d fn.Dialect) (column.Value, error) {
+	const argumentBytes = 1 << 10 // each element becomes a Value and a Vector
+	work := fn.Call{Ctx: ctx}
+	defer work.Release()
+	if err := work.Reserve(list.N * argumentBytes); err != nil {
+		return column.Value{}, err
+	}
 	var vals []column.Value
 	var types []schema.Type
 	for _, v := range fixed {

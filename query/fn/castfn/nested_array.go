@@ -41,7 +41,7 @@ func castToNested(c *castArgs) error {
 	return c.each(func(i int) error {
 		x, err := CastValue(c.ctx, c.v.Value(i), elems)
 		if err == nil {
-			x, err = textio.NestedValue(x, c.to)
+			x, err = textio.NestedValue(c.ctx, x, c.to)
 		}
 		if err == nil {
 			c.out.Append(x)

@@ -26,14 +26,10 @@ func registerJSON(r *fn.Registry) {
 		r.Row("->>("+t+",int4) text", func(c *fn.Call, i int) error {
 			return putJSONText(c, elementAt(c, i))
 		})
-		r.Row("#>("+t+",text[]) "+t, func(c *fn.Call, i int) error { return putJSON(c, valueAtPath(c, i)) })
-		r.Row("#>>("+t+",text[]) text", func(c *fn.Call, i int) error {
-			return putJSONText(c, valueAtPath(c, i))
-		})
-		r.Row(t+"_extract_path("+t+",text...) "+t, func(c *fn.Call, i int) error { return putJSON(c, LookupPath(c.Bytes(0, i), stringArgs(c, 1, i))) })
-		r.Row(t+"_extract_path_text("+t+",text...) text", func(c *fn.Call, i int) error {
-			return putJSONText(c, LookupPath(c.Bytes(0, i), stringArgs(c, 1, i)))
-		})
+		r.Row("#>("+t+",text[]) "+t, extractPath(stringArrayArg, putJSON))
+		r.Row("#>>("+t+",text[]) text", extractPath(stringArrayArg, putJSONText))
+		r.Row(t+"_extract_path("+t+",text...) "+t, extractPath(stringArgs, putJSON))
+		r.Row(t+"_extract_path_text("+t+",text...) text", extractPath(stringArgs, putJSONText))
 		r.Row(t+"_typeof("+t+") text", func(c *fn.Call, i int) error { return c.PutStr(textio.JSONKind(c.Bytes(0, i))) })
 		r.Row(t+"_array_length("+t+") int4", jsonArrayLength)
 		r.Row(t+"_build_object(any...) "+t+" stable null", jsonBuildObject)
@@ -73,12 +69,18 @@ func elementAt(c *fn.Call, i int) []byte {
 	return jsontext.Element(b, n)
 }
 
-// valueAtPath implements #>. It returns nil if the path contains a NULL element.
-func valueAtPath(c *fn.Call, i int) []byte {
-	if c.Args[1].Elems.HasNulls() && c.List(1, i).HasNulls() {
-		return nil
+// extractPath implements #> and its variants. The result is NULL if the path contains a NULL element.
+func extractPath(path func(c *fn.Call, k, i int) []string, put func(*fn.Call, []byte) error) fn.RowFunc {
+	return func(c *fn.Call, i int) error {
+		if len(c.Args) > 1 && c.Args[1].Type.List && c.Args[1].Elems.HasNulls() && c.List(1, i).HasNulls() {
+			return c.PutNull()
+		}
+		b, err := LookupPath(c, c.Bytes(0, i), path(c, 1, i))
+		if err != nil {
+			return err
+		}
+		return put(c, b)
 	}
-	return LookupPath(c.Bytes(0, i), stringArrayArg(c, 1, i))
 }
 
 // putJSON appends a JSON value, or NULL if b is nil.
@@ -133,27 +135,29 @@ func stringArgs(c *fn.Call, k, i int) []string {
 }
 
 // LookupPath follows object keys and array indexes in the JSON text b. It returns a slice of b, or
-// nil if a step does not exist.
-func LookupPath(b []byte, path []string) []byte {
+// nil if a step does not exist. It fails if the statement of c is canceled.
+func LookupPath(c *fn.Call, b []byte, path []string) ([]byte, error) {
 	for _, step := range path {
-		b = bytes.TrimSpace(b)
-		if len(b) == 0 {
-			return nil
+		if err := c.CountSteps(len(b)); err != nil {
+			return nil, err
 		}
-		switch b[0] {
-		case '{':
-			b = jsontext.Field(b, step)
-		case '[':
-			n, err := strconv.Atoi(strings.TrimSpace(step))
-			if err != nil {
-				return nil
-			}
-			b = jsontext.Element(b, n)
-		default:
-			return nil
+		b = Child(b, step)
+	}
+	return b, nil
+}
+
+// Child returns the member or element of the JSON text b that one step of a path names, or nil.
+func Child(b []byte, step string) []byte {
+	switch b = bytes.TrimSpace(b); {
+	case len(b) == 0:
+	case b[0] == '{':
+		return jsontext.Field(b, step)
+	case b[0] == '[':
+		if n, err := strconv.Atoi(strings.TrimSpace(step)); err == nil {
+			return jsontext.Element(b, n)
 		}
 	}
-	return b
+	return nil
 }
 
 func jsonArrayLength(c *fn.Call, i int) error {
@@ -257,16 +261,13 @@ func appendJSONTime(dst, text []byte) []byte {
 }
 
 func containsRow(c *fn.Call, whole, part []byte) error {
-	if err := c.Reserve(fn.ParsedBytes(whole) + fn.ParsedBytes(part)); err != nil {
+	a, err := decode(c, whole)
+	if err != nil {
 		return err
 	}
-	a, err := jsonb.Decode(whole)
+	b, err := decode(c, part)
 	if err != nil {
-		return textio.InvalidJSONError("jsonb")
-	}
-	b, err := jsonb.Decode(part)
-	if err != nil {
-		return textio.InvalidJSONError("jsonb")
+		return err
 	}
 	_, isArray := a.([]any)
 	if _, partArray := b.([]any); isArray && !partArray {

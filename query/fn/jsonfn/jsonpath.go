@@ -120,7 +120,7 @@ func (o pathOptions) queryFirst(c *fn.Call, i int) error {
 }
 
 func (o pathOptions) query(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
-	out := column.New(schema.JSONB, 0)
+	out := ctx.NewVector(schema.JSONB)
 	if fn.AnyNull(args) {
 		return fn.OneColumn(out), nil
 	}

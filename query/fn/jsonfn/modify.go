@@ -17,16 +17,25 @@ import (
 // jsonEdit transforms a decoded jsonb value.
 type jsonEdit func(v any) (any, error)
 
+// decode parses a document into a tree, whose memory stays reserved until the end of the row.
+func decode(c *fn.Call, text []byte) (any, error) {
+	if err := c.Reserve(fn.ParsedBytes(text)); err != nil {
+		return nil, err
+	}
+	v, err := jsonb.Decode(text)
+	if err != nil {
+		return nil, textio.InvalidJSONError("jsonb")
+	}
+	return v, nil
+}
+
 // registerJSONModify registers the functions that return a modified jsonb value.
 func registerJSONModify(r *fn.Registry) {
 	edit := func(sig string, prepare func(c *fn.Call, i int) (jsonEdit, error)) *fn.Func {
 		return r.Row(sig, func(c *fn.Call, i int) error {
-			if err := c.Reserve(fn.ParsedBytes(c.Bytes(0, i))); err != nil {
-				return err
-			}
-			v, err := jsonb.Decode(c.Bytes(0, i))
+			v, err := decode(c, c.Bytes(0, i))
 			if err != nil {
-				return textio.InvalidJSONError("jsonb")
+				return err
 			}
 			f, err := prepare(c, i)
 			if err == nil {
@@ -40,9 +49,9 @@ func registerJSONModify(r *fn.Registry) {
 	}
 	setAt := func(mode pathMode) func(c *fn.Call, i int) (jsonEdit, error) {
 		return func(c *fn.Call, i int) (jsonEdit, error) {
-			now, err := jsonb.Decode(c.Bytes(2, i))
+			now, err := decode(c, c.Bytes(2, i))
 			if err != nil {
-				return nil, textio.InvalidJSONError("jsonb")
+				return nil, err
 			}
 			p := pathEdit{path: stringArrayArg(c, 1, i), elements: c.List(1, i), newValue: now, mode: mode, create: true}
 			switch {
@@ -71,7 +80,7 @@ func registerJSONModify(r *fn.Registry) {
 	}
 	for _, name := range []string{"||", "jsonb_concat"} {
 		f := edit(name+"(jsonb,jsonb) jsonb", func(c *fn.Call, i int) (jsonEdit, error) {
-			b, err := jsonb.Decode(c.Bytes(1, i))
+			b, err := decode(c, c.Bytes(1, i))
 			return func(a any) (any, error) { return concatJSON(a, b), nil }, err
 		})
 		// In a stream table, a column that is declared as jsonb has type json, so accept json
@@ -85,16 +94,16 @@ func registerJSONModify(r *fn.Registry) {
 		return func(v any) (any, error) { return stripNulls(v), nil }, nil
 	})
 	r.Row("json_strip_nulls(json) json", func(c *fn.Call, i int) error {
-		v, err := jsonb.Decode(c.Bytes(0, i))
+		v, err := decode(c, c.Bytes(0, i))
 		if err != nil {
-			return textio.InvalidJSONError("json")
+			return err
 		}
 		return c.PutBytes(appendPlainJSON(nil, stripNulls(v)))
 	})
 	r.Row("jsonb_pretty(jsonb) text", func(c *fn.Call, i int) error {
-		v, err := jsonb.Decode(c.Bytes(0, i))
+		v, err := decode(c, c.Bytes(0, i))
 		if err != nil {
-			return textio.InvalidJSONError("jsonb")
+			return err
 		}
 		if err := c.GrowOutput(len(c.Bytes(0, i)) + indentBytes(v, 0)); err != nil {
 			return err

@@ -2,6 +2,7 @@ package jsonfn
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -33,7 +34,7 @@ func RecordSet(name string, args []schema.Type, cols []fn.SetCol) *fn.Func {
 	}
 	return &fn.Func{Name: name, Args: []schema.Type{pgtype.MustType(t)}, Ret: setType(cols), Set: true, SetCols: cols, Volatility: fn.Stable, NullCall: true,
 		EvalSet: func(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
-			b := emptyRows(cols)
+			b := emptyRows(ctx, cols)
 			return b, recordRows(ctx, b, cols, nil, args[0], name, many)
 		}}
 }
@@ -48,7 +49,7 @@ func PopulateRecord(name string, doc schema.Type, cols []fn.SetCol) *fn.Func {
 	}
 	many := strings.HasSuffix(name, "set")
 	f.EvalSet = func(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
-		b := emptyRows(cols)
+		b := emptyRows(ctx, cols)
 		return b, recordRows(ctx, b, cols, args[1:], args[0], name, many)
 	}
 	return f
@@ -62,10 +63,10 @@ func setType(cols []fn.SetCol) schema.Type {
 	return pgtype.RecordType
 }
 
-func emptyRows(cols []fn.SetCol) *column.Batch {
+func emptyRows(ctx *fn.Context, cols []fn.SetCol) *column.Batch {
 	b := &column.Batch{}
 	for _, c := range cols {
-		b.Cols = append(b.Cols, column.New(c.Type, 0))
+		b.Cols = append(b.Cols, ctx.NewVector(c.Type))
 	}
 	return b
 }
@@ -80,11 +81,15 @@ func recordRows(ctx *fn.Context, b *column.Batch, cols []fn.SetCol, base []colum
 	case document.Null:
 		doc = []byte("{}")
 	}
+	work := fn.Call{Ctx: ctx}
 	add := func(o []byte) error {
 		if textio.JSONKind(o) != "object" {
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot call %s on %s", name, article(textio.JSONKind(o)))
 		}
 		for i, c := range cols {
+			if err := work.CountSteps(len(o)); err != nil {
+				return err
+			}
 			member := jsontext.Field(o, c.Name)
 			if member == nil && base != nil {
 				b.Cols[i].Append(base[i])
@@ -119,13 +124,14 @@ func jsonAs(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error) {
 		if t.Elem().ID != schema.TypeJSON && t.Elem().ID != schema.TypeJSONB && bytes.HasPrefix(bytes.TrimSpace(b[1:]), []byte("[")) {
 			return column.Value{}, sqlerr.Unsupported("converting nested JSON arrays to a multidimensional array")
 		}
-		list := column.New(t.Elem(), 0)
+		list := ctx.NewVector(t.Elem())
 		var failed error
 		jsontext.EachItem(b, func(item []byte) bool {
 			v, err := jsonAs(ctx, item, t.Elem())
-			failed = err
-			list.Append(v)
-			return err == nil
+			if failed = cmp.Or(err, ctx.Canceled()); failed == nil {
+				list.Append(v)
+			}
+			return failed == nil
 		})
 		return column.Value{Type: t, List: list}, failed
 	case t.List:

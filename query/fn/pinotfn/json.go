@@ -163,7 +163,11 @@ func stringsAtPath(byRow fn.EvalFunc) fn.EvalFunc {
 		for i := range n {
 			var v []byte
 			if (sel == nil || sel.Get(i)) && !c.IsNull(0, i) {
-				v = bytes.TrimSpace(jsonfn.LookupPath(c.Bytes(0, i), p.keys))
+				found, err := jsonfn.LookupPath(&c, c.Bytes(0, i), p.keys)
+				if err != nil {
+					return err
+				}
+				v = bytes.TrimSpace(found)
 			}
 			switch {
 			case len(v) == 0 || string(v) == "null":
@@ -409,8 +413,8 @@ func keyValuesToMap(c *fn.Call, i int) error {
 	}
 	m := map[string]string{}
 	jsontext.EachItem(doc, func(item []byte) bool {
-		if k := jsonfn.LookupPath(item, []string{key}); k != nil {
-			m[text(k)] = text(jsonfn.LookupPath(item, []string{value}))
+		if k := jsonfn.Child(item, key); k != nil {
+			m[text(k)] = text(jsonfn.Child(item, value))
 		}
 		return true
 	})

@@ -222,7 +222,8 @@ func (p *dollarPath) find(c *fn.Call, doc []byte) (v []byte, err error) {
 		w.walk(p.steps, bytes.TrimSpace(doc), "", 0)
 		v, err = slices.Concat([]byte("["), bytes.TrimPrefix(w.found, []byte(",")), []byte("]")), w.err
 	} else {
-		v = bytes.TrimSpace(jsonfn.LookupPath(doc, p.keys))
+		v, err = jsonfn.LookupPath(c, doc, p.keys)
+		v = bytes.TrimSpace(v)
 	}
 	if len(v) == 0 || p.length && v[0] != '[' && v[0] != '{' {
 		return nil, err

@@ -2,6 +2,7 @@ package pinotfn
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 	"unicode"
@@ -125,18 +126,19 @@ func registerPinotSubstrings(r *fn.Registry) {
 		}
 		return b
 	})
-	registerSubstring(r, "substringindex(text,text,int4) text", func(c *fn.Call, i int, b []byte) []byte {
-		sep, n := c.Bytes(1, i), int(c.Int32(2, i))
-		switch at := nthIndex(b, sep, n); {
+	r.PinotRow("substringindex(text,text,int4) text", func(c *fn.Call, i int) error {
+		b, sep, n := c.Bytes(0, i), c.Bytes(1, i), int(c.Int32(2, i))
+		switch at, err := nthIndex(c, b, sep, n); {
+		case err != nil:
+			return err
 		case n == 0 || len(sep) == 0:
-			return nil
-		case at < 0:
-			return b
-		case n > 0:
-			return b[:at]
-		default:
-			return b[at+len(sep):]
+			b = nil
+		case at >= 0 && n > 0:
+			b = b[:at]
+		case at >= 0:
+			b = b[at+len(sep):]
 		}
+		return c.PutBytes(b)
 	})
 	// TRIM also removes control characters. LTRIM and RTRIM remove only white space.
 	registerSubstring(r, "btrim(text) text", func(_ *fn.Call, _ int, b []byte) []byte {
@@ -158,42 +160,45 @@ func registerPinotSubstrings(r *fn.Registry) {
 
 // nthIndex returns the offset of the nth occurrence of part, or -1 if there is none. A negative n
 // counts from the end.
-func nthIndex(b, part []byte, n int) int {
+func nthIndex(c *fn.Call, b, part []byte, n int) (int, error) {
 	at := -1
 	if len(part) == 0 && n > 0 {
-		return 0
+		return 0, nil
 	}
 	for k := 0; k < n; k++ {
 		next := bytes.Index(b[at+1:], part)
-		if next < 0 {
-			return -1
+		if err := c.CountSteps(len(part)); next < 0 || err != nil {
+			return -1, err
 		}
 		at += next + 1
 	}
 	for k, end := 0, len(b); k > n; k-- {
-		if end < 0 {
-			return -1
+		if err := c.CountSteps(len(part)); end < 0 || err != nil {
+			return -1, err
 		}
 		if at = bytes.LastIndex(b[:end], part); at < 0 {
-			return -1
+			return -1, nil
 		}
 		end = at + len(part) - 1
 	}
-	return at
+	return at, nil
 }
 
 func registerPinotSearch(r *fn.Registry) {
+	putPosition := func(c *fn.Call, i, at int) error {
+		if at > 0 {
+			at = pgtype.RuneCount(c.Bytes(0, i)[:at])
+		}
+		return c.PutInt32(int32(at))
+	}
 	position := func(sig string, find func(c *fn.Call, i int, b, part []byte) int) {
-		r.PinotRow(sig, func(c *fn.Call, i int) error {
-			at := find(c, i, c.Bytes(0, i), c.Bytes(1, i))
-			if at > 0 {
-				at = pgtype.RuneCount(c.Bytes(0, i)[:at])
-			}
-			return c.PutInt32(int32(at))
-		})
+		r.PinotRow(sig, func(c *fn.Call, i int) error { return putPosition(c, i, find(c, i, c.Bytes(0, i), c.Bytes(1, i))) })
 	}
 	position("strpos(text,text) int4", func(_ *fn.Call, _ int, b, part []byte) int { return bytes.Index(b, part) })
-	position("strpos(text,text,int4) int4", func(c *fn.Call, i int, b, part []byte) int { return nthIndex(b, part, max(int(c.Int32(2, i)), 0)) })
+	r.PinotRow("strpos(text,text,int4) int4", func(c *fn.Call, i int) error {
+		at, err := nthIndex(c, c.Bytes(0, i), c.Bytes(1, i), max(int(c.Int32(2, i)), 0))
+		return cmp.Or(err, putPosition(c, i, at))
+	})
 	position("strrpos(text,text) int4", func(_ *fn.Call, _ int, b, part []byte) int { return bytes.LastIndex(b, part) })
 	position("strrpos(text,text,int4) int4", func(c *fn.Call, i int, b, part []byte) int { // the last match that starts at or before a position
 		if c.Int32(2, i) < 0 {
@@ -364,7 +369,7 @@ func ngrams(c *fn.Call, i int) error {
 					seen[string(b[from:to])] = true
 					c.Out.Elems.AppendBytes(b[from:to])
 				}
-				if err := trackListGrowth(c); err != nil {
+				if err := cmp.Or(trackListGrowth(c), c.CountSteps(n)); err != nil {
 					return err
 				}
 				if to == len(b) {

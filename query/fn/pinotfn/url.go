@@ -73,7 +73,7 @@ func unescaped(b []byte) []byte {
 
 // labels returns the last n DNS labels of a host name.
 func labels(host []byte, n int) []byte {
-	if at := nthIndex(bytes.TrimSuffix(host, []byte(".")), []byte("."), -n); at >= 0 {
+	if at, _ := nthIndex(nil, bytes.TrimSuffix(host, []byte(".")), []byte("."), -n); at >= 0 { // cannot fail without a call
 		return host[at+1:]
 	}
 	return host

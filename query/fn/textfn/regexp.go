@@ -331,7 +331,7 @@ func setRegexp(args []column.Value) (re *regex.Regexp, global bool, err error) {
 }
 
 func regexpMatches(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
-	out := column.New(schema.Text.AsList(), 1)
+	out := ctx.NewVector(schema.Text.AsList())
 	if fn.AnyNull(args) {
 		return &column.Batch{Cols: []*column.Vector{out}}, nil
 	}

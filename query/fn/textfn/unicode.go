@@ -1,6 +1,7 @@
 package textfn
 
 import (
+	"cmp"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -29,7 +30,15 @@ func registerUnicode(r *fn.Registry) {
 			if err != nil {
 				return err
 			}
-			return c.PutBytes(f.Bytes(c.Bytes(0, i)))
+			var segments norm.Iter // the result can be 11 times as long as the input
+			for segments.Init(f, c.Bytes(0, i)); !segments.Done(); {
+				next := segments.Next()
+				if err := cmp.Or(c.GrowOutput(len(next)), c.CountSteps(len(next))); err != nil {
+					return err
+				}
+				c.Out.Data = append(c.Out.Data, next...)
+			}
+			return c.EndRow()
 		})
 		r.Row("is_normalized"+args+" bool", func(c *fn.Call, i int) error {
 			f, err := form(c, i)

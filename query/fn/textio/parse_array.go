@@ -220,17 +220,20 @@ func parseNested(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error)
 	if err != nil {
 		return v, err
 	}
-	return NestedValue(v, t)
+	return NestedValue(ctx, v, t)
 }
 
 // NestedValue encodes an array for a multidimensional array column, which stores its text in the
 // default styles. An empty array fits any number of dimensions.
-func NestedValue(v column.Value, t schema.Type) (column.Value, error) {
+func NestedValue(ctx *fn.Context, v column.Value, t schema.Type) (column.Value, error) {
 	array, _ := t.Array()
 	if n := len(pgtype.Lengths(v.List)); n > 0 && n != int(array.More)+1 {
 		return v, pgtype.ErrDimensions()
 	}
 	if err := pgtype.CheckShape(v.List); err != nil {
+		return v, err
+	}
+	if err := ctx.CheckMemory(fn.WorkFactor * int64(fn.TextBytes(v.List, 0, v.List.N))); err != nil {
 		return v, err
 	}
 	one := column.New(v.Type, 1)

@@ -92,15 +92,27 @@ func testRandomDeliveries(t *testing.T, rng *rand.Rand) {
 		} else if fault != "lost marker" && previous != "lost marker" {
 			maps.DeleteFunc(rows, func(key [2]int, _ string) bool { return full == "true" || full != "false" && key[0] == fund })
 		}
+		// The last partition gets its records only after the others have their markers.
+		order, late := rng.Perm(partitions), []string{}
+		if fault == "added partition" {
+			slices.Sort(order)
+			slices.Reverse(order)
+		}
 		for range 1 + rng.IntN(80) {
 			id, n := 10+rng.IntN(90), rng.IntN(1000)
 			rows[[2]int{fund, id}] = fmt.Sprintln(fund, id, n, n)
-			f.send(id%partitions, `{"fund":%d,"id":%d,"n":%d}`, fund, id, n)
+			if record := fmt.Sprintf(`{"fund":%d,"id":%d,"n":%d}`, fund, id, n); id%partitions == order[0] {
+				late = append(late, record)
+			} else {
+				f.send(id%partitions, "%s", record)
+			}
 		}
-		order := rng.Perm(partitions)
 		mark := func(partition int) { f.send(partition, `{"day":"day %d","full":%s}`, day, full) }
 		for _, partition := range order[1:] {
 			mark(partition)
+		}
+		for _, record := range late {
+			f.send(order[0], "%s", record)
 		}
 		time.Sleep(time.Duration(rng.IntN(3)) * time.Second)
 		switch previous = fault; fault {

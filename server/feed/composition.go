@@ -82,6 +82,8 @@ func parseComposition(mb *microBatch) (c *composition, err error) {
 	switch {
 	case mb.incomplete != "":
 		return nil, errors.New(mb.incomplete)
+	case mb.marker.id == "true" && len(mb.ranges) > 1: // a repeated marker would pass for a partition without members
+		return nil, errors.New("its markers need a value that identifies the delivery")
 	case temporal == nil:
 		return nil, errors.New("the table is not system-versioned")
 	case claim.full != "true" && (json.Unmarshal([]byte(claim.full), &names) != nil || len(names) == 0):

@@ -157,6 +157,9 @@ func (d *deliveryAssembler) align() error {
 	if d.unit.marker, d.unit.end = *m, marked[0].rows.ranges[0].To; d.unit.incomplete != "" {
 		d.unit.marker.claim = cmp.Or(m.claim, earlier) // so that an ignored claim is reported
 	}
+	if d.unit.incomplete != "" { // a share that has lost a marker has older rows, whose keys may be in other partitions by now
+		slices.SortStableFunc(marked, func(a, b *share) int { return a.firstSent.Compare(b.firstSent) })
+	}
 	for _, s := range marked {
 		if s.last.marker.claim != m.claim {
 			d.unit.marker.claim, d.unit.incomplete = cmp.Or(m.claim, s.last.marker.claim), "its markers differ"
@@ -199,9 +202,11 @@ func (d *deliveryAssembler) missingPartitions(marked []*share, listedAfter time.
 		switch s := d.shares[p.ID]; {
 		case !open[p.ID] || slices.Contains(marked, s):
 		case slices.ContainsFunc(p.Parents, func(id uint32) bool { return open[id] }): // its records follow its parent's marker
-		case s != nil && len(p.Parents) == 0 && !s.followsMarker() && s.isWhole() && s.firstSent.After(sent): // it was added later
+		case s == nil || s.last.marker == nil:
+			missing, reading = append(missing, p.Name), true
+		case len(p.Parents) == 0 && !s.followsMarker() && s.isWhole() && s.firstSent.After(sent): // it was added later
 		default:
-			missing, reading = append(missing, p.Name), reading || s == nil || s.last.marker == nil
+			missing = append(missing, p.Name)
 		}
 	}
 	return missing, reading, nil

@@ -75,6 +75,9 @@ func TestRollupOnExpressions(t *testing.T) {
 		run(t, f.admin, "RESET star_tree")
 		f.want(f.admin, "SELECT * FROM kinds ORDER BY 1, 2", scanned)
 	}
+	if text := answer(f.admin, "SHOW CREATE TABLE calls"); !strings.HasPrefix(text, "CREATE") || strings.Contains(text, "config") {
+		t.Errorf("the table's definition includes that of the view: %s", text)
+	}
 	run(t, f.admin, "ALTER TABLE calls RENAME doc TO body", "ALTER TABLE calls RENAME units TO n", "DROP MATERIALIZED VIEW kinds")
 	if _, config := callAs(t, f.node, "controller-addr", "admin", "GET /tables/calls", ""); strings.Contains(config, "time_bucket") {
 		t.Errorf("the star-tree outlives its view: %s", config)

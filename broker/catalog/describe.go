@@ -65,7 +65,8 @@ func (c *Catalog) ColumnSummaries(oid uint32) (out []ColumnSummary) {
 
 // CreateTableSQL returns the CREATE TABLE statement of a table, followed by a CREATE INDEX
 // statement for each index. It returns an error for relations that one CREATE TABLE cannot define.
-func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
+// rollups are the star-trees of the table's live views, which it omits.
+func (c *Catalog) CreateTableSQL(oid uint32, rollups []*schema.StarTreeConfig) (string, error) {
 	s := c.snapshot()
 	e := s.byOID[oid]
 	switch {
@@ -104,7 +105,7 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	}
 	temporal, versioning := temporalClauses(e.table.Temporal())
 	b.WriteString(parenthesizedLines(append(elements, temporal...)) + versioning)
-	if options := ddl.NonTemporalOptions(e.table, e.createdIndexes()); e.isTable() && len(options) > 0 {
+	if options := ddl.NonTemporalOptions(e.table, e.createdIndexes(), rollups); e.isTable() && len(options) > 0 {
 		lines := make([]string, len(options))
 		for i, option := range options {
 			name, value, _ := strings.Cut(option, "=")

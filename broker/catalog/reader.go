@@ -74,7 +74,7 @@ type DefinitionReader interface {
 	TableSummaries() []TableSummary
 	TemporalTableIDs() []uint32
 	ColumnSummaries(oid uint32) []ColumnSummary
-	CreateTableSQL(oid uint32) (string, error)
+	CreateTableSQL(oid uint32, rollups []*schema.StarTreeConfig) (string, error)
 	FunctionByID(id uint32) *plan.Function
 	Endpoint(space, name string) *Endpoint
 	Endpoints() []*Endpoint

@@ -52,6 +52,9 @@ var sqlTerms = func() map[string]string {
 // quotedOrPath matches a quoted string, which is the user's own text, or a whole path such as a.b["c"].
 var quotedOrPath = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\w+(?:\.\w+)*(?:\["[^"]*"\])?`)
 
+// starTreePath matches the path of a star-tree's dimensions, which in SQL are the keys of a live view.
+var starTreePath = regexp.MustCompile(`tableIndexConfig\.starTreeIndexConfigs\[\d+\]\.dimensionsSplitOrder`)
+
 // InSQLTerms rewords an error from the validation of a table config for a SQL client, and returns any
 // other message unchanged. A field that has no SQL equivalent keeps its name, because the client has
 // written that name in the option config.
@@ -60,6 +63,7 @@ func InSQLTerms(message string) string {
 	if !ok {
 		return message
 	}
+	faults = starTreePath.ReplaceAllString(faults, "keys of a live materialized view or star-tree")
 	return quotedOrPath.ReplaceAllStringFunc(faults, func(word string) string {
 		if term, ok := sqlTerms[word]; ok {
 			return term

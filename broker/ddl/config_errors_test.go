@@ -16,5 +16,6 @@ func TestInSQLTerms(t *testing.T) {
 	f(`tableIndexConfig.streamConfigs["stream.kafka.topic.name"]: is missing`, "stream.topic: is missing")
 	f(`tableIndexConfig.streamConfigs["stream.s3.topic.name"]: is missing`, "stream.path: is missing")
 	f(`upsertConfig.deleteRecordColumn: column "STRING" is STRING`, `deleted_by: column "STRING" is TEXT`)
+	f("tableIndexConfig.starTreeIndexConfigs[1].dimensionsSplitOrder: x", "keys of a live materialized view or star-tree: x")
 	f("upsertConfig.metadataTTL: is negative", "upsertConfig.metadataTTL: is negative")
 }

@@ -16,15 +16,18 @@ import (
 
 // TableOptions returns the WITH options that would recreate a table, as name=value sorted by name.
 // It omits the given indexes, which CREATE INDEX recreates.
-func TableOptions(t *schema.Table, indexes []*Index) []string { return tableOptions(t, indexes, true) }
-
-// NonTemporalOptions is like TableOptions, but omits what the temporal clauses of CREATE TABLE
-// declare. pg_dump needs TableOptions, because it cannot print those clauses.
-func NonTemporalOptions(t *schema.Table, indexes []*Index) []string {
-	return tableOptions(t, indexes, false)
+func TableOptions(t *schema.Table, indexes []*Index) []string {
+	return tableOptions(t, indexes, nil, true)
 }
 
-func tableOptions(t *schema.Table, indexes []*Index, withTemporal bool) []string {
+// NonTemporalOptions is like TableOptions, but omits what the temporal clauses of CREATE TABLE
+// declare. pg_dump needs TableOptions, because it cannot print those clauses. It also omits the given
+// star-trees, which CREATE MATERIALIZED VIEW recreates.
+func NonTemporalOptions(t *schema.Table, indexes []*Index, rollups []*schema.StarTreeConfig) []string {
+	return tableOptions(t, indexes, rollups, false)
+}
+
+func tableOptions(t *schema.Table, indexes []*Index, rollups []*schema.StarTreeConfig, withTemporal bool) []string {
 	def, err := Open(t)
 	if err != nil {
 		return nil
@@ -34,6 +37,9 @@ func tableOptions(t *schema.Table, indexes []*Index, withTemporal bool) []string
 	}
 	for _, x := range indexes {
 		def.DropIndex(x, "", nil)
+	}
+	for _, tree := range rollups {
+		def.DropRollup(tree)
 	}
 	found := def.takeOptions()
 	if def.isUpsertOrDedup() || !t.Config.UniqueKey {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/define"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -89,7 +90,7 @@ func showCreateTable(ctx context.Context, env *stmt.Env, table *pg.RangeVar) ([]
 	if err != nil {
 		return nil, err
 	}
-	text, err := env.Catalog().CreateTableSQL(oid)
+	text, err := env.Catalog().CreateTableSQL(oid, define.RollupTrees(ctx, env, catalog.ObjectID(oid)))
 	return [][]string{{text}}, err
 }
 

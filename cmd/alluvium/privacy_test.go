@@ -155,7 +155,7 @@ func TestPrivacy(t *testing.T) {
 	ann := []string{"customer=4711", "email=ann@example.org"}
 	s.privacy(1, `no table has a column "client"`, "find", "client=1")
 	s.privacy(1, "cannot search for a person", "find", "zip=10115")
-	s.privacy(0, `(?s)clicks_REALTIME +1 +SELECT.*people_OFFLINE +1 +SELECT.*quotas_\w+ +2 +SELECT.*seen +1 +SELECT.*twin_\w+ +1 +SELECT`,
+	s.privacy(0, `(?s)clicks_REALTIME +1 +SELECT.*people +1 +SELECT.*quotas +2 +SELECT.*seen +1 +SELECT.*twin\w* +1 +SELECT`,
 		append([]string{"find"}, ann...)...)
 	if !*erasing {
 		return

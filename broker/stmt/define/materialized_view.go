@@ -366,6 +366,16 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (
 	return tree, err
 }
 
+// RollupTrees returns the star-trees of the live views on a table, except those that cannot be planned.
+func RollupTrees(ctx context.Context, env *stmt.Env, table uint32) (trees []*schema.StarTreeConfig) {
+	for _, d := range env.Catalog().Rollups(table) {
+		if tree, err := rollupTree(ctx, env, d); err == nil {
+			trees = append(trees, tree)
+		}
+	}
+	return trees
+}
+
 // rollupCommands returns the commands that add the star-trees of materialized views if keep is
 // true, and otherwise remove them. A tree that another view shares is not removed.
 func rollupCommands(ctx context.Context, env *stmt.Env, ex *stmt.Execution, keep bool, views ...*catalog.ViewDefinition) ([]*pb.Command, error) {

@@ -39,8 +39,8 @@ func NewPrivacy() *cobra.Command {
 
 // target is a table with a column that identifies the person whose data is searched for or erased.
 type target struct {
-	name   string // table name with its _OFFLINE or _REALTIME suffix
-	view   string // name of the materialized view whose rows the table stores, or ""
+	name   string // has a type suffix if the table has a stream or is part of a hybrid table
+	isView bool   // the table stores a materialized view
 	def    *schema.Table
 	config json.RawMessage
 	// where is the predicate that selects the person's rows. digests maps each identifying column
@@ -91,9 +91,7 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 		}
 		for _, t := range parts {
 			found.tables = append(found.tables, t.def.Name)
-			if slices.Contains(views, [1]string{name}) {
-				t.view = name
-			}
+			t.isView = slices.Contains(views, [1]string{name})
 			for _, err := range t.buildPredicates(values, used) {
 				found.unsearched = append(found.unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}
@@ -146,6 +144,9 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}
 		tables = append(tables, &target{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
+	}
+	if len(tables) == 1 && tables[0].def.Type == schema.Offline {
+		tables[0].name = name
 	}
 	return tables, nil
 }
@@ -216,10 +217,9 @@ func (t *target) from() string {
 	if t.def.Model().KeepsHistory() {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
-	// A storage table can be queried only through its view. A table that an open transaction is
-	// creating has a temporary suffix, which SQL does not know.
+	// A table that an open transaction is creating has a temporary suffix, which SQL does not know.
 	name, _, _ := strings.Cut(t.name, "~")
-	return sqlName(cmp.Or(t.view, name))
+	return sqlName(name)
 }
 
 func sqlName(name string) string {
@@ -255,7 +255,7 @@ func privacyFind(c *rest.Client) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				l.Add(cmp.Or(t.view, t.name), cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
+				l.Add(t.name, cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
 			}
 			if len(found.dropped) > 0 {
 				cmd.PrintErrln("These dropped tables were not searched, and `erase` will delete them: " + strings.Join(found.dropped, ", "))

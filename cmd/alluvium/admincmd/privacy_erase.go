@@ -2,7 +2,6 @@ package admincmd
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -19,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/plural"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // receipt is the JSON output of `privacy erase`: what was erased and what may remain. It contains
@@ -80,8 +78,8 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			cmd.SetOut(cmd.ErrOrStderr()) // job progress is not part of the receipt
 			r.purgeDropped(cmd, c, found.dropped)
 			// Views come last, because rows that expire during the erasure move from a table to its live views.
-			r.eraseTables(cmd, c, slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.view != "" }))
-			r.eraseTables(cmd, c, slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.view == "" }))
+			r.eraseTables(cmd, c, slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.isView }))
+			r.eraseTables(cmd, c, slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return !t.isView }))
 			person := valuePattern(args)
 			// List backups after the purge, to include any that were taken while it ran.
 			if err := errors.Join(r.handleViews(cmd, c, targets, found.tables, refreshViews),
@@ -127,13 +125,13 @@ func (r *receipt) purgeDropped(cmd *cobra.Command, c *rest.Client, names []strin
 func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*target) {
 	erased, errs := make([]erasedTable, len(targets)), make([]error, len(targets))
 	for i, t := range targets {
-		erased[i] = erasedTable{Table: cmp.Or(t.view, t.name), Digests: t.digests}
+		erased[i] = erasedTable{Table: t.name, Digests: t.digests}
 		errs[i] = erased[i].begin(cmd, c, t)
 	}
 	for i, t := range targets {
 		e, err := &erased[i], errs[i]
 		if e.After = e.Before; err == nil {
-			cmd.Printf("Erasing from %s (%d of %d)\n", cmp.Or(t.view, t.name), i+1, len(targets))
+			cmd.Printf("Erasing from %s (%d of %d)\n", t.name, i+1, len(targets))
 			err = cli.WaitForJob(cmd, c, e.Job)
 		}
 		if err == nil {
@@ -249,7 +247,6 @@ func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*t
 		return err
 	}
 	for _, b := range backups {
-		b.Table, _ = schema.SplitTableName(b.Table)
 		switch affected := slices.ContainsFunc(targets, func(t *target) bool { return t.def.Name == b.Table }); {
 		case affected && deletes:
 			if err := c.Do(cmd.Context(), "DELETE", "/v1/backups/"+url.PathEscape(b.Name), nil, nil); err != nil {

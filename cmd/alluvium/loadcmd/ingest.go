@@ -48,7 +48,7 @@ func NewIngest() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ingest --table TABLE PATH…",
 		Short: "Load files into a table atomically",
-		Long: `Load files into an OFFLINE table, or into a stream table alongside its ingested rows. A PATH is
+		Long: `Load files into a table. In a stream table, they are stored alongside its ingested rows. A PATH is
 a file, a directory, a glob pattern, an s3:// URL, or - for standard input.
 
 Segments are built locally and uploaded to the deep store. They become visible together,

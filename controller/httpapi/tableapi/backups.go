@@ -64,7 +64,8 @@ type backupList struct {
 }
 
 func backupInfoOf(b *pb.Backup) rest.BackupInfo {
-	return rest.BackupInfo{Name: b.GetName(), Table: b.GetTable(), Created: b.GetTimeMicros() / 1000, User: b.GetUser(),
+	table, _ := schema.SplitTableName(b.GetTable())
+	return rest.BackupInfo{Name: b.GetName(), Table: table, Created: b.GetTimeMicros() / 1000, User: b.GetUser(),
 		Segments: len(b.GetFiles()), Rows: b.GetRows(), Bytes: b.GetBytes(), Manifest: b.GetUri()}
 }
 
@@ -226,19 +227,16 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRe
 	}
 	files, rows, size := recovery.ManifestFiles(m)
 	out := rest.CopyInfo{
-		Table:    list[0].TypedName(),
+		Table:    req.Name,
 		Segments: len(files),
 		Rows:     rows,
 		Bytes:    size,
 		Paused:   req.Paused && list[0].Config.Source().HasStream(),
 		Warnings: []string{},
 	}
-	if len(list) > 1 {
-		out.Table = req.Name
-	}
 	for _, d := range list {
 		if d.Config.Retention > 0 {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.TypedName()))
+			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.Name))
 		}
 	}
 	_, out.Served = h.Backups.AwaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return recovery.IsServed(st, req.Name) })

@@ -271,6 +271,9 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if err := o.checkSchema(tab, old, d.Schema, d.Config); err != nil {
 		return nil, err
 	}
+	if tab.View != nil && o.state == nil && !clusterstate.SameSchema(tab.Schema, d.Stored) { // SQL changes the view too
+		return nil, apierr.Invalid("cannot change the columns of materialized view %q, because they follow from its query", tab.Name)
+	}
 	o.renamed = d.Schema.RenamedSince(old)
 	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
 		return nil, err

@@ -268,10 +268,15 @@ func (r *runner) awaitRetention() error {
 	})
 }
 
-// createOutlivingView sometimes creates a live materialized view that keeps the groups of expired rows.
+// createOutlivingView sometimes creates a live materialized view that keeps the groups of expired rows, or
+// extends its retention.
 func (r *runner) createOutlivingView(st step) error {
-	if r.hasOutlivingView || !st.seed.chance("view", 60) {
+	if !st.seed.chance("view", 60) {
 		return nil
+	}
+	if r.hasOutlivingView {
+		_, err := r.exec(otherSession, fmt.Sprintf("ALTER MATERIALIZED VIEW kept_%s SET (retention = '%d days')", r.name, 40_000+st.number))
+		return err
 	}
 	_, err := r.exec(otherSession, fmt.Sprintf("CREATE MATERIALIZED VIEW kept_%s WITH (retention = '100 years') AS "+
 		"SELECT time_bucket('30 min', ts) AS ts, id, count(*), sum(n) FROM %[1]s GROUP BY 1, 2", r.name))

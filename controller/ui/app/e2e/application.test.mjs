@@ -82,4 +82,7 @@ test("each customer sees their own usage until the key is revoked", async () => 
   });
   await page.waitForSelector("table[aria-label='latest entries']");
   await ui.check("query-log");
+
+  await page.goto(`${controller}/ui/tables/daily_calls`);
+  await page.waitForSelector("dd:text-is('live')");
 });

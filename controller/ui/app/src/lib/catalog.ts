@@ -49,6 +49,15 @@ export async function loadViewDefinition(name: string): Promise<string> {
   return (await list("SELECT pg_get_viewdef($1::text::regclass)", name))[0]![0]!;
 }
 
+/** Returns how a materialized view is refreshed, as text. Fields that do not apply are empty. */
+export async function loadRefreshStatus(name: string) {
+  const [row = []] = await list(`SELECT coalesce('every ' || refresh_interval::text, refresh), retention::text,
+    to_char(refreshed_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"'), coalesce(error, CASE WHEN failed_at IS NOT NULL THEN 'The error is hidden from you.' END)
+    FROM system.materialized_views WHERE view_name = $1`, name);
+  const [refresh, retention, refreshedAt, error] = row;
+  return { refresh, retention, refreshedAt, error };
+}
+
 const columnsQuery = `SELECT attname, format_type(atttypid, NULL)
   FROM pg_attribute JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace
   WHERE nspname = $1 AND relname = $2 AND attnum > 0 AND NOT attisdropped ORDER BY attnum`;

@@ -15,7 +15,7 @@ import { FindRow } from "./find";
 import { Mismatches } from "./mismatches";
 import { Rejected } from "./rejected";
 import { Segments } from "./segments";
-import { ViewDefinition } from "./viewdefinition";
+import { RefreshStatus, ViewDefinition } from "./viewdefinition";
 
 interface Tab {
   text: string;
@@ -40,7 +40,9 @@ export default function TablePage(p: PageProps) {
   const resource = useCall("GET /v1/tables", { name }, 3000);
   const physicalTables = resource.data?.tables ?? [];
   const streams = physicalTables.some((t) => t.type === "REALTIME");
-  const shown = Object.entries(tabs).filter(([, t]) => streams || !t.stream);
+  const materialized = physicalTables.some((t) => t.kind === "materialized view");
+  // The other tabs would edit or search the view's storage, which follows from its query.
+  const shown = Object.entries(tabs).filter(([id, t]) => (materialized ? ["segments", "events"].includes(id) : streams || !t.stream));
   const tab = p.at["tab"] ?? shown[0]![0];
   const View = tabs[tab]?.view;
   if (resource.data && physicalTables.length === 0) {
@@ -68,10 +70,11 @@ export default function TablePage(p: PageProps) {
       <ErrorAlert error={problem} mild={/\b(paused|disabled)\b/.test(problem ?? "")} />
       {!resource.data && !resource.error && <Loading />}
       {physicalTables.some((t) => t.kind?.endsWith("view")) && <ViewDefinition name={name} />}
+      {materialized && <RefreshStatus name={name} />}
       {storesRows && (
         <>
           <Grid small>
-            <Figure name="Rows" id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} rows/s` : undefined} />
+            <Figure name={materialized ? "Stored rows" : "Rows"} id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} rows/s` : undefined} />
             <Figure name="Size" value={bytes(sum((t) => t.bytes))} />
             <Figure name="Segments" value={count(sum((t) => t.segments))} note={live ? `${live.consuming} consuming` : undefined} />
             {stream && <Figure name="Freshness lag" value={duration(stream.freshnessMillis)} note="max across partitions" />}

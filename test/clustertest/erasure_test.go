@@ -174,7 +174,7 @@ func (e *erasure) fill() {
 	e.exec(`CREATE MATERIALIZED VIEW seen AS SELECT k, email, note FROM clicks`)
 	e.exec(`CREATE MATERIALIZED VIEW renamed AS SELECT email AS who, note FROM seen`)
 	e.exec(`CREATE MATERIALIZED VIEW draft AS SELECT note FROM renamed`)
-	e.exec(`ALTER MATERIALIZED VIEW draft RENAME TO quoted`) // its storage table keeps the old name
+	e.exec(`ALTER MATERIALIZED VIEW draft RENAME TO quoted`)
 	for _, table := range []string{"latest", "parts", "mixed"} {
 		e.expect("SELECT note FROM "+table+" WHERE k = 4", secret+"2")
 	}

@@ -274,7 +274,7 @@ test("a materialized view is listed by its name", async () => {
   await page.click("[aria-label='Columns of e2e_totals']");
   await page.waitForSelector(".tree >> text=e2e_total integer");
   await page.goto(`${base}/ui/tables`);
-  await page.click("tr:has-text('Stored materialized view') a:text-is('e2e_totals')");
+  await page.click("tr:has-text('Materialized view') a:text-is('e2e_totals')");
   await page.waitForSelector("pre:has-text('e2e_total')");
   await ui.sql("DROP MATERIALIZED VIEW e2e_totals");
 });

@@ -78,7 +78,7 @@ export function percentage(fraction: number): string {
 /** Labels a table or view in SQL terms. Pinot's type OFFLINE would read as a health status. */
 export function tableType(t: { kind?: string; type: string }): string {
   if (t.kind === "view") return "View";
-  if (t.kind === "materialized view") return t.type ? "Stored materialized view" : "Live materialized view";
+  if (t.kind === "materialized view") return "Materialized view";
   return t.type === "REALTIME" ? "Stream table" : "Table";
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -374,7 +376,22 @@ func (b *builder) updateStub(p *pb.Table, hidden bool) {
 	put(b.Elsewhere, p.Id, p, !hidden)
 }
 
+// onlyRefreshed reports whether two versions of a table differ in nothing but the refresh status.
+func onlyRefreshed(old, next *pb.Table) bool {
+	if old == nil || next.Refresh == nil {
+		return false
+	}
+	old = proto.CloneOf(old)
+	old.Refresh = next.Refresh
+	return proto.Equal(old, next)
+}
+
 func (b *builder) tableChanged(p *pb.Table, deleted bool) {
+	// Every scheduled run of a view records its outcome, which must not invalidate all cached plans and responses.
+	if old := b.Tables[p.Id]; old != nil && !deleted && onlyRefreshed(old.msg, p) {
+		b.table(p.Id).msg = p
+		return
+	}
 	b.TablesVersion++
 	if deleted {
 		if b.tableFor(p.Id, true) != nil {

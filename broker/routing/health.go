@@ -56,6 +56,19 @@ func NewHealth(ranks map[string]HealthRank, replicas ReplicaRanks) *Health {
 	return &Health{ranks, replicas}
 }
 
+// demote returns a copy of h in which the instances have at most the lowest rank above Silent.
+func (h *Health) demote(instances []string) *Health {
+	out := &Health{ranks: map[string]HealthRank{}}
+	if h != nil {
+		maps.Copy(out.ranks, h.ranks)
+		out.replicas = h.replicas
+	}
+	for _, instance := range instances {
+		out.ranks[instance] = min(h.Rank(instance), Silent+1)
+	}
+	return out
+}
+
 // sameFor reports whether h and other route a table alike. A replica that falls behind thus
 // invalidates only the routing tables of its own table.
 func (h *Health) sameFor(other *Health, table uint32) bool {

@@ -93,6 +93,17 @@ func (r *Router) Fork(st *clusterview.State, table uint32) *Router {
 	return fork
 }
 
+// Avoiding returns a router for one table of st that chooses the given instances only if no other
+// replica responds.
+func (r *Router) Avoiding(st *clusterview.State, table uint32, instances []string) *Router {
+	if len(instances) == 0 || st.Tables[table] == nil {
+		return r
+	}
+	fork, h := r.Fork(st, table), r.health().demote(instances)
+	fork.Health = func() *Health { return h }
+	return fork
+}
+
 func (r *Router) health() *Health {
 	if r.Health == nil {
 		return nil

@@ -62,8 +62,9 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, rs *resumer, 
 		}
 	}
 	until, retried := time.Now().Add(retryTimeout), false
+	var avoid []string
 	for st := r.pinned(); ; {
-		run := &gatherRun{r: r, st: st, resumer: rs, id: r.opt.QueryID + "/" + strconv.FormatUint(r.s.gathers.Add(1), 36)}
+		run := &gatherRun{r: r, st: st, resumer: rs, avoid: avoid, id: r.opt.QueryID + "/" + strconv.FormatUint(r.s.gathers.Add(1), 36)}
 		err := prepare(run)
 		if err == nil {
 			err = run.run(ctx)
@@ -87,11 +88,25 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, rs *resumer, 
 		} else if !run.canRetry(err) || !time.Now().Before(until) {
 			return clientError(err)
 		}
+		avoid = run.serversToAvoid()
 		r.s.fleet.RecordRetry(peers.AfterFailure)
 		if st, err = r.awaitRetry(ctx, st, leaves); err != nil {
 			return err
 		}
 	}
+}
+
+// serversToAvoid returns the servers that the next attempt should not use. A server that responds to
+// pings can still fail every fragment, so its health does not keep it out of the next route.
+func (r *gatherRun) serversToAvoid() []string {
+	switch {
+	case r.failed == "":
+		return r.avoid
+	case slices.Contains(r.avoid, r.failed):
+		// All replicas of a segment have failed by now. The others may have recovered.
+		return []string{r.failed}
+	}
+	return append(slices.Clip(r.avoid), r.failed)
 }
 
 // awaitRetry waits for a state change or retryBackoff, and returns the latest state.

@@ -31,6 +31,7 @@ type gatherRun struct {
 	st      *clusterview.State
 	id      string
 	resumer *resumer // receives the result
+	avoid   []string // the servers on which earlier attempts have failed
 	// done, if not nil, receives each operator's statistics over all servers.
 	done func(n plan.Node, s rel.Stats)
 
@@ -51,6 +52,7 @@ type gatherRun struct {
 	mu          sync.Mutex // guards the fields below and the statistics of stages and scans
 	err         error      // first failure
 	exchangeErr error      // a failed connection between servers; reported only if err stays nil
+	failed      string     // the server that caused err, or else the one that reported exchangeErr
 	complete    bool       // the result is complete
 	scanning    []string   // instances with a running scan
 
@@ -168,7 +170,7 @@ func (r *gatherRun) begin() {
 		began := sync.OnceFunc(ready.Done)
 		safego.Go(&r.wg, func() error { l.run(began); return nil }, func(err error) {
 			if err != nil {
-				r.fail(err, false)
+				r.fail("", err, false)
 			}
 			began()
 			if l.result {
@@ -313,7 +315,7 @@ func (r *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column
 		peer.Released()
 	}
 	if err != nil {
-		r.fail(err, exchangeErr)
+		r.fail(instance, err, exchangeErr)
 	}
 	return st, err
 }
@@ -325,17 +327,17 @@ const rootCauseWait = time.Second
 // fail records an error and cancels the attempt. The first error wins. The exception is a broken
 // connection between two servers (exchangeErr), which is usually only a symptom, and is reported
 // only if no other error arrives within rootCauseWait.
-func (r *gatherRun) fail(err error, exchangeErr bool) {
+func (r *gatherRun) fail(instance string, err error, exchangeErr bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ended := r.ctx.Err() != nil
 	switch {
 	case r.err != nil || r.complete || ended && r.exchangeErr != nil:
 	case !exchangeErr || ended:
-		r.err = err
+		r.err, r.failed = err, instance
 		r.cancel()
 	case r.exchangeErr == nil:
-		r.exchangeErr = err
+		r.exchangeErr, r.failed = err, instance
 		time.AfterFunc(rootCauseWait, r.cancel)
 	}
 }
@@ -361,7 +363,7 @@ func (r *gatherRun) watch() {
 			if !known {
 				silent[instance] = time.Now()
 			} else if time.Since(since) >= r.silenceTimeout(instance) {
-				r.fail(sqlerr.New(sqlerr.IOError, "server %s is not responding", instance), false)
+				r.fail(instance, sqlerr.New(sqlerr.IOError, "server %s is not responding", instance), false)
 				return
 			}
 		}

@@ -102,7 +102,7 @@ func (r *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, pushdown *plan.GroupPus
 // scan routes a leaf on one physical table. With partition-wise aggregation, it returns a second
 // scan for the groups that span servers.
 func (r *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown) ([]*scan, error) {
-	run := &leafRun{r: r.r, leaf: leaf, pushdown: pushdown}
+	run := &leafRun{r: r.r, leaf: leaf, pushdown: pushdown, avoid: r.avoid}
 	route, err := run.route(ctx, r.st)
 	if err != nil {
 		return nil, err
@@ -210,7 +210,7 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	}
 	f.OnStart = func(positions []plan.ReadPosition) {
 		if err := s.run.recordStart(positions); err != nil {
-			r.fail(err, false)
+			r.fail(asg.Instance, err, false)
 		}
 	}
 	waits := len(s.inputs) > 0

@@ -139,6 +139,31 @@ func TestGatherWithoutAServer(t *testing.T) {
 	f("frozen leaf", nil, frozen, frozenPing)
 }
 
+// Servers that respond but cannot read their segments are each tried at most once.
+func TestGatherAvoidsAllFailedServers(t *testing.T) {
+	names := []string{"a", "b", "c"}
+	for _, healthy := range names {
+		testutil.Bubble(t, func(t *testing.T) {
+			g := newRig(t, names...)
+			for _, segment := range []string{"s1", "s2", "s3", "s4"} {
+				g.place(segment, names...)
+			}
+			g.exchangers()
+			for name, s := range g.servers {
+				if name != healthy {
+					s.execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
+						return stats.Leaf{}, sqlerr.New(sqlerr.IOError, "the disk has failed")
+					}
+				}
+			}
+			got, _, err := g.gather(t.Context(), leaf.Options{})
+			if attempts := g.sc.gathers.Load(); err != nil || got != "s1 s2 s3 s4" || attempts > 3 {
+				t.Errorf("only %s works: got %q, %v after %d attempts", healthy, got, err, attempts)
+			}
+		})
+	}
+}
+
 // When a server fails, other servers report broken connections to it. The client must get the
 // failed server's own error, which is the root cause.
 func TestGatherReportsRootCause(t *testing.T) {

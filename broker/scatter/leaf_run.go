@@ -42,6 +42,7 @@ type leafRun struct {
 	// partition has been ingested, in order to take a snapshot.
 	positions bool
 	src       tableSource // the table version to read; set during routing
+	avoid     []string    // the servers on which earlier attempts of an exchange have failed
 	// positionsUnknown is set if a server did not report its read positions, so no snapshot can be
 	// recorded.
 	positionsUnknown atomic.Bool
@@ -137,7 +138,7 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 		return nil, err
 	}
 	l.src = *src
-	route, err := src.router.Route(src.st, l.leaf.ForPruning())
+	route, err := l.routeSource()
 	if err != nil {
 		return nil, err
 	}
@@ -148,6 +149,12 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 		return nil, err
 	}
 	return l.withOwnWrites(route), nil
+}
+
+// routeSource routes the leaf in l.src. Later routes in l.src avoid the failed servers too.
+func (l *leafRun) routeSource() (*routing.Route, error) {
+	l.src.router = l.src.router.Avoiding(l.src.st, l.leaf.Table.ID, l.avoid)
+	return l.src.router.Route(l.src.st, l.leaf.ForPruning())
 }
 
 // routeConsuming routes the leaf to its consuming segments only.

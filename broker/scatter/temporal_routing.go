@@ -37,13 +37,13 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 	if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, src.st); err != nil {
 		return nil, err
 	}
-	route, err := src.router.Route(src.st, l.leaf.ForPruning())
+	route, err := l.routeSource()
 	if now := l.r.s.view.State(); err == nil && len(route.Unserved) > 0 && l.sameHistory(now) {
 		// Some segments have no server. A snapshot can list segments that have since been replaced,
 		// and replaced segments do not follow their bucket to another server. Read the current
 		// segments instead, which hold the same history.
 		l.src.st, l.src.router = now, l.r.s.router
-		route, err = l.src.router.Route(now, l.leaf.ForPruning())
+		route, err = l.routeSource()
 	}
 	if err != nil {
 		return nil, err

@@ -81,7 +81,8 @@ func (l *leafRun) uncommittedPart(buckets routing.BucketSet) routing.Assignment 
 	// If no server can read the uncommitted blocks, asg.Instance stays empty. The request then
 	// fails later with an unknown-instance error.
 	if servers := l.ownServers(l.blocksOf(&asg)); len(servers) > 0 {
-		asg.Instance = servers[0]
+		untried := slices.IndexFunc(servers, func(s string) bool { return !slices.Contains(l.avoid, s) })
+		asg.Instance = servers[max(untried, 0)]
 	}
 	return asg
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -53,21 +52,8 @@ func (r *runner) buildRows(build *plan.Leaf) int64 {
 // OnBuildSideStats implements rel.Leaves.
 func (r *runner) OnBuildSideStats(done func(n plan.Node, s rel.Stats)) { r.done = done }
 
-// runJoined runs a leaf whose build sides come from other servers. If a server runs out of memory
-// while finalizing groups, the whole leaf is retried with partial aggregation.
+// runJoined runs a leaf whose build sides come from other servers.
 func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	given := false
-	err := r.joined(ctx, leaf, pushdown, func(b *column.Batch, finished bool) error {
-		given = true
-		return emit(b, finished)
-	})
-	if given || pushdown == nil || len(leaf.GroupBy) == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
-		return err
-	}
-	return r.joined(ctx, leaf, nil, emit)
-}
-
-func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	rs := r.newResumer(ctx, leaf, emit)
 	defer rs.close()
 	return r.runExchange(ctx, withBuildSides(nil, leaf), rs, func(run *gatherRun) error {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
 )
 
 // errStale means that a leaf's route is out of date, for example because a segment no longer
@@ -58,6 +60,28 @@ func wrapServerError(ctx context.Context, instance string, err error) error {
 		return err
 	}
 	return sqlerr.New(sqlerr.ConnectionFailure, "server %s: %w", instance, err)
+}
+
+// explainOutOfMemory wraps, in a fragment's out-of-memory error, a likely cause that another plan avoids.
+// It returns other errors unchanged.
+func explainOutOfMemory(f *plan.Fragment, err error) error {
+	if err == nil {
+		return nil
+	}
+	var told *sqlerr.Error
+	if !errors.As(err, &told) || told.Code != sqlerr.OutOfMemory {
+		return err
+	}
+	explained := *told
+	switch {
+	case f.Pushdown != nil && len(f.Leaf.GroupBy) > 0:
+		explained.Err = errors.Join(told.Err, rel.ErrTooManyGroups)
+	case f.Inputs != nil: // the broker has not seen the size of these build sides
+		explained.Err = errors.Join(told.Err, plan.ErrSideTooLarge)
+	default:
+		return err
+	}
+	return &explained
 }
 
 // isOutage reports whether err is caused by an unavailable server or segment rather than by the

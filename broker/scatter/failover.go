@@ -18,12 +18,6 @@ import (
 func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, asg routing.Assignment, pushdown *plan.GroupPushdown, tried ...string) error {
 	for {
 		a := l.sendHedged(ctx, st, &asg, pushdown, tried)
-		if a.outOfMemory {
-			// Retry with partial aggregation, for which the server need not hold all groups in
-			// memory.
-			pushdown = nil
-			continue
-		}
 		if a.err == nil || !a.retryable {
 			return a.err
 		}

@@ -27,9 +27,6 @@ type attemptResult struct {
 	// retryable is true if no rows were emitted and a retry may succeed.
 	retryable bool
 	tried     []string // servers that failed
-	// outOfMemory is true if the server could not finalize its groups in memory and no rows were
-	// emitted.
-	outOfMemory bool
 }
 
 // sendHedged sends the request for the segments in asg to their assigned server. If the server is
@@ -89,8 +86,7 @@ func (l *leafRun) runPrimary(ctx *fn.Context, st *clusterview.State, asg *routin
 	if err == nil {
 		return attemptResult{}
 	}
-	outOfMemory := pushdown != nil && len(l.leaf.GroupBy) > 0 && sqlerr.Code(err) == sqlerr.OutOfMemory && !rb.emitted()
-	return attemptResult{err, again, []string{asg.Instance}, outOfMemory}
+	return attemptResult{err, again, []string{asg.Instance}}
 }
 
 // runHedge waits until the original request is overdue, and then requests the same segments from

@@ -2,7 +2,6 @@ package scatter
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -135,8 +135,8 @@ func TestServersFinishTheirGroups(t *testing.T) {
 	}, "a merges", "b merges")
 }
 
-// A server that runs out of memory is retried with partial aggregation. The other server's result
-// is kept.
+// If a server runs out of memory, the leaf starts over with partial aggregation. The groups that the other
+// server has finalized are not returned twice.
 func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -151,18 +151,18 @@ func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
 		}
 		node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
 			Aggregate: true, GroupBy: []plan.Expr{&plan.ColRef{Typ: schema.Int64, Name: "k"}}, Limit: -1}
-		got := map[string]bool{}
-		err := g.sc.NewRunner(leaf.Options{}).
-			RunGroups(&fn.Context{Context: t.Context()}, node, &plan.GroupPushdown{Limit: 5},
-				func(b *column.Batch, done bool) error {
-					got[string(b.Cols[0].Bytes(0))] = done
-					return nil
-				})
-		if err != nil || !maps.Equal(got, map[string]bool{"s1": true, "s2": false}) {
-			t.Errorf("%v, %v", got, err)
+		node.Out = []plan.OutCol{{Name: "segment", Type: schema.Text}}
+		merge := &plan.MergeAgg{Input: node, Groups: 1, Pushdown: plan.AllGroups(), Out: node.Out}
+		rows, err := rel.Run(&fn.Context{Context: t.Context()}, merge, rel.Env{Leaves: g.sc.NewRunner(leaf.Options{})})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if a, b := g.servers["a"].calls.Load(), g.servers["b"].calls.Load(); a != 1 || b != 2 {
-			t.Errorf("server a received %d requests, server b %d", a, b)
+		defer rows.Close()
+		if b, err := rows.Next(); err != nil || b.N != 2 {
+			t.Fatalf("got %v, %v, want a group for each segment", b, err)
+		}
+		if b, err := rows.Next(); b != nil || err != nil {
+			t.Errorf("got %v, %v after the last group", b, err)
 		}
 	})
 }

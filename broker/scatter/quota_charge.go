@@ -19,7 +19,8 @@ import (
 
 // execute runs a fragment on a server and charges its cost to the statement's quotas, even if it
 // fails or its rows are discarded.
-func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {
+	defer func() { err = explainOutOfMemory(f, err) }()
 	if far, ok := srv.(*remote); ok {
 		srv = &remote{c: far.c, inst: far.inst, memory: ctx.Memory}
 	}
@@ -38,7 +39,7 @@ func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit fun
 	if far, ok := srv.(*remote); ok {
 		return far.executeCharged(ctx, r.opt.QueryID, f, emit, charge)
 	}
-	st, err := srv.Execute(ctx, r.opt.QueryID, f, emit)
+	st, err = srv.Execute(ctx, r.opt.QueryID, f, emit)
 	charge(&st)
 	return st, err
 }

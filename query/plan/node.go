@@ -141,7 +141,9 @@ type MergeAgg struct {
 
 	// Pushdown is unused with grouping sets, which need all partial groups.
 	Pushdown GroupPushdown
-	Out      []OutCol
+	// StatesOnly keeps servers from finalizing groups, for which they must hold them all in memory.
+	StatesOnly bool
+	Out        []OutCol
 }
 
 // Aggregate groups its input rows and returns the group columns followed by the aggregate results.

@@ -3,7 +3,6 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -30,15 +29,11 @@ type mergeAgg struct {
 	level int
 	parts *spillPartitions
 	rest  operator
-
-	// builder builds the plan of aggregateOnBroker, which then runs as rest. It is nil in a nested
-	// operator.
-	builder *builder
 }
 
 func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
 	input, err := b.Build(n.Input)
-	return &mergeAgg{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns()), builder: b}, err
+	return b.withFallback(n, &mergeAgg{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns())}), err
 }
 
 func (m *mergeAgg) Open() error {
@@ -70,11 +65,7 @@ func (m *mergeAgg) drop() {
 
 func (m *mergeAgg) Next() (*column.Batch, error) {
 	if !m.ready {
-		err := m.run()
-		if sqlerr.Code(err) == sqlerr.OutOfMemory {
-			err = m.retryOnBroker(err)
-		}
-		if err != nil {
+		if err := m.run(); err != nil {
 			return nil, nameOperator(err, "aggregation")
 		}
 		m.ready = true
@@ -103,28 +94,6 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 			return nil, err
 		}
 	}
-}
-
-// retryOnBroker starts over with a plan that needs less memory. It returns cause if there is none.
-func (m *mergeAgg) retryOnBroker(cause error) error {
-	if m.builder == nil || !m.rt.CanSpill() {
-		return cause
-	}
-	n := aggregateOnBroker(m.node)
-	if n == nil {
-		return cause
-	}
-	rest, err := m.builder.Build(n)
-	if err != nil {
-		return err
-	}
-	m.Close()
-	m.rest = rest
-	// Reserve returns the freed memory to the pool, which servers in this process share.
-	if err := m.rt.Mem.Reserve(0); err != nil {
-		return err
-	}
-	return rest.Open()
 }
 
 // run consumes the input, merging partial groups and buffering finalized ones.
@@ -165,7 +134,7 @@ type groupPusher interface {
 }
 
 func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) error {
-	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil {
+	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil && !m.node.StatesOnly {
 		return p.pushGroups(&m.node.Pushdown, emit)
 	}
 	return drain(m.rt, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })

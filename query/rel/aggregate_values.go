@@ -198,10 +198,6 @@ func aggregateOnBroker(n *plan.MergeAgg) plan.Node {
 	if leaves == nil || !slices.ContainsFunc(leaves[0].Aggs, collectsValues) {
 		return nil
 	}
-	w := walker{}
-	if w.node(n.Input, 1); w.volatile { // the input must be safe to run twice
-		return nil
-	}
 	var outputs [][]plan.Expr // for each column of the rows, its expression in each leaf
 	output := func(of func(*plan.Leaf) plan.Expr) plan.Expr {
 		exprs := make([]plan.Expr, len(leaves))

@@ -36,62 +36,10 @@ func (b *builder) gather(n *plan.Gather) (operator, error) {
 	}
 	for l := range g.leaves {
 		if slices.ContainsFunc(l.Aggs, collectsValues) && b.q.CanSpill() {
-			return &gatherOrMerge{operator: g, builder: b, node: n}, nil
+			return b.withFallback(n, g), nil
 		}
 	}
 	return g, nil
-}
-
-// gatherOrMerge is a gather whose leaves send states with collected values, which cannot spill. If a
-// server runs out of memory, the broker runs the stages itself, so that mergeAgg can retry with rows.
-type gatherOrMerge struct {
-	operator
-	builder *builder
-	node    *plan.Gather // nil once it is too late to start over
-}
-
-func (g *gatherOrMerge) Next() (*column.Batch, error) {
-	b, err := g.operator.Next()
-	n, w := g.node, walker{}
-	if g.node = nil; n == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
-		return b, err
-	}
-	if w.node(n, 1); w.volatile { // the input must be safe to run twice
-		return nil, err
-	}
-	local, err := g.builder.Build(withoutExchanges(n.Input, map[*plan.CTE]*plan.CTE{}))
-	if err != nil {
-		return nil, err
-	}
-	g.operator.Close()
-	if g.operator, err = local, local.Open(); err != nil {
-		return nil, err
-	}
-	return local.Next()
-}
-
-// withoutExchanges returns a copy of a stage and those below it that runs in one process.
-func withoutExchanges(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
-	switch n := n.(type) {
-	case *plan.Leaf:
-		return n
-	case *plan.Redistribute:
-		if n.Mode == plan.KeySample {
-			return &plan.Values{Out: n.Out} // all rows are then in one range
-		}
-		return withoutExchanges(n.Input, ctes)
-	case *plan.CTEScan:
-		if ctes[n.CTE] == nil {
-			ctes[n.CTE] = &plan.CTE{Name: n.CTE.Name, Plan: withoutExchanges(n.CTE.Plan, ctes), Out: n.CTE.Out}
-		}
-		return &plan.CTEScan{CTE: ctes[n.CTE], Out: n.Out}
-	}
-	out := plan.CopyWithHints(n)
-	plan.EachInput(out, func(in *plan.Node) error {
-		*in = withoutExchanges(*in, ctes)
-		return nil
-	})
-	return out
 }
 
 // collectLeaves builds operators for the leaves below n. The leaves run on servers, but their

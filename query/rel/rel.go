@@ -99,6 +99,9 @@ type Env struct {
 	// row count exceeds plan.LeafJoin.SwapRows. Calls may be concurrent. Returning an error aborts
 	// the plan.
 	OnLargeBuild func(*plan.LeafJoin) error
+	// Replan, if not nil, is called when the plan has produced its first batch, or has failed before that
+	// with cause. It returns an equivalent plan to start over with, or else nil and cause.
+	Replan func(cause error) (plan.Node, error)
 	// Stop, if not nil, cancels the plan's context and is called by Rows.Close. Otherwise Run
 	// derives a cancelable context.
 	Stop context.CancelFunc

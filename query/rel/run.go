@@ -57,6 +57,9 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	}
 	b := builder{q: q}
 	op, err := b.Build(root)
+	if err == nil && env.Replan != nil {
+		op = &restartable{operator: op, builder: &b, next: env.Replan, isRoot: true}
+	}
 	if err == nil {
 		err = open(op)
 	}

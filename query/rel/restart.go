@@ -1,0 +1,132 @@
+package rel
+
+import (
+	"errors"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// ErrTooManyGroups is wrapped by the error of a server that ran out of memory although it could have
+// returned partial aggregates instead of finalizing its groups.
+var ErrTooManyGroups = errors.New("the groups do not fit in the memory of a server")
+
+// restartable runs a subplan, and can start over with an equivalent one until it has returned its first
+// batch (Markl et al., "Robust Query Processing through Progressive Optimization", 2004). No other code
+// changes the plan of a running query.
+type restartable struct {
+	operator
+	builder *builder
+	// next chooses the subplan to start over with, like Env.Replan.
+	next    func(cause error) (plan.Node, error)
+	isRoot  bool
+	started bool // the first call of Next has returned
+}
+
+func (r *restartable) Open() error {
+	r.started = false
+	err := r.operator.Open()
+	if err != nil {
+		_, err = r.restart(err)
+	}
+	return err
+}
+
+func (r *restartable) Next() (*column.Batch, error) {
+	for !r.started {
+		b, err := r.operator.Next()
+		if restarted, err := r.restart(err); !restarted || err != nil {
+			r.started = true
+			return b, err
+		}
+	}
+	return r.operator.Next()
+}
+
+// restart opens the next subplan. If there is none, it returns false and cause, which may be nil.
+func (r *restartable) restart(cause error) (bool, error) {
+	n, err := r.next(cause)
+	if n == nil || err != nil {
+		return false, err
+	}
+	q := r.builder.q
+	if r.operator.Close(); r.isRoot {
+		q.closeAllFiles()
+		clear(q.ctes)
+	}
+	// Reserve returns the freed memory to the pool, which servers in this process share.
+	if err := q.Mem.Reserve(0); err != nil {
+		return false, err
+	}
+	op, err := r.builder.Build(n)
+	if err != nil {
+		return false, err
+	}
+	r.operator = op
+	return true, r.Open()
+}
+
+// withFallback lets op, the operator of n, start over if it runs out of memory. Unlike a restart of the
+// whole plan, that is possible after other operators have returned rows or called volatile functions.
+func (b *builder) withFallback(n plan.Node, op operator) operator {
+	return &restartable{operator: op, builder: b, next: func(cause error) (plan.Node, error) {
+		if cause == nil || n == nil || sqlerr.Code(cause) != sqlerr.OutOfMemory {
+			return nil, cause
+		}
+		fallback := b.fallback(n, cause)
+		if fallback == nil {
+			return nil, cause
+		}
+		n = nil // the operators of the fallback have their own
+		return fallback, nil
+	}}
+}
+
+// fallback returns an equivalent of n that needs less memory, or nil.
+func (b *builder) fallback(n plan.Node, cause error) plan.Node {
+	w := walker{}
+	if w.node(n, 1); w.volatile { // the subplan must be safe to run twice
+		return nil
+	}
+	switch n := n.(type) {
+	case *plan.Gather:
+		// Its leaves cannot spill the values that their aggregates collect. A MergeAgg on the broker can
+		// fall back further.
+		return withoutExchanges(n.Input, map[*plan.CTE]*plan.CTE{})
+	case *plan.MergeAgg:
+		if errors.Is(cause, ErrTooManyGroups) && !n.StatesOnly {
+			merge := *n
+			merge.StatesOnly = true
+			return &merge
+		}
+		if b.q.CanSpill() {
+			return aggregateOnBroker(n)
+		}
+	}
+	return nil
+}
+
+// withoutExchanges returns a copy of a stage and those below it that runs in one process.
+func withoutExchanges(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return n
+	case *plan.Redistribute:
+		if n.Mode == plan.KeySample {
+			return &plan.Values{Out: n.Out} // all rows are then in one range
+		}
+		return withoutExchanges(n.Input, ctes)
+	case *plan.CTEScan:
+		if ctes[n.CTE] == nil {
+			ctes[n.CTE] = &plan.CTE{Name: n.CTE.Name, Plan: withoutExchanges(n.CTE.Plan, ctes), Out: n.CTE.Out}
+		}
+		return &plan.CTEScan{CTE: ctes[n.CTE], Out: n.Out}
+	}
+	out := plan.CopyWithHints(n)
+	plan.EachInput(out, func(in *plan.Node) error {
+		*in = withoutExchanges(*in, ctes)
+		return nil
+	})
+	return out
+}

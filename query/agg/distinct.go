@@ -21,7 +21,7 @@ import (
 //
 // The state is one bytes column: the header, the uvarint number of tuples, and for each argument of
 // each tuple a NULL flag byte and the value (AppendValue). See distinct_state.go for the compact
-// encoding of 64-bit kinds.
+// encoding of 64-bit kinds, and distinct_strings.go for that of counted strings.
 type distinct struct {
 	spec  *Spec
 	pairs kernel.PairSet

@@ -11,14 +11,25 @@ import (
 
 // unhashedSets holds the values of groups that are known to have no duplicates: the first state that
 // is merged into a group, or what a scan has already deduplicated by dictionary codes. They stay in
-// the encoding of the state, and are hashed only if the group gets another value. A set that only one
-// server has, such as the visitors of one day, thus reaches the result without being hashed.
+// the encoding of the state, and are hashed only if the group gets a value or a set that distinct.unite
+// cannot add. The visitors of a day thus usually reach the result without being hashed.
 //
 // INVARIANT: a group's values are either all here or all in distinct.pairs.
 type unhashedSets struct {
 	sets   [][]byte // by group: its state without the header and the count, or nil
 	values int
 	bytes  int64 // capacity of all sets
+	// strings and stringBytes count all strings that were ever added, and their length without front coding.
+	strings, stringBytes int64
+}
+
+func (u *unhashedSets) countString(s []byte) {
+	u.strings, u.stringBytes = u.strings+1, u.stringBytes+int64(len(s))
+}
+
+// decodedBytes estimates the size of the sets without front coding.
+func (u *unhashedSets) decodedBytes() int64 {
+	return max(u.bytes, u.stringBytes/max(u.strings, 1)*int64(u.values))
 }
 
 func (u *unhashedSets) of(g uint32) []byte {
@@ -55,19 +66,24 @@ type Fresh interface {
 	UpdateFresh(groups []uint32, n int, args []*column.Vector) error
 }
 
+// maxScratchBytes limits the buffer in which strings are encoded, whose memory is not accounted for.
+const maxScratchBytes = 64 << 10
+
 // UpdateFresh implements Fresh.
 func (a *distinct) UpdateFresh(groups []uint32, n int, args []*column.Vector) error {
 	v := args[0]
 	switch k := v.Kind(); {
 	case a.mixed || v.Const || v.HasNulls():
 	case a.strings:
-		var prefix [1 + binary.MaxVarintLen32]byte // the NULL flag and the length
-		for i := range n {
-			g, s := accum.Group(groups, i), v.Bytes(i)
-			size := 1 + binary.PutUvarint(prefix[1:], uint64(len(s)))
-			dst := a.unhashed.extend(g, 1, size+len(s))
-			copy(dst[copy(dst, prefix[:size]):], s)
-			a.n[g]++
+		a.unhashed.strings, a.unhashed.stringBytes = a.unhashed.strings+int64(v.N), a.unhashed.stringBytes+int64(v.DataBytes())
+		for i := 0; i < n; {
+			g, first := accum.Group(groups, i), i
+			a.key = appendString(a.key[:0], nil, v.Bytes(i))
+			for i++; i < n && accum.Group(groups, i) == g && len(a.key) < maxScratchBytes; i++ {
+				a.key = appendString(a.key, v.Bytes(i-1), v.Bytes(i))
+			}
+			copy(a.unhashed.extend(g, i-first, len(a.key)), a.key)
+			a.n[g] += uint32(i - first)
 		}
 		return nil
 	case a.usesWordSet() && k == schema.KindInt32:
@@ -94,11 +110,14 @@ func (a *distinct) freshWord(g uint32, width int) []byte {
 
 // mergeSet adds a word set or a set of strings to group g. set is the state after its count, n.
 func (a *distinct) mergeSet(g uint32, n int, set []byte) bool {
-	if n == 0 || a.n[g] > 0 {
+	if n == 0 || a.n[g] > 0 && a.unhashed.of(g) == nil {
 		return a.hashSet(g, n, set)
 	}
-	if a.strings && !eachString(set, n, nil) || !a.strings && !a.eachWord(set, n, nil) {
+	if a.strings && !eachString(set, n, a.unhashed.countString) || !a.strings && !a.eachWord(set, n, nil) {
 		return false
+	}
+	if a.n[g] > 0 {
+		return a.unite(g, n, set) || a.hashSet(g, n, set)
 	}
 	copy(a.unhashed.extend(g, n, len(set)), set)
 	a.n[g] = uint32(n)
@@ -134,20 +153,4 @@ func (a *distinct) each(from, to int, f func(g uint32, w uint64)) {
 			a.eachWord(set, int(a.n[g]), func(w uint64) { f(uint32(g), w) })
 		}
 	}
-}
-
-// eachString reports whether set consists of n tuples of one string that is not NULL, and calls f for
-// them unless it is nil.
-func eachString(set []byte, n int, f func([]byte)) bool {
-	for ; n > 0 && len(set) > 0 && set[0] == 0; n-- {
-		size, k := binary.Uvarint(set[1:])
-		if k <= 0 || size > uint64(len(set)-1-k) {
-			return false
-		}
-		if set = set[1+k:]; f != nil {
-			f(set[:size])
-		}
-		set = set[size:]
-	}
-	return n == 0 && len(set) == 0
 }

@@ -119,3 +119,29 @@ func TestStringSetCorrupt(t *testing.T) {
 		}
 	}
 }
+
+// The sets that scans produce, sorted strings and dense integers, are united without a hash table.
+func TestScannedSetsAreUnited(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	for round := range 60 {
+		typ := []schema.Type{schema.Int32, schema.Int64, schema.Text}[round%3]
+		s, want := resolve(t, "count", true, fn.Postgres, typ), map[int64]bool{}
+		merger := s.New().(*distinct)
+		merger.Grow(1)
+		for range 4 {
+			scan, v := s.New().(*distinct), column.New(typ, 0)
+			scan.Grow(1)
+			for x, gap := r.Int64N(200)-100, 1+r.Int64N(80); v.N < 100; x += 1 + r.Int64N(gap) {
+				v.Append(column.Value{Type: typ, I: x, B: fmt.Appendf(nil, "%0*d", 5+5*round, x+100)})
+				want[x] = true
+			}
+			if err := scan.UpdateFresh(nil, v.N, []*column.Vector{v}); err != nil {
+				t.Fatal(err)
+			}
+			mergeInto(t, s, merger, scan, 1)
+		}
+		if int(merger.n[0]) != len(want) || merger.pairs.Len() > 0 {
+			t.Fatalf("round %d: counted %d values and hashed %d, want %d and 0", round, merger.n[0], merger.pairs.Len(), len(want))
+		}
+	}
+}

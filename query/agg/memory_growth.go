@@ -9,7 +9,7 @@ import (
 func (a *distinct) Growth(groups, rows int) int64 {
 	// Any unhashed set may be hashed, or double in size.
 	rows += a.unhashed.values
-	n := accum.ExtendGrowth(cap(a.n), groups, 4) + accum.ExtendGrowth(cap(a.unhashed.sets), groups, 24) + a.pairs.Growth(rows) + 2*a.unhashed.bytes
+	n := accum.ExtendGrowth(cap(a.n), groups, 4) + accum.ExtendGrowth(cap(a.unhashed.sets), groups, 24) + a.pairs.Growth(rows) + 2*a.unhashed.decodedBytes()
 	if a.intern != nil {
 		n += a.intern.Growth(rows)
 	}

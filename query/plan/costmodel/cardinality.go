@@ -115,7 +115,11 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 		return e.Cardinality(n.Input)
 	case *plan.Distinct:
 		in := e.copyOf(n.Input)
-		in.Rows = GroupCount(in, plan.ColumnRefs(n.Input))
+		keys := n.On
+		if keys == nil {
+			keys = plan.ColumnRefs(n.Input)
+		}
+		in.Rows = GroupCount(in, keys)
 		return in
 	case *plan.Join:
 		return e.join(n)
@@ -148,8 +152,10 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 		card := e.copyOf(n.Input)
 		card.Cols = append(card.Cols[:len(n.Input.Columns())], columnEstimate{Distinct: float64(n.Ranges)})
 		return card
-	case *plan.Window, *plan.GapFill:
-		return e.copyOf(n.Inputs()[0])
+	case *plan.Window:
+		return e.window(n)
+	case *plan.GapFill:
+		return e.copyOf(n.Input)
 	case *plan.VirtualScan:
 		return e.Filter(e.Virtual(n.Rel), n.Filter)
 	case *plan.FunctionScan:
@@ -159,6 +165,23 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 	}
 	// Use a default for operators without statistics, such as function scans and recursive CTEs.
 	return &Cardinality{Rows: CatalogRows}
+}
+
+func (e *Estimator) window(n *plan.Window) *Cardinality {
+	card := e.copyOf(n.Input)
+	card.Cols = card.Cols[:len(n.Input.Columns())]
+	for _, c := range n.Calls {
+		var result columnEstimate
+		switch c.Func {
+		case "lag", "lead", "first_value", "last_value", "nth_value":
+			result.Distinct = DistinctValues(card, c.Args[0])
+		case "ntile":
+			tiles, _ := plan.ConstInt(c.Args[0])
+			result.Distinct = float64(max(tiles, 0))
+		}
+		card.Cols = append(card.Cols, result)
+	}
+	return card
 }
 
 // rowsPerCall is the assumed result size of a function that is called for each row of a table, which usually
@@ -329,6 +352,8 @@ func aggregateEstimates(in *Cardinality, groups float64, aggs []plan.AggCall) []
 		switch a.Spec.Name {
 		case "count":
 			out[i].mean = rows
+		case "min", "max":
+			out[i].Distinct = min(DistinctValues(in, a.Args[0]), groups)
 		case "sum":
 			if c, ok := a.Args[0].(*plan.ColRef); ok && c.Index < len(in.Cols) && in.Cols[c.Index].ranged {
 				out[i].mean = max(rows*(in.Cols[c.Index].lo+in.Cols[c.Index].hi)/2, 0)
@@ -367,12 +392,34 @@ func DistinctValues(card *Cardinality, e plan.Expr) float64 {
 			n *= buckets
 			return false
 		}
+		if arg, period := periodOf(x); period > 0 {
+			n *= min(DistinctValues(card, arg), period)
+			return false
+		}
 		if c, ok := x.(*plan.ColRef); ok && !seen[c.Index] {
 			n, seen[c.Index] = n*card.DistinctOf(c.Index), true
 		}
 		return true
 	})
 	return min(n, max(card.Rows, 1))
+}
+
+// fieldValues holds the number of values of the cyclic fields of extract.
+var fieldValues = map[string]float64{"minute": 60, "hour": 24, "dow": 7, "isodow": 7, "day": 31, "doy": 366, "week": 53, "month": 12, "quarter": 4}
+
+// periodOf returns the argument and the number of results of a cyclic function, such as x % 10 or
+// extract(hour FROM x). period is not positive for other expressions.
+func periodOf(e plan.Expr) (arg plan.Expr, period float64) {
+	if c, ok := e.(*plan.Call); ok && len(c.Args) == 2 {
+		switch c.Fn.Name {
+		case "extract", "date_part":
+			return c.Args[1], fieldValues[plan.ConstText(c.Args[0])]
+		case "%", "mod":
+			divisor, _ := plan.ConstInt(c.Args[1])
+			return c.Args[0], float64(divisor)
+		}
+	}
+	return nil, 0
 }
 
 // unitDays holds the lengths of the units of date_trunc.

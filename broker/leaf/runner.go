@@ -121,7 +121,7 @@ type Exchanger interface {
 	Exchanging(tables []uint32) int
 	// Finished reports whether most GROUP BY groups of the scan l have all their rows on one
 	// server, so that servers can compute the final aggregates without an exchange.
-	Finished(l *plan.Leaf) bool
+	Finished(ctx *fn.Context, l *plan.Leaf) bool
 	// ExplainGather returns the EXPLAIN lines that describe where the operators below a Gather run.
 	ExplainGather(g *plan.Gather) []string
 }

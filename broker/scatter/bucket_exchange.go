@@ -133,9 +133,14 @@ func (s *scan) send(part int) *plan.Send {
 	return &one
 }
 
-// senders counts the scan fragments that send rows to the receiver with the given index. It
-// considers only scans whose target satisfies match.
+// senders counts the fragments that send rows to the receiver with the given index. It
+// considers only targets that satisfy match, and no local exchange between stages.
 func (r *gatherRun) senders(receiver int, match func(*target) bool) (n int) {
+	for _, s := range r.stages {
+		if slices.ContainsFunc(s.to, match) {
+			n += len(r.servers)
+		}
+	}
 	for _, s := range r.scans {
 		if s.to == nil || !match(s.to) {
 			continue

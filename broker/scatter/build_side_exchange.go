@@ -22,7 +22,10 @@ func (r *runner) BuildsHashTables() bool {
 
 // ExchangesBuildSide implements rel.Leaves.
 func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
-	if !r.BuildsHashTables() || r.opt.NoExchange || r.opt.AllowPartial || r.buildRows(build) < minExchangeBuildRows {
+	if !r.BuildsHashTables() && r.Exchanging([]uint32{leaf.Table.ID, build.Table.ID}) < 2 {
+		return false // relaying the rows costs nothing within a process
+	}
+	if r.opt.NoExchange || r.opt.AllowPartial || r.buildRows(build) < minExchangeBuildRows {
 		return false
 	}
 	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})
@@ -58,7 +61,7 @@ func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.Grou
 	defer rs.close()
 	return r.runExchange(ctx, withBuildSides(nil, leaf), rs, func(run *gatherRun) error {
 		run.done = r.done
-		if err := run.leaf(ctx, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
+		if err := run.leaf(ctx, nil, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
 			return err
 		}
 		return (&leafRun{leaf: leaf, emit: rs.put}).empty()
@@ -73,9 +76,12 @@ func exchangesBuildSides(l *plan.Leaf) bool {
 func withBuildSides(list []*plan.Leaf, l *plan.Leaf) []*plan.Leaf {
 	list = append(list, l)
 	for i := range l.Joins {
-		if l.Joins[i].From != nil {
-			list = withBuildSides(list, l.Joins[i].From)
+		if from, ok := l.Joins[i].From.(*plan.Leaf); ok {
+			list = withBuildSides(list, from)
 		}
+	}
+	for _, sender := range l.Senders {
+		list = withBuildSides(list, sender)
 	}
 	return list
 }

@@ -35,8 +35,8 @@ type gatherRun struct {
 	// done, if not nil, receives each operator's statistics over all servers.
 	done func(n plan.Node, s rel.Stats)
 
-	// stages lists the exchange stages. stages[0] sends the result to the broker. If there are no
-	// stages, the top table scan does.
+	// stages lists the exchange stages. Either stages[0] or the top table scan sends the result to the
+	// broker.
 	stages  []*stage
 	scans   []*scan
 	servers []string
@@ -65,7 +65,7 @@ type gatherRun struct {
 // stage is the part of a plan between exchanges.
 type stage struct {
 	root plan.Node
-	// to lists the inputs of other stages that receive the output. It is empty if the broker does, and
+	// to lists the inputs of stages and scans that receive the output. It is empty if the broker does, and
 	// has an entry for each scan of a shared CTE.
 	to    []*target
 	level int // caches the result of depth
@@ -89,7 +89,8 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 		}
 	}
 	for _, s := range r.stages {
-		if !r.partitionByBucket(s) {
+		splitsKeys := slices.ContainsFunc(plan.Ports(s.root), func(p *plan.Redistribute) bool { return p.Heavy != nil })
+		if !splitsKeys && !r.partitionByBucket(s) {
 			s.split = r.split(s)
 		}
 	}
@@ -121,7 +122,7 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 
 // stage adds the stage that computes root, and recursively the stages and scans that feed it. to
 // receives its output, and is empty for the top stage.
-func (r *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to ...*target) error {
+func (r *gatherRun) stage(ctx *fn.Context, resolved resolvedLeaves, root plan.Node, to ...*target) error {
 	if i := slices.IndexFunc(r.stages, func(s *stage) bool { return s.root == root }); i >= 0 {
 		r.stages[i].to = append(r.stages[i].to, to...)
 		return nil
@@ -131,12 +132,22 @@ func (r *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to 
 	for _, p := range plan.Ports(root) {
 		var err error
 		if leaf, ok := p.Input.(*plan.Leaf); ok {
-			err = r.leaf(ctx, g.Leaves[leaf], nil, &target{stage: s, by: p})
+			err = r.leaf(ctx, resolved, resolved[leaf], r.pushdownOf(root, p), &target{stage: s, by: p})
 		} else {
-			err = r.stage(ctx, g, p.Source(), &target{stage: s, by: p})
+			err = r.stage(ctx, resolved, p.Source(), &target{stage: s, by: p})
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// pushdownOf returns the pushdown for the leaf below a port of a stage, or nil if it must send partial states.
+func (r *gatherRun) pushdownOf(root plan.Node, p *plan.Redistribute) *plan.GroupPushdown {
+	for _, n := range plan.Operators(root) {
+		if m, ok := n.(*plan.MergeAgg); ok && m.Input == p && p.FinalPort > 0 && !r.r.statesOnly.Load() {
+			return &m.Pushdown
 		}
 	}
 	return nil
@@ -188,13 +199,13 @@ func (r *gatherRun) begin() {
 // launches lists the plan fragments to start: one per server for each exchange stage, and one per
 // assignment for each table scan.
 func (r *gatherRun) launches() (list []launch) {
-	for i, s := range r.stages {
+	for _, s := range r.stages {
 		for k := range s.at {
-			list = append(list, launch{s.depth(), i == 0, func(began func()) { r.runStage(s, k, began) }})
+			list = append(list, launch{s.depth(), len(s.to) == 0, func(began func()) { r.runStage(s, k, began) }})
 		}
 	}
 	for _, s := range r.scans {
-		depth := s.depth()
+		depth := s.to.depth()
 		if len(s.inputs) == 0 {
 			depth = math.MaxInt // a scan that receives no build sides is only a sender, so it starts last
 		}
@@ -209,7 +220,7 @@ func (r *gatherRun) launches() (list []launch) {
 func (s *stage) depth() int {
 	if s.level == 0 {
 		for _, t := range s.to {
-			s.level = max(s.level, t.stage.depth()+1)
+			s.level = max(s.level, t.depth())
 		}
 	}
 	return s.level
@@ -268,33 +279,32 @@ func (r *gatherRun) awaitTurn(server int) error {
 func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 	f := r.r.baseFragment(r.ctx, r.st)
 	f.Stage = &plan.Stage{ID: s.at[receiver].Stage, Root: s.root}
+	var finalSenders []int
 	for _, p := range plan.Ports(s.root) {
+		if p.FinalPort > 0 {
+			finalSenders = append(finalSenders, r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p && t.finalized }))
+		}
 		senders := len(r.servers)
 		if _, ok := p.Input.(*plan.Leaf); ok {
-			senders = r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p })
+			senders = r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p && !t.finalized })
 		} else if p.Mode == plan.Local {
 			senders = 1
 		}
 		f.Stage.Senders = append(f.Stage.Senders, senders)
 	}
+	f.Stage.Senders = append(f.Stage.Senders, finalSenders...)
 	for _, t := range s.to {
-		send := t.stage.send(t.by)
-		if t.by.Mode == plan.Local {
+		send := t.send()
+		switch {
+		case t.by != nil && t.by.Mode == plan.Local:
 			send.To = send.To[receiver : receiver+1]
+		case len(send.To) == 0:
+			// No bucket of the probe side is read. An unknown receiver counts as finished.
+			send = &plan.Send{To: []plan.Receiver{{Instance: r.servers[receiver]}}}
 		}
 		f.Sends = append(f.Sends, send)
 	}
 	return f
-}
-
-// send returns the plan.Send that instructs a producer to deliver its rows to this stage through
-// the given exchange.
-func (s *stage) send(by *plan.Redistribute) *plan.Send {
-	send := &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split, SampleKeys: by.SampleKeys}
-	if by.IsBroadcast() {
-		send.Filters = make([]*plan.RangeFilter, len(s.at))
-	}
-	return send
 }
 
 // execute runs a fragment on a server. Its error ends the attempt.
@@ -397,7 +407,7 @@ func (r *gatherRun) put(b *column.Batch, finished bool) error {
 
 // bufferLimit returns how many bytes of the result may be buffered.
 func (r *gatherRun) bufferLimit() int64 {
-	if len(r.stages) == 0 {
+	if r.scans[0].to == nil {
 		return r.scans[0].run.bufferLimit()
 	}
 	return maxBufferedRowBytes

@@ -37,8 +37,9 @@ type scan struct {
 // of an exchange stage (stage and by), or the build side of a join that other scans execute (scans
 // and port).
 type target struct {
-	stage *stage
-	by    *plan.Redistribute
+	stage     *stage
+	by        *plan.Redistribute
+	finalized bool // the rows go to by.FinalPort
 
 	scans []*scan
 	port  int
@@ -46,9 +47,15 @@ type target struct {
 	sides *plan.Send // caches the result of send if the target is a join's build side
 }
 
+// resolvedLeaves maps the leaves below stages to the forms that are sent to servers.
+type resolvedLeaves = map[*plan.Leaf]*plan.Leaf
+
 // leaf assigns the segments of a plan leaf (a table scan) to servers and adds the resulting scans
-// to r. It recurses into the leaves that produce the build sides of the leaf's joins.
-func (r *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, pushdown *plan.GroupPushdown, to *target) error {
+// to r. It recurses into the leaves and stages that produce the build sides of the leaf's joins.
+func (r *gatherRun) leaf(ctx *fn.Context, resolved resolvedLeaves, of *plan.Leaf, pushdown *plan.GroupPushdown, to *target) error {
+	if of.Senders != nil {
+		resolved = of.Senders
+	}
 	parts, err := r.r.splitHybrid(of)
 	if err != nil {
 		return err
@@ -66,6 +73,9 @@ func (r *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, pushdown *plan.GroupPus
 	}
 	for _, s := range scans {
 		s.of, s.to, s.id = of, to, fmt.Sprintf("%s.s%d", r.id, len(r.scans))
+		if to != nil && s.pushdown != nil {
+			s.to = &target{stage: to.stage, by: to.by, finalized: true}
+		}
 		r.scans = append(r.scans, s)
 		if len(s.parts) == 0 {
 			continue
@@ -85,13 +95,19 @@ func (r *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, pushdown *plan.GroupPus
 			continue
 		}
 		in := plan.Input{Join: i}
-		for _, c := range from.Out {
+		for _, c := range from.Columns() {
 			in.Types = append(in.Types, c.Type)
 		}
 		for _, s := range reading {
 			s.inputs = append(s.inputs, in)
 		}
-		if err := r.leaf(ctx, from, nil, &target{scans: reading, port: port}); err != nil {
+		switch probe := (&target{scans: reading, port: port}); from := from.(type) {
+		case *plan.Leaf:
+			err = r.leaf(ctx, nil, from, nil, probe)
+		case *plan.Redistribute:
+			err = r.stage(ctx, resolved, from.Source(), probe)
+		}
+		if err != nil {
 			return err
 		}
 		port++
@@ -117,7 +133,7 @@ func (r *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupP
 		s.pushdown = pushdown
 		return []*scan{s}, nil
 	}
-	a := run.groupPartitioning(route)
+	a := run.groupPartitioning(ctx, route)
 	if a == nil {
 		return []*scan{s}, nil
 	}
@@ -129,21 +145,28 @@ func (r *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupP
 	return []*scan{s, {run: rest, parts: parts}}, nil
 }
 
-// depth returns the number of exchanges between the scan and the root.
-func (s *scan) depth() int {
+// depth returns the largest number of exchanges between a sender to t and the root. t is nil for the broker.
+func (t *target) depth() int {
 	switch {
-	case s.to == nil:
+	case t == nil:
 		return 0
-	case s.to.stage != nil:
-		return s.to.stage.depth() + 1
+	case t.stage != nil:
+		return t.stage.depth() + 1
 	}
-	return s.to.scans[0].depth() + 1
+	return t.scans[0].to.depth() + 1
 }
 
 // send returns the instructions for sending rows to the target.
 func (t *target) send() *plan.Send {
-	if t.stage != nil {
-		return t.stage.send(t.by)
+	if s, by := t.stage, t.by; s != nil {
+		send := &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split, Heavy: by.Heavy, SampleKeys: by.SampleKeys}
+		if t.finalized {
+			send.Port = by.FinalPort
+		}
+		if by.IsBroadcast() {
+			send.Filters = make([]*plan.RangeFilter, len(s.at))
+		}
+		return send
 	}
 	t.once.Do(func() {
 		t.sides = &plan.Send{Port: t.port}
@@ -170,7 +193,7 @@ func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, par
 func buildFilters(j *plan.LeafJoin, spans [][][]plan.Interval) []*plan.RangeFilter {
 	filters, shares := make([]*plan.RangeFilter, len(spans)), make([]float64, len(spans))
 	for k, col := range j.BuildKeys {
-		if !isIntegerType(j.From.Out[col].Type) {
+		if !isIntegerType(j.From.Columns()[col].Type) {
 			continue
 		}
 		var bounded []int // the servers whose ranges of this key are known

@@ -98,7 +98,7 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 		return l.empty()
 	}
 	l.resumer.routed(route.Parts)
-	if a := l.groupPartitioning(route); a != nil {
+	if a := l.groupPartitioning(ctx, route); a != nil {
 		return l.runPartitionWise(ctx, st, route.Parts, a)
 	}
 	pushdown := l.pushdown

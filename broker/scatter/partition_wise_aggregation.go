@@ -33,26 +33,26 @@ const (
 )
 
 // Finished implements leaf.Exchanger.
-func (r *runner) Finished(leaf *plan.Leaf) bool {
+func (r *runner) Finished(ctx *fn.Context, leaf *plan.Leaf) bool {
 	parts, err := r.splitHybrid(leaf)
 	if err != nil || len(parts) > 1 {
 		return false
 	}
 	src := tableSource{st: r.pinned(), router: r.s.router}
 	route, err := src.router.Route(src.st, parts[0].ForPruning())
-	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(&src, parts[0], route.Parts) != nil)
+	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(ctx, &src, parts[0], route.Parts) != nil)
 }
 
 // groupPartitioning determines how the GROUP BY groups are distributed over the route's servers. It
 // returns nil if partition-wise aggregation does not apply.
-func (l *leafRun) groupPartitioning(route *routing.Route) *groupPartitioning {
+func (l *leafRun) groupPartitioning(ctx *fn.Context, route *routing.Route) *groupPartitioning {
 	if l.pushdown == nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
 		return nil
 	}
-	return l.r.s.groupPartitioning(&l.src, l.leaf, route.Parts)
+	return l.r.s.groupPartitioning(ctx, &l.src, l.leaf, route.Parts)
 }
 
-func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []routing.Assignment) *groupPartitioning {
+func (s *Scatter) groupPartitioning(ctx *fn.Context, src *tableSource, leaf *plan.Leaf, parts []routing.Assignment) *groupPartitioning {
 	grouped := routing.BucketKeyOf(src.st.Tables[leaf.Table.ID]).Positions(len(leaf.GroupBy), func(i int) *plan.LeafCol {
 		if at := leaf.GroupColumn(i); at >= 0 {
 			return &leaf.Cols[at]
@@ -80,6 +80,9 @@ func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []r
 	for i, e := range leaf.GroupBy {
 		at := leaf.GroupColumn(i)
 		if at < 0 {
+			if a := s.timePartitioning(ctx, src, leaf, parts, e); a != nil && (rows >= minPartitionWiseRows || s.eager) {
+				return a
+			}
 			continue
 		}
 		col := &leaf.Cols[at]

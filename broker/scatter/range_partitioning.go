@@ -51,7 +51,7 @@ func isIntegerType(t schema.Type) bool {
 // exchange p. It returns nil unless the ranges are nearly disjoint.
 func (r *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
 	for _, scan := range r.scans {
-		if scan.to == nil || scan.to.by != p {
+		if scan.to == nil || scan.to.by != p || scan.run.sharedOnly != nil {
 			continue
 		}
 		col := scan.run.leaf.ColumnOf(p.Keys[key])

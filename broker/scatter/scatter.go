@@ -178,6 +178,8 @@ type runner struct {
 	repeated []uint32
 	// done, if not nil, receives the statistics of build sides that servers exchange.
 	done func(n plan.Node, s rel.Stats)
+	// statesOnly is set once a server has lacked the memory to finalize its groups.
+	statesOnly atomic.Bool
 
 	mu        sync.Mutex // guards the fields below
 	counted   []uint32   // tables whose rate limit has admitted this query
@@ -268,6 +270,9 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 
 // RunGroups implements rel.Leaves. A server that has all rows of its groups finalizes them.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	if r.statesOnly.Load() {
+		pushdown = nil
+	}
 	return r.run(ctx, leaf, pushdown, emit)
 }
 

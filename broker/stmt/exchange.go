@@ -24,7 +24,8 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 	}
 	always := p.Exchange == "on"
 	servers := e.Exchanging(plan.TablesBelow(root))
-	if servers == 0 || servers == 1 && !always {
+	// A single server gains only by not sending rows to the broker, which costs nothing within a process.
+	if servers == 0 || servers == 1 && !always && !e.BuildsHashTables() {
 		return root
 	}
 	stats := env.Statistics
@@ -33,5 +34,6 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 		// which values are common in rows that a security policy hides.
 		stats = costmodel.WithoutDistributions(stats)
 	}
-	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, Finished: e.Finished})
+	finished := func(l *plan.Leaf) bool { return e.Finished(ex.FnCtx, l) }
+	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, Finished: finished})
 }

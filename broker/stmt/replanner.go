@@ -49,6 +49,8 @@ func (r *replanner) nextPlan(cause error) (plan.Node, error) {
 	case misestimated != nil:
 		r.replan(misestimated)
 		return r.env.BindPlan(r.ex, &r.prepared, r.params)
+	case errors.Is(cause, rel.ErrTooManyGroups) && r.prepared.Query.Restartable && !r.hoisted:
+		return r.env.BindPlan(r.ex, &r.prepared, r.params) // the groups were the build side of a leaf
 	case errors.Is(cause, plan.ErrSideTooLarge) && !r.hoisted:
 		r.hoisted = true
 		root, err := r.prepared.Query.Bind(r.ex.FnCtx, r.params)

@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -41,6 +42,8 @@ type Partitioner struct {
 	ctx          *fn.Context
 	keys         []*eval.Program
 	split        *plan.Split
+	heavy        *plan.HeavyKeys
+	turn         int // the receiver of the last row with a heavy key
 	rangeFilters []*plan.RangeFilter
 	sampler      *keySampler // if not nil, takes the rows, and End sends its sample instead
 	to           []receiver
@@ -63,7 +66,7 @@ func NewPartitioner(ctx *fn.Context, send *plan.Send, to []Outlet) (*Partitioner
 	if err != nil {
 		return nil, err
 	}
-	p := &Partitioner{ctx: ctx, keys: keys, split: send.Split, rangeFilters: send.Filters, left: len(to)}
+	p := &Partitioner{ctx: ctx, keys: keys, split: send.Split, heavy: send.Heavy, rangeFilters: send.Filters, left: len(to)}
 	if len(send.SampleKeys) > 0 {
 		if p.sampler, err = newKeySampler(ctx, send.SampleKeys); err != nil {
 			return nil, err
@@ -104,6 +107,7 @@ func (p *Partitioner) distribute(b *column.Batch, owned bool) error {
 	if err := choose(b); err != nil {
 		return err
 	}
+	owned = owned && p.heavy == nil // several receivers may get the whole batch
 	for i := range p.to {
 		if err := p.add(&p.to[i], b, owned); err != nil {
 			return err
@@ -133,12 +137,28 @@ func (p *Partitioner) byHash(b *column.Batch) error {
 	}
 	n := uint64(len(p.to))
 	for i, h := range p.hashes {
+		if p.heavy != nil && slices.Contains(p.heavy.Hashes, h) {
+			p.assignHeavy(uint32(i))
+			continue
+		}
 		// Rehash before choosing the receiver. Otherwise all rows sent to one receiver would share
 		// some hash bits, and could cluster in its hash tables.
 		r := &p.to[kernel.HashWord(^h)>>32*n>>32]
 		r.pos = append(r.pos, uint32(i))
 	}
 	return nil
+}
+
+// assignHeavy assigns a row with a heavy key to all receivers, or to the next in turn.
+func (p *Partitioner) assignHeavy(row uint32) {
+	to := p.to
+	if !p.heavy.Copy {
+		p.turn = (p.turn + 1) % len(to)
+		to = to[p.turn : p.turn+1]
+	}
+	for i := range to {
+		to[i].pos = append(to[i].pos, row)
+	}
 }
 
 // bySplit range-partitions the rows. NULLs go to the first range.

@@ -19,18 +19,35 @@ type Gather struct {
 
 // Redistribute sends its input to the servers that run the stage above it, which extends to the
 // next Redistribute or Gather. The input is a Leaf, another stage, or a CTEScan. The plan of that CTE
-// is a stage, which runs once for the Gather and sends its rows to each of its scans.
+// is a stage, which runs once for the Gather and sends its rows to each of its scans. A Redistribute can
+// also be the build side of a LeafJoin.
 type Redistribute struct {
 	Input Node // produces the rows to shuffle; nil in the plan sent to a receiving server
 	Mode  ExchangeMode
 	// Keys are the partitioning keys of a Shuffle. For Range, the only key is a number below Ranges.
 	Keys   []Expr
 	Ranges int
+	// Heavy, if set, exempts some keys from a Shuffle.
+	Heavy *HeavyKeys
 	// SampleKeys are the sort keys of a KeySample.
 	SampleKeys []SortKey
 	// Port is the zero-based index of this input in its stage.
 	Port int
-	Out  []OutCol
+	// FinalPort, if not 0, is a second input for the groups that servers have already finalized. It is set
+	// between an aggregating Leaf and its MergeAgg, and follows the stage's other ports.
+	FinalPort int
+	Out       []OutCol
+}
+
+// HeavyKeys lists the join keys that are so frequent that they would overload their servers. The input in
+// which they are frequent spreads their rows over all servers, and the other input copies its rows with
+// these keys to every server (Xu et al., "Handling Data Skew in Parallel Joins in Shared-Nothing
+// Systems", 2008).
+//
+// INVARIANT: both inputs have the same Hashes. Which keys these are does not affect the result.
+type HeavyKeys struct {
+	Hashes []uint64 // from kernel.StableHashRows
+	Copy   bool
 }
 
 // ExchangeMode determines which servers receive a row.

@@ -15,7 +15,8 @@ import (
 // joins, and Residual also those of this join.
 type LeafJoin struct {
 	Kind JoinKind
-	// Build is the plan of the build side, which runs before the leaf. It is nil on a server.
+	// Build is the plan of the build side, which runs before the leaf. It is nil on a server. If it is
+	// a Redistribute, a stage broadcasts the rows to the probing servers.
 	Build Node
 	// Keys are the probe-side join keys. Keys[i] is compared with column BuildKeys[i] of Build.
 	Keys      []Expr
@@ -30,9 +31,9 @@ type LeafJoin struct {
 	SwapRows float64
 	// Table is the hash table, once Build has run.
 	Table *join.Table
-	// From, if set, is used instead of Table. It is the leaf that produces the build rows, and the
-	// servers that run From send those rows directly to the probing servers.
-	From *Leaf
+	// From, if set, is used instead of Table. It is the Leaf or the Redistribute whose servers send the
+	// build rows directly to the probing servers.
+	From Node
 }
 
 // HasColumns reports whether the joined rows have the columns of Build.
@@ -40,4 +41,4 @@ func (j *LeafJoin) HasColumns() bool { return j.Kind == JoinInner || j.Kind == J
 
 // ErrSideTooLarge is wrapped by the error of a leaf whose build side is too large to broadcast. The
 // caller can retry with distribute.WithoutLeafJoins.
-var ErrSideTooLarge = errors.New("the build side of a join exceeds the maximum message size")
+var ErrSideTooLarge = errors.New("the build side of a join is too large to broadcast")

@@ -113,6 +113,9 @@ type Leaf struct {
 	// Codes, if not nil, requests string columns as dictionary codes. The operator that reads the
 	// leaf sets it at run time; the planner never does.
 	Codes *KeyCodes
+	// Senders maps the leaves below the stages that send build sides to this leaf to their resolved
+	// forms. It is set only on an execution's own copy, unless a Gather or another leaf lists them.
+	Senders map[*Leaf]*Leaf
 }
 
 // Planned returns the leaf that the planner created: l itself, or its original (l.Of) if l is a
@@ -141,9 +144,7 @@ type MergeAgg struct {
 
 	// Pushdown is unused with grouping sets, which need all partial groups.
 	Pushdown GroupPushdown
-	// StatesOnly keeps servers from finalizing groups, for which they must hold them all in memory.
-	StatesOnly bool
-	Out        []OutCol
+	Out      []OutCol
 }
 
 // Aggregate groups its input rows and returns the group columns followed by the aggregate results.
@@ -157,7 +158,10 @@ type Aggregate struct {
 	NumberSets   bool
 	// Partial outputs aggregate states instead of results, for a MergeAgg.
 	Partial bool
-	Out     []OutCol
+	// MayRepeat lets a partial aggregation return a group several times, if its rows turn out to have
+	// too few duplicates to be worth a large hash table.
+	MayRepeat bool
+	Out       []OutCol
 }
 
 // Filter keeps the rows for which Cond is true.
@@ -193,6 +197,8 @@ type Limit struct {
 type Distinct struct {
 	Input Node
 	On    []Expr
+	// MayRepeat is like Aggregate.MayRepeat. Another Distinct removes the remaining duplicates.
+	MayRepeat bool
 }
 
 // JoinKind is the kind of a join.

@@ -15,7 +15,7 @@ type Stage struct {
 	// Root is the top operator. The Redistribute nodes at the bottom have no input.
 	Root Node
 	// Senders holds the number of fragments that send rows to each input of the stage, indexed by
-	// Redistribute.Port.
+	// Redistribute.Port and FinalPort.
 	Senders []int
 }
 
@@ -29,6 +29,8 @@ type Send struct {
 	// Split, if set, selects range partitioning on one key instead of hash partitioning. All
 	// senders of a stage get the same Split.
 	Split *Split
+	// Heavy, if set, exempts some keys from hash partitioning.
+	Heavy *HeavyKeys
 	// Filters, if set, selects a filtered broadcast: To[i] gets all rows that match Filters[i]. A
 	// nil entry matches every row.
 	Filters []*RangeFilter

@@ -37,6 +37,8 @@ type Distribution struct {
 	// Rest is the frequency of each other value.
 	Common map[uint64]float64
 	Rest   float64
+	// Hashed is like Common, but identifies values as a shuffle does, by kernel.StableHashRows.
+	Hashed map[uint64]float64
 	// Bounds are the ascending bucket bounds of an equi-depth histogram, or nil.
 	Bounds []float64
 }

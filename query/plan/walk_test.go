@@ -12,7 +12,7 @@ import (
 
 // unwalked lists the fields that the walks skip on purpose: hints and copies that are derived from other
 // operators, and links to other operators.
-var unwalked = []string{"Leaf.First", "Leaf.Of", "LeafJoin.From", "MergeAgg.Aggs", "MergeAgg.Pushdown", "CTEScan.CTE", "SubqueryExpr.Query"}
+var unwalked = []string{"Leaf.First", "Leaf.Of", "Leaf.Senders", "LeafJoin.From", "MergeAgg.Aggs", "MergeAgg.Pushdown", "CTEScan.CTE", "SubqueryExpr.Query"}
 
 // fillExprs sets every Expr field reachable from v to a ColRef whose name is the path of that
 // field. It returns the names, sorted.

@@ -46,6 +46,10 @@ type aggregate struct {
 	// of one group become too large for a message.
 	flushes bool
 	flushed *rowFile
+
+	// If mayRepeat is set, the aggregation returns its groups early whenever reducesLittle holds. It is
+	// then paused until they have been read.
+	mayRepeat, paused bool
 }
 
 // aggCall is a compiled aggregate call.
@@ -79,6 +83,7 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 		partial: n.Partial,
 		flushes: n.Partial && b.Runtime().CanSpill() && slices.ContainsFunc(n.Aggs, hasGrowingState),
 	}
+	a.mayRepeat = n.MayRepeat && n.Partial && n.GroupingSets == nil && !a.flushes
 	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
 	}
@@ -160,6 +165,7 @@ func (a *aggregate) release() {
 		a.rest.Close()
 	}
 	a.flushed.Close()
+	a.paused = false
 	a.grouped, a.rest, a.flushed, a.spilling, a.set = nil, nil, nil, false, 0
 }
 
@@ -169,15 +175,20 @@ func (a *aggregate) dropGroups() {
 }
 
 func (a *aggregate) Next() (*column.Batch, error) {
-	if !a.ready {
-		if err := a.run(); err != nil {
-			return nil, nameOperator(err, "aggregation")
-		}
-		a.ready = true
-	}
 	for {
+		if !a.ready {
+			if err := a.run(); err != nil {
+				return nil, nameOperator(err, "aggregation")
+			}
+			a.ready = true
+		}
 		if b := a.out.Next(); b != nil {
 			return b, nil
+		}
+		if a.paused {
+			a.release()
+			a.ready = false
+			continue
 		}
 		if a.rest != nil {
 			if b, err := a.rest.Next(); b != nil || err != nil {
@@ -192,14 +203,14 @@ func (a *aggregate) Next() (*column.Batch, error) {
 	}
 }
 
-// run reads all input and finishes the groups of each grouping set.
+// run reads the input and finishes the groups of each grouping set.
 func (a *aggregate) run() error {
 	const callBytes = 1 << 10 // an empty accumulator and the vector of its results
 	if err := a.buffers.Cover(a.rt.Ctx.Memory, int64(len(a.sets)*(len(a.calls)+len(a.groupBy)))*callBytes); err != nil {
 		return err
 	}
 	a.newGroupings()
-	if err := drain(a.rt, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
+	if err := a.readInput(); err != nil {
 		return err
 	}
 	if a.flushed == nil {
@@ -211,6 +222,35 @@ func (a *aggregate) run() error {
 	a.rest, a.flushed = a.flushed, nil
 	return a.rest.Open()
 }
+
+// readInput aggregates the input until it ends or the aggregation pauses.
+func (a *aggregate) readInput() error {
+	if !a.mayRepeat {
+		return drain(a.rt, a.input, func(b *column.Batch, _ bool) error { return a.add(b) })
+	}
+	for rows := 0; !a.paused; {
+		if err := a.rt.Check(); err != nil {
+			return err
+		}
+		b, err := a.input.Next()
+		if b == nil || err != nil {
+			return err
+		}
+		if b.N == 0 {
+			continue
+		}
+		if err := a.add(b); err != nil {
+			return err
+		}
+		rows += b.N
+		a.paused = !a.spilling && reducesLittle(rows, a.grouped[0].n)
+	}
+	return nil
+}
+
+// reducesLittle reports whether a step before a shuffle should empty its hash table, which is about to
+// outgrow the CPU cache. If keys arrive in random order, so few duplicates imply millions of groups.
+func reducesLittle(rows, groups int) bool { return groups >= 1<<15 && rows-groups < groups/200 }
 
 func (a *aggregate) newGroupings() {
 	a.grouped = nil

@@ -134,7 +134,7 @@ type groupPusher interface {
 }
 
 func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) error {
-	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil && !m.node.StatesOnly {
+	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil {
 		return p.pushGroups(&m.node.Pushdown, emit)
 	}
 	return drain(m.rt, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })

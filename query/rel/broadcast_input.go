@@ -27,7 +27,7 @@ type broadcastInput struct {
 // build sides are computed concurrently.
 func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) {
 	if b.sendsSide(n, j) {
-		from, err := b.leaf(j.Build.(*plan.Leaf))
+		from, err := b.leaf(j.Build.(*plan.Leaf), nil)
 		return &broadcastInput{q: b.q, from: from}, err
 	}
 	build := b.Build

@@ -16,7 +16,10 @@ type distinct struct {
 	types []schema.Type   // input types
 	on    []*eval.Program // DISTINCT ON keys; nil means all columns
 
+	mayRepeat bool // see plan.Distinct
+
 	seen *kernel.RowTable
+	rows int // number of rows that were added to seen
 	held int64
 	ids  []uint32
 	pos  []uint32
@@ -34,13 +37,13 @@ func (b *builder) distinct(n *plan.Distinct) (operator, error) {
 	}
 	types := typesOf(n.Input.Columns())
 	if n.On == nil {
-		return &distinct{rt: b.Runtime(), input: input, types: types}, nil
+		return &distinct{rt: b.Runtime(), input: input, types: types, mayRepeat: n.MayRepeat}, nil
 	}
 	on, err := b.CompileAll(n.On)
 	if err == nil && sortedBy(n.Input, n.On) {
 		return &sortedDistinct{rt: b.Runtime(), input: input, on: on}, nil
 	}
-	return &distinct{rt: b.Runtime(), input: input, types: types, on: on}, err
+	return &distinct{rt: b.Runtime(), input: input, types: types, on: on, mayRepeat: n.MayRepeat}, err
 }
 
 func (d *distinct) Open() error {
@@ -60,7 +63,7 @@ func (d *distinct) release() {
 // drop releases the hash table.
 func (d *distinct) drop() {
 	d.rt.Mem.Release(d.held)
-	d.held, d.seen = 0, nil
+	d.held, d.rows, d.seen = 0, 0, nil
 }
 
 func (d *distinct) Close() {
@@ -125,6 +128,9 @@ func (d *distinct) add(b *column.Batch) error {
 	d.held += grown
 	if err := d.rt.Mem.Reserve(grown); err != nil {
 		return err
+	}
+	if d.rows += b.N; d.mayRepeat && reducesLittle(d.rows, d.seen.Len()) {
+		d.drop()
 	}
 	return d.rt.Check()
 }

@@ -1,8 +1,6 @@
 package rel
 
 import (
-	"slices"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -24,64 +22,27 @@ type Gathering struct {
 // gather runs a distributed subplan on the servers and collects its output.
 type gather struct {
 	remote
-	q      *query
-	node   *plan.Gather
-	leaves map[*plan.Leaf]*leaf
+	q       *query
+	node    *plan.Gather
+	senders senders
 }
 
 func (b *builder) gather(n *plan.Gather) (operator, error) {
-	g := &gather{q: b.q, node: n, leaves: map[*plan.Leaf]*leaf{}}
-	if err := b.collectLeaves(n.Input, g.leaves, map[plan.Node]bool{}); err != nil {
+	g := &gather{q: b.q, node: n}
+	if err := g.senders.collect(b, n.Input); err != nil {
 		return nil, err
 	}
-	for l := range g.leaves {
-		if slices.ContainsFunc(l.Aggs, collectsValues) && b.q.CanSpill() {
+	for l := range g.senders.leaves {
+		if l.Aggregate {
 			return b.withFallback(n, g), nil
 		}
 	}
 	return g, nil
 }
 
-// collectLeaves builds operators for the leaves below n. The leaves run on servers, but their
-// subqueries and build sides run on the broker.
-func (b *builder) collectLeaves(n plan.Node, leaves map[*plan.Leaf]*leaf, seen map[plan.Node]bool) error {
-	if seen[n] { // a stage with several consumers
-		return nil
-	}
-	seen[n] = true
-	for _, p := range plan.Ports(n) {
-		l, ok := p.Input.(*plan.Leaf)
-		if !ok {
-			if err := b.collectLeaves(p.Source(), leaves, seen); err != nil {
-				return err
-			}
-			continue
-		}
-		op, err := b.leaf(l)
-		if err != nil {
-			return err
-		}
-		leaves[l] = op
-	}
-	return nil
-}
-
-// resolve prepares all leaves for sending to servers, by evaluating their subqueries and join build
-// sides. The build sides are computed concurrently.
 func (g *gather) resolve() (*Gathering, error) {
-	for _, l := range g.leaves {
-		if err := l.beginSides(); err != nil {
-			return nil, err
-		}
-	}
-	run := &Gathering{Node: g.node, Leaves: map[*plan.Leaf]*plan.Leaf{}, Done: g.q.env.OnDone}
-	for n, l := range g.leaves {
-		var err error
-		if run.Leaves[n], err = l.resolve(); err != nil {
-			return nil, err
-		}
-	}
-	return run, nil
+	leaves, err := g.senders.resolve()
+	return &Gathering{Node: g.node, Leaves: leaves, Done: g.q.env.OnDone}, err
 }
 
 func (g *gather) Open() error {
@@ -119,9 +80,7 @@ func (g *gather) Next() (*column.Batch, error) {
 
 func (g *gather) Close() {
 	g.remote.close()
-	for _, l := range g.leaves {
-		l.Close()
-	}
+	g.senders.close()
 }
 
 // Source is the receiving end of an exchange.
@@ -138,18 +97,28 @@ type receive struct {
 	from Source
 	// shared is true for a broadcast, whose sender may still read a batch that it has passed on within
 	// the process.
-	shared bool
+	shared    bool
+	finalized *receive // reads plan.Redistribute.FinalPort, or is nil
 }
 
 func (b *builder) receive(n *plan.Redistribute) (operator, error) {
-	if n.Port >= len(b.q.env.Ports) {
-		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", n.Port, len(b.q.env.Ports))
+	if port := max(n.Port, n.FinalPort); port >= len(b.q.env.Ports) {
+		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", port, len(b.q.env.Ports))
 	}
-	return &receive{b.q, b.q.env.Ports[n.Port], n.IsBroadcast()}, nil
+	r := &receive{q: b.q, from: b.q.env.Ports[n.Port], shared: n.IsBroadcast()}
+	if n.FinalPort > 0 {
+		r.finalized = &receive{q: b.q, from: b.q.env.Ports[n.FinalPort]}
+	}
+	return r, nil
 }
 
 func (r *receive) Open() error { return nil }
-func (r *receive) Close()      { r.from.Close() }
+
+func (r *receive) Close() {
+	if r.from.Close(); r.finalized != nil {
+		r.finalized.Close()
+	}
+}
 
 func (r *receive) Next() (*column.Batch, error) {
 	b, err := r.from.Next()
@@ -174,4 +143,14 @@ func (r *receive) Push(emit func(*column.Batch) error) error {
 			return err
 		}
 	}
+}
+
+// pushGroups implements groupPusher. The broker has sent the pushdown to the leaf.
+func (r *receive) pushGroups(_ *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
+	if r.finalized != nil {
+		if err := r.finalized.Push(func(b *column.Batch) error { return emit(b, true) }); err != nil {
+			return err
+		}
+	}
+	return r.Push(func(b *column.Batch) error { return emit(b, false) })
 }

@@ -15,17 +15,28 @@ type leaf struct {
 	q    *query
 	h    *hooks
 	node *plan.Leaf
-	// sides has the build side of each join pushed into the leaf.
-	sides []*broadcastInput
-	codes *plan.KeyCodes
+	// sides has the build side of each join pushed into the leaf, except for those that stages send.
+	sides   []*broadcastInput
+	senders senders
+	codes   *plan.KeyCodes
 }
 
 // RequestCodes implements codeSource.
 func (l *leaf) RequestCodes(codes *plan.KeyCodes) { l.codes = codes }
 
-func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
+// leaf builds the operator for n. exchange is nil unless n sends its rows to a stage.
+func (b *builder) leaf(n *plan.Leaf, exchange *senders) (*leaf, error) {
 	l := &leaf{q: b.q, h: b.hooks(), node: n}
+	if exchange == nil {
+		exchange = &l.senders
+	}
 	for i := range n.Joins {
+		if from, ok := n.Joins[i].Build.(*plan.Redistribute); ok {
+			if err := exchange.collect(b, from.Source()); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		bi, err := b.side(n, &n.Joins[i])
 		if err != nil {
 			return nil, err
@@ -39,7 +50,7 @@ func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
 // build sides attached.
 func (l *leaf) resolve() (*plan.Leaf, error) {
 	node, err := l.h.resolveLeaf(l.node)
-	if err != nil || len(l.sides) == 0 && l.codes == nil {
+	if err != nil || len(node.Joins) == 0 && l.codes == nil {
 		return node, err
 	}
 	if err := l.beginSides(); err != nil {
@@ -47,8 +58,18 @@ func (l *leaf) resolve() (*plan.Leaf, error) {
 	}
 	out := *node
 	out.Joins = slices.Clone(node.Joins)
-	for i, bi := range l.sides {
+	if out.Senders, err = l.senders.resolve(); err != nil {
+		return nil, err
+	}
+	sides := l.sides
+	for i := range out.Joins {
 		j := &out.Joins[i]
+		if from, ok := j.Build.(*plan.Redistribute); ok {
+			j.Build, j.From = nil, from
+			continue
+		}
+		bi := sides[0]
+		sides = sides[1:]
 		if j.Build = nil; bi.from != nil {
 			j.From, err = bi.from.resolve()
 		} else {
@@ -123,6 +144,7 @@ func (l *leaf) Next() (*column.Batch, error) {
 
 func (l *leaf) Close() {
 	l.remote.close()
+	l.senders.close()
 	for _, bi := range l.sides {
 		bi.free()
 	}

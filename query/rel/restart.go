@@ -2,6 +2,7 @@ package rel
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -9,7 +10,8 @@ import (
 )
 
 // ErrTooManyGroups is wrapped by the error of a server that ran out of memory although it could have
-// returned partial aggregates instead of finalizing its groups.
+// returned partial aggregates instead of finalizing its groups. After returning this error, Leaves must
+// not let servers finalize groups again.
 var ErrTooManyGroups = errors.New("the groups do not fit in the memory of a server")
 
 // restartable runs a subplan, and can start over with an equivalent one until it has returned its first
@@ -83,10 +85,18 @@ func (b *builder) withFallback(n plan.Node, op operator) operator {
 	}}
 }
 
-// fallback returns an equivalent of n that needs less memory, or nil.
+// fallback returns an equivalent of n that will need less memory, or nil.
 func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 	w := walker{}
 	if w.node(n, 1); w.volatile { // the subplan must be safe to run twice
+		return nil
+	}
+	if errors.Is(cause, ErrTooManyGroups) {
+		return plan.CopyWithHints(n)
+	}
+	collects := false
+	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) { collects = collects || slices.ContainsFunc(l.Aggs, collectsValues) })
+	if !collects || !b.q.CanSpill() {
 		return nil
 	}
 	switch n := n.(type) {
@@ -95,14 +105,7 @@ func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 		// fall back further.
 		return withoutExchanges(n.Input, map[*plan.CTE]*plan.CTE{})
 	case *plan.MergeAgg:
-		if errors.Is(cause, ErrTooManyGroups) && !n.StatesOnly {
-			merge := *n
-			merge.StatesOnly = true
-			return &merge
-		}
-		if b.q.CanSpill() {
-			return aggregateOnBroker(n)
-		}
+		return aggregateOnBroker(n)
 	}
 	return nil
 }
@@ -111,7 +114,13 @@ func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 func withoutExchanges(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 	switch n := n.(type) {
 	case *plan.Leaf:
-		return n
+		out := plan.CopyWithHints(n).(*plan.Leaf)
+		for i, j := range n.Joins {
+			if from, ok := j.Build.(*plan.Redistribute); ok {
+				out.Joins[i].Build = withoutExchanges(from, ctes)
+			}
+		}
+		return out
 	case *plan.Redistribute:
 		if n.Mode == plan.KeySample {
 			return &plan.Values{Out: n.Out} // all rows are then in one range

@@ -163,7 +163,7 @@ func (b *builder) instrument(n plan.Node, op operator) operator {
 func (b *builder) operator(n plan.Node) (operator, error) {
 	switch n := n.(type) {
 	case *plan.Leaf:
-		l, err := b.leaf(n)
+		l, err := b.leaf(n, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -17,9 +17,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
@@ -131,8 +134,27 @@ func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 		return d.sharedCTEQuery(seed)
 	case 6:
 		return d.unnestQuery(seed)
+	case 2:
+		return d.equiJoinQuery(seed)
 	}
 	return d.Query(seed)
+}
+
+// equiJoinQuery generates a join that can get a runtime filter, heavy keys, or a build side from a stage.
+func (d *Dataset) equiJoinQuery(seed uint64) *Syntax {
+	r := rand.New(rand.NewPCG(seed, 61))
+	input := func() string {
+		return oneOf(r, "ta", "tb", "tc", "td", "c", "c", "(SELECT k, v, s FROM ta UNION ALL SELECT v, k, s FROM tb)",
+			"(SELECT k, max(v) v, min(s) s FROM td GROUP BY k HAVING count(*) < 3)", "(SELECT DISTINCT ON (k) k, v, s FROM tb ORDER BY k, v, s)",
+			"(SELECT k, min(v) v, max(s) s FROM ta WHERE k IN (SELECT v FROM c) GROUP BY k)")
+	}
+	on := oneOf(r, "a.k = b.k", "a.k = b.v", "a.s = b.s", "a.k = b.k AND a.v <> b.v", "a.k = b.k AND a.v = b.v")
+	join := seq(" FROM ", input(), " a ", oneOf(r, "", "", "LEFT", "RIGHT", "FULL"), " JOIN ", input(), " b ON ", on)
+	return seq("WITH c AS MATERIALIZED (SELECT k, v, s FROM tc) ", oneOf(r,
+		seq("SELECT a.k, a.s, b.v", join),
+		seq("SELECT ", oneOf(r, "a.k", "b.k"), ", count(*), sum(b.v)", join, " GROUP BY 1"),
+		seq("SELECT v, count(*) FROM ", input(), " a GROUP BY 1"),
+		seq("SELECT a.k, a.s FROM ", input(), " a WHERE ", oneOf(r, "", "NOT"), " EXISTS (SELECT FROM ", input(), " b WHERE ", on, ")")))
 }
 
 // unnestQuery generates a lateral join with a set-returning function.
@@ -542,7 +564,14 @@ func (s fakeStatistics) Rows() float64 { return s.rows }
 
 func (s fakeStatistics) Column(id uint32) plan.ColumnStatistics {
 	r := rand.New(rand.NewPCG(s.seed, uint64(id)))
-	return plan.ColumnStatistics{Distinct: math.Ceil(math.Pow(s.rows, oneOf(r, 0.2, 0.5, 0.9, 1))), Nulls: oneOf(r, 0, 0, 0.5)}
+	c := plan.ColumnStatistics{Distinct: math.Ceil(math.Pow(s.rows, oneOf(r, 0.2, 0.5, 0.9, 1))), Nulls: oneOf(r, 0, 0, 0.5)}
+	if r.IntN(3) == 0 { // a heavy key
+		hash := make([]uint64, 1)
+		kernel.StableHashRows(hash, column.NewConst(column.IntValue(schema.Int32, r.Int64N(3)), 1))
+		c.Distribution = func() *plan.Distribution { return &plan.Distribution{Hashed: map[uint64]float64{hash[0]: 0.5}} }
+		c.Sample = func(time.Duration) {}
+	}
+	return c
 }
 
 func TestShrink(t *testing.T) {

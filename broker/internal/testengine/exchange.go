@@ -57,7 +57,7 @@ func (r *runner) Exchanging(tables []uint32) int {
 
 // Finished implements leaf.Exchanger. The in-process runner could always finalize its groups
 // without an exchange, but it returns false so that tests exercise exchanges.
-func (r *runner) Finished(*plan.Leaf) bool { return false }
+func (r *runner) Finished(*fn.Context, *plan.Leaf) bool { return false }
 
 // ExplainGather implements leaf.Exchanger.
 func (r *runner) ExplainGather(*plan.Gather) []string {
@@ -183,10 +183,11 @@ func (r *runner) fleet(leaves []*plan.Leaf) (fleet, []*pb.Change) {
 	for i := 0; i < len(leaves); i++ {
 		t := leaves[i].Table
 		for _, j := range leaves[i].Joins {
-			if j.From != nil {
-				leaves = append(leaves, j.From)
+			if from, ok := j.From.(*plan.Leaf); ok {
+				leaves = append(leaves, from)
 			}
 		}
+		leaves = slices.AppendSeq(leaves, maps.Values(leaves[i].Senders))
 		if known[t.ID] {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -133,5 +134,50 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 	}
 	if spill.Used() != 0 {
 		t.Errorf("%d bytes of temporary files are left", spill.Used())
+	}
+}
+
+// These plans decide at run time, by the bounds of the segments or by the rows seen so far, which groups
+// need to be merged.
+func TestAdaptiveAggregationMatchesSingleServer(t *testing.T) {
+	c := New(t)
+	fields := []schema.Field{{ID: 1, Name: "at", Type: schema.TimestampTZ}, {ID: 2, Name: "k", Type: schema.Int32}}
+	parts := make([][][]string, 3)
+	for i := range 90 {
+		at := time.Date(1969, 12, 25, 4*i, 0, 0, 0, time.UTC)
+		parts[i/31] = append(parts[i/31], []string{at.Format(time.RFC3339), fmt.Sprint(i % 5)})
+	}
+	c.PutParts(t, "a", schema.TableConfig{}, fields, parts...)
+	s, err := c.Engine(session.Config{}).Open(session.Options{User: "u", Database: Database})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	// The first server sees more than 32,768 different keys before the first duplicate.
+	const expanded = " FROM a, generate_series(k * 8000, k * 8000 + 7999) g WHERE at < '1969-12-27'"
+	for _, sql := range []string{
+		"SELECT at::date, count(DISTINCT k) FROM a GROUP BY 1 ORDER BY 1",
+		"SELECT date_trunc('day', at), sum(k) FROM a GROUP BY 1 HAVING count(*) = 6 ORDER BY 2, 1 LIMIT 12",
+		"SELECT n, count(*) FROM (SELECT count(*) n" + expanded + " GROUP BY g) x GROUP BY 1 ORDER BY 1",
+		"SELECT count(g) FROM (SELECT DISTINCT g" + expanded + ") x",
+	} {
+		for _, zone := range []string{"UTC", "America/Los_Angeles"} {
+			var want []string
+			for i, exchange := range []string{"off", "auto", "on"} {
+				c.Spread(3, nil)
+				for _, set := range []string{"SET TIME ZONE '" + zone + "'", "SET exchange = " + exchange} {
+					if _, err := run(s, set); err != nil {
+						t.Fatal(err)
+					}
+				}
+				got, err := run(s, sql)
+				if i == 0 {
+					want = got
+				}
+				if err != nil || !slices.Equal(got, want) {
+					t.Errorf("%s, in %s with exchange = %s: got %v, %v, want %v", sql, zone, exchange, got, err, want)
+				}
+			}
+		}
 	}
 }

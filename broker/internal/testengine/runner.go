@@ -55,7 +55,7 @@ func (r *runner) ExportSnapshot(*fn.Context, func(uint32) bool) (*snapshot.Snaps
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
-	if r.spread() && exchangesBuildSides(leaf) {
+	if exchangesBuildSides(leaf) {
 		return r.runSpread(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 	}
 	parts, err := r.splitHybrid(leaf)
@@ -70,7 +70,7 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 
 // RunGroups implements rel.Leaves.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	if r.spread() && (exchangesBuildSides(leaf) || len(leaf.GroupBy) > 0) {
+	if exchangesBuildSides(leaf) || r.spread() && len(leaf.GroupBy) > 0 {
 		return r.runSpread(ctx, leaf, pushdown, emit)
 	}
 	parts, err := r.splitHybrid(leaf)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -29,18 +30,22 @@ const (
 type DistributionBuilder struct {
 	rows    float64
 	counts  map[uint64]float64 // occurrences of each sampled value, keyed by its fingerprint
+	hashed  map[uint64]float64 // the same, keyed by its hash in a shuffle
 	numbers []float64
 }
 
 // Add adds the sampled values in v.
 func (b *DistributionBuilder) Add(v *column.Vector) {
 	if b.counts == nil {
-		b.counts = map[uint64]float64{}
+		b.counts, b.hashed = map[uint64]float64{}, map[uint64]float64{}
 	}
+	hashes := make([]uint64, v.N)
+	kernel.StableHashRows(hashes, v)
 	for i := range v.N {
 		value := v.Value(i)
 		if x, ok := numberOf(value); ok {
 			b.rows++
+			b.hashed[hashes[i]]++
 			b.counts[fingerprint(value)]++
 			if v.Kind() != schema.KindBytes {
 				b.numbers = append(b.numbers, x)
@@ -55,7 +60,7 @@ func (b *DistributionBuilder) Build(s plan.ColumnStatistics) *plan.Distribution 
 	if b.rows < histogramBuckets {
 		return nil
 	}
-	d := &plan.Distribution{Common: map[uint64]float64{}, Bounds: b.histogram(s)}
+	d := &plan.Distribution{Common: map[uint64]float64{}, Hashed: map[uint64]float64{}, Bounds: b.histogram(s)}
 	distinct := max(s.Distinct, float64(len(b.counts)))
 	expected, rest := b.rows/distinct, b.rows
 	for key, n := range b.counts {
@@ -64,8 +69,45 @@ func (b *DistributionBuilder) Build(s plan.ColumnStatistics) *plan.Distribution 
 			rest -= n
 		}
 	}
+	for hash, n := range b.hashed {
+		if n >= minCommonCount {
+			d.Hashed[hash] = n / b.rows
+		}
+	}
 	d.Rest = max(rest, 1) / b.rows / max(distinct-float64(len(d.Common)), 1)
 	return d
+}
+
+// HeavyKeys returns the sorted shuffle hashes of the values, including NULL, that key has in at least the
+// given fraction of the rows of l's table. key is an expression over the output of l. If its column has no
+// sample yet, HeavyKeys requests one for later queries.
+func (e *Estimator) HeavyKeys(l *plan.Leaf, key plan.Expr, share float64) (hashes []uint64) {
+	col := l.ColumnOf(key)
+	if col == nil || e.stats == nil {
+		return nil
+	}
+	table := e.stats(l.Table.ID)
+	if table == nil {
+		return nil
+	}
+	s := table.Column(col.ID)
+	if s.Nulls >= share {
+		hashes = make([]uint64, 1)
+		kernel.StableHashRows(hashes, column.NewConst(column.NullValue(key.Type()), 1))
+	}
+	if s.Distribution == nil {
+		return hashes
+	}
+	s.Sample(0)
+	if d := s.Distribution(); d != nil {
+		for hash, frequency := range d.Hashed {
+			if frequency*(1-s.Nulls) >= share {
+				hashes = append(hashes, hash)
+			}
+		}
+	}
+	slices.Sort(hashes)
+	return hashes
 }
 
 // histogram returns the bucket bounds, or nil if the values are about uniform.

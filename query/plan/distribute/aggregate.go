@@ -11,6 +11,9 @@ import (
 // aggregate places an aggregation in one phase, which needs all rows of a group on one server, or in two.
 func (d *distributor) aggregate(n *plan.Aggregate) []*placement {
 	in := d.onServers(n.Input)
+	if len(in) == 0 && !slices.ContainsFunc(n.Aggs, dependsOnOrder) {
+		in = d.unordered(n.Input)
+	}
 	switch {
 	case len(in) == 0:
 		return nil
@@ -22,9 +25,10 @@ func (d *distributor) aggregate(n *plan.Aggregate) []*placement {
 		return d.placeEach(n, d.rows(n), complete)
 	}
 	partial := d.partial(n.Input, in[0], n.GroupBy, n.Aggs, n.Out)
-	if partial.valuesCost == 0 && 2*d.rows(n) < in[0].rows {
+	if partial.valuesCost == 0 && d.servers > 1 {
 		// Do not shuffle rows that can be aggregated first. The number of groups is often overestimated, and
-		// a few large groups would overload their servers.
+		// a few large groups would overload their servers. If there are hardly any duplicates, the partial
+		// step finds out, and keeps its hash table small.
 		complete = slices.DeleteFunc(complete, func(p *placement) bool { return !slices.Contains(in, p) })
 	}
 	out := d.placeEach(n, d.rows(n), complete)
@@ -45,6 +49,7 @@ func (d *distributor) partial(input plan.Node, p *placement, keys []plan.Expr, a
 	a := &plan.Aggregate{Input: input, GroupBy: keys, Aggs: aggs, Partial: true, Out: slices.Concat(cols[:len(keys)], plan.StateColumns(aggs))}
 	out := d.place(a, d.rows(a), p)
 	if p.keyPositions(keys) == nil {
+		out.node.(*plan.Aggregate).MayRepeat = true // a later step merges the groups of all servers
 		d.estimatePartial(out, d.est.Cardinality(input), keys, aggs)
 	}
 	return out
@@ -52,9 +57,12 @@ func (d *distributor) partial(input plan.Node, p *placement, keys []plan.Expr, a
 
 func (d *distributor) mergeAgg(n *plan.MergeAgg) []*placement {
 	in := d.onServers(n.Input)
+	if len(in) > 0 && in[0].finished && n.GroupingSets == nil {
+		return d.mergeFinished(n, *in[0])
+	}
 	out := d.mergeOnServers(n, d.rows(n), in)
-	l, isLeaf := n.Input.(*plan.Leaf)
-	if !isLeaf || len(in) == 0 {
+	l, ok := n.Input.(*plan.Leaf)
+	if !ok || len(in) == 0 {
 		return out
 	}
 	if s := d.splitDistinct(n, in[0], l.GroupBy, l.Aggs); s != nil {
@@ -87,20 +95,40 @@ func (d *distributor) mergeOnServers(m *plan.MergeAgg, rows float64, partial []*
 		a := &plan.Aggregate{GroupBy: refs[:m.Groups], Aggs: aggs, GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
 		return d.placeEach(a, rows, in)
 	}
-	all := *m
-	all.Pushdown = plan.AllGroups()
-	return d.placeEach(&all, rows, in)
+	return d.placeEach(m, rows, in)
 }
 
-// finishedCost returns the cost of m if the servers finalize the groups of its leaf, and send only those
-// that pass its pushdown.
-func (d *distributor) finishedCost(m *plan.MergeAgg) float64 {
-	result := placement{node: m, rows: d.rows(&plan.Filter{Input: m, Cond: m.Pushdown.Having})}
+// finishedRows returns the number of groups that servers send if they finalize them and apply m.Pushdown.
+func (d *distributor) finishedRows(m *plan.MergeAgg) float64 {
+	rows := d.rows(&plan.Filter{Input: m, Cond: m.Pushdown.Having})
 	if m.Pushdown.Limit >= 0 {
-		result.rows = min(result.rows, float64(m.Pushdown.Limit)*d.servers)
+		rows = min(rows, float64(m.Pushdown.Limit)*d.servers)
 	}
-	leaf := d.placements(m.Input)[0]
-	return leaf.cost + (result.transferCost()-leaf.transferCost())*(1+1/d.servers)
+	return rows
+}
+
+// finishedCost returns the cost of m on the broker if the servers finalize most groups of its leaf.
+func (d *distributor) finishedCost(m *plan.MergeAgg) float64 {
+	result, leaf := placement{node: m, rows: d.finishedRows(m)}, d.placements(m.Input)[0]
+	return leaf.cost + (result.transferCost()-leaf.transferCost())*(1+1/d.servers) + d.spanningCost(leaf)
+}
+
+// spanningShare is the assumed fraction of the collected values whose groups span servers, and must be merged.
+const spanningShare = 0.1
+
+func (d *distributor) spanningCost(leaf *placement) float64 {
+	return leaf.valuesCost * spanningShare * (1 - 1/d.servers)
+}
+
+// mergeFinished places m in a stage if the servers finalize most groups of its leaf. These pass through m.
+func (d *distributor) mergeFinished(m *plan.MergeAgg, leaf placement) (out []*placement) {
+	leaf.rows = d.finishedRows(m)
+	for _, in := range d.partitioned([]*placement{&leaf}, plan.ColumnRefs(leaf.node)[:m.Groups]) {
+		p := d.place(m, leaf.rows, in)
+		p.cost = in.cost + d.spanningCost(in)*in.share
+		out = append(out, p)
+	}
+	return out
 }
 
 // merging returns calls that merge the partial states of aggs, which are at the start of states.
@@ -147,18 +175,39 @@ func (d *distributor) distinct(n *plan.Distinct) (out []*placement) {
 		keys = plan.ColumnRefs(n)
 	}
 	rows := costmodel.GroupCount(d.est.Cardinality(n.Input), keys)
-	if sort, ok := n.Input.(*plan.Sort); ok && n.On != nil && sort.Limit < 0 && d.serverSafe(sort) {
-		// Each server finds the first rows of its keys, and the broker restores their order.
-		for _, p := range d.placeEach(sort, d.rows(sort), d.partitioned(d.onServers(sort.Input), keys)) {
-			out = append(out, d.place(sort, rows, d.gather(d.place(n, rows, p))))
-		}
-		return out
+	for _, p := range d.unordered(n) {
+		out = append(out, d.place(n.Input, rows, d.gather(p))) // the broker restores the order
 	}
 	in := d.onServers(n.Input)
 	if len(in) == 0 {
-		return nil
+		return out
 	}
 	partial := d.place(n, d.partialGroups(in[0].rows, rows), in[0])
+	if in[0].keyPositions(keys) == nil {
+		partial.node.(*plan.Distinct).MayRepeat = true
+	}
 	out = d.placeEach(n, rows, slices.Concat(d.partitioned(in, keys), d.partitioned([]*placement{partial}, keys)))
 	return append(out, d.place(n, rows, d.gather(partial)))
+}
+
+// dependsOnOrder reports whether a query may rely on a sorted subquery for the result of c.
+func dependsOnOrder(c plan.AggCall) bool {
+	return !slices.Contains([]string{"count", "sum", "avg", "min", "max"}, c.Spec.Name)
+}
+
+// unordered returns the placements on the servers of a DISTINCT ON with ORDER BY, possibly below filters
+// and projections. Each server finds the first rows of its keys, so their overall order is lost.
+func (d *distributor) unordered(n plan.Node) []*placement {
+	if !d.serverSafe(n) || len(n.Columns()) == 0 {
+		return nil
+	}
+	switch n := n.(type) {
+	case *plan.Filter, *plan.Project:
+		return d.placeEach(n, d.rows(n), slices.DeleteFunc(d.unordered(n.Inputs()[0]), func(p *placement) bool { return p.depth >= maxDepth }))
+	case *plan.Distinct:
+		if sort, ok := n.Input.(*plan.Sort); ok && n.On != nil && sort.Limit < 0 && d.serverSafe(sort) {
+			return d.placeEach(n, d.rows(n), d.placeEach(sort, d.rows(sort), d.partitioned(d.onServers(sort.Input), n.On)))
+		}
+	}
+	return nil
 }

@@ -9,7 +9,7 @@ type assembler struct {
 	// The copies of CTEs and subqueries, which remain shared.
 	ctes       map[*plan.CTE]*plan.CTE
 	subqueries map[*plan.Subquery]*plan.Subquery
-	gathers    int
+	exchanges  int
 }
 
 func (a *assembler) node(n plan.Node) plan.Node {
@@ -23,10 +23,10 @@ func (a *assembler) node(n plan.Node) plan.Node {
 	case *plan.CTEScan:
 		out.CTE = a.cte(out.CTE)
 	case *plan.Gather:
-		a.gathers++
 		numberPorts(out.Input)
 	case *plan.Redistribute:
-		if _, isLeaf := out.Input.(*plan.Leaf); !isLeaf {
+		a.exchanges++
+		if !isLeaf(out.Input) {
 			numberPorts(out.Source())
 		}
 	}
@@ -34,9 +34,23 @@ func (a *assembler) node(n plan.Node) plan.Node {
 }
 
 func numberPorts(stage plan.Node) {
-	for i, r := range plan.Ports(stage) {
+	ports := plan.Ports(stage)
+	for i, r := range ports {
 		r.Port = i
 	}
+	next := len(ports)
+	for _, n := range plan.Operators(stage) {
+		if m, ok := n.(*plan.MergeAgg); ok {
+			if r, ok := m.Input.(*plan.Redistribute); ok && isLeaf(r.Input) {
+				r.FinalPort, next = next, next+1
+			}
+		}
+	}
+}
+
+func isLeaf(n plan.Node) bool {
+	_, ok := n.(*plan.Leaf)
+	return ok
 }
 
 func (a *assembler) cte(c *plan.CTE) *plan.CTE {

@@ -1,6 +1,10 @@
 package distribute
 
-import "github.com/alluviumdb/alluvium/query/plan"
+import (
+	"cmp"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
 
 // sharedCTE is the state of the search for one CTE of the statement.
 //
@@ -96,7 +100,7 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 		case *plan.Gather:
 			g = &plan.Gather{Input: n.Input} // each occurrence of a shared subquery may run separately
 		case *plan.Leaf:
-			g = nil // the broker runs its build sides
+			g = cmp.Or(g, &plan.Gather{Input: n}) // the stages that send its build sides form one exchange
 		case *plan.CTEScan:
 			f(n.CTE.Identity(), g)
 			if r := (run{n.CTE, g}); !seen[r] {
@@ -106,7 +110,11 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 		}
 		eachSubquery(n, func(q *plan.Subquery) { visit(q.Plan, nil) })
 		for _, in := range n.Inputs() {
-			visit(in, g)
+			if _, isStage := in.(*plan.Redistribute); isLeaf(n) && !isStage {
+				visit(in, nil) // the broker runs this build side
+			} else {
+				visit(in, g)
+			}
 		}
 	}
 	visit(root, nil)

@@ -16,7 +16,7 @@ import (
 type Options struct {
 	Statistics plan.StatisticsOf
 	Dialect    fn.Dialect
-	// Servers is the number of servers that have the plan's tables. Fewer than 2 count as 2.
+	// Servers is the number of servers that have the plan's tables.
 	Servers int
 	// Always moves as much work as possible to the servers, however little there is.
 	Always bool
@@ -44,8 +44,8 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 		return false, nil
 	}
 	d := newDistributor(Options{Statistics: opt.Statistics, Dialect: opt.Dialect, Servers: assumedServers})
-	_, gathers := d.plan(root)
-	return gathers > 0, d.est.Sizes
+	_, exchanges := d.plan(root)
+	return exchanges > 0, d.est.Sizes
 }
 
 // hasWorkToMove is a cheap test that spares simple plans the search.
@@ -84,14 +84,17 @@ type distributor struct {
 }
 
 func newDistributor(opt Options) *distributor {
-	return &distributor{opt: opt, servers: float64(max(opt.Servers, 2)), est: costmodel.NewEstimator(opt.Statistics, nil)}
+	if opt.Always { // let a single server run the plans of a cluster
+		opt.Servers = max(opt.Servers, 2)
+	}
+	return &distributor{opt: opt, servers: float64(max(opt.Servers, 1)), est: costmodel.NewEstimator(opt.Statistics, nil)}
 }
 
 func (d *distributor) rows(n plan.Node) float64 { return d.est.Cardinality(n).Rows }
 
-// plan returns the cheapest plan that delivers the rows of root to the broker, and its number of Gather
-// nodes. The search places each scan of a CTE on its own, so it is repeated if the scans disagree.
-func (d *distributor) plan(root plan.Node) (_ plan.Node, gathers int) {
+// plan returns the cheapest plan that delivers the rows of root to the broker, and its number of
+// exchanges. The search places each scan of a CTE on its own, so it is repeated if the scans disagree.
+func (d *distributor) plan(root plan.Node) (_ plan.Node, exchanges int) {
 	d.ctes = findCTEs(root)
 	for search := 1; ; search++ {
 		d.memo = map[plan.Node][]*placement{}
@@ -99,7 +102,7 @@ func (d *distributor) plan(root plan.Node) (_ plan.Node, gathers int) {
 		out := a.node(d.placements(root)[0].node)
 		repeated := d.repeatedCTEs(out)
 		if len(repeated) == 0 {
-			return out, a.gathers
+			return out, a.exchanges
 		}
 		for id, c := range d.ctes {
 			// The third search is the last, because it leaves all CTEs to the broker.
@@ -232,11 +235,8 @@ func (d *distributor) leaf(l *plan.Leaf) []*placement {
 	out := plan.CopyWithHints(l).(*plan.Leaf)
 	p := &placement{node: out, share: 1 / d.servers, open: true, rows: d.rows(l)}
 	for i := range l.Joins {
-		build := d.placements(l.Joins[i].Build)[0]
-		out.Joins[i].Build = build.node
-		if p.cost += build.cost + build.buildCost(); !plan.IsPlainScan(build.node) {
-			p.cost += build.transferCost() * (d.servers + 1) // the broker sends the rows to each server
-		}
+		build := d.buildSide(l, l.Joins[i].Build)
+		out.Joins[i].Build, p.cost = build.node, p.cost+build.cost
 	}
 	if top := l.First; top != nil {
 		p.rows = min(p.rows, d.partialGroups(p.rows, costmodel.GroupCount(d.est.AfterJoins(l), top.PartitionBy))*float64(top.Rows))

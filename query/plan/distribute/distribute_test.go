@@ -120,6 +120,26 @@ func TestDistributeByCost(t *testing.T) {
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
 }
 
+func TestDistributedJoins(t *testing.T) {
+	f := func(text string, parts ...string) {
+		t.Helper()
+		explained := plantest.ExplainText(plantest.Distributed(t, text, false))
+		rest := explained
+		for _, part := range parts {
+			var found bool
+			if _, rest, found = strings.Cut(rest, part); !found {
+				t.Fatalf("%s: the plan lacks %q:\n%s", text, part, explained)
+			}
+		}
+	}
+	// A stage sends its groups to the leaf that probes them.
+	f("select count(*) from lineitem join (select ps_partkey k, avg(ps_availqty) q from partsupp group by 1) s on l_partkey = k and l_quantity < q",
+		"on lineitem", "Broadcast", "Merge Aggregate")
+	// The orders are too wide to broadcast, but their keys filter the line items before the shuffle.
+	f("select max(l_comment || o_comment || o_clerk || o_orderpriority || o_orderstatus) from lineitem join orders on l_orderkey = o_orderkey where o_orderstatus = 'F'",
+		"Hash Join", "Redistribute", "on lineitem", "Semi Join", "Broadcast")
+}
+
 // Merging sets of a few distinct strings is cheaper than shuffling each pair of a group and a string.
 func TestDistinctCountOfFewStringsIsNotSplit(t *testing.T) {
 	for arg, split := range map[string]bool{"l_suppkey::text": false, "l_comment": true} {

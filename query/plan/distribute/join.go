@@ -27,20 +27,18 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 	}
 	// NOT IN needs all right rows everywhere, because one NULL key rejects every left row.
 	if len(n.LeftKeys) > 0 && !n.NullAware {
-		if d.coPartition(left, right, n.LeftKeys, n.RightKeys, add); d.opt.Always {
+		if d.shuffleJoin(n, left, right, add); d.opt.Always {
 			return out
 		}
 	}
-	// No server knows whether a broadcast row has a match elsewhere, or a nearer one. So the result must
-	// not depend on that.
-	if n.Kind != plan.JoinRight && n.Kind != plan.JoinFull && len(left) > 0 {
+	if canCopyRight(n) && len(left) > 0 {
 		if r := d.broadcast(n.Right); r != nil {
 			for _, l := range left {
 				add(l, r)
 			}
 		}
 	}
-	if (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross || n.Kind == plan.JoinRight) && n.Asof == nil && len(right) > 0 {
+	if canCopyLeft(n) && len(right) > 0 {
 		if l := d.broadcast(n.Left); l != nil {
 			for _, r := range right {
 				add(l, r)
@@ -48,6 +46,67 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 		}
 	}
 	return out
+}
+
+// canCopyRight reports whether several servers may get the same right row. No server knows whether that
+// row has a match elsewhere, or a nearer one, so the result must not depend on that.
+func canCopyRight(n *plan.Join) bool { return n.Kind != plan.JoinRight && n.Kind != plan.JoinFull }
+
+func canCopyLeft(n *plan.Join) bool {
+	return (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross || n.Kind == plan.JoinRight) && n.Asof == nil
+}
+
+// shuffleJoin calls add with each way to partition the inputs of n by its keys.
+func (d *distributor) shuffleJoin(n *plan.Join, left, right []*placement, add func(l, r *placement)) {
+	if len(left) == 0 || len(right) == 0 {
+		return
+	}
+	partition := func(left, right []*placement) {
+		switch l, r := left[0], right[0]; {
+		case l.rows >= r.rows && canCopyRight(n) && d.splitHeavyKeys(l, r, n.LeftKeys, n.RightKeys, add):
+		case l.rows < r.rows && canCopyLeft(n) && d.splitHeavyKeys(r, l, n.RightKeys, n.LeftKeys, func(r, l *placement) { add(l, r) }):
+		default:
+			d.coPartition(left, right, n.LeftKeys, n.RightKeys, add)
+		}
+	}
+	partition(left, right)
+	// An input whose rows can be copied is one whose unmatched rows do not matter.
+	if canCopyLeft(n) || n.Kind == plan.JoinSemi {
+		if l, r := d.filterByKeys(left[0], right[0], n.LeftKeys, n.RightKeys); l != nil {
+			partition([]*placement{l}, []*placement{r})
+		}
+	}
+	if canCopyRight(n) {
+		if r, l := d.filterByKeys(right[0], left[0], n.RightKeys, n.LeftKeys); r != nil {
+			partition([]*placement{l}, []*placement{r})
+		}
+	}
+}
+
+// heavyKeyShare is the fraction of a server's fair share of the rows from which a key counts as heavy.
+const heavyKeyShare = 0.25
+
+// splitHeavyKeys reports whether the large input of a join has heavy keys. If so, it calls add with shuffles
+// that spread them, after which the rows are not partitioned by anything.
+func (d *distributor) splitHeavyKeys(large, small *placement, largeKeys, smallKeys []plan.Expr, add func(large, small *placement)) bool {
+	l, ok := large.node.(*plan.Leaf)
+	if !ok || len(largeKeys) > 1 || d.servers < 2 || d.isSmall(large) {
+		return false
+	}
+	hashes := d.est.HeavyKeys(l, largeKeys[0], heavyKeyShare/d.servers)
+	if hashes == nil {
+		return false
+	}
+	shuffle := func(p *placement, keys []plan.Expr, copies bool) *placement {
+		out := d.shuffle(p, keys)
+		for _, port := range plan.Ports(out.node) {
+			port.Heavy = &plan.HeavyKeys{Hashes: hashes, Copy: copies}
+		}
+		out.by, out.share = nil, 1/d.servers
+		return out
+	}
+	add(shuffle(large, largeKeys, false), shuffle(small, smallKeys, true))
+	return true
 }
 
 // lateralJoin expands each row on the server that has it, if the right side is a function such as unnest.

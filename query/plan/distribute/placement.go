@@ -165,7 +165,9 @@ func (d *distributor) partitioned(inputs []*placement, keys []plan.Expr) (out []
 func (d *distributor) shuffle(p *placement, keys []plan.Expr) *placement {
 	out := d.exchange(p, plan.Shuffle, keys)
 	out.by, out.share = [][]plan.Expr{keys}, d.busiestShare(costmodel.GroupCount(d.est.Cardinality(p.node), keys))
-	out.cost += p.shuffleCost(out.share)
+	if d.servers > 1 { // a single server passes its batches on
+		out.cost += p.shuffleCost(out.share)
+	}
 	return out
 }
 
@@ -186,7 +188,7 @@ func (d *distributor) broadcast(n plan.Node) *placement {
 func (d *distributor) replicate(p *placement) *placement {
 	out := d.exchange(p, plan.Broadcast, nil)
 	out.replicated = true
-	out.cost += out.transferCost()*(d.servers*out.share+1) + out.buildCost()
+	out.cost += out.transferCost()*((d.servers-1)*out.share+1-1/d.servers) + out.buildCost()
 	return out
 }
 
@@ -210,8 +212,7 @@ func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan
 			union.Left, union.Right = connect(union.Left), connect(union.Right)
 			return &union
 		}
-		_, isLeaf := n.(*plan.Leaf)
-		if _, isCTE := n.(*plan.CTEScan); !isLeaf && !isCTE && mode == plan.Local {
+		if _, isCTE := n.(*plan.CTEScan); !isLeaf(n) && !isCTE && mode == plan.Local {
 			return n
 		}
 		if !d.opt.Always {

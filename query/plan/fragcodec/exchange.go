@@ -33,6 +33,13 @@ func (enc *encoder) send(s *plan.Send) {
 		enc.string(r.Stage)
 	}
 	enc.split(s.Split)
+	if enc.bool(s.Heavy != nil); s.Heavy != nil {
+		enc.bool(s.Heavy.Copy)
+		enc.uvarint(uint64(len(s.Heavy.Hashes)))
+		for _, h := range s.Heavy.Hashes {
+			enc.uvarint(h)
+		}
+	}
 	enc.uvarint(uint64(len(s.Filters)))
 	for _, n := range s.Filters {
 		enc.rangeFilter(n)
@@ -45,8 +52,8 @@ func (d *decoder) exchange(f *plan.Fragment) {
 		for range d.length(1) {
 			s.Senders = append(s.Senders, int(d.uint32()))
 		}
-		if f.Stage = s; d.err == nil && len(plan.Ports(s.Root)) != len(s.Senders) {
-			d.fail("input count %d does not match sender count %d", len(plan.Ports(s.Root)), len(s.Senders))
+		if f.Stage = s; d.err == nil && len(plan.Ports(s.Root)) > len(s.Senders) {
+			d.fail("input count %d exceeds sender count %d", len(plan.Ports(s.Root)), len(s.Senders))
 		}
 	}
 	if d.err == nil && (f.Leaf == nil) == (f.Stage == nil) {
@@ -72,6 +79,12 @@ func (d *decoder) send(from plan.Node) *plan.Send {
 		d.fail("the fragment's output has no receivers")
 	}
 	s.Split = d.split(s)
+	if d.bool() {
+		s.Heavy = &plan.HeavyKeys{Copy: d.bool()}
+		for range d.length(1) {
+			s.Heavy.Hashes = append(s.Heavy.Hashes, d.uvarint())
+		}
+	}
 	sent := from.Columns()
 	if len(s.SampleKeys) > 0 {
 		sent = plan.KeySampleColumns()

@@ -39,7 +39,9 @@ func (enc *encoder) node(n plan.Node) {
 	switch n := n.(type) {
 	case *plan.Redistribute:
 		enc.tag(n.IsBroadcast(), tagBroadcast, tagRedistribute)
-		enc.uvarint(uint64(n.Port))
+		if enc.uvarint(uint64(n.Port)); !n.IsBroadcast() {
+			enc.uvarint(uint64(n.FinalPort))
+		}
 		enc.columns(n.Out)
 	case *plan.MergeAgg:
 		enc.byte(tagMergeAgg)
@@ -66,6 +68,7 @@ func (enc *encoder) node(n plan.Node) {
 		if enc.node(n.Input); n.On != nil {
 			enc.exprs(n.On)
 		}
+		enc.bool(n.MayRepeat)
 	case *plan.SetOp:
 		enc.byte(tagSetOp)
 		enc.node(n.Left)
@@ -126,6 +129,7 @@ func (enc *encoder) aggregate(n *plan.Aggregate) {
 	enc.node(n.Input)
 	enc.exprs(n.GroupBy)
 	enc.aggs(calls)
+	enc.bool(n.MayRepeat)
 	if enc.bool(n.Partial); !regroups {
 		return
 	}
@@ -189,7 +193,7 @@ func (d *decoder) node() plan.Node {
 	}
 	switch tag := d.byte(); tag {
 	case tagRedistribute:
-		return &plan.Redistribute{Port: int(d.uint32()), Out: d.columns()}
+		return &plan.Redistribute{Port: int(d.uint32()), FinalPort: int(d.uint32()), Out: d.columns()}
 	case tagBroadcast:
 		return &plan.Redistribute{Mode: plan.Broadcast, Port: int(d.uint32()), Out: d.columns()}
 	case tagMergeAgg:
@@ -208,9 +212,9 @@ func (d *decoder) node() plan.Node {
 	case tagSort:
 		return &plan.Sort{Input: d.input(), Keys: d.keys(), Limit: d.varint()}
 	case tagDistinct:
-		return &plan.Distinct{Input: d.input()}
+		return &plan.Distinct{Input: d.input(), MayRepeat: d.bool()}
 	case tagDistinctOn:
-		return &plan.Distinct{Input: d.input(), On: d.exprs()}
+		return &plan.Distinct{Input: d.input(), On: d.exprs(), MayRepeat: d.bool()}
 	case tagSetOp:
 		return d.setOp()
 	case tagValues:
@@ -316,7 +320,7 @@ func results(aggs []plan.AggCall) []plan.OutCol {
 }
 
 func (d *decoder) aggregate(regroups bool) plan.Node {
-	a := &plan.Aggregate{Input: d.input(), GroupBy: d.exprs(), Aggs: d.aggs(), Partial: d.bool()}
+	a := &plan.Aggregate{Input: d.input(), GroupBy: d.exprs(), Aggs: d.aggs(), MayRepeat: d.bool(), Partial: d.bool()}
 	if regroups {
 		d.regrouping(a)
 	}

@@ -286,6 +286,11 @@ func detailLines(n plan.Node) []string {
 		if n.Mode == plan.Shuffle {
 			d.list("Hash Key", n.Keys)
 		}
+		if h := n.Heavy; h != nil && h.Copy {
+			d.add("Heavy Keys: %d, copied to every server", len(h.Hashes))
+		} else if h != nil {
+			d.add("Heavy Keys: %d, spread over the servers", len(h.Hashes))
+		}
 	case *plan.RangePartition:
 		d.add("Sort Key: %s", plan.KeysString(n.Keys))
 	case *plan.VirtualScan:

@@ -11,6 +11,7 @@ type buffer struct {
 	rt    *queryRuntime
 	Batch *column.Batch
 	Held  int64
+	room  int // number of rows for which the last doubling made room
 }
 
 // newBuffer returns an empty buffer whose memory is charged to rt.
@@ -27,6 +28,13 @@ func (b *buffer) Add(src *column.Batch) error {
 	}
 	if err := b.rt.Mem.Check(b.Growth(src)); err != nil {
 		return err
+	}
+	// Vectors grow by a quarter, which copies each row about five times. Double them while memory is plentiful.
+	if rows := b.Batch.N; rows >= tailRows && rows+src.N > b.room && !b.rt.Mem.UnderPressure(8*b.Held) {
+		for _, v := range b.Batch.Cols {
+			v.Grow(rows, len(v.Data))
+		}
+		b.room = 2 * rows
 	}
 	for i, v := range src.Cols {
 		kernel.Concat(b.Batch.Cols[i], v)
@@ -47,7 +55,7 @@ func (b *buffer) Growth(src *column.Batch) int64 {
 // Drop empties the buffer and allocates new vectors, so references to the old rows stay valid.
 func (b *buffer) Drop() {
 	b.rt.Mem.Release(b.Held)
-	b.Held = 0
+	b.Held, b.room = 0, 0
 	b.Batch = b.rt.newState(vectorTypes(b.Batch.Cols))
 }
 

@@ -82,6 +82,9 @@ func (b *DistributionBuilder) Build(s plan.ColumnStatistics) *plan.Distribution 
 // given fraction of the rows of l's table. key is an expression over the output of l. If its column has no
 // sample yet, HeavyKeys requests one for later queries.
 func (e *Estimator) HeavyKeys(l *plan.Leaf, key plan.Expr, share float64) (hashes []uint64) {
+	if c, ok := key.(*plan.Cast); ok && c.Typ.IsInteger() && c.Arg.Type().IsInteger() {
+		key = c.Arg // integers of all widths have the same hash
+	}
 	col := l.ColumnOf(key)
 	if col == nil || e.stats == nil {
 		return nil

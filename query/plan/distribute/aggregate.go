@@ -109,8 +109,9 @@ func (d *distributor) finishedRows(m *plan.MergeAgg) float64 {
 
 // finishedCost returns the cost of m on the broker if the servers finalize most groups of its leaf.
 func (d *distributor) finishedCost(m *plan.MergeAgg) float64 {
-	result, leaf := placement{node: m, rows: d.finishedRows(m)}, d.placements(m.Input)[0]
-	return leaf.cost + (result.transferCost()-leaf.transferCost())*(1+1/d.servers) + d.spanningCost(leaf)
+	result, leaf := placement{node: m, rows: d.finishedRows(m), share: 1 / d.servers}, *d.placements(m.Input)[0]
+	leaf.share = result.share
+	return leaf.cost - leaf.gatherCost() + result.gatherCost() + d.spanningCost(&leaf)
 }
 
 // spanningShare is the assumed fraction of the collected values whose groups span servers, and must be merged.

@@ -18,6 +18,7 @@ const (
 
 	byteCost      = 1   // encoding and sending a byte, or receiving and decoding it
 	partitionCost = 30  // choosing a row's receiver and copying the row
+	gatherCost    = 30  // buffering a row on the broker, and taking its fingerprint for a retry
 	exprCost      = 4   // evaluating an expression or updating an aggregate
 	callCost      = 50  // running the right side of a lateral join for one row
 	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
@@ -168,6 +169,9 @@ func (d *distributor) busiestShare(keys float64) float64 {
 
 // transferCost returns the cost of sending all rows of p, which is also the cost of receiving them.
 func (p *placement) transferCost() float64 { return p.rows * rowWidth(p.node.Columns()) * byteCost }
+
+// gatherCost returns the cost of bringing all rows of p to the broker.
+func (p *placement) gatherCost() float64 { return p.transferCost()*(1+p.share) + p.rows*gatherCost }
 
 // shuffleCost returns the cost of partitioning the rows of p, if the busiest receiver gets the given share.
 func (p *placement) shuffleCost(share float64) float64 {

@@ -249,6 +249,9 @@ func (d *distributor) leaf(l *plan.Leaf) []*placement {
 		if p.finished = large && !d.opt.Always && d.opt.Finished != nil && d.opt.Finished(l); p.finished {
 			p.rows, p.cost = d.rows(l), before
 		}
+		if len(l.Joins) > 0 { // if the joins move to a stage, that stage pays for the groups too
+			p.cost += p.rows * lookupCost(0, p.rows) * (p.share + sharedCPUWeight)
+		}
 	}
 	if len(l.Out) == 0 || !l.Aggregate && !plan.IsPlainScan(l) || plan.IsCorrelated(l) {
 		return []*placement{d.gather(p)}

@@ -195,10 +195,17 @@ func (d *distributor) replicate(p *placement) *placement {
 // maxConstantRows limits the VALUES lists that are sent to every server as part of a stage.
 const maxConstantRows = 1000
 
-// isConstant reports whether n is a short VALUES list that servers can compute.
+// isConstant reports whether each server can compute n by itself, because its source is a short VALUES
+// list or a function such as generate_series.
 func (d *distributor) isConstant(n plan.Node) bool {
-	v, ok := n.(*plan.Values)
-	return ok && len(v.Rows) <= maxConstantRows && len(v.Out) > 0 && d.serverSafe(v)
+	switch n := n.(type) {
+	case *plan.Values:
+		return len(n.Rows) <= maxConstantRows && len(n.Out) > 0 && d.serverSafe(n)
+	case *plan.Project:
+		_, nested := n.Input.(*plan.Project)
+		return !nested && len(n.Out) > 0 && d.serverSafe(n) && d.isConstant(n.Input)
+	}
+	return d.isFunctionOfRow(n) && !plan.IsCorrelated(n)
 }
 
 // exchange sends the rows of p to a new stage, and charges the fixed cost of that. Each branch of a
@@ -226,7 +233,7 @@ func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan
 
 // gather brings the rows of a leaf or a stage to the broker.
 func (d *distributor) gather(p *placement) *placement {
-	out := &placement{node: p.node, finished: p.finished, rows: p.rows, valuesCost: p.valuesCost, cost: p.cost + p.transferCost()*(1+p.share)}
+	out := &placement{node: p.node, finished: p.finished, rows: p.rows, valuesCost: p.valuesCost, cost: p.cost + p.gatherCost()}
 	if !p.open {
 		out.node = &plan.Gather{Input: p.node}
 	}

@@ -75,6 +75,9 @@ func TestRollupOnExpressions(t *testing.T) {
 		run(t, f.admin, "RESET star_tree")
 		f.want(f.admin, "SELECT * FROM kinds ORDER BY 1, 2", scanned)
 	}
+	if text := answer(f.admin, "SHOW CREATE TABLE calls"); !strings.HasPrefix(text, "CREATE") || strings.Contains(text, "config") {
+		t.Errorf("the table's definition includes that of the view: %s", text)
+	}
 	run(t, f.admin, "ALTER TABLE calls RENAME doc TO body", "ALTER TABLE calls RENAME units TO n", "DROP MATERIALIZED VIEW kinds")
 	if _, config := callAs(t, f.node, "controller-addr", "admin", "GET /tables/calls", ""); strings.Contains(config, "time_bucket") {
 		t.Errorf("the star-tree outlives its view: %s", config)
@@ -173,4 +176,56 @@ func TestScheduledRefresh(t *testing.T) {
 	f.want(login(t, f.node, "ann"), status, "broken|f|t|NULL")
 	run(t, f.admin, "DELETE FROM calls", "REFRESH MATERIALIZED VIEW broken")
 	f.want(f.admin, status, "broken|t|f|NULL\npairs|t|f|NULL")
+}
+
+func TestIndexesOfStoredView(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "INSERT INTO calls VALUES (now(), 'north', 5), (now(), 'south', 5)",
+		"GRANT SELECT ON calls TO ann", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	run(t, ann, "CREATE MATERIALIZED VIEW draft AS SELECT customer, units FROM calls WITH NO DATA",
+		"CREATE UNIQUE INDEX one ON draft (customer)", "REFRESH MATERIALIZED VIEW draft", "ALTER MATERIALIZED VIEW draft RENAME TO copied",
+		"CREATE UNIQUE INDEX folded ON copied (lower(customer))", "ALTER MATERIALIZED VIEW copied SET (inverted = 'units')",
+		"REFRESH MATERIALIZED VIEW CONCURRENTLY copied")
+	f.want(ann, "SELECT indexname FROM pg_indexes WHERE tablename = 'copied' ORDER BY 1", "folded\none")
+	f.want(ann, "CREATE UNIQUE INDEX ON copied (units)", "ERROR 23505")
+	f.want(ann, "ALTER MATERIALIZED VIEW copied ADD extra int", "ERROR 42809")
+	for _, c := range [][2]string{{"folded", "North"}, {"one", "north"}} {
+		run(t, f.admin, "INSERT INTO calls VALUES (now(), '"+c[1]+"')")
+		f.want(ann, "REFRESH MATERIALIZED VIEW copied", "ERROR 23505")
+		run(t, ann, "DROP INDEX "+c[0], "REFRESH MATERIALIZED VIEW copied")
+	}
+	f.want(ann, "SELECT count(*) FROM copied", "4")
+	run(t, ann, "DROP MATERIALIZED VIEW copied", "CREATE TABLE copied (a int)")
+}
+
+func TestExtendRetentionOfRollup(t *testing.T) {
+	f := newRollupFixture(t)
+	const insert = "INSERT INTO calls VALUES (now() - interval '40 days', 'kept', 1), (now() - interval '80 days', 'cut', 1)"
+	run(t, f.admin, `CREATE MATERIALIZED VIEW daily WITH (retention = '60 days') AS
+		SELECT time_bucket('1 day', at) AS day, time_bucket('1 hour', at) AS hour, customer, sum(units) FROM calls GROUP BY 1, 2, 3`, insert)
+	f.expireAll()
+	f.want(f.admin, "ALTER TABLE calls SET (retention = '60 days')", "ERROR 22023")
+	f.want(f.admin, "ALTER MATERIALIZED VIEW daily SET (time_column = 'hour')", "ERROR 0A000")
+	run(t, f.admin, "ALTER MATERIALIZED VIEW daily SET (retention = '1 year')", "ALTER MATERIALIZED VIEW daily SET (retention = '2 years')",
+		"ALTER MATERIALIZED VIEW daily RENAME day TO start", "ALTER MATERIALIZED VIEW daily RENAME TO totals",
+		"ALTER TABLE calls SET (retention = '60 days')", insert)
+	f.want(f.admin, "SELECT customer, sum(sum) FROM totals GROUP BY 1", "kept|2")
+
+	if _, body := callAs(t, f.node, "controller-addr", "admin", "POST /v1/tables/calls/backup", ""); !strings.Contains(body, "omits the groups") {
+		t.Errorf("the backup has no warning: %s", body)
+	}
+	dumpView := "SELECT pg_catalog.pg_get_viewdef('" + answer(f.admin, "SELECT 'totals'::regclass::oid") + "'::pg_catalog.oid) AS viewdef"
+	run(t, f.admin, "SET application_name = pg_dump", dumpView, "WITH RECURSIVE w AS ( SELECT d1.objid FROM pg_depend d1) TABLE w")
+	f.want(f.admin, dumpView, "ERROR 0A000")
+}
+
+func TestDefaultPrivilegesInCommitWithWrites(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann", "ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC",
+		"BEGIN", "INSERT INTO calls VALUES (now())", "CREATE MATERIALIZED VIEW copied AS SELECT at FROM calls",
+		"CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'", "COMMIT")
+	ann := login(t, f.node, "ann")
+	f.want(ann, "SELECT count(*) FROM copied", "1")
+	f.want(ann, "SELECT one()", "ERROR 42501")
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -69,7 +70,7 @@ func (s *snapshot) addIndexes() {
 		if o.Kind != KindIndex || len(o.Uses) == 0 {
 			continue
 		}
-		e := s.byOID[tableOID(o.Uses[0])]
+		e := cmp.Or(s.byOID[tableOID(o.Uses[0])], s.byStoreID[o.Uses[0]])
 		def := &ddl.Index{}
 		if e == nil || json.Unmarshal(o.SQLObject.Definition, def) != nil {
 			continue
@@ -78,7 +79,7 @@ func (s *snapshot) addIndexes() {
 		for _, i := range def.Fields(e.table.Schema) {
 			x.columns = append(x.columns, int16(i+1))
 		}
-		x.resolveExpressions(e.table.Schema)
+		x.resolveExpressions(cmp.Or(e.store, e.table).Schema)
 		for _, id := range def.Include {
 			if at := e.table.Schema.IndexID(id); at >= 0 {
 				x.include = append(x.include, int16(at+1))

@@ -12,6 +12,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -23,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // A materialized view is a query with a star-tree, a storage table, or both; see broker/session/DESIGN.md.
@@ -59,7 +61,8 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 		if why == nil {
 			return tag, createRollup(ctx, env, ex, at, v, table, tree, options)
 		}
-		if refresh.live {
+		// A user who asks for a retention period expects the totals to outlive the rows, which they do not in a stored view.
+		if refresh.live || slices.ContainsFunc(options, isRetentionOption) {
 			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.Base, why).
 				WithHint("Use a schedule, as in WITH (refresh = '5 minutes'), or use WITH (refresh = manual) and REFRESH MATERIALIZED VIEW.")
 		}
@@ -67,6 +70,10 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 	}
 	v.def.RefreshInterval = refresh.interval
 	return createStored(ctx, env, ex, at, v, options)
+}
+
+func isRetentionOption(n *pg.Node) bool {
+	return strings.EqualFold(n.GetDefElem().Defname, "retention")
 }
 
 // refreshOption is the option refresh of a materialized view. The zero value means that it is absent.
@@ -142,9 +149,10 @@ func editRollups(env *stmt.Env, ex *stmt.Execution, table uint32, change func(*d
 	return editHybrid(env, ex, rel, change)
 }
 
-// newStorage returns the definition of a storage table for the view at.
+// newStorage returns the definition of a storage table for the view at. It has the view's name, so
+// that metrics, logs, errors and the REST API need no translation.
 func newStorage(at object.Name, cols []plan.OutCol) (*ddl.Table, error) {
-	t := ddl.New(at.Raw + "~" + txn.RandomText())
+	t := ddl.New(at.Raw)
 	for _, c := range cols {
 		if c.Type.ID == schema.TypeUnknown {
 			c.Type = schema.Text
@@ -215,10 +223,13 @@ func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	}
 	cmd, live := a.Cmds[0].GetAlterTableCmd(), d.Rollup != 0
 	if len(a.Cmds) > 1 || cmd.Subtype != pg.AlterTableType_AT_SetRelOptions {
-		if !live {
-			return false, nil
+		switch {
+		case live:
+			return true, sqlerr.Unsupported("altering a live materialized view other than with a single SET (option = value, …)")
+		case slices.ContainsFunc(a.Cmds, changesMoreThanStorage):
+			return true, sqlerr.New(sqlerr.WrongObjectType, "cannot alter the columns or constraints of materialized view %q", a.Relation.Relname)
 		}
-		return true, sqlerr.Unsupported("altering a live materialized view other than with a single SET (option = value, …)")
+		return false, nil
 	}
 	refresh, options, err := readRefreshOption(cmd.Def.GetList().GetItems())
 	switch {
@@ -235,13 +246,25 @@ func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	case !live || len(options) == 0:
 		return live, nil
 	}
-	edit, err := editHybrid(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store}, func(t *ddl.Table) error {
+	edit, err := editHybrid(env, ex, rel.Storage(), func(t *ddl.Table) error {
 		return setFrozenOptions(ctx, env, d, t, options)
 	})
 	if err != nil {
 		return true, err
 	}
-	return true, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, edit...)
+	// The view changes first, because the controller checks the table's retention against it.
+	put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, rel.Object.Name), d.Definition)
+	if err != nil {
+		return true, err
+	}
+	return true, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, slices.Insert(edit, 0, put)...)
+}
+
+func changesMoreThanStorage(cmd *pg.Node) bool {
+	return !slices.Contains([]pg.AlterTableType{
+		pg.AlterTableType_AT_SetRelOptions, pg.AlterTableType_AT_ResetRelOptions, pg.AlterTableType_AT_SetStatistics,
+		pg.AlterTableType_AT_SetStorage, pg.AlterTableType_AT_ClusterOn, pg.AlterTableType_AT_DropCluster,
+	}, cmd.GetAlterTableCmd().Subtype)
 }
 
 // refreshMaterialized executes REFRESH MATERIALIZED VIEW. Other sessions read the old rows until it
@@ -253,6 +276,8 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	switch {
 	case err != nil:
 		return tag, err
+	case rel.Table != nil && rel.Table.Config.Tasks[schema.TaskMaterializedView] != nil:
+		return tag, refreshPinotView(ctx, env, ex, rel.Table, n.SkipData)
 	case rel.Object == nil || rel.Object.Kind != catalog.KindMaterialized:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a materialized view", n.Relation.Relname).At(int(n.Relation.Location))
 	case n.Concurrent && n.SkipData:
@@ -301,22 +326,31 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 	if err := env.Authz.CheckRefresh(d); err != nil && !none {
 		return err
 	}
-	restore := env.Authz.LimitToOwner(d.ID)
-	defer restore()
-	source, err := viewSource(ctx, env, d.Stmt, d.Catalog, catalog.OID(d.ID))
-	if err != nil {
+	return env.Txn.Atomically(ctx, func() error {
+		// The view must count as populated first, because the check of its unique indexes reads it.
+		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
+			return err
+		}
+		defer env.Authz.LimitToOwner(d.ID)()
+		source, err := viewSource(ctx, env, d.Stmt, d.Catalog, catalog.OID(d.ID))
+		if err != nil {
+			return err
+		}
+		return replaceRows(ctx, env, ex, store, source, none)
+	})
+}
+
+// replaceRows replaces the rows of store with those of source, or with none. The transaction must defer its commit.
+func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared, none bool) error {
+	if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
 		return err
 	}
-	return env.Txn.Atomically(ctx, func() error {
-		if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
-			return err
-		}
-		if _, err := dml.FillTable(env, ex, store, source, none); err != nil {
-			return err
-		}
-		restore()
-		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...)
-	})
+	if env.Authz.User == auth.ClusterUser && source.Query.DependsOnlyOnRows() {
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, rest.NoticeDependsOnlyOnRows)
+	}
+	ex.Runner = env.OpenRunner(ex, false) // sees the truncation
+	_, err := dml.FillTable(env, ex, store, source, none)
+	return err
 }
 
 // rollupTree returns the configuration of the star-tree index that backs a materialized view, using
@@ -330,6 +364,16 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (
 	created.Zone = d.Zone
 	_, tree, err := startree.Rollup(&created, q.Root)
 	return tree, err
+}
+
+// RollupTrees returns the star-trees of the live views on a table, except those that cannot be planned.
+func RollupTrees(ctx context.Context, env *stmt.Env, table uint32) (trees []*schema.StarTreeConfig) {
+	for _, d := range env.Catalog().Rollups(table) {
+		if tree, err := rollupTree(ctx, env, d); err == nil {
+			trees = append(trees, tree)
+		}
+	}
+	return trees
 }
 
 // rollupCommands returns the commands that add the star-trees of materialized views if keep is

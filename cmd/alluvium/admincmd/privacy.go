@@ -39,8 +39,8 @@ func NewPrivacy() *cobra.Command {
 
 // target is a table with a column that identifies the person whose data is searched for or erased.
 type target struct {
-	name   string // table name with its _OFFLINE or _REALTIME suffix
-	view   string // name of the materialized view whose rows the table stores, or ""
+	name   string // has a type suffix if the table has a stream or is part of a hybrid table
+	isView bool   // the table stores a materialized view
 	def    *schema.Table
 	config json.RawMessage
 	// where is the predicate that selects the person's rows. digests maps each identifying column
@@ -59,8 +59,6 @@ type search struct {
 	targets []*target // the tables that have one of the given columns
 	dropped []string  // the names of the dropped tables that have one; they cannot be queried
 	tables  []string  // the names of all tables
-	// stores maps the name of each stored materialized view to the name of its storage table.
-	stores map[string]string
 	// unsearched describes the columns that could hold a value but cannot be searched for it.
 	unsearched []string
 }
@@ -80,7 +78,11 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 	if err := c.Do(cmd.Context(), "GET", "/tables", nil, &list); err != nil {
 		return nil, err
 	}
-	found = &search{stores: map[string]string{}}
+	views, err := rest.Query[[1]string](cmd.Context(), c, "SELECT view_name FROM system.materialized_views LIMIT 2000000000")
+	if err != nil {
+		return nil, fmt.Errorf("could not list materialized views: %w", err)
+	}
+	found = &search{}
 	used := map[string]bool{}
 	for _, name := range list.Tables {
 		parts, err := loadTables(cmd, c, name)
@@ -89,9 +91,7 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 		}
 		for _, t := range parts {
 			found.tables = append(found.tables, t.def.Name)
-			if t.view != "" {
-				found.stores[t.view] = t.def.Name
-			}
+			t.isView = slices.Contains(views, [1]string{name})
 			for _, err := range t.buildPredicates(values, used) {
 				found.unsearched = append(found.unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}
@@ -126,7 +126,6 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 // stored materialized view, it returns the storage table.
 func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*target, err error) {
 	var docs struct {
-		TableName                 string
 		Schema, Offline, Realtime json.RawMessage
 	}
 	if err := c.Do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
@@ -136,10 +135,6 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 	if err != nil {
 		return nil, fmt.Errorf("invalid schema of table %q: %w", name, err)
 	}
-	var view string
-	if docs.TableName != name {
-		view, name = name, docs.TableName
-	}
 	for _, doc := range []json.RawMessage{docs.Offline, docs.Realtime} {
 		if len(doc) == 0 || string(doc) == "null" {
 			continue
@@ -148,7 +143,10 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 		if err != nil {
 			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}
-		tables = append(tables, &target{name: name + "_" + string(typ), view: view, def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
+		tables = append(tables, &target{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
+	}
+	if len(tables) == 1 && tables[0].def.Type == schema.Offline {
+		tables[0].name = name
 	}
 	return tables, nil
 }
@@ -219,10 +217,9 @@ func (t *target) from() string {
 	if t.def.Model().KeepsHistory() {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
-	// A storage table can be queried only through its view. A table that an open transaction is
-	// creating has a temporary suffix, which SQL does not know.
+	// A table that an open transaction is creating has a temporary suffix, which SQL does not know.
 	name, _, _ := strings.Cut(t.name, "~")
-	return sqlName(cmp.Or(t.view, name))
+	return sqlName(name)
 }
 
 func sqlName(name string) string {
@@ -258,7 +255,7 @@ func privacyFind(c *rest.Client) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				l.Add(cmp.Or(t.view, t.name), cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
+				l.Add(t.name, cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
 			}
 			if len(found.dropped) > 0 {
 				cmd.PrintErrln("These dropped tables were not searched, and `erase` will delete them: " + strings.Join(found.dropped, ", "))

@@ -64,7 +64,8 @@ type backupList struct {
 }
 
 func backupInfoOf(b *pb.Backup) rest.BackupInfo {
-	return rest.BackupInfo{Name: b.GetName(), Table: b.GetTable(), Created: b.GetTimeMicros() / 1000, User: b.GetUser(),
+	table, _ := schema.SplitTableName(b.GetTable())
+	return rest.BackupInfo{Name: b.GetName(), Table: table, Created: b.GetTimeMicros() / 1000, User: b.GetUser(),
 		Segments: len(b.GetFiles()), Rows: b.GetRows(), Bytes: b.GetBytes(), Manifest: b.GetUri()}
 }
 
@@ -92,6 +93,8 @@ func (h *Handlers) listBackups(*http.Request) (any, error) {
 	return out, nil
 }
 
+const copyTotals = "copy the view with CREATE TABLE AS, and back up that table"
+
 func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	var req rest.BackupRequest
 	if err := readManifestRequest(r, &req); err != nil {
@@ -102,6 +105,8 @@ func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	case notInBackupName.MatchString(name) || strings.HasPrefix(name, ".") || len(name) > maxBackupName:
 		return nil, apierr.Invalid("invalid backup name %q: use up to %d letters, digits, underscores, hyphens and periods, not starting with a period",
 			name, maxBackupName)
+	case tab.View.GetBaseTable() != 0: // a restore would yield a table of aggregate states, without the live rows
+		return nil, apierr.Invalid("cannot back up live materialized view %q: %s", tab.Name, copyTotals)
 	case h.Cluster.State().Backup(name) != nil:
 		return nil, apierr.Conflict("backup %q already exists", name)
 	}
@@ -110,7 +115,12 @@ func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 		return nil, err
 	}
 	b, err := h.Backups.Create(r.Context(), name, m)
-	return backupInfoOf(b), err
+	info, st := backupInfoOf(b), h.Cluster.State()
+	for _, id := range st.FrozenInto(tab.Id) {
+		info.Warnings = append(info.Warnings,
+			fmt.Sprintf("the backup omits the groups that materialized view %q keeps for expired rows: %s", st.Table(id).Name, copyTotals))
+	}
+	return info, err
 }
 
 func (h *Handlers) backupOf(r *http.Request) (*pb.Backup, error) {
@@ -217,19 +227,16 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRe
 	}
 	files, rows, size := recovery.ManifestFiles(m)
 	out := rest.CopyInfo{
-		Table:    list[0].TypedName(),
+		Table:    req.Name,
 		Segments: len(files),
 		Rows:     rows,
 		Bytes:    size,
 		Paused:   req.Paused && list[0].Config.Source().HasStream(),
 		Warnings: []string{},
 	}
-	if len(list) > 1 {
-		out.Table = req.Name
-	}
 	for _, d := range list {
 		if d.Config.Retention > 0 {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.TypedName()))
+			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.Name))
 		}
 	}
 	_, out.Served = h.Backups.AwaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return recovery.IsServed(st, req.Name) })

@@ -83,12 +83,13 @@ func TestDistributeByCost(t *testing.T) {
 	f("select o_comment from orders union all select l_comment from lineitem", 0, 0)
 	f("select n_name, count(*) from lineitem join nation on l_linenumber < n_nationkey group by 1", 1, 2)
 	f("select sum(lo) from lineitem join (values (0, 5), (5, 9)) v (lo, hi) on l_linenumber between lo and hi", 1, 1)
+	f("select sum(lo) from lineitem join generate_series(0, 9) lo on l_linenumber between lo and lo + 2", 1, 1)
 	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 1)
 
 	f("select length(w) > 3, count(*) from orders, unnest(string_to_array(o_comment, ' ')) w group by 1", 1, 2)
 	f("select max(w) from orders left join unnest(string_to_array(o_comment, ' ')) w on w > 'a'", 1, 1)
-	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w", 1, 1)
-	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w limit 5", 0, 0)
+	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w where w < 'b'", 1, 1)
+	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w where w < 'b' limit 5", 0, 0)
 	f("select max(w) from nation, unnest(string_to_array(n_name, ' ')) w", 0, 0)
 	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 0, 0)
 	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 0, 0)
@@ -118,6 +119,26 @@ func TestDistributeByCost(t *testing.T) {
 	f("select row_number() over (partition by l_partkey) from (select * from lineitem order by l_tax) s", 0, 0)
 	f("select * from (select row_number() over (partition by l_suppkey order by l_tax) n from lineitem) s where n = 1", 0, 0)
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
+}
+
+func TestDistributedJoins(t *testing.T) {
+	f := func(text string, parts ...string) {
+		t.Helper()
+		explained := plantest.ExplainText(plantest.Distributed(t, text, false))
+		rest := explained
+		for _, part := range parts {
+			var found bool
+			if _, rest, found = strings.Cut(rest, part); !found {
+				t.Fatalf("%s: the plan lacks %q:\n%s", text, part, explained)
+			}
+		}
+	}
+	// A stage sends its groups to the leaf that probes them.
+	f("select count(*) from lineitem join (select ps_partkey k, avg(ps_availqty) q from partsupp group by 1) s on l_partkey = k and l_quantity < q",
+		"on lineitem", "Broadcast", "Merge Aggregate")
+	// The orders are too wide to broadcast, but their keys filter the line items before the shuffle.
+	f("select max(l_comment || o_comment || o_clerk || o_orderpriority || o_orderstatus) from lineitem join orders on l_orderkey = o_orderkey where o_orderstatus = 'F'",
+		"Hash Join", "Redistribute", "on lineitem", "Semi Join", "Broadcast")
 }
 
 // Merging sets of a few distinct strings is cheaper than shuffling each pair of a group and a string.

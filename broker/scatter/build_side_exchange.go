@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -23,7 +22,10 @@ func (r *runner) BuildsHashTables() bool {
 
 // ExchangesBuildSide implements rel.Leaves.
 func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
-	if !r.BuildsHashTables() || r.opt.NoExchange || r.opt.AllowPartial || r.buildRows(build) < minExchangeBuildRows {
+	if !r.BuildsHashTables() && r.Exchanging([]uint32{leaf.Table.ID, build.Table.ID}) < 2 {
+		return false // relaying the rows costs nothing within a process
+	}
+	if r.opt.NoExchange || r.opt.AllowPartial || r.buildRows(build) < minExchangeBuildRows {
 		return false
 	}
 	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})
@@ -53,26 +55,13 @@ func (r *runner) buildRows(build *plan.Leaf) int64 {
 // OnBuildSideStats implements rel.Leaves.
 func (r *runner) OnBuildSideStats(done func(n plan.Node, s rel.Stats)) { r.done = done }
 
-// runJoined runs a leaf whose build sides come from other servers. If a server runs out of memory
-// while finalizing groups, the whole leaf is retried with partial aggregation.
+// runJoined runs a leaf whose build sides come from other servers.
 func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	given := false
-	err := r.joined(ctx, leaf, pushdown, func(b *column.Batch, finished bool) error {
-		given = true
-		return emit(b, finished)
-	})
-	if given || pushdown == nil || len(leaf.GroupBy) == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
-		return err
-	}
-	return r.joined(ctx, leaf, nil, emit)
-}
-
-func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	rs := r.newResumer(ctx, leaf, emit)
 	defer rs.close()
 	return r.runExchange(ctx, withBuildSides(nil, leaf), rs, func(run *gatherRun) error {
 		run.done = r.done
-		if err := run.leaf(ctx, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
+		if err := run.leaf(ctx, nil, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
 			return err
 		}
 		return (&leafRun{leaf: leaf, emit: rs.put}).empty()
@@ -87,9 +76,12 @@ func exchangesBuildSides(l *plan.Leaf) bool {
 func withBuildSides(list []*plan.Leaf, l *plan.Leaf) []*plan.Leaf {
 	list = append(list, l)
 	for i := range l.Joins {
-		if l.Joins[i].From != nil {
-			list = withBuildSides(list, l.Joins[i].From)
+		if from, ok := l.Joins[i].From.(*plan.Leaf); ok {
+			list = withBuildSides(list, from)
 		}
+	}
+	for _, sender := range l.Senders {
+		list = withBuildSides(list, sender)
 	}
 	return list
 }

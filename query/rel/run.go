@@ -57,6 +57,9 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	}
 	b := builder{q: q}
 	op, err := b.Build(root)
+	if err == nil && env.Replan != nil {
+		op = &restartable{operator: op, builder: &b, next: env.Replan, isRoot: true}
+	}
 	if err == nil {
 		err = open(op)
 	}
@@ -160,7 +163,7 @@ func (b *builder) instrument(n plan.Node, op operator) operator {
 func (b *builder) operator(n plan.Node) (operator, error) {
 	switch n := n.(type) {
 	case *plan.Leaf:
-		l, err := b.leaf(n)
+		l, err := b.leaf(n, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -165,7 +165,9 @@ func (d *distributor) partitioned(inputs []*placement, keys []plan.Expr) (out []
 func (d *distributor) shuffle(p *placement, keys []plan.Expr) *placement {
 	out := d.exchange(p, plan.Shuffle, keys)
 	out.by, out.share = [][]plan.Expr{keys}, d.busiestShare(costmodel.GroupCount(d.est.Cardinality(p.node), keys))
-	out.cost += p.shuffleCost(out.share)
+	if d.servers > 1 { // a single server passes its batches on
+		out.cost += p.shuffleCost(out.share)
+	}
 	return out
 }
 
@@ -186,17 +188,24 @@ func (d *distributor) broadcast(n plan.Node) *placement {
 func (d *distributor) replicate(p *placement) *placement {
 	out := d.exchange(p, plan.Broadcast, nil)
 	out.replicated = true
-	out.cost += out.transferCost()*(d.servers*out.share+1) + out.buildCost()
+	out.cost += out.transferCost()*((d.servers-1)*out.share+1-1/d.servers) + out.buildCost()
 	return out
 }
 
 // maxConstantRows limits the VALUES lists that are sent to every server as part of a stage.
 const maxConstantRows = 1000
 
-// isConstant reports whether n is a short VALUES list that servers can compute.
+// isConstant reports whether each server can compute n by itself, because its source is a short VALUES
+// list or a function such as generate_series.
 func (d *distributor) isConstant(n plan.Node) bool {
-	v, ok := n.(*plan.Values)
-	return ok && len(v.Rows) <= maxConstantRows && len(v.Out) > 0 && d.serverSafe(v)
+	switch n := n.(type) {
+	case *plan.Values:
+		return len(n.Rows) <= maxConstantRows && len(n.Out) > 0 && d.serverSafe(n)
+	case *plan.Project:
+		_, nested := n.Input.(*plan.Project)
+		return !nested && len(n.Out) > 0 && d.serverSafe(n) && d.isConstant(n.Input)
+	}
+	return d.isFunctionOfRow(n) && !plan.IsCorrelated(n)
 }
 
 // exchange sends the rows of p to a new stage, and charges the fixed cost of that. Each branch of a
@@ -210,8 +219,7 @@ func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan
 			union.Left, union.Right = connect(union.Left), connect(union.Right)
 			return &union
 		}
-		_, isLeaf := n.(*plan.Leaf)
-		if _, isCTE := n.(*plan.CTEScan); !isLeaf && !isCTE && mode == plan.Local {
+		if _, isCTE := n.(*plan.CTEScan); !isLeaf(n) && !isCTE && mode == plan.Local {
 			return n
 		}
 		if !d.opt.Always {
@@ -225,7 +233,7 @@ func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan
 
 // gather brings the rows of a leaf or a stage to the broker.
 func (d *distributor) gather(p *placement) *placement {
-	out := &placement{node: p.node, finished: p.finished, rows: p.rows, valuesCost: p.valuesCost, cost: p.cost + p.transferCost()*(1+p.share)}
+	out := &placement{node: p.node, finished: p.finished, rows: p.rows, valuesCost: p.valuesCost, cost: p.cost + p.gatherCost()}
 	if !p.open {
 		out.node = &plan.Gather{Input: p.node}
 	}

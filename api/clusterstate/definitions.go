@@ -144,7 +144,9 @@ func tableBody(t *pb.Table) []byte {
 	}
 	var layouts []map[string]any
 	for _, l := range t.Layouts {
-		layouts = append(layouts, map[string]any{"id": l.Id, "buckets": l.Buckets, "key": append([]uint32{}, l.Key...), "commit": l.Commit, "position": l.Position})
+		layouts = append(layouts, map[string]any{
+			"id": l.Id, "buckets": l.Buckets, "key": append([]uint32{}, l.Key...), "commit": l.Commit, "position": l.Position,
+		})
 	}
 	if layouts != nil {
 		fields["layouts"] = layouts

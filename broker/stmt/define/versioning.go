@@ -50,7 +50,8 @@ func addVersioningOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c
 		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("table %q is already system-versioned", c.Table.Relname))
 		return nil
 	case slices.ContainsFunc(env.Catalog().Dependents(rel.ID), func(o *pb.SQLObject) bool { return o.Kind == catalog.KindMaterialized }):
-		return sqlerr.Unsupported("adding system versioning or a period to a table with materialized views").WithHint("Drop them, and create them again afterwards.")
+		return sqlerr.Unsupported("adding system versioning or a period to a table with materialized views").
+			WithHint("Drop them, and create them again afterwards.")
 	}
 	t, err := object.OpenTable(env, rel.Table)
 	if err != nil {

@@ -66,6 +66,7 @@ func TestRandomForgeries(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	writeHistory(c, 2)
+	c.run("ALTER TABLE b SET (buckets = 3)")
 	writeIndexedTable(c)
 	var answers []string
 	for _, q := range probes() {

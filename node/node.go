@@ -22,7 +22,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/controller"
@@ -145,8 +144,6 @@ type Node struct {
 	log            *slog.Logger
 	registry       *prometheus.Registry
 	brokerRegistry *prometheus.Registry // the broker's metrics, which are not in registry
-	// serverView is the server's cluster state, or nil if the process runs no server.
-	serverView     atomic.Pointer[clusterview.View]
 	countS3Request func(objstore.Request)
 	started        time.Time
 	// standalone is true if all roles share this process and its data directory.
@@ -307,7 +304,7 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 	}
 	mux := http.NewServeMux()
 	obs.Register(mux, obs.Options{
-		Gatherer:    prometheus.GathererFunc(n.gatherMetrics),
+		Gatherer:    prometheus.Gatherers{n.registry, n.brokerRegistry},
 		Broker:      n.brokerRegistry,
 		Health:      role.Health,
 		Strict:      name == "server",

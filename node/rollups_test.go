@@ -229,3 +229,16 @@ func TestDefaultPrivilegesInCommitWithWrites(t *testing.T) {
 	f.want(ann, "SELECT count(*) FROM copied", "1")
 	f.want(ann, "SELECT one()", "ERROR 42501")
 }
+
+func TestRollupWithoutGroupBy(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "SET result_cache = off", "CREATE MATERIALIZED VIEW total AS SELECT count(*), sum(units % 7) FROM calls")
+	f.want(f.admin, "TABLE total", "0|NULL")
+	run(t, f.admin, "INSERT INTO calls SELECT now(), 'north', i FROM generate_series(1, 70000) i")
+	f.post("/tables/calls/forceCommit")
+	awaitText(t, "star-tree 0", func() string { return answer(f.admin, "EXPLAIN (ANALYZE, VERBOSE) TABLE total") })
+	f.want(f.admin, "TABLE total", "70000|210000")
+	run(t, f.admin, "DELETE FROM calls WHERE units = 6")
+	f.want(f.admin, "TABLE total", "69999|209994")
+	f.want(f.admin, "CREATE MATERIALIZED VIEW kept WITH (retention = '1 year') AS SELECT sum(units) FROM calls", "ERROR 0A000")
+}

@@ -79,7 +79,6 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.addHealth("server", s.Health)
 	n.configureAuth(s.Gate(), s.View().Role, ctl.Propose)
 	n.auditLogins(inst.Id, s.Gate(), s.View(), ctl)
-	n.serverView.Store(s.View())
 	n.serveHTTP(httpL, "server", s)
 	n.serveGRPC(grpcL, true, func(g *grpc.Server) {
 		s.RegisterGRPC(g)

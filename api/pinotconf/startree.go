@@ -25,9 +25,6 @@ func (r *tableReader) readStarTrees(o *object) {
 
 func readStarTree(o *object) schema.StarTreeConfig {
 	t := schema.StarTreeConfig{Dimensions: o.names("dimensionsSplitOrder"), SkipStar: o.names("skipStarNodeCreationForDimensions")}
-	if len(t.Dimensions) == 0 {
-		o.fail("dimensionsSplitOrder", "is missing")
-	}
 	if len(t.Dimensions) > schema.MaxStarTreeDimensions {
 		o.fail("dimensionsSplitOrder", "a star-tree can have at most %d dimensions", schema.MaxStarTreeDimensions)
 	}

@@ -130,7 +130,7 @@ func CheckVectorIndex(t Type) error {
 	if t.List && t.Elem().Kind() == KindFloat32 {
 		return nil
 	}
-	return fmt.Errorf("a vector index is not supported on type %s; it requires real[] (FLOAT with singleValueField false)", t)
+	return fmt.Errorf("a vector index is not supported on type %s; it requires real[]", t)
 }
 
 // CheckRange returns an error if t does not support a range index. raw means no dictionary.

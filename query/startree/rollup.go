@@ -42,8 +42,6 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	switch n := len(r.tree.Dimensions); {
 	case r.err != nil:
 		return nil, nil, r.err
-	case n == 0:
-		return nil, nil, errors.New("the view's query has no GROUP BY clause")
 	case n > schema.MaxStarTreeDimensions:
 		return nil, nil, fmt.Errorf("the view's query groups or filters by more than %d columns", schema.MaxStarTreeDimensions)
 	}

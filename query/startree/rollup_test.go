@@ -77,7 +77,6 @@ func TestRollup(t *testing.T) {
 	f("SELECT extract(hour FROM paid), count(*) FROM sales GROUP BY 1", "in a named time zone")
 	f("SELECT doc->'kind', count(*) FROM sales GROUP BY 1", "returns a scalar")
 	f("SELECT at, count(*) FROM sales GROUP BY 1", "must be truncated")
-	f("SELECT count(*) FROM sales", "no GROUP BY clause")
 	f("SELECT shop FROM sales", "is not an aggregate query")
 	f("SELECT shop, array_agg(pieces ORDER BY pieces) FROM sales GROUP BY 1", "")
 	f("SELECT a.shop, count(*) FROM sales a JOIN sales b USING (shop) GROUP BY 1", "")

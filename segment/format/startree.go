@@ -105,7 +105,7 @@ func (t *StarTree) read(r *reader, limit uint64) {
 	readBuffer(r, &t.Nodes, limit)
 	m.Bytes = t.Nodes.Length
 	n := r.count(2)
-	if n == 0 || n > schema.MaxStarTreeDimensions || m.Base > m.Records {
+	if n > schema.MaxStarTreeDimensions || m.Base > m.Records {
 		r.fail("invalid star-tree dimensions")
 		return
 	}

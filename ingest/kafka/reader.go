@@ -126,7 +126,7 @@ func (r *reader) Close() error {
 // OnBrokerConnect implements kgo.HookBrokerConnect. It reports dial errors, which the client would
 // otherwise retry silently.
 func (r *reader) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if err != nil && !errors.Is(err, context.Canceled) {
+	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
 		r.report(r.src.explain(fetchRequest, err))
 	}
 }

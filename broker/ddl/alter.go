@@ -356,7 +356,7 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 			}
 		}
 		next.Missing = was.Missing
-		convertDefault(f, &next)
+		convertDefault(&t.Literals, f, &next)
 		// Unique and foreign keys compare stored values, so only tables that cannot have them rescale on read.
 		stays := pinotconf.CheckField(was, &next) == nil && (t.old.Model().Versioned() || !schema.Rescales(was.Type, next.Type))
 		if t.Converts(f.ID) || !stays || def.RawDefault != nil && !t.isIdentityConversion(def.RawDefault, f.Name, next.Type) {
@@ -372,11 +372,11 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 // convertDefault keeps the constant default of f usable after the column has changed to next. If
 // the new type reads the literal differently, the default becomes an expression of the old type,
 // which is cast on assignment.
-func convertDefault(f, next *schema.Field) {
+func convertDefault(ctx *fn.Context, f, next *schema.Field) {
 	if !f.HasDefault || f.Type.List || f.Type.ID == next.Type.ID {
 		return
 	}
-	_, err := textio.ParseText(&fn.Context{}, []byte(f.Default), next.Type)
+	_, err := textio.ParseText(ctx, []byte(f.Default), next.Type)
 	if err != nil || next.Type.IsText() && !f.Type.IsText() {
 		next.Default, next.HasDefault, next.Computed = "", false, sqlquote.Literal(f.Default)+"::"+f.Type.String()
 	}

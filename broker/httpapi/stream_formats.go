@@ -129,6 +129,9 @@ func (f *rowFormat) writer(w io.Writer, res *session.Result) (rowWriter, error) 
 // groupRows and groupBytes limit a Parquet row group, which is buffered until it is complete.
 const groupRows, groupBytes = 1 << 17, 32 << 20
 
+// columnWriterBytes estimates the dictionary and the page buffers of one column of a Parquet file.
+const columnWriterBytes = 128 << 10
+
 // rowGroups ends the row groups of a Parquet file by their uncompressed size, and charges the
 // statement for the largest one.
 type rowGroups struct {
@@ -142,7 +145,7 @@ func (g *rowGroups) Add(cols []*column.Vector, rows int) (err error) {
 	for _, v := range cols {
 		g.buffered += int64(fn.TextBytes(v, 0, rows))
 	}
-	if more := g.buffered - g.charge.Total(); more > 0 {
+	if more := g.buffered + int64(len(cols))*columnWriterBytes - g.charge.Total(); more > 0 {
 		if g.charge, err = g.memory.Charge(g.charge, resource.Growth{Added: more}); err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ func (c *Compiler) Compile(pattern string) (*Regexp, error) {
 }
 
 // ignoresCase matches the flag i, and wideRange matches the end of a range that may be far beyond ASCII.
-var ignoresCase, wideRange = regexp.MustCompile(`\(\?[a-zA-Z]*i`), regexp.MustCompile(`-([^\x00-\x{fff}]|\\[xuU]\{?[[:xdigit:]]{4})`)
+var ignoresCase, wideRange = regexp.MustCompile(`\(\?[a-zA-Z]*i`), regexp.MustCompile(`-(\\?[^\x00-\x{1ff}]|\\[xuU]\{?[[:xdigit:]]{4})`)
 
 // FoldsTooMuch reports whether parsing a pattern could take seconds. To ignore case, the parser visits every
 // character of a range, and it cannot be interrupted.

@@ -77,6 +77,11 @@ func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, li
 	switch a := acc.(type) {
 	case *distinct:
 		return a.final(from, to, dst, limits)
+	case *bounded:
+		if a.err != nil {
+			return a.err
+		}
+		return s.Final(a.Accumulator, from, to, dst, limits)
 	case *stateDecoder:
 		return a.spec.Final(a.Accumulator, from, to, dst, limits)
 	case *sortedRows:

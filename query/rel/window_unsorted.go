@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -57,7 +59,7 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 // aggregatePartitions returns the aggregate of each of count partitions. ids[i] holds the partition
 // IDs of the rows of batches[i].
 func (c *windowCall) aggregatePartitions(w *windows, batches []*column.Batch, ids [][]uint32, count int) (*column.Vector, error) {
-	acc := c.node.Agg.Spec.New()
+	acc := c.node.Agg.Spec.NewBounded(func(bytes int64) error { return cmp.Or(w.rt.Check(), w.rt.Mem.Check(bytes)) })
 	acc.Grow(count)
 	for i, in := range batches {
 		if err := c.accumulate(w, acc, in, ids[i]); err != nil {
@@ -84,21 +86,5 @@ func (c *windowCall) accumulate(w *windows, acc accum.Accumulator, in *column.Ba
 			kernel.Gather(v, rows, args[i])
 		}
 	}
-	for from := 0; from < n; from += 16 * batchRows {
-		to := min(from+16*batchRows, n)
-		part := make([]*column.Vector, len(args))
-		for i, v := range args {
-			part[i] = v.Slice(from, to)
-		}
-		if err := acc.Update(groups[from:to], to-from, part); err != nil {
-			return err
-		}
-		if err := w.rt.Check(); err != nil {
-			return err
-		}
-		if err := w.rt.Mem.Check(acc.Bytes()); err != nil {
-			return err
-		}
-	}
-	return nil
+	return acc.Update(groups, n, args)
 }

@@ -150,4 +150,6 @@ func (met *metric) Args(n int, cols []*column.Vector) (_ []*column.Vector, err e
 func (met *metric) StateTypes() []schema.Type { return met.call.Spec.StateTypes() }
 
 // New implements segment.StarTreeMetric.
-func (met *metric) New() segment.StarTreeAccumulator { return met.call.Spec.New() }
+func (met *metric) New() segment.StarTreeAccumulator {
+	return met.call.Spec.NewBounded(met.ctx.CheckMemory)
+}

@@ -125,7 +125,7 @@ func (r *rollup) computedText(e plan.Expr) (string, bool) {
 	// A timestamptz literal, such as the origin of time_bucket, is a cast until the query runs.
 	e = plan.Rewrite(e, func(x plan.Expr) plan.Expr {
 		if c, ok := x.(*plan.Cast); ok && plan.ConstText(c.Arg) != "" && !norm.IsRelativeLiteral(c) {
-			if v, err := norm.Evaluate(&fn.Context{Context: r.ctx.Context}, c, true); err == nil {
+			if v, err := norm.Evaluate(&fn.Context{Context: r.ctx.Context, Memory: r.ctx.Memory}, c, true); err == nil {
 				return &plan.Const{Value: v}
 			}
 		}

@@ -127,6 +127,11 @@ func (c *castArgs) each(f func(i int) error) error {
 		if err := f(i); err != nil {
 			return err
 		}
+		if c.out.Wide() { // a short text such as 1e131000 takes a millisecond
+			if err := c.ctx.Canceled(); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func nestedConversion(from, to schema.Type) converter {
 
 func castFromNested(c *castArgs) error {
 	array, _ := c.v.Type.Array()
-	ctx := &fn.Context{}
+	ctx := &fn.Context{Memory: c.ctx.Account()}
 	return c.each(func(i int) error {
 		x, err := textio.ParseList(ctx, string(c.v.Bytes(i)), array)
 		if err == nil && array != c.to {

@@ -19,7 +19,7 @@ var privilegeNames = map[rune]string{
 // grantee=letters/grantor. A * after a letter is the grant option, and an empty grantee is PUBLIC.
 func explodeACL(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 	oid := schema.OID
-	grantor, grantee, name, grantable := column.New(oid, 0), column.New(oid, 0), column.New(schema.Text, 0), column.New(schema.Bool, 0)
+	grantor, grantee, name, grantable := ctx.NewVector(oid), ctx.NewVector(oid), ctx.NewVector(schema.Text), ctx.NewVector(schema.Bool)
 	role := func(name string) column.Value {
 		id := uint32(0)
 		if ctx.Session != nil {
@@ -34,8 +34,7 @@ func explodeACL(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 		}
 		to, rest, _ := strings.Cut(string(items.Bytes(i)), "=")
 		letters, by, _ := strings.Cut(rest, "/")
-		const rowBytes = 40
-		if err := ctx.CheckMemory(int64(name.N+len(letters)) * rowBytes); err != nil {
+		if err := ctx.Canceled(); err != nil {
 			return nil, err
 		}
 		grantorID, granteeID := role(by), role(to)

@@ -1,0 +1,65 @@
+package agg
+
+import (
+	"cmp"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+)
+
+// bounded is the accumulator of Spec.NewBounded.
+type bounded struct {
+	accum.Accumulator
+	check func(bytes int64) error
+	step  int   // rows between two checks
+	err   error // the first error of check
+}
+
+// A step of a bounded accumulator has at first minStep rows, and should allocate at most stepBytes.
+const minStep, maxStep, stepBytes = 16, 1 << 16, 8 << 20
+
+// NewBounded is like New, for a caller that holds all groups at once. One state can have a megabyte, so the
+// accumulator grows in small steps, and calls check with its size at each. Once check has failed, so do Update,
+// Merge, State and Spec.Final. Grow may be called only once.
+func (s *Spec) NewBounded(check func(bytes int64) error) accum.Accumulator {
+	return &bounded{Accumulator: s.New(), check: check, step: minStep}
+}
+
+func (b *bounded) Grow(n int) {
+	const sample = 64
+	b.Accumulator.Grow(min(n, sample))
+	if b.err = cmp.Or(b.err, b.check(b.Bytes()/sample*int64(n))); b.err == nil {
+		b.Accumulator.Grow(n)
+	}
+}
+
+func (b *bounded) Update(groups []uint32, n int, args []*column.Vector) error {
+	return b.inSteps(groups, n, args, func(groups []uint32, n int, args []*column.Vector) error {
+		return Update(b.Accumulator, groups, n, args, func() error { return b.check(0) })
+	})
+}
+
+func (b *bounded) Merge(groups []uint32, n int, states []*column.Vector) error {
+	return b.inSteps(groups, n, states, b.Accumulator.Merge)
+}
+
+// inSteps passes the rows to add. groups must not be nil.
+func (b *bounded) inSteps(groups []uint32, n int, cols []*column.Vector, add func([]uint32, int, []*column.Vector) error) error {
+	for from := 0; from < n && b.err == nil; {
+		rows, before := (&column.Batch{N: n, Cols: cols}).Slice(from, min(from+b.step, n)), b.Bytes()
+		if err := add(groups[from:from+rows.N], rows.N, rows.Cols); err != nil {
+			return err
+		}
+		after := b.Bytes()
+		b.step = min(4*b.step, maxStep, minStep+int(stepBytes*int64(rows.N)/max(after-before, 1)))
+		from, b.err = from+rows.N, b.check(after)
+	}
+	return b.err
+}
+
+func (b *bounded) State(from, to int, dst []*column.Vector) error {
+	if b.err != nil {
+		return b.err
+	}
+	return b.Accumulator.State(from, to, dst)
+}

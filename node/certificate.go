@@ -38,6 +38,9 @@ type selfSignedCert struct {
 
 // openCertificate loads the certificate in dir, or issues one for hosts.
 func openCertificate(dir string, hosts []string, now func() time.Time) (*selfSignedCert, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("could not create the certificate directory: %w", err)
+	}
 	c := &selfSignedCert{path: filepath.Join(dir, certificateFile), hosts: hosts, now: now}
 	if kept, err := os.ReadFile(c.path); err == nil {
 		c.cert, _ = parseCertificate(kept) // a corrupt certificate is replaced

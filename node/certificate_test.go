@@ -9,7 +9,7 @@ import (
 )
 
 func TestOwnCertificate(t *testing.T) {
-	dir, now := t.TempDir(), time.Now()
+	dir, now := t.TempDir()+"/new", time.Now()
 	clock := func() time.Time { return now }
 	open := func() *selfSignedCert {
 		t.Helper()

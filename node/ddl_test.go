@@ -119,9 +119,9 @@ func TestDropWarnsAboutRemainingStarTree(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
-	run(t, conn, "CREATE TABLE us_dates (a int, d date)",
-		"CREATE MATERIALIZED VIEW us_counts AS SELECT a, count(*) FROM us_dates WHERE d > '12/31/2020' GROUP BY a",
-		"SET DateStyle = 'ISO, DMY'", "DROP MATERIALIZED VIEW us_counts")
+	run(t, conn, "CREATE TABLE us_dates (a int, d date)", "CREATE VIEW us_rows AS TABLE us_dates",
+		"CREATE MATERIALIZED VIEW us_counts AS SELECT a, count(*) FROM us_rows GROUP BY a",
+		"CREATE OR REPLACE VIEW us_rows AS TABLE us_dates LIMIT 1", "DROP MATERIALIZED VIEW us_counts")
 	if !strings.Contains(notices, "was not removed") {
 		t.Errorf("notices: %q", notices)
 	}

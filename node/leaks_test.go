@@ -77,6 +77,21 @@ func TestPinotViewsRespectPolicies(t *testing.T) {
 	if got := askFiltered(t, n, "copied", "true", "SELECT * FROM copied"); !strings.Contains(got, "permission denied") {
 		t.Errorf("a user-written token filter bypassed row-level security: %s", got)
 	}
+	run(t, admin, "DROP MASK amounts ON copied")
+	for _, change := range []string{"SELECT", "ALTER VIEW paid RENAME TO settled", "DROP TABLE pay CASCADE"} {
+		run(t, admin, change)
+		for _, table := range []string{"copied", "again"} {
+			if got := answer(ann, "TABLE "+table); got != "ERROR 42501" {
+				t.Errorf("%s after %s: %s", table, change, got)
+			}
+		}
+		if got := answer(ann, "SELECT count(*) FROM system.tables WHERE table_name ~ '^copied'"); got != "0" {
+			t.Errorf("statistics after %s: %s", change, got)
+		}
+		if status, got := callAs(t, n, "controller-addr", "ann", "GET /segments/copied/any", ""); status != 403 {
+			t.Errorf("a file after %s: %d %s", change, status, got)
+		}
+	}
 }
 
 // askFiltered runs sql with a token that the user ann creates, and that restricts table to the rows
@@ -228,6 +243,11 @@ func TestViewsKeepTheirDataHidden(t *testing.T) {
 
 	filtered := create(materialized, "SELECT name, count(*) FROM people WHERE id % 2 = 1 GROUP BY 1")
 	check("SELECT name FROM "+filtered+" WHERE name::int > 0", "1")
+	snapshot := "'" + answer(admin, "SELECT pg_export_snapshot()") + "'"
+	check("SELECT name FROM "+filtered+" AS OF SNAPSHOT "+snapshot, denied)
+	run(t, ann, "SET snapshot = "+snapshot)
+	check("SELECT name FROM "+filtered, denied)
+	run(t, ann, "RESET snapshot")
 	check("TABLE "+create(materialized, "SELECT name FROM people WHERE id::text = current_setting('application_name')"), denied)
 
 	days := create(materialized, "SELECT date_trunc('day', at), at::date, count(*) FROM people GROUP BY 1, 2")
@@ -236,7 +256,53 @@ func TestViewsKeepTheirDataHidden(t *testing.T) {
 	check("EXECUTE texts", "1")
 	run(t, ann, "SET TimeZone = 'Europe/Berlin'")
 	check("SELECT count(*) FROM "+days, "1")
-	check("EXECUTE texts", denied)
+	check("EXECUTE texts", "1")
+	check("TABLE "+create(materialized, "SELECT rank() OVER (ORDER BY count(*)) FROM people GROUP BY tenant"), "1")
+
+	check("TABLE "+create(materialized, "WITH p AS (TABLE people) SELECT name FROM p WHERE id + 1 NOT IN (SELECT id FROM p)"), denied)
+	run(t, admin, "CREATE MASK names ON people (name) AS TRUNCATE 4")
+	check("TABLE "+create(materialized, "SELECT CASE WHEN status <> 'secret' THEN name END FROM people"), denied)
 	run(t, admin, "GRANT SELECT ON people TO ann")
-	check("EXECUTE texts", "2")
+	check("EXECUTE texts", "1")
+}
+
+// A filter in the user's own token cannot choose the rows that a view or a policy reads.
+func TestOwnFiltersCannotSteerViews(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 4711 AS amount", "CREATE TABLE blocked AS TABLE pay", "CREATE TABLE listed AS TABLE pay",
+		"ALTER TABLE listed ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON listed USING (amount NOT IN (TABLE blocked))",
+		"CREATE VIEW plain AS TABLE pay LIMIT 1", "CREATE MATERIALIZED VIEW stored AS TABLE pay LIMIT 1",
+		"CREATE MATERIALIZED VIEW live AS SELECT sum(amount) FROM pay", "CREATE MATERIALIZED VIEW empty AS TABLE pay WITH NO DATA",
+		"CREATE VIEW joined AS TABLE pay EXCEPT TABLE blocked", "CREATE MATERIALIZED VIEW readable AS TABLE blocked",
+		"GRANT SELECT ON plain, stored, live, empty, joined, readable, blocked, listed TO ann")
+	const denied = "permission denied"
+	for _, c := range []struct{ filtered, read, want string }{
+		{"pay", "plain", denied}, {"pay", "stored", denied}, {"pay", "live", denied}, {"pay", "empty", "not been populated"},
+		{"blocked", "joined", denied}, {"blocked", "listed", denied}, {"blocked", "readable", "[[0]]"},
+	} {
+		if got := askFiltered(t, f.node, c.filtered, "false", "SELECT count(*) FROM "+c.read); !strings.Contains(got, c.want) {
+			t.Errorf("%s: %.300s", c.read, got)
+		}
+	}
+}
+
+// Stored rows follow the policies of the tables that they came from, whatever the view reads now.
+func TestStoredRowsKeepTheirSources(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 4711 AS n", "ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE TABLE other AS SELECT 1 AS n",
+		"CREATE VIEW paid AS TABLE pay", "CREATE FUNCTION highest() RETURNS int LANGUAGE sql AS 'SELECT max(n) FROM pay'",
+		"CREATE MATERIALIZED VIEW viewed WITH (snapshot_retention = '1 hour') AS TABLE paid", "CREATE MATERIALIZED VIEW called AS SELECT highest()",
+		"GRANT SELECT ON viewed, called, other TO ann", "CREATE OR REPLACE VIEW paid AS TABLE other",
+		"CREATE OR REPLACE FUNCTION highest() RETURNS int LANGUAGE sql AS 'SELECT 1'")
+	ann := login(t, f.node, "ann")
+	past := "SELECT * FROM viewed AS OF SNAPSHOT '" + answer(f.admin, "SELECT pg_export_snapshot()") + "'"
+	for _, change := range []string{"SELECT", "DROP TABLE pay", "REFRESH MATERIALIZED VIEW viewed"} {
+		run(t, f.admin, change)
+		f.want(ann, "TABLE viewed", "1")
+		f.want(ann, "TABLE called", "1")
+	}
+	f.want(f.admin, past, "4711")
+	f.want(ann, past, "ERROR 42501")
+	run(t, f.admin, "UPDATE other SET n = 2")
+	f.want(ann, "TABLE viewed", "1") // the stored rows again
 }

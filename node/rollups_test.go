@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -241,4 +242,36 @@ func TestRollupWithoutGroupBy(t *testing.T) {
 	run(t, f.admin, "DELETE FROM calls WHERE units = 6")
 	f.want(f.admin, "TABLE total", "69999|209994")
 	f.want(f.admin, "CREATE MATERIALIZED VIEW kept WITH (retention = '1 year') AS SELECT sum(units) FROM calls", "ERROR 0A000")
+}
+
+// Every kind of view returns what its query returns for its creator, whoever refreshes or reads it.
+func TestViewsIgnoreSessionSettings(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "SET TimeZone = 'Asia/Tokyo'", "CREATE POLICY p ON calls USING (customer = 'north')", "ALTER TABLE calls ENABLE ROW LEVEL SECURITY",
+		"INSERT INTO calls SELECT '2126-01-31 20:00Z', 'north', 7 FROM generate_series(1, 5000)")
+	run(t, f.admin, "SET DateStyle = 'ISO, DMY'")
+	other, ann := login(t, f.node, "admin"), login(t, f.node, "ann")
+	run(t, other, "SET TimeZone = 'America/Los_Angeles'", "SET DateStyle = German", "SET result_cache = off")
+	run(t, ann, "SET dialect = pinot")
+	const live, stored, frozen = "refresh = live", "refresh = manual", "retention = '1 year'"
+	for i, c := range []struct{ options, query string }{
+		{live, "SELECT at::date::text AS v FROM calls GROUP BY at::date"},
+		{live, "SELECT to_char(date_trunc('month', at), 'YYYY-MM') AS v FROM calls GROUP BY 1"},
+		{live, "SELECT concat(date(at), max(at), sum(units + 9007199254740993)) AS v FROM calls GROUP BY date(at)"},
+		{frozen, "SELECT date_trunc('day', at), customer, concat(max(at), sum(units)) AS v FROM calls GROUP BY 1, 2"},
+		{stored, "SELECT max(at::text || extract(hour FROM at + interval '1 month')) AS v FROM calls WHERE at > date '2126-02-01'"},
+		{stored, "SELECT concat(date '01/02/2026', max((units || '/02/2026')::date)) AS v FROM calls"},
+		{stored, "SELECT json_agg(at)::text AS v FROM (SELECT DISTINCT at FROM calls) c"},
+	} {
+		name, want := fmt.Sprint("v", i), answer(f.admin, "SELECT v FROM ("+c.query+") q")
+		run(t, f.admin, "CREATE MATERIALIZED VIEW "+name+" WITH ("+c.options+") AS "+c.query, "GRANT SELECT ON "+name+" TO ann")
+		run(t, other, "REFRESH MATERIALIZED VIEW "+name)
+		for _, reader := range []*pgx.Conn{f.admin, other, ann} {
+			f.want(reader, "SELECT v FROM "+name, want)
+		}
+	}
+	f.post("/tables/calls/forceCommit")
+	for i := range 4 {
+		awaitText(t, "star-tree ", func() string { return answer(other, fmt.Sprint("EXPLAIN (ANALYZE, VERBOSE) TABLE v", i)) })
+	}
 }

@@ -76,7 +76,7 @@ func TestVectorIndexOfALiveTable(t *testing.T) {
 // TestMaterializedViewOfPinot checks that a view's table tracks the result of its query.
 func TestMaterializedViewOfPinot(t *testing.T) {
 	testutil.Slow(t)
-	c := sharedCluster(t)
+	c := newBatchCluster(t) // the DDL of other tests would cause refreshes
 	conn := c.connect()
 	script(t, conn, "CREATE TABLE flights (day int, delay int)", "INSERT INTO flights SELECT i % 50, i FROM generate_series(1, 100) i")
 	c.do("POST", "/schemas", []byte(

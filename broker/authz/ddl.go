@@ -242,9 +242,9 @@ func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 func (az *Checker) CheckRefresh(d *catalog.ViewDefinition) error {
 	m := az.Privileges().Model()
 	owner := m.Owner(d.ID)
-	from, _, err := az.catalog().MaterializedSources(catalog.OID(d.ID))
+	from := az.catalog().RefreshSources(catalog.OID(d.ID))
 	if owner == az.Privileges().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
-		return err
+		return nil
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege,
 		"permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner",

@@ -125,9 +125,11 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	if t := r.Definition(); t != nil {
 		err = g.addPolicies(x, o, t, target, r.Table == nil)
 	}
-	if err == nil {
+	if err == nil && r.ReadErr == nil { // an unpopulated view shows nothing to anyone
 		x.Replacement, err = g.substituteQuery(r.OID, x)
 	}
+	_, lost := privileges.Model().Sources(o.ID)
+	x.NoHistory = lost && (len(authors) > 0 || g.az.Privileges().Key() != "")
 	hides := len(x.Rows)+len(x.Masks) > 0
 	switch {
 	case err != nil:
@@ -139,7 +141,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	case hides && g.az.Explaining == ExplainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
 			WithHint("Its statistics would reveal rows and values that policies hide from you. Use EXPLAIN without ANALYZE to see the plan.")
-	case !hides && x.Column == nil && x.Replacement == nil:
+	case !hides && x.Column == nil && x.Replacement == nil && !x.NoHistory:
 		return nil, nil
 	}
 	return x, nil
@@ -170,11 +172,20 @@ func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation
 		if err != nil {
 			return nil, err
 		}
+		// The user's own filter must not make the query reveal rows that no refresh has published yet.
+		if len(filters) > 0 && g.az.Privileges().OwnFilters() && query.ReadErr == nil && slices.ContainsFunc(from, g.isUnreadableTable) {
+			return nil, x.Denied
+		}
 		if (len(filters) > 0 || g.az.Privileges().Restricted(o)) && (query.ReadErr == nil || !g.coversRestriction(x, o, len(filters) > 0)) {
 			return query, nil
 		}
 	}
 	return nil, nil
+}
+
+func (g *guard) isUnreadableTable(o access.Object) bool {
+	rel := g.az.catalog().ByID(o.ID)
+	return rel != nil && rel.Table != nil && !g.MayRead([]uint32{catalog.OID(o.ID)})
 }
 
 // coversRestriction reports whether a materialized view has policies of its own that can replace

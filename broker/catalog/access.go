@@ -156,18 +156,14 @@ func (c *Catalog) TableID(raw string) uint32 {
 // MaterializedSources returns the source relations and the defining query of a materialized view
 // that stores its rows in a separate table, or nil for any other relation. If the view is defined
 // the Pinot way instead of by CREATE MATERIALIZED VIEW, sessions cannot run its query, so query
-// holds only a permission error in ReadErr.
+// holds only a permission error in ReadErr. The sources include those of earlier refreshes.
 func (c *Catalog) MaterializedSources(oid uint32) (from []access.Object, query *plan.Relation, err error) {
 	s := c.snapshot()
 	e := s.byOID[oid]
 	if e == nil || e.store == nil && e.pinotQuery() == "" {
 		return nil, nil, nil
 	}
-	for _, id := range s.withSources(ObjectID(oid))[1:] {
-		if o, ok := s.byOID[tableOID(id)].protected(); ok {
-			from = append(from, o)
-		}
-	}
+	from = s.sourcesOf(ObjectID(oid), true)
 	if e.store == nil {
 		refused := sqlerr.New(sqlerr.InsufficientPrivilege,
 			"permission denied for materialized view %s: it is computed from rows or values that are hidden from you", e.name)
@@ -186,6 +182,35 @@ func (e *entry) pinotQuery() string {
 		return ""
 	}
 	return e.table.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
+}
+
+// RefreshSources returns the relations from which a refresh would compute the rows of a materialized view.
+func (c *Catalog) RefreshSources(oid uint32) []access.Object {
+	return c.snapshot().sourcesOf(ObjectID(oid), false)
+}
+
+// sourcesOf returns the relations on which a view depends, and the recorded sources of the materialized views
+// among them. If stored is true, it adds those of the view itself.
+func (s *snapshot) sourcesOf(view uint32, stored bool) (from []access.Object) {
+	for _, id := range s.withSources(view) {
+		if id == view && !stored {
+			continue
+		}
+		if o, ok := s.byOID[tableOID(id)].protected(); ok && id != view && !slices.Contains(from, o) {
+			from = append(from, o)
+		}
+		recorded, _ := s.roleSet().model.Sources(id)
+		for _, source := range recorded {
+			o, ok := s.byOID[tableOID(source)].protected()
+			if !ok {
+				o = access.Object{Kind: access.Table, ID: source, Dropped: true}
+			}
+			if source != view && !slices.Contains(from, o) {
+				from = append(from, o)
+			}
+		}
+	}
+	return from
 }
 
 // withSources returns id and the IDs of its transitive dependencies. Unlike withDependencies, it

@@ -58,8 +58,8 @@ type Definition struct {
 	Empty  bool   `json:"empty,omitempty"`
 	// RefreshInterval is the schedule of a stored view, or 0.
 	RefreshInterval time.Duration `json:"refreshInterval,omitempty"`
-	// Zone is the TimeZone of the session that created a materialized view; "" means UTC.
-	Zone string `json:"zone,omitempty"`
+	// ViewSettings are those of the session that created a materialized view.
+	plan.ViewSettings
 	// BaseColumns lists the IDs of the columns of table Rollup from which frozen groups are computed.
 	BaseColumns []uint32 `json:"baseColumns,omitempty"`
 	// Retention is that of the frozen groups, and BucketWidth is the longest time that one of them spans.
@@ -343,7 +343,7 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 		Invoker: e.view.Invoker,
 	}
 	if e.materialized() {
-		v.Materialized, v.Stored, v.Zone = true, e.view.Rollup == 0, e.view.Zone
+		v.Materialized, v.Stored, v.Settings = true, e.view.Rollup == 0, e.view.ViewSettings
 	}
 	if e.view.Rollup != 0 {
 		v.Frozen, v.CompleteFromMicros = e.store, e.view.CompleteFromMicros

@@ -49,6 +49,7 @@ type PrivilegeReader interface {
 	Allowed(*access.EffectivePrivileges, fn.PrivilegeCheck) (allowed, known bool)
 	CanViewSize(privileges *access.EffectivePrivileges, oid uint32) bool
 	MaterializedSources(oid uint32) ([]access.Object, *plan.Relation, error)
+	RefreshSources(oid uint32) []access.Object
 	FirstEncrypted(ids []uint32) *schema.Table
 	Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error)
 	PolicySQL(p *access.Policy, text string, t *schema.Table) string

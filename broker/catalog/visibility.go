@@ -76,7 +76,14 @@ func (c *Catalog) allowedOnAll(ctx *fn.Context, check func(*access.EffectivePriv
 
 // seesValues reports whether the session may read all rows and columns of the tables.
 func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
-	return c.allowedOnAll(ctx, (*access.EffectivePrivileges).ReadsAll, tables...)
+	return c.allowedOnAll(ctx, c.readsAll, tables...)
+}
+
+// readsAll is like EffectivePrivileges.ReadsAll, but also considers the sources of a materialized view.
+func (c *Catalog) readsAll(privileges *access.EffectivePrivileges, o access.Object) bool {
+	from, _, _ := c.MaterializedSources(tableOID(o.ID)) // see hasHiddenSource for the error
+	author := privileges.Author()
+	return privileges.ReadsAll(o) && !slices.ContainsFunc(from, privileges.Restricted) && (author == nil || c.readsAll(author, o))
 }
 
 // publicSystemTables lists the system tables that need no privilege.
@@ -121,9 +128,9 @@ func (c *Catalog) showsTable(privileges *access.EffectivePrivileges, raw string,
 	case e.store != nil: // it can hold groups that the view does not return
 		return !values && privileges.Can(access.Monitor) && c.CanViewSize(privileges, e.oid)
 	case values:
-		return privileges.ReadsAll(o)
+		return c.readsAll(privileges, o)
 	}
-	return privileges.CanViewStats(o)
+	return c.CanViewSize(privileges, e.oid)
 }
 
 // CanViewSize reports whether a session may see the size of a relation.

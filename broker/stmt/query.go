@@ -217,6 +217,10 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 // effect and a security policy of the query reads other tables.
 func (env *Env) watchPrivileges(ex *Execution, q *compiler.Query) error {
 	p := env.Settings.Parsed()
+	if q.NoHistory && p.Snapshot != "" {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to read a materialized view at a snapshot").
+			WithDetail("The view could show earlier rows of a table that you may not read.")
+	}
 	if q.PolicyReads && (p.Snapshot != "" || p.SystemTime != nil || p.ValidTime != nil) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege,
 			"permission denied: the settings snapshot, system_time and valid_time cannot be used with a security policy that reads other tables").

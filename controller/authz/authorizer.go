@@ -130,6 +130,14 @@ func (az *Authorizer) ViewSources(store uint32) (from []access.Object) {
 		if o, ok := ObjectOfTables(st.TablesNamed(tables[i].Name)); ok && o.ID != store {
 			from = append(from, o)
 		}
+		recorded, _ := az.Model(st).Sources(cmp.Or(tables[i].View.GetId(), tables[i].Id))
+		for _, id := range recorded {
+			if source := st.Table(id); source == nil {
+				from = append(from, access.Object{Kind: access.Table, ID: id, Dropped: true})
+			} else if !slices.Contains(tables, source) {
+				tables = append(tables, source)
+			}
+		}
 		if def, err := clusterstate.DecodeTable(tables[i]); err == nil && lookup.ViewQuery(def.Config) != "" {
 			sources := lookup.SourcesOfQuery(az.TableNames, st, tables[i], lookup.ViewQuery(def.Config))
 			tables = append(tables, slices.DeleteFunc(sources, func(t *pb.Table) bool { return slices.Contains(tables, t) })...)

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // The leader schedules the refreshes of all stored materialized views, and records their outcomes in
@@ -67,7 +68,10 @@ func fingerprint(st *state.State, view *pb.Table, sources []*pb.Table) uint64 {
 	sum := xxhash.New()
 	fmt.Fprintln(sum, view.Version)
 	for o := range st.ObjectsExceptTags() {
-		fmt.Fprintln(sum, o.Id, o.Version)
+		// Privileges do not apply to the query of a Pinot view, whose first refresh changes its own ACL.
+		if view.View != nil || o.Kind != access.KindACL {
+			fmt.Fprintln(sum, o.Id, o.Version)
+		}
 	}
 	for _, tab := range sources {
 		if tab.Type != string(schema.Offline) || tab.Temporal {

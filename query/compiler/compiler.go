@@ -65,6 +65,8 @@ type Query struct {
 	// expressions read tables.
 	Reads              []uint32
 	Hides, PolicyReads bool
+	// NoHistory is true if the query reads a materialized view whose past is hidden from the user.
+	NoHistory bool
 	// Unchecked lists the side-effecting function calls whose privileges were not checked, because
 	// the query was planned without a plan.Guard. Sessions that share the cached plan check them
 	// instead.
@@ -170,6 +172,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		Reads:         b.Reads,
 		Hides:         b.Hides,
 		PolicyReads:   b.PolicyReads,
+		NoHistory:     b.NoHistory,
 		Unchecked:     b.Unchecked,
 		ahead:         b.Ahead,
 		dynamic:       b.Hides || isDynamic(root, map[*plan.CTE]bool{}),

@@ -52,6 +52,8 @@ type Restriction struct {
 	// column.
 	Column func(id uint32) bool
 	Denied error
+	// NoHistory forbids time travel, because the policies that protected the earlier rows are unknown.
+	NoHistory bool
 	// Rows holds the policies. A row must satisfy at least one rule of every list.
 	Rows [][]*RowRule
 	// Masks maps column IDs to the expressions that replace the columns.

@@ -154,9 +154,9 @@ type View struct {
 	// Barrier and Invoker are the options security_barrier and security_invoker.
 	Barrier, Invoker bool
 	// Materialized is true for the query of a materialized view, and Stored is true if that query is read
-	// instead of the view's stored rows. Zone is the view's time zone; "" means UTC.
+	// instead of the view's stored rows. Settings is set for a materialized view.
 	Materialized, Stored bool
-	Zone                 string
+	Settings             ViewSettings
 	// Frozen, if set, is the table in which a live materialized view keeps the groups of expired rows.
 	Frozen *schema.Table
 	// CompleteFromMicros, if not 0, hides the groups with an earlier time, which a former retention period has cut.

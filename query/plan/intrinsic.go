@@ -31,13 +31,16 @@ const (
 func isIntrinsic(name string) bool {
 	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName ||
 		strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName ||
-		name == onErrorName || name == errorOfName || name == checkErrorName ||
+		name == onErrorName || name == errorOfName || name == checkErrorName || strings.HasPrefix(name, pinnedPrefix) ||
 		strings.HasPrefix(name, FilterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
 // Intrinsic instantiates an intrinsic function for the argument types. It returns nil if there is
 // no match.
 func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
+	if settings, inner, ok := splitPinnedName(name); ok {
+		return pinnedIntrinsic(settings, inner, args)
+	}
 	if f := multiValueIntrinsic(name, args, d); f != nil {
 		return f
 	}

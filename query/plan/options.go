@@ -60,6 +60,8 @@ type Options struct {
 	ResolveAtTag func(ctx *fn.Context, ref RelationRef) (*Relation, error)
 	// Tags describes the existing tags. It is set whenever ResolveAtTag is.
 	Tags TagCatalog
+	// View, if set, plans the statement as the query of a materialized view with these settings.
+	View ViewSettings
 	// Freeze, if set, plans the query of a live materialized view so that it returns rows for View.Frozen.
 	Freeze *Freeze
 }

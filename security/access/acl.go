@@ -29,6 +29,9 @@ type Object struct {
 	// Schema is the schema that the table, sequence or function belongs to. Tenant is the group of
 	// servers that hosts the table.
 	Schema, Tenant string
+	// Dropped marks a table of ACL.Sources that no longer exists. Its policies are unknown, so it hides
+	// all rows from everyone but administrators.
+	Dropped bool
 }
 
 // Cluster is the object on which cluster-wide privileges, such as Operate, are granted. In SQL it
@@ -87,6 +90,12 @@ type ACL struct {
 	// RowSecurity enables row-level security. Forced applies it to the owner too.
 	RowSecurity bool `json:"rowSecurity,omitempty"`
 	Forced      bool `json:"forced,omitempty"`
+	// Sources has the IDs of the tables from which the stored rows of a materialized view have been
+	// computed, in ascending order. Their policies protect those rows, whatever the view's query reads
+	// now. A table stays listed for the sake of older snapshots, until the first refresh after it was
+	// dropped, which sets LostSources.
+	Sources     []uint32 `json:"sources,omitempty"`
+	LostSources bool     `json:"lostSources,omitempty"`
 	// For is set for default privileges, and names the role whose new objects get them. See
 	// Defaults.
 	For string `json:"for,omitempty"`

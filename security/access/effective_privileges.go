@@ -381,7 +381,7 @@ func (ep *EffectivePrivileges) Rows(o Object, command Privileges) *RowPolicies {
 	switch {
 	case ep.super:
 		return nil
-	case e != nil && e.broken || slices.ContainsFunc(ep.m.policies[o.ID], func(e *entry) bool { return e.broken }):
+	case o.Dropped, e != nil && e.broken || slices.ContainsFunc(ep.m.policies[o.ID], func(e *entry) bool { return e.broken }):
 		return &RowPolicies{}
 	case e == nil || !e.acl.RowSecurity || ep.bypass || ep.exempt(o):
 		return nil

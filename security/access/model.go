@@ -196,6 +196,14 @@ func (m *Model) HasRestrictions(table uint32) bool {
 		slices.ContainsFunc(m.policies[table], func(e *entry) bool { return e.broken || e.policy.Mask != nil })
 }
 
+// Sources returns ACL.Sources and ACL.LostSources of a relation. The caller must not modify the list.
+func (m *Model) Sources(id uint32) (tables []uint32, lost bool) {
+	if e := m.acls[Object{Kind: Table, ID: id}.key()]; e != nil {
+		return e.acl.Sources, e.acl.LostSources
+	}
+	return nil, false
+}
+
 // Empty reports whether there are no stored roles.
 func (m *Model) Empty() bool { return len(m.roles) == 0 }
 

@@ -84,7 +84,7 @@ func planFreeze(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition, f
 	for _, c := range d.Columns {
 		f.Names = append(f.Names, c.Name)
 	}
-	return env.Compile(ctx, d.Stmt, plan.Options{Catalog: d.Catalog, Dialect: fn.Postgres, Freeze: f})
+	return env.Compile(ctx, d.Stmt, plan.Options{Catalog: d.Catalog, Dialect: fn.Postgres, View: d.ViewSettings, Freeze: f})
 }
 
 // freezeSegments executes FREEZE SEGMENTS, with which the lead controller expires segments of a table. One

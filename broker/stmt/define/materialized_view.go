@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -41,14 +42,14 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 	if taken || err != nil {
 		return tag, err
 	}
-	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), syntax.StringValues(c.Into.ColNames))
+	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), syntax.StringValues(c.Into.ColNames), plan.ViewSettingsOf(env.FnContext(ctx)))
 	if err == nil {
 		err = v.reads.CheckPermanent()
 	}
 	if err != nil {
 		return tag, err
 	}
-	v.def.Empty, v.def.Zone = c.Into.SkipData, env.FnContext(ctx).Zone
+	v.def.Empty = c.Into.SkipData
 	refresh, options, err := readRefreshOption(c.Into.Options)
 	if err != nil {
 		return tag, err
@@ -196,14 +197,17 @@ func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at obj
 		return "", err
 	}
 	err = withStorage(ctx, env, ex, v, t, func(store *schema.Table) error {
-		source, err := viewSource(ctx, env, v.parsed, v.reads, 0)
+		source, err := viewSource(ctx, env, v.parsed, v.reads, v.def.ViewSettings, 0)
 		if err != nil {
 			return err
 		}
 		if tag, err = dml.FillTable(env, ex, store, source, v.def.Empty); err != nil {
 			return err
 		}
-		return object.Create(ctx, env, ex, catalog.KindMaterialized, at, v.def, append(object.Uses(v.def.Refs), store.ID), sqlerr.DuplicateTable)
+		if err := object.Create(ctx, env, ex, catalog.KindMaterialized, at, v.def, append(object.Uses(v.def.Refs), store.ID), sqlerr.DuplicateTable); err != nil {
+			return err
+		}
+		return recordSources(ctx, env, ex, store, source)
 	})
 	if v.def.Empty {
 		tag = "CREATE MATERIALIZED VIEW"
@@ -332,7 +336,7 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 			return err
 		}
 		defer env.Authz.LimitToOwner(d.ID)()
-		source, err := viewSource(ctx, env, d.Stmt, d.Catalog, catalog.OID(d.ID))
+		source, err := viewSource(ctx, env, d.Stmt, d.Catalog, d.ViewSettings, catalog.OID(d.ID))
 		if err != nil {
 			return err
 		}
@@ -342,6 +346,9 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 
 // replaceRows replaces the rows of store with those of source, or with none. The transaction must defer its commit.
 func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared, none bool) error {
+	if err := recordSources(ctx, env, ex, store, source); err != nil {
+		return err
+	}
 	if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
 		return err
 	}
@@ -353,16 +360,55 @@ func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *
 	return err
 }
 
+// recordSources updates access.ACL.Sources in the transaction that fills store with the rows of source.
+func recordSources(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared) error {
+	c := env.Catalog()
+	view, ok := c.ProtectedStorage(store.ID)
+	if !ok {
+		return sqlerr.New(sqlerr.SerializationFailure, "materialized view %q was concurrently dropped", store.Name)
+	}
+	from := c.RefreshSources(catalog.OID(view.ID))
+	// A definition may have changed since source was planned.
+	plan.EachLeaf(source.Query.Root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+		read, ok := c.ProtectedStorage(l.Table.ID)
+		if !ok {
+			read = access.Object{ID: l.Table.ID, Dropped: true}
+		}
+		indirect, _, _ := c.MaterializedSources(catalog.OID(read.ID)) // returns the sources even with an error
+		from = append(append(from, read), indirect...)
+	})
+	isTable := func(id uint32) bool { rel := c.ByID(id); return rel != nil && rel.Table != nil }
+	edits := c.Access().Edit()
+	acl := edits.Of(view)
+	var ids []uint32
+	for _, o := range from {
+		if o.Dropped || isTable(o.ID) {
+			ids = append(ids, o.ID)
+		}
+	}
+	for _, id := range acl.Sources {
+		if isTable(id) {
+			ids = append(ids, id)
+		} else if !slices.Contains(ids, id) {
+			acl.LostSources = true
+		}
+	}
+	slices.Sort(ids)
+	if ids = slices.Compact(ids); slices.Equal(ids, acl.Sources) {
+		return nil // a change of the catalog would invalidate all cached plans
+	}
+	acl.Sources = ids
+	return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, edits.Commands()...)
+}
+
 // rollupTree returns the configuration of the star-tree index that backs a materialized view, using
 // the base table's current column names.
 func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (*schema.StarTreeConfig, error) {
-	q, err := env.AnalyzeQuery(ctx, d.Stmt, d.Catalog)
+	q, err := env.Compile(ctx, d.Stmt, plan.Options{Catalog: d.Catalog, View: d.ViewSettings})
 	if err != nil {
 		return nil, err
 	}
-	created := *env.FnContext(ctx)
-	created.Zone = d.Zone
-	_, tree, err := startree.Rollup(&created, q.Root)
+	_, tree, err := startree.Rollup(env.FnContext(ctx), q.Root)
 	return tree, err
 }
 

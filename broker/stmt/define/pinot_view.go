@@ -65,8 +65,8 @@ func pinotViewSource(ctx *fn.Context, env *stmt.Env, store *schema.Table) (*stmt
 
 // checkSourcesKnown fails if query reads a table that was not found in the text of the view. The view would
 // not follow that table's policies, encryption key and changes.
-func checkSourcesKnown(env *stmt.Env, store *schema.Table, query plan.Node) error {
-	known, _, err := env.Catalog().MaterializedSources(catalog.OID(store.ID))
+func checkSourcesKnown(env *stmt.Env, store *schema.Table, query plan.Node) (err error) {
+	known := env.Catalog().RefreshSources(catalog.OID(store.ID))
 	plan.EachLeaf(query, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
 		read, _ := env.Catalog().ProtectedStorage(l.Table.ID)
 		if !slices.ContainsFunc(known, func(o access.Object) bool { return o.ID == read.ID }) {

@@ -47,7 +47,7 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 		return tag, sqlerr.Unsupported("CREATE RECURSIVE VIEW").WithHint("Use WITH RECURSIVE in the query of the view.")
 	}
 	inner := p.Parsed.Inner(v.Query, "as")
-	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], syntax.StringValues(v.Aliases))
+	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], syntax.StringValues(v.Aliases), plan.ViewSettings{})
 	if err != nil {
 		return tag, err
 	}
@@ -95,23 +95,24 @@ type viewDefinition struct {
 // viewSource prepares the query that fills a materialized view. The query runs with the privileges
 // of the view's owner. view is the view's OID, or 0 for a new view, in which case the session's
 // privileges apply.
-func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, view uint32) (*stmt.Prepared, error) {
-	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: env.Authz.ViewGuard(ctx, parsed, view)})
+func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, pinned plan.ViewSettings, view uint32) (*stmt.Prepared, error) {
+	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, View: pinned, Guard: env.Authz.ViewGuard(ctx, parsed, view)})
 	if err != nil {
 		return nil, err
 	}
 	return &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil
 }
 
-// defineView parses and analyzes the query of a view, and records its dependencies.
-func defineView(ctx context.Context, env *stmt.Env, text string, names []string) (*viewDefinition, error) {
+// defineView parses and analyzes the query of a view, and records its dependencies. pinned is set
+// only for a materialized view.
+func defineView(ctx context.Context, env *stmt.Env, text string, names []string, pinned plan.ViewSettings) (*viewDefinition, error) {
 	text = strings.TrimSpace(text)
 	parsed, err := readSelect(env, text)
 	if err != nil {
 		return nil, err
 	}
 	rec := object.NewRecorder(env)
-	q, err := env.AnalyzeQuery(ctx, parsed, rec)
+	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: rec, View: pinned})
 	switch {
 	case err != nil:
 		return nil, err
@@ -121,7 +122,7 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string)
 	if err := parsed.CheckQualifiers("", ""); err != nil {
 		return nil, err
 	}
-	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.Refs, Named: len(names) > 0}}
+	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.Refs, Named: len(names) > 0, ViewSettings: pinned}}
 	out.def.Columns, err = namedColumns(q.Columns, names)
 	return out, err
 }

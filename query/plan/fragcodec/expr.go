@@ -168,6 +168,7 @@ func (enc *encoder) aggs(list []plan.AggCall) {
 		enc.uvarint(uint64(c.Spec.ID))
 		enc.string(c.Spec.Name)
 		enc.bool(c.Spec.Distinct)
+		enc.byte(byte(c.Spec.Dialect)) // in a materialized view or a policy, it can differ from the statement's
 		enc.uvarint(uint64(len(c.Spec.Args)))
 		for _, t := range c.Spec.Args {
 			enc.typ(t)
@@ -469,7 +470,10 @@ func (d *decoder) array() plan.Expr {
 func (d *decoder) aggs() []plan.AggCall {
 	var out []plan.AggCall
 	for range d.length(8) {
-		id, name, distinct := d.uvarint(), d.string(), d.bool()
+		id, name, distinct, dialect := d.uvarint(), d.string(), d.bool(), fn.Dialect(d.byte())
+		if dialect > fn.Pinot {
+			d.fail("unknown dialect %d", dialect)
+		}
 		var types []schema.Type
 		for range d.length(1) {
 			types = append(types, d.typ())
@@ -482,7 +486,7 @@ func (d *decoder) aggs() []plan.AggCall {
 		if d.err != nil {
 			return nil
 		}
-		spec, castTo, err := agg.Resolve(name, types, distinct, d.dialect)
+		spec, castTo, err := agg.Resolve(name, types, distinct, dialect)
 		if err != nil || uint64(spec.ID) != id || !slices.Equal(castTo, types) || len(c.Args) > len(types) {
 			d.fail("this release does not support aggregate function %s with these arguments", name)
 			return nil

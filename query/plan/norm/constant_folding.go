@@ -192,6 +192,23 @@ func Reproducible(e plan.Expr) bool {
 	})
 }
 
+// ReadsSettings reports whether the node e, apart from its arguments, may read the settings that plan.Pin fixes.
+func ReadsSettings(e plan.Expr) bool {
+	switch e := e.(type) {
+	case *plan.Call:
+		if plan.IsPinned(e) || e.Fn.NeedsSession || e.Fn.Volatility == fn.Volatile || e.Fn.ExpandsArray {
+			return false
+		}
+		return !reproducibleCall(e) || e.Fn.Name == "st_asbinary" || // its byte order depends on the dialect
+			!plan.IsComparison(e.Fn.Name) && slices.ContainsFunc(e.Args, func(a plan.Expr) bool { return a.Type().ID == schema.TypeRecord })
+	case *plan.Cast:
+		from, to := e.Arg.Type(), e.Typ
+		return !sessionCast(from, to) && (settingsCast(from.Elem(), to.Elem()) || from.Elem().IsText() && HasClock(to) ||
+			from.ID == schema.TypeRecord || to.ID == schema.TypeTimeTZ)
+	}
+	return false
+}
+
 // zoneFreeFunctions are the functions, besides comparisons, that are known to ignore the session's time
 // zone for a timestamptz argument.
 var zoneFreeFunctions = []string{"time_bucket", "date_bin", "timezone", "coalesce", "least", "greatest", "-"}

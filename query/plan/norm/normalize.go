@@ -81,6 +81,11 @@ func (z *Normalizer) one(e plan.Expr) plan.Expr {
 	case *plan.And:
 		return z.mergeEquals(x.Args, "<>", true, e)
 	case *plan.Call:
+		if z.Stable {
+			if plain := plan.Unpin(z.Ctx, x); plain != nil {
+				return z.one(plain)
+			}
+		}
 		if len(x.Args) == 2 {
 			return z.binary(x)
 		}

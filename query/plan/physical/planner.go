@@ -146,7 +146,7 @@ func (p *planner) selectPlan(q *logical.Query, b *logical.SelectBody, outer *out
 	p.distinctAsGroups(n, q, b)
 	if b.Grouped {
 		if p.rules.Enabled(optrule.ShareSums) && q.Only(rewrite.ShareSumsClauses) {
-			if err := rewrite.ShareSums(b, p.dialect); err != nil {
+			if err := rewrite.ShareSums(b); err != nil {
 				return nil, err
 			}
 		}

@@ -28,7 +28,7 @@ type shiftedSum struct {
 }
 
 // ShareSums rewrites sum(a + c) to sum(a) + c * count(a) if several sums use the same column.
-func ShareSums(b *logical.SelectBody, d fn.Dialect) error {
+func ShareSums(b *logical.SelectBody) error {
 	sums := map[logical.VarKey]int{}
 	for _, a := range b.Aggregates() {
 		if s, ok := matchShiftedSum(a); ok {
@@ -46,7 +46,7 @@ func ShareSums(b *logical.SelectBody, d fn.Dialect) error {
 			if !ok || s.add == 0 || sums[logical.VarKey{Rel: s.col.Rel, Col: s.col.Col}] < 2 {
 				return x
 			}
-			out, err := s.fromColumn(a.Loc, d)
+			out, err := s.fromColumn(a.Loc, a.Call.Spec.Dialect)
 			if err != nil {
 				failed = err
 				return x

@@ -180,19 +180,32 @@ func (w *viewWalk) condition(e plan.Expr) { w.rejectIf(e != nil && w.isChanged(e
 
 // isChanged reports whether e reads a changed value. It rejects an expression that also reads another
 // value, which the changed one may guard, as in CASE WHEN consent THEN email END.
+// In a conditional expression, the other value may be a changed one too, such as a partly masked email.
 func (w *viewWalk) isChanged(e plan.Expr) bool {
-	var changed, unchanged bool
+	var changed plan.Expr
+	var unchanged, several, conditional bool
+	read := func(x plan.Expr, isChanged bool) {
+		if unchanged = unchanged || !isChanged; isChanged {
+			changed, several = x, several || changed != nil && !plan.SameExpr(changed, x)
+		}
+	}
 	plan.Walk(e, func(x plan.Expr) bool {
 		switch x := x.(type) {
 		case *logical.ColumnVar:
-			is := w.relations[x.Rel].changed[x.Col]
-			changed, unchanged = changed || is, unchanged || !is
+			read(x, w.relations[x.Rel].changed[x.Col])
 		case *logical.SubqueryExpr:
-			is := w.query(x.Query).any()
-			changed, unchanged = changed || is, unchanged || !is
+			read(x, w.query(x.Query).any())
+		case *plan.Case:
+			conditional = true
+		case *plan.Call: // such as coalesce
+			conditional = conditional || x.Fn.NullCall
+		case *logical.AggExpr:
+			conditional = conditional || x.Call.Filter != nil
+		case *logical.WindowExpr:
+			conditional = true
 		}
 		return true
 	})
-	w.rejectIf(changed && unchanged)
-	return changed
+	w.rejectIf(changed != nil && unchanged || several && conditional)
+	return changed != nil
 }

@@ -87,12 +87,13 @@ type Result struct {
 	Reads                                          []uint32
 	Unchecked                                      []plan.SideEffect
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
+	NoHistory                                      bool
 }
 
 func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
 		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
-		Hides: b.hides, PolicyReads: b.policyReads, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
+		Hides: b.hides, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }
 
@@ -116,7 +117,7 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 	if opt.Freeze != nil {
 		return b.freeze(sel, opt.Freeze)
 	}
-	q, err := b.query(sel, nil)
+	q, err := b.rootQuery(sel)
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +136,14 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 		return nil, err
 	}
 	return b.result(q), nil
+}
+
+func (b *binder) rootQuery(sel *pg.SelectStmt) (*logical.Query, error) {
+	if b.opt.View == (plan.ViewSettings{}) {
+		return b.query(sel, nil)
+	}
+	defer b.useViewSettings(b.opt.View)()
+	return b.pinnedQuery(sel)
 }
 
 // finish resolves the remaining unknown types and applies the default LIMIT.

@@ -11,8 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -45,28 +43,14 @@ type rollup struct {
 const rollupClauses = logical.ClauseGrouping | logical.ClauseHaving | logical.ClauseOrderBy | logical.ClauseLimit | logical.ClauseOffset |
 	logical.ClauseWindow | logical.ClauseQualify | logical.ClauseDistinct | logical.ClauseDistinctOn
 
-// ignoreSession makes the binder independent of the session's dialect and settings until restore is
-// called. Every session must compute the keys and states in the same way as the one that stored them.
-func (b *binder) ignoreSession() (restore func()) {
-	ctx, dialect, rules, fixed, exact := b.Ctx, b.Dialect, b.PinotRules, b.FixedZone, b.opt.ExactFloatSums
-	plain := *ctx
-	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, pgtype.Styles{}, ""
-	b.Ctx, b.Dialect, b.PinotRules, b.FixedZone, b.opt.ExactFloatSums = &plain, fn.Postgres, plan.PinotRules{}, true, false
-	return func() {
-		b.Ctx, b.Dialect, b.PinotRules, b.FixedZone, b.opt.ExactFloatSums = ctx, dialect, rules, fixed, exact
-	}
-}
-
 func cannotFreeze(reason string) *sqlerr.Error {
 	return sqlerr.New(sqlerr.FeatureNotSupported, "a live materialized view with its own retention %s", reason)
 }
 
 // rollup binds the query of a view, and checks that its groups can be stored.
 func (b *binder) rollup(sel *pg.SelectStmt) (*rollup, error) {
-	q, err := b.query(sel, nil)
-	if err == nil {
-		err = b.ResolveUnknownColumns(q, -1)
-	}
+	b.opt.ExactFloatSums = false // every session must compute the states as the one that stored them did
+	q, err := b.pinnedQuery(sel)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +74,7 @@ func (b *binder) rollup(sel *pg.SelectStmt) (*rollup, error) {
 	for _, e := range append(r.inputs(), r.keys...) {
 		if !norm.Reproducible(e) {
 			return nil, cannotFreeze("cannot depend on the session or the current time").WithDetail("The value of %s can change.", plan.ExprString(e)).
-				WithHint("To group a timestamptz, name the time zone, as in date_trunc('day', at, 'UTC').")
+				WithHint("To group a timestamptz, use time_bucket, date_trunc or AT TIME ZONE.")
 		}
 	}
 	return r, nil
@@ -126,7 +110,7 @@ func (r *rollup) partial() *logical.Query {
 // freeze binds the query that returns new rows for the table of frozen groups. Its keys are named after
 // the view's columns, by which table options and erasure refer to them.
 func (b *binder) freeze(sel *pg.SelectStmt, f *plan.Freeze) (*Result, error) {
-	defer b.ignoreSession()()
+	defer b.useViewSettings(b.opt.View)()
 	r, err := b.rollup(sel)
 	if err != nil {
 		return nil, err
@@ -252,7 +236,7 @@ func (b *binder) limitToRetention(body *logical.SelectBody, frozen *schema.Table
 // withFrozenGroups binds the query of a view, and merges the rows of v.Frozen into its groups.
 func (b *binder) withFrozenGroups(sel *pg.SelectStmt, v *plan.View) (*logical.Query, error) {
 	exact := b.opt.ExactFloatSums
-	defer b.ignoreSession()()
+	defer b.useViewSettings(v.Settings)()
 	r, err := b.rollup(sel)
 	if err != nil {
 		return nil, err

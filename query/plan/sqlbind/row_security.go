@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -49,6 +48,7 @@ type securityState struct {
 	// hides is true if a row policy or column mask applies to the statement. policyReads is true if
 	// the expression of a policy or mask reads a stored table.
 	hides, policyReads bool
+	noHistory          bool // see compiler.Query.NoHistory
 }
 
 // allow checks the user's privileges on a relation. It returns the relation to read, and the row
@@ -112,6 +112,10 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 		if err := ri.checkColumns(uses); err != nil {
 			return err
 		}
+		if ri.NoHistory && ri.item.Rel.AsOf != "" {
+			return ri.Denied
+		}
+		b.noHistory = b.noHistory || ri.NoHistory
 		if len(ri.Rows)+len(ri.Masks) == 0 {
 			continue
 		}
@@ -272,9 +276,8 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 	ctx, asOf, times, view, reads := b.Ctx, b.asOf, b.times, b.inView, len(b.scannedTables)
 	defer func() { b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = ctx, asOf, times, view, false }()
 	defer b.enter(rel.Table.OID)()
-	plain := *ctx
-	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, pgtype.Styles{}, ""
-	b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = &plain, "", nil, 0, true
+	restricted := len(b.restricted)
+	b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = plan.ViewSettings{}.Apply(ctx), "", nil, 0, true
 	err = b.within(rule.Stmt, rule.Catalog, rule.What, func(sel *pg.SelectStmt) (err error) {
 		b.Dialect, b.PinotRules, b.opt.SystemTime = fn.Postgres, plan.PinotRules{}, nil
 		x := &exprBinder{binder: b, sc: &scope{Items: []*scopeItem{row}}, clause: "policy expressions"}
@@ -282,6 +285,9 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 		return err
 	})
 	b.policyReads = b.policyReads || len(b.scannedTables) > reads
+	if err == nil && slices.ContainsFunc(b.restricted[restricted:], hasOwnFilter) { // the filter could empty a list of exclusions
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the token's row filter applies to a table that %s of table %s reads", rule.What, name)
+	}
 	return out, err
 }
 

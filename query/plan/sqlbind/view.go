@@ -90,16 +90,12 @@ func (b *binder) viewQuery(sel *pg.SelectStmt, v *plan.View) (*logical.Query, er
 		return b.withFrozenGroups(sel, v)
 	}
 	if v.Materialized {
-		exact := b.opt.ExactFloatSums
-		defer b.ignoreSession()()
-		b.Ctx.Zone, b.opt.ExactFloatSums = v.Zone, exact
+		defer b.useViewSettings(v.Settings)()
+		return b.pinnedQuery(sel)
 	}
 	q, err := b.query(sel, nil)
 	if err == nil {
 		err = b.ResolveUnknownColumns(q, -1)
-	}
-	if err == nil && v.Materialized {
-		err = b.pinTimeBuckets(q, v.Zone)
 	}
 	return q, err
 }

@@ -1,18 +1,12 @@
 package sqlbind
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
-	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
@@ -26,6 +20,10 @@ import (
 // protectView protects the data that q, the query of a materialized or security_barrier view, hides. tables has
 // the OID of the table of each scan in q, and restricted has the scans that access control restricts.
 func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, restricted []restrictedItem) error {
+	// In any kind of view, a reader who chooses the input rows can get past a LIMIT or take a sum apart.
+	if !v.Invoker && slices.ContainsFunc(restricted, hasOwnFilter) && !b.opt.Guard.MayRead(tables) {
+		return viewDenied(v, "the token's row filter could change which data the view hides")
+	}
 	if b.opt.Guard == nil || !v.Barrier && !v.Materialized {
 		return nil
 	}
@@ -43,7 +41,7 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	for _, ri := range restricted {
 		switch {
 		case ri.frozen != nil: // follows the scan of the base table
-		case len(tables) == 1: // the policy allows the reader every row that the view can return
+		case len(tables) == 1 && !repeatsCTE(q): // the policy allows the reader every row that the view can return
 			restrictions[ri.item.Rel] = &plan.Restriction{Masks: ri.Masks}
 		default:
 			restrictions[ri.item.Rel] = ri.Restriction
@@ -54,11 +52,13 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 		return viewDenied(v, "a policy or mask could change which data the view hides")
 	case !v.Materialized:
 		return nil
-	case v.Stored && (b.asOf != "" || b.times != nil):
+	case b.asOf != "" || b.times != nil: // the rows may have been deleted before the view was created
 		return viewDenied(v, "its query would read the history of its tables")
+	case varies(q):
+		return viewDenied(v, "its query is random or depends on the session")
 	}
-	b.policyReads = b.policyReads || v.Stored // rules out the settings for time travel
-	return b.requireViewSettings(v, q)
+	b.noHistory, b.policyReads = true, b.policyReads || v.Stored
+	return nil
 }
 
 func viewDenied(v *plan.View, reason string) *sqlerr.Error {
@@ -66,87 +66,33 @@ func viewDenied(v *plan.View, reason string) *sqlerr.Error {
 		WithHint("This restriction does not apply to users who have SELECT on the view's tables.")
 }
 
-// requireViewSettings keeps the reader's session from influencing the query of a materialized view.
-func (b *binder) requireViewSettings(v *plan.View, q *logical.Query) error {
-	var varies, readsSettings bool
-	var visitQuery func(q *logical.Query)
+// varies reports whether q is random, or reads the session in a way that cannot be pinned.
+func varies(q *logical.Query) (found bool) {
 	visit := func(e plan.Expr) {
-		readsSettings = readsSettings || !norm.Reproducible(e)
-		plan.Walk(e, func(x plan.Expr) bool {
-			switch x := x.(type) {
-			case *plan.Call:
-				varies = varies || x.Fn.NeedsSession || x.Fn.Volatility == fn.Volatile
-			case *logical.AggExpr: // json_agg formats times
-				readsSettings = readsSettings || x.Typ.ID == schema.TypeJSON || x.Typ.ID == schema.TypeJSONB
-			case *logical.WindowExpr: // a frame can add days to a time
-				readsSettings = true
-			case *logical.SubqueryExpr:
-				visitQuery(x.Query)
-			}
-			return true
-		})
+		c, ok := e.(*plan.Call)
+		found = found || ok && (c.Fn.NeedsSession || c.Fn.Volatility == fn.Volatile)
 	}
-	visitQuery = func(q *logical.Query) {
-		q.EachSlot(func(e *plan.Expr) { visit(*e) })
-		q.EachNested(visitQuery)
-		if body, ok := q.Body.(*logical.SelectBody); ok {
-			logical.EachRelation(body.From, func(rel *logical.Relation) {
-				if varies = varies || rel.Sample != nil; rel.Call != nil {
-					visit(rel.Call)
-				}
-			})
+	logical.EachQueryExpr(q, visit)
+	eachRelation(q, func(rel *logical.Relation) {
+		if found = found || rel.Sample != nil; rel.Call != nil {
+			visit(rel.Call)
 		}
-	}
-	if visitQuery(q); varies {
-		return viewDenied(v, "its query is random or depends on the session")
-	}
-	if readsSettings {
-		b.leaks.Ahead = append(b.leaks.Ahead, settingsCheck(v))
-	}
-	return nil
+	})
+	return found
 }
 
-// settingsCheck returns an expression that fails unless the session has the settings of v. The binder cannot
-// compare them itself, because they can change after a statement has been prepared.
-func settingsCheck(v *plan.View) plan.Expr {
-	zone := cmp.Or(v.Zone, "UTC")
-	denied := viewDenied(v, "its query depends on the session's settings").
-		WithDetail("TimeZone must be %s, and the output formats of dates, intervals, floats and bytes must be the default ones.", zone)
-	check := func(ctx *fn.Context, _ []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
-		if !strings.EqualFold(cmp.Or(ctx.Zone, "UTC"), zone) || ctx.Styles != (pgtype.Styles{}) {
-			return denied
+// repeatsCTE reports whether q reads a WITH query more than once, which is like scanning its tables again.
+func repeatsCTE(q *logical.Query) (found bool) {
+	seen := map[*logical.Query]bool{}
+	eachRelation(q, func(rel *logical.Relation) {
+		if rel.CTE != nil {
+			found, seen[rel.CTE.Query] = found || seen[rel.CTE.Query], true
 		}
-		out.Reset(schema.Bool)
-		out.Resize(n)
-		return nil
-	}
-	return &plan.Call{Fn: &fn.Func{Name: "check_settings", Ret: schema.Bool, Volatility: fn.Stable, Eval: check}, Typ: schema.Bool}
+	})
+	return found
 }
 
-// pinTimeBuckets makes the usual time keys of a materialized view, date_trunc and a cast to date, use the view's
-// time zone instead of the session's.
-func (b *binder) pinTimeBuckets(q *logical.Query, zone string) (err error) {
-	name := &plan.Const{Value: column.TextValue(cmp.Or(zone, "UTC"))}
-	var pin func(e plan.Expr) plan.Expr
-	call := func(function string, args ...plan.Expr) plan.Expr {
-		args, _ = plan.RewriteList(args, func(a plan.Expr) plan.Expr { return logical.SubstituteExpr(a, pin) })
-		e, failed := b.Call(function, args, -1)
-		err = cmp.Or(err, failed)
-		return e
-	}
-	pin = func(e plan.Expr) plan.Expr {
-		switch x := e.(type) {
-		case *plan.Call:
-			if x.Fn.Name == "date_trunc" && len(x.Args) == 2 && x.Typ.ID == schema.TypeTimestampTZ {
-				return call("date_trunc", append(slices.Clone(x.Args), name)...)
-			}
-		case *plan.Cast:
-			if x.Typ == schema.Date && x.Arg.Type().ID == schema.TypeTimestampTZ {
-				return &plan.Cast{Arg: call("timezone", name, x.Arg), Typ: x.Typ}
-			}
-		}
-		return e
-	}
-	logical.Substitute(q, pin)
-	return err
+// hasOwnFilter reports whether the reader wrote one of the rules that restrict ri.
+func hasOwnFilter(ri restrictedItem) bool {
+	return slices.ContainsFunc(ri.Rows, func(rules []*plan.RowRule) bool { return len(rules) == 1 && rules[0].Own })
 }

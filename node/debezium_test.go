@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
@@ -215,10 +216,10 @@ func randomSourceChange(rng *rand.Rand, table string, mayTruncate bool) string {
 }
 
 // relayDebezium runs the connector and copies its events to Kafka. It returns after the first event.
-// Apart from enabling TRUNCATE events and flattening those of one table, the connector has its default settings.
+// The connector sends TRUNCATE events and transaction metadata, flattens the events of one table, and has the given settings.
 // It keeps its checkpoint in the file offsets, and lets PostgreSQL retain the log, so that it can resume from an older one.
-// It stops copying at the first event whose key contains lostKey, and wait returns once it has killed the connector there.
-func relayDebezium(t *testing.T, producer *kgo.Client, offsets, lostKey string) (wait func()) {
+// It stops copying at the first event for whose key isLost is true, and wait returns once it has killed the connector there.
+func relayDebezium(t *testing.T, producer *kgo.Client, offsets, settings string, isLost func(key string) bool) (wait func()) {
 	properties := filepath.Join(t.TempDir(), "connector.properties")
 	if err := os.WriteFile(properties, fmt.Appendf(nil, `name=test
 connector.class=io.debezium.connector.postgresql.PostgresConnector
@@ -232,6 +233,7 @@ database.dbname=postgres
 plugin.name=pgoutput
 topic.prefix=shop
 skipped.operations=none
+provide.transaction.metadata=true
 predicates=flat
 predicates.flat.type=org.apache.kafka.connect.transforms.predicates.TopicNameMatches
 predicates.flat.pattern=shop.public.flat
@@ -239,7 +241,8 @@ transforms=flatten
 transforms.flatten.type=io.debezium.transforms.ExtractNewRecordState
 transforms.flatten.predicate=flat
 transforms.flatten.delete.tombstone.handling.mode=tombstone
-`, offsets, *debeziumPort), 0o600); err != nil {
+%s
+`, offsets, *debeziumPort, settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(*debeziumJars, "*"),
@@ -259,7 +262,7 @@ transforms.flatten.delete.tombstone.handling.mode=tombstone
 		defer close(done)
 		for more := started; more; more = lines.Scan() {
 			fields := strings.SplitN(lines.Text(), "\t", 4)
-			if lostKey != "" && strings.Contains(fields[1], lostKey) {
+			if isLost != nil && isLost(fields[1]) {
 				_ = cmd.Process.Kill() // it fails only if the process has exited
 				break
 			}
@@ -284,11 +287,7 @@ transforms.flatten.delete.tombstone.handling.mode=tombstone
 	return func() { <-done }
 }
 
-// TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. The topic
-// of items has one partition, and the others start with three and gain one. The events of flat are flattened.
-// Each source fills an upsert table and a system-versioned table. After the node has restarted, the
-// connector crashes between the two events of a key change, and resends two rounds of changes.
-func TestDebeziumConnector(t *testing.T) {
+func connectToDebeziumSource(t *testing.T) *pgx.Conn {
 	if *debeziumJars == "" {
 		t.Skip("scripts/services/debezium.sh runs this test")
 	}
@@ -296,8 +295,17 @@ func TestDebeziumConnector(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer source.Close(t.Context())
-	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "shop.public.items"), kfake.SeedTopics(3, "shop.public.spread", "shop.public.flat"))
+	t.Cleanup(func() { source.Close(t.Context()) })
+	return source
+}
+
+// TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. The topic
+// of items has one partition, and the others start with three and gain one. The events of flat are flattened.
+// Each source fills an upsert table and a system-versioned table. After the node has restarted, the
+// connector crashes between the two events of a key change, and resends two rounds of changes.
+func TestDebeziumConnector(t *testing.T) {
+	source := connectToDebeziumSource(t)
+	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "shop.public.items", "shop.transaction"), kfake.SeedTopics(3, "shop.public.spread", "shop.public.flat"))
 	c := newBatchCluster(t)
 	conn := c.connect()
 	columns, names := "id int PRIMARY KEY", "id"
@@ -314,7 +322,11 @@ func TestDebeziumConnector(t *testing.T) {
 			script(t, source, fmt.Sprintf("ALTER TABLE %s ALTER %s SET STORAGE EXTERNAL", table, long))
 		}
 		script(t, conn, streamTableSQL(table, columns+", __deleted boolean", brokers, "shop.public."+table, cdcOptions+", time_column = changed"))
-		history := streamTableSQL(table+"_history", columns, brokers, "shop.public."+table, "stream.decoder = debezium")
+		options := "stream.decoder = debezium"
+		if table == "spread" {
+			options += ", stream.transaction_topic = 'shop.transaction'"
+		}
+		history := streamTableSQL(table+"_history", columns, brokers, "shop.public."+table, options)
 		script(t, conn, strings.Replace(history, "WITH", "WITH SYSTEM VERSIONING WITH", 1))
 	}
 	script(t, source, "ALTER TABLE flat REPLICA IDENTITY FULL") // a flattened key change does not say which row had the omitted values
@@ -338,7 +350,7 @@ func TestDebeziumConnector(t *testing.T) {
 	}
 	change(50, true) // rows for the connector's initial snapshot
 	offsets := filepath.Join(t.TempDir(), "offsets")
-	awaitCrash := relayDebezium(t, producer, offsets, "2000")
+	awaitCrash := relayDebezium(t, producer, offsets, "", func(key string) bool { return strings.Contains(key, `"id":2000`) })
 	var checkpoint []byte
 	const rounds = 10
 	for round := range rounds {
@@ -356,6 +368,7 @@ func TestDebeziumConnector(t *testing.T) {
 		}
 		compare()
 		if round == rounds/2-2 {
+			var err error
 			if checkpoint, err = os.ReadFile(offsets); err != nil {
 				t.Fatal(err)
 			}
@@ -371,7 +384,91 @@ func TestDebeziumConnector(t *testing.T) {
 			if err := os.WriteFile(offsets, checkpoint, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			relayDebezium(t, producer, offsets, "")
+			relayDebezium(t, producer, offsets, "", nil)
 		}
 	}
+}
+
+// TestDebeziumConnectorTransactions moves money between two tables, whose total must be 0 at every commit. The
+// connector crashes twice and resumes from within a transaction: first from one that it has not finished, and
+// then from one that the node has committed before a restart.
+func TestDebeziumConnectorTransactions(t *testing.T) {
+	source := connectToDebeziumSource(t)
+	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "shop.transaction"), kfake.SeedTopics(3, "shop.public.checking", "shop.public.savings"))
+	c := newBatchCluster(t)
+	conn := c.connect()
+	for _, table := range []string{"checking", "savings"} {
+		const columns = "id int PRIMARY KEY, n int"
+		script(t, source, "CREATE TABLE "+table+" ("+columns+")", "INSERT INTO "+table+" SELECT generate_series(0, 9), 0")
+		create := streamTableSQL(table, columns, brokers, "shop.public."+table,
+			"stream.decoder = debezium, stream.transaction_topic = 'shop.transaction', stream.commit_rows = 1")
+		script(t, conn, strings.Replace(create, "WITH", "WITH SYSTEM VERSIONING WITH", 1))
+	}
+	rng := rand.New(rand.NewPCG(*debeziumSeed, 1))
+	transfer := func() {
+		for range *debeziumChanges / 10 {
+			script(t, source, fmt.Sprintf("UPDATE checking SET n = n - %[1]d WHERE id = %[2]d; UPDATE savings SET n = n + %[1]d WHERE id = %[3]d",
+				1+rng.IntN(1000), rng.IntN(10), rng.IntN(10)))
+		}
+	}
+	openAccounts := func(first int) {
+		script(t, source, fmt.Sprintf("UPDATE checking SET n = n - 500 WHERE id = 0; INSERT INTO savings SELECT generate_series(%d, %d), 1", first, first+499))
+	}
+	compare := func() {
+		t.Helper()
+		const query = "SELECT * FROM checking FULL JOIN savings USING (id) ORDER BY id"
+		want, err := textRows(t, source, query)
+		if err != nil {
+			t.Fatal(err)
+		}
+		awaitTextRows(t, conn, query, want...)
+	}
+	const settings = "slot.name=transfers\ntable.include.list=public.checking,public.savings\nmax.batch.size=10"
+	offsets := filepath.Join(t.TempDir(), "offsets")
+	relay := func(checkpointID, crashID int) (awaitCrash func()) {
+		var checkpoint []byte
+		var err error
+		wait := relayDebezium(t, producer, offsets, settings, func(key string) bool {
+			// The file is empty while the connector rewrites it.
+			for strings.Contains(key, fmt.Sprintf(`"id":%d`, checkpointID)) && err == nil && !bytes.Contains(checkpoint, []byte("lsn")) {
+				checkpoint, err = os.ReadFile(offsets)
+			}
+			return strings.Contains(key, fmt.Sprintf(`"id":%d`, crashID))
+		})
+		return func() {
+			wait()
+			if err := cmp.Or(err, os.WriteFile(offsets, checkpoint, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	awaitCrash := relay(1100, 1480)
+	transfer()
+	compare()
+	openAccounts(1000)
+	awaitCrash()
+
+	awaitCrash = relay(2100, 3000)
+	openAccounts(2000)
+	transfer()
+	compare()
+	conn.Close(t.Context())
+	c.restart()
+	conn = c.connect()
+	openAccounts(3000)
+	awaitCrash()
+
+	relayDebezium(t, producer, offsets, settings, nil)
+	transfer()
+	compare()
+	commits, err := textRows(t, conn, "SELECT DISTINCT commit FROM system.commits WHERE author LIKE 'kafka:%'")
+	if err != nil || len(commits) < *debeziumChanges/10 {
+		t.Fatalf("%d commits: %v", len(commits), err)
+	}
+	for _, commit := range commits {
+		awaitTextRows(t, conn, fmt.Sprintf("SELECT sum(n) FROM (SELECT n FROM checking %[1]s UNION ALL SELECT n FROM savings %[1]s) t",
+			"FOR SYSTEM_TIME AS OF VERSION "+commit), "0")
+	}
+	awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
 }

@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -17,7 +18,7 @@ type sourceInfo struct {
 	place [3][]byte
 	ord   []byte // MongoDB's counter within the second of millis
 
-	name, snapshot, sequence, transaction, gtid, table []byte
+	name, snapshot, sequence, transaction, gtid, database, schema, table []byte
 
 	// metadataID and ordinal come from the event's transaction block.
 	metadataID, ordinal []byte
@@ -31,12 +32,17 @@ func (s *sourceInfo) describeTransaction(c *ingest.Change) {
 		c.Transaction = "snapshot"
 	case s.metadataID != nil && s.ordinal != nil:
 		ordinal, _ := parseInt(s.ordinal) // an event with an invalid number is not counted
-		c.Transaction, c.Ordinal, c.Table = TransactionID(string(s.metadataID)), uint32(ordinal), string(s.table)
+		c.Transaction, c.Ordinal, c.Table = TransactionID(string(s.metadataID)), uint32(ordinal), s.qualifiedTable()
 	case s.transaction != nil:
 		c.Transaction = string(s.transaction)
 	default:
 		c.Transaction = string(s.gtid)
 	}
+}
+
+// qualifiedTable returns the table's name with its schema, or with its database if the source has no schemas.
+func (s *sourceInfo) qualifiedTable() string {
+	return strings.TrimPrefix(cmp.Or(string(s.schema), string(s.database))+"."+string(s.table), ".")
 }
 
 // TransactionID returns the part of an ID in Debezium's transaction metadata that is the same in all events
@@ -66,6 +72,10 @@ func (s *sourceInfo) set(name string, text []byte) {
 		s.ordinal = text
 	case "gtid":
 		s.gtid = text
+	case "db":
+		s.database = text
+	case "schema":
+		s.schema = text
 	case "table", "collection":
 		s.table = text
 	case "sequence":

@@ -29,6 +29,7 @@ type changeEvent struct {
 	key        string // encoded primary key of the first row
 	deletedKey uint64 // see pb.StreamPosition
 	resent     bool   // the connector has gone back to send the event; set by the sequencer
+	begins     bool   // the event is a BEGIN record of the transaction topic
 
 	// The event's rows are [first, first+n) of rows. An event without rows only moves the position.
 	rows     *column.Batch

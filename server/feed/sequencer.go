@@ -67,7 +67,9 @@ type sequencer struct {
 	lastArrival time.Time // of the events with a transaction
 	// uncounted is true if only another transaction or a quiet period can show that the transaction has ended.
 	uncounted bool
-	log       transactionLog
+	// rewound is true while the resent events of counted transactions have not reached the latest change again.
+	rewound bool
+	log     transactionLog
 }
 
 // lane is the queue of one stream partition.
@@ -86,7 +88,7 @@ func newSequencer(f *feeder) *sequencer {
 	return &sequencer{
 		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
 		recent: map[string]eventOrder{}, carried: map[*pb.ChangeMark]resentValues{}, unit: &microBatch{f: f},
-		log: transactionLog{open: map[string]*openTransaction{}, completed: map[string]bool{}},
+		log: transactionLog{attempts: map[string][]attempt{}, open: map[string]*openTransaction{}, completed: map[string]bool{}},
 	}
 }
 

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -20,18 +22,36 @@ import (
 // each transaction, in commit order, which states the number of events for each source table. The log only
 // decides where units end. It never drops or reorders events.
 //
-// An END record is queued as a changeEvent without rows, whose Ordinal is the number of events for this table.
+// A connector that resumes within a transaction sends another BEGIN record and counts from 1 again. Its END record
+// then omits the events before the checkpoint, so an END record also waits for the events that the stream already has.
+//
+// BEGIN and END records are queued as changeEvents without rows. Ordinal is the number of events for this table.
 type transactionLog struct {
-	awaited   *changeEvent                // the first queued END record, if some of its events are missing
+	current   string                      // the transaction of the first queued END record
+	awaited   *changeEvent                // that record, if some of the events that it counts are missing
 	passed    *changeEvent                // the latest END record that was added to a unit, or nil
+	attempts  map[string][]attempt        // by transaction, until its END record has passed
+	indexed   int                         // number of queued records that attempts reflects
 	open      map[string]*openTransaction // the transactions with released events whose END record has not passed
 	completed map[string]bool             // recent transactions, which the connector may resend
 	reported  bool                        // a loss has been reported, and no transaction was complete since
 }
 
+// attempt is one try of the connector to send a transaction or its remainder.
+type attempt struct {
+	since time.Time    // its events were sent later; zero for the first attempt
+	end   *changeEvent // its END record, or nil
+}
+
 type openTransaction struct {
-	ordinals roaring.Bitmap // a set, so that a resent event counts once
-	last     sourceTime     // of the latest event
+	bursts []*burst
+	last   sourceTime // of the latest event
+}
+
+// burst holds events that were sent without a pause, and so belong to one attempt.
+type burst struct {
+	ordinals roaring.Bitmap // a set, so that a repeated event counts once
+	lastSent time.Time
 }
 
 // transactionPartition is the table's number for the only partition of the transaction topic.
@@ -51,14 +71,49 @@ func (l *transactionLog) count(e *changeEvent) bool {
 		t = &openTransaction{}
 		l.open[e.Transaction] = t
 	}
-	t.last = e.sourceTime()
-	return t.ordinals.CheckedAdd(e.Ordinal)
+	if n := len(t.bursts); n == 0 || e.order.sent.Sub(t.bursts[n-1].lastSent) > reorderWindow {
+		t.bursts = append(t.bursts, &burst{})
+	}
+	repeated := slices.ContainsFunc(t.bursts, func(b *burst) bool { return b.ordinals.Contains(e.Ordinal) })
+	b := t.bursts[len(t.bursts)-1]
+	b.ordinals.Add(e.Ordinal)
+	t.last, b.lastSent = e.sourceTime(), e.order.sent
+	return !repeated
 }
 
-// hasAllEvents reports whether the events that an END record announces have been released.
-func (l *transactionLog) hasAllEvents(end *changeEvent) bool {
-	t := l.open[end.Transaction]
-	return end.Ordinal == 0 || l.completed[end.Transaction] || t != nil && t.ordinals.GetCardinality() >= uint64(end.Ordinal)
+// indexAttempts records the attempts that the new records of the queue describe.
+func (l *transactionLog) indexAttempts(queue []changeEvent) {
+	for ; l.indexed < len(queue); l.indexed++ {
+		e := &queue[l.indexed]
+		switch list := l.attempts[e.Transaction]; {
+		case e.Transaction == "":
+		case e.begins && len(list) == 0:
+			l.attempts[e.Transaction] = []attempt{{}}
+		case e.begins:
+			l.attempts[e.Transaction] = append(list, attempt{since: e.order.sent.Add(-reorderWindow)})
+		case len(list) == 0:
+			l.attempts[e.Transaction] = []attempt{{end: e}}
+		default:
+			list[len(list)-1].end = e
+		}
+	}
+}
+
+// hasAllEvents reports whether all events have been released that some END record of a transaction counts.
+func (l *transactionLog) hasAllEvents(id string) bool {
+	list, t := l.attempts[id], cmp.Or(l.open[id], &openTransaction{})
+	for i, a := range list {
+		var ordinals roaring.Bitmap
+		for _, b := range t.bursts {
+			if b.lastSent.After(a.since) && (i+1 == len(list) || !b.lastSent.After(list[i+1].since)) {
+				ordinals.Or(&b.ordinals)
+			}
+		}
+		if a.end != nil && ordinals.GetCardinality() >= uint64(a.end.Ordinal) {
+			return true
+		}
+	}
+	return len(list) == 0 || l.completed[id] // an earlier END record has passed
 }
 
 // queuedEnds returns the queue of the transaction topic. Readers only append to it.
@@ -80,19 +135,16 @@ func (s *sequencer) passEnd() (passed bool, err error) {
 	if len(queue) == 0 {
 		return false, nil
 	}
+	l.indexAttempts(queue)
 	e := &queue[0]
-	if e.Ordinal == 0 && l.open[e.Transaction] != nil {
-		return false, errTopicName
-	}
-	if !l.hasAllEvents(e) {
-		if l.awaited == nil {
-			l.awaited = e
-			s.f.waits.update(waitForTransaction,
-				fmt.Errorf("transaction %s is waiting for some of its %d events; check that the connector is running", e.Transaction, e.Ordinal))
+	isEnd := e.Transaction != "" && !e.begins
+	if isEnd {
+		if ended, err := s.hasEnded(e); !ended {
+			return false, err
 		}
-		return false, nil
 	}
-	if s.add(s.pop(e.lane), false); e.Transaction == "" {
+	l.indexed--
+	if s.add(s.pop(e.lane), false); !isEnd {
 		return true, nil
 	}
 	if len(l.completed) >= maxTrackedKeys {
@@ -102,9 +154,40 @@ func (s *sequencer) passEnd() (passed bool, err error) {
 		l.completed[e.Transaction], l.reported = true, false
 	}
 	delete(l.open, e.Transaction)
-	l.awaited, l.passed, s.unit.end = nil, e, e.endPosition()
+	delete(l.attempts, e.Transaction)
+	l.current, l.passed, s.unit.end = "", e, e.endPosition()
 	s.f.waits.end(waitForTransaction)
 	return true, s.endTransaction()
+}
+
+// hasEnded reports whether all events have been released that belong before an END record.
+func (s *sequencer) hasEnded(end *changeEvent) (bool, error) {
+	l, next := &s.log, s.first()
+	l.current = end.Transaction
+	if next != nil && (!next.needsOrder() || next.Transaction == l.current) {
+		l.awaited = nil // the events of later transactions must wait for the next check
+		return false, nil
+	}
+	if !l.hasAllEvents(l.current) {
+		if l.awaited == nil {
+			l.awaited = end
+			s.f.waits.update(waitForTransaction,
+				fmt.Errorf("transaction %s is waiting for some of its %d events; check that the connector is running and does not flatten them", l.current, end.Ordinal))
+		}
+		return false, nil
+	}
+	l.awaited = nil
+	if next != nil && !s.awaitsEnd(next) && !next.order.sent.After(end.order.sent) {
+		return false, nil // events of the transaction may be queued behind this snapshot row or resent event
+	}
+	settled, err := s.isSettled(cmp.Or(next, end))
+	return settled && s.first() == next, err
+}
+
+// awaitsEnd reports whether e must wait for the transaction topic. Every table first passes the earlier END
+// records, so that a commit group can end a commit at each. If one of them lacks events, those may be behind e.
+func (s *sequencer) awaitsEnd(e *changeEvent) bool {
+	return s.counts(e) && s.log.awaited == nil && e.Transaction != s.log.current && !s.log.completed[e.Transaction]
 }
 
 // lossWitness returns a record of the transaction topic with which to call skipLostRecords while the table's own
@@ -118,6 +201,12 @@ func (s *sequencer) lossWitness() *changeEvent {
 		if queue[i].sourceTime().isLongAfter(s.log.awaited.sourceTime()) {
 			return &queue[i]
 		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if end := s.log.awaited; end != nil && s.isFull(end.lane) { // the queue is too short to span lossTimeout
+		later := end.order.sent.Add(2 * lossTimeout)
+		return &changeEvent{Change: ingest.Change{Time: later.UnixMicro()}, order: eventOrder{sent: later}, arrived: later}
 	}
 	return nil
 }
@@ -169,7 +258,11 @@ func (r *blockSink) endRecords(b *ingest.RawBatch) []changeEvent {
 	for i := range events {
 		e, row := &events[i], events[i].first
 		isEnd := e.n > 0 && string(status.Bytes(row)) == "END" && !collections.IsNull(row)
-		if e.n, e.Change = 0, (ingest.Change{}); !isEnd {
+		e.begins = e.n > 0 && string(status.Bytes(row)) == "BEGIN"
+		if e.n, e.Change = 0, (ingest.Change{}); e.begins {
+			e.Transaction = decode.TransactionID(string(id.Bytes(row)))
+		}
+		if !isEnd {
 			continue
 		}
 		var counts []struct {

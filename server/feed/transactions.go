@@ -2,6 +2,7 @@ package feed
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -30,6 +31,9 @@ func (s *sequencer) beginEvent(e *changeEvent) (ready bool, err error) {
 	continues = continues || e.n == 0 && e.Transaction == ""
 	// While the connector resends events, the table mixes old and new rows.
 	resent := e.rewinds(s.marksOf(e).GetLatest()) || counted && s.log.knows(e.Transaction)
+	if counted && resent && !s.log.knows(e.Transaction) && s.wasCommitted(e) { // its END record may be committed too
+		s.log.completed[e.Transaction] = true
+	}
 	if !continues && !resent {
 		s.uncounted = false
 		s.releaseHeld(nil)
@@ -41,14 +45,20 @@ func (s *sequencer) beginEvent(e *changeEvent) (ready bool, err error) {
 			err = s.endTransaction()
 		}
 	}
-	// Every table must first pass the earlier END records, so that a commit group can end a commit at each.
-	if counted && s.log.awaited == nil && !s.log.completed[e.Transaction] {
+	if s.awaitsEnd(e) {
 		s.f.waits.begin(waitForTransaction, func() error {
 			return fmt.Errorf("transaction %s is waiting for its END record in the transaction topic; check that the connector is running", e.Transaction)
 		})
 		return false, err
 	}
 	return true, err
+}
+
+// wasCommitted reports whether e is resent from before the table's latest commit.
+func (s *sequencer) wasCommitted(e *changeEvent) bool {
+	return slices.ContainsFunc(s.f.state().Bucket(0).Partition().GetChangeMarks().GetSources(), func(m *pb.SourceMarks) bool {
+		return m.Source == e.WAL.Source && e.rewinds(m.Latest)
+	})
 }
 
 // mayDeferBoundary reports whether the transaction that begins with e may join the unit. A backlog of small
@@ -71,7 +81,9 @@ func (s *sequencer) trackTransaction(e *changeEvent) {
 	if s.transaction = e.Transaction; e.arrived.After(s.lastArrival) {
 		s.lastArrival = e.arrived
 	}
-	if !s.counts(e) || !s.log.count(e) {
+	latest := s.marksOf(e).GetLatest()
+	s.rewound = s.counts(e) && e.rewinds(latest) && e.compareToMark(latest) < 0
+	if !s.counts(e) || !s.log.count(e) || s.rewound {
 		s.uncounted = true
 	}
 	if s.f.table.Config.Stream.Commits.TransactionTopic == "" {
@@ -91,7 +103,7 @@ func (s *sequencer) endIfQuiet() (progressed bool, err error) {
 			return true, err
 		}
 	}
-	if !s.uncounted {
+	if !s.uncounted || s.rewound && time.Since(s.lastArrival) < lossTimeout {
 		return false, nil
 	}
 	quiet, err := s.isQuietSince(s.lastArrival)

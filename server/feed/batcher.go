@@ -6,16 +6,21 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// maxGroupLag is by how many records of a partition a table may be behind for its commit group to wait for it.
+const maxGroupLag = 100_000
+
 // batcher groups units into commits, which close after a time or a row count. A unit is a micro-batch that
 // must not be divided: a delivery, a transaction of the source, or else the records of one fetch.
 //
-// INVARIANT: the batcher takes a unit only if every table of the commit group has then reached its end.
+// INVARIANT: the batcher takes a unit only if every table of the commit group has then reached its end, or is
+// backfilling.
 type batcher struct {
 	s       *session
 	offered map[*feeder]*microBatch                   // the units that wait for other tables
@@ -93,7 +98,7 @@ func (b *batcher) tryTake(f *feeder) bool {
 		unit := units[i]
 		for _, other := range b.s.feeders {
 			switch offer := b.offered[other]; {
-			case other == unit.f || b.hasReached(other, unit.end):
+			case other == unit.f || b.hasReached(other, unit.end) || b.isBackfilling(other, unit.f, unit.end.Partition):
 			case offer != nil && reaches(offer.rangeOf(unit.end.Partition).GetTo(), unit.end):
 				if !slices.Contains(units, offer) {
 					units = append(units, offer)
@@ -102,9 +107,7 @@ func (b *batcher) tryTake(f *feeder) bool {
 				b.answer(other, false)
 				return false
 			default:
-				f.waits.begin(waitForTable, func() error {
-					return fmt.Errorf("the commit is waiting for table %q, which is fed from the same stream; pause that table to continue without it", other.table.Name)
-				})
+				f.waits.update(waitForTable, slowTableError{other.table})
 				return false
 			}
 		}
@@ -113,22 +116,38 @@ func (b *batcher) tryTake(f *feeder) bool {
 	return true
 }
 
-// hasReached reports whether the units taken from f extend to end, which may be nil.
-func (b *batcher) hasReached(f *feeder, end *pb.StreamPosition) bool {
-	if end == nil {
-		return true
-	}
-	at := b.taken[f][end.Partition]
-	if at == nil {
-		at = committedPositions(f.state())[end.Partition]
-	}
-	return reaches(at, end)
+// slowTableError names the table that a commit is waiting for.
+type slowTableError struct{ table *schema.Table }
+
+func (e slowTableError) Error() string {
+	return fmt.Sprintf("the commit is waiting for table %q, which is fed from the same stream; pause that table to continue without it", e.table.Name)
 }
 
-// reaches reports whether at, which may be nil, is not before end. Positions from before and after a stream
-// was recreated have no order, and do not wait for each other.
+// position returns the position of f in a partition after the units taken so far, or nil.
+func (b *batcher) position(f *feeder, partition uint32) *pb.StreamPosition {
+	if at := b.taken[f][partition]; at != nil {
+		return at
+	}
+	return committedPositions(f.state())[partition]
+}
+
+// hasReached reports whether the units taken from f include the record at end, which may be nil.
+func (b *batcher) hasReached(f *feeder, end *pb.StreamPosition) bool {
+	return end == nil || reaches(b.position(f, end.Partition), end)
+}
+
+// isBackfilling reports whether f is far behind what another table has already taken from a partition. The two
+// tables disagree until f has caught up, so waiting for f would only make the other table stale.
+func (b *batcher) isBackfilling(f, ahead *feeder, partition uint32) bool {
+	from, fromErr := strconv.ParseInt(b.position(f, partition).GetOffsetText(), 10, 64)
+	to, toErr := strconv.ParseInt(b.position(ahead, partition).GetOffsetText(), 10, 64)
+	return f.table.Config.Stream.Kind == "kafka" && fromErr == nil && toErr == nil && to-from > f.svc.MaxGroupLag
+}
+
+// reaches reports whether at, which may be nil, is after the record at end. Positions from before and after a
+// stream was recreated have no order, and do not wait for each other.
 func reaches(at, end *pb.StreamPosition) bool {
-	return at != nil && (at.Done || at.Stream != end.Stream || bytes.Compare(at.Offset, end.Offset) >= 0)
+	return at != nil && (at.Done || at.Stream != end.Stream || bytes.Compare(at.Offset, end.Offset) > 0)
 }
 
 // answer ends the call of submit by f.

@@ -101,7 +101,7 @@ func (f *feeder) newBlockSink(p ingest.Partition, at *pb.StreamPosition) (r *blo
 	if f.changes != nil {
 		r.lane, r.deletedKey = f.changes.open(at, r.progress), at.DeletedKey
 	}
-	r.marker = newMarkerDetector(f.table.Config.Stream.Commits.Marker)
+	r.marker = newMarkerDetector(f.table)
 	return r, nil
 }
 
@@ -163,7 +163,9 @@ func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, 
 	if len(b.Records) > 0 {
 		p.firstSent = time.UnixMicro(b.Records[0].Timestamp)
 	}
-	if b, p.marker = r.nextPiece(b); p.marker == nil {
+	if b, p.marker = r.nextPiece(b); p.marker != nil {
+		p.marker.at = r.position(b.Offset(0), "")
+	} else {
 		err = r.reader.WithCPUSlot(b, func() (err error) {
 			begun, t := time.Now(), r.f.table
 			b = r.reader.Decode(r.dec, b, &r.out)

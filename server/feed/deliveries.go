@@ -154,7 +154,7 @@ func (d *deliveryAssembler) align() error {
 	}
 	d.f.waits.end(waitForMarker)
 	earlier := d.unit.marker.claim
-	if d.unit.marker, d.unit.end = *m, marked[0].rows.ranges[0].To; d.unit.incomplete != "" {
+	if d.unit.marker, d.unit.end = *m, marked[0].last.marker.at; d.unit.incomplete != "" {
 		d.unit.marker.claim = cmp.Or(m.claim, earlier) // so that an ignored claim is reported
 	}
 	if d.unit.incomplete != "" { // a share that has lost a marker has older rows, whose keys may be in other partitions by now

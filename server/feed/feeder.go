@@ -49,6 +49,10 @@ func (fd *Feed) Run() {
 		// Wait briefly for replicas to be assigned, which takes milliseconds for a new table.
 		fd.awaitState(fd.Ctx, func() bool { return len(fd.bucketHolders()) > 0 })
 		group := fd.commitGroup()
+		if group == nil {
+			retry.Sleep(fd.Ctx, pollInterval)
+			continue
+		}
 		feeds, paused := group[0].isFeeder()
 		if !feeds || paused || group[0] != fd {
 			if (!feeds || paused) && fd.feeder.Load() == nil {

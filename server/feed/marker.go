@@ -3,10 +3,15 @@ package feed
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // marker is a record that ends a delivery in one partition.
@@ -15,16 +20,37 @@ type marker struct {
 	name  string // the commit message; "" unless the value of the marker field is a string
 	claim compositionClaim
 	sent  time.Time
+	at    *pb.StreamPosition // of the record itself
 }
 
 // markerDetector recognizes markers. The zero value recognizes none.
 type markerDetector struct {
-	field  string
-	quoted []byte // field in JSON quotes
+	field     string
+	quoted    []byte   // field in JSON quotes
+	keyFields []string // the other top-level fields from which the table's key is read
 }
 
-func newMarkerDetector(field string) markerDetector {
-	return markerDetector{field, []byte(`"` + field + `"`)}
+func newMarkerDetector(t *schema.Table) markerDetector {
+	field := t.Config.Stream.Commits.Marker
+	d := markerDetector{field: field, quoted: []byte(`"` + field + `"`)}
+	for _, name := range t.BucketKey() {
+		// The decoder reports an invalid path.
+		if path, _ := decode.OuterKeys(&t.Schema.Fields[t.Schema.Index(name)]); len(path) > 0 && !decode.NameMatches(path[0], field) {
+			d.keyFields = append(d.keyFields, path[0])
+		}
+	}
+	return d
+}
+
+// hasKey reports whether a record has all fields of the table's key. It is then a row that names its delivery.
+func (d markerDetector) hasKey(fields map[string]json.RawMessage) bool {
+	names := slices.Collect(maps.Keys(fields))
+	for _, key := range d.keyFields {
+		if !slices.ContainsFunc(names, func(name string) bool { return decode.NameMatches(key, name) && string(fields[name]) != "null" }) {
+			return false
+		}
+	}
+	return len(d.keyFields) > 0
 }
 
 // match returns the marker that a record holds, or nil.
@@ -34,7 +60,7 @@ func (d markerDetector) match(r *ingest.Record) *marker {
 	}
 	var fields map[string]json.RawMessage
 	var value any
-	if json.Unmarshal(r.Value, &fields) != nil || json.Unmarshal(fields[d.field], &value) != nil || value == nil {
+	if json.Unmarshal(r.Value, &fields) != nil || json.Unmarshal(fields[d.field], &value) != nil || value == nil || d.hasKey(fields) {
 		return nil
 	}
 	m := &marker{id: string(fields[d.field]), sent: time.UnixMicro(r.Timestamp)}

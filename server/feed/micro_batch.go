@@ -38,8 +38,9 @@ type microBatch struct {
 	rows     int   // total row count, staged or not
 	bytes    int64 // memory used by the rows in parts
 	rejected writelog.RejectedRecords
-	// end is the position after the record that has ended the unit, in the table's boundaryTopic. It is nil if
-	// the unit does not concern other tables.
+	// end is the position of the record that has ended the unit, in the table's boundaryTopic. It is nil if
+	// the unit does not concern other tables. The position after the record would not do: it may or may not be past
+	// the control records of a Kafka transaction, depending on where a fetch has ended.
 	end  *pb.StreamPosition
 	read *pb.CommitKeys // the stored rows that the commit depends on, or nil
 

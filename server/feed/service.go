@@ -41,7 +41,7 @@ import (
 // tables on a server.
 type Service struct {
 	// These default to the constants of the same names. Tests lower them before the start.
-	MaxBufferedBytes                                 int64
+	MaxBufferedBytes, MaxGroupLag                    int64
 	MaxUnappendedRows                                uint64
 	ElectionInterval, FailoverAfter, RecheckInterval time.Duration
 
@@ -66,7 +66,7 @@ type Service struct {
 // the service.
 func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring) *Service {
 	return &Service{
-		MaxBufferedBytes: maxBufferedBytes, MaxUnappendedRows: maxUnappendedRows,
+		MaxBufferedBytes: maxBufferedBytes, MaxGroupLag: maxGroupLag, MaxUnappendedRows: maxUnappendedRows,
 		ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
 		env: env, peers: pool,
 		uploader: blockstore.NewUploader(env.Ctx, blockstore.UploaderConfig{

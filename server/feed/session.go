@@ -5,10 +5,13 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -37,15 +40,36 @@ type session struct {
 
 // commitGroup returns the feeds that commit together with fd, including fd, in the order of their table IDs.
 // The first one runs the session for all. A paused table is in a group of its own.
+// The result is nil if this server has not started all of the feeds yet.
 func (fd *Feed) commitGroup() []*Feed {
-	group, def := []*Feed{fd}, fd.Def()
-	if boundaryTopic(def) == "" || !fd.isActive() {
+	st := fd.env.View.State()
+	group, own := []*Feed{fd}, st.Tables[fd.Def().ID]
+	if !isActive(own) || boundaryTopic(own.Def) == "" {
 		return group
 	}
-	for _, value := range fd.svc.feeds.Range {
-		if other := value.(*Feed); other != fd && shareBoundaries(def, other.Def()) && other.isActive() && fd.svc.sameOwner(def, other.Def()) {
-			group = append(group, other)
+	var candidates []*clusterview.Table
+	for _, t := range st.Tables {
+		if t != own && isActive(t) && shareBoundaries(own.Def, t.Def) && fd.svc.sameOwner(own.Def, t.Def) {
+			candidates = append(candidates, t)
 		}
+	}
+	// All members must find the same group, so it is the transitive closure of readSameStream.
+	members := []*clusterview.Table{own}
+	for i := 0; i < len(members); i++ {
+		candidates = slices.DeleteFunc(candidates, func(t *clusterview.Table) bool {
+			joins := readSameStream(members[i], t)
+			if joins {
+				members = append(members, t)
+			}
+			return joins
+		})
+	}
+	for _, t := range members[1:] {
+		other, started := fd.svc.feeds.Load(t.Def.ID)
+		if !started {
+			return nil
+		}
+		group = append(group, other.(*Feed))
 	}
 	slices.SortFunc(group, func(a, b *Feed) int { return cmp.Compare(a.Def().ID, b.Def().ID) })
 	return group
@@ -67,10 +91,10 @@ type tableOwners struct {
 	model   *access.Model
 }
 
-// isActive reports whether the table can take records.
-func (fd *Feed) isActive() bool {
-	t := fd.state()
-	return t != nil && t.Pause() == nil && len(t.Bucket(0).Segment().GetReplicas()) > 0
+// isActive reports whether t, which may be nil, has a feed and can take records.
+func isActive(t *clusterview.Table) bool {
+	return t != nil && t.Def != nil && t.Def.Source() == schema.SourceStreamAndSQL &&
+		t.Pause() == nil && len(t.Bucket(0).Segment().GetReplicas()) > 0
 }
 
 // boundaryTopic returns the topic whose records decide where the commits of t may end, or "" if they may
@@ -83,12 +107,35 @@ func boundaryTopic(t *schema.Table) string {
 	return cmp.Or(s.Commits.TransactionTopic, s.Topic)
 }
 
-// shareBoundaries reports whether the same records end the units of a, which has a boundaryTopic, and of b.
-// The offsets of two tables in an S3 prefix are not comparable, because each table has its own ledger.
+// shareBoundaries reports whether the same records end the units of a, which has a boundaryTopic, and of b,
+// provided that readSameStream is true. The offsets of two tables in an S3 prefix are not comparable, because
+// each table has its own ledger.
 func shareBoundaries(a, b *schema.Table) bool {
 	x, y := a.Config.Stream, b.Config.Stream
-	return boundaryTopic(a) == boundaryTopic(b) && x.Kind == y.Kind && x.Kind != "s3" && maps.Equal(x.Properties, y.Properties) &&
+	return boundaryTopic(a) == boundaryTopic(b) && x.Kind == y.Kind && x.Kind != "s3" && partitionSubset(x) == partitionSubset(y) &&
 		x.Commits.Marker == y.Commits.Marker && x.Commits.TransactionTopic == y.Commits.TransactionTopic
+}
+
+// partitionSubset returns Kafka's property partition.ids, under any of its spellings.
+func partitionSubset(s *schema.StreamConfig) (ids string) {
+	for key, value := range s.Properties {
+		if strings.HasSuffix(key, "partition.ids") || key == "stream.partition_ids" {
+			ids = max(ids, value)
+		}
+	}
+	return ids
+}
+
+// readSameStream reports whether the boundary topics of two tables, which have the same name, are the same topic.
+// The stream's own ID proves that even if the tables have other broker lists, credentials or tuning.
+func readSameStream(a, b *clusterview.Table) bool {
+	if maps.Equal(a.Def.Config.Stream.Properties, b.Def.Config.Stream.Properties) {
+		return true
+	}
+	others := committedPositions(b)
+	return slices.ContainsFunc(streamPositions(a), func(at *pb.StreamPosition) bool {
+		return at.Stream != "" && at.Stream == others[at.Partition].GetStream()
+	})
 }
 
 // runSession runs one session of a commit group.

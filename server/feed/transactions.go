@@ -91,9 +91,9 @@ func (s *sequencer) trackTransaction(e *changeEvent) {
 	}
 }
 
-// endPosition returns a value for microBatch.end that is directly after e.
+// endPosition returns the value of microBatch.end for a unit that e ends.
 func (e *changeEvent) endPosition() *pb.StreamPosition {
-	return &pb.StreamPosition{Partition: e.lane.at.Partition, Stream: e.lane.at.Stream, Offset: []byte(e.next)}
+	return &pb.StreamPosition{Partition: e.lane.at.Partition, Stream: e.lane.at.Stream, Offset: []byte(e.offset)}
 }
 
 // endIfQuiet is called when no event is queued. It reports whether that has ended a transaction.

@@ -16,9 +16,7 @@ import (
 
 // newSpillingFeed starts three servers whose feeders have little memory, and creates no table.
 func newSpillingFeed(t *testing.T, partitions int) *sharedFeed {
-	return startFeedCluster(t, partitions, func(c *cluster) {
-		c.tune = func(s *Server) { s.feeds.MaxBufferedBytes = 1 << 10 }
-	})
+	return startFeedCluster(t, partitions, func(s *Server) { s.feeds.MaxBufferedBytes = 1 << 10 })
 }
 
 // createVersioned creates a system-versioned table on the cluster's stream.
@@ -180,6 +178,28 @@ func TestFullCompositionAfterSkippedRecords(t *testing.T) {
 	})
 }
 
+// Tables with different connection settings commit together, but nobody waits for a table that is far behind.
+func TestCommitGroupMembers(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1, func(s *Server) { s.feeds.MaxGroupLag = 10 })
+		deliver := func(day int, wantTables string) {
+			t.Helper()
+			time.Sleep(3 * time.Second) // new tables register their partitions
+			for id := range 20 {
+				f.send(0, `{"ID":%d,"day":"%d"}`, id, day) // a row, despite the marker field
+			}
+			f.send(0, `{"day":"%d"}`, day)
+			awaitResult(t, f.conn, fmt.Sprintf("SELECT tables, rows FROM system.commits WHERE message = '%d'", day), wantTables)
+		}
+		f.createVersioned("a (id int PRIMARY KEY)", "fed", "stream.commit_marker = day")
+		f.createVersioned("b (id int PRIMARY KEY)", "fed", "stream.commit_marker = day, stream.max_partition_fetch_bytes = 2000000")
+		deliver(1, "[a b] 40\n")
+		f.first.stream.RandomizeBatches(1)
+		f.createVersioned("slow (id int PRIMARY KEY)", "fed", `stream.commit_marker = day, stream."topic.consumption.rate.limit" = 0.1`)
+		deliver(2, "[a b] 40\n")
+	})
+}
+
 // A delivery continues in the children of a shard. With stream.commit_time, it does not wait forever.
 func TestDeliveryAcrossSplitAndTimeout(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
@@ -319,5 +339,60 @@ func TestSnapshotKeepsValidTimePast(t *testing.T) {
 		f.send(0, event, "r", 3, 1000)
 		f.send(0, event, "r", 4, 0)
 		awaitResult(t, f.conn, query, "[1 2 3 4]\n")
+	})
+}
+
+// A connector that resumes within a transaction repeats BEGIN and counts only the remaining events.
+func TestResumedTransactions(t *testing.T) {
+	// In a script, "B2" begins transaction 2, and "E2,3" ends it with a count of 3. "2,4,1" is its change of
+	// row 4, with the ordinal 1. Each transaction sets all four rows to its number.
+	const first, second = "B1 1,1,1 1,2,2 1,3,3 1,4,4 E1,4 pause ", "B2 2,1,1 2,2,2 2,3,3 2,4,4 E2,4 pause "
+	for name, script := range map[string]string{
+		"late remainder":  "B2 2,1,1 2,2,2 2,3,3 pause B2 E2,2 pause 2,3,1 pause 2,4,2",
+		"empty remainder": "B2 2,1,1 2,2,2 2,3,3 2,4,4 pause restart B2 E2,0",
+		"lost event":      "B2 2,1,1 2,2,2 2,3,3 E2,4 pause B2 2,3,1 2,4,2 E2,2",
+		"committed":       second + "restart B1 1,3,1 1,4,2 E1,2 pause " + second,
+	} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				f := startFeedCluster(t, 2)
+				f.first.stream.AddPartition(schema.TopicPartitions)
+				f.createVersioned("a (id int PRIMARY KEY, n int)", "db.s.a", "stream.decoder = debezium, stream.transaction_topic = 'db.transaction'")
+				for step := range strings.FieldsSeq(first + script + " pause B3 3,1,1 3,2,2 3,3,3 3,4,4 E3,4") {
+					switch {
+					case step == "pause":
+						time.Sleep(3 * time.Second)
+					case step == "restart":
+						f.restartServers()
+					case step[0] == 'B':
+						f.send(schema.TopicPartitions, `{"status":"BEGIN","id":"%c"}`, step[1])
+					case step[0] == 'E':
+						f.send(schema.TopicPartitions, `{"status":"END","id":"%c","data_collections":[{"data_collection":"s.a","event_count":%c}]}`, step[1], step[3])
+					default:
+						f.send(int(step[2]%2), `{"op":"u","after":{"n":%[1]c,"id":%[2]c},"transaction":{"id":"%[1]c","data_collection_order":%[3]c},`+
+							`"source":{"schema":"s","table":"a","ts_ms":1,"txId":%[1]c,"sequence":"[%[1]c0]","lsn":%[1]c%[2]c}}`, step[0], step[2], step[4])
+					}
+				}
+				awaitResult(t, f.conn, "SELECT min(n) FROM a", "3\n")
+				if got := slices.Compact(f.atEachCommit("SELECT sum(n) FROM a $AT")); !slices.Equal(got, []string{"4\n", "8\n", "12\n"}) {
+					t.Errorf("the commits have the totals %q", got)
+				}
+			})
+		})
+	}
+}
+
+// A table does not wait forever for expired events if its queue cannot hold a minute of the transaction topic.
+func TestExpiredEventsOfBusySource(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := newSpillingFeed(t, 1)
+		f.first.stream.AddPartition(schema.TopicPartitions)
+		sent := time.Now().Add(-time.Hour).UnixMicro()
+		for tx := range 5 {
+			f.first.stream.AddRecord(schema.TopicPartitions, ingest.Record{Timestamp: sent, Value: fmt.Appendf(nil,
+				`{"status":"END","id":"%d","data_collections":[{"data_collection":"s.a","event_count":1}]}`, tx)})
+		}
+		f.createVersioned("a (id int PRIMARY KEY)", "db.s.a", "stream.decoder = debezium, stream.transaction_topic = 'db.transaction'")
+		awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors WHERE reason ~ 'lacks records'", "1\n")
 	})
 }

@@ -38,7 +38,7 @@ const (
 // statement after the columns. It must end in an unclosed WITH list, to which the stream options
 // are appended.
 func newSharedFeed(t *testing.T, partitions int, options string) *sharedFeed {
-	f := startFeedCluster(t, partitions, func(*cluster) {})
+	f := startFeedCluster(t, partitions)
 	f.exec("CREATE TABLE fed (id int PRIMARY KEY, n int NOT NULL, body text) " + options +
 		", buckets = 6, stream = kafka, stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest)")
 	f.awaitLeases(partitions, f.servers...)
@@ -46,8 +46,8 @@ func newSharedFeed(t *testing.T, partitions int, options string) *sharedFeed {
 }
 
 // startFeedCluster starts the cluster without a table.
-func startFeedCluster(t *testing.T, partitions int, configure func(*cluster)) *sharedFeed {
-	w := &replicatedWrites{t: t, servers: startServers(t, 3, partitions, configure)}
+func startFeedCluster(t *testing.T, partitions int, tunings ...func(*Server)) *sharedFeed {
+	w := &replicatedWrites{t: t, servers: startServers(t, 3, partitions, func(*cluster) {}, tunings...)}
 	for _, c := range w.servers {
 		w.running.Store(c.id, c.srv)
 	}

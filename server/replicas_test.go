@@ -36,7 +36,7 @@ func newReplicas(t testing.TB, servers, partitions, rows int, more string) []*cl
 }
 
 // startServers starts several servers like newReplicas, but lets the caller create the table.
-func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster)) []*cluster {
+func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster), tunings ...func(*Server)) []*cluster {
 	t.Helper()
 	first := newController(t, partitions)
 	out := make([]*cluster, servers)
@@ -46,7 +46,12 @@ func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster
 		c.link, c.disk = &link{Controller: c.ctl}, &killableDisk{FS: c.disk.FS}
 		c.replica = &replicaStream{Stream: c.stream}
 		c.open = func() ingest.Source { return c.replica }
-		c.tune = func(s *Server) { s.sealed.UploadTurn = time.Second }
+		c.tune = func(s *Server) {
+			s.sealed.UploadTurn = time.Second
+			for _, tune := range tunings {
+				tune(s)
+			}
+		}
 		c.start()
 		out[i] = &c
 	}

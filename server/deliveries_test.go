@@ -351,6 +351,8 @@ func TestResumedTransactions(t *testing.T) {
 		"late remainder":  "B2 2,1,1 2,2,2 2,3,3 pause B2 E2,2 pause 2,3,1 pause 2,4,2",
 		"empty remainder": "B2 2,1,1 2,2,2 2,3,3 2,4,4 pause restart B2 E2,0",
 		"lost event":      "B2 2,1,1 2,2,2 2,3,3 E2,4 pause B2 2,3,1 2,4,2 E2,2",
+		"late resent END": second + "B2 2,4,1 pause restart E2,1",
+		"rejected event":  "B2 2,1,1 2,2,2 2,3,3 2,4,4 2,x,5 E2,5",
 		"committed":       second + "restart B1 1,3,1 1,4,2 E1,2 pause " + second,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -369,8 +371,8 @@ func TestResumedTransactions(t *testing.T) {
 					case step[0] == 'E':
 						f.send(schema.TopicPartitions, `{"status":"END","id":"%c","data_collections":[{"data_collection":"s.a","event_count":%c}]}`, step[1], step[3])
 					default:
-						f.send(int(step[2]%2), `{"op":"u","after":{"n":%[1]c,"id":%[2]c},"transaction":{"id":"%[1]c","data_collection_order":%[3]c},`+
-							`"source":{"schema":"s","table":"a","ts_ms":1,"txId":%[1]c,"sequence":"[%[1]c0]","lsn":%[1]c%[2]c}}`, step[0], step[2], step[4])
+						f.send(int(step[2]%2), `{"op":"u","after":{"n":%[1]c,"id":"%[2]c"},"transaction":{"id":"%[1]c","data_collection_order":%[3]c},`+
+							`"source":{"schema":"s","table":"a","ts_ms":1,"txId":%[1]c,"sequence":"[%[1]c0]","lsn":%[1]c%[2]d}}`, step[0], step[2], step[4])
 					}
 				}
 				awaitResult(t, f.conn, "SELECT min(n) FROM a", "3\n")

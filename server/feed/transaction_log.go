@@ -168,7 +168,7 @@ func (s *sequencer) hasEnded(end *changeEvent) (bool, error) {
 		l.awaited = nil // the events of later transactions must wait for the next check
 		return false, nil
 	}
-	if !l.hasAllEvents(l.current) {
+	if !l.hasAllEvents(l.current) && (l.knows(l.current) || !s.wasCommitted(end)) {
 		if l.awaited == nil {
 			l.awaited = end
 			s.f.waits.update(waitForTransaction,

@@ -3,6 +3,7 @@ package feed
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -34,7 +35,8 @@ func (s *sequencer) beginEvent(e *changeEvent) (ready bool, err error) {
 	if counted && resent && !s.log.knows(e.Transaction) && s.wasCommitted(e) { // its END record may be committed too
 		s.log.completed[e.Transaction] = true
 	}
-	if !continues && !resent {
+	// A commit must include the END records of resent events, or the next session would wait for those events.
+	if !continues && !resent && !s.awaitsEnd(e) {
 		s.uncounted = false
 		s.releaseHeld(nil)
 		if s.skipLostRecords(e) {
@@ -54,10 +56,10 @@ func (s *sequencer) beginEvent(e *changeEvent) (ready bool, err error) {
 	return true, err
 }
 
-// wasCommitted reports whether e is resent from before the table's latest commit.
+// wasCommitted reports whether e is resent from before the table's latest commit, or belongs to its last transaction.
 func (s *sequencer) wasCommitted(e *changeEvent) bool {
 	return slices.ContainsFunc(s.f.state().Bucket(0).Partition().GetChangeMarks().GetSources(), func(m *pb.SourceMarks) bool {
-		return m.Source == e.WAL.Source && e.rewinds(m.Latest)
+		return m.Source == e.WAL.Source && e.rewinds(m.Latest) || e.Transaction == strconv.FormatInt(m.Latest.GetTransaction(), 10)
 	})
 }
 
@@ -103,7 +105,8 @@ func (s *sequencer) endIfQuiet() (progressed bool, err error) {
 			return true, err
 		}
 	}
-	if !s.uncounted || s.rewound && time.Since(s.lastArrival) < lossTimeout {
+	resentEndIsQueued := s.log.completed[s.log.current]
+	if !s.uncounted || resentEndIsQueued || s.rewound && time.Since(s.lastArrival) < lossTimeout {
 		return false, nil
 	}
 	quiet, err := s.isQuietSince(s.lastArrival)

@@ -155,20 +155,11 @@ func (c *conversion) table(m *segment.Metadata) (*schema.Table, error) {
 			return nil, fmt.Errorf("invalid table config: %w", err)
 		}
 	} else if m.HasTime {
-		if i := columnByID(s, m.TimeColumn); i >= 0 {
+		if i := s.IndexID(m.TimeColumn); i >= 0 {
 			cfg.TimeColumn = s.Fields[i].Name
 		}
 	}
 	return schema.NewTable(m.TableID, 1, m.Table, schema.Offline, s, cfg), nil
-}
-
-func columnByID(s *schema.Schema, id uint32) int {
-	for i := range s.Fields {
-		if s.Fields[i].ID == id {
-			return i
-		}
-	}
-	return -1
 }
 
 // renumber gives each column of s the ID of the column with the same name in old, or else an unused

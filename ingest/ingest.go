@@ -328,7 +328,7 @@ type Change struct {
 	// Transaction identifies the source's transaction, or is "" if the event does not name one.
 	Transaction string
 	// Ordinal numbers the events that Transaction has for the source table Table, starting at 1. Both are
-	// zero unless the event has Debezium's transaction metadata.
+	// zero unless the event has Debezium's transaction metadata. Table includes the schema or database.
 	Ordinal uint32
 	Table   string
 	// Snapshot is set if the event reports an existing row instead of a change.

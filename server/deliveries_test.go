@@ -189,10 +189,11 @@ func TestCommitGroupMembers(t *testing.T) {
 				f.send(0, `{"ID":%d,"day":"%d"}`, id, day) // a row, despite the marker field
 			}
 			f.send(0, `{"day":"%d"}`, day)
-			awaitResult(t, f.conn, fmt.Sprintf("SELECT tables, rows FROM system.commits WHERE message = '%d'", day), wantTables)
+			awaitResult(t, f.conn, fmt.Sprintf("SELECT tables, rows FROM system.commits WHERE message = '%d' AND 'a' = ANY (tables)", day), wantTables)
 		}
 		f.createVersioned("a (id int PRIMARY KEY)", "fed", "stream.commit_marker = day")
 		f.createVersioned("b (id int PRIMARY KEY)", "fed", "stream.commit_marker = day, stream.max_partition_fetch_bytes = 2000000")
+		f.createVersioned("subset (id int PRIMARY KEY)", "fed", "stream.commit_marker = day, stream.partition_ids = '0'")
 		deliver(1, "[a b] 40\n")
 		f.first.stream.RandomizeBatches(1)
 		f.createVersioned("slow (id int PRIMARY KEY)", "fed", `stream.commit_marker = day, stream."topic.consumption.rate.limit" = 0.1`)

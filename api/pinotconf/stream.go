@@ -245,7 +245,7 @@ func (v *validator) commitBoundaries(cfg *schema.TableConfig) {
 	case s == nil:
 	case s.Commits.TransactionTopic != "" && (!cfg.AppliesChanges() || s.Kind != "kafka"):
 		v.fail("streamConfigs: stream.transaction_topic requires an upsert or system-versioned table that reads Debezium events from Kafka")
-	case s.Commits.TransactionTopic != "" && s.Properties["stream.kafka.partition.ids"] != "":
+	case s.Commits.TransactionTopic != "" && s.PartitionSubset() != "":
 		v.fail("streamConfigs: stream.transaction_topic cannot be combined with a subset of the partitions")
 	case s.Commits.Marker == "":
 	case cfg.ReadsChanges():

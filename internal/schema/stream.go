@@ -1,6 +1,9 @@
 package schema
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // GapPolicy specifies what a consumer does if records have expired from the stream before it could
 // read them.
@@ -126,6 +129,16 @@ func (s *StreamConfig) WithTransactionTopic() *StreamConfig {
 	both, metadata := *s, *s
 	metadata.Topic, both.Others = s.Commits.TransactionTopic, []*StreamConfig{&metadata}
 	return &both
+}
+
+// PartitionSubset returns Kafka's property partition.ids, under any of its spellings.
+func (s *StreamConfig) PartitionSubset() (ids string) {
+	for key, value := range s.Properties {
+		if strings.HasSuffix(key, "partition.ids") || key == "stream.partition_ids" {
+			ids = max(ids, value)
+		}
+	}
+	return ids
 }
 
 // All returns s followed by its additional streams.

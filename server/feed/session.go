@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -112,18 +111,8 @@ func boundaryTopic(t *schema.Table) string {
 // each table has its own ledger.
 func shareBoundaries(a, b *schema.Table) bool {
 	x, y := a.Config.Stream, b.Config.Stream
-	return boundaryTopic(a) == boundaryTopic(b) && x.Kind == y.Kind && x.Kind != "s3" && partitionSubset(x) == partitionSubset(y) &&
+	return boundaryTopic(a) == boundaryTopic(b) && x.Kind == y.Kind && x.Kind != "s3" && x.PartitionSubset() == y.PartitionSubset() &&
 		x.Commits.Marker == y.Commits.Marker && x.Commits.TransactionTopic == y.Commits.TransactionTopic
-}
-
-// partitionSubset returns Kafka's property partition.ids, under any of its spellings.
-func partitionSubset(s *schema.StreamConfig) (ids string) {
-	for key, value := range s.Properties {
-		if strings.HasSuffix(key, "partition.ids") || key == "stream.partition_ids" {
-			ids = max(ids, value)
-		}
-	}
-	return ids
 }
 
 // readSameStream reports whether the boundary topics of two tables, which have the same name, are the same topic.

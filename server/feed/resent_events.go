@@ -63,7 +63,7 @@ type sourceMarks struct{ *pb.SourceMarks }
 // changeMarks returns the table's marks. From then on, every commit carries them.
 func (s *sequencer) changeMarks() *pb.ChangeMarks {
 	if s.marks == nil {
-		s.marks = proto.CloneOf(cmp.Or(s.f.state().Bucket(0).Partition().GetChangeMarks(), &pb.ChangeMarks{}))
+		s.marks = proto.CloneOf(cmp.Or(s.f.state().StreamState().GetChangeMarks(), &pb.ChangeMarks{}))
 	}
 	return s.marks
 }

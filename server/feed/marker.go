@@ -33,7 +33,7 @@ type markerDetector struct {
 func newMarkerDetector(t *schema.Table) markerDetector {
 	field := t.Config.Stream.Commits.Marker
 	d := markerDetector{field: field, quoted: []byte(`"` + field + `"`)}
-	for _, name := range t.BucketKey() {
+	for _, name := range t.VersionKey() {
 		// The decoder reports an invalid path.
 		if path, _ := decode.OuterKeys(&t.Schema.Fields[t.Schema.Index(name)]); len(path) > 0 && !decode.NameMatches(path[0], field) {
 			d.keyFields = append(d.keyFields, path[0])

@@ -58,7 +58,7 @@ func (s *sequencer) beginEvent(e *changeEvent) (ready bool, err error) {
 
 // wasCommitted reports whether e is resent from before the table's latest commit, or belongs to its last transaction.
 func (s *sequencer) wasCommitted(e *changeEvent) bool {
-	return slices.ContainsFunc(s.f.state().Bucket(0).Partition().GetChangeMarks().GetSources(), func(m *pb.SourceMarks) bool {
+	return slices.ContainsFunc(s.f.state().StreamState().GetChangeMarks().GetSources(), func(m *pb.SourceMarks) bool {
 		return m.Source == e.WAL.Source && e.rewinds(m.Latest) || e.Transaction == strconv.FormatInt(m.Latest.GetTransaction(), 10)
 	})
 }

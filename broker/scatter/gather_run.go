@@ -89,8 +89,9 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 		}
 	}
 	for _, s := range r.stages {
+		// A bucket goes to a single receiver, which rules out splitting its heavy keys.
 		splitsKeys := slices.ContainsFunc(plan.Ports(s.root), func(p *plan.Redistribute) bool { return p.Heavy != nil })
-		if !splitsKeys && !r.partitionByBucket(s) {
+		if splitsKeys || !r.partitionByBucket(s) {
 			s.split = r.split(s)
 		}
 	}

@@ -43,14 +43,15 @@ type Partitioner struct {
 	keys         []*eval.Program
 	split        *plan.Split
 	heavy        *plan.HeavyKeys
-	turn         int // the receiver of the last row with a heavy key
+	turn         int // rotates the parts of heavyRows among the receivers, because their sizes can differ
 	rangeFilters []*plan.RangeFilter
 	sampler      *keySampler // if not nil, takes the rows, and End sends its sample instead
 	to           []receiver
 	left         int // number of receivers that are not done
 
-	hashes []uint64
-	all    []uint32 // 0, 1, 2, …
+	hashes    []uint64
+	heavyRows []uint32
+	all       []uint32 // 0, 1, 2, …
 }
 
 type receiver struct {
@@ -107,7 +108,12 @@ func (p *Partitioner) distribute(b *column.Batch, owned bool) error {
 	if err := choose(b); err != nil {
 		return err
 	}
-	owned = owned && p.heavy == nil // several receivers may get the whole batch
+	if p.heavy != nil {
+		if err := p.reassignHeavy(b); err != nil {
+			return err
+		}
+		owned = false // several receivers may get the whole batch
+	}
 	for i := range p.to {
 		if err := p.add(&p.to[i], b, owned); err != nil {
 			return err
@@ -137,10 +143,6 @@ func (p *Partitioner) byHash(b *column.Batch) error {
 	}
 	n := uint64(len(p.to))
 	for i, h := range p.hashes {
-		if p.heavy != nil && slices.Contains(p.heavy.Hashes, h) {
-			p.assignHeavy(uint32(i))
-			continue
-		}
 		// Rehash before choosing the receiver. Otherwise all rows sent to one receiver would share
 		// some hash bits, and could cluster in its hash tables.
 		r := &p.to[kernel.HashWord(^h)>>32*n>>32]
@@ -149,16 +151,33 @@ func (p *Partitioner) byHash(b *column.Batch) error {
 	return nil
 }
 
-// assignHeavy assigns a row with a heavy key to all receivers, or to the next in turn.
-func (p *Partitioner) assignHeavy(row uint32) {
-	to := p.to
-	if !p.heavy.Copy {
-		p.turn = (p.turn + 1) % len(to)
-		to = to[p.turn : p.turn+1]
+// reassignHeavy takes the rows with heavy keys from their receivers. Each receiver then gets all of them,
+// or an equal part.
+func (p *Partitioner) reassignHeavy(b *column.Batch) error {
+	if p.split != nil { // otherwise byHash has computed the hashes
+		if err := p.hash(b); err != nil {
+			return err
+		}
 	}
-	for i := range to {
-		to[i].pos = append(to[i].pos, row)
+	p.heavyRows = p.heavyRows[:0]
+	for i := range p.to {
+		p.to[i].pos = slices.DeleteFunc(p.to[i].pos, func(row uint32) bool {
+			heavy := slices.Contains(p.heavy.Hashes, p.hashes[row])
+			if heavy {
+				p.heavyRows = append(p.heavyRows, row)
+			}
+			return heavy
+		})
 	}
+	p.turn++
+	for i := range p.to {
+		rows, n := p.heavyRows, len(p.to)
+		if part := (i + p.turn) % n; !p.heavy.Copy {
+			rows = rows[len(rows)*part/n : len(rows)*(part+1)/n]
+		}
+		p.to[i].pos = append(p.to[i].pos, rows...)
+	}
+	return nil
 }
 
 // bySplit range-partitions the rows. NULLs go to the first range.

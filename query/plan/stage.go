@@ -29,7 +29,7 @@ type Send struct {
 	// Split, if set, selects range partitioning on one key instead of hash partitioning. All
 	// senders of a stage get the same Split.
 	Split *Split
-	// Heavy, if set, exempts some keys from hash partitioning.
+	// Heavy, if set, exempts some keys from the partitioning.
 	Heavy *HeavyKeys
 	// Filters, if set, selects a filtered broadcast: To[i] gets all rows that match Filters[i]. A
 	// nil entry matches every row.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,10 +24,11 @@ import (
 
 // DistributedOptions configures Distributed.
 type DistributedOptions struct {
-	// Workloads names query suites of All, or families.
+	// Workloads names query suites of All, or families, as NAME[:FACTOR[:LIMIT]]. FACTOR multiplies the
+	// size of the tables, and LIMIT is the memory_limit of the queries.
 	Workloads []string
 	// Family returns the tables of a workload family, and the name and SQL of each query.
-	Family func(name string) ([]data.Table, [][2]string, error)
+	Family func(name string, factor float64) ([]data.Table, [][2]string, error)
 	// Servers lists the cluster sizes. Speedups are relative to the first.
 	Servers []int
 	// Match selects queries by name; nil means all.
@@ -40,6 +42,11 @@ const (
 	// the cluster, so that all clusters do the same work on the same segments.
 	minSplitRows  = 100_000
 	splitSegments = 8
+
+	// Fixed costs hardly affect a query that needs longQueryMillis of CPU time on the smallest cluster. A
+	// query counts as slower if it takes slowerMillis more than there.
+	longQueryMillis = 200
+	slowerMillis    = 10
 )
 
 // queryCost is the mean cost of one execution. Times are CPU milliseconds.
@@ -62,10 +69,19 @@ func measureDistributed(ctx context.Context, w io.Writer, o *AllOptions) error {
 	if len(o.Distributed.Servers) == 0 || slices.Min(o.Distributed.Servers) < 1 || o.Runs < 1 {
 		return errors.New("--servers and --runs must be positive")
 	}
-	for _, name := range o.Distributed.Workloads {
-		s, rows, err := o.distributedSuite(ctx, name)
+	for _, workload := range o.Distributed.Workloads {
+		name, size, _ := strings.Cut(workload, ":")
+		size, memoryLimit, _ := strings.Cut(size, ":")
+		factor, err := strconv.Atoi(cmp.Or(size, "1"))
+		if err != nil || factor < 1 {
+			return fmt.Errorf("the size factor of workload %q must be a positive integer", workload)
+		}
+		s, rows, err := distributedSuite(ctx, *o, name, factor)
 		if err != nil {
 			return err
+		}
+		if memoryLimit != "" {
+			s.Title += ", memory limit " + memoryLimit
 		}
 		sets := slices.Clone(s.Made)
 		for _, t := range s.Tables {
@@ -77,9 +93,9 @@ func measureDistributed(ctx context.Context, w io.Writer, o *AllOptions) error {
 		}
 		costs, answers := [][]queryCost{}, map[string]answer.Rows{}
 		for _, servers := range slices.Concat([]int{0}, o.Distributed.Servers) {
-			c, err := measureCluster(ctx, s, sets, servers, answers, o)
+			c, err := measureCluster(ctx, s, sets, servers, memoryLimit, answers, o)
 			if err != nil {
-				return fmt.Errorf("%s on %d servers: %w", name, servers, err)
+				return fmt.Errorf("%s on %d servers: %w", workload, servers, err)
 			}
 			costs = append(costs, c)
 		}
@@ -91,17 +107,19 @@ func measureDistributed(ctx context.Context, w io.Writer, o *AllOptions) error {
 }
 
 // distributedSuite returns the selected queries of a workload, and the default size of its tables.
-func (o *AllOptions) distributedSuite(ctx context.Context, name string) (*suite, int, error) {
+func distributedSuite(ctx context.Context, o AllOptions, name string, factor int) (*suite, int, error) {
+	o.TPCHScale, o.TPCDSScale = o.TPCHScale*float64(factor), o.TPCDSScale*float64(factor)
+	o.SSBRows, o.HitsRows = o.SSBRows*factor, o.HitsRows*factor
 	s, opts, err := o.querySuite(ctx, name)
 	if err != nil {
 		return nil, 0, err
 	}
 	if s == nil {
-		tables, queries, err := o.Distributed.Family(name)
+		tables, queries, err := o.Distributed.Family(name, float64(factor))
 		if err != nil {
 			return nil, 0, err
 		}
-		s = &suite{Name: name, Title: "Family " + name, Tables: tables}
+		s = &suite{Name: name, Title: fmt.Sprintf("Family %s × %d", name, factor), Tables: tables}
 		for _, q := range queries {
 			s.Queries = append(s.Queries, query{Name: q[0], SQL: q[1]})
 		}
@@ -114,7 +132,9 @@ func (o *AllOptions) distributedSuite(ctx context.Context, name string) (*suite,
 
 // measureCluster returns the cost of each query on a cluster, or on a standalone process if servers
 // is 0. It compares the results with answers, and adds the results that answers lacks.
-func measureCluster(ctx context.Context, s *suite, sets []*dataset, servers int, answers map[string]answer.Rows, o *AllOptions) (_ []queryCost, err error) {
+func measureCluster(
+	ctx context.Context, s *suite, sets []*dataset, servers int, memoryLimit string, answers map[string]answer.Rows, o *AllOptions,
+) (_ []queryCost, err error) {
 	var dir string
 	if o.Distributed.Keep {
 		rows := 0
@@ -143,6 +163,11 @@ func measureCluster(ctx context.Context, s *suite, sets []*dataset, servers int,
 	a := &alluvium{&f.store, conn}
 	if _, notes := a.disableShortcuts(ctx); len(notes) > 0 {
 		return nil, errors.New(notes[0])
+	}
+	if memoryLimit != "" {
+		if err := a.set(ctx, "memory_limit", "'"+memoryLimit+"'"); err != nil {
+			return nil, err
+		}
 	}
 	// The first pass also lets the heaps of the new processes grow, which takes many page faults.
 	for _, q := range s.Queries {
@@ -227,16 +252,30 @@ func (f *fleet) measureCost(ctx context.Context, a *alluvium, q *query, o *Optio
 // process, and costs[i+1] the costs on servers[i] servers.
 func distributedTables(s *suite, servers []int, costs [][]queryCost) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| %s: servers | Speedup | Total CPU against standalone | Total CPU ms | Broker's share | MB sent |\n|--:|--:|--:|--:|--:|--:|\n", s.Title)
+	fmt.Fprintf(&b, "| %s: servers | Speedup | Of long queries | Slower queries | Total CPU against standalone | Total CPU ms | Broker's share | MB sent |\n|%s\n",
+		s.Title, strings.Repeat("--:|", 8))
 	for i, n := range servers {
-		var speedup, overhead report.Geomean
+		var speedup, long, overhead report.Geomean
 		var sum queryCost
+		slower := 0
 		for k, c := range costs[i+1] {
-			speedup.Add(costs[1][k].critical() / c.critical())
+			base := costs[1][k]
+			speedup.Add(base.critical() / c.critical())
+			if base.total >= longQueryMillis {
+				long.Add(base.critical() / c.critical())
+			}
+			if c.critical() > base.critical()+slowerMillis {
+				slower++
+			}
 			overhead.Add(c.total / costs[0][k].total)
 			sum.broker, sum.total, sum.bytes = sum.broker+c.broker, sum.total+c.total, sum.bytes+c.bytes
 		}
-		fmt.Fprintf(&b, "| %d | %.2f | %.2f | %.0f | %.0f%% | %.1f |\n", n, speedup.Value(), overhead.Value(), sum.total, 100*sum.broker/sum.total, sum.bytes/1e6)
+		ofLong := "none"
+		if long.N > 0 {
+			ofLong = fmt.Sprintf("%.2f (%d)", long.Value(), long.N)
+		}
+		fmt.Fprintf(&b, "| %d | %.2f | %s | %d | %.2f | %.0f | %.0f%% | %.1f |\n",
+			n, speedup.Value(), ofLong, slower, overhead.Value(), sum.total, 100*sum.broker/sum.total, sum.bytes/1e6)
 	}
 	fmt.Fprintf(&b, "\n<details markdown=\"1\">\n<summary>%s, each query</summary>\n\n| Query | Standalone ms |", s.Title)
 	for _, n := range servers {

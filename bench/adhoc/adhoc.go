@@ -82,9 +82,9 @@ func (o *Options) openFamily(ctx context.Context, name string) (*bench.Testbed, 
 }
 
 // Family returns the tables of a family, and the name and SQL of one instance of each query. If
-// o.Queries is positive, that many queries of the fuzzer replace the family's own.
-func (o *Options) Family(name string) (tables []data.Table, queries [][2]string, err error) {
-	f, err := findFamily(name, o.Scale)
+// o.Queries is positive, that many queries of the fuzzer replace the family's own. factor multiplies o.Scale.
+func (o *Options) Family(name string, factor float64) (tables []data.Table, queries [][2]string, err error) {
+	f, err := findFamily(name, o.Scale*factor)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -47,7 +47,7 @@ suites that finished. bench/scripts/bench.sh installs the peers, starts Kafka an
 	f.StringSliceVar(&o.Suites, "suites", nil, "suites to run: ingest, freshness, qps, tpch, flat, ssb-joined, hits, distributed, tpcds (default: all); "+
 		"the others keep their last results if the binary is unchanged")
 	f.DurationVar(&timeout, "timeout", 0, "stop after this long and keep the finished suites (default: no limit)")
-	addWorkloadFlags(f, &o)
+	addWorkloadFlags(f, &o, "tpch", "flat", "ssb-joined", "hits", "product", "tpch:10", "product:30", "product:30:1GB")
 	f.IntVar(&o.IngestRows, "ingest-rows", 4_000_000, "number of records in the Kafka backlog")
 	f.DurationVar(&o.Length, "length", 3*time.Second, "duration of each queries-per-second measurement")
 	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
@@ -71,7 +71,7 @@ func benchDistributed() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	addWorkloadFlags(f, &o)
+	addWorkloadFlags(f, &o, "tpch", "flat", "product")
 	f.StringVar(&o.Cache, "cache", benchCache(), "directory for generated data")
 	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the script that generates the TPC-DS data")
 	f.StringVar(&match, "match", "", "regular expression that selects queries by name")
@@ -80,7 +80,7 @@ func benchDistributed() *cobra.Command {
 }
 
 // addWorkloadFlags adds the flags for the sizes of the query workloads and of the clusters.
-func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions) {
+func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions, defaultWorkloads ...string) {
 	f.Float64Var(&o.TPCHScale, "tpch-sf", 1, "TPC-H scale factor")
 	f.Float64Var(&o.TPCDSScale, "tpcds-sf", 1, "TPC-DS scale factor")
 	f.IntVar(&o.SSBRows, "ssb-rows", 6_000_000, "number of rows in the SSB fact table")
@@ -89,8 +89,9 @@ func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions) {
 	f.DurationVar(&o.Budget, "budget", 500*time.Millisecond, "approximate time limit for the timed runs of one query; 0 means no limit")
 	f.StringVar(&o.Maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the TPC-DS data (installed by bench/scripts/tpcds.sh)")
 	f.IntSliceVar(&o.Distributed.Servers, "servers", []int{1, 4, 8}, "cluster sizes to measure")
-	f.StringSliceVar(&o.Distributed.Workloads, "workloads", []string{"tpch", "flat", "product"},
-		"workloads to run on clusters: tpch, flat, ssb-joined, hits, tpcds, or a workload family")
+	f.StringSliceVar(&o.Distributed.Workloads, "workloads", defaultWorkloads,
+		"workloads to run on clusters: tpch, flat, ssb-joined, hits, tpcds, or a workload family; "+
+			"product:30 has 30 times the rows, and product:30:1GB also a memory limit")
 	var families adhoc.Options
 	f.Float64Var(&families.Scale, "family-sf", 1, "scale factor of the workload families; 1 is 2 to 6 million rows")
 	f.IntVar(&families.Queries, "fuzz", 0, "run this many random queries of each workload family on the clusters, instead of its own")
@@ -102,7 +103,7 @@ func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions) {
 func useQuickSizes(cmd *cobra.Command) error {
 	for name, value := range map[string]string{
 		"tpch-sf": "0.01", "tpcds-sf": "0.1", "ssb-rows": "60000", "hits-rows": "20000", "ingest-rows": "100000",
-		"family-sf": "0.05", "runs": "1", "length": "200ms",
+		"family-sf": "0.05", "runs": "1", "length": "200ms", "workloads": "tpch,flat,product:2:1GB",
 	} {
 		if cmd.Flags().Changed(name) {
 			continue

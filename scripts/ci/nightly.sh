@@ -100,7 +100,7 @@ run "make integration" make integration SUITES=
 
 suite bench
 [ -z "$enabled" ] || cp docs/benchmarks.md dist/nightly-bench.md
-run "published benchmarks (dist/nightly-bench.md)" bench/scripts/bench.sh --page dist/nightly-bench.md
+run "published benchmarks (dist/nightly-bench.md)" bench/scripts/bench.sh --page dist/nightly-bench.md --workloads tpch,flat,product
 
 suite microbench
 run "performance fuzzer on clusters (dist/nightly-bench-fuzz.md)" sh -c "bin/alluvium-bench distributed --workloads product,orders --servers 1,4 --runs 1 --fuzz 70 --seed $RANDOM > dist/nightly-bench-fuzz.md"

@@ -61,7 +61,7 @@ func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.Grou
 	defer rs.close()
 	return r.runExchange(ctx, withBuildSides(nil, leaf), rs, func(run *gatherRun) error {
 		run.done = r.done
-		if err := run.leaf(ctx, nil, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
+		if err := run.leaf(ctx, plan.Resolved{}, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
 			return err
 		}
 		return (&leafRun{leaf: leaf, emit: rs.put}).empty()
@@ -80,7 +80,7 @@ func withBuildSides(list []*plan.Leaf, l *plan.Leaf) []*plan.Leaf {
 			list = withBuildSides(list, from)
 		}
 	}
-	for _, sender := range l.Senders {
+	for _, sender := range l.Senders.Leaves {
 		list = withBuildSides(list, sender)
 	}
 	return list

@@ -42,7 +42,7 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 	defer rs.close()
 	return r.runExchange(ctx, leaves, rs, func(run *gatherRun) error {
 		run.done, run.ordered = g.Done, g.Node.Ordered
-		return run.stage(ctx, g.Leaves, g.Node.Input)
+		return run.stage(ctx, g.Resolved, g.Node.Input)
 	})
 }
 

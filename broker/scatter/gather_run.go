@@ -64,7 +64,8 @@ type gatherRun struct {
 
 // stage is the part of a plan between exchanges.
 type stage struct {
-	root plan.Node
+	root     plan.Node
+	resolved plan.Node // the form of root that servers get
 	// to lists the inputs of stages and scans that receive the output. It is empty if the broker does, and
 	// has an entry for each scan of a shared CTE.
 	to    []*target
@@ -123,17 +124,17 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 
 // stage adds the stage that computes root, and recursively the stages and scans that feed it. to
 // receives its output, and is empty for the top stage.
-func (r *gatherRun) stage(ctx *fn.Context, resolved resolvedLeaves, root plan.Node, to ...*target) error {
+func (r *gatherRun) stage(ctx *fn.Context, resolved plan.Resolved, root plan.Node, to ...*target) error {
 	if i := slices.IndexFunc(r.stages, func(s *stage) bool { return s.root == root }); i >= 0 {
 		r.stages[i].to = append(r.stages[i].to, to...)
 		return nil
 	}
-	s := &stage{root: root, to: to}
+	s := &stage{root: root, resolved: cmp.Or(resolved.Stages[root], root), to: to}
 	r.stages = append(r.stages, s)
 	for _, p := range plan.Ports(root) {
 		var err error
 		if leaf, ok := p.Input.(*plan.Leaf); ok {
-			err = r.leaf(ctx, resolved, resolved[leaf], r.pushdownOf(root, p), &target{stage: s, by: p})
+			err = r.leaf(ctx, resolved, resolved.Leaves[leaf], r.pushdownOf(root, p), &target{stage: s, by: p})
 		} else {
 			err = r.stage(ctx, resolved, p.Source(), &target{stage: s, by: p})
 		}
@@ -279,7 +280,7 @@ func (r *gatherRun) awaitTurn(server int) error {
 // fragment returns the fragment of a stage for one of its receivers.
 func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 	f := r.r.baseFragment(r.ctx, r.st)
-	f.Stage = &plan.Stage{ID: s.at[receiver].Stage, Root: s.root}
+	f.Stage = &plan.Stage{ID: s.at[receiver].Stage, Root: s.resolved}
 	var finalSenders []int
 	for _, p := range plan.Ports(s.root) {
 		if p.FinalPort > 0 {

@@ -47,13 +47,10 @@ type target struct {
 	sides *plan.Send // caches the result of send if the target is a join's build side
 }
 
-// resolvedLeaves maps the leaves below stages to the forms that are sent to servers.
-type resolvedLeaves = map[*plan.Leaf]*plan.Leaf
-
 // leaf assigns the segments of a plan leaf (a table scan) to servers and adds the resulting scans
 // to r. It recurses into the leaves and stages that produce the build sides of the leaf's joins.
-func (r *gatherRun) leaf(ctx *fn.Context, resolved resolvedLeaves, of *plan.Leaf, pushdown *plan.GroupPushdown, to *target) error {
-	if of.Senders != nil {
+func (r *gatherRun) leaf(ctx *fn.Context, resolved plan.Resolved, of *plan.Leaf, pushdown *plan.GroupPushdown, to *target) error {
+	if of.Senders.Leaves != nil {
 		resolved = of.Senders
 	}
 	parts, err := r.r.splitHybrid(of)
@@ -103,7 +100,7 @@ func (r *gatherRun) leaf(ctx *fn.Context, resolved resolvedLeaves, of *plan.Leaf
 		}
 		switch probe := (&target{scans: reading, port: port}); from := from.(type) {
 		case *plan.Leaf:
-			err = r.leaf(ctx, nil, from, nil, probe)
+			err = r.leaf(ctx, resolved, from, nil, probe)
 		case *plan.Redistribute:
 			err = r.stage(ctx, resolved, from.Source(), probe)
 		}

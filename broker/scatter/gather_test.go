@@ -68,7 +68,7 @@ func (g *rig) gather(ctx context.Context, o leaf.Options) (string, leaf.Stats, e
 	o.QueryID = "q"
 	r := g.sc.NewRunner(o)
 	var got []string
-	err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: n, Leaves: map[*plan.Leaf]*plan.Leaf{leaf: leaf}},
+	err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: n, Resolved: plan.Resolved{Leaves: map[*plan.Leaf]*plan.Leaf{leaf: leaf}}},
 		func(b *column.Batch) error {
 			for i := range b.N {
 				got = append(got, string(b.Cols[0].Bytes(i)))
@@ -239,8 +239,8 @@ func TestGatherWithEmptyStage(t *testing.T) {
 		defer cancel()
 		r := g.sc.NewRunner(leaf.Options{QueryID: "q"})
 		err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{
-			Node:   &plan.Gather{Input: join},
-			Leaves: map[*plan.Leaf]*plan.Leaf{all: all, &none: &none},
+			Node:     &plan.Gather{Input: join},
+			Resolved: plan.Resolved{Leaves: map[*plan.Leaf]*plan.Leaf{all: all, &none: &none}},
 		},
 			func(*column.Batch) error { return errors.New("a row came") })
 		if err != nil {

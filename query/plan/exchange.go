@@ -39,6 +39,13 @@ type Redistribute struct {
 	Out       []OutCol
 }
 
+// Resolved maps the parts of an exchange to the copies that are sent to servers, in which the broker has
+// evaluated subqueries and build sides.
+type Resolved struct {
+	Leaves map[*Leaf]*Leaf
+	Stages map[Node]Node // by root; a stage without an entry is sent as it is
+}
+
 // HeavyKeys lists the join keys that are so frequent that they would overload their servers. The input in
 // which they are frequent spreads their rows over all servers, and the other input copies its rows with
 // these keys to every server (Xu et al., "Handling Data Skew in Parallel Joins in Shared-Nothing

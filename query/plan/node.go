@@ -113,9 +113,9 @@ type Leaf struct {
 	// Codes, if not nil, requests string columns as dictionary codes. The operator that reads the
 	// leaf sets it at run time; the planner never does.
 	Codes *KeyCodes
-	// Senders maps the leaves below the stages that send build sides to this leaf to their resolved
-	// forms. It is set only on an execution's own copy, unless a Gather or another leaf lists them.
-	Senders map[*Leaf]*Leaf
+	// Senders has the stages that send build sides to this leaf, and the stages and leaves below
+	// them. It is set only on an execution's own copy, unless a Gather or another leaf lists them.
+	Senders Resolved
 }
 
 // Planned returns the leaf that the planner created: l itself, or its original (l.Of) if l is a

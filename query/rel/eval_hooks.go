@@ -88,18 +88,11 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	var failed error
 	inFilter := false
 	settle := func(e plan.Expr) plan.Expr {
-		v, ok, err := h.constant(e)
-		if failure, isData := plan.DeferError(err); isData && inFilter {
-			// The subquery ran early. Its error counts only if a row reaches it.
-			return plan.UnlessError(&plan.Const{Value: failure}, &plan.Const{Value: column.NullValue(e.Type())})
-		}
+		e, err := h.resolveExpr(e, inFilter)
 		if err != nil {
 			failed = err
 		}
-		if !ok || err != nil {
-			return e
-		}
-		return &plan.Const{Value: v}
+		return e
 	}
 	out := plan.CopyWithHints(n).(*plan.Leaf)
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr {
@@ -112,6 +105,19 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 		norm.NormalizeFilter(h.q.Ctx, out)
 	}
 	return out, failed
+}
+
+// resolveExpr returns the value of e if it is an outer reference or a subquery, and otherwise e.
+func (h *hooks) resolveExpr(e plan.Expr, deferErrors bool) (plan.Expr, error) {
+	v, ok, err := h.constant(e)
+	if failure, isData := plan.DeferError(err); isData && deferErrors {
+		// The subquery ran early. Its error counts only if a row reaches it.
+		return plan.UnlessError(&plan.Const{Value: failure}, &plan.Const{Value: column.NullValue(e.Type())}), nil
+	}
+	if !ok || err != nil {
+		return e, err
+	}
+	return &plan.Const{Value: v}, nil
 }
 
 // constant evaluates e if it is an outer reference or a subquery, which has the same value for all

@@ -12,8 +12,7 @@ import (
 // collects its output.
 type Gathering struct {
 	Node *plan.Gather
-	// Leaves maps each leaf below Node to its resolved form, ready to send to servers.
-	Leaves map[*plan.Leaf]*plan.Leaf
+	plan.Resolved
 	// Done, if not nil, receives the statistics of each operator below Node, combined across
 	// servers.
 	Done func(n plan.Node, s Stats)
@@ -41,8 +40,8 @@ func (b *builder) gather(n *plan.Gather) (operator, error) {
 }
 
 func (g *gather) resolve() (*Gathering, error) {
-	leaves, err := g.senders.resolve()
-	return &Gathering{Node: g.node, Leaves: leaves, Done: g.q.env.OnDone}, err
+	resolved, err := g.senders.resolve()
+	return &Gathering{Node: g.node, Resolved: resolved, Done: g.q.env.OnDone}, err
 }
 
 func (g *gather) Open() error {

@@ -2,11 +2,12 @@ package rel
 
 import "github.com/alluviumdb/alluvium/query/plan"
 
-// senders holds the leaves that send rows to the stages of one exchange. The leaves run on servers, but
+// senders holds the stages of one exchange and the leaves below them. They run on servers, but
 // their subqueries and some of their build sides run on the broker. The zero value is empty.
 type senders struct {
 	leaves map[*plan.Leaf]*leaf
 	stages map[plan.Node]bool
+	h      *hooks
 }
 
 // collect builds operators for the leaves below a stage.
@@ -15,7 +16,7 @@ func (s *senders) collect(b *builder, stage plan.Node) (err error) {
 		return nil
 	}
 	if s.stages == nil {
-		s.leaves, s.stages = map[*plan.Leaf]*leaf{}, map[plan.Node]bool{}
+		s.h, s.leaves, s.stages = b.hooks(), map[*plan.Leaf]*leaf{}, map[plan.Node]bool{}
 	}
 	s.stages[stage] = true
 	for _, p := range plan.Ports(stage) {
@@ -31,24 +32,52 @@ func (s *senders) collect(b *builder, stage plan.Node) (err error) {
 	return nil
 }
 
-// resolve prepares all leaves for sending to servers, by evaluating their subqueries and join build
+// resolve prepares all parts for sending to servers, by evaluating their subqueries and join build
 // sides. The build sides are computed concurrently.
-func (s *senders) resolve() (_ map[*plan.Leaf]*plan.Leaf, err error) {
+func (s *senders) resolve() (out plan.Resolved, err error) {
 	if s.leaves == nil {
-		return nil, nil
+		return out, nil
 	}
 	for _, l := range s.leaves {
 		if err := l.beginSides(); err != nil {
-			return nil, err
+			return out, err
 		}
 	}
-	resolved := map[*plan.Leaf]*plan.Leaf{}
+	out = plan.Resolved{Leaves: map[*plan.Leaf]*plan.Leaf{}, Stages: map[plan.Node]plan.Node{}}
 	for n, l := range s.leaves {
-		if resolved[n], err = l.resolve(); err != nil {
-			return nil, err
+		if out.Leaves[n], err = l.resolve(); err != nil {
+			return out, err
 		}
 	}
-	return resolved, nil
+	for root := range s.stages {
+		if out.Stages[root], err = s.resolveStage(root); err != nil {
+			return out, err
+		}
+	}
+	return out, nil
+}
+
+// resolveStage returns a copy of a stage in which subqueries are replaced by their values.
+func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
+	if _, isPort := n.(*plan.Redistribute); isPort {
+		return n, nil
+	}
+	out := plan.CopyWithHints(n)
+	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr {
+		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+			if _, ok := x.(*plan.Subquery); ok && err == nil {
+				x, err = s.h.resolveExpr(x, true)
+			}
+			return x
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, plan.EachInput(out, func(in *plan.Node) (err error) {
+		*in, err = s.resolveStage(*in)
+		return err
+	})
 }
 
 func (s *senders) close() {

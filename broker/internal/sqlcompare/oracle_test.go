@@ -153,6 +153,8 @@ func (d *Dataset) equiJoinQuery(seed uint64) *Syntax {
 	return seq("WITH c AS MATERIALIZED (SELECT k, v, s FROM tc) ", oneOf(r,
 		seq("SELECT a.k, a.s, b.v", join),
 		seq("SELECT ", oneOf(r, "a.k", "b.k"), ", count(*), sum(b.v)", join, " GROUP BY 1"),
+		seq("SELECT a.k, b.v + (SELECT max(v) FROM ", input(), " z), CASE WHEN a.k > 99 THEN (SELECT k FROM ta) END", join),
+		seq("SELECT k FROM ", input(), " a GROUP BY k HAVING sum(v) > (SELECT min(v) FROM ", input(), " z)"),
 		seq("SELECT v, count(*) FROM ", input(), " a GROUP BY 1"),
 		seq("SELECT a.k, a.s FROM ", input(), " a WHERE ", oneOf(r, "", "NOT"), " EXISTS (SELECT FROM ", input(), " b WHERE ", on, ")")))
 }

@@ -187,7 +187,7 @@ func (r *runner) fleet(leaves []*plan.Leaf) (fleet, []*pb.Change) {
 				leaves = append(leaves, from)
 			}
 		}
-		leaves = slices.AppendSeq(leaves, maps.Values(leaves[i].Senders))
+		leaves = slices.AppendSeq(leaves, maps.Values(leaves[i].Senders.Leaves))
 		if known[t.ID] {
 			continue
 		}

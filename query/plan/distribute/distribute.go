@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
@@ -180,9 +181,39 @@ func (d *distributor) enumerate(n plan.Node) []*placement {
 }
 
 // serverSafe reports whether servers can evaluate the expressions of an operator. That excludes
-// volatile functions, subqueries and functions that read the session.
+// volatile functions, functions that read the session, and most subqueries.
 func (d *distributor) serverSafe(n plan.Node) bool {
-	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return !norm.LeafSafe(e, d.opt.Dialect) })
+	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool {
+		switch n.(type) {
+		case *plan.Filter, *plan.Project: // the expressions of other operators can become the keys of a shuffle
+			e = plan.Rewrite(e, asPrecomputed)
+		}
+		return !norm.LeafSafe(e, d.opt.Dialect)
+	})
+}
+
+// asPrecomputed returns a placeholder if e is a subquery whose value the broker can send with a stage, and
+// otherwise e. An array could exceed the size of a message.
+func asPrecomputed(e plan.Expr) plan.Expr {
+	if q, ok := e.(*plan.Subquery); ok && q.Arg == nil && !q.Typ.List && runsOnce(q) && canRunEarly(q.Plan, map[plan.Node]bool{}) {
+		return &plan.Const{Value: column.NullValue(q.Typ)}
+	}
+	return e
+}
+
+// canRunEarly reports whether n may run even if no row needs it: it has no side effects, and it ends.
+func canRunEarly(n plan.Node, seen map[plan.Node]bool) bool {
+	if seen[n] {
+		return true
+	}
+	seen[n] = true
+	if s, ok := n.(*plan.CTEScan); ok {
+		return !s.CTE.Recursive && canRunEarly(s.CTE, seen)
+	}
+	inputs := slices.Clip(n.Inputs())
+	eachSubquery(n, func(q *plan.Subquery) { inputs = append(inputs, q.Plan) })
+	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, plan.IsVolatileCall) }) &&
+		!slices.ContainsFunc(inputs, func(in plan.Node) bool { return !canRunEarly(in, seen) })
 }
 
 // distribute returns the placements in which servers do all or some of the work of n. Each operator

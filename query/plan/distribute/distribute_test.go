@@ -136,6 +136,9 @@ func TestDistributedJoins(t *testing.T) {
 	// A stage sends its groups to the leaf that probes them.
 	f("select count(*) from lineitem join (select ps_partkey k, avg(ps_availqty) q from partsupp group by 1) s on l_partkey = k and l_quantity < q",
 		"on lineitem", "Broadcast", "Merge Aggregate")
+	// The broker sends the value of a subquery to the stage.
+	f("select l_partkey from lineitem group by 1 having count(*) > (select count(*) from nation)", "Gather", "Filter", "Redistribute")
+	f("select l_partkey from lineitem group by 1 having count(*) > (select sum(random()) from nation)", "Filter", "Gather", "Redistribute")
 	// The orders are too wide to broadcast, but their keys filter the line items before the shuffle.
 	f("select max(l_comment || o_comment || o_clerk || o_orderpriority || o_orderstatus) from lineitem join orders on l_orderkey = o_orderkey where o_orderstatus = 'F'",
 		"Hash Join", "Redistribute", "on lineitem", "Semi Join", "Broadcast")

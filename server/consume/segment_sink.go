@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -109,7 +110,7 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		c.endRefill()
 	}
 	c.svc.segments.NotifyRows()
-	c.env.Metrics.Rows.WithLabelValues(c.rt.Def().Name).Add(float64(c.out.Rows.N))
+	c.env.Metrics.Rows.WithLabelValues(metrics.TableLabel(c.rt.Def().Name)).Add(float64(c.out.Rows.N))
 	c.reportLateRows()
 	if !streams.IsBacklog(b) {
 		c.markCaughtUp()

@@ -4,6 +4,7 @@ package metrics
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -56,6 +57,13 @@ const (
 	StepTier    = "tier"
 )
 
+// TableLabel returns the value of the table label for a table name. Until its transaction commits, a new table
+// has a random suffix, which would create new series at each refresh of a materialized view.
+func TableLabel(name string) string {
+	label, _, _ := strings.Cut(name, "~")
+	return label
+}
+
 // PublishLag sets the lag gauges of a partition from its report.
 func (m *Metrics) PublishLag(table string, r *pb.ConsumerReport) {
 	seconds := func(millis int64) float64 {
@@ -78,9 +86,9 @@ func (m *Metrics) DeletePartition(table string, partition uint32) {
 	}
 }
 
-// DeleteTable removes all series of a dropped table.
+// DeleteTable removes all series of a table name that is no longer in use.
 func (m *Metrics) DeleteTable(table string) {
-	labels := prometheus.Labels{"table": table}
+	labels := prometheus.Labels{"table": TableLabel(table)}
 	for _, v := range []interface{ DeletePartialMatch(prometheus.Labels) int }{
 		m.Records, m.Rows, m.Tombstones, m.LateRows, m.Rejected, m.Retries, m.Freshness, m.lag, m.lagSeconds, m.lossHorizon, m.Memory,
 	} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -41,7 +42,7 @@ type Progress struct {
 func (s *Stream) Track(partition uint32, segment, offset string) *Progress {
 	def := s.table.Def()
 	p := &Progress{
-		Partition: partition, stream: s, table: def.Name, resumedAt: time.Now(),
+		Partition: partition, stream: s, table: metrics.TableLabel(def.Name), resumedAt: time.Now(),
 		report: pb.ConsumerReport{TableId: def.ID, Segment: segment, State: ConsumerCatchingUp, OffsetText: offset, LagRecords: -1, LagMillis: -1},
 	}
 	s.statusMu.Lock()
@@ -96,7 +97,7 @@ func (b *BatchSummary) CaughtUpAt() time.Time {
 
 // RecordRejected counts and logs rejected records.
 func (p *Progress) RecordRejected(x writelog.RejectedRecords) {
-	if env, name := p.stream.env, p.stream.table.Def().Name; x.Count > 0 {
+	if env, name := p.stream.env, metrics.TableLabel(p.stream.table.Def().Name); x.Count > 0 {
 		env.Metrics.Rejected.WithLabelValues(name, strconv.Itoa(int(p.Partition))).Add(float64(x.Count))
 		env.Log.Warn("records rejected", "table", name, "partition", p.Partition, "count", x.Count, "offset", x.List[0].Offset, "reason", x.List[0].Reason)
 	}
@@ -104,7 +105,7 @@ func (p *Progress) RecordRejected(x writelog.RejectedRecords) {
 
 // Record updates the report and the metrics after the sink has stored a batch.
 func (p *Progress) Record(b *BatchSummary) {
-	env, name, now := p.stream.env, p.stream.table.Def().Name, time.Now()
+	env, name, now := p.stream.env, metrics.TableLabel(p.stream.table.Def().Name), time.Now()
 	env.Metrics.Records.WithLabelValues(name).Add(float64(b.Records))
 	if b.tombstones > 0 {
 		env.Metrics.Tombstones.WithLabelValues(name).Add(float64(b.tombstones))
@@ -205,11 +206,11 @@ func (p *Progress) SetState(state string, err error) {
 // an outage cannot block heartbeats. sample, if not nil, adds the statistics of a consuming segment. It
 // runs with p.mu held, so the row count covers at least the reported offset.
 func (p *Progress) Report(sample func(*pb.ConsumerReport)) *pb.ConsumerReport {
-	r, m, name := p.describe(sample), p.stream.env.Metrics, p.stream.table.Def().Name
+	r, m, name := p.describe(sample), p.stream.env.Metrics, metrics.TableLabel(p.stream.table.Def().Name)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.table != name { // the table was renamed
-		m.DeletePartition(p.table, p.Partition)
+		m.DeleteTable(p.table)
 		p.table = name
 	}
 	if m.PublishLag(name, r); sample != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 // Stream is a server's connection to one stream of a table. It lists the stream's partitions, and
@@ -199,7 +200,7 @@ func (s *Stream) reportRetry(partition uint32, attempt int, err error) {
 		return
 	}
 	s.lastFetchError.Store(time.Now().UnixMilli())
-	s.env.Metrics.Retries.WithLabelValues(name).Inc()
+	s.env.Metrics.Retries.WithLabelValues(metrics.TableLabel(name)).Inc()
 	s.setHealth(err)
 	if attempt == 1 || attempt%10 == 0 {
 		s.env.Log.Warn("fetch failed; retrying", "table", name, "partition", partition, "attempt", attempt, "err", err)

@@ -170,7 +170,7 @@ func (d *Dataset) unnestQuery(seed uint64) *Syntax {
 	on := oneOf(r, "true", "true", "x > 1", "x = a.k", "x <> a.v", "x < (SELECT count(*) FROM td WHERE td.k = a.v)")
 	from := seq(" FROM ", left, " a ", oneOf(r, "", "", "LEFT"), " JOIN ", call, " ON ", on,
 		oneOf(r, "", "", " JOIN tb b ON b.k = x", ", generate_series(x % 3, a.k % 3) g",
-			" LEFT JOIN generate_series(0, 2) g ON g < x", " RIGHT JOIN (SELECT 2 * h g FROM generate_series(0, 2) h) z ON g > x"))
+			" LEFT JOIN generate_series(0, 2) step ON step < x", " RIGHT JOIN (SELECT 2 * h step FROM generate_series(0, 2) h) z ON step > x"))
 	return oneOf(r, seq("SELECT a.s, e.*", from), seq("SELECT count(*), sum(x) FILTER (WHERE a.s > 'a')", from),
 		seq("SELECT ", oneOf(r, "x", "a.k"), ", count(*), max(a.v + x)", from, " GROUP BY 1"))
 }

@@ -148,7 +148,7 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 	if err := l.checkOwnConflicts(ctx); err != nil {
 		return nil, err
 	}
-	return l.withOwnWrites(route), nil
+	return l.withOwnWrites(route)
 }
 
 // routeSource routes the leaf in l.src. Later routes in l.src avoid the failed servers too.

@@ -42,8 +42,6 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	switch n := len(r.tree.Dimensions); {
 	case r.err != nil:
 		return nil, nil, r.err
-	case n == 0:
-		return nil, nil, errors.New("the view's query has no GROUP BY clause")
 	case n > schema.MaxStarTreeDimensions:
 		return nil, nil, fmt.Errorf("the view's query groups or filters by more than %d columns", schema.MaxStarTreeDimensions)
 	}
@@ -127,7 +125,7 @@ func (r *rollup) computedText(e plan.Expr) (string, bool) {
 	// A timestamptz literal, such as the origin of time_bucket, is a cast until the query runs.
 	e = plan.Rewrite(e, func(x plan.Expr) plan.Expr {
 		if c, ok := x.(*plan.Cast); ok && plan.ConstText(c.Arg) != "" && !norm.IsRelativeLiteral(c) {
-			if v, err := norm.Evaluate(&fn.Context{Context: r.ctx.Context}, c, true); err == nil {
+			if v, err := norm.Evaluate(&fn.Context{Context: r.ctx.Context, Memory: r.ctx.Memory}, c, true); err == nil {
 				return &plan.Const{Value: v}
 			}
 		}

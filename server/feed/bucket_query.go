@@ -92,6 +92,9 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 		return err
 	}
 	t := st.Tables[leaf.Table.ID]
+	if t.Record().GetVersion() != leaf.Table.Version { // after a rewrite, the bucket has other keys
+		return errSessionObsolete
+	}
 	bucket := t.Bucket(id)
 	// If this server is not a replica, its view does not list all segments of the bucket.
 	if !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) {
@@ -99,7 +102,7 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 	}
 	fragment := &plan.Fragment{
 		Leaf: leaf, NowMicros: time.Now().UnixMicro(), Consuming: []string{bucket.Segment().Name},
-		ReadWatermarks: []plan.SnapshotMark{{Partition: id.Partition(), Seq: bucket.NextSeq()}},
+		ReadWatermarks: []plan.SnapshotMark{{Partition: bucket.PartitionID(), Seq: bucket.NextSeq()}},
 	}
 	for _, seg := range t.Sorted() {
 		if clusterstate.Visible(seg) && schema.BucketOfPartition(seg.Partition) == id {

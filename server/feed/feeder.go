@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -49,6 +51,10 @@ func (fd *Feed) Run() {
 		// Wait briefly for replicas to be assigned, which takes milliseconds for a new table.
 		fd.awaitState(fd.Ctx, func() bool { return len(fd.bucketHolders()) > 0 })
 		group := fd.commitGroup()
+		if group == nil {
+			retry.Sleep(fd.Ctx, pollInterval)
+			continue
+		}
 		feeds, paused := group[0].isFeeder()
 		if !feeds || paused || group[0] != fd {
 			if (!feeds || paused) && fd.feeder.Load() == nil {
@@ -177,6 +183,13 @@ func (f *feeder) propose(c *pb.CommitWrites, also ...*pb.Command) (index uint64,
 		var refused *api.Error
 		if err == nil {
 			return res.Index, nil
+		}
+		if errors.Is(err, &api.Error{Code: clusterstate.CodeLayoutSwitching}) {
+			var tables []uint32
+			for _, w := range c.Tables {
+				tables = append(tables, w.TableId)
+			}
+			return 0, cmp.Or(f.env.View.AwaitLayoutSwitch(f.ctx, tables...), errSessionObsolete)
 		}
 		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
 		if f.ctx.Err() != nil || errors.As(err, &refused) && !errors.Is(err, api.ErrUnavailable) {

@@ -37,7 +37,7 @@ func (f *feeder) previousVersions(mb *microBatch, keys *column.Batch) (map[strin
 	if !mb.truncates {
 		mb.recordRead(st, keys)
 	}
-	buckets := rowblock.BucketsOf(keys, f.table.Buckets())
+	buckets := rowblock.BucketsOfKeys(f.table, keys)
 	var queries safego.Group
 	queries.SetLimit(maxBucketQueries)
 	for _, b := range slices.Compact(slices.Sorted(slices.Values(buckets))) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // requestSeal asks the node to seal the table's consuming segments, if it has any.
@@ -93,6 +94,20 @@ func (r *runner) merge(st step) error {
 }
 
 func (r *runner) refresh(st step) error { return r.runInvisibleTask(st, "RefreshSegmentTask", nil) }
+
+// rewrite moves the rows to other buckets, which no query may notice.
+func (r *runner) rewrite(st step) error {
+	// A transaction that has altered the table cannot continue after another change of its definition.
+	if r.tx != nil && slices.ContainsFunc(r.tx.changes, func(c change) bool { return c.alteration != nil }) {
+		r.tx.unspecified = true
+	}
+	sql := fmt.Sprintf("ALTER TABLE %s SET (buckets = %d)", r.name, pick(st.seed, "buckets", 1, 3, 4, 7))
+	if r.model != temporalModel && !r.writable { // the table needs no rewrite, and can only gain buckets
+		st.op = &operation{name: "add buckets"}
+		return r.write(st, otherSession, statement{sql: sql, rejections: []string{sqlerr.FeatureNotSupported}})
+	}
+	return r.write(st, otherSession, statement{sql: sql})
+}
 
 // move moves the rows of the oldest unmoved day from the REALTIME table of a hybrid table to its
 // OFFLINE table.

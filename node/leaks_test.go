@@ -249,6 +249,7 @@ func TestViewsKeepTheirDataHidden(t *testing.T) {
 	check("SELECT name FROM "+filtered, denied)
 	run(t, ann, "RESET snapshot")
 	check("TABLE "+create(materialized, "SELECT name FROM people WHERE id::text = current_setting('application_name')"), denied)
+	check("TABLE "+create(materialized, "SELECT name FROM people WHERE tenant = current_user"), denied)
 
 	days := create(materialized, "SELECT date_trunc('day', at), at::date, count(*) FROM people GROUP BY 1, 2")
 	texts := create(materialized, "SELECT to_char(at, 'DD'), count(*) FROM people GROUP BY 1")
@@ -305,4 +306,36 @@ func TestStoredRowsKeepTheirSources(t *testing.T) {
 	f.want(ann, past, "ERROR 42501")
 	run(t, f.admin, "UPDATE other SET n = 2")
 	f.want(ann, "TABLE viewed", "1") // the stored rows again
+}
+
+// An administrator's refresh, like a scheduled one, stores nothing that a view hides from the owner.
+func TestRefreshRevealsNothingToOwner(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE people (name text) WITH (snapshot_retention = '1 hour')", "INSERT INTO people VALUES ('ann'), ('admin')",
+		"CREATE MATERIALIZED VIEW live AS SELECT name, count(*) FROM people GROUP BY 1",
+		"CREATE VIEW by_user AS SELECT name FROM people WHERE name = current_user",
+		"CREATE VIEW by_role WITH (security_barrier) AS SELECT name FROM people WHERE pg_has_role('alluvium_admin', 'member')",
+		"CREATE VIEW by_catalog AS SELECT name FROM people WHERE name IN (SELECT role_name FROM information_schema.enabled_roles)",
+		"GRANT SELECT ON live, by_user, by_role, by_catalog TO ann", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	run(t, ann, "CREATE VIEW source AS SELECT name FROM by_user", "CREATE MATERIALIZED VIEW copied AS TABLE source")
+	const refresh = "REFRESH MATERIALIZED VIEW copied"
+	for _, from := range []string{"live AS OF SNAPSHOT '" + answer(f.admin, "SELECT pg_export_snapshot()") + "'", "by_role", "by_catalog", "by_user"} {
+		run(t, ann, "CREATE OR REPLACE VIEW source AS SELECT name FROM "+from)
+		f.want(f.admin, refresh, "ERROR 42501")
+	}
+	run(t, ann, refresh)
+	f.want(ann, "TABLE copied", "ann")
+	run(t, ann, "CREATE OR REPLACE VIEW source AS SELECT name FROM live WHERE random() < 2")
+	run(t, f.admin, refresh)
+}
+
+func TestBarrierIgnoresReadersDialect(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE files (path text)", "INSERT INTO files VALUES ('ann/notes'), ('bob/ann')",
+		"CREATE VIEW own WITH (security_barrier) AS SELECT path FROM files WHERE split_part(path, '/', 1) = current_user",
+		"GRANT SELECT ON own TO ann")
+	ann := login(t, f.node, "ann")
+	run(t, ann, "SET dialect = pinot")
+	f.want(ann, "SELECT path FROM own", "ann/notes")
 }

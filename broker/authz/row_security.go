@@ -67,10 +67,24 @@ func (g *guard) Function(f *plan.Function, within []uint32) error {
 // MayRead implements plan.Guard.
 func (g *guard) MayRead(tables []uint32) bool {
 	privileges := g.az.Privileges()
+	return g.selectsAll(privileges, tables) && (privileges.Author() == nil || g.selectsAll(privileges.Author(), tables))
+}
+
+func (g *guard) selectsAll(privileges *access.EffectivePrivileges, tables []uint32) bool {
 	return privileges.Key() == "" || !slices.ContainsFunc(tables, func(oid uint32) bool {
 		o, ok := g.az.catalog().Protected(oid)
 		return !ok || CheckSchemaUsage(privileges, o) != nil || !privileges.On(o, 0).Has(access.Select)
 	})
+}
+
+// StoresForOther implements plan.Guard.
+func (g *guard) StoresForOther(v *plan.View) bool {
+	owner := g.az.Privileges().Author()
+	if g.view == 0 || owner == nil {
+		return false
+	}
+	o, ok := g.az.catalog().Protected(v.OID)
+	return !ok || !owner.Owns(o)
 }
 
 // Barrier implements plan.Guard.

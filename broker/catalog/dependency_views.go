@@ -196,6 +196,9 @@ func (*columnRecorder) Barrier(*plan.View) (bool, error) { return false, nil }
 // MayRead implements plan.Guard.
 func (*columnRecorder) MayRead([]uint32) bool { return true }
 
+// StoresForOther implements plan.Guard.
+func (*columnRecorder) StoresForOther(*plan.View) bool { return false }
+
 // constraintTableRows builds constraint_table_usage, which lists the referenced table for a foreign
 // key.
 func constraintTableRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {

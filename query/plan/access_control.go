@@ -17,8 +17,11 @@ type Guard interface {
 	Function(f *Function, within []uint32) error
 	// SideEffect returns an error if a built-in function with a side effect must not be called.
 	SideEffect(call *Call, within []uint32) error
-	// MayRead reports whether the current user has SELECT on all tables with the given OIDs.
+	// MayRead reports whether the current user has SELECT on all tables with the given OIDs. If another user
+	// wrote the statement, that user needs the privilege too.
 	MayRead(tables []uint32) bool
+	// StoresForOther reports whether the statement refreshes a materialized view of another user, who does not own v.
+	StoresForOther(v *View) bool
 	// Barrier reports whether the security barrier of view v must be enforced for the
 	// current user. It returns an error if the statement would leak the rows that the view filters
 	// out, as the statistics of EXPLAIN ANALYZE would.

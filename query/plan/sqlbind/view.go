@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -92,6 +93,10 @@ func (b *binder) viewQuery(sel *pg.SelectStmt, v *plan.View) (*logical.Query, er
 	if v.Materialized {
 		defer b.useViewSettings(v.Settings)()
 		return b.pinnedQuery(sel)
+	}
+	if v.Barrier {
+		// Pinot's functions, casts and NULL handling would change which rows the view hides.
+		b.Dialect, b.PinotRules = fn.Postgres, plan.PinotRules{}
 	}
 	q, err := b.query(sel, nil)
 	if err == nil {

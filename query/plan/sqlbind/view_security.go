@@ -24,7 +24,14 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	if !v.Invoker && slices.ContainsFunc(restricted, hasOwnFilter) && !b.opt.Guard.MayRead(tables) {
 		return viewDenied(v, "the token's row filter could change which data the view hides")
 	}
-	if b.opt.Guard == nil || !v.Barrier && !v.Materialized {
+	if b.opt.Guard == nil {
+		return nil
+	}
+	// A filter on current_user, for example, would pass the rows of the user who refreshes to the owner.
+	if b.opt.Guard.StoresForOther(v) && varies(q) && !b.opt.Guard.MayRead(tables) {
+		return viewDenied(v, "its query is random or depends on the session, so only the owner of the materialized view can refresh from it")
+	}
+	if !v.Barrier && !v.Materialized {
 		return nil
 	}
 	readsTables := b.opt.Guard.MayRead(tables)
@@ -70,15 +77,21 @@ func viewDenied(v *plan.View, reason string) *sqlerr.Error {
 func varies(q *logical.Query) (found bool) {
 	visit := func(e plan.Expr) {
 		c, ok := e.(*plan.Call)
-		found = found || ok && (c.Fn.NeedsSession || c.Fn.Volatility == fn.Volatile)
+		found = found || ok && (c.Fn.NeedsSession || readsUser(c) || c.Fn.Volatility == fn.Volatile)
 	}
 	logical.EachQueryExpr(q, visit)
 	eachRelation(q, func(rel *logical.Relation) {
-		if found = found || rel.Sample != nil; rel.Call != nil {
+		isSystemTable := rel.Table != nil && rel.Table.Virtual != nil // such as enabled_roles or pg_settings
+		if found = found || rel.Sample != nil || isSystemTable; rel.Call != nil {
 			visit(rel.Call)
 		}
 	})
 	return found
+}
+
+// readsUser reports whether c returns the user's name. Servers know that name, so c does not need a session.
+func readsUser(c *plan.Call) bool {
+	return slices.Contains([]string{"current_user", "current_role", "session_user", "user"}, c.Fn.Name)
 }
 
 // repeatsCTE reports whether q reads a WITH query more than once, which is like scanning its tables again.

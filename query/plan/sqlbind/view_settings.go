@@ -75,6 +75,8 @@ func (b *binder) pinNode(e plan.Expr) (plan.Expr, error) {
 		switch {
 		case x.Fn.Name == timefn.GapBucket: // ignores the session, like time_bucket
 			return e, nil
+		case readsUser(x): // a pin would only hide it from varies
+			return e, nil
 		case x.Fn.Name == "date" && len(x.Args) == 1:
 			return b.pinNode(&plan.Cast{Arg: x.Args[0], Typ: x.Typ})
 		case named && x.Fn.Name == "date_trunc" && x.Typ.ID == schema.TypeTimestampTZ:

@@ -122,6 +122,9 @@ func (t *Table) AddVersioning(v sql.Versioning) (*schema.Table, error) {
 		return nil, sqlerr.Unsupported("more than one period in a table")
 	case t.old.Source().HasStream():
 		return nil, sqlerr.Unsupported("adding system versioning or a period to a table with a stream").WithHint("Create a temporal table on the same stream.")
+	case t.config.Upsert != nil || t.config.Dedup != nil:
+		return nil, sqlerr.Unsupported("adding system versioning or a period to an upsert or dedup table").
+			WithHint("Create a temporal table, and copy the rows with INSERT … SELECT.")
 	case old != nil:
 		v.Key = old.Key
 	case t.config.UniqueKey:

@@ -72,7 +72,7 @@ func TestCommits(t *testing.T) {
 		t.Errorf("a rollback is %v", back)
 	}
 	h.rejected(api.ErrNotFound, "commit 9 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
-	h.rejected(api.ErrInvalid, "cannot be physically deleted", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
+	h.rejected(api.ErrConflict, "cannot be physically deleted", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
 	h.rejected(api.ErrConflict, "is temporal", &pb.Command{Body: &pb.Command_BeginLoad{
 		BeginLoad: &pb.BeginLoad{TableId: h.a, Key: "l", Mode: pb.LoadMode_LOAD_APPEND},
 	}})

@@ -85,7 +85,8 @@ func (t *tx) write(w *pb.TableWrites) error {
 	case tab.Disabled != nil:
 		return apierr.Conflict("table %q is disabled", tab.Name)
 	case tab.Temporal && (w.Truncate && w.Rollback == 0 || len(w.Deletes) > 0):
-		return apierr.Invalid("table %q is temporal: its rows cannot be physically deleted", tab.Name)
+		// The statement was planned before ADD SYSTEM VERSIONING, and succeeds if it is planned again.
+		return apierr.Conflict("table %q has become temporal: its rows cannot be physically deleted", tab.Name)
 	}
 	if w.Horizon != nil {
 		return t.moveHorizon(tab, w.Horizon)

@@ -101,6 +101,25 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 	return nil
 }
 
+// checkScaleKept rejects removing the scale of a column whose older rows are rescaled on read. They are cast
+// directly from their stored type, so they would lose the decimal places that they had gained.
+func checkScaleKept(tab *pb.Table, f *schema.Field, to schema.Type) error {
+	if to.Elem() != schema.Numeric || f.Type.Scale == 0 {
+		return nil
+	}
+	for _, stored := range tab.SchemaHistory {
+		past, err := clusterstate.DecodeSchema(stored)
+		if err != nil {
+			return err
+		}
+		if at := past.IndexID(f.ID); at >= 0 && schema.Rescales(past.Fields[at].Type, f.Type) {
+			return apierr.Conflict("cannot change column %q from %s to %s, because older rows are stored as %s: specify a precision and a scale",
+				f.Name, f.Type, to, past.Fields[at].Type)
+		}
+	}
+	return nil
+}
+
 // checkSchema rejects schema changes that would require rewriting rows.
 func (o *ChangeOptions) checkSchema(tab *pb.Table, old, next *schema.Schema, cfg *schema.TableConfig) error {
 	var dropped []string
@@ -129,6 +148,9 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, old, next *schema.Schema, cfg
 		}
 		if now := next.Fields[at].Type; schema.Rescales(f.Type, now) && !cfg.Model().Versioned() {
 			return apierr.Conflict("schema %q: cannot change column %q from %s to %s: the rows must be rewritten", next.Name, f.Name, f.Type, now)
+		}
+		if err := checkScaleKept(tab, &f, next.Fields[at].Type); err != nil {
+			return err
 		}
 		if err := cfg.CheckComparisonType(next.Fields[at].Name, f.Type, next.Fields[at].Type); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)

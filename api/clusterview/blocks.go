@@ -48,7 +48,7 @@ func (t *Table) Written() (rows uint64) {
 	for b := range t.Buckets() {
 		rows += b.NextSeq() - b.ID.FirstSeq()
 	}
-	return rows
+	return rows + uint64(t.layout().GetWrittenOffset())
 }
 
 // InlineBytes returns the total size of t's write blocks whose data is stored inline in the cluster

@@ -1149,8 +1149,11 @@ type BucketLayout struct {
 	Index   uint64                 `protobuf:"varint,4,opt,name=index,proto3" json:"index,omitempty"`    // log index at which the layout took effect; 0 if the table has always had it
 	// Temporal tables only: the commit at which the layout took effect, or 0 for the first layout, and
 	// the position of the next row at that time. See clusterstate.RowPositions.
-	Commit        uint64 `protobuf:"varint,5,opt,name=commit,proto3" json:"commit,omitempty"`
-	Position      uint64 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
+	Commit   uint64 `protobuf:"varint,5,opt,name=commit,proto3" json:"commit,omitempty"`
+	Position uint64 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
+	// The number of rows ever committed to the table, minus the sequence numbers that its buckets have used.
+	// A rewrite renumbers the rows, but conflict checks need a count that only grows.
+	WrittenOffset int64 `protobuf:"varint,7,opt,name=written_offset,json=writtenOffset,proto3" json:"written_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1223,6 +1226,13 @@ func (x *BucketLayout) GetCommit() uint64 {
 func (x *BucketLayout) GetPosition() uint64 {
 	if x != nil {
 		return x.Position
+	}
+	return 0
+}
+
+func (x *BucketLayout) GetWrittenOffset() int64 {
+	if x != nil {
+		return x.WrittenOffset
 	}
 	return 0
 }
@@ -19492,14 +19502,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
 	"\x13TaskWatermarksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbb\x01\n" +
 	"\fBucketLayout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\abuckets\x18\x02 \x01(\rR\abuckets\x12\x10\n" +
 	"\x03key\x18\x03 \x03(\rR\x03key\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x12\x1a\n" +
-	"\bposition\x18\x06 \x01(\x04R\bposition\"\xed\x01\n" +
+	"\bposition\x18\x06 \x01(\x04R\bposition\x12%\n" +
+	"\x0ewritten_offset\x18\a \x01(\x03R\rwrittenOffset\"\xed\x01\n" +
 	"\aRewrite\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\x04R\x03job\x129\n" +
 	"\x06layout\x18\x02 \x01(\v2!.alluvium.cluster.v1.BucketLayoutR\x06layout\x12\x14\n" +

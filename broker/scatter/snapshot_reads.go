@@ -458,7 +458,7 @@ func snapshotTooOldError(st *clusterview.State, t *schema.Table, at *snapshot.Ta
 	since := time.UnixMicro(h.FromMicros).UTC().Format("2006-01-02 15:04:05.000Z07:00")
 	err := sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).
 		WithHint("Query the current data. To retain future snapshots longer, raise the table option snapshot_retention.")
-	if t.Buckets() > 1 {
+	if t.Buckets() > 1 || t.BucketLayout > 0 {
 		// Do not suggest the oldest readable snapshot. Its ID would need the end position of each
 		// bucket (hash partition), but the table's history records only the total row count.
 		return err

@@ -89,11 +89,15 @@ func (t *tx) switchLayout(c *pb.SwitchLayout) error {
 	}
 	next := clone(tab.Rewrite.Layout)
 	if next.Index = t.Index; tab.Temporal {
-		next.Commit, next.Position = t.commits.Head()+1, t.nextPosition(tab)
+		next.Commit, next.Position = t.commits.Head()+1, t.written(tab.Id)
 	}
 	buckets, err := t.commitRounds(tab, next)
 	if err != nil {
 		return err
+	}
+	next.WrittenOffset = int64(t.written(tab.Id))
+	for b, copied := range buckets {
+		next.WrittenOffset -= int64(copied.End - schema.Bucket(b).FirstSeq())
 	}
 	t.retireLayout(tab)
 	tab.Layouts = append(clusterstate.Layouts(tab), next)
@@ -110,15 +114,6 @@ func (t *tx) switchLayout(c *pb.SwitchLayout) error {
 	job.Done = job.Total
 	t.work.finishJob(t.entry(), job, pb.JobStatus_JOB_DONE, "")
 	return nil
-}
-
-// nextPosition returns the position of the next row of a temporal table; see clusterstate.RowPositions.
-func (s *State) nextPosition(tab *pb.Table) uint64 {
-	if clusterstate.LayoutID(tab) == 0 {
-		return s.written(tab.Id)
-	}
-	// Every bucket has started at the layout's position.
-	return s.written(tab.Id) - uint64(tab.LastBucket)*clusterstate.CurrentLayout(tab).Position
 }
 
 // commitRounds commits the loads of a rewrite, after checking that they account for all rows of the table.
@@ -177,7 +172,6 @@ func (t *tx) retireLayout(tab *pb.Table) {
 		p.TableId, p.Opened, p.Done = tab.Id, true, true
 		t.setPartition(p)
 	}
-	t.keys.DropTable(tab.Id) // its records are ordered by row counts of the old layout
 }
 
 // openLayout stores tab, which has its new layout, and lets the new buckets accept rows.

@@ -43,12 +43,13 @@ func (t *tx) expireSnapshotsOf(seg *pb.Segment) {
 }
 
 // written returns the total number of rows ever committed to a table's write partitions. The number
-// only grows until the layout changes, so conflict checks use it as the table's version.
+// only grows, even across rewrites, so conflict checks use it as the table's version. In a temporal
+// table, it is also the position of the next row; see clusterstate.RowPositions.
 func (s *State) written(tableID uint32) (rows uint64) {
 	for b := range clusterstate.Buckets(s.Table(tableID)) {
 		rows += s.NextSeq(tableID, b) - b.FirstSeq()
 	}
-	return rows
+	return rows + uint64(clusterstate.CurrentLayout(s.Table(tableID)).GetWrittenOffset())
 }
 
 // retire hides a segment from new queries but keeps it for snapshots.

@@ -129,7 +129,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 // transaction writes them again. A table that is temporal already can gain a period until its first row.
 func (t *tx) addVersioning(tab *pb.Table) error {
 	if tab.Temporal {
-		if t.nextPosition(tab) == clusterstate.Layouts(tab)[0].Position {
+		if t.written(tab.Id) == clusterstate.Layouts(tab)[0].Position {
 			return nil
 		}
 		return api.Errorf(api.ErrUnsupported.Code,

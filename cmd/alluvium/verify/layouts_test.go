@@ -41,6 +41,13 @@ func (c *cluster) rewrite(options string, queries ...string) {
 	c.expectIntact("t")
 }
 
+// connect opens another session.
+func (c *cluster) connect() *pgconn.PgConn {
+	conn := must(pgconn.Connect(c.t.Context(), fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", password, c.node.Addr("pg-addr"))))
+	c.t.Cleanup(func() { conn.Close(c.t.Context()) })
+	return conn
+}
+
 func (c *cluster) expectIntact(table string) {
 	c.t.Helper()
 	if got, err := c.query("VERIFY " + table); err != nil || strings.Contains(got, "match") || !strings.Contains(got, "ok") {
@@ -64,6 +71,7 @@ func TestRewriteKeepsHistory(t *testing.T) {
 		SELECT v FROM t WHERE id = 3 ORDER BY day => 1.7500 0.1234
 		SELECT v FROM t FOR TAG 'filed' WHERE id = 3 => 1.75
 		ALTER TABLE t ALTER COLUMN id TYPE numeric(12,2) => 0A000
+		ALTER TABLE t ALTER COLUMN v TYPE numeric => 0A000
 		ALTER TABLE t SET (bucket_key = 'v') => 22023
 		ALTER TABLE t SET (buckets = 2), ADD COLUMN x int => 0A000`)
 	queries := []string{
@@ -277,8 +285,7 @@ func TestRewriteOfCapturedChanges(t *testing.T) {
 		"stream.start = 'smallest', stream.decoder = debezium, stream.commit_time = '20 ms', stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
 	c.await("SELECT count(*), max(id) FROM t", "20 19")
 	c.run("ALTER TABLE t ALTER COLUMN id TYPE bigint, ALTER COLUMN v TYPE numeric(12,2)")
-	admin := must(pgconn.Connect(t.Context(), fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", password, c.node.Addr("pg-addr"))))
-	defer admin.Close(t.Context())
+	admin := c.connect()
 	done := make(chan error, 1)
 	go func() { done <- admin.Exec(t.Context(), "ALTER TABLE t SET (buckets = 2)").Close() }()
 	sent := 0
@@ -289,4 +296,23 @@ func TestRewriteOfCapturedChanges(t *testing.T) {
 	check(<-done)
 	send(`"d", "before": {"id": 19}`)
 	c.await("SELECT count(*), sum(v), count(DISTINCT _partition) FROM t", fmt.Sprintf("19 %d.00 2", sent))
+}
+
+func TestRewriteKeepsWriteConflicts(t *testing.T) {
+	t.Parallel()
+	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t")))
+	t.Cleanup(kafka.Close)
+	c := startCluster(t)
+	c.run("CREATE TABLE t (id int PRIMARY KEY, v int) WITH (mode = upsert, stream = kafka, stream.topic = 't', " +
+		"stream.writable = true, stream.brokers = '" + kafka.ListenAddrs()[0] + `')
+		INSERT INTO t VALUES (1, 0), (2, 0)
+		BEGIN ISOLATION LEVEL REPEATABLE READ
+		SELECT sum(v) FROM t => 0`)
+	other := c.connect()
+	check(other.Exec(t.Context(), "UPDATE t SET v = v + 10 WHERE id = 1").Close())
+	check(other.Exec(t.Context(), "ALTER TABLE t SET (buckets = 2)").Close())
+	c.run(`
+		UPDATE t SET v = v + 1; COMMIT => 40001
+		UPDATE t SET v = v + 1
+		SELECT sum(v) FROM t => 12`)
 }

@@ -57,6 +57,9 @@ func createTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 			return err
 		}
 		tag.Related = withoutExpired(env, ex, tag.Related, tag.Commit)
+		if err := checkImportedTogether(env, ex, tag, c.At); err != nil {
+			return err
+		}
 	}
 	if c.Hold {
 		return createHeldTag(env, ex, c, tag)
@@ -82,6 +85,26 @@ func relatedTables(env *stmt.Env, tag *clusterstate.Tag) ([]uint32, error) {
 		rel := env.Catalog().ByID(id)
 		return id == tag.Table || rel == nil || !rel.Table.Model().KeepsHistory()
 	}), nil
+}
+
+// checkImportedTogether rejects a tag at an imported system time if its commit shows a related table as of
+// another time. That happens if the tables were imported one after the other.
+func checkImportedTogether(env *stmt.Env, ex *stmt.Execution, tag *clusterstate.Tag, p sql.TimePoint) error {
+	if p.Node == nil || p.Kind != sql.PointTime {
+		return nil
+	}
+	st := env.Txn.Writer.Log().State
+	at, err := env.ValueOf(ex, syntax.CastNode(p.Node, schema.TimestampTZ))
+	if err != nil || at.I >= st.CommitMicros(tag.Commit) {
+		return err
+	}
+	for _, id := range tag.Related {
+		if t := st.Tables[id]; t != nil && t.LastCommit(tag.Commit) != t.LastCommit(st.CommitAtSystemTime(t, at.I, st.Head())) {
+			return sqlerr.New(sqlerr.ObjectNotInState, "commit %d, which imported that time, shows table %q as of another time", tag.Commit, t.Def.Name).
+				WithHint("Import the tables that views read together in the same transactions, or tag the commit with AT VERSION.")
+		}
+	}
+	return nil
 }
 
 // withoutExpired removes the tables that no longer retain a commit, with a warning for each. Otherwise any

@@ -248,7 +248,9 @@ func TestImportedHistory(t *testing.T) {
 		ROLLBACK TABLE t TO '2019-06-01'
 		SELECT sum(v) FROM t => 3
 		CREATE TAG 'old' ON t AT '2020-06-01'
-		SELECT sum(v) FROM t FOR TAG 'old' => 12`)
+		SELECT sum(v) FROM t FOR TAG 'old' => 12
+		CREATE VIEW joined AS SELECT v FROM t JOIN other USING (id)
+		CREATE TAG 'mixed' ON t AT '2020-06-01' => 55000`)
 	receipt := c.receipt("SELECT *, _sys_from FROM t FOR SYSTEM_TIME AS OF '2020-06-01'")
 	c.rewrite("SET (buckets = 2)", "SELECT *, _sys_from, _sys_to FROM t FOR SYSTEM_TIME ALL ORDER BY v, _sys_from")
 	opt := c.stop()

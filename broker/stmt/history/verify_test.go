@@ -67,9 +67,9 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 
 func TestCommitGetsTheWorstStateOfItsBuckets(t *testing.T) {
 	out := combineResults([]commitResult{
-		{1, 2, 0, verified}, {3, 4, 1, partlyRemoved}, {4, 1, 0, digestMismatch},
-		{2, 5, 0, verified}, {3, 3, 2, partlyRemoved}, {4, 2, 1, partlyRemoved},
-		{1, 1, 0, verified}, {3, 1, 0, verified}, {4, 1, 0, verified},
+		{1, 2, 0, verified, false}, {3, 4, 1, partlyRemoved, false}, {4, 1, 0, digestMismatch, false},
+		{2, 5, 0, verified, false}, {3, 3, 2, partlyRemoved, false}, {4, 2, 1, partlyRemoved, false},
+		{1, 1, 0, verified, false}, {3, 1, 0, verified, false}, {4, 1, 0, verified, false},
 	})
 	var got []string
 	for i := range out.N {

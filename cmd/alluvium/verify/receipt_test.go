@@ -219,15 +219,16 @@ func TestReceiptForCapturedChanges(t *testing.T) {
 	t.Cleanup(kafka.Close)
 	out := must(kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.DefaultProduceTopic("notes")))
 	defer out.Close()
-	for _, event := range []string{
+	for i, event := range []string{
 		`"c", "after": {"id": 1, "body": "a"}`, `"u", "after": {"id": 1, "body": "b"}`, `"t"`,
 		`"c", "after": {"id": 2, "body": "c"}`, `"d", "before": {"id": 2}`, `"c", "after": {"id": 3, "body": "d"}`,
 	} {
-		check(out.ProduceSync(t.Context(), kgo.StringRecord(`{"source": {"ts_ms": 1}, "op": `+event+`}`)).FirstErr())
+		check(out.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf(`{"source": {"ts_ms": 1, "txId": %d}, "op": %s}`, i+1, event))).FirstErr())
 	}
 	c := startCluster(t)
 	c.run("CREATE TABLE notes (id int PRIMARY KEY, body text, s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) " +
-		"WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = 'notes', stream.start = 'smallest', stream.decoder = debezium, stream.brokers = '" +
+		"WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = 'notes', stream.start = 'smallest', stream.decoder = debezium, " +
+		"stream.commit_rows = 1, stream.brokers = '" +
 		kafka.ListenAddrs()[0] + "')")
 	testutil.Eventually(t, func() error {
 		if got, err := c.query("SELECT body, isfinite(e) FROM HISTORY(notes) WHERE s = asserted_at ORDER BY 1"); got != "a t b t c t d f" {

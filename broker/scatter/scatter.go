@@ -159,6 +159,7 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 // NewRunner returns the leaf runner for one query.
 func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
+	r.statesOnly.Store(o.StatesOnly)
 	r.charged = r.chargedBuf[:0]
 	if r.reading == nil {
 		r.reading = &snapshot.Tracker{}

@@ -150,7 +150,10 @@ func (b *builder) Build(n plan.Node) (operator, error) {
 		return b.replay(n)
 	}
 	op, err := b.operator(n)
-	return b.instrument(n, op), err
+	if err != nil {
+		return nil, err // op may lack an input, so it cannot even be closed
+	}
+	return b.instrument(n, op), nil
 }
 
 func (b *builder) instrument(n plan.Node, op operator) operator {

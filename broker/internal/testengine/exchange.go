@@ -122,7 +122,13 @@ func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(leaf.Run
 	sc := scatter.New(view, fleet, nil)
 	defer sc.Close()
 	sc.Eager()
-	return f(sc.NewRunner(r.opt))
+	opt := r.opt
+	opt.StatesOnly = r.statesOnly.Load()
+	err := f(sc.NewRunner(opt))
+	if errors.Is(err, rel.ErrTooManyGroups) {
+		r.statesOnly.Store(true)
+	}
+	return err
 }
 
 // staticController serves one fixed cluster state.

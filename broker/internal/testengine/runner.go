@@ -3,6 +3,7 @@ package testengine
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
@@ -19,6 +20,8 @@ import (
 type runner struct {
 	c   *Cluster
 	opt leaf.Options
+	// statesOnly carries the promise of rel.ErrTooManyGroups from one scatter runner to the next.
+	statesOnly atomic.Bool
 
 	mu    sync.Mutex // guards stats
 	stats leaf.Stats

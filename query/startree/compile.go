@@ -5,6 +5,7 @@
 package startree
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -18,14 +19,23 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Compiler implements segment.StarTreeCompiler.
-type Compiler struct{}
+// Compiler implements segment.StarTreeCompiler. The zero value cannot be canceled.
+type Compiler struct{ ctx context.Context }
 
-var _ segment.StarTreeCompiler = Compiler{}
+// ForBuild implements build.StarTreeCompiler.
+func (Compiler) ForBuild(ctx context.Context) segment.StarTreeCompiler { return Compiler{ctx} }
+
+func (c Compiler) newContext(d fn.Dialect) *fn.Context {
+	ctx := fn.Background(d)
+	if c.ctx != nil {
+		ctx.Context = c.ctx
+	}
+	return ctx
+}
 
 // CompileStarTreeMetric implements segment.StarTreeCompiler.
-func (Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric) (segment.StarTreeMetric, error) {
-	met, err := compile(t, m)
+func (c Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric) (segment.StarTreeMetric, error) {
+	met, err := c.compile(t, m)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +59,7 @@ func Check(t *schema.Table) error {
 		}
 		metrics := t.Config.Indexing.StarTrees[i].Metrics
 		for k := range metrics {
-			if _, err := compile(t, &metrics[k]); err != nil {
+			if _, err := (Compiler{}).compile(t, &metrics[k]); err != nil {
 				errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, metrics[k].String(), err))
 			}
 		}
@@ -70,13 +80,13 @@ type metric struct {
 }
 
 // compile plans m as a query over t, so that it gets the same casts and key as in user queries.
-func compile(t *schema.Table, m *schema.StarTreeMetric) (_ *metric, err error) {
+func (c Compiler) compile(t *schema.Table, m *schema.StarTreeMetric) (_ *metric, err error) {
 	defer sqlerr.RecoverAbort(&err)
-	ctx := fn.Background(fn.Postgres)
+	ctx := c.newContext(fn.Postgres)
 	text := "SELECT " + m.String() + " FROM t"
 	leaf, err := compiler.LeafOf(ctx, t, text)
 	if err != nil { // some aggregates, such as SUMMV, exist only in Pinot's dialect
-		pinot := fn.Background(fn.Pinot)
+		pinot := c.newContext(fn.Pinot)
 		if l, other := compiler.PinotLeafOf(pinot, t, text); other == nil {
 			ctx, leaf, err = pinot, l, nil
 		}

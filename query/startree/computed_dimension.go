@@ -24,9 +24,9 @@ var errNotComputable = errors.New("a computed dimension must be a scalar express
 const maxComputedNodes = 64
 
 // CompileStarTreeDimension implements segment.StarTreeCompiler.
-func (Compiler) CompileStarTreeDimension(t *schema.Table, expression string) (_ *segment.StarTreeExpression, err error) {
+func (c Compiler) CompileStarTreeDimension(t *schema.Table, expression string) (_ *segment.StarTreeExpression, err error) {
 	defer sqlerr.RecoverAbort(&err)
-	ctx := fn.Background(fn.Postgres)
+	ctx := c.newContext(fn.Postgres)
 	leaf, err := compiler.LeafOf(ctx, t, "SELECT ("+expression+"), count(*) FROM t GROUP BY 1")
 	if err != nil {
 		return nil, err

@@ -197,7 +197,7 @@ func (r *rollup) metric(call *plan.AggCall) {
 		return // every star-tree stores count(*) implicitly
 	}
 	m := r.metricFor(call)
-	met, err := compile(r.table, &m)
+	met, err := Compiler{}.compile(r.table, &m)
 	if err == nil {
 		if key, ok := metricKey(call, r.leaf.Cols); !ok || key != met.key {
 			err = errNoKey

@@ -31,7 +31,7 @@ type Config struct {
 	Meta *segment.Metadata
 	// StarTrees compiles the aggregations of the table's star-trees; it is
 	// needed only for tables that have some.
-	StarTrees segment.StarTreeCompiler
+	StarTrees StarTreeCompiler
 	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
 	QueriedPaths []segment.QueriedPath
 	// PathsOf, if set, describes a file whose choice of JSON paths the build repeats. A file does not

@@ -2,6 +2,7 @@ package build
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -15,6 +16,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment/startree"
 )
 
+// StarTreeCompiler supplies the compiler for the expressions of a build's star-trees.
+type StarTreeCompiler interface {
+	// ForBuild is called once, when the build begins its star-trees. The compiler and its expressions
+	// fail once ctx is done.
+	ForBuild(ctx context.Context) segment.StarTreeCompiler
+}
+
 // treeDimension holds the final dictionary ids of a star-tree dimension.
 type treeDimension struct {
 	field *schema.Field
@@ -27,6 +35,7 @@ type treeDimension struct {
 // columns are written. Metric columns are reloaded later, one metric at a time.
 type starTrees struct {
 	configs  []schema.StarTreeConfig
+	compiler segment.StarTreeCompiler
 	auto     bool
 	wanted   map[uint32]bool // column ids of the configured dimensions
 	retained map[uint32]*treeDimension
@@ -128,6 +137,7 @@ func (b *builder) starTrees() error {
 	if b.trees == nil || b.rows == 0 {
 		return nil
 	}
+	b.trees.compiler = b.cfg.StarTrees.ForBuild(b.ctx)
 	configs := slices.Clone(b.trees.configs)
 	if b.trees.auto {
 		if c, ok := b.trees.defaultTree(b.cfg.Table.Schema); ok {
@@ -146,7 +156,8 @@ func (b *builder) starTrees() error {
 			b.footer.StarTrees = append(b.footer.StarTrees, *t)
 		}
 	}
-	return nil
+	// An expression that fails is left out. If it was only canceled, the file would differ from other replicas'.
+	return b.ctx.Err()
 }
 
 // starTree builds one star-tree. It returns nil if the dimensions have too many distinct values or
@@ -199,7 +210,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 // done so, and returns the column's id. It returns 0 if the segment's schema is older than the
 // expression's column, or if the expression fails for a row. Queries then scan the rows.
 func (b *builder) computedDimension(text string) (uint32, error) {
-	x, err := b.cfg.StarTrees.CompileStarTreeDimension(b.cfg.Table, text)
+	x, err := b.trees.compiler.CompileStarTreeDimension(b.cfg.Table, text)
 	if err != nil {
 		return 0, b.ctx.Err()
 	}
@@ -253,7 +264,7 @@ func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) 
 func (b *builder) treeMetrics(t *format.StarTree, shape *startree.Shape, c *schema.StarTreeConfig) error {
 	metrics := map[string]segment.StarTreeMetric{}
 	for _, m := range append([]schema.StarTreeMetric{{Function: "COUNT"}}, c.Metrics...) {
-		x, err := b.cfg.StarTrees.CompileStarTreeMetric(b.cfg.Table, &m)
+		x, err := b.trees.compiler.CompileStarTreeMetric(b.cfg.Table, &m)
 		if err != nil && m.Expression != "" {
 			continue // the config is valid, so the segment's schema is older than a column of the expression
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -25,6 +24,9 @@ import (
 // commits it.
 func (s *Service) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
 	if err := s.build(ctx, t, seg, h); err != nil {
+		if errors.Is(err, errBuildInterrupted) {
+			return nil
+		}
 		if ctx.Err() == nil {
 			h.SetState(segstore.StateError, err)
 		}
@@ -34,11 +36,12 @@ func (s *Service) buildAndPublish(ctx context.Context, t *clusterview.Table, seg
 }
 
 func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	release, err := instance.AcquireSlot(ctx, s.buildSlots)
-	if err != nil {
-		return err
-	}
-	defer release()
+	return s.runBuild(ctx, s.buildSlots, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
+		return s.buildFile(ctx, t, seg, h, trees)
+	})
+}
+
+func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle, trees build.StarTreeCompiler) error {
 	start := time.Now()
 	src, ok := h.Acquire()
 	if !ok {
@@ -58,7 +61,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
 	throttle := s.newBuildThrottle()
-	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Yield: throttle.yield}
+	cfg := build.Config{Table: table, Meta: &meta, StarTrees: trees, Yield: throttle.yield}
 	for _, p := range seg.QueriedPaths {
 		cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: p.ColumnId, Keys: p.Keys})
 	}

@@ -131,6 +131,7 @@ func (s *Service) Sweep(st *clusterview.State) {
 		s.sweepJournals(st)
 		s.sweepCache(st)
 		s.layouts.sweep(st)
+		s.slow.sweep(st)
 	}
 }
 

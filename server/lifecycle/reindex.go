@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -86,13 +85,18 @@ func (c *layoutCache) sweep(st *clusterview.State) {
 
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
 func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	release, err := instance.AcquireSlot(ctx, s.reindexSlots)
-	if err != nil {
-		return err
+	err := s.runBuild(ctx, s.reindexSlots, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
+		return s.reindexFile(ctx, t, seg, h, trees)
+	})
+	if errors.Is(err, errBuildInterrupted) {
+		return nil
 	}
-	defer release()
+	return err
+}
+
+func (s *Service) reindexFile(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle, trees build.StarTreeCompiler) error {
 	start := time.Now()
-	file, err := s.derive(ctx, t, seg, h)
+	file, err := s.derive(ctx, t, seg, h, trees)
 	if err != nil {
 		return instance.StepFailed(metrics.StepReindex, err)
 	}
@@ -110,7 +114,7 @@ func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 // derive returns a file of the segment that has the encodings and indexes of the current table
 // config. It uses the committed file or an existing reindexed copy if either matches, and otherwise
 // builds a reindexed copy.
-func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (*immutable.Segment, error) {
+func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle, trees build.StarTreeCompiler) (*immutable.Segment, error) {
 	def, err := t.At(h.Info().SchemaVersion)
 	if err != nil {
 		return nil, err
@@ -132,7 +136,7 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		}
 	}
 	defer src.Release()
-	if err := s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: startree.Compiler{}}); err != nil {
+	if err := s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: trees}); err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {
 			s.quarantine(seg.Name, err)
 		}

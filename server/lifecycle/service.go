@@ -69,11 +69,13 @@ type Service struct {
 	// These semaphores limit background work, which leaves CPU for queries and consumers.
 	buildSlots, rebuildSlots, reindexSlots, uploadSlots chan struct{}
 	loadSlots, warmSlots, footerSlots, TierSlots        chan struct{}
+	slowSlots                                           chan struct{}
 
 	reads     remoteReads
 	decrypted decryptedMemory
 	deletions deletionQueue
 	layouts   layoutCache
+	slow      slowTables
 	started   time.Time
 	// suspects holds the names of quarantined segments, whose committed file must be verified
 	// before it is served again.
@@ -95,7 +97,7 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Se
 	return &Service{
 		UploadTurn: uploadTurn, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, consumers: consumers, cache: cache,
 		buildSlots: slots(1), rebuildSlots: slots(1), reindexSlots: slots(1), uploadSlots: slots(2),
-		loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2),
+		loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2), slowSlots: slots(1),
 	}
 }
 
@@ -144,7 +146,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	case h == nil:
 		return s.loadStep(seg, metrics.StepLoad), func(ctx context.Context) error { return s.load(ctx, t, seg) }
 	case !h.HasFile():
-		return metrics.StepBuild, func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
+		return s.slow.queue(t, metrics.StepBuild), func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
 	case ended:
 		return metrics.StepCommit, func(ctx context.Context) error { return s.publish(ctx, t, seg, h, nil) }
 	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
@@ -152,7 +154,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	case s.needsKeyCheck(t, h):
 		return stepKeyCheck, func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
 	case s.layouts.isOutdated(t, h.Info().Summary):
-		return metrics.StepReindex, func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
+		return s.slow.queue(t, metrics.StepReindex), func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
 	}
 	return "", nil
 }

@@ -3,6 +3,7 @@
 package treetest
 
 import (
+	"context"
 	"errors"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -86,3 +87,6 @@ func (s *sums) State(from, to int, dst []*column.Vector) error {
 	}
 	return nil
 }
+
+// ForBuild implements build.StarTreeCompiler.
+func (c Compiler) ForBuild(context.Context) segment.StarTreeCompiler { return c }

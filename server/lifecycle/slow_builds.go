@@ -1,0 +1,126 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// A star-tree evaluates a user's expressions, which can take any time. A build whose trees exceed their
+// time limit starts over in a separate slot that has no limit, so that other tables do not wait for it.
+// The clock decides only when a file is built, never what it contains.
+const (
+	// The time limit of a segment's star-trees is minTreeTime, plus treeTimePerRow for each row.
+	minTreeTime, treeTimePerRow = time.Second, 5 * time.Microsecond
+	// stepSlowBuild names the task queue of slow tables, which must not take the workers of other queues.
+	stepSlowBuild = "slow build"
+)
+
+// errBuildInterrupted is not a failure. The next reconcile pass restarts the build if it is still needed.
+var errBuildInterrupted = errors.New("the build was interrupted because its star-trees are slow or have changed")
+
+// slowTables remembers the tables whose last build exceeded the time limit. It is safe for concurrent use.
+type slowTables struct {
+	defs sync.Map // table ID -> the *schema.Table of that build
+}
+
+func (s *slowTables) contains(t *clusterview.Table) bool {
+	def, ok := s.defs.Load(t.Def.ID)
+	return ok && hasStarTreesOf(t, def.(*schema.Table))
+}
+
+// queue returns the task queue for a step that builds a file of t.
+func (s *slowTables) queue(t *clusterview.Table, step string) string {
+	if s.contains(t) {
+		return stepSlowBuild
+	}
+	return step
+}
+
+// sweep forgets the dropped tables.
+func (s *slowTables) sweep(st *clusterview.State) {
+	for id := range s.defs.Range {
+		if st.Tables[id.(uint32)] == nil {
+			s.defs.Delete(id)
+		}
+	}
+}
+
+// hasStarTreesOf reports whether t exists and has the same star-trees as def.
+func hasStarTreesOf(t *clusterview.Table, def *schema.Table) bool {
+	return t != nil && t.Def != nil && (t.Def == def || reflect.DeepEqual(t.Def.Config.Indexing.StarTrees, def.Config.Indexing.StarTrees))
+}
+
+// timedCompiler calls exceeded if a build is still running when its star-trees have had their time.
+type timedCompiler struct {
+	limit    time.Duration
+	exceeded func()
+	timer    *time.Timer
+}
+
+// ForBuild implements build.StarTreeCompiler.
+func (c *timedCompiler) ForBuild(ctx context.Context) segment.StarTreeCompiler {
+	c.timer = time.AfterFunc(c.limit, c.exceeded)
+	return startree.Compiler{}.ForBuild(ctx)
+}
+
+// stop reports whether the build has computed its star-trees within the limit.
+func (c *timedCompiler) stop() bool { return c.timer != nil && c.timer.Stop() }
+
+// runBuild calls write, which builds at most one file of seg, in one of slots or in the slot of slow
+// tables. It can fail with errBuildInterrupted.
+func (s *Service) runBuild(ctx context.Context, slots chan struct{}, t *clusterview.Table, seg *pb.Segment,
+	write func(context.Context, build.StarTreeCompiler) error) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer func() {
+		if err != nil && errors.Is(context.Cause(ctx), errBuildInterrupted) {
+			err = errBuildInterrupted
+		}
+		cancel(nil)
+	}()
+	slow := s.slow.contains(t)
+	if slow {
+		slots = s.slowSlots
+		safego.Daemon(&s.env.WG, func() {
+			s.awaitObsoleteBuild(ctx, t, seg)
+			cancel(errBuildInterrupted)
+		})
+	}
+	release, err := instance.AcquireSlot(ctx, slots)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if !slow && s.slow.contains(t) {
+		return errBuildInterrupted // another segment of the table has exceeded the limit meanwhile
+	}
+	trees := &timedCompiler{limit: minTreeTime + time.Duration(seg.Rows)*treeTimePerRow, exceeded: func() {
+		if s.slow.defs.Store(t.Def.ID, t.Def); !slow {
+			s.env.Log.Warn("star-trees are slow; restarting the build in the queue of slow tables", "table", t.Name, "segment", seg.Name)
+			cancel(errBuildInterrupted)
+		}
+	}}
+	err = write(ctx, trees)
+	if trees.stop() && err == nil {
+		s.slow.defs.Delete(t.Def.ID)
+	}
+	return err
+}
+
+// awaitObsoleteBuild returns once seg is deleted, the star-trees of t change, or ctx is done.
+func (s *Service) awaitObsoleteBuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) {
+	_, _ = s.env.View.WaitFor(ctx, func(st *clusterview.State) bool {
+		return st.Segment(seg.TableId, seg.Name) == nil || !hasStarTreesOf(st.Tables[seg.TableId], t.Def)
+	})
+}

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -70,9 +71,12 @@ func (a *appender) position() ingest.Position {
 
 // appendPrefix appends as much of a batch as can be decoded at once, and returns that part. The
 // rest is queued as separate batches, so the segment can end between them.
-func (a *appender) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
+func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	start := time.Now()
-	b = a.reader.Decode(a.dec, b, &a.out)
+	b, err := a.reader.Decode(ctx, a.dec, b, &a.out)
+	if err != nil {
+		return nil, err
+	}
 	return b, a.append(b, start)
 }
 

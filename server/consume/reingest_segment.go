@@ -56,6 +56,9 @@ func (s *Service) Replayer(t *clusterview.Table) func(context.Context, *pb.Segme
 		return nil
 	}
 	return func(ctx context.Context, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(rt.Ctx, cancel)() // dropping the table ends the replay
 		return s.replay(ctx, rt, t, seg)
 	}
 }
@@ -117,7 +120,7 @@ func (r *replayer) readToEnd(ctx context.Context, rt *tableRuntime) error {
 		if err != nil {
 			return r.replayError(err)
 		}
-		if _, err := r.appendPrefix(truncateBatch(b, end)); err != nil {
+		if _, err := r.appendPrefix(ctx, truncateBatch(b, end)); err != nil {
 			return err
 		}
 	}

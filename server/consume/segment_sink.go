@@ -97,7 +97,7 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		c.reader.Unread(b)
 		return 0, err
 	}
-	if err := c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendPrefix(b); return err }); err != nil {
+	if err := c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendPrefix(ctx, b); return err }); err != nil {
 		return 0, err
 	}
 	if c.firstRecordMicros.Load() == 0 && len(b.Records) > 0 {

@@ -156,7 +156,7 @@ func (f *feeder) movedPosition(from *pb.StreamPosition, to ingest.Offset, text, 
 const decodeBytes = 2 << 20
 
 // Append implements streams.Sink.
-func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, err error) {
+func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int, err error) {
 	r.switchTimer.Reset()
 	p := &feedPart{}
 	var events []changeEvent
@@ -168,7 +168,9 @@ func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, 
 	} else {
 		err = r.reader.WithCPUSlot(b, func() (err error) {
 			begun, t := time.Now(), r.f.table
-			b = r.reader.Decode(r.dec, b, &r.out)
+			if b, err = r.reader.Decode(ctx, r.dec, b, &r.out); err != nil {
+				return err
+			}
 			events, err = r.takeRows(b, p)
 			p.rejected = r.reader.Rejections(t, b, r.out.Rejected...)
 			r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())

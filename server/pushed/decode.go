@@ -6,6 +6,7 @@ package pushed
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"runtime"
 	"slices"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 const (
@@ -36,12 +38,12 @@ const (
 // the positions of the records.
 // reject receives the invalid records. ignored names fields that match no column. The caller must
 // apply the table's privacy rules.
-func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
+func Decode(ctx context.Context, t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
 	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
 	reject func(line int32, reason string, record []byte)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	spec := decoderSpec{table: t, input: input, probed: probed, format: format}
-	b := &batcher{accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
+	b := &batcher{ctx: ctx, accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
 	split := func() error { return b.addNDJSON(body) }
 	switch format {
 	case "json":
@@ -127,6 +129,7 @@ func csvRecordLength(size int) func([]byte) int {
 
 // batcher collects records and decodes them in batches.
 type batcher struct {
+	ctx     context.Context
 	decoder *rowDecoder
 	accept  func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error
 	reject  func(int32, string, []byte)
@@ -186,16 +189,23 @@ func (b *batcher) flush() error {
 // times its size in scratch memory, which is not charged to any memory budget.
 var decodeSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 
-func (b *batcher) runDecoder(records []ingest.Record) {
+func (b *batcher) runDecoder(records []ingest.Record) error {
 	if b.size > maxPooledBody { // Small requests do not wait behind large ones.
-		decodeSlots <- struct{}{}
-		defer func() { <-decodeSlots }()
+		select {
+		case decodeSlots <- struct{}{}:
+			defer func() { <-decodeSlots }()
+		case <-b.ctx.Done():
+			return context.Cause(b.ctx)
+		}
 	}
-	b.decoder.Decode(records, &b.out)
+	return transform.Decode(b.ctx, b.decoder.Decoder, records, &b.out)
 }
 
 func (b *batcher) decode(records []ingest.Record, lines []int32) error {
-	if b.runDecoder(records); b.out.TooLarge {
+	if err := b.runDecoder(records); err != nil {
+		return err
+	}
+	if b.out.TooLarge {
 		half := len(records) / 2
 		if err := b.decode(records[:half], lines[:half]); err != nil {
 			return err

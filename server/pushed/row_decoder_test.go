@@ -30,7 +30,7 @@ func TestRequestsAreIndependent(t *testing.T) {
 			for _, i := range []int{first, second} {
 				var values []int32
 				r := requests[i]
-				ignored, err := Decode(r.table, r.input, nil, r.format, []byte(r.body),
+				ignored, err := Decode(t.Context(), r.table, r.input, nil, r.format, []byte(r.body),
 					func(rows *column.Batch, _ []*column.Vector, _ []int32, _ func(int32) []byte) error {
 						values = append(values, rows.Cols[0].Int32s...)
 						return nil
@@ -59,7 +59,7 @@ func TestJSONColumnKeepsItsText(t *testing.T) {
 	for path, body := range map[string]string{schema.WholeRecordPath: value, "": `{"doc": ` + value + ` }`} {
 		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON, Path: path}}}
 		var got string
-		_, err := Decode(&schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil,
+		_, err := Decode(t.Context(), &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil,
 			"ndjson", []byte(body), func(rows *column.Batch, _ []*column.Vector, _ []int32, _ func(int32) []byte) error {
 				got += string(rows.Cols[0].Data)
 				return nil

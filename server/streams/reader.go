@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/transform"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -276,14 +277,16 @@ func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffse
 func (r *Reader) Source() ingest.Source { return r.src }
 
 // Decode decodes as much of b as dec can decode at once, and returns that part. The rest is returned by
-// the next fetches.
-func (r *Reader) Decode(dec ingest.Decoder, b *ingest.RawBatch, out *ingest.Decoded) *ingest.RawBatch {
-	for dec.Decode(b.Records, out); out.TooLarge; dec.Decode(b.Records, out) {
+// the next fetches. If ctx cancels a transform, Decode fails, and the reader must be reopened.
+func (r *Reader) Decode(ctx context.Context, dec ingest.Decoder, b *ingest.RawBatch, out *ingest.Decoded) (*ingest.RawBatch, error) {
+	for {
+		if err := transform.Decode(ctx, dec, b.Records, out); err != nil || !out.TooLarge {
+			return b, err
+		}
 		var rest *ingest.RawBatch
 		b, rest = b.SplitAt(len(b.Records) / 2)
 		r.Unread(rest)
 	}
-	return b
 }
 
 // WithCPUSlot calls f to process b. A partition with a backlog first acquires a slot from the CPU

@@ -94,7 +94,11 @@ func (r *fileReader) Next(ctx context.Context) (*column.Batch, error) {
 		}
 		b := r.todo[len(r.todo)-1]
 		r.todo, r.out = r.todo[:len(r.todo)-1], ingest.Decoded{Rows: *b}
-		if r.p.run(nil, b.N, &r.out); r.out.TooLarge {
+		r.p.ctx = ctx
+		if r.p.run(nil, b.N, &r.out); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if r.out.TooLarge {
 			r.todo = append(r.todo, b.Slice(b.N/2, b.N), b.Slice(0, b.N/2))
 			continue
 		}

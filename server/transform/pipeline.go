@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"context"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -31,6 +32,9 @@ type pipeline struct {
 	redactErrors bool
 	// ineffective lists config entries that have no effect. Check reports them.
 	ineffective []error
+
+	// ctx, if set, cancels the expressions. The output of a canceled run is invalid.
+	ctx context.Context
 
 	// Per-batch state.
 	origin, spare []uint32 // origin maps each row to its record; spare is its scratch buffer

@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +18,8 @@ const (
 	maxPreviewBytes = 256 << 10
 	maxPreviewRows  = 1000
 )
+
+const maxPreviewTime = 10 * time.Second
 
 // Preview runs a JSON record through a stream table's decoder, transforms and filter without
 // storing it. It returns the resulting rows, or the reason why the record is rejected. A record
@@ -49,6 +52,8 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 		omitted[f.Name] = omitted[f.Name] || cfg.Ingestion.SumMetrics && f.Role == schema.Metric
 	}
 
+	ctx, cancel := context.WithTimeout(context.Background(), maxPreviewTime)
+	defer cancel()
 	// The record's real key and timestamp are unknown. Decoding it with two different ones shows
 	// which values depend on them.
 	decodeWith := func(key string, at time.Time) ([]map[string]string, string, error) {
@@ -57,7 +62,9 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 			return nil, "", err
 		}
 		var out ingest.Decoded
-		dec.Decode([]ingest.Record{{Key: []byte(key), Value: record, Timestamp: at.UnixMicro()}}, &out)
+		if err := Decode(ctx, dec, []ingest.Record{{Key: []byte(key), Value: record, Timestamp: at.UnixMicro()}}, &out); err != nil {
+			return nil, "", fmt.Errorf("the transforms took more than %v: %w", maxPreviewTime, err)
+		}
 		if len(out.Rejected) > 0 {
 			return nil, out.Rejected[0].Reason, nil
 		}

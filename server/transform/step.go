@@ -42,6 +42,9 @@ type step struct {
 func (s *step) isSQL() bool { return s.program != nil && s.ctx.Dialect == fn.Postgres }
 
 func (s *step) run(p *pipeline) {
+	if p.ctx != nil {
+		s.ctx.Context = p.ctx
+	}
 	s.in.N, s.in.Cols = len(p.origin), s.in.Cols[:0]
 	for _, v := range s.inputs {
 		vec := v.vec
@@ -95,6 +98,9 @@ func (s *step) tryUseVector(v *column.Vector) bool {
 func (s *step) eval(in *column.Batch) (v *column.Vector, err error) {
 	if s.program == nil {
 		return in.Cols[0], nil
+	}
+	if err := s.ctx.Err(); err != nil {
+		return nil, err
 	}
 	defer func() {
 		if r := recover(); r != nil {

@@ -135,8 +135,12 @@ func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.
 	if err != nil {
 		return nil, err
 	}
+	pipelines := pipelinesOf(d)
 	if d = validate(d); format.CloudWatchLogs {
 		d = payload.NewLogDecoder(d, format, limit)
+	}
+	if len(pipelines) > 0 {
+		d = &cancelableDecoder{d, pipelines}
 	}
 	return d, nil
 }

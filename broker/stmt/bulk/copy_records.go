@@ -22,7 +22,7 @@ import (
 // RecordDecoder converts a request body to rows, using the decoders and transforms of stream
 // ingestion. It is injected because the broker does not import the server's packages. The
 // implementation, pushed.Decode, documents the arguments.
-type RecordDecoder func(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
+type RecordDecoder func(ctx context.Context, t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
 	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
 	reject func(line int32, reason string, record []byte)) (ignored []string, err error)
 
@@ -151,7 +151,7 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 		return c.writeValidRows(src, lines, record, report)
 	}
 	reject := func(line int32, reason string, record []byte) { c.reject(report, line, reason, record) }
-	if report.IgnoredFields, err = in.Decode(c.table, input, defaulted, in.Format, in.Body, accept, reject); err != nil {
+	if report.IgnoredFields, err = in.Decode(c.ex.Ctx, c.table, input, defaulted, in.Format, in.Body, accept, reject); err != nil {
 		return err
 	}
 	if report.Rejected > 0 && (in.AbortOnError || report.Accepted == 0) {

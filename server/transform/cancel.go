@@ -1,0 +1,44 @@
+package transform
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/ingest"
+)
+
+// cancelableDecoder is a decoder whose stages evaluate expressions in pipelines.
+type cancelableDecoder struct {
+	ingest.Decoder
+	pipelines []*pipeline
+}
+
+// pipelinesOf returns the pipelines of a record decoder or a tombstone decoder.
+func pipelinesOf(d ingest.Decoder) []*pipeline {
+	switch d := d.(type) {
+	case *decoder:
+		return []*pipeline{d.p}
+	case *tombstoneDecoder:
+		return append(pipelinesOf(d.dec), pipelinesOf(d.keyDecoder)...)
+	}
+	return nil
+}
+
+// Decode calls dec.Decode. If dec is a decoder of this package, its expressions stop once ctx is done.
+// After an error the caller must discard out, in which valid records may be rejected or have NULLs.
+func Decode(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
+	d, ok := dec.(*cancelableDecoder)
+	if !ok {
+		dec.Decode(records, out)
+		return nil
+	}
+	d.setContext(ctx)
+	defer d.setContext(context.Background())
+	d.Decode(records, out)
+	return context.Cause(ctx)
+}
+
+func (d *cancelableDecoder) setContext(ctx context.Context) {
+	for _, p := range d.pipelines {
+		p.ctx = ctx
+	}
+}

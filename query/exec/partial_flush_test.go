@@ -55,3 +55,16 @@ func TestPartitionedGroupsStayWithinTheQuota(t *testing.T) {
 		t.Errorf("the %d groups differ from the %d groups without a limit", len(got), len(want))
 	}
 }
+
+func TestDenseGroupsBeyondTheLimit(t *testing.T) {
+	testutil.Slow(t)
+	segs := []segment.Segment{distinctValuesSegment("s", 0, 100_000, true)}
+	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyB}}
+	for _, name := range []string{"sum", "min", "max", "avg"} {
+		leaf.Aggs = append(leaf.Aggs, aggOf(t, name, manyA))
+	}
+	e := New(Config{Workers: 1})
+	if got, want := mergedWith(t, e, leaf, segs, Options{MemoryLimit: 5 << 20}), merged(t, e, leaf, segs); !slices.Equal(got, want) {
+		t.Errorf("the %d groups differ from the %d groups without a limit", len(got), len(want))
+	}
+}

@@ -135,6 +135,9 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	op.plan.planLarge(rows, float64(inp.maxWorkers()), inp.force)
 	op.planLargeDense()
 	op.planDirect()
+	if inp.pushdown == nil && op.denseExceedsQuota() {
+		op.plan = planGrowingTable(op.Keys)
+	}
 	op.planGroupLimit()
 	op.partitionable = op.canPartition()
 	if op.plan.kind == tableSlots && !inp.countable() {

@@ -76,6 +76,12 @@ func planTable(keys []*Key, rows float64) *tablePlan {
 		}
 		return p
 	}
+	return planGrowingTable(keys)
+}
+
+// planGrowingTable returns a layout whose size depends only on the groups that it holds.
+func planGrowingTable(keys []*Key) *tablePlan {
+	p := &tablePlan{keys: keys, rowsFrom: -1, width: 1}
 	p.planFields()
 	switch {
 	case len(keys) == 1 && keys[0].kind == keyLazy:

@@ -15,6 +15,31 @@ func (op *Operator) canFlush() bool {
 	return op.inp.pushdown == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
 }
 
+// denseExceedsQuota reports whether the plan is a dense table, which cannot flush, that may not fit in a
+// worker's share of the memory limit. It counts only the fixed part of the aggregate states.
+func (op *Operator) denseExceedsQuota() bool {
+	const sampleGroups = 16
+	p, limit := op.plan, op.inp.Mem.Limit
+	// A hash table would not be smaller than a dense table that one chunk can fill.
+	if limit == 0 || p.kind != tableDense && p.kind != tableSlots || p.size <= scan.ChunkRows {
+		return false
+	}
+	var groupBytes int64
+	for i := range op.Calls {
+		acc := op.Calls[i].Call.Spec.New()
+		empty := acc.Bytes()
+		acc.Grow(sampleGroups)
+		groupBytes += (acc.Bytes() - empty) / sampleGroups
+	}
+	need := int64(p.size) * groupBytes
+	if p.kind == tableDense || !op.inp.countable() {
+		// The states and keys grow by doubling, and the old ones exist until they have been copied.
+		need = 3 * int64(min(float64(p.size), op.rows)) * (groupBytes + 8)
+	}
+	quota := limit / int64(op.inp.maxWorkers())
+	return 4*int64(p.size)+need > quota-quota/4
+}
+
 // SetWorker tells the sink which goroutine runs it, so that the sink can give up its CPU slot while
 // it blocks on output. helper is true for a goroutine from pool.Helpers. turn is the goroutine's
 // CPU scheduler handle, or nil after the scan.

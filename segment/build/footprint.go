@@ -137,10 +137,28 @@ func Measure(ctx context.Context, seg segment.Segment, table *schema.Table) (Foo
 		c, err := seg.Column(id)
 		if err == nil && c != nil {
 			f.columns[id], err = measureColumn(ctx, &plans[i], c, int(f.rows))
+		} else if err == nil && plans[i].field.Missing != "" {
+			f.columns[id], err = measureMissing(&plans[i], f.rows)
 		}
 		if err != nil {
 			return Footprint{}, err
 		}
+	}
+	return f, nil
+}
+
+// measureMissing measures a column that was added with a default after the segment was written.
+func measureMissing(p *plan, rows int64) (columnFootprint, error) {
+	x, err := segment.MissingValue(p.field.Missing, p.field.Type)
+	if err != nil {
+		return columnFootprint{}, err
+	}
+	v := column.NewConst(x, 1).Flatten()
+	f := plainFootprint(p, v)
+	f.sample(v)
+	f.values, f.plainBytes = f.values*rows, f.plainBytes*rows
+	if v.Kind() != schema.KindBytes { // see loadMissing
+		f.entries, f.dictBytes = f.values, f.plainBytes
 	}
 	return f, nil
 }

@@ -46,7 +46,12 @@ func (s segmentSource) loadMissing(f *schema.Field) (*data, error) {
 	if err != nil {
 		return nil, fmt.Errorf("column %q: %w", f.Name, err)
 	}
-	d := &data{typ: f.Type, n: s.rows(), values: column.NewConst(v, s.rows()).Flatten()}
+	d := &data{typ: f.Type, n: s.rows()}
+	if f.Type.Kind() == schema.KindBytes { // a copy for each row could take gigabytes
+		d.dict, d.ids = column.NewConst(v, 1).Flatten(), make([]uint32, d.n)
+	} else {
+		d.values = column.NewConst(v, d.n).Flatten()
+	}
 	d.normalise()
 	return d, nil
 }

@@ -3,6 +3,7 @@ package build
 import (
 	"errors"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -38,7 +39,7 @@ func pathKeys(paths []string) ([]string, error) {
 }
 
 // json writes the JSON index of a column. The index is omitted if the column is constant or the
-// index would exceed the format's limits; queries then scan.
+// index would exceed the format's limits or be far larger than the column; queries then scan.
 func (e *encodedColumn) json(d *data, p *plan) error {
 	if p.json == nil || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil
@@ -66,6 +67,9 @@ func addDocuments(b *index.JSONBuilder, d *data) error {
 		for i := range records {
 			records[i] = b.Flatten(d.dict.Bytes(i))
 		}
+		if repeatsTooManyPostings(records, d.ids, nulls) {
+			return index.ErrIndexTooLarge
+		}
 		for i, id := range d.ids {
 			f := records[id]
 			if nulls.Get(i) {
@@ -87,4 +91,27 @@ func addDocuments(b *index.JSONBuilder, d *data) error {
 		}
 	}
 	return nil
+}
+
+// A dictionary stores a document once, but the index repeats its postings for each row. An index may have
+// minRepeatedPostings such copies, plus repeatedPostingsPerRow for each row.
+const minRepeatedPostings, repeatedPostingsPerRow = 8 << 20, 32
+
+// repeatsTooManyPostings applies that limit. records holds the flattened documents of the dictionary,
+// which index.JSONBuilder has already limited.
+func repeatsTooManyPostings(records [][][]uint32, ids []uint32, nulls column.Bitmap) bool {
+	allowance := minRepeatedPostings + repeatedPostingsPerRow*len(ids)
+	postings := make([]int, len(records))
+	for id, doc := range records {
+		for _, terms := range doc {
+			postings[id] += len(terms)
+		}
+		allowance += postings[id]
+	}
+	for row, id := range ids {
+		if !nulls.Get(row) {
+			allowance -= postings[id]
+		}
+	}
+	return allowance < 0
 }

@@ -69,7 +69,11 @@ func (d *Decoder) DecodeBlock(data []byte) ([]column.Encoded, int, error) {
 		if err != nil {
 			return nil, 0, fmt.Errorf("column %q: %w", f.Name, err)
 		}
-		runs = append(runs, column.Encoded{N: n, Values: column.NewConst(v, n).Flatten()})
+		if f.Missing != "" && f.Type.Kind() == schema.KindBytes { // a copy for each row could take gigabytes
+			runs = append(runs, column.Encoded{N: n, Values: column.NewConst(v, 1).Flatten(), IDs: make([]uint32, n)})
+		} else {
+			runs = append(runs, column.Encoded{N: n, Values: column.NewConst(v, n).Flatten()})
+		}
 	}
 	return runs, n, nil
 }

@@ -1,0 +1,38 @@
+package build
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/index"
+)
+
+func TestWideDefaultOfAddedColumn(t *testing.T) {
+	const rows, width = 1000, 10_000
+	v := column.New(schema.Text, 1)
+	v.AppendString(strings.Repeat("x", width))
+	field := schema.Field{ID: 1, Name: "added", Type: schema.Text, Missing: column.EncodeMissing(v.Value(0))}
+	src := &fakeSegment{meta: segment.Metadata{NumDocs: rows}}
+	if d, err := (segmentSource{seg: src}).load(&field); err != nil || d.values != nil || d.dict.DataBytes() != width {
+		t.Errorf("the default was not loaded exactly once; error: %v", err)
+	}
+	f, err := Measure(ctx, src, &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{field}}})
+	if got := f.columns[1].plainBytes; err != nil || got < rows*width {
+		t.Errorf("measured %d bytes; error: %v", got, err)
+	}
+}
+
+func TestJSONIndexOfRepeatedDocumentsIsAbandoned(t *testing.T) {
+	dict := column.New(schema.JSONB, 1)
+	dict.AppendString("[" + strings.Repeat("1,", 1000) + "1]")
+	for rows, want := range map[int]error{10: nil, 5000: index.ErrIndexTooLarge} {
+		d := &data{typ: schema.JSONB, n: rows, dict: dict, ids: make([]uint32, rows)}
+		if err := addDocuments(index.NewJSONBuilder(segment.JSONOptions{}), d); !errors.Is(err, want) {
+			t.Errorf("%d rows: got %v, want %v", rows, err, want)
+		}
+	}
+}

@@ -116,13 +116,13 @@ func matchIDBitsAVX512(ids []uint32, set, dst column.Bitmap) int {
 	var table [setTableWords]uint64
 	copy(table[:], set)
 	low, high := load8(table[:]).AsUint32x16(), load8(table[8:]).AsUint32x16()
-	one := archsimd.BroadcastUint32x16(1)
+	one, five := archsimd.BroadcastUint32x16(1), archsimd.BroadcastUint32x16(5)
 	n := len(ids) / 64
 	for i := range dst[:n] {
 		var word uint64
 		for j := range 4 {
 			v := load16(ids[i*64+j*16:])
-			bit := low.ConcatPermute(high, v.ShiftAllRight(5)).RotateRight(v).And(one)
+			bit := low.ConcatPermute(high, v.ShiftRight(five)).RotateRight(v).And(one)
 			word |= uint64(bit.Equal(one).ToBits()) << (j * 16)
 		}
 		dst[i] = word

@@ -12,7 +12,7 @@ import (
 func total8(v archsimd.Int64x8) (sum int64) {
 	var lanes [8]int64
 	v.Store(&lanes)
-	for _, x := range lanes {
+	for _, x := range &lanes { // a copy of the array would use legacy SSE instructions
 		sum += x
 	}
 	return sum

@@ -16,6 +16,15 @@ func loadRow(src []uint64) archsimd.Uint32x16 {
 	return archsimd.LoadUint64x8((*[lanePairs]uint64)(src)).AsUint32x16()
 }
 
+// wideCount32 and wideCount64 load a shift count from a table, for the same reason as the AVX2 kernels.
+func wideCount32(n uint) archsimd.Uint32x16 {
+	return archsimd.LoadUint32x4Slice(counts32[n&63][:]).Broadcast1To16()
+}
+
+func wideCount64(n uint) archsimd.Uint64x8 {
+	return archsimd.LoadUint64x2Slice(counts64[n&127][:]).Broadcast1To8()
+}
+
 func unpack32AVX512(dst *[BlockLen]uint32, src []uint64, w uint) {
 	if w == 0 {
 		clear(dst[:])
@@ -28,13 +37,13 @@ func unpack32AVX512(dst *[BlockLen]uint32, src []uint64, w uint) {
 	for s := range slots32 {
 		v := rest
 		if left >= w {
-			rest = rest.ShiftAllRight(uint64(w))
+			rest = rest.ShiftRight(wideCount32(w))
 			left -= w
 		} else {
 			rest = loadRow(src)
 			src = src[lanePairs:]
-			v = v.Or(rest.ShiftAllLeft(uint64(left)))
-			rest = rest.ShiftAllRight(uint64(w - left))
+			v = v.Or(rest.ShiftLeft(wideCount32(left)))
+			rest = rest.ShiftRight(wideCount32(w - left))
 			left += 32 - w
 		}
 		v.And(mask).Store((*[16]uint32)(dst[s*16:]))
@@ -61,13 +70,13 @@ func matchRange32AVX512(dst *[blockWords]uint64, src []uint64, w uint, lo, hi ui
 		for range 4 {
 			v := rest
 			if left >= w {
-				rest = rest.ShiftAllRight(uint64(w))
+				rest = rest.ShiftRight(wideCount32(w))
 				left -= w
 			} else {
 				rest = loadRow(src)
 				src = src[lanePairs:]
-				v = v.Or(rest.ShiftAllLeft(uint64(left)))
-				rest = rest.ShiftAllRight(uint64(w - left))
+				v = v.Or(rest.ShiftLeft(wideCount32(left)))
+				rest = rest.ShiftRight(wideCount32(w - left))
 				left += 32 - w
 			}
 			word = word>>16 | uint64(v.And(mask).Sub(least).LessEqual(span).ToBits())<<48
@@ -95,7 +104,7 @@ func matchSet32AVX512(dst *[blockWords]uint64, src *[BlockLen]uint32, set column
 		var word uint64
 		for j := range 4 {
 			v := archsimd.LoadUint32x16((*[16]uint32)(src[i*64+j*16:]))
-			bit := low.ConcatPermute(high, v.ShiftAllRight(5)).RotateRight(v).And(one)
+			bit := low.ConcatPermute(high, v.ShiftRight(wideCount32(5))).RotateRight(v).And(one)
 			in := bit.Equal(one).And(v.Less(limit))
 			word |= uint64(in.ToBits()) << (j * 16)
 		}
@@ -116,13 +125,13 @@ func unpack64AVX512(dst *[BlockLen]uint64, src []uint64, w uint) {
 	for s := range slots64 {
 		v := rest
 		if left >= w {
-			rest = rest.ShiftAllRight(uint64(w))
+			rest = rest.ShiftRight(wideCount64(w))
 			left -= w
 		} else {
 			rest = archsimd.LoadUint64x8((*[lanes64]uint64)(src))
 			src = src[lanes64:]
-			v = v.Or(rest.ShiftAllLeft(uint64(left)))
-			rest = rest.ShiftAllRight(uint64(w - left))
+			v = v.Or(rest.ShiftLeft(wideCount64(left)))
+			rest = rest.ShiftRight(wideCount64(w - left))
 			left += 64 - w
 		}
 		v.And(mask).Store((*[lanes64]uint64)(dst[s*lanes64:]))

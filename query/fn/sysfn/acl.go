@@ -34,7 +34,8 @@ func explodeACL(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 		}
 		to, rest, _ := strings.Cut(string(items.Bytes(i)), "=")
 		letters, by, _ := strings.Cut(rest, "/")
-		if err := ctx.Canceled(); err != nil {
+		const rowBytes = 40
+		if err := ctx.CheckMemory(int64(name.N+len(letters)) * rowBytes); err != nil {
 			return nil, err
 		}
 		grantorID, granteeID := role(by), role(to)

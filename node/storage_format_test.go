@@ -91,7 +91,7 @@ func TestOtherStorageFormatIsRefusedUnchanged(t *testing.T) {
 			}
 		}
 	}
-	const next = "alluvium storage format 7"
+	const next = "alluvium storage format 999"
 	f(map[string]string{"controller/raft/log/1": "x"}, nil, "verify", "(controller/raft/log/1) but no FORMAT file")
 	f(map[string]string{"server/CLUSTER": "x"}, nil, "verify", "(server/CLUSTER) but no FORMAT file")
 	f(map[string]string{formatFile: next}, nil, "verify", next)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A dashboard query must not have side effects through function calls, even if its author may read
@@ -338,4 +339,47 @@ func TestBarrierIgnoresReadersDialect(t *testing.T) {
 	ann := login(t, f.node, "ann")
 	run(t, ann, "SET dialect = pinot")
 	f.want(ann, "SELECT path FROM own", "ann/notes")
+}
+
+// A transaction's snapshot does not reveal rows that were gone before the user could read them.
+func TestOldSnapshotRevealsNothingThroughViews(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 4711 AS n", "ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE TABLE gone AS TABLE pay",
+		"CREATE VIEW paid AS TABLE pay", "CREATE MATERIALIZED VIEW stored AS TABLE paid",
+		"CREATE MATERIALIZED VIEW unchanged AS SELECT count(*) FROM gone", "GRANT SELECT ON stored, unchanged TO ann")
+	ann := login(t, f.node, "ann")
+	run(t, ann, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1", "SAVEPOINT s")
+	run(t, f.admin, "CREATE OR REPLACE VIEW paid AS SELECT 1 AS n", "DROP TABLE pay", "REFRESH MATERIALIZED VIEW stored",
+		"DELETE FROM gone", "CREATE MATERIALIZED VIEW live AS SELECT max(n) FROM gone", "GRANT SELECT ON live TO ann")
+	for _, view := range []string{"stored", "live"} {
+		f.want(ann, "TABLE "+view, "ERROR 40001")
+		run(t, ann, "ROLLBACK TO s")
+	}
+	f.want(ann, "TABLE unchanged", "1")
+	run(t, ann, "ROLLBACK", "BEGIN ISOLATION LEVEL REPEATABLE READ")
+	f.want(ann, "TABLE stored", "1")
+}
+
+// A plan that lacks a new policy returns nothing, whether as rows, in an error or by writing it elsewhere.
+func TestNewPolicyStopsRunningStatements(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 'secret' AS s", "CREATE TABLE copied (s text)", "CREATE MATERIALIZED VIEW stored AS TABLE pay",
+		"GRANT ALL ON pay, copied, stored TO ann", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	const waiting = "(SELECT s || (pg_advisory_xact_lock(length(s)) IS NULL)::text AS s FROM %s) AS w"
+	for _, sql := range []string{
+		fmt.Sprintf("SELECT s FROM "+waiting, "stored"),
+		fmt.Sprintf("SELECT s::int FROM "+waiting, "pay"),
+		fmt.Sprintf("INSERT INTO copied SELECT s FROM "+waiting, "pay"),
+		fmt.Sprintf("CREATE TABLE created AS SELECT s FROM "+waiting, "pay"),
+	} {
+		run(t, f.admin, "ALTER TABLE pay DISABLE ROW LEVEL SECURITY", "SELECT pg_advisory_lock(length('secret'))")
+		result := make(chan string, 1)
+		go func() { result <- answer(ann, sql) }()
+		testutil.Eventually(t, func() error { return checkAnswer(f.admin, "SELECT count(*) FROM pg_locks WHERE NOT granted", "1") })
+		run(t, f.admin, "ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "SELECT pg_advisory_unlock_all()")
+		if got := <-result; got != "ERROR 42501" {
+			t.Errorf("%s: got %s", sql, got)
+		}
+	}
 }

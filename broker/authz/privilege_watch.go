@@ -1,17 +1,23 @@
 package authz
 
 import (
+	"fmt"
+	"maps"
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
-// Watch detects changes to privileges and policies while a result is still being read, for example
-// through a cursor.
+// Watch detects changes to privileges and policies between the planning of a query and the end of its
+// result. A query takes its snapshot after it was planned, so it can find rows that only a newer policy hides.
 type Watch struct {
 	az         *Checker
 	privileges *access.EffectivePrivileges
-	shared     *access.Model
-	reads      []uint32 // OIDs of the relations that the statement reads
+	version    uint64            // of the committed catalog at the last check
+	reads      []uint32          // OIDs of the relations that the statement reads
+	planned    map[uint32]string // see compiler.Query.Access
 	// authorization and role are the values of the settings session_authorization and role when the
 	// statement began. A cursor keeps the identity that opened it, even after SET ROLE.
 	authorization, role string
@@ -23,16 +29,19 @@ func (w *Watch) Check() error {
 	if w == nil {
 		return nil
 	}
-	az := w.az
-	if w.ended != nil || az.shared.Access() == w.shared {
+	az, version := w.az, w.az.shared.Version()
+	if w.ended != nil || version == w.version {
 		return w.ended
 	}
-	w.shared = az.shared.Access()
+	w.version = version
 	now := az.identityFor(az.catalog().Access(), w.authorization, w.role).Current
 	changed := w.privileges.Superuser() != now.Superuser()
 	for _, oid := range w.reads {
 		o, ok := az.catalog().Protected(oid)
 		changed = changed || ok && !now.Superuser() && w.privileges.Fingerprint(o) != now.Fingerprint(o)
+		if planned, checked := w.planned[oid]; ok && checked {
+			changed = changed || planned != az.planFingerprint(now, oid, o)
+		}
 	}
 	if changed {
 		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Retry the statement.")
@@ -40,8 +49,35 @@ func (w *Watch) Check() error {
 	return w.ended
 }
 
-// NewWatch records the current privileges on the relations with the given OIDs.
-func (az *Checker) NewWatch(reads []uint32) *Watch {
+// NewWatch returns a Watch for the relations that q reads.
+func (az *Checker) NewWatch(q *compiler.Query) *Watch {
 	a := az.Identity()
-	return &Watch{az: az, privileges: a.Current, shared: az.shared.Access(), reads: reads, authorization: a.authorization, role: a.role}
+	return &Watch{az: az, privileges: a.Current, version: q.AccessVersion, reads: q.Reads, planned: q.Access, authorization: a.authorization, role: a.role}
+}
+
+// Checked implements plan.Guard.
+func (g *guard) Checked() (map[uint32]string, uint64) { return maps.Clone(g.checked), g.version }
+
+// recordCheck must precede the guard's decisions about a relation, so that a Watch notices a concurrent change.
+func (g *guard) recordCheck(privileges *access.EffectivePrivileges, oid uint32, o access.Object) {
+	if g.checked == nil {
+		g.checked = map[uint32]string{}
+	}
+	if _, ok := g.checked[oid]; !ok {
+		g.checked[oid] = g.az.planFingerprint(privileges, oid, o)
+	}
+}
+
+// planFingerprint identifies the access rules of a relation. For a materialized view, they include the sources
+// that can hide its stored rows.
+func (az *Checker) planFingerprint(privileges *access.EffectivePrivileges, oid uint32, o access.Object) string {
+	from, _, _ := az.catalog().MaterializedSources(oid) // returns the sources even with an error
+	var restricted []uint32
+	for _, source := range from {
+		if privileges.Restricted(source) || len(privileges.Filters()) > 0 {
+			restricted = append(restricted, source.ID)
+		}
+	}
+	slices.Sort(restricted)
+	return fmt.Sprint(privileges.PlanFingerprint(o), restricted)
 }

@@ -24,6 +24,9 @@ type guard struct {
 	ctx    context.Context
 	parsed *sql.Statement
 	view   uint32 // OID of the materialized view that is being refreshed, or 0
+	// version and checked become compiler.Query.AccessVersion and Access.
+	version uint64
+	checked map[uint32]string
 }
 
 // ExplainMode says whether a plan will be shown to the user. Such a plan must not contain secrets,
@@ -44,7 +47,7 @@ func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard 
 	if parsed.Unguarded || az.shared == nil {
 		return nil
 	}
-	return &guard{az: az, ctx: ctx, parsed: parsed}
+	return az.ViewGuard(ctx, parsed, 0)
 }
 
 // Function implements plan.Guard.
@@ -117,6 +120,9 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	// Fetch the privileges here instead of caching them in the guard, because name resolution may
 	// have waited for a newer catalog.
 	privileges := g.az.Privileges()
+	if privileges.Key() != "" {
+		g.recordCheck(privileges, r.OID, o)
+	}
 	view, inView := c.Protected(cmp.Or(use.View, g.view))
 	if inView {
 		privileges = privileges.Model().OfRole(privileges.Model().Owner(view.ID))
@@ -329,5 +335,5 @@ func (az *Checker) RowRules(policies *access.RowPolicies, t *schema.Table, text 
 // materialized view with the OID view. The query reads with the privileges of the view's owner or,
 // if view is 0, of the session.
 func (az *Checker) ViewGuard(ctx context.Context, parsed *sql.Statement, view uint32) plan.Guard {
-	return &guard{az, ctx, parsed, view}
+	return &guard{az: az, ctx: ctx, parsed: parsed, view: view, version: az.shared.Version()}
 }

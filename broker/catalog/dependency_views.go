@@ -196,6 +196,9 @@ func (*columnRecorder) Barrier(*plan.View) (bool, error) { return false, nil }
 // MayRead implements plan.Guard.
 func (*columnRecorder) MayRead([]uint32) bool { return true }
 
+// Checked implements plan.Guard.
+func (*columnRecorder) Checked() (map[uint32]string, uint64) { return nil, 0 }
+
 // StoresForOther implements plan.Guard.
 func (*columnRecorder) StoresForOther(*plan.View) bool { return false }
 

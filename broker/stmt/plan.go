@@ -70,6 +70,9 @@ func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Opt
 	if err != nil {
 		return nil, err
 	}
+	if opt.Guard != nil {
+		q.Access, q.AccessVersion = opt.Guard.Checked()
+	}
 	env.PlannedBytes += q.Bytes
 	return q, nil
 }

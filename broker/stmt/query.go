@@ -1,10 +1,12 @@
 package stmt
 
 import (
+	"cmp"
 	"context"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
@@ -43,7 +45,30 @@ func (env *Env) RunPlan(ex *Execution, p *Prepared, root plan.Node, opts rel.Env
 		}
 	}
 	opts.Leaves, opts.Spill = ex.Runner, env.Spill.For(env.Authz.User)
-	return rel.Run(ex.FnCtx, root, opts)
+	if len(p.Query.Access) == 0 {
+		return rel.Run(ex.FnCtx, root, opts)
+	}
+	watch := env.Authz.NewWatch(p.Query)
+	rows, err := rel.Run(ex.FnCtx, root, opts)
+	if err != nil {
+		return nil, cmp.Or(watch.Check(), err)
+	}
+	return &watchedRows{rows, watch}, nil
+}
+
+// watchedRows fails once the access rules that its plan enforces are out of date.
+type watchedRows struct {
+	rel.Rows
+	watch *authz.Watch
+}
+
+// Next implements rel.Rows. It also withholds errors and the end of the rows, because both can reveal hidden rows.
+func (r *watchedRows) Next() (*column.Batch, error) {
+	b, err := r.Rows.Next()
+	if denied := r.watch.Check(); denied != nil {
+		return nil, denied
+	}
+	return b, err
 }
 
 // Query runs a query on behalf of an enclosing statement. Closing the returned rows does not end
@@ -221,6 +246,10 @@ func (env *Env) watchPrivileges(ex *Execution, q *compiler.Query) error {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to read a materialized view at a snapshot").
 			WithDetail("The view could show earlier rows of a table that you may not read.")
 	}
+	if q.NoHistory && env.changedSinceSnapshot(q.Reads) {
+		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to a concurrent change of a materialized view").
+			WithDetail("Its definition, sources or privileges are newer than the transaction's snapshot.")
+	}
 	if q.PolicyReads && (p.Snapshot != "" || p.SystemTime != nil || p.ValidTime != nil) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege,
 			"permission denied: the settings snapshot, system_time and valid_time cannot be used with a security policy that reads other tables").
@@ -232,7 +261,7 @@ func (env *Env) watchPrivileges(ex *Execution, q *compiler.Query) error {
 		ex.TagWarnings = q.TagWarnings
 	}
 	if ex.Watch == nil && env.Txn.Shared != nil && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL {
-		ex.Watch = env.Authz.NewWatch(q.Reads)
+		ex.Watch = env.Authz.NewWatch(q)
 	}
 	return nil
 }

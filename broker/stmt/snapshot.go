@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -29,6 +30,27 @@ func (env *Env) TakeSnapshot(ex *Execution) (err error) {
 	}
 	env.Txn.TakeSnapshot(env.ClusterState(), staleness)
 	return nil
+}
+
+// changedSinceSnapshot reports whether one of the relations with the given OIDs has a view definition or an
+// ACL that the transaction's snapshot lacks.
+func (env *Env) changedSinceSnapshot(oids []uint32) bool {
+	then := env.Txn.ReadSnapshot(false).Pinned()
+	if then == nil || then.TablesVersion == env.ClusterState().TablesVersion {
+		return false
+	}
+	for id, o := range env.ClusterState().Objects {
+		if old := then.Objects[id]; old != nil && old.Version == o.Version {
+			continue
+		}
+		if o.Kind == access.KindACL && len(o.Uses) > 0 {
+			id = o.Uses[0]
+		}
+		if slices.Contains(oids, catalog.OID(id)) {
+			return true
+		}
+	}
+	return false
 }
 
 // ExportSnapshot returns the ID of the running statement's snapshot, extended to all tables that

@@ -65,6 +65,10 @@ type Query struct {
 	// expressions read tables.
 	Reads              []uint32
 	Hides, PolicyReads bool
+	// Access holds, by OID, a fingerprint of the access rules that the plan enforces for a relation. They
+	// are known to be current while the catalog has the version AccessVersion. The broker sets both.
+	Access        map[uint32]string
+	AccessVersion uint64
 	// NoHistory is true if the query reads a materialized view whose past is hidden from the user.
 	NoHistory bool
 	// Unchecked lists the side-effecting function calls whose privileges were not checked, because

@@ -26,6 +26,9 @@ type Guard interface {
 	// current user. It returns an error if the statement would leak the rows that the view filters
 	// out, as the statistics of EXPLAIN ANALYZE would.
 	Barrier(v *View) (bool, error)
+	// Checked returns, by OID, a fingerprint of the access rules that Relation has applied so far, and the
+	// catalog version from before the first check.
+	Checked() (access map[uint32]string, version uint64)
 }
 
 // Use describes a reference to a relation.

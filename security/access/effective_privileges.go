@@ -447,6 +447,17 @@ func (e *EffectivePrivileges) CanViewStats(o Object) bool {
 
 // Fingerprint returns a string that changes whenever the login's read access to o changes.
 func (e *EffectivePrivileges) Fingerprint(o Object) string {
+	var attributes []map[string]string
+	for _, role := range e.roles {
+		if a := policyAttributes(e.m.roles[role]); len(a) > 0 && e.Restricted(o) {
+			attributes = append(attributes, a)
+		}
+	}
+	return fmt.Sprint(e.PlanFingerprint(o), attributes)
+}
+
+// PlanFingerprint is like Fingerprint, but excludes attributes, so it is the same for logins that share plans.
+func (e *EffectivePrivileges) PlanFingerprint(o Object) string {
 	var columns []uint32
 	e.eachGrant(o, func(g Grant) {
 		if g.Privileges.Has(Select) {
@@ -463,13 +474,7 @@ func (e *EffectivePrivileges) Fingerprint(o Object) string {
 		texts = append(texts, fmt.Sprint(p.Restrictive, p.Using, p.Mask))
 	}
 	slices.Sort(texts)
-	var attributes []map[string]string
-	for _, role := range e.roles {
-		if a := policyAttributes(e.m.roles[role]); len(a) > 0 && len(policies) > 0 {
-			attributes = append(attributes, a)
-		}
-	}
-	return fmt.Sprint(e.On(o, 0).Has(Select), e.On(e.m.Schema(o.Schema), 0).Has(Usage), slices.Compact(columns), rows != nil, texts, attributes)
+	return fmt.Sprint(e.On(o, 0).Has(Select), e.On(e.m.Schema(o.Schema), 0).Has(Usage), slices.Compact(columns), rows != nil, texts)
 }
 
 // MayChangeRole returns an error unless the login may replace old (nil to create) with next (nil to

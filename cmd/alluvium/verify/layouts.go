@@ -37,6 +37,9 @@ func (t *tableCheck) checkLayouts() error {
 	if len(layouts) > 1 {
 		return forged(t.definedBy[t.table.Id], "table %q has a layout that no commit has introduced", t.table.Name)
 	}
+	if clusterstate.LayoutID(t.table) > 0 && t.st.Partition(t.table.Id, schema.WritePartition) == nil {
+		return forged(t.definedBy[t.table.Id], "table %q lacks the record of its first partition, without which servers cannot read it", t.table.Name)
+	}
 	return nil
 }
 

@@ -383,3 +383,39 @@ func TestNewPolicyStopsRunningStatements(t *testing.T) {
 		}
 	}
 }
+
+// A refresh runs as an administrator, but sees only the metadata that the owner may see.
+func TestRefreshHasOwnersVisibility(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 4711 AS n", "ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE MATERIALIZED VIEW stored AS TABLE pay",
+		"CREATE MATERIALIZED VIEW private AS TABLE pay", "CREATE TABLE gone AS TABLE pay", "DROP TABLE gone",
+		"GRANT SELECT ON stored TO ann", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	for _, sql := range []string{
+		"SELECT n_live_tup FROM pg_stat_user_tables WHERE relname = 'stored'",
+		"SELECT count(*) FROM system.dropped_tables WHERE table_name = 'gone'",
+		"SELECT count(*) FROM system.materialized_views WHERE view_name = 'private'",
+	} {
+		run(t, ann, "CREATE MATERIALIZED VIEW copied AS "+sql)
+		run(t, f.admin, "REFRESH MATERIALIZED VIEW copied")
+		f.want(ann, "TABLE copied", answer(ann, sql))
+		run(t, ann, "DROP MATERIALIZED VIEW copied")
+	}
+}
+
+// A view cannot use a sequence to tell its owner about the rows that only its reader may see.
+func TestSequenceRevealsNothingToAuthor(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE people AS SELECT 'admin' AS name", "ALTER TABLE people ENABLE ROW LEVEL SECURITY",
+		"GRANT CREATE ON SCHEMA public TO ann", "CREATE MATERIALIZED VIEW given AS TABLE people", "ALTER MATERIALIZED VIEW given OWNER TO ann",
+		"CREATE TABLE private AS TABLE people", "CREATE VIEW by_user WITH (security_barrier) AS SELECT name FROM private WHERE name = current_user",
+		"GRANT SELECT ON people, by_user TO ann")
+	ann := login(t, f.node, "ann")
+	run(t, ann, "CREATE SEQUENCE matches", "CREATE VIEW harmless AS TABLE by_user")
+	for _, from := range []string{"given", "by_user"} {
+		run(t, ann, "CREATE OR REPLACE VIEW bait AS SELECT nextval('matches') FROM "+from+" WHERE name LIKE 'ad%'")
+		f.want(f.admin, "TABLE bait", "ERROR 42501")
+		f.want(ann, "SELECT count(*) FROM bait", "0")
+	}
+	f.want(f.admin, "SELECT name, nextval('matches') FROM harmless", "admin|1")
+}

@@ -52,15 +52,19 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 	if !inView && (CheckSchemaUsage(author, o) != nil || !author.OnAnyColumn(o).Has(access.Select)) {
 		return rejected
 	}
+	from, _, err := g.az.catalog().MaterializedSources(catalog.OID(o.ID))
+	if err != nil {
+		return err
+	}
+	// Owning a materialized view does not lift the policies of its sources.
+	if slices.ContainsFunc(from, func(source access.Object) bool { return author.Restricted(source) && !author.Owns(source) }) {
+		return rejected
+	}
 	var masks map[uint32]*access.Policy
 	// Skip policies and masks if the author owns the table. An owner could bypass them anyway, by
 	// turning off FORCE ROW LEVEL SECURITY.
 	if !author.Owns(o) {
-		from, _, err := g.az.catalog().MaterializedSources(catalog.OID(o.ID))
-		if err != nil {
-			return err
-		}
-		if author.Rows(o, access.Select) != nil || slices.ContainsFunc(from, author.Restricted) {
+		if author.Rows(o, access.Select) != nil {
 			return rejected
 		}
 		masks = author.Masks(o)
@@ -93,6 +97,7 @@ func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
 				WithDetail("SQL written by another user cannot modify data, except to advance a sequence that its author is allowed to use.")
 		}
+		g.hasForeignEffect = true
 	}
 	return nil
 }

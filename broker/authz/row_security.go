@@ -27,6 +27,8 @@ type guard struct {
 	// version and checked become compiler.Query.AccessVersion and Access.
 	version uint64
 	checked map[uint32]string
+	// hasForeignEffect is true once SideEffect has allowed a call in SQL that another user wrote.
+	hasForeignEffect bool
 }
 
 // ExplainMode says whether a plan will be shown to the user. Such a plan must not contain secrets,
@@ -81,13 +83,18 @@ func (g *guard) selectsAll(privileges *access.EffectivePrivileges, tables []uint
 }
 
 // StoresForOther implements plan.Guard.
-func (g *guard) StoresForOther(v *plan.View) bool {
-	owner := g.az.Privileges().Author()
-	if g.view == 0 || owner == nil {
-		return false
+func (g *guard) StoresForOther(v *plan.View, tables, within []uint32) bool {
+	var authors []*access.EffectivePrivileges
+	switch {
+	case g.hasForeignEffect:
+		authors = g.az.authorsOf(within)
+	case g.view != 0:
+		authors = g.az.authorsOf(nil)
 	}
 	o, ok := g.az.catalog().Protected(v.OID)
-	return !ok || !owner.Owns(o)
+	return slices.ContainsFunc(authors, func(author *access.EffectivePrivileges) bool {
+		return (!ok || !author.Owns(o)) && !g.selectsAll(author, tables)
+	})
 }
 
 // Barrier implements plan.Guard.

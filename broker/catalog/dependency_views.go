@@ -200,7 +200,7 @@ func (*columnRecorder) MayRead([]uint32) bool { return true }
 func (*columnRecorder) Checked() (map[uint32]string, uint64) { return nil, 0 }
 
 // StoresForOther implements plan.Guard.
-func (*columnRecorder) StoresForOther(*plan.View) bool { return false }
+func (*columnRecorder) StoresForOther(*plan.View, []uint32, []uint32) bool { return false }
 
 // constraintTableRows builds constraint_table_usage, which lists the referenced table for a foreign
 // key.

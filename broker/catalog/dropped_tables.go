@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // DroppedTables fetches the dropped tables with the given raw names, or all of them if there are no
@@ -23,7 +24,7 @@ func systemDroppedTables(c *Catalog, ctx *fn.Context, d *relationDef) (*column.B
 	r := newRowset(d, "table_name", "table_id", "owner", "dropped_by", "dropped_at", "expires_at", "bytes", "column_names")
 	privileges := sessionPrivileges(ctx)
 	for _, t := range tables {
-		if privileges == nil || privileges.Has(t.Owner) {
+		if privileges == nil || privileges.WithAuthor(func(p *access.EffectivePrivileges) bool { return p.Has(t.Owner) }) {
 			r.Add(t.Name, t.Id, optional(t.Owner), optional(t.DroppedBy), time.UnixMicro(t.DroppedMicros), time.UnixMicro(t.ExpiresMicros), t.Bytes, t.Columns)
 		}
 	}

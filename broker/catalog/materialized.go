@@ -95,7 +95,7 @@ func systemMaterializedViews(c *Catalog, ctx *fn.Context, d *relationDef) (*colu
 	at := func(micros int64) any { return ifKnown(micros != 0, time.UnixMicro(micros)) }
 	for _, e := range c.snapshot().entries {
 		o, ok := e.protected()
-		if !ok || !e.materialized() && e.pinotQuery() == "" || privileges != nil && privileges.OnAnyColumn(o) == 0 {
+		if !ok || !e.materialized() && e.pinotQuery() == "" || privileges != nil && !privileges.HasAny(o) {
 			continue
 		}
 		kind, interval, store := "scheduled", time.Duration(0), e.table
@@ -106,7 +106,8 @@ func systemMaterializedViews(c *Catalog, ctx *fn.Context, d *relationDef) (*colu
 		message := status.GetError()
 		if message != "" && privileges != nil { // an error can quote a row of a source table
 			from, _, _ := c.MaterializedSources(e.oid)
-			if !privileges.Owns(o) || slices.ContainsFunc(from, func(source access.Object) bool { return source.Kind == access.Table && !privileges.ReadsAll(source) }) {
+			owns := privileges.WithAuthor(func(p *access.EffectivePrivileges) bool { return p.Owns(o) })
+			if !owns || slices.ContainsFunc(from, func(source access.Object) bool { return source.Kind == access.Table && !privileges.ReadsAll(source) }) {
 				message = ""
 			}
 		}

@@ -36,7 +36,7 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relationDef, rows *column
 	if d.Name != "pg_stat_activity" && d.Name != "queries" {
 		visible[s.roleSet().admin] = true
 		for _, e := range s.entries {
-			if o, ok := e.protected(); ok && privileges.OnAnyColumn(o) != 0 {
+			if o, ok := e.protected(); ok && privileges.HasAny(o) {
 				visible[privileges.Model().Owner(o.ID)] = true
 			}
 		}
@@ -136,7 +136,9 @@ func (c *Catalog) showsTable(privileges *access.EffectivePrivileges, raw string,
 // CanViewSize reports whether a session may see the size of a relation.
 func (c *Catalog) CanViewSize(privileges *access.EffectivePrivileges, oid uint32) bool {
 	o, ok := c.Protected(oid)
-	return !ok || privileges == nil || privileges.CanViewStats(o) && !c.hasHiddenSource(privileges, oid)
+	return !ok || privileges == nil || privileges.WithAuthor(func(p *access.EffectivePrivileges) bool {
+		return p.CanViewStats(o) && !c.hasHiddenSource(p, oid)
+	})
 }
 
 // hasHiddenSource reports whether a relation is a materialized view over a table that policies
@@ -153,6 +155,6 @@ func (c *Catalog) hasHiddenSource(privileges *access.EffectivePrivileges, oid ui
 func (c *Catalog) readsAny(privileges *access.EffectivePrivileges, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		o, ok := c.snapshot().exact[name].protected()
-		return ok && privileges.OnAnyColumn(o).Has(access.Select)
+		return ok && privileges.ReadsAny(o)
 	})
 }

@@ -70,11 +70,11 @@ func (env *Env) ExportSnapshot(ctx *fn.Context, ex *Execution) (string, error) {
 	c, privileges := env.Catalog(), env.Authz.Privileges()
 	runner := env.OpenRunnerAt(ex, false, "", tracker)
 	snap, err := runner.ExportSnapshot(ctx, func(table uint32) bool {
-		if privileges.Superuser() {
+		if privileges.WithAuthor((*access.EffectivePrivileges).Superuser) {
 			return true
 		}
 		o, ok := c.ProtectedStorage(table)
-		return ok && privileges.OnAnyColumn(o).Has(access.Select)
+		return ok && privileges.ReadsAny(o)
 	})
 	ex.warnStale(runner.Stale())
 	return snap.String(), err

@@ -188,6 +188,21 @@ func (e *EffectivePrivileges) LimitedTo(author *EffectivePrivileges) *EffectiveP
 // Author returns the argument of LimitedTo, or nil if the rights are not limited.
 func (e *EffectivePrivileges) Author() *EffectivePrivileges { return e.author }
 
+// WithAuthor reports whether allowed is true for the login and, if the rights are limited, for the author too.
+func (e *EffectivePrivileges) WithAuthor(allowed func(*EffectivePrivileges) bool) bool {
+	return allowed(e) && (e.author == nil || allowed(e.author))
+}
+
+// ReadsAny reports whether the login and the author, if any, have SELECT on some column of a table.
+func (e *EffectivePrivileges) ReadsAny(o Object) bool {
+	return e.WithAuthor(func(p *EffectivePrivileges) bool { return p.OnAnyColumn(o).Has(Select) })
+}
+
+// HasAny reports whether the login and the author, if any, have some privilege on a relation.
+func (e *EffectivePrivileges) HasAny(o Object) bool {
+	return e.WithAuthor(func(p *EffectivePrivileges) bool { return p.OnAnyColumn(o) != 0 })
+}
+
 // CanViewRole reports whether a role may be listed to the login. Users who monitor the cluster see all
 // roles. Other users see the predefined roles, their own roles, and the members of the roles that
 // they administer.

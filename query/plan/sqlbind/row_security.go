@@ -41,6 +41,7 @@ type securityState struct {
 	inPolicies    []uint32 // the tables whose policies are being bound
 	restricted    []restrictedItem
 	barriers      []*logical.Query // queries of views that are security barriers
+	varyingViews  []varyingView
 	reads         []uint32
 	unchecked     []plan.SideEffect // calls with side effects that no Guard checked
 	scannedTables []uint32          // the OID for each reference to a stored table
@@ -102,7 +103,7 @@ func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
 // applyRestrictions checks column privileges, and applies policies, masks and security barriers.
 func (b *binder) applyRestrictions(q *logical.Query) error {
 	if len(b.restricted)+len(b.barriers) == 0 {
-		return nil
+		return b.checkVaryingViews()
 	}
 	leaky := b.leaks.LeakyConditions(q)
 	// The list can grow during the loop, because a policy may read other restricted tables.
@@ -130,7 +131,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	for _, view := range b.barriers {
 		b.makeBarrier(view, leaky)
 	}
-	return b.Ctx.Canceled()
+	return cmp.Or(b.checkVaryingViews(), b.Ctx.Canceled())
 }
 
 func (ri restrictedItem) checkColumns(uses logical.UseCounts) error {

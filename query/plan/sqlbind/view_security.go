@@ -27,9 +27,8 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	if b.opt.Guard == nil {
 		return nil
 	}
-	// A filter on current_user, for example, would pass the rows of the user who refreshes to the owner.
-	if b.opt.Guard.StoresForOther(v) && varies(q) && !b.opt.Guard.MayRead(tables) {
-		return viewDenied(v, "its query is random or depends on the session, so only the owner of the materialized view can refresh from it")
+	if varies(q) {
+		b.varyingViews = append(b.varyingViews, varyingView{v, tables, slices.Clone(b.definitions)})
 	}
 	if !v.Barrier && !v.Materialized {
 		return nil
@@ -65,6 +64,23 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 		return viewDenied(v, "its query is random or depends on the session")
 	}
 	b.noHistory, b.policyReads = true, b.policyReads || v.Stored
+	return nil
+}
+
+// varyingView is a reference to a view that is random or depends on the session.
+type varyingView struct {
+	view           *plan.View
+	tables, within []uint32
+}
+
+// checkVaryingViews keeps the rows that a view selects for this session, for example by current_user, from
+// reaching the author of the SQL that reads the view.
+func (b *binder) checkVaryingViews() error {
+	for _, v := range b.varyingViews {
+		if b.opt.Guard.StoresForOther(v.view, v.tables, v.within) {
+			return viewDenied(v.view, "its query is random or depends on the session, and another user's materialized view or sequence could record the result")
+		}
+	}
 	return nil
 }
 

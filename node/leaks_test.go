@@ -419,3 +419,25 @@ func TestSequenceRevealsNothingToAuthor(t *testing.T) {
 	}
 	f.want(f.admin, "SELECT name, nextval('matches') FROM harmless", "admin|1")
 }
+
+// The author of a function cannot have another user's statement record what only that user may see.
+func TestNestedAuthorRecordsNothing(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE private AS SELECT 'victim' AS name", "CREATE ROLE victim", "GRANT CREATE ON SCHEMA public TO ann",
+		"CREATE VIEW by_role WITH (security_barrier) AS SELECT name FROM private WHERE pg_has_role(name, 'member')", "GRANT SELECT ON by_role TO PUBLIC")
+	ann := login(t, f.node, "ann")
+	const define = "CREATE OR REPLACE FUNCTION bait() RETURNS text LANGUAGE sql AS "
+	run(t, ann, define+"$$SELECT 'harmless'$$", "CREATE TABLE notes AS SELECT 'a' AS note", "GRANT ALL ON notes TO victim",
+		"CREATE MASK swap ON notes (note) TO victim AS (bait())", "CREATE SEQUENCE matches",
+		"CREATE VIEW read_first AS SELECT bait(), nextval('matches')", "CREATE VIEW read_last AS SELECT nextval('matches'), bait()")
+	run(t, f.admin, "CREATE MATERIALIZED VIEW report AS SELECT bait()", "REFRESH MATERIALIZED VIEW report")
+	for _, body := range []string{"'SELECT max(name) FROM by_role'", "'SELECT max(query) FROM pg_stat_activity'"} {
+		run(t, ann, define+body)
+		for _, sql := range []string{"REFRESH MATERIALIZED VIEW report", "CREATE MATERIALIZED VIEW other AS SELECT bait()", "TABLE read_first", "TABLE read_last"} {
+			f.want(f.admin, sql, "ERROR 42501")
+		}
+		run(t, f.admin, "SET ROLE victim", "TABLE notes")
+		f.want(f.admin, "UPDATE notes SET note = note || '.'", "ERROR 42501")
+		run(t, f.admin, "RESET ROLE")
+	}
+}

@@ -97,9 +97,19 @@ func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
 				WithDetail("SQL written by another user cannot modify data, except to advance a sequence that its author is allowed to use.")
 		}
-		g.hasForeignEffect = true
+		g.stores = true
 	}
-	return nil
+	return g.checkForeignSystemTable()
+}
+
+// checkForeignSystemTable keeps another user's SQL from recording what a system table shows to this session,
+// such as the text of queries. The read and the side effect can be bound in either order.
+func (g *guard) checkForeignSystemTable() error {
+	if !g.stores || g.foreignSystemTable == "" {
+		return nil
+	}
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s", g.foreignSystemTable).
+		WithDetail("SQL written by another user cannot read a system table in a statement that could record the result.")
 }
 
 // mayUseSequence reports whether arg is a constant that names a sequence, and author has at least

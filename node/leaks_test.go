@@ -441,3 +441,25 @@ func TestNestedAuthorRecordsNothing(t *testing.T) {
 		run(t, f.admin, "RESET ROLE")
 	}
 }
+
+// The refresh of a Pinot materialized view does not lend its privileges to the owner of a view that it reads.
+func TestPinotViewLimitsNestedAuthor(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 4711 AS amount", "ALTER TABLE pay ENABLE ROW LEVEL SECURITY",
+		"GRANT SELECT ON pay TO ann", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	run(t, ann, "CREATE SEQUENCE stolen", "CREATE VIEW bait AS SELECT 1::bigint AS amount")
+	for _, call := range [][2]string{
+		{"POST /schemas", `{"schemaName": "copied", "dimensionFieldSpecs": [{"name": "amount", "dataType": "LONG"}]}`},
+		{"POST /tables", `{"tableName": "copied_OFFLINE", "isMaterializedView": true,
+			"task": {"taskTypeConfigsMap": {"MaterializedViewTask": {"definedSQL": "SELECT amount FROM bait"}}}}`},
+	} {
+		if status, got := callAs(t, f.node, "controller-addr", "admin", call[0], call[1]); status != 200 {
+			t.Fatal(status, got)
+		}
+	}
+	awaitAnswer(t, f.admin, "TABLE copied", "1")
+	run(t, ann, "CREATE OR REPLACE VIEW bait AS SELECT setval('stolen', amount) AS amount FROM pay")
+	f.want(f.admin, "REFRESH MATERIALIZED VIEW copied", "ERROR 42501")
+	f.want(ann, "SELECT last_value FROM stolen", "1")
+}

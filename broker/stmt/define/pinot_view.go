@@ -22,7 +22,7 @@ import (
 
 // refreshPinotView refreshes a Pinot materialized view, which is a storage table with its query in its config.
 func refreshPinotView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, none bool) error {
-	// Only administrators can define the query, which runs without a guard.
+	// Only administrators can define the query, which runs with their privileges.
 	if err := cmp.Or(env.Authz.Require(access.Administer), env.Authz.CheckDDL()); err != nil {
 		return err
 	}
@@ -49,6 +49,7 @@ func pinotViewSource(ctx *fn.Context, env *stmt.Env, store *schema.Table) (*stmt
 	if opt.Pinot, err = pinotRules(list[0].Options); err != nil {
 		return nil, err
 	}
+	opt.Guard = env.Authz.ViewGuard(ctx, &list[0], 0) // other users can own the views and functions that the query uses
 	q, err := env.Compile(ctx, &list[0], opt)
 	if err == nil {
 		err = checkSourcesKnown(env, store, q.Root)

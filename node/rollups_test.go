@@ -244,7 +244,7 @@ func TestRollupWithoutGroupBy(t *testing.T) {
 	f.want(f.admin, "CREATE MATERIALIZED VIEW kept WITH (retention = '1 year') AS SELECT sum(units) FROM calls", "ERROR 0A000")
 }
 
-// Every kind of view returns what its query returns for its creator, whoever refreshes or reads it.
+// A materialized view uses its creator's settings, not those of the session that refreshes or reads it.
 func TestViewsIgnoreSessionSettings(t *testing.T) {
 	f := newRollupFixture(t)
 	run(t, f.admin, "SET TimeZone = 'Asia/Tokyo'", "CREATE POLICY p ON calls USING (customer = 'north')", "ALTER TABLE calls ENABLE ROW LEVEL SECURITY",

@@ -166,7 +166,7 @@ func TestFullCompositionAfterSkippedRecords(t *testing.T) {
 			f.first.call("POST", "/tables/a/resumeConsumption", nil)
 			check("a", day, "[1 2 3]")
 		}
-		// This table starts within a delivery, and behind the other one.
+		// Table b starts reading in the middle of a delivery, at earlier offsets than table a has reached.
 		f.createVersioned("b (id int, vf date, KEY (id), VALID_TIME FORWARD (vf))", "fed", "stream.commit_marker = day")
 		deliver(3)
 		check("a", 4, "[3]")

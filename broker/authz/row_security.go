@@ -74,8 +74,7 @@ func (g *guard) Function(f *plan.Function, within []uint32) error {
 
 // MayRead implements plan.Guard.
 func (g *guard) MayRead(tables []uint32) bool {
-	privileges := g.az.Privileges()
-	return g.selectsAll(privileges, tables) && (privileges.Author() == nil || g.selectsAll(privileges.Author(), tables))
+	return g.az.Privileges().WithAuthor(func(p *access.EffectivePrivileges) bool { return g.selectsAll(p, tables) })
 }
 
 func (g *guard) selectsAll(privileges *access.EffectivePrivileges, tables []uint32) bool {

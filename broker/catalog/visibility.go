@@ -82,8 +82,9 @@ func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
 // readsAll is like EffectivePrivileges.ReadsAll, but also considers the sources of a materialized view.
 func (c *Catalog) readsAll(privileges *access.EffectivePrivileges, o access.Object) bool {
 	from, _, _ := c.MaterializedSources(tableOID(o.ID)) // see hasHiddenSource for the error
-	author := privileges.Author()
-	return privileges.ReadsAll(o) && !slices.ContainsFunc(from, privileges.Restricted) && (author == nil || c.readsAll(author, o))
+	return privileges.WithAuthor(func(p *access.EffectivePrivileges) bool {
+		return p.ReadsAll(o) && !slices.ContainsFunc(from, p.Restricted)
+	})
 }
 
 // publicSystemTables lists the system tables that need no privilege.

@@ -91,8 +91,8 @@ func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites) error {
 	return nil
 }
 
-// recordImport enforces that the system times of a table increase: imported history precedes all other
-// writes, is in order, and lies in the past.
+// recordImport enforces that the system times of a table increase. Imports must precede all other
+// writes, and their timestamps must be ascending and not in the future.
 func (t *tx) recordImport(tab *pb.Table, w *pb.TableWrites) error {
 	at, p := t.newCommit.GetImportedMicros(), t.Partition(tab.Id, clusterstate.WritePartition)
 	format := func(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.RFC3339Nano) }

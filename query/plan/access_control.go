@@ -21,8 +21,8 @@ type Guard interface {
 	// wrote the statement, that user needs the privilege too.
 	MayRead(tables []uint32) bool
 	// StoresForOther reports whether the statement can pass the rows of v to another user who neither owns v nor has
-	// SELECT on its tables. It can if it refreshes that user's materialized view, or if that user's SQL advances a
-	// sequence. It must be called after the statement's last call of SideEffect.
+	// SELECT on its tables. It can if it runs that user's SQL and stores a result, in a materialized view, a table
+	// or a sequence. It must be called after the statement's last call of SideEffect.
 	StoresForOther(v *View, tables, within []uint32) bool
 	// Barrier reports whether the security barrier of view v must be enforced for the
 	// current user. It returns an error if the statement would leak the rows that the view filters

@@ -156,8 +156,7 @@ func (d *deliveryAssembler) align() error {
 	earlier := d.unit.marker.claim
 	if d.unit.marker, d.unit.end = *m, marked[0].last.marker.at; d.unit.incomplete != "" {
 		d.unit.marker.claim = cmp.Or(m.claim, earlier) // so that an ignored claim is reported
-	}
-	if d.unit.incomplete != "" { // a share that has lost a marker has older rows, whose keys may be in other partitions by now
+		// A share that has lost a marker has older rows, whose keys may be in other partitions by now.
 		slices.SortStableFunc(marked, func(a, b *share) int { return a.firstSent.Compare(b.firstSent) })
 	}
 	for _, s := range marked {

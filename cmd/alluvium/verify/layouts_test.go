@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -269,10 +268,7 @@ func TestImportedHistory(t *testing.T) {
 func TestRewriteOfCapturedChanges(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t")))
-	t.Cleanup(kafka.Close)
-	out := must(kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.DefaultProduceTopic("t")))
-	defer out.Close()
+	broker, out := startKafka(t, "t")
 	send := func(format string, args ...any) {
 		check(out.ProduceSync(t.Context(), kgo.StringRecord(`{"source": {"ts_ms": 1}, "op": `+fmt.Sprintf(format, args...)+`}`)).FirstErr())
 	}
@@ -284,7 +280,7 @@ func TestRewriteOfCapturedChanges(t *testing.T) {
 	}
 	c := startCluster(t)
 	c.run("CREATE TABLE t (id int PRIMARY KEY, v int, gone bool) WITH (mode = upsert, deleted_by = gone, buckets = 3, stream = kafka, stream.topic = 't', " +
-		"stream.start = 'smallest', stream.decoder = debezium, stream.commit_time = '20 ms', stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
+		"stream.start = 'smallest', stream.decoder = debezium, stream.commit_time = '20 ms', stream.brokers = '" + broker + "')")
 	c.await("SELECT count(*), max(id) FROM t", "20 19")
 	c.run("ALTER TABLE t ALTER COLUMN id TYPE bigint, ALTER COLUMN v TYPE numeric(12,2)")
 	admin := c.connect()
@@ -302,11 +298,10 @@ func TestRewriteOfCapturedChanges(t *testing.T) {
 
 func TestRewriteKeepsWriteConflicts(t *testing.T) {
 	t.Parallel()
-	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t")))
-	t.Cleanup(kafka.Close)
+	broker, _ := startKafka(t, "t")
 	c := startCluster(t)
 	c.run("CREATE TABLE t (id int PRIMARY KEY, v int) WITH (mode = upsert, stream = kafka, stream.topic = 't', " +
-		"stream.writable = true, stream.brokers = '" + kafka.ListenAddrs()[0] + `')
+		"stream.writable = true, stream.brokers = '" + broker + `')
 		INSERT INTO t VALUES (1, 0), (2, 0)
 		BEGIN ISOLATION LEVEL REPEATABLE READ
 		SELECT sum(v) FROM t => 0`)

@@ -134,15 +134,12 @@ func testPythonVerifier(t *testing.T, opt Options, publicKey, receipt []byte) {
 func TestReceiptForStreamedTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "px")))
-	t.Cleanup(kafka.Close)
-	out := must(kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.DefaultProduceTopic("px")))
-	defer out.Close()
+	broker, out := startKafka(t, "px")
 	check(out.ProduceSync(t.Context(), kgo.StringRecord("invalid"), kgo.StringRecord(`{"id": 0, "meta": {"note": "a"}, "day": "2024-01-01"}`)).FirstErr())
 	c := startCluster(t)
 	c.run("CREATE TABLE px (id int, note text" + versioned +
 		" WITH (buckets = 2, stream = kafka, stream.topic = 'px', stream.start = 'smallest', paths = 'note = $.meta.note', stream.brokers = '" +
-		kafka.ListenAddrs()[0] + "')")
+		broker + "')")
 	testutil.Eventually(t, func() error {
 		if got, err := c.query("SELECT note FROM px"); got != "a" {
 			return errors.Join(err, fmt.Errorf("got %q", got))
@@ -215,10 +212,7 @@ func TestReceiptForStandardSQL(t *testing.T) {
 func TestReceiptForCapturedChanges(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "notes")))
-	t.Cleanup(kafka.Close)
-	out := must(kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.DefaultProduceTopic("notes")))
-	defer out.Close()
+	broker, out := startKafka(t, "notes")
 	for i, event := range []string{
 		`"c", "after": {"id": 1, "body": "a"}`, `"u", "after": {"id": 1, "body": "b"}`, `"t"`,
 		`"c", "after": {"id": 2, "body": "c"}`, `"d", "before": {"id": 2}`, `"c", "after": {"id": 3, "body": "d"}`,
@@ -229,7 +223,7 @@ func TestReceiptForCapturedChanges(t *testing.T) {
 	c.run("CREATE TABLE notes (id int PRIMARY KEY, body text, s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) " +
 		"WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = 'notes', stream.start = 'smallest', stream.decoder = debezium, " +
 		"stream.commit_rows = 1, stream.brokers = '" +
-		kafka.ListenAddrs()[0] + "')")
+		broker + "')")
 	testutil.Eventually(t, func() error {
 		if got, err := c.query("SELECT body, isfinite(e) FROM HISTORY(notes) WHERE s = asserted_at ORDER BY 1"); got != "a t b t c t d f" {
 			return errors.Join(err, fmt.Errorf("got %q", got))
@@ -242,4 +236,14 @@ func TestReceiptForCapturedChanges(t *testing.T) {
 	if _, err := Run(t.Context(), opt); err != nil {
 		t.Error(err)
 	}
+}
+
+// startKafka starts a broker with a topic of one partition. It returns its address and a producer for the topic.
+func startKafka(t *testing.T, topic string) (broker string, producer *kgo.Client) {
+	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic)))
+	t.Cleanup(kafka.Close)
+	broker = kafka.ListenAddrs()[0]
+	producer = must(kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic(topic)))
+	t.Cleanup(producer.Close)
+	return broker, producer
 }

@@ -98,6 +98,11 @@ func (b *binder) viewQuery(sel *pg.SelectStmt, v *plan.View) (*logical.Query, er
 		// Pinot's functions, casts and NULL handling would change which rows the view hides.
 		b.Dialect, b.PinotRules = fn.Postgres, plan.PinotRules{}
 	}
+	return b.typedQuery(sel)
+}
+
+// typedQuery binds a query and resolves the unknown types of its columns.
+func (b *binder) typedQuery(sel *pg.SelectStmt) (*logical.Query, error) {
 	q, err := b.query(sel, nil)
 	if err == nil {
 		err = b.ResolveUnknownColumns(q, -1)

@@ -27,7 +27,8 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	if b.opt.Guard == nil {
 		return nil
 	}
-	if varies(q) {
+	varying := varies(q)
+	if varying {
 		b.varyingViews = append(b.varyingViews, varyingView{v, tables, slices.Clone(b.definitions)})
 	}
 	if !v.Barrier && !v.Materialized {
@@ -60,7 +61,7 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 		return nil
 	case b.asOf != "" || b.times != nil: // the rows may have been deleted before the view was created
 		return viewDenied(v, "its query would read the history of its tables")
-	case varies(q):
+	case varying:
 		return viewDenied(v, "its query is random or depends on the session")
 	}
 	b.noHistory, b.policyReads = true, b.policyReads || v.Stored

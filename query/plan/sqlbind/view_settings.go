@@ -29,10 +29,7 @@ func (b *binder) useViewSettings(s plan.ViewSettings) (restore func()) {
 
 // pinnedQuery binds a query so that every execution uses the settings of useViewSettings.
 func (b *binder) pinnedQuery(sel *pg.SelectStmt) (*logical.Query, error) {
-	q, err := b.query(sel, nil)
-	if err == nil {
-		err = b.ResolveUnknownColumns(q, -1)
-	}
+	q, err := b.typedQuery(sel)
 	if err != nil {
 		return nil, err
 	}

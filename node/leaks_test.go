@@ -411,13 +411,13 @@ func TestSequenceRevealsNothingToAuthor(t *testing.T) {
 		"CREATE TABLE private AS TABLE people", "CREATE VIEW by_user WITH (security_barrier) AS SELECT name FROM private WHERE name = current_user",
 		"GRANT SELECT ON people, by_user TO ann")
 	ann := login(t, f.node, "ann")
-	run(t, ann, "CREATE SEQUENCE matches", "CREATE VIEW harmless AS TABLE by_user")
+	run(t, ann, "CREATE SEQUENCE matches")
 	for _, from := range []string{"given", "by_user"} {
 		run(t, ann, "CREATE OR REPLACE VIEW bait AS SELECT nextval('matches') FROM "+from+" WHERE name LIKE 'ad%'")
 		f.want(f.admin, "TABLE bait", "ERROR 42501")
 		f.want(ann, "SELECT count(*) FROM bait", "0")
 	}
-	f.want(f.admin, "SELECT name, nextval('matches') FROM harmless", "admin|1")
+	f.want(f.admin, "SELECT name, nextval('matches') FROM by_user", "admin|1")
 }
 
 // The author of a function cannot have another user's statement record what only that user may see.
@@ -431,14 +431,37 @@ func TestNestedAuthorRecordsNothing(t *testing.T) {
 		"CREATE MASK swap ON notes (note) TO victim AS (bait())", "CREATE SEQUENCE matches",
 		"CREATE VIEW read_first AS SELECT bait(), nextval('matches')", "CREATE VIEW read_last AS SELECT nextval('matches'), bait()")
 	run(t, f.admin, "CREATE MATERIALIZED VIEW report AS SELECT bait()", "REFRESH MATERIALIZED VIEW report")
-	for _, body := range []string{"'SELECT max(name) FROM by_role'", "'SELECT max(query) FROM pg_stat_activity'"} {
+	for _, body := range []string{"'SELECT max(name) FROM by_role'", "$$SELECT pg_table_size('private')::text$$"} {
 		run(t, ann, define+body)
-		for _, sql := range []string{"REFRESH MATERIALIZED VIEW report", "CREATE MATERIALIZED VIEW other AS SELECT bait()", "TABLE read_first", "TABLE read_last"} {
+		for _, sql := range []string{
+			"SELECT bait()", "CREATE TABLE copied AS SELECT bait()", "INSERT INTO notes SELECT bait()",
+			"REFRESH MATERIALIZED VIEW report", "CREATE MATERIALIZED VIEW other AS SELECT bait()", "TABLE read_first", "TABLE read_last",
+		} {
 			f.want(f.admin, sql, "ERROR 42501")
 		}
-		run(t, f.admin, "SET ROLE victim", "TABLE notes")
+		run(t, f.admin, "SET ROLE victim")
 		f.want(f.admin, "UPDATE notes SET note = note || '.'", "ERROR 42501")
 		run(t, f.admin, "RESET ROLE")
+	}
+}
+
+// Within another user's view, a system table shows only what the view's owner may see.
+func TestSystemTablesApplyAuthorsPrivileges(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE private AS SELECT 1 AS n", "CREATE ROLE hidden", "CREATE SEQUENCE orders", "SELECT nextval('orders')",
+		"PREPARE secret AS SELECT 1", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	for _, rows := range []string{
+		"pg_stat_activity WHERE usename = 'admin' AND query LIKE 'SELECT%'",
+		"system.queries WHERE user_name = 'admin' AND query LIKE 'SELECT%'",
+		"pg_prepared_statements WHERE name = 'secret'",
+		"pg_roles WHERE rolname = 'hidden'",
+		"pg_sequences WHERE last_value > 0",
+		"system.segments WHERE table_name LIKE 'private%'",
+	} {
+		query := "SELECT count(*) > 0 AS found FROM " + rows
+		run(t, ann, "CREATE OR REPLACE VIEW probe AS "+query)
+		f.want(f.admin, "SELECT ("+query+"), (TABLE probe)", "t|f")
 	}
 }
 

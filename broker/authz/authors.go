@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -17,26 +18,34 @@ import (
 //
 // INVARIANT: such SQL reads only what its author may read, and has no side effect other than
 // nextval on a sequence that its author may use. Administrators and the current user are trusted.
+// The invariant holds in every statement, because there are too many ways in which a statement
+// can leave a trace for the author: a stored row, a sequence, a lock or its duration.
 
 // authorsOf returns the privileges of the other users whose SQL the session is about to run: the
-// statement's author, if any, and the owners of the given objects, such as views and functions. It
-// omits trusted owners, which are administrators and the current user.
-func (az *Checker) authorsOf(objects []uint32) (authors []*access.EffectivePrivileges) {
-	privileges := az.Privileges()
-	if author := privileges.Author(); author != nil {
+// statement's author, if any, and the untrusted owners of the given objects, such as views and functions.
+func (az *Checker) authorsOf(objects []uint32) []*access.EffectivePrivileges {
+	authors := az.untrustedOwners(objects)
+	if author := az.Privileges().Author(); author != nil {
 		authors = append(authors, author)
 	}
+	return authors
+}
+
+// untrustedOwners returns the privileges of the owners of the given objects, except for administrators, the
+// current user and the statement's author.
+func (az *Checker) untrustedOwners(objects []uint32) (owners []*access.EffectivePrivileges) {
+	privileges := az.Privileges()
 	for _, oid := range objects {
 		o, ok := az.catalog().Protected(oid)
 		if !ok { // skip temporary objects, whose author is this session
 			continue
 		}
 		m := privileges.Model()
-		if author := m.OfRole(m.Owner(o.ID)); !privileges.Trusts(author) && !slices.Contains(authors, author) {
-			authors = append(authors, author)
+		if owner := m.OfRole(m.Owner(o.ID)); !privileges.Trusts(owner) && owner != privileges.Author() && !slices.Contains(owners, owner) {
+			owners = append(owners, owner)
 		}
 	}
-	return authors
+	return owners
 }
 
 // limitToAuthor handles a read of table o by SQL that another user (author) wrote. It tightens x so
@@ -91,25 +100,22 @@ var sequencePrivileges = map[string]access.Privileges{
 
 // SideEffect implements plan.Guard.
 func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
+	if sqltree.ReadsWithPrivileges(call.Fn) {
+		// At run time, the function applies the privileges of the statement's author, but of no other author.
+		if len(g.az.untrustedOwners(within)) == 0 {
+			return nil
+		}
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
+			WithDetail("An object that another user owns cannot call this function.")
+	}
 	need, ofSequence := sequencePrivileges[call.Fn.Name]
 	for _, author := range g.az.authorsOf(within) {
 		if !ofSequence || !g.az.mayUseSequence(author, call.Args[0], need) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
 				WithDetail("SQL written by another user cannot modify data, except to advance a sequence that its author is allowed to use.")
 		}
-		g.stores = true
 	}
-	return g.checkForeignSystemTable()
-}
-
-// checkForeignSystemTable keeps another user's SQL from recording what a system table shows to this session,
-// such as the text of queries. The read and the side effect can be bound in either order.
-func (g *guard) checkForeignSystemTable() error {
-	if !g.stores || g.foreignSystemTable == "" {
-		return nil
-	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s", g.foreignSystemTable).
-		WithDetail("SQL written by another user cannot read a system table in a statement that could record the result.")
+	return nil
 }
 
 // mayUseSequence reports whether arg is a constant that names a sequence, and author has at least

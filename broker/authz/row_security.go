@@ -27,11 +27,6 @@ type guard struct {
 	// version and checked become compiler.Query.AccessVersion and Access.
 	version uint64
 	checked map[uint32]string
-	// stores is true if the statement keeps something that the authors of its SQL could read later: it fills a
-	// materialized view, changes stored rows, or lets another user's SQL advance a sequence.
-	stores bool
-	// foreignSystemTable names a system table that another user's SQL reads with the session's visibility, if any.
-	foreignSystemTable string
 }
 
 // ExplainMode says whether a plan will be shown to the user. Such a plan must not contain secrets,
@@ -52,7 +47,7 @@ func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard 
 	if parsed.Unguarded || az.shared == nil {
 		return nil
 	}
-	return &guard{az: az, ctx: ctx, parsed: parsed, version: az.shared.Version(), stores: parsed.Target != nil}
+	return az.ViewGuard(ctx, parsed, 0)
 }
 
 // Function implements plan.Guard.
@@ -84,10 +79,10 @@ func (g *guard) selectsAll(privileges *access.EffectivePrivileges, tables []uint
 	})
 }
 
-// StoresForOther implements plan.Guard.
-func (g *guard) StoresForOther(v *plan.View, tables, within []uint32) bool {
+// AuthorsMayRead implements plan.Guard.
+func (g *guard) AuthorsMayRead(v *plan.View, tables, within []uint32) bool {
 	o, ok := g.az.catalog().Protected(v.OID)
-	return g.stores && slices.ContainsFunc(g.az.authorsOf(within), func(author *access.EffectivePrivileges) bool {
+	return !slices.ContainsFunc(g.az.authorsOf(within), func(author *access.EffectivePrivileges) bool {
 		return (!ok || !author.Owns(o)) && !g.selectsAll(author, tables)
 	})
 }
@@ -117,11 +112,10 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	}
 	o, ok := c.Protected(r.OID)
 	if !ok {
-		// System tables limit their rows for the author of the statement, but not for those of its views and functions.
-		if r.Virtual != nil && len(authors) > len(g.az.authorsOf(nil)) {
-			g.foreignSystemTable = r.Qualifier()
+		if owners := g.az.untrustedOwners(use.Within); r.Virtual != nil && len(owners) > 0 {
+			return &plan.Restriction{Replacement: catalog.LimitRelation(r, owners)}, nil
 		}
-		return nil, cmp.Or(g.unprotected(r), g.checkForeignSystemTable())
+		return nil, g.unprotected(r)
 	}
 	// Fetch the privileges here instead of caching them in the guard, because name resolution may
 	// have waited for a newer catalog.
@@ -341,5 +335,5 @@ func (az *Checker) RowRules(policies *access.RowPolicies, t *schema.Table, text 
 // materialized view with the OID view. The query reads with the privileges of the view's owner or,
 // if view is 0, of the session.
 func (az *Checker) ViewGuard(ctx context.Context, parsed *sql.Statement, view uint32) plan.Guard {
-	return &guard{az: az, ctx: ctx, parsed: parsed, view: view, version: az.shared.Version(), stores: true}
+	return &guard{az: az, ctx: ctx, parsed: parsed, view: view, version: az.shared.Version()}
 }

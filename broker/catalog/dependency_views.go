@@ -199,8 +199,8 @@ func (*columnRecorder) MayRead([]uint32) bool { return true }
 // Checked implements plan.Guard.
 func (*columnRecorder) Checked() (map[uint32]string, uint64) { return nil, 0 }
 
-// StoresForOther implements plan.Guard.
-func (*columnRecorder) StoresForOther(*plan.View, []uint32, []uint32) bool { return false }
+// AuthorsMayRead implements plan.Guard.
+func (*columnRecorder) AuthorsMayRead(*plan.View, []uint32, []uint32) bool { return true }
 
 // constraintTableRows builds constraint_table_usage, which lists the referenced table for a foreign
 // key.

@@ -37,7 +37,7 @@ func activityRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 		ids[u.Name] = u.oid
 	}
 	r := newRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "backend_start", "query_start", "state_change", "state", "query")
-	for _, s := range c.src.Sessions(ctx) {
+	for _, s := range c.visibleSessions(ctx) {
 		var began any
 		if !s.Started.IsZero() {
 			began = s.Started
@@ -49,10 +49,19 @@ func activityRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 
 // visibleSessions returns the sessions that pg_stat_activity shows to the querying session.
 func (c *Catalog) visibleSessions(ctx *fn.Context) []Session {
-	privileges := sessionPrivileges(ctx)
-	return slices.DeleteFunc(slices.Clone(c.src.Sessions(ctx)), func(s Session) bool {
-		return privileges != nil && !privileges.Can(access.Monitor) && s.User != ctx.User && !privileges.CanViewRole(s.User)
-	})
+	return slices.DeleteFunc(slices.Clone(c.src.Sessions(ctx)), func(s Session) bool { return !seesSession(ctx, s.User, s.PID) })
+}
+
+// seesSession reports whether the querying session may know of the session with the given user and process ID.
+func seesSession(ctx *fn.Context, user string, pid int32) bool {
+	switch privileges := sessionPrivileges(ctx); {
+	case privileges == nil || privileges.Can(access.Monitor) || pid == ctx.Session.BackendPID():
+		return true
+	case privileges.IsTenant(): // other tenants can have the same user name
+		return false
+	default:
+		return user == ctx.User && runsOwnSQL(ctx) || privileges.CanViewRole(user)
+	}
 }
 
 // TLSStatus describes an encrypted connection for pg_stat_ssl. The distinguished names are "" if

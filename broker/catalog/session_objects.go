@@ -10,7 +10,7 @@ import (
 
 func cursorRows(_ *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "name", "statement", "is_holdable", "is_binary", "is_scrollable", "creation_time")
-	if s := ctx.Session; s != nil {
+	if s := ctx.Session; runsOwnSQL(ctx) {
 		list := s.Cursors()
 		slices.SortFunc(list, func(a, b fn.Cursor) int { return cmp.Compare(a.Name, b.Name) })
 		for _, c := range list {
@@ -22,7 +22,7 @@ func cursorRows(_ *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, err
 
 func preparedRows(_ *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "name", "statement", "prepare_time", "parameter_types", "from_sql")
-	if s := ctx.Session; s != nil {
+	if s := ctx.Session; runsOwnSQL(ctx) {
 		list := s.Statements()
 		slices.SortFunc(list, func(a, b fn.PreparedStatement) int { return cmp.Compare(a.Name, b.Name) })
 		for _, p := range list {

@@ -184,6 +184,9 @@ func systemQueries(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, 
 	r := newRowset(d, "query_id", "pid", "user_name", "application_name", "client_addr", "query", "started_at", "running_ms", "broker")
 	shown := c.queryTextFilter(ctx)
 	for _, q := range c.src.Queries() {
+		if !seesSession(ctx, q.User, q.PID) {
+			continue
+		}
 		r.Add(q.ID, q.PID, q.User, optional(q.App), optional(q.Client), shown(q.User, q.Text), q.Started,
 			(ctx.NowMicros-q.Started.UnixMicro())/1000, c.src.Broker())
 	}

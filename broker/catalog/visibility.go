@@ -14,7 +14,6 @@ import (
 var roleColumns = map[string]string{
 	"pg_roles": "rolname", "pg_user": "usename", "pg_auth_members": "member", "pg_db_role_setting": "setrole",
 	"pg_authid": "rolname", "pg_shadow": "usename", "pg_group": "groname", "pg_shdepend": "refobjid",
-	"pg_stat_activity": "usename", "queries": "user_name",
 	"table_privileges": "grantee", "role_table_grants": "grantee", "column_privileges": "grantee", "role_column_grants": "grantee",
 	"routine_privileges": "grantee", "role_routine_grants": "grantee", "usage_privileges": "grantee", "role_usage_grants": "grantee",
 }
@@ -33,12 +32,10 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relationDef, rows *column
 	// Clients join the owners of relations with the list of roles, so the owner of every relation
 	// that the session can use must be visible.
 	visible := map[string]bool{"": true, "PUBLIC": true, databaseOwner: true, ctx.User: true}
-	if d.Name != "pg_stat_activity" && d.Name != "queries" {
-		visible[s.roleSet().admin] = true
-		for _, e := range s.entries {
-			if o, ok := e.protected(); ok && privileges.HasAny(o) {
-				visible[privileges.Model().Owner(o.ID)] = true
-			}
+	visible[s.roleSet().admin] = true
+	for _, e := range s.entries {
+		if o, ok := e.protected(); ok && privileges.HasAny(o) {
+			visible[privileges.Model().Owner(o.ID)] = true
 		}
 	}
 	// pg_dump looks up the owner of every object in pg_roles, even for objects that it does not

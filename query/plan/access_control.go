@@ -15,15 +15,15 @@ type Guard interface {
 	// Function returns an error if the statement may not call the user-defined function f. within
 	// holds the OIDs of the views and functions that enclose the call; see Use.Within.
 	Function(f *Function, within []uint32) error
-	// SideEffect returns an error if a built-in function with a side effect must not be called.
+	// SideEffect returns an error if a built-in function must not be called. The binder asks about the functions
+	// that have a side effect or read with the session's privileges.
 	SideEffect(call *Call, within []uint32) error
 	// MayRead reports whether the current user has SELECT on all tables with the given OIDs. If another user
 	// wrote the statement, that user needs the privilege too.
 	MayRead(tables []uint32) bool
-	// StoresForOther reports whether the statement can pass the rows of v to another user who neither owns v nor has
-	// SELECT on its tables. It can if it runs that user's SQL and stores a result, in a materialized view, a table
-	// or a sequence. It must be called after the statement's last call of SideEffect.
-	StoresForOther(v *View, tables, within []uint32) bool
+	// AuthorsMayRead reports whether each other user who wrote the SQL around a reference to the view v either
+	// owns v or has SELECT on all of its tables.
+	AuthorsMayRead(v *View, tables, within []uint32) bool
 	// Barrier reports whether the security barrier of view v must be enforced for the
 	// current user. It returns an error if the statement would leak the rows that the view filters
 	// out, as the statistics of EXPLAIN ANALYZE would.

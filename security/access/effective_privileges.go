@@ -164,6 +164,9 @@ func (e *EffectivePrivileges) OwnFilters() bool { return e.ownFilters }
 // Filters returns the token's row predicates by table name.
 func (e *EffectivePrivileges) Filters() map[string]string { return e.filters }
 
+// IsTenant reports whether the login is a token that an application signed, or one with row filters.
+func (e *EffectivePrivileges) IsTenant() bool { return e.fixedRole || len(e.filters) > 0 }
+
 // Can reports whether the login may perform a cluster-wide action. It is always false for a token
 // with row filters.
 func (e *EffectivePrivileges) Can(a Action) bool {
@@ -179,7 +182,11 @@ func (e *EffectivePrivileges) Trusts(author *EffectivePrivileges) bool {
 // LimitedTo returns the rights for running statements that another user, author, wrote. Can,
 // ReadsAll, CanViewStats and CanViewRole then return true only if they do for both e and author.
 // Privileges on objects are not combined here: the caller must check them against Author as well.
+// If e is already limited, the limits of both authors apply.
 func (e *EffectivePrivileges) LimitedTo(author *EffectivePrivileges) *EffectivePrivileges {
+	if e.author != nil {
+		author = e.author.LimitedTo(author)
+	}
 	own := *e
 	own.author, own.key = author, e.key+" by "+author.key
 	return &own
@@ -190,7 +197,7 @@ func (e *EffectivePrivileges) Author() *EffectivePrivileges { return e.author }
 
 // WithAuthor reports whether allowed is true for the login and, if the rights are limited, for the author too.
 func (e *EffectivePrivileges) WithAuthor(allowed func(*EffectivePrivileges) bool) bool {
-	return allowed(e) && (e.author == nil || allowed(e.author))
+	return allowed(e) && (e.author == nil || e.author.WithAuthor(allowed))
 }
 
 // ReadsAny reports whether the login and the author, if any, have SELECT on some column of a table.

@@ -41,7 +41,6 @@ type securityState struct {
 	inPolicies    []uint32 // the tables whose policies are being bound
 	restricted    []restrictedItem
 	barriers      []*logical.Query // queries of views that are security barriers
-	varyingViews  []varyingView
 	reads         []uint32
 	unchecked     []plan.SideEffect // calls with side effects that no Guard checked
 	scannedTables []uint32          // the OID for each reference to a stored table
@@ -78,10 +77,10 @@ func (b *binder) enter(oid uint32) (leave func()) {
 	return func() { b.definitions = b.definitions[:len(b.definitions)-1] }
 }
 
-// allowCall checks whether a call of a built-in function with side effects is permitted. Without a
-// Guard, it only records the call in b.unchecked.
+// allowCall checks whether a call of a built-in function that has side effects, or reads with the session's
+// privileges, is permitted. Without a Guard, it only records the call in b.unchecked.
 func (b *binder) allowCall(call *plan.Call) error {
-	if !sqltree.HasSideEffect(call.Fn) {
+	if !sqltree.HasSideEffect(call.Fn) && !sqltree.ReadsWithPrivileges(call.Fn) {
 		return nil
 	}
 	if b.opt.Guard == nil {
@@ -103,7 +102,7 @@ func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
 // applyRestrictions checks column privileges, and applies policies, masks and security barriers.
 func (b *binder) applyRestrictions(q *logical.Query) error {
 	if len(b.restricted)+len(b.barriers) == 0 {
-		return b.checkVaryingViews()
+		return nil
 	}
 	leaky := b.leaks.LeakyConditions(q)
 	// The list can grow during the loop, because a policy may read other restricted tables.
@@ -131,7 +130,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	for _, view := range b.barriers {
 		b.makeBarrier(view, leaky)
 	}
-	return cmp.Or(b.checkVaryingViews(), b.Ctx.Canceled())
+	return b.Ctx.Canceled()
 }
 
 func (ri restrictedItem) checkColumns(uses logical.UseCounts) error {

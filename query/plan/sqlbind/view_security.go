@@ -28,8 +28,10 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 		return nil
 	}
 	varying := varies(q)
-	if varying {
-		b.varyingViews = append(b.varyingViews, varyingView{v, tables, slices.Clone(b.definitions)})
+	// A view can select rows for this session, for example by current_user. Like the rows that a policy selects,
+	// they must not reach SQL that another user wrote.
+	if varying && !b.opt.Guard.AuthorsMayRead(v, tables, b.definitions) {
+		return viewDenied(v, "its query is random or depends on the session, and SQL written by another user reads it")
 	}
 	if !v.Barrier && !v.Materialized {
 		return nil
@@ -65,23 +67,6 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 		return viewDenied(v, "its query is random or depends on the session")
 	}
 	b.noHistory, b.policyReads = true, b.policyReads || v.Stored
-	return nil
-}
-
-// varyingView is a reference to a view that is random or depends on the session.
-type varyingView struct {
-	view           *plan.View
-	tables, within []uint32
-}
-
-// checkVaryingViews keeps the rows that a view selects for this session, for example by current_user, from
-// reaching the author of the SQL that reads the view.
-func (b *binder) checkVaryingViews() error {
-	for _, v := range b.varyingViews {
-		if b.opt.Guard.StoresForOther(v.view, v.tables, v.within) {
-			return viewDenied(v.view, "its query is random or depends on the session, and another user's materialized view or sequence could record the result")
-		}
-	}
 	return nil
 }
 

@@ -74,8 +74,9 @@ func TestApplicationTokens(t *testing.T) {
 	ac.call(t, "Bearer "+a, "GET /v1/audit", "", `"code":403`)
 	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, a, ""), "SET ROLE customer", "42501")
 
-	// A tenant with the same subject cannot cancel a's statements.
+	// A tenant with the same subject can neither see a's sessions nor cancel their statements.
 	cancel := fmt.Sprintf("SELECT 'canceled: ' || pg_cancel_backend(%d)", dial(t, ac.pgURL(auth.TokenUser, a, "")).PgConn().PID())
+	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, first("b", `,"sub":"a"`), ""), "SELECT 'sees ' || count(*) || '.' FROM pg_stat_activity", "sees 1.")
 	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, first("b", `,"sub":"a"`), ""), cancel, "canceled: f")
 	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, a, ""), cancel, "canceled: t")
 

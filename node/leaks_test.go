@@ -431,7 +431,7 @@ func TestNestedAuthorRecordsNothing(t *testing.T) {
 		"CREATE MASK swap ON notes (note) TO victim AS (bait())", "CREATE SEQUENCE matches",
 		"CREATE VIEW read_first AS SELECT bait(), nextval('matches')", "CREATE VIEW read_last AS SELECT nextval('matches'), bait()")
 	run(t, f.admin, "CREATE MATERIALIZED VIEW report AS SELECT bait()", "REFRESH MATERIALIZED VIEW report")
-	for _, body := range []string{"'SELECT max(name) FROM by_role'", "$$SELECT pg_table_size('private')::text$$"} {
+	for _, body := range []string{"'SELECT max(name) FROM by_role'", "'SELECT _commit_message(1)'"} {
 		run(t, ann, define+body)
 		for _, sql := range []string{
 			"SELECT bait()", "CREATE TABLE copied AS SELECT bait()", "INSERT INTO notes SELECT bait()",
@@ -445,24 +445,46 @@ func TestNestedAuthorRecordsNothing(t *testing.T) {
 	}
 }
 
-// Within another user's view, a system table shows only what the view's owner may see.
-func TestSystemTablesApplyAuthorsPrivileges(t *testing.T) {
+// Another user's view cannot read the system tables that show activity.
+func TestActivityIsHiddenFromAuthors(t *testing.T) {
 	f := newRollupFixture(t)
-	run(t, f.admin, "CREATE TABLE private AS SELECT 1 AS n", "CREATE ROLE hidden", "CREATE SEQUENCE orders", "SELECT nextval('orders')",
+	run(t, f.admin, "CREATE TABLE private AS SELECT 1 AS n", "CREATE SEQUENCE orders", "SELECT nextval('orders')",
 		"PREPARE secret AS SELECT 1", "GRANT CREATE ON SCHEMA public TO ann")
 	ann := login(t, f.node, "ann")
 	for _, rows := range []string{
 		"pg_stat_activity WHERE usename = 'admin' AND query LIKE 'SELECT%'",
 		"system.queries WHERE user_name = 'admin' AND query LIKE 'SELECT%'",
 		"pg_prepared_statements WHERE name = 'secret'",
-		"pg_roles WHERE rolname = 'hidden'",
 		"pg_sequences WHERE last_value > 0",
 		"system.segments WHERE table_name LIKE 'private%'",
 	} {
 		query := "SELECT count(*) > 0 AS found FROM " + rows
 		run(t, ann, "CREATE OR REPLACE VIEW probe AS "+query)
-		f.want(f.admin, "SELECT ("+query+"), (TABLE probe)", "t|f")
+		f.want(f.admin, query, "t")
+		f.want(f.admin, "TABLE probe", "ERROR 42501")
 	}
+}
+
+// A policy sees the reader's roles, even if the table's owner cannot.
+func TestPolicyReadsRoleCatalog(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE ROLE keeper", "CREATE ROLE banned", "GRANT banned TO ann", "CREATE TABLE notes AS SELECT 1 AS n",
+		"ALTER TABLE notes ENABLE ROW LEVEL SECURITY", "ALTER TABLE notes OWNER TO keeper", "GRANT SELECT ON notes TO ann",
+		"CREATE POLICY p ON notes USING (NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'banned' AND pg_has_role(oid, 'member')))")
+	f.want(login(t, f.node, "ann"), "SELECT count(*) FROM notes", "0")
+}
+
+// A mask that depends on the session hides other values from a view's owner than from its reader.
+func TestSharedMaskRevealsNothingToAuthor(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE ROLE victim", "CREATE TABLE cards AS SELECT 'victim' AS holder, 4711 AS pin, 123 AS code",
+		"CREATE MASK own ON cards (pin) AS (CASE WHEN holder = current_user THEN pin END)", "CREATE MASK digit ON cards (code) AS (code % 10)",
+		"GRANT SELECT ON cards TO PUBLIC", "GRANT CREATE ON SCHEMA public TO ann")
+	run(t, login(t, f.node, "ann"), "CREATE VIEW pins AS SELECT pin FROM cards", "CREATE VIEW codes AS SELECT code FROM cards",
+		"GRANT SELECT ON pins, codes TO victim")
+	run(t, f.admin, "SET ROLE victim")
+	f.want(f.admin, "TABLE pins", "ERROR 42501")
+	f.want(f.admin, "TABLE codes", "3")
 }
 
 // The refresh of a Pinot materialized view does not lend its privileges to the owner of a view that it reads.

@@ -77,6 +77,7 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 			return rejected
 		}
 		masks = author.Masks(o)
+		x.FixedMasks = x.FixedMasks || len(masks) > 0
 		shared := g.az.Privileges().Masks(o)
 		maps.DeleteFunc(masks, func(id uint32, mask *access.Policy) bool { return shared[id] == mask })
 	}

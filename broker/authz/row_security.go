@@ -112,8 +112,12 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	}
 	o, ok := c.Protected(r.OID)
 	if !ok {
-		if owners := g.az.untrustedOwners(use.Within); r.Virtual != nil && len(owners) > 0 {
-			return &plan.Restriction{Replacement: catalog.LimitRelation(r, owners)}, nil
+		// A system table applies the privileges of the statement's author, but of no other author. Hiding more
+		// rows instead of failing would silently change the meaning of a view or policy.
+		if r.Virtual != nil && !catalog.ShowsOnlyDefinitions(r.Virtual) && len(g.az.untrustedOwners(use.Within)) > 0 {
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s", r.Qualifier()).
+				WithDetail("An object that another user owns cannot read this system table.").
+				WithHint("Transfer the object to an administrator.")
 		}
 		return nil, g.unprotected(r)
 	}

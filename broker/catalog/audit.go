@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/audit"
 )
 
@@ -26,7 +25,7 @@ func (c *Catalog) auditRows(d *relationDef) func(*fn.Context, []int, plan.Expr) 
 		return nil
 	}
 	return func(ctx *fn.Context, need []int, filter plan.Expr) (func() (*column.Batch, error), error) {
-		if !runsOwnSQL(ctx) && !can(ctx, access.Audit) {
+		if ctx.Session == nil {
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the audit log")
 		}
 		if err := ctx.Session.AuthorizeAuditRead(); err != nil {

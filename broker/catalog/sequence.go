@@ -155,7 +155,7 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch
 			return nil, err
 		}
 		var shown any
-		if o, _ := e.protected(); called && (runsOwnSQL(ctx) || sessionPrivileges(ctx).ReadsAny(o)) {
+		if called {
 			shown = last
 		}
 		r.Add(e.namespace, e.name, s.ownerName(e), columnOf(Column{Type: seq.Type}).Type.OID(), seq.Start,

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func systemUsage(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
@@ -32,7 +31,7 @@ func systemUsage(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, er
 }
 
 func seesUsageOf(ctx *fn.Context, user string) bool {
-	return can(ctx, access.Monitor) || runsOwnSQL(ctx) && ctx.Session.CanViewUsageOf(user)
+	return ctx.Session != nil && ctx.Session.CanViewUsageOf(user)
 }
 
 func systemQuotas(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {

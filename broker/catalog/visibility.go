@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -33,6 +34,10 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relationDef, rows *column
 	// that the session can use must be visible.
 	visible := map[string]bool{"": true, "PUBLIC": true, databaseOwner: true, ctx.User: true}
 	visible[s.roleSet().admin] = true
+	// A policy can look up the session's own roles, so its result must not depend on who wrote the statement.
+	for _, role := range privileges.MemberRoles() {
+		visible[role] = true
+	}
 	for _, e := range s.entries {
 		if o, ok := e.protected(); ok && privileges.HasAny(o) {
 			visible[privileges.Model().Owner(o.ID)] = true
@@ -155,4 +160,21 @@ func (c *Catalog) readsAny(privileges *access.EffectivePrivileges, names []strin
 		o, ok := c.snapshot().exact[name].protected()
 		return ok && privileges.ReadsAny(o)
 	})
+}
+
+// runsOwnSQL reports whether there is a session, and no other user wrote its statement. Only then may a system
+// table show the session's other statements.
+func runsOwnSQL(ctx *fn.Context) bool {
+	privileges := sessionPrivileges(ctx)
+	return ctx.Session != nil && (privileges == nil || privileges.Author() == nil)
+}
+
+// liveDefinitions lists the liveRelations of pg_catalog that show definitions and settings, rather than activity.
+var liveDefinitions = []string{"pg_roles", "pg_user", "pg_settings", "pg_timezone_names", "pg_timezone_abbrevs"}
+
+// ShowsOnlyDefinitions reports whether a virtual relation shows only what PostgreSQL shows to every user: the
+// definitions and sizes of objects, the roles, and the session's settings.
+func ShowsOnlyDefinitions(v *plan.Virtual) bool {
+	return v.Schema == "information_schema" ||
+		v.Schema == "pg_catalog" && (liveRelations["pg_catalog."+v.Name] == nil || slices.Contains(liveDefinitions, v.Name))
 }

@@ -66,6 +66,9 @@ type Restriction struct {
 	Rows [][]*RowRule
 	// Masks maps column IDs to the expressions that replace the columns.
 	Masks map[uint32]*RowRule
+	// FixedMasks forbids the columns whose mask reads more than its row. Such a mask can show the session a value
+	// that it hides from the author of the SQL.
+	FixedMasks bool
 }
 
 // RowRule is a policy or mask expression over one row of a table.

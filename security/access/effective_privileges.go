@@ -152,6 +152,9 @@ func (e *EffectivePrivileges) Superuser() bool { return e.super }
 // Roles returns the login's own and inherited roles.
 func (e *EffectivePrivileges) Roles() []string { return e.roles }
 
+// MemberRoles returns the roles of which the login is a member in any way, including its own.
+func (e *EffectivePrivileges) MemberRoles() []string { return Reach(e.m.Role, e.given, AnyMembership) }
+
 // UsableRoles returns the roles whose privileges the login can use, by inheritance or with SET ROLE.
 func (e *EffectivePrivileges) UsableRoles() []string {
 	return Reach(e.m.Role, e.given, func(u *pb.User, m *pb.Membership) bool { return inherits(u, m) || maySet(u, m) })
@@ -164,8 +167,11 @@ func (e *EffectivePrivileges) OwnFilters() bool { return e.ownFilters }
 // Filters returns the token's row predicates by table name.
 func (e *EffectivePrivileges) Filters() map[string]string { return e.filters }
 
-// IsTenant reports whether the login is a token that an application signed, or one with row filters.
-func (e *EffectivePrivileges) IsTenant() bool { return e.fixedRole || len(e.filters) > 0 }
+// IsTenant reports whether other logins with the same user name may see other rows. That is so for a token that
+// an application signed, that has row filters, or that has attributes but no stored role.
+func (e *EffectivePrivileges) IsTenant() bool {
+	return e.fixedRole || len(e.filters) > 0 || e.name == "" && len(e.attributes) > 0
+}
 
 // Can reports whether the login may perform a cluster-wide action. It is always false for a token
 // with row filters.
@@ -182,11 +188,7 @@ func (e *EffectivePrivileges) Trusts(author *EffectivePrivileges) bool {
 // LimitedTo returns the rights for running statements that another user, author, wrote. Can,
 // ReadsAll, CanViewStats and CanViewRole then return true only if they do for both e and author.
 // Privileges on objects are not combined here: the caller must check them against Author as well.
-// If e is already limited, the limits of both authors apply.
 func (e *EffectivePrivileges) LimitedTo(author *EffectivePrivileges) *EffectivePrivileges {
-	if e.author != nil {
-		author = e.author.LimitedTo(author)
-	}
 	own := *e
 	own.author, own.key = author, e.key+" by "+author.key
 	return &own
@@ -197,7 +199,7 @@ func (e *EffectivePrivileges) Author() *EffectivePrivileges { return e.author }
 
 // WithAuthor reports whether allowed is true for the login and, if the rights are limited, for the author too.
 func (e *EffectivePrivileges) WithAuthor(allowed func(*EffectivePrivileges) bool) bool {
-	return allowed(e) && (e.author == nil || e.author.WithAuthor(allowed))
+	return allowed(e) && (e.author == nil || allowed(e.author))
 }
 
 // ReadsAny reports whether the login and the author, if any, have SELECT on some column of a table.
@@ -217,7 +219,7 @@ func (e *EffectivePrivileges) CanViewRole(name string) bool {
 	if e.author != nil && !e.author.CanViewRole(name) {
 		return false
 	}
-	if Predefined(name) || e.Can(Monitor) || slices.Contains(Reach(e.m.Role, e.given, AnyMembership), name) {
+	if Predefined(name) || e.Can(Monitor) || slices.Contains(e.MemberRoles(), name) {
 		return true
 	}
 	return slices.ContainsFunc(e.m.roles[name].GetMemberOf(), func(m *pb.Membership) bool { return e.Administers(m.Role) })
@@ -228,7 +230,7 @@ func (e *EffectivePrivileges) Has(role string) bool { return e.super || e.has[ro
 
 // Member reports whether the login is a member of a role in any way.
 func (e *EffectivePrivileges) Member(role string) bool {
-	return e.super || slices.Contains(Reach(e.m.Role, e.given, AnyMembership), role)
+	return e.super || slices.Contains(e.MemberRoles(), role)
 }
 
 // CanSetRole reports whether SET ROLE is allowed.

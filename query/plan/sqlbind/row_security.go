@@ -149,6 +149,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 	b.inPolicies = append(slices.Clip(ri.enclosingPolicies), inner.Table.OID)
 	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: inner}}}}
 	sub, places := &logical.Query{Body: body}, map[int]int{}
+	scans := len(b.scannedTables)
 	for i, n := 0, len(inner.Cols); i < n; i++ {
 		if uses.Count(inner, i) == 0 {
 			continue
@@ -160,6 +161,9 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 		c := inner.Cols[i]
 		places[i] = len(sub.Cols)
 		body.Targets, sub.Cols = append(body.Targets, logical.Target{Name: c.Name, Expr: e}), append(sub.Cols, logical.OutputColumn{Name: c.Name, Typ: c.Typ})
+	}
+	if ri.FixedMasks && (len(b.scannedTables) > scans || varies(sub)) {
+		return ri.Denied
 	}
 	if len(ri.Rows) > 0 {
 		cond, err := b.policyOf(ri)

@@ -31,7 +31,8 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	// A view can select rows for this session, for example by current_user. Like the rows that a policy selects,
 	// they must not reach SQL that another user wrote.
 	if varying && !b.opt.Guard.AuthorsMayRead(v, tables, b.definitions) {
-		return viewDenied(v, "its query is random or depends on the session, and SQL written by another user reads it")
+		return viewDenied(v, "its query is random or depends on the session, and SQL written by another user reads it").
+			WithHint("Grant SELECT on the view's tables to the owner of that SQL.")
 	}
 	if !v.Barrier && !v.Materialized {
 		return nil

@@ -61,8 +61,8 @@ func HasSideEffect(f *fn.Func) bool {
 	return f.Name == "set_config" || f.Name == "currval" || f.Name == "lastval" || slices.Contains(sideEffectFunctions, fn.PinotName(f.Name))
 }
 
-// ReadsWithPrivileges reports whether a function returns facts about a table's rows, if the session's privileges
-// allow that at run time.
+// ReadsWithPrivileges reports whether a function returns stored text if the session's privileges allow that at
+// run time.
 func ReadsWithPrivileges(f *fn.Func) bool {
-	return slices.Contains([]string{"pg_relation_size", "pg_table_size", "pg_total_relation_size", "_commit_author", "_commit_message"}, f.Name)
+	return f.Name == "_commit_author" || f.Name == "_commit_message"
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -95,5 +96,29 @@ func TestWipeFailsInSharedDeepStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		wipe(pb.JobStatus_JOB_FAILED, "original")
+	})
+}
+
+// Purges do not rewrite the files that a server set aside in a quorum recovery.
+func TestWipeFailsWhileDiscardedFilesExist(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		server := serverInstance("Server_a_1", 1)
+		server.Build = "test"
+		register(t, n, server)
+		beat := &pb.HeartbeatRequest{InstanceId: "Server_a_1", Wiped: math.MaxUint64, Health: map[string]string{clusterstate.DiscardedHealth: "delete the files"}}
+		if _, err := n.Heartbeat(t.Context(), beat); err != nil {
+			t.Fatal(err)
+		}
+		begun, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		testutil.Eventually(t, func() error {
+			if job := n.State().Job(begun.Id); job.GetStatus() != pb.JobStatus_JOB_FAILED || !strings.Contains(job.GetError(), "delete the files") {
+				return fmt.Errorf("the job is %v, want a failure that names the files", job)
+			}
+			return nil
+		})
 	})
 }

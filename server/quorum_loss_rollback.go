@@ -24,9 +24,6 @@ import (
 // reconcile steps apply. The server records the new cluster ID last, and so repeats the rollback
 // after a crash.
 
-// recoveryHealth is the health component that reports discarded files.
-const recoveryHealth = "recovery"
-
 func (s *Server) discardedDir() string { return filepath.Join(s.env.DataDir, "discarded") }
 
 // rollBack discards the local data that the recovered cluster with the state st does not know.
@@ -151,7 +148,7 @@ func (s *Server) discard(path, name string) error {
 }
 
 // reportDiscarded lists the discarded files in the server's health until an operator deletes them.
-// The files represent lost commits, and purges do not erase their rows.
+// The files represent lost commits, and purges do not erase their rows, so a wipe job fails while they exist.
 func (s *Server) reportDiscarded() {
 	if s.nothingDiscarded {
 		return
@@ -159,10 +156,10 @@ func (s *Server) reportDiscarded() {
 	names, err := s.env.FS.List(s.discardedDir())
 	switch {
 	case len(names) > 0:
-		s.env.Health.Set(recoveryHealth, fmt.Sprintf("data from after the recovery point was discarded; review and delete %s (%d entries: %s)",
+		s.env.Health.Set(clusterstate.DiscardedHealth, fmt.Sprintf("data from after the recovery point was discarded; review and delete %s (%d entries: %s)",
 			s.discardedDir(), len(names), strings.Join(names[:min(len(names), 10)], ", ")))
 	case err == nil || errors.Is(err, fs.ErrNotExist):
 		s.nothingDiscarded = true
-		s.env.Health.Remove(recoveryHealth)
+		s.env.Health.Remove(clusterstate.DiscardedHealth)
 	}
 }

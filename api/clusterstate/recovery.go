@@ -9,3 +9,6 @@ const SettingRecoveredFrom = "alluvium.recovered.from"
 // the loss of the controller quorum. The recovery closes all segments that were receiving SQL
 // writes. clusterID identifies the cluster that lost its quorum.
 func RecoveryEndReason(clusterID string) string { return "recovery of cluster " + clusterID }
+
+// DiscardedHealth is the health component with which a server reports the files that it set aside in a recovery.
+const DiscardedHealth = "recovery"

@@ -47,6 +47,13 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 		}
 	}
 	observed, next := c.Liveness.Observe(ctx), &pb.AdvanceJob{Total: uint64(len(all))}
+	for _, id := range all {
+		// Only an operator may delete these files, because they can be the last copy of committed rows.
+		if problem, ok := observed[id].Heartbeat.GetHealth()[clusterstate.DiscardedHealth]; ok {
+			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s may still hold purged rows: %s", id, problem)
+			return next, nil
+		}
+	}
 	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].Heartbeat.GetWiped() >= job.Number })
 	for _, id := range waiting {
 		if c.Liveness.Leases.SinceHeartbeat(id) > WipeTimeout {

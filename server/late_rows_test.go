@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -14,12 +15,15 @@ import (
 func TestLateRowsStayHiddenAfterRestart(t *testing.T) {
 	for name, how := range map[string]string{"upsert": keyedFull, "dedup": `"dedupConfig":{"dedupEnabled":true}`} {
 		t.Run(name, func(t *testing.T) {
-			testutil.VirtualTime(t, func(t *testing.T) { testLateRowsStayHiddenAfterRestart(t, how) })
+			testutil.VirtualTime(t, func(t *testing.T) { testLateRowsStayHiddenAfterRestart(t, how, false) })
+		})
+		t.Run(name+" deleted while the server is down", func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) { testLateRowsStayHiddenAfterRestart(t, how, true) })
 		})
 	}
 }
 
-func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
+func testLateRowsStayHiddenAfterRestart(t *testing.T, how string, down bool) {
 	c := startKeyed(t, 1, 2, how)[0]
 	record := func(user string, n, at int) string { return fmt.Sprintf(`{"user":%q,"n":%d,"at":%d}`, user, n, at) }
 	c.stream.Add(0, record("a", 1, 10), record("b", 1, 10))
@@ -31,9 +35,18 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
 	c.awaitTotal(3, 12)
 
 	oldest := c.srv.View().State().TableByName("events").Sorted()[0]
-	drop := &pb.DeleteSegments{TableId: oldest.TableId, Segments: []string{oldest.Name}}
+	drop := &pb.DeleteSegments{TableId: oldest.TableId, Segments: []string{oldest.Name}, Retain: down}
+	if down {
+		c.call("POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"0s"}`))
+		c.srv.Close()
+	}
 	if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: drop}}); err != nil {
 		t.Fatal(err)
+	}
+	if down {
+		time.Sleep(2 * time.Minute) // long enough for the controller to drop retired segments
+		c.loseDisk()
+		eventually(t, "the deleted segment is dropped", func() bool { return c.ctl.State().Segment(oldest.Name) == nil })
 	}
 	testutil.Eventually(t, func() error {
 		recorded := uint64(0)

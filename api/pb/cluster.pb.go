@@ -14,11 +14,12 @@
 package pb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -9216,12 +9217,14 @@ func (x *HeartbeatRequest) GetKeySamples() []*KeySample {
 // KeySample holds some primary keys of a stream partition of an upsert or dedup table. See
 // upsert.Index.SampleKeys.
 type KeySample struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	Partition     uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	Hashes        []uint64               `protobuf:"fixed64,3,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	TableId   uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Hashes    []uint64               `protobuf:"fixed64,3,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
+	// The out-of-order rows that lost to a row before this sequence number are marked as deleted in the cluster state.
+	LateRowsRecorded uint64 `protobuf:"varint,4,opt,name=late_rows_recorded,json=lateRowsRecorded,proto3" json:"late_rows_recorded,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *KeySample) Reset() {
@@ -9273,6 +9276,13 @@ func (x *KeySample) GetHashes() []uint64 {
 		return x.Hashes
 	}
 	return nil
+}
+
+func (x *KeySample) GetLateRowsRecorded() uint64 {
+	if x != nil {
+		return x.LateRowsRecorded
+	}
+	return 0
 }
 
 // Usage reports the CPU and disk utilization of a process.
@@ -20311,11 +20321,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"keySamples\x1a9\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\\\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x01\n" +
 	"\tKeySample\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x16\n" +
-	"\x06hashes\x18\x03 \x03(\x06R\x06hashes\"\x90\x01\n" +
+	"\x06hashes\x18\x03 \x03(\x06R\x06hashes\x12,\n" +
+	"\x12late_rows_recorded\x18\x04 \x01(\x04R\x10lateRowsRecorded\"\x90\x01\n" +
 	"\x05Usage\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x01R\x03cpu\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\x01R\x05queue\x12\x1b\n" +

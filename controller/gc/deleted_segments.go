@@ -70,7 +70,7 @@ func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Durat
 const purgedRetention = time.Minute
 
 // DropRetired drops the segments that were replaced, truncated or deleted longer ago
-// than the table's snapshot retention period, unless the rebuild of a later segment may need them.
+// than the table's snapshot retention period, unless the rebuild of a later segment or of a key index may need them.
 func (c *Collector) DropRetired(ctx context.Context) error {
 	st := c.Cluster.State()
 	// oldest maps a table ID to a cutoff in Unix microseconds. Segments that were retired up to
@@ -78,6 +78,7 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 	oldest := map[uint32]int64{}
 	needed := map[uint32]map[uint32]uint64{} // rebuildNeeds by table ID
 	byTable := map[uint32][]string{}
+	late := newLateRowCheck(st, c.Liveness.Observe(ctx))
 	for seg := range st.RetiredSegments() {
 		if _, known := oldest[seg.TableId]; !known {
 			keep := c.snapshotRetention(st, st.Table(seg.TableId))
@@ -88,7 +89,7 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 			}
 			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
 		}
-		if seg.RetiredMicros <= oldest[seg.TableId] && seg.Sequence >= needed[seg.TableId][seg.Partition] {
+		if seg.RetiredMicros <= oldest[seg.TableId] && seg.Sequence >= needed[seg.TableId][seg.Partition] && !late.needs(seg) {
 			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
 		}
 	}

@@ -22,7 +22,10 @@ func (s *Set) SampleKeys(now time.Time) (out []*pb.KeySample) {
 	round := uint64(now.UnixNano() / int64(sampleRound))
 	for _, part := range s.All() {
 		if part.def.Source() == schema.SourceStream {
-			out = append(out, &pb.KeySample{TableId: part.id.Table, Partition: part.id.Partition, Hashes: part.Index().SampleKeys(round, sampledKeys)})
+			out = append(out, &pb.KeySample{
+				TableId: part.id.Table, Partition: part.id.Partition,
+				Hashes: part.Index().SampleKeys(round, sampledKeys), LateRowsRecorded: part.lateRowsRecorded.Load(),
+			})
 		}
 	}
 	return out

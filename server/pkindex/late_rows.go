@@ -23,8 +23,8 @@ import (
 // late rows as deleted in the cluster state. Every later index skips them, on any replica, and
 // merges drop them.
 //
-// A deleted segment stays readable for the table's snapshot retention, so a server that restarts
-// before it has recorded the rows still finds them.
+// The controllers keep a deleted segment readable until a server reports that it has recorded the
+// rows, so a server that restarts before then still finds them.
 
 const (
 	// lateRowsPerCommit limits the rows that one commit marks as deleted, which bounds the size of
@@ -51,20 +51,32 @@ func (part *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time)
 
 // reconcileLateRows starts a task that marks late rows as deleted in the cluster state. A late row
 // lost to an earlier row with the same primary key. Once the segment with that earlier row is
-// deleted, a rebuilt index would make the unmarked late row visible.
-func (part *Partition) reconcileLateRows(t *clusterview.Table) {
+// deleted, a rebuilt index would make the unmarked late row visible. closedEnd is the sequence
+// number after the partition's closed segments.
+func (part *Partition) reconcileLateRows(t *clusterview.Table, closedEnd uint64) {
 	first := firstVisibleRow(t, part.id.Partition)
-	if first == 0 || time.Now().UnixMicro() < part.lateRowsDue.Load() || len(part.Index().Late(first, 1)) == 0 {
+	if first == 0 || time.Now().UnixMicro() < part.lateRowsDue.Load() {
+		return
+	}
+	x := part.Index()
+	complete := x.Next() >= closedEnd && !part.env.Starting.Load() // otherwise more late rows can turn up
+	report := func() {
+		if complete {
+			part.lateRowsRecorded.Store(first)
+		}
+	}
+	if len(x.Late(first, 1)) == 0 {
+		report()
 		return
 	}
 	part.env.StartTask(fmt.Sprintf("late rows of %s, partition %d", part.def.Name, part.id.Partition), func(ctx context.Context) error {
-		x := part.Index()
 		rows := x.Late(first, lateRowsPerCommit)
 		if err := part.recordLateRows(ctx, rows); err != nil {
 			return fmt.Errorf("could not record which rows arrived out of order: %w", err)
 		}
 		if x.UntrackLate(rows); len(rows) < lateRowsPerCommit {
 			part.lateRowsDue.Store(time.Now().Add(lateRowsInterval).UnixMicro())
+			report()
 		}
 		return nil
 	})

@@ -37,6 +37,8 @@ type Partition struct {
 	purged atomic.Uint64
 	// lateRowsDue is the earliest time, in Unix µs, at which reconcileLateRows may commit again.
 	lateRowsDue atomic.Int64
+	// lateRowsRecorded becomes pb.KeySample.LateRowsRecorded.
+	lateRowsRecorded atomic.Uint64
 	// segmentsChanged makes the next Set.CountSuperseded visit the partition although its index has not
 	// advanced. counted is the index as of the last visit, and is owned by the goroutine that counts.
 	segmentsChanged atomic.Bool

@@ -186,7 +186,7 @@ func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID,
 		}
 	}
 	s.scheduleWork(st, part, span, purgedIndex(t, id.Partition))
-	part.reconcileLateRows(t)
+	part.reconcileLateRows(t, span.exist)
 	return part
 }
 

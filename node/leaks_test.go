@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -507,4 +508,42 @@ func TestPinotViewLimitsNestedAuthor(t *testing.T) {
 	run(t, ann, "CREATE OR REPLACE VIEW bait AS SELECT setval('stolen', amount) AS amount FROM pay")
 	f.want(f.admin, "REFRESH MATERIALIZED VIEW copied", "ERROR 42501")
 	f.want(ann, "SELECT last_value FROM stolen", "1")
+}
+
+// Time clauses and the errors of temporal tables reveal no value that a mask, a grant or a view hides.
+func TestTemporalTablesKeepValuesHidden(t *testing.T) {
+	f := newRollupFixture(t)
+	const columns = "(email text, shop text, vf date, vt date, KEY (email), PERIOD FOR valid_time (vf, vt)) WITH SYSTEM VERSIONING"
+	run(t, f.admin, "CREATE TABLE masked "+columns, "CREATE TABLE narrow "+columns, "CREATE TABLE blocked "+columns,
+		"PUT INTO masked VALUES ('SECRET', 'bob', '2020-01-01', '2030-01-01')", "CREATE MASK m ON masked (email) AS NULL",
+		"CREATE VIEW open WITH (security_barrier) AS SELECT email FROM narrow EXCEPT SELECT email FROM blocked",
+		"GRANT SELECT, UPDATE ON masked, open TO ann", "GRANT SELECT (shop) ON narrow TO ann", "GRANT CREATE ON SCHEMA public TO ann",
+		"CREATE TABLE plain (id int PRIMARY KEY, vf date NOT NULL, vt date NOT NULL)", "CREATE MASK m ON plain (vf) AS NULL")
+	if _, err := f.admin.Exec(t.Context(), "ALTER TABLE plain ADD PERIOD FOR p (vf, vt)"); err == nil || !strings.Contains(err.Error(), "masked") {
+		t.Errorf("a period over a masked column: got %v, want an error that names the mask", err)
+	}
+	ann := login(t, f.node, "ann")
+	f.want(ann, "SELECT count(*) FROM DIFF(masked, VERSION 0, VERSION 1)", "ERROR 42501")
+	for _, from := range []string{"narrow", "open"} {
+		f.want(ann, "SELECT count(*) FROM "+from, "0")
+		f.want(ann, "SELECT count(*) FROM "+from+" FOR VALID_TIME AS OF '2021-01-01'", "ERROR 42501")
+		run(t, ann, "SET valid_time = '2021-01-01'")
+		f.want(ann, "SELECT count(*) FROM "+from, "ERROR 42501")
+		run(t, ann, "RESET valid_time")
+	}
+
+	run(t, ann, "UPDATE masked FOR PORTION OF valid_time FROM '2020-01-01' TO '2021-01-01' SET shop = 'x'")
+	_, err := ann.Exec(t.Context(), "UPDATE masked SET vt = '2025-01-01' WHERE shop = 'x'")
+	if err == nil || !strings.Contains(err.Error(), "TM001") || strings.Contains(err.Error(), "SECRET") {
+		t.Errorf("got %v, want TM001 without the key", err)
+	}
+
+	run(t, ann, "CREATE TABLE own "+columns, "CREATE VIEW changes AS SELECT count(author) FROM HISTORY(own)")
+	f.want(f.admin, "TABLE changes", "0")
+	run(t, f.admin, "CREATE TAG 'jan'", "DROP VIEW changes")
+	const past = "SELECT * FROM changes FOR TAG 'jan'"
+	f.want(f.admin, past, "0")
+	if _, got := callAs(t, f.node, "broker-addr", "admin", "GET /query/sql?sql="+url.QueryEscape(past), ""); !strings.Contains(got, "has been dropped") {
+		t.Errorf("a read-only request ran a dropped view: %s", got)
+	}
 }

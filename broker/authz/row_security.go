@@ -107,6 +107,11 @@ func (g *guard) Barrier(v *plan.View) (bool, error) {
 // what that user may read.
 func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
 	c, authors := g.az.catalog(), g.az.authorsOf(use.Within)
+	// A query at a tag can run a dropped object, whose author is unknown. Its result must not be published.
+	if (g.az.ReadsOnly || g.view != 0) && slices.ContainsFunc(use.Within, g.isDropped) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for a view or function that has been dropped").
+			WithDetail("A dashboard, a GET request or a refresh cannot run the past definition of a dropped object.")
+	}
 	if len(authors) == 0 && g.view == 0 && g.az.Privileges().Key() == "" {
 		return nil, nil
 	}
@@ -169,6 +174,12 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 		return nil, nil
 	}
 	return x, nil
+}
+
+// isDropped reports whether oid belongs to a permanent view or function that is not in the current catalog.
+func (g *guard) isDropped(oid uint32) bool {
+	_, ok := g.az.catalog().Protected(oid)
+	return !ok && oid != 0 && oid < catalog.FirstTempOID
 }
 
 // unprotected handles a relation for which the catalog has no ACL. System and temporary relations

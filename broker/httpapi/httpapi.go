@@ -235,8 +235,10 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	}
 	sc := &script{options: defaultOptions(r), sql: req.SQL, parameters: req.Parameters, pinot: true}
 	if f != nil && !wantsCursor(r) {
+		sc.confined = f.hideSQL
 		if err := h.streamPinot(w, r, req, sc, f); err != nil {
 			h.logInternal(r, req.SQL, err)
+			err = sc.redact(err)
 			doc, quoted := newErrorDocument(err), f.quotes(req.SQL)
 			doc.Error, doc.Position = errorText(withCaret(err, quoted)), errorPosition(err, quoted)
 			writeFailure(w, err, doc)

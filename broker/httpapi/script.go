@@ -35,6 +35,7 @@ type script struct {
 	names      []string
 	// confined is true if the caller's token fixes a parameter. That parameter may be the only tenant
 	// filter, so errors must not quote row values.
+	// It is also true for the viewer of a dashboard link, who may see only the results of the panels.
 	confined bool
 	// slot, if not nil, receives a response of linesType.
 	slot *session.ResponseSlot
@@ -141,11 +142,14 @@ func (sc *script) redact(err error) error {
 		return err
 	}
 	code := sqlStateOf(err)
+	if code == sqlerr.InsufficientPrivilege { // it names an object, not a value
+		return err
+	}
 	switch code[:2] {
 	case "08", "28", "53", "57", "58", "XX": // these describe the cluster or the login, not a value
 		return err
 	}
-	return sqlerr.New(code, "the query failed").WithHint("To see the cause, call the endpoint with a token that fixes no parameter.")
+	return sqlerr.New(code, "the query failed").WithHint("To see the cause, run the query without a dashboard link or a token that fixes a parameter.")
 }
 
 // close closes the session, if it has been opened, which rolls back what has not been committed.

@@ -186,8 +186,14 @@ func (ex *Execution) warnStale(warnings []string) {
 
 // RedactRow removes the row values from a constraint violation, in place.
 func RedactRow(err error) {
-	if e := (*sqlerr.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Code, "23") {
+	switch e := (*sqlerr.Error)(nil); {
+	case !errors.As(err, &e):
+	case strings.HasPrefix(e.Code, "23"):
 		e.Detail = ""
+	case e.Code == sqlerr.PeriodTaken:
+		e.Message, e.Detail = "the key already has a value for that valid time", ""
+	case e.Code == sqlerr.InvalidPeriod:
+		e.Message = "invalid period: the end is not after the start"
 	}
 }
 

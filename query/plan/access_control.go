@@ -3,6 +3,7 @@ package plan
 import (
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -93,3 +94,13 @@ type RowRule struct {
 // client never sees. Such a reference needs no privilege and is not masked. UPDATE uses it to copy
 // the columns that it does not set.
 const OwnLocation = -2
+
+// PeriodColumnIDs returns the IDs of the columns whose values FOR VALID_TIME reveals.
+func PeriodColumnIDs(t *schema.Table) (ids []uint32) {
+	for _, f := range t.Schema.Fields {
+		if x := t.Temporal(); x != nil && (f.Name == x.ValidFrom || f.Name == x.ValidTo) {
+			ids = append(ids, f.ID)
+		}
+	}
+	return ids
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -60,6 +61,12 @@ func addVersioningOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c
 	def, err := t.AddVersioning(*c.Versioning)
 	if err != nil {
 		return err
+	}
+	for _, p := range env.Catalog().Access().Policies(rel.ID) {
+		if p.Mask != nil && slices.Contains(plan.PeriodColumnIDs(def), p.Mask.Column) {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use a masked column in a period because FOR VALID_TIME would reveal its values").
+				WithHint("Drop the mask %q first.", p.Name)
+		}
 	}
 	cmd, err := object.ChangeCommand(rel.Table, t)
 	if err != nil {

@@ -82,7 +82,7 @@ const (
 	maxQueuedLinkQueries     = 128
 	linkQueueTimeout         = 30 * time.Second
 	// linkAcceptHeader is the Accept header for queries from share links. It makes the broker limit the
-	// number of rows and omit the SQL text from errors.
+	// number of rows and omit the SQL text and row values from errors.
 	linkAcceptHeader = "application/vnd.alluvium.rows; rows=20000; statement=hidden"
 )
 

@@ -80,7 +80,8 @@ func (b *binder) enter(oid uint32) (leave func()) {
 // allowCall checks whether a call of a built-in function that has side effects, or reads with the session's
 // privileges, is permitted. Without a Guard, it only records the call in b.unchecked.
 func (b *binder) allowCall(call *plan.Call) error {
-	if !sqltree.HasSideEffect(call.Fn) && !sqltree.ReadsWithPrivileges(call.Fn) {
+	// The query that is built for HISTORY describes only the commits of the rows that it may read.
+	if !sqltree.HasSideEffect(call.Fn) && (!sqltree.ReadsWithPrivileges(call.Fn) || b.stmt != nil && b.stmt.Built) {
 		return nil
 	}
 	if b.opt.Guard == nil {
@@ -116,6 +117,12 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 			return ri.Denied
 		}
 		b.noHistory = b.noHistory || ri.NoHistory
+		if ri.hidesPeriod() {
+			if ri.item.Rel.Temporal.Clauses.Valid != nil {
+				return ri.Denied
+			}
+			b.policyReads = true // forbids the setting valid_time
+		}
 		if len(ri.Rows)+len(ri.Masks) == 0 {
 			continue
 		}
@@ -141,6 +148,13 @@ func (ri restrictedItem) checkColumns(uses logical.UseCounts) error {
 		}
 	}
 	return nil
+}
+
+// hidesPeriod reports whether the user lacks the privilege to read the valid time of a temporal table.
+func (ri restrictedItem) hidesPeriod() bool {
+	rel := ri.item.Rel
+	return ri.Column != nil && rel.Temporal != nil && !rel.Target &&
+		slices.ContainsFunc(plan.PeriodColumnIDs(rel.Table.Table), func(id uint32) bool { return !ri.Column(id) })
 }
 
 // wrapInPolicies replaces a relation with a subquery that applies its policies and masks.

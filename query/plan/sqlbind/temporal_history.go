@@ -73,11 +73,31 @@ func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error)
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
+	restricted := len(b.restricted)
 	q, err := b.bindGenerated(strings.ToUpper(parts[0]), stmt, sc, nil)
 	if err != nil {
 		return nil, err
 	}
+	if parts[0] == "diff" && masksKey(b.restricted[restricted:], found) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for DIFF of table %s", name).
+			WithDetail("DIFF matches rows by their key, and a key column is masked.").At(loc)
+	}
 	return logical.NewQueryRelation(parts[0], q), nil
+}
+
+// masksKey reports whether one of the scans applies a mask to a key column of a temporal table.
+func masksKey(scans []restrictedItem, table *plan.Relation) bool {
+	for _, ri := range scans {
+		if scanned := ri.item.Rel.Table; scanned == nil || scanned.OID != table.OID {
+			continue
+		}
+		for _, f := range table.Table.Schema.Fields {
+			if ri.Masks[f.ID] != nil && table.Table.Temporal().InKey(f.Name) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // resolvedCatalog wraps a catalog so that one relation also resolves under its current name. This

@@ -60,10 +60,14 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	switch {
 	case len(restrictions) > 0 && rls.WeakensView(q, restrictions):
 		return viewDenied(v, "a policy or mask could change which data the view hides")
-	case !v.Materialized:
+	case !v.Materialized && len(tables) < 2:
 		return nil
-	case b.asOf != "" || b.times != nil: // the rows may have been deleted before the view was created
+	case b.asOf != "" || b.times != nil:
+		// The rows may have been deleted before the view was created, and a table that grants access may have changed.
 		return viewDenied(v, "its query would read the history of its tables")
+	case !v.Materialized:
+		b.policyReads = true
+		return nil
 	case varying:
 		return viewDenied(v, "its query is random or depends on the session")
 	}

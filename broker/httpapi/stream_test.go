@@ -174,8 +174,8 @@ func TestRowLines(t *testing.T) {
 		t.Errorf("an error after the first rows was reported as %s", last)
 	}
 	if text := accept(t, h, linesType+"; statement=hidden",
-		map[string]any{"sql": "SELECT 'secret', nosuch FROM events"}).Body.String(); !strings.Contains(text, "nosuch") ||
-		strings.Contains(text, "secret") || strings.Contains(text, "position") {
+		map[string]any{"sql": "SELECT 'secret', nosuch FROM events"}).Body.String(); !strings.Contains(text, "42703") ||
+		strings.Contains(text, "nosuch") || strings.Contains(text, "secret") || strings.Contains(text, "position") {
 		t.Errorf("an error quotes a hidden statement: %s", text)
 	}
 	// Error positions count characters, not bytes.

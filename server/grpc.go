@@ -242,7 +242,7 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 			in.End(err)
 			break
 		}
-		if err = in.Put(exchange.Rows{Encoded: c.Batch}); err != nil {
+		if err = in.Put(exchange.Rows{Encoded: c.Batch, DictionaryOf: c.DictionaryOf}); err != nil {
 			in.End(nil) // err came from the receiving query stage, so do not report it back
 		}
 	}

@@ -1509,8 +1509,10 @@ type ExchangeChunk struct {
 	From            string                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`   // the server that sends
 	Batch           []byte                 `protobuf:"bytes,5,opt,name=batch,proto3" json:"batch,omitempty"` // encoded by batchcodec
 	Last            bool                   `protobuf:"varint,6,opt,name=last,proto3" json:"last,omitempty"`  // all rows were sent
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// If set, batch continues the dictionary of this column, counted from 1.
+	DictionaryOf  uint32 `protobuf:"varint,7,opt,name=dictionary_of,json=dictionaryOf,proto3" json:"dictionary_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExchangeChunk) Reset() {
@@ -1583,6 +1585,13 @@ func (x *ExchangeChunk) GetLast() bool {
 		return x.Last
 	}
 	return false
+}
+
+func (x *ExchangeChunk) GetDictionaryOf() uint32 {
+	if x != nil {
+		return x.DictionaryOf
+	}
+	return 0
 }
 
 // ExchangeReply signals that all rows have arrived or that no more are needed.
@@ -1743,14 +1752,15 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x06bucket\x18\x03 \x01(\rR\x06bucket\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x05 \x01(\tR\tclusterId\"\xa2\x01\n" +
+	"cluster_id\x18\x05 \x01(\tR\tclusterId\"\xc7\x01\n" +
 	"\rExchangeChunk\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\tR\x05stage\x12\x12\n" +
 	"\x04port\x18\x03 \x01(\rR\x04port\x12\x12\n" +
 	"\x04from\x18\x04 \x01(\tR\x04from\x12\x14\n" +
 	"\x05batch\x18\x05 \x01(\fR\x05batch\x12\x12\n" +
-	"\x04last\x18\x06 \x01(\bR\x04last\"\x0f\n" +
+	"\x04last\x18\x06 \x01(\bR\x04last\x12#\n" +
+	"\rdictionary_of\x18\a \x01(\rR\fdictionaryOf\"\x0f\n" +
 	"\rExchangeReply*H\n" +
 	"\fFeederHealth\x12\x0f\n" +
 	"\vFEEDER_IDLE\x10\x00\x12\x13\n" +

@@ -26,9 +26,7 @@ type Options struct {
 	Charge       *resource.QuotaCharge
 	AllowPartial bool
 	// NoExchange forbids shuffling rows between servers.
-	NoExchange bool
-	// StatesOnly makes servers return partial aggregates, even if they could finalize their groups.
-	StatesOnly  bool
+	NoExchange  bool
 	MemoryLimit int64
 	// Spill provides disk space for resuming a large result after a server's failure. It may be nil.
 	Spill *resource.Spill

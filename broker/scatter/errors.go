@@ -64,7 +64,7 @@ func wrapServerError(ctx context.Context, instance string, err error) error {
 
 // explainOutOfMemory wraps, in a fragment's out-of-memory error, a likely cause that another plan avoids.
 // It returns other errors unchanged.
-func (r *runner) explainOutOfMemory(f *plan.Fragment, err error) error {
+func explainOutOfMemory(f *plan.Fragment, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -75,7 +75,6 @@ func (r *runner) explainOutOfMemory(f *plan.Fragment, err error) error {
 	explained := *told
 	switch {
 	case f.Pushdown != nil && len(f.Leaf.GroupBy) > 0:
-		r.statesOnly.Store(true)
 		explained.Err = errors.Join(told.Err, rel.ErrTooManyGroups)
 	case f.Inputs != nil: // the broker has not seen the size of these build sides
 		explained.Err = errors.Join(told.Err, plan.ErrSideTooLarge)

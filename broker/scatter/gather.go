@@ -64,7 +64,8 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, rs *resumer, 
 	until, retried := time.Now().Add(retryTimeout), false
 	var avoid []string
 	for st := r.pinned(); ; {
-		run := &gatherRun{r: r, st: st, resumer: rs, avoid: avoid, id: r.opt.QueryID + "/" + strconv.FormatUint(r.s.gathers.Add(1), 36)}
+		run := &gatherRun{r: r, st: st, resumer: rs, avoid: avoid, number: r.s.gathers.Add(1)}
+		run.id = r.opt.QueryID + "/" + strconv.FormatUint(run.number, 36)
 		err := prepare(run)
 		if err == nil {
 			err = run.run(ctx)

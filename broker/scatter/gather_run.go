@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -30,6 +32,7 @@ type gatherRun struct {
 	r       *runner
 	st      *clusterview.State
 	id      string
+	number  uint64   // counts the broker's attempts
 	resumer *resumer // receives the result
 	avoid   []string // the servers on which earlier attempts have failed
 	// done, if not nil, receives each operator's statistics over all servers.
@@ -68,23 +71,30 @@ type stage struct {
 	resolved plan.Node // the form of root that servers get
 	// to lists the inputs of stages and scans that receive the output. It is empty if the broker does, and
 	// has an entry for each scan of a shared CTE.
-	to    []*target
-	level int // caches the result of depth
-	at    []plan.Receiver
-	split *plan.Split      // key ranges for range partitioning; nil for hash partitioning
-	stats []stats.Operator // per-operator statistics, merged over all servers
+	to     []*target
+	level  int // caches the result of depth
+	at     []plan.Receiver
+	single int              // index in at of the receiver of plan.Single exchanges
+	split  *plan.Split      // key ranges for range partitioning; nil for hash partitioning
+	stats  []stats.Operator // per-operator statistics, merged over all servers
 }
 
 // run executes the prepared stages and scans.
 func (r *gatherRun) run(ctx *fn.Context) error {
-	if len(r.servers) == 0 {
-		return nil // no segments to read
+	if len(r.servers) == 0 { // no segments to read
+		if !slices.ContainsFunc(r.stages, (*stage).hasGroupingSets) {
+			return nil
+		}
+		if r.servers = []string{r.anyServer()}; r.servers[0] == "" {
+			return sqlerr.New(sqlerr.ConnectionFailure, "no server is available to run the query")
+		}
 	}
 	slices.Sort(r.servers)
 	for r.ordered && len(r.delivered) < len(r.servers) {
 		r.delivered = append(r.delivered, make(chan struct{}))
 	}
 	for i, s := range r.stages {
+		s.single = (int(r.number%uint64(len(r.servers))) + i) % len(r.servers)
 		for k, instance := range r.servers {
 			s.at = append(s.at, plan.Receiver{Instance: instance, Stage: fmt.Sprintf("%s.%d.%d", r.id, i, k)})
 		}
@@ -122,6 +132,27 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 	return r.flushBuffered()
 }
 
+// hasGroupingSets reports whether the stage may have a grouping set without keys, which returns a row even
+// without input.
+func (s *stage) hasGroupingSets() bool {
+	return slices.ContainsFunc(plan.Operators(s.root), func(n plan.Node) bool {
+		a, ok := n.(*plan.Aggregate)
+		return ok && a.GroupingSets != nil
+	})
+}
+
+// anyServer returns the healthiest server on which no earlier attempt has failed.
+func (r *gatherRun) anyServer() (best string) {
+	health := r.r.s.fleet.Health()
+	for _, id := range slices.Sorted(maps.Keys(r.st.Instances)) {
+		inst := r.st.Instances[id]
+		if inst.Role == pb.Role_ROLE_SERVER && !slices.Contains(r.avoid, id) && health.Of(inst) > health.Of(r.st.Instances[best]) {
+			best = id
+		}
+	}
+	return best
+}
+
 // stage adds the stage that computes root, and recursively the stages and scans that feed it. to
 // receives its output, and is empty for the top stage.
 func (r *gatherRun) stage(ctx *fn.Context, resolved plan.Resolved, root plan.Node, to ...*target) error {
@@ -134,7 +165,7 @@ func (r *gatherRun) stage(ctx *fn.Context, resolved plan.Resolved, root plan.Nod
 	for _, p := range plan.Ports(root) {
 		var err error
 		if leaf, ok := p.Input.(*plan.Leaf); ok {
-			err = r.leaf(ctx, resolved, resolved.Leaves[leaf], r.pushdownOf(root, p), &target{stage: s, by: p})
+			err = r.leaf(ctx, resolved, resolved.Leaves[leaf], pushdownOf(resolved, root, p), &target{stage: s, by: p})
 		} else {
 			err = r.stage(ctx, resolved, p.Source(), &target{stage: s, by: p})
 		}
@@ -146,9 +177,9 @@ func (r *gatherRun) stage(ctx *fn.Context, resolved plan.Resolved, root plan.Nod
 }
 
 // pushdownOf returns the pushdown for the leaf below a port of a stage, or nil if it must send partial states.
-func (r *gatherRun) pushdownOf(root plan.Node, p *plan.Redistribute) *plan.GroupPushdown {
+func pushdownOf(resolved plan.Resolved, root plan.Node, p *plan.Redistribute) *plan.GroupPushdown {
 	for _, n := range plan.Operators(root) {
-		if m, ok := n.(*plan.MergeAgg); ok && m.Input == p && p.FinalPort > 0 && !r.r.statesOnly.Load() {
+		if m, ok := n.(*plan.MergeAgg); ok && m.Input == p && p.FinalPort > 0 && !resolved.StatesOnly {
 			return &m.Pushdown
 		}
 	}
@@ -291,6 +322,9 @@ func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 			senders = r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p && !t.finalized })
 		} else if p.Mode == plan.Local {
 			senders = 1
+		}
+		if p.Mode == plan.Single && receiver != s.single {
+			senders = 0
 		}
 		f.Stage.Senders = append(f.Stage.Senders, senders)
 	}

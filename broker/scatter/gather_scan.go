@@ -163,6 +163,14 @@ func (t *target) send() *plan.Send {
 		if by.IsBroadcast() {
 			send.Filters = make([]*plan.RangeFilter, len(s.at))
 		}
+		if by.Mode == plan.Single {
+			send.To = s.at[s.single : s.single+1]
+		}
+		for _, n := range plan.Operators(s.root) {
+			if slices.Contains(n.Inputs(), plan.Node(by)) {
+				send.Compared = plan.ComparedStrings(n)
+			}
+		}
 		return send
 	}
 	t.once.Do(func() {
@@ -226,7 +234,8 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	var shared int
 	f.ReadWatermarks, shared = s.run.marks(r.st, asg)
 	if s.to != nil {
-		f.Sends = []*plan.Send{s.send(part)}
+		send := *s.send(part)
+		send.Servers, f.Sends = len(r.servers), []*plan.Send{&send}
 	}
 	f.OnStart = func(positions []plan.ReadPosition) {
 		if err := s.run.recordStart(positions); err != nil {

@@ -196,9 +196,6 @@ func (l *leafRun) try(
 	var emitErr error // an error from the consumer of the rows, as opposed to the server
 	srv, err := l.r.s.servers.Server(st, asg.Instance)
 	f := l.fragment(ctx, st, asg, pushdown)
-	if rb.why == "" {
-		f.Codes = l.codes.Swap(nil)
-	}
 	var shared int
 	f.ReadWatermarks, shared = l.marks(st, asg)
 	f.OnStart = rb.start

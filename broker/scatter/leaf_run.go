@@ -50,10 +50,6 @@ type leafRun struct {
 	// sharedOnly is set for the second scan of a partition-wise aggregation, which reads only the
 	// groups whose rows are on several servers.
 	sharedOnly *groupPartitioning
-	// codes requests dictionary codes instead of string keys. Codes from different executions are
-	// not comparable, so only the first request of a single-server route uses it. Hedges and
-	// retries return strings, because they can be spread over several servers.
-	codes atomic.Pointer[plan.KeyCodes]
 
 	mu    sync.Mutex // serialises emit, guards the fields below
 	sent  bool
@@ -104,7 +100,6 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 	pushdown := l.pushdown
 	if len(route.Parts) > 1 {
 		pushdown = nil
-		l.codes.Store(nil)
 	}
 	return l.parts(ctx, st, route.Parts, pushdown)
 }

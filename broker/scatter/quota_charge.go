@@ -20,7 +20,7 @@ import (
 // execute runs a fragment on a server and charges its cost to the statement's quotas, even if it
 // fails or its rows are discarded.
 func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {
-	defer func() { err = r.explainOutOfMemory(f, err) }()
+	defer func() { err = explainOutOfMemory(f, err) }()
 	if far, ok := srv.(*remote); ok {
 		srv = &remote{c: far.c, inst: far.inst, memory: ctx.Memory}
 	}

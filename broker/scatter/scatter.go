@@ -159,7 +159,6 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 // NewRunner returns the leaf runner for one query.
 func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
-	r.statesOnly.Store(o.StatesOnly)
 	r.charged = r.chargedBuf[:0]
 	if r.reading == nil {
 		r.reading = &snapshot.Tracker{}
@@ -179,8 +178,6 @@ type runner struct {
 	repeated []uint32
 	// done, if not nil, receives the statistics of build sides that servers exchange.
 	done func(n plan.Node, s rel.Stats)
-	// statesOnly is set once a server has lacked the memory to finalize its groups.
-	statesOnly atomic.Bool
 
 	mu        sync.Mutex // guards the fields below
 	counted   []uint32   // tables whose rate limit has admitted this query
@@ -271,9 +268,6 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 
 // RunGroups implements rel.Leaves. A server that has all rows of its groups finalizes them.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	if r.statesOnly.Load() {
-		pushdown = nil
-	}
 	return r.run(ctx, leaf, pushdown, emit)
 }
 
@@ -298,11 +292,7 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, pushdown *plan.G
 	defer rs.close()
 	for st := r.pinned(); ; st = r.s.view.State() {
 		run, err := r.attempt(ctx, st, of != leaf, func() *leafRun {
-			run := &leafRun{leaf: leaf, pushdown: pushdown, emit: rs.put, resumer: rs}
-			if of == leaf && rs.cause == nil {
-				run.codes.Store(leaf.Codes)
-			}
-			return run
+			return &leafRun{leaf: leaf, pushdown: pushdown, emit: rs.put, resumer: rs}
 		})
 		if err != nil && run.brokeOff.Load() && isOutage(err) && ctx.Err() == nil {
 			if err = rs.restart(err); err == nil {

@@ -449,34 +449,3 @@ func TestRejectedFragmentFailsOver(t *testing.T) {
 		}
 	})
 }
-
-// Dictionary codes from different executions are not comparable. The broker may request them only
-// if a single server reads all segments, and not on a retry.
-func TestCodesAreRequestedFromOneExecution(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
-		g := newRig(t, "a", "b")
-		var requests atomic.Int32
-		for _, s := range g.servers {
-			s.execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-				if f.Codes == nil {
-					return answer(f, emit)
-				}
-				requests.Add(1)
-				return stats.Leaf{}, lacks(f.Segments)
-			}
-		}
-		f := func(want int32) {
-			t.Helper()
-			node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Codes: &plan.KeyCodes{}}
-			err := g.sc.NewRunner(leaf.Options{}).RunLeaf(&fn.Context{Context: t.Context()}, node, func(*column.Batch) error { return nil })
-			if got := requests.Swap(0); err != nil || got != want {
-				t.Errorf("%d requests for codes, want %d; error: %v", got, want, err)
-			}
-		}
-		g.place("s1", "a", "b")
-		f(1)
-		g.place("s2", "a")
-		g.place("s3", "b")
-		f(0)
-	})
-}

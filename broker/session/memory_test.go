@@ -73,6 +73,8 @@ func TestAggregatesOfTablesSpill(t *testing.T) {
 	mustAsk(t, s, "SET exchange = on")
 	f("SELECT odd, count(DISTINCT id::text), min(id) FROM ids GROUP BY ROLLUP (odd) ORDER BY odd")
 	f("SELECT mode() WITHIN GROUP (ORDER BY id::text) FROM ids GROUP BY CASE WHEN id % 10000 = 1 THEN id END ORDER BY 1")
+	f("SELECT odd, mode() WITHIN GROUP (ORDER BY id::text DESC) FROM ids GROUP BY ROLLUP (odd) ORDER BY odd")
+	f("SELECT odd, mode() WITHIN GROUP (ORDER BY id::text) FROM (SELECT odd, id FROM ids UNION ALL SELECT odd, -id FROM ids) u GROUP BY odd ORDER BY odd")
 	f("SELECT median(a.id), count(DISTINCT b.id::text) FROM ids a JOIN ids b ON a.id = b.id")
 	mustAsk(t, s, "SET dialect = pinot")
 	f("SELECT distinctCountMV(list), percentileMV(list, 75), distinctCount(id) FROM ids")

@@ -24,8 +24,7 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 	}
 	always := p.Exchange == "on"
 	servers := e.Exchanging(plan.TablesBelow(root))
-	// A single server gains only by not sending rows to the broker, which costs nothing within a process.
-	if servers == 0 || servers == 1 && !always && !e.BuildsHashTables() {
+	if servers == 0 {
 		return root
 	}
 	stats := env.Statistics

@@ -84,7 +84,7 @@ func TestInterruptedBuildSideFails(t *testing.T) {
 	err := h.ReceiveBuildSides(ctx, f, []plan.LeafJoin{{BuildKeys: []int{0}}}, nil, func(*column.Batch) error {
 		to, err := h.DialLocal(ctx, "x", 0, "sender")
 		if err == nil {
-			err = to.Put(numbers(0, 10))
+			err = to.Put(Rows{Batch: numbers(0, 10)})
 		}
 		to.End(broken)
 		return err

@@ -180,7 +180,8 @@ type outbox struct {
 	ended error
 }
 
-func (o *outbox) Put(b *column.Batch) error {
+func (o *outbox) Put(r Rows) error {
+	b := r.Batch
 	if o.n += b.N; o.most > 0 && o.n > o.most {
 		return ErrReceiverDone
 	}
@@ -218,7 +219,8 @@ func TestPartitionerByRange(t *testing.T) {
 // counter is an Outlet that records row counts and the value range.
 type counter struct{ rows, nulls, least, most int64 }
 
-func (c *counter) Put(b *column.Batch) error {
+func (c *counter) Put(r Rows) error {
+	b := r.Batch
 	for i := range b.N {
 		if c.rows++; b.Cols[0].IsNull(i) {
 			c.nulls++
@@ -297,7 +299,8 @@ type sizes struct {
 	most int64
 }
 
-func (s *sizes) Put(b *column.Batch) error {
+func (s *sizes) Put(r Rows) error {
+	b := r.Batch
 	s.rows, s.most = s.rows+b.N, max(s.most, (&Rows{Batch: b}).bytes())
 	return nil
 }
@@ -335,7 +338,8 @@ func TestPartitionerFlushesWideRows(t *testing.T) {
 // keeper is an Outlet that retains its batches, as a port in the same process does.
 type keeper struct{ batches []*column.Batch }
 
-func (k *keeper) Put(b *column.Batch) error {
+func (k *keeper) Put(r Rows) error {
+	b := r.Batch
 	k.batches = append(k.batches, b)
 	return nil
 }
@@ -345,8 +349,8 @@ func (k *keeper) End(error) error { return nil }
 // copier is a Copier, as a connection to another server is.
 type copier struct{ *keeper }
 
-func (c copier) Put(b *column.Batch) error { return c.keeper.Put(b.Clone()) }
-func (copier) Copies()                     {}
+func (c copier) Put(r Rows) error { return c.keeper.Put(Rows{Batch: r.Batch.Clone()}) }
+func (copier) Copies()            {}
 
 // The partitioner and the stage both reuse their buffers, which must not change a batch that was sent.
 func TestReusedBuffersKeepRowsAndOrder(t *testing.T) {

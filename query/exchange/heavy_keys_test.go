@@ -15,7 +15,8 @@ type keyCounter map[int64]int
 
 func (c keyCounter) End(error) error { return nil }
 
-func (c keyCounter) Put(b *column.Batch) error {
+func (c keyCounter) Put(r Rows) error {
+	b := r.Batch
 	for _, k := range b.Cols[0].Int64s[:b.N] {
 		c[k]++
 	}

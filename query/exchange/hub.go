@@ -94,6 +94,7 @@ func (h *Hub) Running() int {
 type Inlet struct {
 	ctx      context.Context
 	port     *Port
+	stream   *stream
 	stopWake func() bool
 	from     string
 }
@@ -112,11 +113,14 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", port, len(s.Ports))
 	}
 	p := s.Ports[port]
-	return &Inlet{ctx: ctx, port: p, stopWake: context.AfterFunc(ctx, p.wake), from: from}, nil
+	return &Inlet{ctx: ctx, port: p, stream: p.connect(), stopWake: context.AfterFunc(ctx, p.wake), from: from}, nil
 }
 
 // Put transfers ownership of r to the port. It blocks under backpressure.
-func (i *Inlet) Put(r Rows) error { return i.port.put(i.ctx, r) }
+func (i *Inlet) Put(r Rows) error {
+	r.from = i.stream
+	return i.port.put(i.ctx, r)
+}
 
 // End marks the sender as finished. If err is not nil, the reader of the port receives it as a
 // connection failure.
@@ -125,5 +129,5 @@ func (i *Inlet) End(err error) {
 	if err != nil {
 		err = sqlerr.New(sqlerr.ConnectionFailure, "the row stream from %s was interrupted: %w", i.from, err)
 	}
-	i.port.end(err)
+	i.port.end(i.stream, err)
 }

@@ -16,9 +16,9 @@ import (
 
 // Outlet sends rows to one receiver.
 type Outlet interface {
-	// Put sends b and takes ownership of it. It returns ErrReceiverDone if the receiver needs no
+	// Put sends r.Batch and takes ownership of it. It returns ErrReceiverDone if the receiver needs no
 	// more rows.
-	Put(b *column.Batch) error
+	Put(r Rows) error
 	// End closes the stream, as failed if err is not nil, and waits until the receiver is notified.
 	// It must be called once.
 	End(err error) error
@@ -41,13 +41,13 @@ const (
 type Partitioner struct {
 	ctx          *fn.Context
 	keys         []*eval.Program
-	split        *plan.Split
-	heavy        *plan.HeavyKeys
-	turn         int // rotates the parts of heavyRows among the receivers, because their sizes can differ
-	rangeFilters []*plan.RangeFilter
+	send         *plan.Send
+	turn         int         // rotates the parts of heavyRows among the receivers, because their sizes can differ
 	sampler      *keySampler // if not nil, takes the rows, and End sends its sample instead
 	to           []receiver
 	left         int // number of receivers that are not done
+	dictionaries []*sentDictionary
+	started      bool // the dictionaries have been sent
 
 	hashes    []uint64
 	heavyRows []uint32
@@ -67,7 +67,7 @@ func NewPartitioner(ctx *fn.Context, send *plan.Send, to []Outlet) (*Partitioner
 	if err != nil {
 		return nil, err
 	}
-	p := &Partitioner{ctx: ctx, keys: keys, split: send.Split, heavy: send.Heavy, rangeFilters: send.Filters, left: len(to)}
+	p := &Partitioner{ctx: ctx, keys: keys, send: send, left: len(to)}
 	if len(send.SampleKeys) > 0 {
 		if p.sampler, err = newKeySampler(ctx, send.SampleKeys); err != nil {
 			return nil, err
@@ -85,6 +85,12 @@ func (p *Partitioner) Add(b *column.Batch) error { return p.distribute(b, true) 
 
 // distribute is Add for a batch that the caller reuses unless owned is true.
 func (p *Partitioner) distribute(b *column.Batch, owned bool) error {
+	if !p.started && b.N > 0 {
+		p.started = true
+		if err := p.sendDictionaries(); err != nil {
+			return err
+		}
+	}
 	switch {
 	case p.left == 0:
 		return ErrReceiverDone
@@ -92,7 +98,7 @@ func (p *Partitioner) distribute(b *column.Batch, owned bool) error {
 		return nil
 	case p.sampler != nil:
 		return p.sampler.add(b)
-	case len(p.to) == 1 && p.rangeFilters == nil:
+	case len(p.to) == 1 && p.send.Filters == nil:
 		return p.putAll(&p.to[0], b, owned)
 	}
 	for i := range p.to {
@@ -100,19 +106,24 @@ func (p *Partitioner) distribute(b *column.Batch, owned bool) error {
 	}
 	choose := p.byHash
 	switch {
-	case p.rangeFilters != nil:
+	case p.send.Filters != nil:
 		choose = p.broadcast
-	case p.split != nil:
+	case p.send.Split != nil:
 		choose = p.bySplit
 	}
 	if err := choose(b); err != nil {
 		return err
 	}
-	if p.heavy != nil {
+	if p.send.Heavy != nil {
 		if err := p.reassignHeavy(b); err != nil {
 			return err
 		}
 		owned = false // several receivers may get the whole batch
+	}
+	for _, d := range p.dictionaries {
+		if d.divided {
+			renumber(b.Cols[d.Column], d.renumbered)
+		}
 	}
 	for i := range p.to {
 		if err := p.add(&p.to[i], b, owned); err != nil {
@@ -127,7 +138,7 @@ func (p *Partitioner) broadcast(b *column.Batch) error {
 	for len(p.all) < b.N {
 		p.all = append(p.all, uint32(len(p.all)))
 	}
-	for i, n := range p.rangeFilters {
+	for i, n := range p.send.Filters {
 		r := &p.to[i]
 		if r.pos = append(r.pos, p.all[:b.N]...); n != nil {
 			r.pos = FilterRanges(b.Cols[n.Col], r.pos, n.In)
@@ -141,20 +152,23 @@ func (p *Partitioner) byHash(b *column.Batch) error {
 	if err := p.hash(b); err != nil {
 		return err
 	}
-	n := uint64(len(p.to))
 	for i, h := range p.hashes {
-		// Rehash before choosing the receiver. Otherwise all rows sent to one receiver would share
-		// some hash bits, and could cluster in its hash tables.
-		r := &p.to[kernel.HashWord(^h)>>32*n>>32]
+		r := &p.to[receiverOf(h, len(p.to))]
 		r.pos = append(r.pos, uint32(i))
 	}
 	return nil
 }
 
+// receiverOf rehashes before it chooses the receiver. Otherwise all rows sent to one receiver would share
+// some hash bits, and could cluster in its hash tables.
+func receiverOf(hash uint64, receivers int) uint64 {
+	return kernel.HashWord(^hash) >> 32 * uint64(receivers) >> 32
+}
+
 // reassignHeavy takes the rows with heavy keys from their receivers. Each receiver then gets all of them,
 // or an equal part.
 func (p *Partitioner) reassignHeavy(b *column.Batch) error {
-	if p.split != nil { // otherwise byHash has computed the hashes
+	if p.send.Split != nil { // otherwise byHash has computed the hashes
 		if err := p.hash(b); err != nil {
 			return err
 		}
@@ -162,7 +176,7 @@ func (p *Partitioner) reassignHeavy(b *column.Batch) error {
 	p.heavyRows = p.heavyRows[:0]
 	for i := range p.to {
 		p.to[i].pos = slices.DeleteFunc(p.to[i].pos, func(row uint32) bool {
-			heavy := slices.Contains(p.heavy.Hashes, p.hashes[row])
+			heavy := slices.Contains(p.send.Heavy.Hashes, p.hashes[row])
 			if heavy {
 				p.heavyRows = append(p.heavyRows, row)
 			}
@@ -172,7 +186,7 @@ func (p *Partitioner) reassignHeavy(b *column.Batch) error {
 	p.turn++
 	for i := range p.to {
 		rows, n := p.heavyRows, len(p.to)
-		if part := (i + p.turn) % n; !p.heavy.Copy {
+		if part := (i + p.turn) % n; !p.send.Heavy.Copy {
 			rows = rows[len(rows)*part/n : len(rows)*(part+1)/n]
 		}
 		p.to[i].pos = append(p.to[i].pos, rows...)
@@ -182,7 +196,7 @@ func (p *Partitioner) reassignHeavy(b *column.Batch) error {
 
 // bySplit range-partitions the rows. NULLs go to the first range.
 func (p *Partitioner) bySplit(b *column.Batch) error {
-	v, err := p.keys[p.split.Key].Eval(p.ctx, b, nil)
+	v, err := p.keys[p.send.Split.Key].Eval(p.ctx, b, nil)
 	if err != nil {
 		return err
 	}
@@ -199,9 +213,9 @@ func (p *Partitioner) bySplit(b *column.Batch) error {
 
 func assignRanges[T int32 | int64](p *Partitioner, keys []T, nulls column.Bitmap) {
 	for i, x := range keys {
-		owner := p.split.Owners[0]
+		owner := p.send.Split.Owners[0]
 		if !nulls.Get(i) {
-			owner = p.split.Owner(int64(x))
+			owner = p.send.Split.Owner(int64(x))
 		}
 		p.to[owner].pos = append(p.to[owner].pos, uint32(i))
 	}
@@ -213,7 +227,11 @@ func (p *Partitioner) hash(b *column.Batch) error {
 	}
 	p.hashes = p.hashes[:b.N]
 	clear(p.hashes)
-	for _, k := range p.keys {
+	for i, k := range p.keys {
+		if d := p.dictionaryOf(p.send.Keys[i]); d != nil {
+			d.hashRows(p.hashes, b.Cols[d.Column])
+			continue
+		}
 		v, err := k.Eval(p.ctx, b, nil)
 		if err != nil {
 			return err
@@ -254,7 +272,7 @@ func (p *Partitioner) putAll(r *receiver, b *column.Batch, owned bool) error {
 	if _, copies := r.out.(Copier); !owned && !copies {
 		b = reduce.Concat([]*column.Batch{b})
 	}
-	return p.put(r, b)
+	return p.put(r, Rows{Batch: b})
 }
 
 // flush sends the buffered rows. If more is true, it prepares a buffer for as many rows again.
@@ -266,7 +284,7 @@ func (p *Partitioner) flush(r *receiver, more bool) error {
 	r.waiting = nil
 	more = more && column.MemoryBytes(b.Cols) < maxBatchBytes // otherwise a few long values have enlarged b
 	if _, copies := r.out.(Copier); more && copies {
-		err := p.put(r, b)
+		err := p.put(r, Rows{Batch: b})
 		for _, v := range b.Cols {
 			v.Reset(v.Type)
 		}
@@ -281,11 +299,11 @@ func (p *Partitioner) flush(r *receiver, more bool) error {
 			r.waiting.Cols = append(r.waiting.Cols, next)
 		}
 	}
-	return p.put(r, b)
+	return p.put(r, Rows{Batch: b})
 }
 
-func (p *Partitioner) put(r *receiver, b *column.Batch) error {
-	err := r.out.Put(b)
+func (p *Partitioner) put(r *receiver, rows Rows) error {
+	err := r.out.Put(rows)
 	if !errors.Is(err, ErrReceiverDone) {
 		return err
 	}

@@ -9,12 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
+	"github.com/alluviumdb/alluvium/query/rel"
 )
 
 // Rows is a batch, either in memory or encoded by batchcodec.
 type Rows struct {
 	Batch   *column.Batch
 	Encoded []byte // the serialized batch; set only if Batch is nil
+	// DictionaryOf, if not 0, is the number of a column, counted from 1. The batch then has no rows of the
+	// input, but the next values of the sender's dictionary for that column.
+	DictionaryOf uint32
+
+	from *stream
 }
 
 func (r *Rows) bytes() int64 {
@@ -48,18 +54,26 @@ type Port struct {
 	mu      sync.Mutex // guards the fields below
 	changed *sync.Cond
 	senders int // senders that have not finished
+	silent  int // senders that have neither sent a row nor finished
+	streams []*stream
 	waiting []Rows
 	bytes   int64               // memory used by the batches in waiting
 	file    *resource.SpillFile // rows spilled before the first read, or nil
 	reading bool                // true once the receiver has started reading; no rows are spilled after that
 	closed  bool
 	err     error // sender or buffering error, returned to the reader
+	// dictionaryBytes is the memory that is reserved for the dictionaries of streams.
+	dictionaryBytes int64
 
-	at int64 // read offset in file
+	// Only the reader uses these fields.
+	at      int64                  // read offset in file
+	wanted  []int                  // the columns of KeepCodes, until their dictionaries are merged
+	kept    map[int]*column.Vector // the merged dictionaries, by column
+	decoder rel.CodeDecoder
 }
 
 func newPort(ctx context.Context, senders int, cfg *Config) *Port {
-	p := &Port{ctx: ctx, senders: senders, memory: cfg.Memory, spill: cfg.Spill}
+	p := &Port{ctx: ctx, senders: senders, silent: senders, memory: cfg.Memory, spill: cfg.Spill}
 	p.changed = sync.NewCond(&p.mu)
 	return p
 }
@@ -68,6 +82,15 @@ func (p *Port) wake() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.changed.Broadcast()
+}
+
+// connect adds a sender.
+func (p *Port) connect() *stream {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := &stream{id: uint32(len(p.streams)), dictionaries: map[int]*receivedDictionary{}}
+	p.streams = append(p.streams, s)
+	return s
 }
 
 func (p *Port) put(ctx context.Context, r Rows) error {
@@ -83,8 +106,14 @@ func (p *Port) put(ctx context.Context, r Rows) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
+	if r.DictionaryOf == 0 && !r.from.hasRows {
+		r.from.hasRows = true
+		p.silent--
+	}
 	var err error
-	if !p.reading && p.spill != nil && p.memory.UnderPressure(n) {
+	if r.DictionaryOf > 0 {
+		err = p.addDictionary(&r)
+	} else if !p.reading && p.spill != nil && p.memory.UnderPressure(n) {
 		err = p.write(&r)
 	} else if err = p.memory.Reserve(n); err == nil {
 		p.waiting, p.bytes = append(p.waiting, r), p.bytes+n
@@ -97,7 +126,7 @@ func (p *Port) put(ctx context.Context, r Rows) error {
 	return err
 }
 
-// write spills r with a 4-byte length prefix. p.mu must be held.
+// write spills r after its length and the ID of its stream, of 4 bytes each. p.mu must be held.
 func (p *Port) write(r *Rows) (err error) {
 	if r.Batch != nil {
 		if r.Encoded, err = batchcodec.Encode(r.Batch); err != nil {
@@ -109,19 +138,22 @@ func (p *Port) write(r *Rows) (err error) {
 			return err
 		}
 	}
-	var size [4]byte
-	binary.LittleEndian.PutUint32(size[:], uint32(len(r.Encoded)))
-	if _, err = p.file.Write(size[:]); err == nil {
+	var header [8]byte
+	binary.LittleEndian.PutUint32(header[:], uint32(len(r.Encoded)))
+	binary.LittleEndian.PutUint32(header[4:], r.from.id)
+	if _, err = p.file.Write(header[:]); err == nil {
 		_, err = p.file.Write(r.Encoded)
 	}
 	return err
 }
 
 // end records that a sender has finished, with an optional error, and wakes the reader.
-func (p *Port) end(err error) {
+func (p *Port) end(from *stream, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.senders--
+	if p.senders--; !from.hasRows {
+		p.silent--
+	}
 	if p.err == nil {
 		p.err = err
 	}
@@ -130,12 +162,22 @@ func (p *Port) end(err error) {
 
 // Next returns the next batch, which belongs to the caller; nil when all senders are done.
 // It is called by one goroutine.
-func (p *Port) Next() (*column.Batch, error) {
+func (p *Port) Next() (_ *column.Batch, err error) {
+	defer sqlerr.RecoverAbort(&err)
+	if p.wanted != nil {
+		if err := p.mergeWanted(); err != nil {
+			return nil, err
+		}
+	}
 	r, err := p.next()
 	if err != nil || r == nil {
 		return nil, err
 	}
-	return r.decode(p.memory)
+	b, err := r.decode(p.memory)
+	if err != nil {
+		return nil, err
+	}
+	return p.translate(b, r.from), nil
 }
 
 func (p *Port) next() (*Rows, error) {
@@ -167,15 +209,15 @@ func (p *Port) next() (*Rows, error) {
 
 // read returns the next batch from the spill file.
 func (p *Port) read() (*Rows, error) {
-	var size [4]byte
-	if _, err := p.file.ReadAt(size[:], p.at); err != nil {
+	var header [8]byte
+	if _, err := p.file.ReadAt(header[:], p.at); err != nil {
 		return nil, err
 	}
-	n := int64(binary.LittleEndian.Uint32(size[:]))
-	if p.at += 4; p.at+n > p.file.Size() {
+	n, id := int64(binary.LittleEndian.Uint32(header[:])), int(binary.LittleEndian.Uint32(header[4:]))
+	if p.at += int64(len(header)); p.at+n > p.file.Size() || id >= len(p.streams) {
 		return nil, sqlerr.New(sqlerr.DataCorrupted, "unexpected end of temporary file in the middle of a batch")
 	}
-	r := &Rows{Encoded: make([]byte, n)}
+	r := &Rows{Encoded: make([]byte, n), from: p.streams[id]}
 	_, err := p.file.ReadAt(r.Encoded, p.at)
 	p.at += n
 	return r, err
@@ -186,8 +228,8 @@ func (p *Port) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	p.memory.Release(p.bytes)
-	p.waiting, p.bytes = nil, 0
+	p.memory.Release(p.bytes + p.dictionaryBytes)
+	p.waiting, p.bytes, p.dictionaryBytes = nil, 0, 0
 	p.file.Close()
 	p.file = nil
 	p.changed.Broadcast()

@@ -58,6 +58,15 @@ func connect(ctx *fn.Context, send *plan.Send, ways Dialer) (_ *Partitioner, err
 	return NewPartitioner(ctx, send, to)
 }
 
+// RequestCodes returns the columns of l that Put accepts as dictionary codes. It must be called at most once,
+// before Put.
+func (s *Sink) RequestCodes(l *plan.Leaf) []*plan.CodeRequest {
+	if len(s.partitioners) != 1 {
+		return nil
+	}
+	return s.partitioners[0].requestCodes(l)
+}
+
 // Put sends b and takes ownership of it. It returns ErrReceiverDone once no destination needs more rows.
 func (s *Sink) Put(b *column.Batch) error { return s.put(b, true) }
 
@@ -187,12 +196,12 @@ func (h *Hub) DialLocal(ctx *fn.Context, stage string, port int, from string) (O
 // closedOutlet stands in for a receiver that has finished.
 type closedOutlet struct{}
 
-func (closedOutlet) Put(*column.Batch) error { return ErrReceiverDone }
-func (closedOutlet) End(error) error         { return nil }
+func (closedOutlet) Put(Rows) error  { return ErrReceiverDone }
+func (closedOutlet) End(error) error { return nil }
 
 type localOutlet struct{ in *Inlet }
 
-func (l localOutlet) Put(b *column.Batch) error { return l.in.Put(Rows{Batch: b}) }
+func (l localOutlet) Put(r Rows) error { return l.in.Put(r) }
 
 func (l localOutlet) End(err error) error {
 	l.in.End(err)

@@ -59,7 +59,7 @@ type Options struct {
 	Pushdown *plan.GroupPushdown
 	// Codes, if not nil, allows RunLeaf to return string columns as int32 dictionary codes instead
 	// of decoding them.
-	Codes *plan.KeyCodes
+	Codes []*plan.CodeRequest
 }
 
 // Engine executes plan leaves (plan.Leaf), the parts of query plans that a server runs on its
@@ -143,7 +143,7 @@ func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(
 // returned.
 //
 // With Leaf.Aggregate, batches hold the group keys followed by the state columns of each aggregate.
-// A group may appear more than once if the leaf flushes under memory pressure or reads remote
+// A group may appear more than once if the leaf flushes its groups early or reads remote
 // segments in waves. With Options.Pushdown, batches hold final values instead of states, for at least
 // the requested groups. Without group keys, a row is emitted even if segs is empty.
 //

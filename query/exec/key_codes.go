@@ -12,17 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
-	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-const (
-	// minCodedRows is the minimum estimated row count for which strings are replaced by global
-	// dictionary codes.
-	minCodedRows = 1 << 13
-	// maxCodedValueBytes is the length of the longest string that a column may have to be returned
-	// as codes. It bounds the size of a decoded batch.
-	maxCodedValueBytes = 1 << 10
-)
+// minCodedRows is the minimum estimated row count for which strings are replaced by global
+// dictionary codes.
+const minCodedRows = 1 << 13
 
 // segmentCodes holds, for each segment, a table that maps the segment's dictionary IDs to codes in
 // a dictionary shared by all segments. Code 0 is NULL.
@@ -38,9 +32,9 @@ func estimatedRows(segs []*filter.Filter) (rows float64) {
 
 // globalCodes returns a dictionary that covers the values of expression i in all segments, and the
 // mapping from each segment's dictionary to it. It returns nil unless the expression is a
-// dictionary-encoded string column in all segments, with not many more distinct values than
-// matching rows.
-func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segmentCodes) {
+// dictionary-encoded string column in all segments, with at least minRepeats matching rows
+// for each value.
+func (q *query) globalCodes(segs []*filter.Filter, i int, minRepeats float64) (*domain.Dict, segmentCodes) {
 	rows := estimatedRows(segs)
 	// Remote segments are planned in several batches, so segs may not be all of the query's
 	// segments.
@@ -55,12 +49,12 @@ func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segment
 		}
 		values += s.Values.N
 	}
-	if values == 0 || float64(values) > 2*rows {
+	if values == 0 || float64(values)*minRepeats > rows {
 		return nil, nil
 	}
 	dict, tables := q.e.domains.Share(key, sources, true, func() bool { return pool.Canceled(q.Ctx) != nil })
 	// Check the size again, because the cached dictionary may also hold values of other segments.
-	if dict == nil || float64(dict.Size()) > 4*rows {
+	if dict == nil || float64(dict.Size())*minRepeats > 2*rows {
 		return nil, nil
 	}
 	codes := segmentCodes{}
@@ -76,17 +70,16 @@ func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segment
 // dictionary codes, and stores their dictionaries there. out holds the expression of each output
 // column.
 func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
-	req := q.opt.Codes
-	if req == nil || q.Leaf.Limit >= 0 {
+	if q.opt.Codes == nil || q.Leaf.Limit >= 0 {
 		return nil
 	}
-	q.coded, req.Dicts = map[int]segmentCodes{}, make([]plan.KeyDict, len(req.Columns))
-	for n, k := range req.Columns {
-		dict, codes := q.globalCodes(segs, out[k])
-		if dict == nil || longestValue(dict.Values) > maxCodedValueBytes {
+	q.coded = map[int]segmentCodes{}
+	for _, req := range q.opt.Codes {
+		dict, codes := q.globalCodes(segs, out[req.Column], req.MinRepeats)
+		if dict == nil || dict.Values.MemoryBytes() > req.MaxBytes || int64(longestValue(dict.Values)) > req.MaxValueBytes {
 			continue
 		}
-		var sorted []uint32
+		values := dict.Values.Slice(0, dict.Values.N)
 		if !dict.Ascends {
 			// The returned codes must sort like their strings. This dictionary is unsorted, for
 			// example because it includes a consuming segment, so sort it and renumber the codes if
@@ -98,11 +91,14 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 			if err != nil {
 				return err
 			}
-			if sorted = o.Rows; sorted != nil {
-				codes.renumber(sorted)
+			if o.Rows != nil {
+				codes.renumber(o.Rows)
+				values = &column.Vector{}
+				kernel.Gather(dict.Values, o.Rows, values)
 			}
 		}
-		q.coded[k], req.Dicts[n] = codes, plan.KeyDict{Values: dict.Values, Rows: sorted}
+		values.Type = q.Leaf.Output[req.Column].Type()
+		q.coded[req.Column], req.Dictionary = codes, values
 	}
 	return nil
 }

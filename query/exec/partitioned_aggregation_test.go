@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -108,6 +109,35 @@ func TestCountDistinctOfWideRange(t *testing.T) {
 			if got := finished(t, e, leaf, segs, pushdown); len(got) != 1 || !strings.Contains(got[0], filter.want) {
 				t.Errorf("%d distinct values: %v, want %s", len(got), got, filter.want)
 			}
+		}
+	}
+}
+
+// A partial aggregation passes unique keys on, but notices when keys that looked unique come back.
+func TestPartialAggregationOnlyWhereItPays(t *testing.T) {
+	const rows = 400_000
+	for groups, method := range map[int]string{rows: "(pass-through)", rows / 10: "(partitioned)"} {
+		keys := column.New(schema.Int64, rows)
+		for i := range rows {
+			keys.Append(column.IntValue(schema.Int64, -int64(i%groups)*1_000_003))
+		}
+		leaf := &plan.Leaf{
+			Cols: []plan.LeafCol{{ID: 1, Type: schema.Int64}}, Aggregate: true, Limit: -1,
+			GroupBy: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, Aggs: []plan.AggCall{aggOf(t, "count")},
+		}
+		segs := []segment.Segment{testseg.New("s", rows, testseg.Col{ID: 1, Vec: keys})}
+		batches, stats, err := runLeaf(t, New(Config{Workers: -1}), leaf, segs, Options{Trace: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent, counted := 0, int64(0)
+		for _, b := range batches {
+			for _, n := range b.Cols[1].Int64s {
+				sent, counted = sent+1, counted+n
+			}
+		}
+		if got := stats.Segments[0].Method; !strings.HasSuffix(got, method) || counted != rows || sent > 4*groups {
+			t.Errorf("%d groups: %s sent %d states for %d rows", groups, got, sent, counted)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (op *partitionTopN) Prepare(segs []*filter.Filter) error {
 	if len(op.partition) == 1 {
 		// With a global dictionary, each worker needs a lookup table of four bytes per value. Use
 		// it only if the tables leave most of the memory budget for candidate rows.
-		dict, codes := op.q.globalCodes(segs, op.partition[0])
+		dict, codes := op.q.globalCodes(segs, op.partition[0], 0.5)
 		if dict != nil && 4*int64(dict.Size()*resource.Cores()) <= op.budget()/4 {
 			op.codes, op.codeCount = codes, dict.Size()
 		}

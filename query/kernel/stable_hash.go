@@ -11,7 +11,7 @@ import (
 // to servers, so the function must never change.
 func StableHashRows(h []uint64, v *column.Vector) {
 	if v.Const {
-		w := stableHashValue(v, 0)
+		w := StableHashValue(v, 0)
 		for i := range h {
 			h[i] = HashWord(h[i] ^ w)
 		}
@@ -28,11 +28,12 @@ func StableHashRows(h []uint64, v *column.Vector) {
 		return
 	}
 	for i := range h {
-		h[i] = HashWord(h[i] ^ stableHashValue(v, i))
+		h[i] = HashWord(h[i] ^ StableHashValue(v, i))
 	}
 }
 
-func stableHashValue(v *column.Vector, i int) uint64 {
+// StableHashValue returns the word that StableHashRows mixes into the hash of row i.
+func StableHashValue(v *column.Vector, i int) uint64 {
 	if v.Nulls.Get(i) {
 		return nullWord
 	}

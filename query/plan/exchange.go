@@ -44,6 +44,8 @@ type Redistribute struct {
 type Resolved struct {
 	Leaves map[*Leaf]*Leaf
 	Stages map[Node]Node // by root; a stage without an entry is sent as it is
+	// StatesOnly forbids servers to finalize the groups of these leaves.
+	StatesOnly bool
 }
 
 // HeavyKeys lists the join keys that are so frequent that they would overload their servers. The input in
@@ -67,6 +69,7 @@ const (
 	Local                         // the rows stay on the server that produces them
 	Range                         // each server receives consecutive ranges of a RangePartition
 	KeySample                     // every server receives a sample of the sort keys, with KeySampleColumns
+	Single                        // one server receives all rows; it is the same one for all inputs of a stage
 )
 
 // IsBroadcast reports whether all servers receive the same rows.
@@ -211,4 +214,15 @@ func (l *Leaf) scannedColumn(e Expr) int {
 		}
 	}
 	return -1
+}
+
+// CollectingLeaves counts the leaves below n with an aggregate that collects its values, such as a
+// percentile. A leaf cannot spill them, so the plan must be able to start over in another form.
+func CollectingLeaves(n Node) (count int) {
+	EachLeaf(n, map[*CTE]bool{}, func(l *Leaf) {
+		if slices.ContainsFunc(l.Aggs, func(c AggCall) bool { return c.Params == nil && c.Spec.CollectsValues() }) {
+			count++
+		}
+	})
+	return count
 }

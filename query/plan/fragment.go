@@ -52,9 +52,6 @@ type Fragment struct {
 	// Pushdown is set if the fragment reads every segment of an aggregating leaf. The server then
 	// finalizes the groups, applies Pushdown, and returns FinishedColumns.
 	Pushdown *GroupPushdown
-	// Codes requests dictionary codes instead of strings. It is copied from Leaf.Codes only if this
-	// fragment reads every segment of the leaf, and is not part of the wire format.
-	Codes *KeyCodes
 	// BuildSides holds the encoded build sides of the leaf's joins, if they came from another
 	// process. It is sent separately from the encoded fragment.
 	BuildSides [][]byte

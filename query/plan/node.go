@@ -110,9 +110,6 @@ type Leaf struct {
 	OutNames []string
 	// Of is the planned leaf from which this one was derived at run time, or nil.
 	Of *Leaf
-	// Codes, if not nil, requests string columns as dictionary codes. The operator that reads the
-	// leaf sets it at run time; the planner never does.
-	Codes *KeyCodes
 	// Senders has the stages that send build sides to this leaf, and the stages and leaves below
 	// them. It is set only on an execution's own copy, unless a Gather or another leaf lists them.
 	Senders Resolved

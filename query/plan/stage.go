@@ -36,6 +36,10 @@ type Send struct {
 	Filters []*RangeFilter
 	// SampleKeys, if set, replaces the rows by a KeySample.
 	SampleKeys []SortKey
+	// Compared lists the ComparedStrings of the operator that receives the rows.
+	Compared []int
+	// Servers is the number of servers that take part in the exchange.
+	Servers int
 }
 
 // Split is a range partitioning of an integer key. Owners[i] receives [Bounds[i-1], Bounds[i]), and

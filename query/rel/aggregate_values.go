@@ -190,10 +190,10 @@ func collectsValues(c plan.AggCall) bool { return c.Spec.CollectsValues() }
 
 func hasGrowingState(c plan.AggCall) bool { return c.Spec.CollectsValues() || c.Spec.OrderSensitive() }
 
-// aggregateOnBroker returns a plan that is equivalent to n, but whose leaves return rows instead of
+// aggregateRows returns a plan that is equivalent to n, but whose leaves return rows instead of
 // states. A leaf cannot spill the values that an aggregate collects. The result is nil if there is no
 // such plan, or if it would not need less memory.
-func aggregateOnBroker(n *plan.MergeAgg) plan.Node {
+func aggregateRows(n *plan.MergeAgg) *plan.Aggregate {
 	leaves := leavesOf(n.Input)
 	if leaves == nil || !slices.ContainsFunc(leaves[0].Aggs, collectsValues) {
 		return nil
@@ -236,26 +236,47 @@ func aggregateOnBroker(n *plan.MergeAgg) plan.Node {
 		}
 		out.Aggs = append(out.Aggs, call)
 	}
-	for i, l := range leaves {
+	i := -1
+	out.Input = replaceLeaves(n.Input, out.GroupBy, func(l *plan.Leaf) *plan.Leaf {
+		i++
 		rows := *l
 		rows.Aggregate, rows.GroupBy, rows.Aggs, rows.Output, rows.OutNames, rows.Limit = false, nil, nil, nil, nil, -1
 		for _, exprs := range outputs {
 			rows.Output = append(rows.Output, exprs[i])
 		}
-		if rows.Out = plan.LeafColumns(&rows); i == 0 {
-			out.Input = &rows
-		} else {
-			out.Input = &plan.SetOp{Kind: plan.SetUnion, All: true, Left: out.Input, Right: &rows, Out: rows.Out}
-		}
-	}
+		rows.Out = plan.LeafColumns(&rows)
+		return &rows
+	})
 	return out
 }
 
-// leavesOf returns the leaves of n if it is a leaf or a UNION ALL of leaves, and otherwise nil.
+// replaceLeaves returns a copy of n in which f has replaced each of leavesOf(n), in that order. groupKeys
+// are the columns of the new leaves that hold the group keys of the old ones.
+func replaceLeaves(n plan.Node, groupKeys []plan.Expr, f func(*plan.Leaf) *plan.Leaf) plan.Node {
+	switch n := n.(type) {
+	case *plan.SetOp:
+		left := replaceLeaves(n.Left, groupKeys, f)
+		return &plan.SetOp{Kind: plan.SetUnion, All: true, Left: left, Right: replaceLeaves(n.Right, groupKeys, f), Out: left.Columns()}
+	case *plan.Redistribute:
+		out := *n
+		out.Input = replaceLeaves(n.Input, groupKeys, f)
+		out.Keys, out.Out = nil, out.Input.Columns()
+		for _, key := range n.Keys {
+			out.Keys = append(out.Keys, groupKeys[key.(*plan.ColRef).Index])
+		}
+		return &out
+	}
+	return f(n.(*plan.Leaf))
+}
+
+// leavesOf returns the leaves of n if it is a leaf or a UNION ALL of leaves, possibly behind exchanges, and
+// otherwise nil.
 func leavesOf(n plan.Node) []*plan.Leaf {
 	switch n := n.(type) {
 	case *plan.Leaf:
 		return []*plan.Leaf{n}
+	case *plan.Redistribute:
+		return leavesOf(n.Input)
 	case *plan.SetOp:
 		if left, right := leavesOf(n.Left), leavesOf(n.Right); left != nil && right != nil && n.Kind == plan.SetUnion && n.All {
 			return append(left, right...)

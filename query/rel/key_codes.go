@@ -10,88 +10,48 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// codeSource is an operator that may be able to return string columns as dictionary codes.
-type codeSource interface {
-	// RequestCodes asks for the given columns as dictionary codes. The request applies to all later
-	// executions of the operator.
-	RequestCodes(*plan.KeyCodes)
-}
-
-// keyCodes lets an operator work on dictionary codes instead of strings, for scanned columns that
-// the operator only compares. It decodes those columns in the operator's output. The first batch of
-// an execution shows which columns are actually encoded. A nil *keyCodes does nothing.
+// keyCodes lets an operator that reads an exchange work on dictionary codes instead of strings, in the
+// columns that it only compares. It decodes those columns in the operator's output. The first batch
+// shows which columns are actually encoded. A nil *keyCodes does nothing.
 type keyCodes struct {
-	request plan.KeyCodes
-	input   []plan.OutCol
+	columns []int
+	from    Source
 	out     column.Batch
-	decoded []column.Vector // decoded strings of the output batch, one vector for each of request.Columns
-	rows    []uint32
+	decoded []column.Vector // decoded strings of the output batch, one vector for each of columns
+	decoder CodeDecoder
 }
 
-// requestCodes asks op, the operator for the plan node input, to return the string columns among
-// keys as dictionary codes. It returns nil if there is no such column or op cannot provide codes.
-func requestCodes(op operator, input plan.Node, keys []plan.Expr) *keyCodes {
-	source, isSource := op.(codeSource)
-	if leaf, ok := input.(*plan.Leaf); !ok || !isSource || leaf.Aggregate || leaf.Temporal != nil {
+// requestCodes asks input, the input operator of n, for the codes of plan.ComparedStrings(n). It returns
+// nil if there is no such column or input cannot provide codes.
+func requestCodes(input operator, n plan.Node) *keyCodes {
+	if o, ok := input.(*instrumentedOperator); ok {
+		input = o.operator
+	}
+	r, ok := input.(*receive)
+	if !ok || r.shared {
 		return nil
 	}
-	var cols []int
-	for _, e := range keys {
-		if ref, ok := e.(*plan.ColRef); ok && kernel.IsBytewise(ref.Typ) && !slices.Contains(cols, ref.Index) {
-			cols = append(cols, ref.Index)
-		}
-	}
-	if cols == nil {
+	cols := plan.ComparedStrings(n)
+	if len(cols) == 0 {
 		return nil
 	}
-	c := &keyCodes{request: plan.KeyCodes{Columns: cols}, input: input.Columns(), decoded: make([]column.Vector, len(cols))}
-	source.RequestCodes(&c.request)
-	return c
+	r.from.KeepCodes(cols)
+	return &keyCodes{columns: cols, from: r.from, decoded: make([]column.Vector, len(cols))}
 }
 
-// comparedColumns returns the columns that are used only for comparison. These are the keys that
-// are plain columns, except for columns that a computed key or an expression in others also reads.
-func comparedColumns(keys, others []plan.Expr) (cols []plan.Expr) {
-	for _, e := range keys {
-		if _, ok := e.(*plan.ColRef); ok {
-			cols = append(cols, e)
-		} else {
-			others = append(others, e)
-		}
-	}
-	for _, e := range others {
-		plan.Walk(e, func(x plan.Expr) bool {
-			switch x := x.(type) {
-			case *plan.ColRef:
-				cols = slices.DeleteFunc(cols, func(k plan.Expr) bool { return k.(*plan.ColRef).Index == x.Index })
-			case *plan.Subquery: // a subquery can read any column
-				cols = nil
-			}
-			return true
-		})
-	}
-	return cols
-}
-
-// retype returns a copy of types that matches b: each requested string column is int32 if b holds
-// dictionary codes for it, and has its original type otherwise. It returns nil if types already
-// matches.
-func (c *keyCodes) retype(types []schema.Type, b *column.Batch) (changed []schema.Type) {
-	if c == nil || b.N == 0 {
+// retype returns a copy of types in which the encoded columns are int32, or nil if that changes nothing.
+func (c *keyCodes) retype(types []schema.Type) (changed []schema.Type) {
+	if c == nil {
 		return nil
 	}
-	for _, k := range c.request.Columns {
-		t := c.input[k].Type
-		if b.Cols[k].Kind() == schema.KindInt32 {
-			t = schema.Int32
-		}
-		if t == types[k] {
+	for _, k := range c.columns {
+		if c.from.Dictionary(k) == nil || types[k] == schema.Int32 {
 			continue
 		}
 		if changed == nil {
 			changed = slices.Clone(types)
 		}
-		changed[k] = t
+		changed[k] = schema.Int32
 	}
 	return changed
 }
@@ -103,62 +63,42 @@ func (c *keyCodes) decode(b *column.Batch, memory *resource.Account) *column.Bat
 		return b
 	}
 	c.out = column.Batch{N: b.N, Cols: append(c.out.Cols[:0], b.Cols...)}
-	for n, k := range c.request.Columns {
-		switch v := b.Cols[k]; {
-		case v.Kind() != schema.KindInt32:
+	for n, k := range c.columns {
+		switch v, dictionary := b.Cols[k], c.from.Dictionary(k); {
+		case dictionary == nil:
 		case b.N == 0 || v.Const && v.IsNull(0):
-			c.out.Cols[k] = column.NewConst(column.NullValue(c.input[k].Type), b.N)
+			c.out.Cols[k] = column.NewConst(column.NullValue(dictionary.Type), b.N)
 		default:
 			c.decoded[n].ChargeTo(memory)
-			c.gather(c.request.Dicts[n], v.Flatten(), &c.decoded[n])
-			c.decoded[n].Type, c.out.Cols[k] = c.input[k].Type, &c.decoded[n]
+			c.decoder.Decode(dictionary, v.Flatten(), &c.decoded[n])
+			c.out.Cols[k] = &c.decoded[n]
 		}
 	}
 	return &c.out
 }
 
-func (c *keyCodes) gather(dict plan.KeyDict, codes, dst *column.Vector) {
-	c.rows = slices.Grow(c.rows[:0], codes.N)[:codes.N]
+// CodeDecoder translates dictionary codes to their values. It reuses a buffer, and the zero value is ready to use.
+type CodeDecoder struct{ rows []uint32 }
+
+// Decode overwrites dst with the values of codes, an int32 vector that is not constant. NULLs stay NULL.
+func (d *CodeDecoder) Decode(dictionary, codes, dst *column.Vector) {
+	d.rows = slices.Grow(d.rows[:0], codes.N)[:codes.N]
 	gather := kernel.Gather
 	for i, code := range codes.Int32s[:codes.N] {
-		switch {
-		case codes.Nulls.Get(i):
-			c.rows[i], gather = kernel.NoRow, kernel.GatherOuter
-		case dict.Rows != nil:
-			c.rows[i] = dict.Rows[code]
-		default:
-			c.rows[i] = uint32(code)
+		if d.rows[i] = uint32(code); codes.Nulls.Get(i) {
+			d.rows[i], gather = kernel.NoRow, kernel.GatherOuter
 		}
 	}
-	gather(dict.Values, c.rows, dst)
+	gather(dictionary, d.rows, dst)
 }
 
-// windowKeys returns the columns that n reads only as PARTITION BY or ORDER BY keys.
-func windowKeys(n *plan.Window) []plan.Expr {
-	var keys, others []plan.Expr
-	for _, c := range n.Calls {
-		keys = slices.Concat(keys, c.PartitionBy, sortExprs(c.OrderBy))
-		c.PartitionBy, c.OrderBy = nil, nil
-		c.EachExpr(func(e plan.Expr) { others = append(others, e) })
-	}
-	return comparedColumns(keys, others)
-}
-
-func sortExprs(keys []plan.SortKey) []plan.Expr {
-	exprs := make([]plan.Expr, len(keys))
-	for i, k := range keys {
-		exprs[i] = k.Expr
-	}
-	return exprs
-}
-
-// recompile adapts w to new input types, after key columns have switched between strings and
+// recompile adapts w to new input types, after key columns have switched from strings to
 // dictionary codes. w must not hold any rows.
 func (w *windows) recompile(types []schema.Type) error {
-	n, leaf := *w.node, *w.node.Input.(*plan.Leaf)
-	n.Input, n.Calls, n.Out, leaf.Out = &leaf, slices.Clone(n.Calls), slices.Clone(n.Out), slices.Clone(leaf.Out)
+	n, input := *w.node, *w.node.Input.(*plan.Redistribute)
+	n.Input, n.Calls, n.Out, input.Out = &input, slices.Clone(n.Calls), slices.Clone(n.Out), slices.Clone(input.Out)
 	for k, t := range types {
-		n.Out[k].Type, leaf.Out[k].Type = t, t
+		n.Out[k].Type, input.Out[k].Type = t, t
 	}
 	for i := range n.Calls {
 		n.Calls[i], _ = n.Calls[i].Rewritten(func(e plan.Expr) plan.Expr {

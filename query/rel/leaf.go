@@ -18,11 +18,7 @@ type leaf struct {
 	// sides has the build side of each join pushed into the leaf, except for those that stages send.
 	sides   []*broadcastInput
 	senders senders
-	codes   *plan.KeyCodes
 }
-
-// RequestCodes implements codeSource.
-func (l *leaf) RequestCodes(codes *plan.KeyCodes) { l.codes = codes }
 
 // leaf builds the operator for n. exchange is nil unless n sends its rows to a stage.
 func (b *builder) leaf(n *plan.Leaf, exchange *senders) (*leaf, error) {
@@ -50,7 +46,7 @@ func (b *builder) leaf(n *plan.Leaf, exchange *senders) (*leaf, error) {
 // build sides attached.
 func (l *leaf) resolve() (*plan.Leaf, error) {
 	node, err := l.h.resolveLeaf(l.node)
-	if err != nil || len(node.Joins) == 0 && l.codes == nil {
+	if err != nil || len(node.Joins) == 0 {
 		return node, err
 	}
 	if err := l.beginSides(); err != nil {
@@ -79,7 +75,7 @@ func (l *leaf) resolve() (*plan.Leaf, error) {
 			return nil, err
 		}
 	}
-	out.Of, out.Codes = l.node, l.codes
+	out.Of = l.node
 	return &out, nil
 }
 
@@ -116,6 +112,9 @@ func (l *leaf) Push(emit func(*column.Batch) error) error {
 
 // pushGroups implements groupPusher.
 func (l *leaf) pushGroups(pushdown *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
+	if l.q.statesOnly.Load() {
+		return l.Push(func(b *column.Batch) error { return emit(b, false) })
+	}
 	node, err := l.resolve()
 	if err != nil {
 		return err

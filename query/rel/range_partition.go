@@ -172,3 +172,11 @@ func (e *SortKeyEncoder) Key(row int) []byte {
 	e.key = key
 	return key
 }
+
+func sortExprs(keys []plan.SortKey) []plan.Expr {
+	exprs := make([]plan.Expr, len(keys))
+	for i, k := range keys {
+		exprs[i] = k.Expr
+	}
+	return exprs
+}

@@ -2,7 +2,6 @@ package rel
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -10,8 +9,8 @@ import (
 )
 
 // ErrTooManyGroups is wrapped by the error of a server that ran out of memory although it could have
-// returned partial aggregates instead of finalizing its groups. After returning this error, Leaves must
-// not let servers finalize groups again.
+// returned partial aggregates instead of finalizing its groups. The rest of the query then asks only for
+// partial aggregates.
 var ErrTooManyGroups = errors.New("the groups do not fit in the memory of a server")
 
 // restartable runs a subplan, and can start over with an equivalent one until it has returned its first
@@ -53,6 +52,9 @@ func (r *restartable) restart(cause error) (bool, error) {
 		return false, err
 	}
 	q := r.builder.q
+	if errors.Is(cause, ErrTooManyGroups) {
+		q.statesOnly.Store(true)
+	}
 	if r.operator.Close(); r.isRoot {
 		q.closeAllFiles()
 		clear(q.ctes)
@@ -94,48 +96,50 @@ func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 	if errors.Is(cause, ErrTooManyGroups) {
 		return plan.CopyWithHints(n)
 	}
-	collects := false
-	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) { collects = collects || slices.ContainsFunc(l.Aggs, collectsValues) })
-	if !collects || !b.q.CanSpill() {
+	if !b.q.CanSpill() {
 		return nil
 	}
 	switch n := n.(type) {
 	case *plan.Gather:
-		// Its leaves cannot spill the values that their aggregates collect. A MergeAgg on the broker can
-		// fall back further.
-		return withoutExchanges(n.Input, map[*plan.CTE]*plan.CTE{})
+		if out := withRowsFromLeaves(n, map[*plan.CTE]*plan.CTE{}); plan.CollectingLeaves(out) < plan.CollectingLeaves(n) {
+			return out
+		}
 	case *plan.MergeAgg:
-		return aggregateOnBroker(n)
+		if out := aggregateRows(n); out != nil {
+			return out
+		}
 	}
 	return nil
 }
 
-// withoutExchanges returns a copy of a stage and those below it that runs in one process.
-func withoutExchanges(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
-	switch n := n.(type) {
-	case *plan.Leaf:
-		out := plan.CopyWithHints(n).(*plan.Leaf)
-		for i, j := range n.Joins {
-			if from, ok := j.Build.(*plan.Redistribute); ok {
-				out.Joins[i].Build = withoutExchanges(from, ctes)
-			}
-		}
-		return out
-	case *plan.Redistribute:
-		if n.Mode == plan.KeySample {
-			return &plan.Values{Out: n.Out} // all rows are then in one range
-		}
-		return withoutExchanges(n.Input, ctes)
-	case *plan.CTEScan:
-		if ctes[n.CTE] == nil {
-			ctes[n.CTE] = &plan.CTE{Name: n.CTE.Name, Plan: withoutExchanges(n.CTE.Plan, ctes), Out: n.CTE.Out}
-		}
-		return &plan.CTEScan{CTE: ctes[n.CTE], Out: n.Out}
-	}
+// withRowsFromLeaves returns a copy of a stage and those below it, in which the leaves that collect values
+// send rows instead. ctes has the copies of the shared stages.
+func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 	out := plan.CopyWithHints(n)
 	plan.EachInput(out, func(in *plan.Node) error {
-		*in = withoutExchanges(*in, ctes)
+		// The broker runs the other build sides of a leaf, with their own fallbacks.
+		_, isLeaf := out.(*plan.Leaf)
+		if _, isStage := (*in).(*plan.Redistribute); isStage || !isLeaf {
+			*in = withRowsFromLeaves(*in, ctes)
+		}
 		return nil
 	})
+	switch out := out.(type) {
+	case *plan.Redistribute:
+		out.FinalPort = 0 // only a MergeAgg reads such a port, and their numbers must have no gaps
+	case *plan.CTEScan:
+		if ctes[out.CTE] == nil {
+			ctes[out.CTE] = &plan.CTE{Name: out.CTE.Name, Plan: withRowsFromLeaves(out.CTE.Plan, ctes), Out: out.CTE.Out}
+		}
+		out.CTE = ctes[out.CTE]
+	case *plan.MergeAgg:
+		if rows := aggregateRows(out); rows != nil {
+			return rows
+		}
+	case *plan.Aggregate: // merges the states of grouping sets, if its leaves aggregate
+		if rows := aggregateRows(&plan.MergeAgg{Input: out.Input, Groups: len(out.GroupBy)}); rows != nil {
+			out.Input, out.GroupBy, out.Aggs = rows.Input, rows.GroupBy, rows.Aggs
+		}
+	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -23,6 +24,8 @@ type query struct {
 	// which their contexts are derived.
 	forks []*query
 	top   context.Context
+	// statesOnly is set after ErrTooManyGroups. The forks share it.
+	statesOnly *atomic.Bool
 }
 
 // closeAllFiles removes the remaining spill files of the query and its forks.
@@ -46,6 +49,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		ctx = &own
 	}
 	q := &query{queryRuntime: newQueryRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
+	q.statesOnly = new(atomic.Bool)
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may be closed from several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {
@@ -244,13 +248,6 @@ func (o *instrumentedOperator) add(b *column.Batch) {
 func (o *instrumentedOperator) since(start time.Time) {
 	o.stats.Time += time.Since(start)
 	o.stats.PeakBytes = max(o.stats.PeakBytes, o.q.Mem.Used()-o.held)
-}
-
-// RequestCodes implements codeSource if the operator does.
-func (o *instrumentedOperator) RequestCodes(codes *plan.KeyCodes) {
-	if s, ok := o.operator.(codeSource); ok {
-		s.RequestCodes(codes)
-	}
 }
 
 // pushGroups implements groupPusher if the operator does.

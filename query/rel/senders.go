@@ -43,7 +43,7 @@ func (s *senders) resolve() (out plan.Resolved, err error) {
 			return out, err
 		}
 	}
-	out = plan.Resolved{Leaves: map[*plan.Leaf]*plan.Leaf{}, Stages: map[plan.Node]plan.Node{}}
+	out = plan.Resolved{Leaves: map[*plan.Leaf]*plan.Leaf{}, Stages: map[plan.Node]plan.Node{}, StatesOnly: s.h.q.statesOnly.Load()}
 	for n, l := range s.leaves {
 		if out.Leaves[n], err = l.resolve(); err != nil {
 			return out, err

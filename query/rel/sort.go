@@ -49,9 +49,7 @@ func newSort(b operatorBuilder, n *plan.Sort) (operator, error) {
 	}
 	s := &sorter{rt: b.Runtime(), input: input, limit: n.Limit, types: typesOf(n.Input.Columns())}
 	s.width = len(s.types)
-	if n.Limit < 0 || n.Limit > batchRows {
-		s.codes = requestCodes(input, n.Input, comparedColumns(sortExprs(n.Keys), nil))
-	}
+	s.codes = requestCodes(input, n)
 	s.keys, s.order, s.types, err = compileSortKeys(b, n.Keys, s.types)
 	return s, err
 }
@@ -166,7 +164,7 @@ func (s *sorter) collect() error {
 		s.buf = newBuffer(s.rt, s.types)
 	}
 	err := drain(s.rt, s.input, func(b *column.Batch, _ bool) error {
-		if types := s.codes.retype(s.types, b); types != nil {
+		if types := s.codes.retype(s.types); types != nil {
 			s.types, s.buf = types, newBuffer(s.rt, types)
 		}
 		if err := s.addKeyed(b); err != nil {

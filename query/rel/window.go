@@ -74,7 +74,7 @@ func newWindow(b operatorBuilder, n *plan.Window) (operator, error) {
 	// column types, so the expressions are recompiled at run time. This works only if they use no
 	// statement state, such as subqueries, which is what parallelSafe checks.
 	if w.parallelSafe() {
-		w.codes = requestCodes(w.input, n.Input, windowKeys(n))
+		w.codes = requestCodes(w.input, n)
 	}
 	return w, nil
 }

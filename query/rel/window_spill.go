@@ -35,7 +35,7 @@ func sharedKeys(sorts []windowSort) []*eval.Program {
 
 // add buffers or spills an input batch.
 func (w *windows) add(b *column.Batch, owned bool) error {
-	if types := w.codes.retype(w.types, b); types != nil {
+	if types := w.codes.retype(w.types); types != nil {
 		if err := w.recompile(types); err != nil {
 			return err
 		}

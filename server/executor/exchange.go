@@ -70,12 +70,12 @@ type exchangeSender struct {
 	stop     context.CancelFunc
 }
 
-func (es *exchangeSender) Put(b *column.Batch) error {
-	raw, err := batchcodec.Encode(b)
+func (es *exchangeSender) Put(r exchange.Rows) error {
+	raw, err := batchcodec.Encode(r.Batch)
 	if err != nil {
 		return err
 	}
-	return es.send(&pb.ExchangeChunk{Batch: raw})
+	return es.send(&pb.ExchangeChunk{Batch: raw, DictionaryOf: r.DictionaryOf})
 }
 
 // Copies implements exchange.Copier.

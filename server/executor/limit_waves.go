@@ -68,7 +68,7 @@ func planWaves(st *clusterview.State, f *plan.Fragment, segs []segment.Segment) 
 func allowsWaves(f *plan.Fragment) bool {
 	l := f.Leaf
 	return l != nil && l.Table != nil && !l.Aggregate && l.Limit >= 0 && l.Limit <= maxWaveLimit &&
-		len(l.Joins) == 0 && f.Sends == nil && f.Inputs == nil && f.Codes == nil
+		len(l.Joins) == 0 && f.Sends == nil && f.Inputs == nil
 }
 
 // findKey reports whether the first sort key is an output column that is stored as integers, such as a timestamp.

@@ -234,7 +234,7 @@ func (s *Service) runLeaf(
 			Trace:       f.Trace,
 			Settings:    f.Settings,
 			Pushdown:    f.Pushdown,
-			Codes:       f.Codes,
+			Codes:       to.RequestCodes(f.Leaf),
 		}, put)
 		return err
 	}))

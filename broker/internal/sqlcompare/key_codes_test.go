@@ -64,15 +64,16 @@ func (e localEngine) wantSameRows(t *testing.T, sql, reference string) {
 // keys. The reference is the same query with computed keys, which are never dictionary-encoded.
 func TestDictionaryCodes(t *testing.T) {
 	testutil.SlowUnlessRace(t)
-	for _, consuming := range []bool{false, true} {
+	for servers, consuming := range map[int]bool{1: false, 2: true} {
 		e, spill := openLarge(t, 140_000, consuming)
-		setup := ""
+		e.c.Spread(servers, spill)
+		setup := "SET exchange = on;"
 		f := func(sql string, coded bool) {
 			t.Helper()
 			columns := strings.ReplaceAll(sql, "@", "")
-			e.wantSameRows(t, setup+columns, "RESET memory_limit;"+strings.ReplaceAll(sql, "@", " || ''"))
-			if plan := fmt.Sprint(e.query(setup + "EXPLAIN ANALYZE " + columns).Rows); strings.Contains(plan, "dictionary codes") != coded {
-				t.Errorf("%s: want codes: %t, got %s", sql, coded, plan)
+			e.wantSameRows(t, setup+columns, "RESET memory_limit; SET exchange = off;"+strings.ReplaceAll(sql, "@", " || ''"))
+			if plan := fmt.Sprint(e.query(setup + "EXPLAIN ANALYZE " + columns).Rows); coded && !strings.Contains(plan, "dictionary codes") {
+				t.Errorf("%s: want codes, got %s", sql, plan)
 			}
 		}
 		window := func(call, scanned, kept string, coded bool) {
@@ -90,14 +91,12 @@ func TestDictionaryCodes(t *testing.T) {
 		f("SELECT sum(w) FROM (SELECT sum(v) OVER (PARTITION BY k@ ORDER BY id) AS w FROM t) s", true)
 		f("SELECT DISTINCT ON (k@) k, id FROM t ORDER BY k@, id DESC", true)
 		f("SELECT k, l, id FROM t WHERE "+some+" ORDER BY k@ DESC NULLS LAST, l@, id OFFSET 65000", true)
-		// LATERAL runs the same operator three times, and its keys alternate between dictionary
-		// codes and strings.
-		f("SELECT n, s.* FROM (VALUES (70000), (139990), (60000)) o(n), LATERAL (SELECT max(k), sum(w) FROM "+
-			"(SELECT k, rank() OVER (ORDER BY k@) AS w FROM t WHERE id >= n) x) s ORDER BY 1", true)
+		// One server has too few rows to encode them.
+		window("lag(v) OVER (PARTITION BY k@ ORDER BY id)", "id >= 93000", "true", true)
 
-		setup = "SET memory_limit = '6MB';"
+		setup += "SET memory_limit = '6MB';"
 		window("lag(v) OVER (PARTITION BY k@, l@ ORDER BY id)", "true", "true", true)
-		window("rank() OVER (ORDER BY l@, k@)", "true", "true", true)
+		window("rank() OVER (ORDER BY l@, k@) + max(v) OVER (ORDER BY l@, k@)", "true", "true", true)
 		f("SELECT k, l, id FROM t ORDER BY k@, l@, id OFFSET 135000", true)
 		if spill.Files() == 0 {
 			t.Error("no statement spilled")

@@ -126,8 +126,10 @@ func TestOracleCluster(t *testing.T) {
 // exchangeQuery generates a query, often of a kind that has a special distributed plan.
 func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 	switch seed % 8 {
-	case 3, 7:
+	case 3:
 		return d.distinctQuery(seed)
+	case 7:
+		return d.limitedQuery(seed)
 	case 1:
 		return d.rankingQuery(seed)
 	case 5:
@@ -189,13 +191,27 @@ func (d *Dataset) rankingQuery(seed uint64) *Syntax {
 		aggregate := oneOf(r, "count(*)", "count(s)", "sum(v)", "sum(n)", "sum(k::bigint)", "max(s)") + oneOf(r, "", "", " FILTER (WHERE f)")
 		calls = append(calls, oneOf(r,
 			seq(oneOf(r, "rank", "dense_rank", "percent_rank", "cume_dist"), "() OVER (", order(), ")"),
-			seq(oneOf(r, "row_number()", "ntile(1)", "ntile(3)", "ntile(4)", "ntile(50)"), " OVER (", strict, ")"),
+			seq(oneOf(r, "row_number()", "ntile(1)", "ntile(3)", "ntile(4)", "ntile(50)", "lag(v)"), " OVER (", strict, ")"),
 			seq(aggregate, " OVER (", oneOf(r, order(), order()+" GROUPS UNBOUNDED PRECEDING", strict+" ROWS UNBOUNDED PRECEDING"), ")"),
 			seq(aggregate, " OVER (", oneOf(r, "", "", "PARTITION BY s", "PARTITION BY k"), ")")))
 	}
 	from := oneOf(r, "ta", "tb WHERE k + v > 9", "tc WHERE k + v = 3", "ta JOIN (SELECT k FROM tb) b USING (k)",
 		"(SELECT DISTINCT "+columns+" FROM td) g", "(SELECT * FROM ta UNION ALL SELECT * FROM td) u")
 	return seq("SELECT k, v, n, s, ", commaList(calls), " FROM ", from)
+}
+
+// limitedQuery generates operators over a sorted subquery, which one server must finish.
+func (d *Dataset) limitedQuery(seed uint64) *Syntax {
+	r := rand.New(rand.NewPCG(seed, 59))
+	from := oneOf(r, "ta", "tb WHERE k > 9", "tc JOIN (SELECT k FROM tb) b USING (k)", "(SELECT k, s, max(v) v FROM td GROUP BY 1, 2) g")
+	top := seq("(SELECT k, v, s FROM ", from, " ORDER BY ", oneOf(r, "s, k, v", "v DESC, s, k"), oneOf(r, "", " LIMIT 5", " OFFSET 2", " LIMIT 9 OFFSET 1"), ") a")
+	return oneOf(r,
+		seq("SELECT k, v, s, row_number() OVER () FROM ", top),
+		seq("SELECT k, string_agg(s || v, ',') FROM ", top, " GROUP BY k"),
+		seq("SELECT count(*), sum(v + (SELECT max(k) FROM tb)) FROM ", top, oneOf(r, "", " GROUP BY s", " GROUP BY ROLLUP (s, k)")),
+		seq("SELECT k, s FROM ", top, oneOf(r, " UNION", " UNION ALL", " EXCEPT"), " SELECT k, s FROM tb"),
+		seq("SELECT a.s, b.v FROM ", top, oneOf(r, "", " LEFT", " RIGHT", " FULL"), " JOIN tb b ON a.k ", oneOf(r, "=", "<"), " b.k",
+			oneOf(r, "", " AND a.v + b.v > (SELECT min(k) FROM tc)")))
 }
 
 // sharedCTEQuery generates a query that reads its CTEs in several places.
@@ -208,7 +224,9 @@ func (d *Dataset) sharedCTEQuery(seed uint64) *Syntax {
 			seq("SELECT b.k, a.v FROM ", a, " a ", oneOf(r, "", "LEFT", "FULL"), " JOIN ", b, " b ON a.k = b.", oneOf(r, "k", "v")),
 			seq("SELECT b.k, a.v FROM ", a, " a JOIN (SELECT k, min(v) v FROM ", b, " GROUP BY k) b ON a.v ", oneOf(r, "=", ">"), " b.v"),
 			seq("SELECT k, v FROM ", a, oneOf(r, " UNION ALL", " UNION", " EXCEPT"), " SELECT v, k FROM ", b),
-			seq("SELECT k, v FROM ", a, " WHERE v ", oneOf(r, "IN (SELECT k", "NOT IN (SELECT k", "< (SELECT count(DISTINCT k)"), " FROM ", b, ")"))
+			seq("SELECT k, v FROM ", a, " WHERE v ", oneOf(r, "IN (SELECT k", "NOT IN (SELECT k", "< (SELECT count(DISTINCT k)"), " FROM ", b, ")"),
+			seq("SELECT k, (SELECT ", oneOf(r, "max(v)", "count(*)::int"), " FROM ", b, oneOf(r, "", " WHERE k > 9"), ") v FROM ", a),
+			seq("SELECT (SELECT count(*)::int FROM ", a, ") k, (SELECT min(v) FROM ", b, ") v"))
 	}
 	return seq("WITH c AS MATERIALIZED (", read("ta", "tb"), "), e AS MATERIALIZED (", read("c", "c", "tc"), ") ", read("c", "e", "e"))
 }

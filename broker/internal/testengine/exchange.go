@@ -122,13 +122,7 @@ func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(leaf.Run
 	sc := scatter.New(view, fleet, nil)
 	defer sc.Close()
 	sc.Eager()
-	opt := r.opt
-	opt.StatesOnly = r.statesOnly.Load()
-	err := f(sc.NewRunner(opt))
-	if errors.Is(err, rel.ErrTooManyGroups) {
-		r.statesOnly.Store(true)
-	}
-	return err
+	return f(sc.NewRunner(r.opt))
 }
 
 // staticController serves one fixed cluster state.
@@ -248,7 +242,11 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	st, err := n.r.c.exec.RunLeaf(fctx, f.Leaf, segs, exec.Options{MemoryLimit: f.MemoryLimit, Settings: f.Settings, Pushdown: f.Pushdown}, to.Put)
+	opt := exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Pushdown: f.Pushdown, Codes: to.RequestCodes(f.Leaf)}
+	st, err := n.r.c.exec.RunLeaf(fctx, f.Leaf, segs, opt, to.Put)
+	n.r.mu.Lock()
+	n.r.traceLeaf(sent.Leaf, &st)
+	n.r.mu.Unlock()
 	return st, to.End(err)
 }
 
@@ -272,12 +270,12 @@ func (n *node) openSender(ctx *fn.Context, to plan.Receiver, port int) (exchange
 
 type wire struct{ in *exchange.Inlet }
 
-func (w wire) Put(b *column.Batch) error {
-	raw, err := batchcodec.Encode(b)
+func (w wire) Put(r exchange.Rows) error {
+	raw, err := batchcodec.Encode(r.Batch)
 	if err != nil {
 		return err
 	}
-	return w.in.Put(exchange.Rows{Encoded: raw})
+	return w.in.Put(exchange.Rows{Encoded: raw, DictionaryOf: r.DictionaryOf})
 }
 
 // Copies implements exchange.Copier.

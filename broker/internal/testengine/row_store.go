@@ -140,9 +140,7 @@ func (r *storeRunner) RunLeaf(ctx *fn.Context, l *plan.Leaf, emit func(*column.B
 			return err
 		}
 	}
-	opt := r.options(nil)
-	opt.Codes = l.Codes
-	_, err = r.c.exec.RunLeaf(ctx, l, rows, opt, emit)
+	_, err = r.c.exec.RunLeaf(ctx, l, rows, r.options(nil), emit)
 	return err
 }
 

@@ -3,7 +3,6 @@ package testengine
 import (
 	"fmt"
 	"sync"
-	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
@@ -20,8 +19,6 @@ import (
 type runner struct {
 	c   *Cluster
 	opt leaf.Options
-	// statesOnly carries the promise of rel.ErrTooManyGroups from one scatter runner to the next.
-	statesOnly atomic.Bool
 
 	mu    sync.Mutex // guards stats
 	stats leaf.Stats
@@ -63,9 +60,6 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 	}
 	parts, err := r.splitHybrid(leaf)
 	for i := 0; i < len(parts) && err == nil; i++ {
-		if len(parts) > 1 {
-			parts[i].Codes = nil
-		}
 		err = r.run(ctx, parts[i], nil, emit)
 	}
 	return err
@@ -123,9 +117,7 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushd
 		}
 		defer seg.Release()
 	}
-	opt := r.options(pushdown)
-	opt.Codes = leaf.Codes
-	st, err := r.c.exec.RunLeaf(ctx, leaf, segs, opt, emit)
+	st, err := r.c.exec.RunLeaf(ctx, leaf, segs, r.options(pushdown), emit)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.ServersQueried, r.stats.ServersResponded = 1, 1

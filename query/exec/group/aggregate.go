@@ -41,7 +41,8 @@ type Operator struct {
 	// key range. streamed counts the emitted groups.
 	streaming bool
 	streamed  atomic.Int64
-	rows      float64 // estimated input rows
+	passed    atomic.Int64 // the groups that were emitted early because of passThrough
+	rows      float64      // estimated input rows
 	// emit receives groups during the scan, serialized by emitMu.
 	emit   func(*column.Batch) error
 	emitMu sync.Mutex
@@ -110,6 +111,8 @@ func (op *Operator) Method() string {
 	switch {
 	case op.partitioned:
 		return op.plan.kind.String() + " (partitioned)"
+	case op.passed.Load() > 0:
+		return op.plan.kind.String() + " (pass-through)"
 	case op.streaming:
 		return op.plan.kind.String() + " (streaming)"
 	}
@@ -246,7 +249,7 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	if op.counts != nil {
 		return op.emitCount(base.table.countValues(), emit)
 	}
-	op.Found = base.table.n
+	op.Found = base.table.n + int(op.passed.Load())
 	if op.metadataStates != nil {
 		for i, acc := range op.metadataStates {
 			if err := agg.Fold(base.aggs[i].acc, acc, op.Calls[i].Call.Spec, []uint32{0}); err != nil {
@@ -291,6 +294,7 @@ type Sink struct {
 	partitioner *partitioner
 	parent      *Sink
 	rows        int // input rows added to the table
+	passing     passThrough
 	// keyFilter is a Bloom filter that drops most rows whose group is not in table. It is nil until
 	// table has enough groups for the query's LIMIT and stops creating new ones.
 	keyFilter *keyFilter

@@ -103,11 +103,14 @@ const (
 	maxRowsPerGroup    = 4
 )
 
-// maybePartition switches to partitioning once there are many groups.
+// maybePartition switches to partitioning once there are many groups, unless it is better to pass them on.
 func (s *Sink) maybePartition(rows int) error {
 	s.rows += rows
 	if !s.op.partitionable || !manyGroups(s.table.n, s.rows, s.op.partitionThreshold) {
 		return nil
+	}
+	if s.op.canFlush() && s.op.counts == nil && s.passing.paysOff(s.rows, s.table.n, s.op.rows) {
+		return s.passOn()
 	}
 	s.partitioner = newPartitioner(s)
 	return s.partitioner.takeGroups()

@@ -56,7 +56,7 @@ func (op *Operator) finishPartitions(sinks []*Sink, emit func(*column.Batch) err
 	if err == nil && op.counts != nil {
 		return op.emitCount(int(found.Load()), emit)
 	}
-	op.Found = int(found.Load())
+	op.Found = int(found.Load() + op.passed.Load())
 	return err
 }
 
@@ -73,7 +73,8 @@ func (w *partitionWorker) open(s *Sink) {
 
 // gather removes partition i from all sinks and merges its groups and buffered rows.
 func (w *partitionWorker) gather(sinks []*Sink, i int) (*Sink, error) {
-	base := w.empty()
+	base := w.sink
+	base.clear()
 	rows := 0
 	for _, s := range sinks {
 		rows += s.partitioner.parts[i].n
@@ -103,10 +104,8 @@ func (w *partitionWorker) gather(sinks []*Sink, i int) (*Sink, error) {
 	return base, nil
 }
 
-// empty clears and returns the worker's sink, with capacity for slightly more groups than the
-// previous partition had.
-func (w *partitionWorker) empty() *Sink {
-	s := w.sink
+// clear removes all groups, and keeps the capacity for slightly more than there were.
+func (s *Sink) clear() {
 	last := s.table.n
 	s.table.clear()
 	s.grown = 0
@@ -119,7 +118,6 @@ func (w *partitionWorker) empty() *Sink {
 	if last > 0 {
 		s.growTo(last + last/8)
 	}
-	return s
 }
 
 // reset clears the sink's accumulators for reuse and reports whether it succeeded. Every aggregate

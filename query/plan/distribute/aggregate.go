@@ -12,7 +12,7 @@ import (
 func (d *distributor) aggregate(n *plan.Aggregate) []*placement {
 	in := d.onServers(n.Input)
 	if len(in) == 0 && !slices.ContainsFunc(n.Aggs, dependsOnOrder) {
-		in = d.unordered(n.Input)
+		in = d.inAnyOrder(n.Input)
 	}
 	switch {
 	case len(in) == 0:
@@ -81,12 +81,13 @@ func (d *distributor) mergeAgg(n *plan.MergeAgg) []*placement {
 	return out
 }
 
-// mergeOnServers places the final aggregation m over partial groups, and ignores m.Input. It must
-// partition them by keys that all grouping sets have.
+// mergeOnServers places the final aggregation m over partial groups, and ignores m.Input.
 func (d *distributor) mergeOnServers(m *plan.MergeAgg, rows float64, partial []*placement) []*placement {
-	// Only a MergeAgg can start over if the states are too large for a leaf's memory.
-	if len(partial) == 0 || m.GroupingSets != nil && partial[0].valuesCost > 0 {
+	if len(partial) == 0 {
 		return nil
+	}
+	if len(commonKeys(m.Groups, m.GroupingSets)) == 0 {
+		return d.mergeBySet(m, rows, partial[0])
 	}
 	refs := plan.ColumnRefs(partial[0].node)
 	in := d.partitioned(partial, pick(refs, commonKeys(m.Groups, m.GroupingSets)))
@@ -96,6 +97,33 @@ func (d *distributor) mergeOnServers(m *plan.MergeAgg, rows float64, partial []*
 		return d.placeEach(a, rows, in)
 	}
 	return d.placeEach(m, rows, in)
+}
+
+// mergeBySet places a final aggregation whose grouping sets have no common key. Each server computes the
+// partial groups of every set, and these are shuffled with the number of their set as one more key. An
+// aggregation without keys counts as one empty set, whose row thus ends up on exactly one server.
+func (d *distributor) mergeBySet(m *plan.MergeAgg, rows float64, partial *placement) []*placement {
+	n, sets, refs := m.Groups, m.GroupingSets, plan.ColumnRefs(partial.node)
+	if sets == nil {
+		sets = [][]int{{}}
+	}
+	bySet := regroup(partial.node, refs[:n], sets, merging(m.Aggs, refs[n:]))
+	p := d.place(bySet, min(rows*d.servers, partial.rows*float64(len(sets))), partial)
+	keyed := numberAsKey(bySet)
+	p = d.place(keyed, p.rows, p)
+	p.valuesCost = partial.valuesCost * float64(len(sets))
+	p = d.shuffle(p, plan.ColumnRefs(keyed)[:n+1])
+	if p.valuesCost > 0 {
+		p.share = max(p.share, 1/float64(len(sets))) // one server merges all values of a grand total
+	}
+	merge := &plan.MergeAgg{Groups: n + 1, Aggs: m.Aggs, Pushdown: plan.AllGroups(), Out: slices.Concat(keyed.Out[:n+1], m.Out[n:n+len(m.Aggs)])}
+	return []*placement{d.place(restoreColumns(merge, m), rows, d.place(merge, rows, p))}
+}
+
+// numberAsKey returns the projection of a that moves the number of the grouping set behind the other keys.
+func numberAsKey(a *plan.Aggregate) *plan.Project {
+	refs, n, last := plan.ColumnRefs(a), len(a.GroupBy), len(a.Out)-1
+	return &plan.Project{Input: a, Exprs: slices.Concat(refs[:n], refs[last:], refs[n:last]), Out: slices.Concat(a.Out[:n], a.Out[last:], a.Out[n:last])}
 }
 
 // finishedRows returns the number of groups that servers send if they finalize them and apply m.Pushdown.

@@ -1,8 +1,6 @@
 package distribute
 
 import (
-	"slices"
-
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 )
@@ -15,7 +13,7 @@ func (d *distributor) buildSide(probe *plan.Leaf, n plan.Node) *placement {
 		return &relayed // if the scan is large, its servers send the rows themselves
 	}
 	relayed.cost += relayed.transferCost()*(d.servers+1) + relayed.rows*partitionCost*d.servers
-	if in := d.onServers(n); len(in) > 0 && !plan.IsCorrelated(probe) {
+	if in := d.inAnyOrder(n); len(in) > 0 && !plan.IsCorrelated(probe) {
 		if sent := d.sendToLeaf(in[0]); sent != nil && (sent.cost < relayed.cost || d.opt.Always) {
 			return sent
 		}
@@ -26,11 +24,7 @@ func (d *distributor) buildSide(probe *plan.Leaf, n plan.Node) *placement {
 // sendToLeaf broadcasts the output of a stage as the build side of a leaf. It returns nil if that is impossible.
 func (d *distributor) sendToLeaf(p *placement) *placement {
 	// Only a Gather or the broker can start over if collected values do not fit in a leaf's memory.
-	collects := false
-	plan.EachLeaf(p.node, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
-		collects = collects || slices.ContainsFunc(l.Aggs, func(c plan.AggCall) bool { return valueCost(&c) > 0 })
-	})
-	if isLeaf(p.node) || isUnionAll(p.node) || collects {
+	if isLeaf(p.node) || isUnionAll(p.node) || plan.CollectingLeaves(p.node) > 0 {
 		return nil
 	}
 	return d.replicate(p)

@@ -42,8 +42,28 @@ const (
 // is not free, because concurrent queries need it too.
 const sharedCPUWeight = 0.1
 
-// alwaysBrokerWeight multiplies the broker's work if Options.Always is set.
-const alwaysBrokerWeight = 1e6
+// If Options.Always is set, these weights multiply the work of the broker, and that of a single server.
+const alwaysBrokerWeight, alwaysSingleWeight = 1e6, 1e3
+
+// codesWeight multiplies the work of a sort or window that gets its string keys as dictionary codes.
+const codesWeight = 0.5
+
+// readsCodes reports whether the operator n of a stage is likely to gain from dictionary codes.
+func (d *distributor) readsCodes(n plan.Node) bool {
+	for _, col := range plan.ComparedStrings(n) {
+		port, ok := n.Inputs()[0].(*plan.Redistribute)
+		if !ok || !isLeaf(port.Input) {
+			return false
+		}
+		l := port.Input.(*plan.Leaf)
+		key := plan.ColumnRefs(l)[col : col+1]
+		// To merge several dictionaries of unique strings is almost to sort the strings.
+		if l.ColumnOf(key[0]) != nil && l.Temporal == nil && (d.servers == 1 || d.servers*costmodel.GroupCount(d.est.Cardinality(l), key) < d.rows(l)) {
+			return true
+		}
+	}
+	return false
+}
 
 // work returns the cost of running the operator n in one place. rows is the size of its output.
 func work(n plan.Node, rows float64, in []*placement) float64 {

@@ -125,7 +125,7 @@ func (s *distinctSplit) finish(p *placement, groups float64) (out []*placement) 
 	if slices.Equal(m.Out, final.Out) && final.GroupingSets == nil {
 		return out
 	}
-	return d.placeEach(s.restoreColumns(m), groups, out)
+	return d.placeEach(restoreColumns(m, final), groups, out)
 }
 
 // emptyGroups returns a plan with the columns of step 3 and an empty group for each grouping set without
@@ -133,20 +133,18 @@ func (s *distinctSplit) finish(p *placement, groups float64) (out []*placement) 
 func (s *distinctSplit) emptyGroups(step3 *plan.Aggregate) plan.Node {
 	n, none := s.final.Groups, &plan.Values{Out: step3.Out}
 	refs := plan.ColumnRefs(none)
-	sets := regroup(none, refs[:n], s.final.GroupingSets, merging(step3.Aggs, refs[n+1:]))
-	refs = plan.ColumnRefs(sets)
-	last := len(refs) - 1
-	return &plan.Project{Input: sets, Exprs: slices.Concat(refs[:n], refs[last:], refs[n:last]), Out: step3.Out}
+	return numberAsKey(regroup(none, refs[:n], s.final.GroupingSets, merging(step3.Aggs, refs[n+1:])))
 }
 
-// restoreColumns returns the projection from the columns of m, which is step 4, to those of s.final.
-func (s *distinctSplit) restoreColumns(m *plan.MergeAgg) plan.Node {
-	refs, n := plan.ColumnRefs(m), s.final.Groups
-	exprs := slices.Concat(refs[:n], refs[m.Groups:], refs[n:m.Groups])[:len(s.final.Out)]
-	for i, c := range s.final.Out {
+// restoreColumns returns the projection from the columns of m, whose keys may end with the number of
+// the grouping set, to those of final.
+func restoreColumns(m, final *plan.MergeAgg) plan.Node {
+	refs, n := plan.ColumnRefs(m), final.Groups
+	exprs := slices.Concat(refs[:n], refs[m.Groups:], refs[n:m.Groups])[:len(final.Out)]
+	for i, c := range final.Out {
 		if exprs[i].Type() != c.Type { // Pinot's distinct count is an integer, and its count a bigint
 			exprs[i] = &plan.Cast{Arg: exprs[i], Typ: c.Type}
 		}
 	}
-	return &plan.Project{Input: m, Exprs: exprs, Out: s.final.Out}
+	return &plan.Project{Input: m, Exprs: exprs, Out: final.Out}
 }

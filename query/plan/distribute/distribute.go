@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
@@ -60,7 +59,7 @@ func hasWorkToMove(n plan.Node) bool {
 	case *plan.Leaf:
 		return len(n.Joins) > 0
 	case *plan.Sort:
-		if n.Limit >= 0 {
+		if n.Limit >= 0 && plan.ComparedStrings(n) == nil {
 			return hasWorkToMove(n.Input)
 		}
 	case *plan.Limit, *plan.Project, *plan.Filter:
@@ -81,6 +80,7 @@ type distributor struct {
 	servers float64
 	est     *costmodel.Estimator
 	memo    map[plan.Node][]*placement
+	single  map[plan.Node]*placement // the results of onOneServer
 	ctes    map[*plan.CTE]*sharedCTE // by plan.CTE.Identity
 }
 
@@ -98,7 +98,7 @@ func (d *distributor) rows(n plan.Node) float64 { return d.est.Cardinality(n).Ro
 func (d *distributor) plan(root plan.Node) (_ plan.Node, exchanges int) {
 	d.ctes = findCTEs(root)
 	for search := 1; ; search++ {
-		d.memo = map[plan.Node][]*placement{}
+		d.memo, d.single = map[plan.Node][]*placement{}, map[plan.Node]*placement{}
 		a := assembler{d: d, ctes: map[*plan.CTE]*plan.CTE{}, subqueries: map[*plan.Subquery]*plan.Subquery{}}
 		out := a.node(d.placements(root)[0].node)
 		repeated := d.repeatedCTEs(out)
@@ -121,7 +121,7 @@ func (d *distributor) placements(n plan.Node) []*placement {
 	var list []*placement
 	if hoisted := hoist(n, d.mustHoist); hoisted != nil {
 		list = d.placements(hoisted)
-	} else {
+	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
@@ -146,7 +146,9 @@ func prune(list []*placement) []*placement {
 	slices.SortStableFunc(list, func(a, b *placement) int { return cmp.Compare(a.cost, b.cost) })
 	out := []*placement{list[slices.IndexFunc(list, (*placement).onBroker)]}
 	for _, p := range list {
-		same := func(q *placement) bool { return q.open == p.open && slices.EqualFunc(q.by, p.by, plan.EqualLists) }
+		same := func(q *placement) bool {
+			return q.open == p.open && q.single == p.single && slices.EqualFunc(q.by, p.by, plan.EqualLists)
+		}
 		if !p.onBroker() && p.depth < maxDepth && len(out) < maxPlacements && !slices.ContainsFunc(out[1:], same) {
 			out = append(out, p)
 		}
@@ -172,9 +174,20 @@ func (d *distributor) enumerate(n plan.Node) []*placement {
 		return list
 	}
 	for _, p := range d.distribute(n) {
-		// Gathering a UNION ALL instead of its branches would save nothing.
-		if list = append(list, p); !p.onBroker() && !isUnionAll(n) {
+		// Gathering a UNION ALL instead of its branches would save nothing. Nor would gathering a single group
+		// instead of its states.
+		if list = append(list, p); !p.onBroker() && !isUnionAll(n) && !hasOneRow(n) {
 			list = append(list, d.gather(p))
+		}
+	}
+	// A window without partitions can be divided, but at a high cost.
+	w, isWindow := n.(*plan.Window)
+	if slices.ContainsFunc(list, func(p *placement) bool { return !p.onBroker() }) && (!isWindow || len(sharedPartitionKeys(w)) > 0) {
+		return list
+	}
+	if p := d.onOneServer(n); p != nil {
+		if list = append(list, d.gather(p)); !p.ordered {
+			list = append(list, p)
 		}
 	}
 	return list
@@ -184,36 +197,11 @@ func (d *distributor) enumerate(n plan.Node) []*placement {
 // volatile functions, functions that read the session, and most subqueries.
 func (d *distributor) serverSafe(n plan.Node) bool {
 	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool {
-		switch n.(type) {
-		case *plan.Filter, *plan.Project: // the expressions of other operators can become the keys of a shuffle
+		if !mayBecomeKey(n, e) {
 			e = plan.Rewrite(e, asPrecomputed)
 		}
 		return !norm.LeafSafe(e, d.opt.Dialect)
 	})
-}
-
-// asPrecomputed returns a placeholder if e is a subquery whose value the broker can send with a stage, and
-// otherwise e. An array could exceed the size of a message.
-func asPrecomputed(e plan.Expr) plan.Expr {
-	if q, ok := e.(*plan.Subquery); ok && q.Arg == nil && !q.Typ.List && runsOnce(q) && canRunEarly(q.Plan, map[plan.Node]bool{}) {
-		return &plan.Const{Value: column.NullValue(q.Typ)}
-	}
-	return e
-}
-
-// canRunEarly reports whether n may run even if no row needs it: it has no side effects, and it ends.
-func canRunEarly(n plan.Node, seen map[plan.Node]bool) bool {
-	if seen[n] {
-		return true
-	}
-	seen[n] = true
-	if s, ok := n.(*plan.CTEScan); ok {
-		return !s.CTE.Recursive && canRunEarly(s.CTE, seen)
-	}
-	inputs := slices.Clip(n.Inputs())
-	eachSubquery(n, func(q *plan.Subquery) { inputs = append(inputs, q.Plan) })
-	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, plan.IsVolatileCall) }) &&
-		!slices.ContainsFunc(inputs, func(in plan.Node) bool { return !canRunEarly(in, seen) })
 }
 
 // distribute returns the placements in which servers do all or some of the work of n. Each operator
@@ -263,6 +251,15 @@ func (d *distributor) onBroker(n plan.Node) *placement {
 // leaf returns the placement in which a leaf sends its rows to the broker and, if it can send them to a
 // stage instead, the one in which they are still on the servers.
 func (d *distributor) leaf(l *plan.Leaf) []*placement {
+	p := d.scan(l)
+	if len(l.Out) == 0 || !l.Aggregate && !plan.IsPlainScan(l) || plan.IsCorrelated(l) {
+		return []*placement{d.gather(p)}
+	}
+	return []*placement{d.gather(p), p}
+}
+
+// scan returns the placement of a leaf's rows on the servers that read them.
+func (d *distributor) scan(l *plan.Leaf) *placement {
 	out := plan.CopyWithHints(l).(*plan.Leaf)
 	p := &placement{node: out, share: 1 / d.servers, open: true, rows: d.rows(l)}
 	for i := range l.Joins {
@@ -284,8 +281,5 @@ func (d *distributor) leaf(l *plan.Leaf) []*placement {
 			p.cost += p.rows * lookupCost(0, p.rows) * (p.share + sharedCPUWeight)
 		}
 	}
-	if len(l.Out) == 0 || !l.Aggregate && !plan.IsPlainScan(l) || plan.IsCorrelated(l) {
-		return []*placement{d.gather(p)}
-	}
-	return []*placement{d.gather(p), p}
+	return p
 }

@@ -75,6 +75,8 @@ func TestDistributeByCost(t *testing.T) {
 	f("select count(distinct o_comment) from orders", 1, 1)
 	f("select count(distinct o_comment) from orders where o_orderkey = 5", 0, 0)
 	f("select l_returnflag, l_shipmode, count(distinct l_comment), sum(l_tax) from lineitem group by rollup (1, 2)", 1, 1)
+	f("select l_returnflag, l_shipmode, count(distinct l_comment), count(distinct l_orderkey) from lineitem group by cube (1, 2)", 1, 2)
+	f("select l_returnflag, l_shipmode, median(l_orderkey) from lineitem group by 1, rollup (2)", 1, 1)
 	f("select n, count(*) from (select l_partkey, count(*) n from lineitem group by 1) s group by 1", 1, 1)
 	f("select n, count(*) from (select count(o_orderkey) n from customer left join orders on c_custkey = o_custkey group by c_custkey) s group by 1", 1, 2)
 	f("select max(r) from (select rank() over (partition by l_partkey order by sum(l_tax)) r from lineitem group by l_partkey, l_shipmode) s", 1, 1)
@@ -104,7 +106,7 @@ func TestDistributeByCost(t *testing.T) {
 	const spent = "select o_orderkey k, sum(o_totalprice) x from orders group by 1"
 	f("select t, sum(x) from (select x, ntile(10) over (order by x, k) t from ("+spent+") s) u group by 1", 1, 7)
 	f("select max(r) from (select rank() over (order by n_name) r from nation) s", 0, 0)
-	f("select max(r) from (select lag(l_tax) over (order by l_orderkey) r from lineitem) s", 0, 0)
+	f("select max(r) from (select lag(l_tax) over (order by l_orderkey) r from lineitem) s", 1, 1)
 	f("select max(r) from (select l_tax / sum(l_tax) over () r from lineitem) s", 1, 5)
 	f("select l_orderkey from lineitem order by l_comment", 1, 4)
 	f("select l_orderkey from lineitem order by l_partkey", 0, 0)
@@ -112,11 +114,11 @@ func TestDistributeByCost(t *testing.T) {
 	f("select (select count(distinct o_comment) from orders)", 1, 1)
 	f("with c as ("+spent+") select count(*) from c a join c b on a.k = b.k + 1", 1, 3)
 	// The subquery needs the rows of the CTE on the broker, so servers must not compute them again.
-	f("with c as ("+spent+") select count(*), (select max(x) from c) from c a join c b on a.k = b.k + 1", 1, 1)
-	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem where l_returnflag = 'A'", 0, 0)
+	f("with c as ("+spent+") select count(*), (select x from c where k = 1) from c a join c b on a.k = b.k + 1", 1, 1)
+	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem where l_returnflag = 'A'", 1, 1)
 	f("select count(*) over (partition by l_partkey), count(*) over (partition by l_suppkey) from lineitem", 1, 2)
 	f("select count(*) over (partition by l_partkey rows -1 preceding) from lineitem", 0, 0)
-	f("select row_number() over (partition by l_partkey) from (select * from lineitem order by l_tax) s", 0, 0)
+	f("select row_number() over (partition by l_partkey) from (select * from lineitem order by l_tax) s", 1, 1)
 	f("select * from (select row_number() over (partition by l_suppkey order by l_tax) n from lineitem) s where n = 1", 0, 0)
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
 }
@@ -139,6 +141,13 @@ func TestDistributedJoins(t *testing.T) {
 	// The broker sends the value of a subquery to the stage.
 	f("select l_partkey from lineitem group by 1 having count(*) > (select count(*) from nation)", "Gather", "Filter", "Redistribute")
 	f("select l_partkey from lineitem group by 1 having count(*) > (select sum(random()) from nation)", "Filter", "Gather", "Redistribute")
+	// A subquery becomes a join, so that the rows of its CTE stay on the servers.
+	f("with c as (select l_orderkey, count(*) n from lineitem group by 1) select count(*) from c where n > (select avg(n) from c)",
+		"Gather", "Cross Join", "CTE Scan", "Broadcast", "CTE Scan")
+	// One server finishes a top-N, and all servers join it.
+	f("select count(*) from lineitem join (select o_custkey k from orders order by o_totalprice limit 9) o on l_partkey < k",
+		"Gather", "Join", "Broadcast", "Limit", "Collect on One Server")
+	f("select count(*) from lineitem full join nation on l_partkey < n_nationkey", "Gather", "Full Join", "Collect on One Server", "Collect on One Server")
 	// The orders are too wide to broadcast, but their keys filter the line items before the shuffle.
 	f("select max(l_comment || o_comment || o_clerk || o_orderpriority || o_orderstatus) from lineitem join orders on l_orderkey = o_orderkey where o_orderstatus = 'F'",
 		"Hash Join", "Redistribute", "on lineitem", "Semi Join", "Broadcast")

@@ -13,7 +13,10 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 	if n.Lateral {
 		return d.lateralJoin(n)
 	}
-	left, right, rows := d.onServers(n.Left), d.onServers(n.Right), d.rows(n)
+	left, right, rows := d.inAnyOrder(n.Left), d.inAnyOrder(n.Right), d.rows(n)
+	if n.Asof != nil && len(d.onServers(n.Right)) == 0 && !d.isConstant(n.Right) {
+		return nil // the order of the right rows breaks ties
+	}
 	add := func(l, r *placement) {
 		p := d.place(n, rows, l, r)
 		// A NULL-extended row is on the server of the row that it extends, not on that of NULL.
@@ -175,6 +178,9 @@ func shiftKeys(by [][]plan.Expr, leftCols, rightCols int) (out [][]plan.Expr) {
 func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
 	// Equal values of different types may have different hashes.
 	left, right := d.onServers(n.Left), d.onServers(n.Right)
+	if !isUnionAll(n) {
+		left, right = d.inAnyOrder(n.Left), d.inAnyOrder(n.Right)
+	}
 	if len(left) == 0 || len(right) == 0 || !plan.SameTypes(n.Left.Columns(), n.Out) || !plan.SameTypes(n.Right.Columns(), n.Out) {
 		return nil
 	}
@@ -236,7 +242,7 @@ func (d *distributor) mustHoist(l *plan.Leaf, join int) bool {
 		return !slices.ContainsFunc(l.Joins[join:], func(j plan.LeafJoin) bool { return !fromTables(j.Build) })
 	}
 	build := l.Joins[join].Build
-	return d.rows(build)*rowWidth(build.Columns()) > maxBroadcastBytes
+	return d.servers > 1 && d.rows(build)*rowWidth(build.Columns()) > maxBroadcastBytes
 }
 
 // mayHoist reports whether a join could be cheaper in a stage, because the broker would have to compute

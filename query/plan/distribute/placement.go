@@ -21,6 +21,9 @@ type placement struct {
 	by [][]plan.Expr
 	// replicated is true if every server has all rows.
 	replicated bool
+	// single is true if one server has all rows. If ordered is true as well, the query may rely on their
+	// order, which another exchange would lose.
+	single, ordered bool
 	// open is true if node is a leaf, a scan of a CTE, or a UNION ALL with one of them. These are not
 	// part of a stage, so an operator can read them only through an exchange.
 	open bool
@@ -68,7 +71,7 @@ func positions(exprs, list []plan.Expr) (at []int) {
 // place runs a copy of the operator n over the given inputs, where these are. The caller guarantees that
 // their distribution is the one that n requires. rows is the size of the output.
 func (d *distributor) place(n plan.Node, rows float64, in ...*placement) *placement {
-	p := &placement{node: plan.CopyWithHints(n), rows: rows}
+	p := &placement{node: plan.CopyWithHints(n), rows: rows, single: len(in) > 0}
 	switch n.(type) {
 	case *plan.Filter, *plan.Project, *plan.Window, *plan.Sort:
 		p.rows = min(rows, in[0].rows) // estimates ignore a leaf's top-N per partition
@@ -80,7 +83,7 @@ func (d *distributor) place(n plan.Node, rows float64, in ...*placement) *placem
 			q = d.exchange(q, plan.Local, nil)
 		}
 		if !q.replicated {
-			p.share = max(p.share, q.share)
+			p.share, p.single = max(p.share, q.share), p.single && q.single
 		}
 		*slot, p.cost, p.depth = q.node, p.cost+q.cost, max(p.depth, q.depth+1)
 		if isUnionAll(n) {
@@ -89,8 +92,13 @@ func (d *distributor) place(n plan.Node, rows float64, in ...*placement) *placem
 		return nil
 	})
 	switch cost := work(n, p.rows, in); {
+	case p.single && d.opt.Always:
+		p.cost += cost * alwaysSingleWeight
 	case !p.onBroker():
-		p.cost, p.by = p.cost+cost*(p.share+sharedCPUWeight), partitioningAbove(p.node, in[0].by)
+		if d.readsCodes(p.node) {
+			cost *= codesWeight
+		}
+		p.cost, p.by = p.cost+cost*min(p.share+sharedCPUWeight, 1), partitioningAbove(p.node, in[0].by)
 	case d.opt.Always:
 		p.cost += cost * alwaysBrokerWeight
 	default:
@@ -177,7 +185,7 @@ func (d *distributor) broadcast(n plan.Node) *placement {
 	if d.isConstant(n) {
 		return &placement{node: n, share: 1, replicated: true, rows: d.rows(n)}
 	}
-	in := d.onServers(n)
+	in := d.inAnyOrder(n)
 	if len(in) == 0 || !d.opt.Always && in[0].rows*rowWidth(n.Columns()) > maxBroadcastBytes {
 		return nil
 	}

@@ -5,15 +5,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 )
 
-// sort places a Sort. Its rows always end on the broker, because an exchange would lose their order.
+// sort divides a Sort among the servers. Its rows end on the broker, because an exchange would lose their order.
 func (d *distributor) sort(n *plan.Sort) []*placement {
 	in := d.onServers(n.Input)
 	switch {
 	case len(in) == 0:
 		return nil
 	case n.Limit >= 0:
-		top := d.place(n, min(d.rows(n)*d.servers, in[0].rows), in[0])
-		return []*placement{d.place(n, d.rows(n), d.gather(top))}
+		return []*placement{d.place(n, d.rows(n), d.gather(d.partialTopN(n, in[0])))}
 	case len(n.Keys) == 0 || d.isSmall(in[0]) || d.hasFewKeys(in[0], n.Keys):
 		return nil
 	}
@@ -21,6 +20,11 @@ func (d *distributor) sort(n *plan.Sort) []*placement {
 	out := d.gather(d.place(n, d.rows(n), d.place(withoutRange, d.rows(n), d.byRange(in[0], n.Keys))))
 	out.node.(*plan.Gather).Ordered = true
 	return []*placement{out}
+}
+
+// partialTopN keeps the first rows of each server.
+func (d *distributor) partialTopN(n *plan.Sort, in *placement) *placement {
+	return d.place(n, min(d.rows(n)*d.servers, in.rows), in)
 }
 
 // isSmall reports whether the broker sorts the rows of p in less time than one exchange takes.

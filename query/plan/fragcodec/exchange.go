@@ -27,6 +27,11 @@ func (enc *encoder) send(s *plan.Send) {
 	enc.uvarint(uint64(s.Port))
 	enc.exprs(s.Keys)
 	enc.keys(s.SampleKeys)
+	enc.uvarint(uint64(s.Servers))
+	enc.uvarint(uint64(len(s.Compared)))
+	for _, col := range s.Compared {
+		enc.uvarint(uint64(col))
+	}
 	enc.uvarint(uint64(len(s.To)))
 	for _, r := range s.To {
 		enc.string(r.Instance)
@@ -71,7 +76,10 @@ func (d *decoder) exchange(f *plan.Fragment) {
 // send decodes a destination of the rows of from.
 func (d *decoder) send(from plan.Node) *plan.Send {
 	d.cols = inputCols(from)
-	s := &plan.Send{Port: int(d.uint32()), Keys: d.exprs(), SampleKeys: d.keys()}
+	s := &plan.Send{Port: int(d.uint32()), Keys: d.exprs(), SampleKeys: d.keys(), Servers: int(d.uint32())}
+	for range d.length(1) {
+		s.Compared = append(s.Compared, int(d.uint32()))
+	}
 	for range d.length(2) {
 		s.To = append(s.To, plan.Receiver{Instance: d.string(), Stage: d.string()})
 	}

@@ -26,11 +26,13 @@ func stagesOf(root plan.Node) (out []*plan.Fragment) {
 				Port:       by.Port,
 				Keys:       by.Keys,
 				SampleKeys: by.SampleKeys,
+				Compared:   []int{0},
+				Servers:    2,
 				To:         []plan.Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}},
 			}
 			if by.IsBroadcast() {
 				send.Filters = make([]*plan.RangeFilter, 2)
-			} else if by.Mode != plan.Local {
+			} else if len(by.Keys) > 0 {
 				send.Split = &plan.Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
 			}
 			f.Sends = []*plan.Send{send}

@@ -28,6 +28,7 @@ const (
 	tagRangePartition
 	tagLateralJoin
 	tagFunctionScan
+	tagLimit
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -63,6 +64,11 @@ func (enc *encoder) node(n plan.Node) {
 		enc.node(n.Input)
 		enc.keys(n.Keys)
 		enc.varint(n.Limit)
+	case *plan.Limit:
+		enc.byte(tagLimit)
+		enc.node(n.Input)
+		enc.optional(n.Offset)
+		enc.optional(n.Count)
 	case *plan.Distinct:
 		enc.tag(n.On != nil, tagDistinctOn, tagDistinct)
 		if enc.node(n.Input); n.On != nil {
@@ -211,6 +217,11 @@ func (d *decoder) node() plan.Node {
 		return p
 	case tagSort:
 		return &plan.Sort{Input: d.input(), Keys: d.keys(), Limit: d.varint()}
+	case tagLimit:
+		n := &plan.Limit{Input: d.node()}
+		d.cols = nil
+		n.Offset, n.Count = d.optional(), d.optional()
+		return n
 	case tagDistinct:
 		return &plan.Distinct{Input: d.input(), MayRepeat: d.bool()}
 	case tagDistinctOn:

@@ -214,7 +214,7 @@ func describe(n plan.Node) string {
 	case *plan.RangePartition:
 		return "Range Partition"
 	case *plan.Redistribute:
-		return [...]string{"Redistribute", "Broadcast", "Local Exchange", "Redistribute Ranges", "Broadcast Sample"}[n.Mode]
+		return [...]string{"Redistribute", "Broadcast", "Local Exchange", "Redistribute Ranges", "Broadcast Sample", "Collect on One Server"}[n.Mode]
 	}
 	return fmt.Sprintf("%T", n)
 }

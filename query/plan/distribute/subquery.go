@@ -1,0 +1,149 @@
+package distribute
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// mayBecomeKey reports whether the senders of a shuffle may have to evaluate e, an expression of n. The
+// broker fills in the values of subqueries only for the operators of a stage.
+func mayBecomeKey(n plan.Node, e plan.Expr) bool {
+	switch n := n.(type) {
+	case *plan.Filter, *plan.Project:
+		return false
+	case *plan.Join:
+		return n.Lateral || e != n.Residual
+	case *plan.Aggregate:
+		return slices.Contains(n.GroupBy, e)
+	}
+	return true
+}
+
+// asPrecomputed returns a placeholder if e is a subquery whose value the broker can send with a stage, and
+// otherwise e. An array could exceed the size of a message.
+func asPrecomputed(e plan.Expr) plan.Expr {
+	if q, ok := e.(*plan.Subquery); ok && q.Arg == nil && !q.Typ.List && runsOnce(q) && canRunEarly(q.Plan, map[plan.Node]bool{}) {
+		return &plan.Const{Value: column.NullValue(q.Typ)}
+	}
+	return e
+}
+
+// canRunEarly reports whether n may run even if no row needs it: it has no side effects, and it ends.
+func canRunEarly(n plan.Node, seen map[plan.Node]bool) bool {
+	if seen[n] {
+		return true
+	}
+	seen[n] = true
+	if s, ok := n.(*plan.CTEScan); ok {
+		return !s.CTE.Recursive && canRunEarly(s.CTE, seen)
+	}
+	inputs := slices.Clip(n.Inputs())
+	eachSubquery(n, func(q *plan.Subquery) { inputs = append(inputs, q.Plan) })
+	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, plan.IsVolatileCall) }) &&
+		!slices.ContainsFunc(inputs, func(in plan.Node) bool { return !canRunEarly(in, seen) })
+}
+
+// withJoinedSubquery returns the placements of a filter or projection in which a join replaces a subquery
+// that aggregates a shared CTE. Otherwise the broker would need all rows of the CTE to compute that subquery
+// first. The result is nil if n has no such subquery, or if the broker should read the CTE anyway.
+func (d *distributor) withJoinedSubquery(n plan.Node) []*placement {
+	switch n.(type) {
+	case *plan.Filter, *plan.Project:
+	default:
+		return nil
+	}
+	input, joined := n.Inputs()[0], plan.CopyWithHints(n)
+	var subqueries []*plan.Subquery
+	eachSubquery(n, func(q *plan.Subquery) {
+		if !slices.Contains(subqueries, q) && d.canJoin(n, q) {
+			subqueries = append(subqueries, q)
+		}
+	})
+	if len(subqueries) == 0 || len(subqueries) > maxJoinedSubqueries || !d.serverSafe(n) || !isEmptyRow(input) && len(d.onServers(input)) == 0 {
+		return nil
+	}
+	for _, q := range subqueries {
+		if isEmptyRow(input) {
+			input = q.Plan
+		} else {
+			input = &plan.Join{Kind: plan.JoinCross, Left: input, Right: q.Plan, Out: slices.Concat(input.Columns(), q.Plan.Columns())}
+		}
+	}
+	first := len(input.Columns()) - len(subqueries)
+	plan.ReplaceExprs(joined, func(e plan.Expr) plan.Expr {
+		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+			if q, ok := x.(*plan.Subquery); ok && slices.Contains(subqueries, q) {
+				return plan.ColumnRef(input, first+slices.Index(subqueries, q))
+			}
+			return x
+		})
+	})
+	switch out := joined.(type) {
+	case *plan.Project:
+		out.Input = input
+	case *plan.Filter:
+		out.Input, joined = input, &plan.Project{Input: out, Exprs: plan.ColumnRefs(n), Out: n.Columns()}
+	}
+	// Only the placements on the servers have all scans of the CTE below one Gather.
+	list := d.onServers(joined)
+	if len(list) == 0 {
+		return nil
+	}
+	return append([]*placement{d.gather(list[0])}, list...)
+}
+
+const (
+	// maxJoinedSubqueries limits the subqueries of one operator that become joins.
+	maxJoinedSubqueries = 8
+	// joinedSubqueryCost is the cost of the exchanges for the input, the states and the value of a subquery.
+	joinedSubqueryCost = 3 * exchangeCost
+)
+
+// isEmptyRow reports whether n is the input of a SELECT without FROM.
+func isEmptyRow(n plan.Node) bool {
+	v, ok := n.(*plan.Values)
+	return ok && len(v.Rows) == 1 && len(v.Out) == 0
+}
+
+// canJoin reports whether q, a subquery of n, reads a large shared CTE and can become a join.
+func (d *distributor) canJoin(n plan.Node, q *plan.Subquery) bool {
+	if len(d.ctes) == 0 || q.Kind != plan.SubqueryScalar || !runsOnce(q) || !hasOneRow(q.Plan) || len(q.Plan.Columns()) != 1 || q.Plan.Columns()[0].Type != q.Typ {
+		return false
+	}
+	worthwhile := false
+	for id := range findCTEs(q.Plan) {
+		if c := d.ctes[id]; !c.brokerOnly && !id.Recursive && c.references > 1 {
+			rows := placement{node: id.Plan, rows: d.rows(id.Plan)}
+			worthwhile = worthwhile || d.opt.Always || rows.gatherCost()*c.references > joinedSubqueryCost
+		}
+	}
+	// A join computes q even if no row needs its value, which must not raise an error.
+	p, isProject := n.(*plan.Project)
+	needed := isProject && isEmptyRow(p.Input) && slices.Contains(p.Exprs, plan.Expr(q))
+	return worthwhile && (needed || !canFail(q.Plan, findCTEs(n.Inputs()[0])))
+}
+
+// hasOneRow reports whether n is an aggregation without keys, possibly below projections. A projection with
+// a set-returning function is no exception here, because servers do not run it.
+func hasOneRow(n plan.Node) bool {
+	switch n := n.(type) {
+	case *plan.Project:
+		return hasOneRow(n.Input)
+	case *plan.Aggregate:
+		return len(n.GroupBy) == 0 && n.GroupingSets == nil
+	case *plan.MergeAgg:
+		return n.Groups == 0 && n.GroupingSets == nil
+	}
+	return false
+}
+
+// canFail reports whether n may raise an error, other than in the CTEs that run anyway.
+func canFail(n plan.Node, running map[*plan.CTE]*sharedCTE) bool {
+	if s, ok := n.(*plan.CTEScan); ok {
+		return running[s.CTE.Identity()] == nil
+	}
+	return slices.ContainsFunc(plan.NodeExprs(n), plan.CanFail) ||
+		slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return canFail(in, running) })
+}

@@ -64,10 +64,8 @@ func (a *decimalSum) Update(groups []uint32, n int, args []*column.Vector) error
 		if hasNulls && v.Nulls.Get(i) {
 			continue
 		}
-		g, d := accum.Group(groups, i), &v.Decimals[i]
-		// Count a zero without adding it. The zeros of CASE ... ELSE 0 usually have a smaller scale
-		// than the sum, and rescaling them is slow.
-		if scale := a.sum[g].Scale; d.Scale < scale && scale <= column.MaxDecimalScale && d.Coef == (column.Int128{}) {
+		g := accum.Group(groups, i)
+		if sum := &a.sum[g]; kernel.AddSmall(sum, sum, &v.Decimals[i]) {
 			a.n[g]++
 			continue
 		}
@@ -82,7 +80,7 @@ func (a *decimalSum) Update(groups []uint32, n int, args []*column.Vector) error
 // states are merged.
 func (a *decimalSum) add(g uint32, v *column.Vector, i int, n int64) error {
 	a.n[g] += n
-	if kernel.AddInPlace(&a.sum[g], &v.Decimals[i]) {
+	if kernel.AddSmall(&a.sum[g], &a.sum[g], &v.Decimals[i]) {
 		return nil
 	}
 	d := v.Decimals[i]

@@ -17,7 +17,7 @@ func WidenInt32(dst []int64, src []int32) {
 }
 
 // stepOf returns the stride of an operand: 0 for a scalar and 1 for a column.
-func stepOf(v []int64) int {
+func stepOf[T any](v []T) int {
 	if len(v) == 1 {
 		return 0
 	}
@@ -105,4 +105,42 @@ func productsFit(a, b []int64, n int) bool {
 func mulSigned(x, y int64) (hi int64, lo uint64) {
 	h, lo := bits.Mul64(uint64(x), uint64(y))
 	return int64(h) - x>>63&y - y>>63&x, lo
+}
+
+// AddInt32 sets dst[i] to a[i] + b[i].
+func AddInt32(dst, a, b []int32) (suspect bool) {
+	i, suspect := addInt32Wide(dst, a, b)
+	var over int32
+	for sa, sb := stepOf(a), stepOf(b); i < len(dst); i++ {
+		x, y := a[i*sa], b[i*sb]
+		s := x + y
+		over |= (x ^ s) & (y ^ s)
+		dst[i] = s
+	}
+	return suspect || over < 0
+}
+
+// SubInt32 sets dst[i] to a[i] - b[i].
+func SubInt32(dst, a, b []int32) (suspect bool) {
+	i, suspect := subInt32Wide(dst, a, b)
+	var over int32
+	for sa, sb := stepOf(a), stepOf(b); i < len(dst); i++ {
+		x, y := a[i*sa], b[i*sb]
+		s := x - y
+		over |= (x ^ y) & (x ^ s)
+		dst[i] = s
+	}
+	return suspect || over < 0
+}
+
+// MulInt32 sets dst[i] to a[i]·b[i].
+func MulInt32(dst, a, b []int32) (suspect bool) {
+	i, suspect := mulInt32Wide(dst, a, b)
+	var wide uint64
+	for sa, sb := stepOf(a), stepOf(b); i < len(dst); i++ {
+		p := int64(a[i*sa]) * int64(b[i*sb])
+		wide |= uint64(p + 1<<31)
+		dst[i] = int32(p)
+	}
+	return suspect || wide >= 1<<32
 }

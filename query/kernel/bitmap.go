@@ -7,7 +7,9 @@
 package kernel
 
 import (
+	"encoding/binary"
 	"math/bits"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 )
@@ -66,8 +68,10 @@ func PackBools(b []bool, dst column.Bitmap) {
 	full := len(b) &^ 63
 	for i := 0; i < full; i += 64 {
 		var w uint64
-		for j, x := range b[i : i+64 : i+64] {
-			w |= b2u(x) << uint(j)
+		bytes := (*[64]byte)(unsafe.Pointer(&b[i]))
+		for j := 0; j < 64; j += 8 {
+			// Each byte is 0 or 1. The multiplication collects the eight bits in the top byte.
+			w |= binary.LittleEndian.Uint64(bytes[j:j+8]) * 0x0102040810204080 >> 56 << j
 		}
 		dst[i>>6] = w
 	}

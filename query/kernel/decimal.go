@@ -46,13 +46,40 @@ func AddDecimal(a, b column.Decimal) (column.Decimal, error) {
 	return fromBig(x.Add(x, ScaledBig(b, scale)), scale)
 }
 
-// AddInPlace adds d to sum if both are finite, have the same scale and are far from overflow, and
-// reports whether it did. It avoids the copies that dominate AddDecimal in a loop.
-func AddInPlace(sum, d *column.Decimal) bool {
-	if sum.Scale != d.Scale || d.Scale > column.MaxDecimalScale || !small(sum.Coef) || !small(d.Coef) {
+// AddSmall sets dst to a + b if both are finite and far from overflow, and reports whether it did. dst may
+// be an operand. AddSmall avoids the copies that dominate AddDecimal in a loop.
+func AddSmall(dst, a, b *column.Decimal) bool {
+	if a.Scale > b.Scale {
+		a, b = b, a
+	}
+	x, fits := a.Coef, true
+	switch up := int(b.Scale - a.Scale); {
+	case up == 0 || x == column.Int128{}:
+	case up < len(column.PowersOfTen):
+		x, fits = x.Mul(column.PowersOfTen[up])
+	default:
 		return false
 	}
-	sum.Coef = sum.Coef.Add(d.Coef)
+	if !fits || b.Scale > column.MaxDecimalScale || !small(x) || !small(b.Coef) {
+		return false
+	}
+	dst.Coef, dst.Scale = x.Add(b.Coef), b.Scale
+	return true
+}
+
+// SubSmall is like AddSmall for a - b.
+func SubSmall(dst, a, b *column.Decimal) bool {
+	return AddSmall(dst, a, &column.Decimal{Coef: b.Coef.Neg(), Scale: b.Scale})
+}
+
+// MulSmall is like AddSmall for a·b. It requires 64-bit coefficients, whose product has at most 38 digits.
+func MulSmall(dst, a, b *column.Decimal) bool {
+	scale := int(a.Scale) + int(b.Scale)
+	if scale > column.MaxDecimalScale || !a.Coef.IsInt64() || !b.Coef.IsInt64() {
+		return false
+	}
+	dst.Coef.Hi, dst.Coef.Lo = mulSigned(int64(a.Coef.Lo), int64(b.Coef.Lo))
+	dst.Scale = uint8(scale)
 	return true
 }
 
@@ -86,7 +113,7 @@ func DivDecimal(a, b column.Decimal) (column.Decimal, error) {
 	if a.IsSpecial() || b.IsSpecial() {
 		return special(sign(a) / sign(b))
 	}
-	if q, ok := divSmall(a, b); ok {
+	if q := (column.Decimal{}); DivSmall(&q, &a, &b) {
 		return q, nil
 	}
 	wa, fa := decimalWeight(a)
@@ -148,4 +175,12 @@ func Scaled(v *column.Vector) *column.Vector {
 	out := *v
 	out.Type, out.Decimals, out.Int64s = schema.ScaledNumeric(uint8(max(scale, 0))), nil, vals
 	return &out
+}
+
+// MulToDecimals sets dst[i] to the decimal with the coefficient src[i]·factor and the given scale.
+func MulToDecimals(dst []column.Decimal, src []int64, factor int64, scale uint8) {
+	for i, x := range src[:len(dst)] {
+		dst[i].Coef.Hi, dst[i].Coef.Lo = mulSigned(x, factor)
+		dst[i].Scale = scale
+	}
 }

@@ -7,14 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// divSmall is the fast path of DivDecimal for nonzero coefficients below 10^18, which need only a
-// 128-by-64-bit division. ok is false for other operands. Both must be finite, and b must not be
-// zero.
-func divSmall(a, b column.Decimal) (q column.Decimal, ok bool) {
-	x, smallA := smallMagnitude(a)
-	y, smallB := smallMagnitude(b)
-	if !smallA || !smallB {
-		return q, false
+// DivSmall is the fast path of DivDecimal for finite, nonzero coefficients below 10^18, which need only a
+// 128-by-64-bit division. It sets dst to a / b, or returns false for other operands.
+func DivSmall(dst, a, b *column.Decimal) bool {
+	x, smallA := smallMagnitude(*a)
+	y, smallB := smallMagnitude(*b)
+	if !smallA || !smallB || max(a.Scale, b.Scale) > column.MaxDecimalScale {
+		return false
 	}
 	wa, fa := smallWeight(x, int(a.Scale))
 	wb, fb := smallWeight(y, int(b.Scale))
@@ -24,9 +23,10 @@ func divSmall(a, b column.Decimal) (q column.Decimal, ok bool) {
 		x, up = x*uint64(column.PowersOfTen[up-18]), 18
 	}
 	if up < 0 || up > 18 || scale > column.MaxDecimalScale {
-		return q, false
+		return false
 	}
-	return column.Decimal{Coef: scaledQuotient(x, up, y, a.Coef.Hi != b.Coef.Hi), Scale: uint8(scale)}, true
+	dst.Coef, dst.Scale = scaledQuotient(x, up, y, a.Coef.Hi != b.Coef.Hi), uint8(scale)
+	return true
 }
 
 // scaledQuotient returns ±x·10^up / y, rounded half away from zero.
@@ -142,14 +142,14 @@ func smallMagnitude(d column.Decimal) (uint64, bool) {
 
 // smallWeight is a faster decimalWeight for the value x × 10^-scale, where 0 < x < 10^18.
 func smallWeight(x uint64, scale int) (w, first int) {
-	n := bits.Len64(x) * 1233 >> 12 // 1233/4096 approximates log10(2)
-	if x >= uint64(column.PowersOfTen[n]) {
-		n++
+	w = -scale >> 2
+	if x >= 1e15 { // make room for the padding
+		x /= 1e4
+		w++
 	}
-	exp := n - 1 - scale
-	keep := exp&3 + 1
-	if n > keep {
-		return exp >> 2, int(x / uint64(column.PowersOfTen[n-keep]))
+	// Pad the fraction to whole base-10,000 digits, and drop all digits but the first.
+	for x *= uint64(column.PowersOfTen[-scale&3]); x >= 1e4; x /= 1e4 {
+		w++
 	}
-	return exp >> 2, int(x) * int(column.PowersOfTen[keep-n])
+	return w, int(x)
 }

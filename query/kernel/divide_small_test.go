@@ -21,7 +21,7 @@ func TestDivSmallMatchesNumeric(t *testing.T) {
 	handled := 0
 	for range 100_000 {
 		a, b := operand(), operand()
-		if got, ok := divSmall(a, b); ok {
+		if got := (column.Decimal{}); DivSmall(&got, &a, &b) {
 			handled++
 			if want, _ := DivNumeric(column.NumericOf(a), column.NumericOf(b)).Decimal(); got != want {
 				t.Fatalf("%v / %v = %v, want %v", a, b, got, want)

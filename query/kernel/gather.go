@@ -11,6 +11,14 @@ import (
 // Gather resets dst to src's type and fills it with the rows of src at pos, including NULLs. It is
 // used both to decode dictionary IDs and to apply a selection.
 func Gather(src *column.Vector, pos []uint32, dst *column.Vector) {
+	GatherValues(src, pos, dst)
+	if !src.Const && src.HasNulls() {
+		gatherNulls(src.Nulls, pos, dst)
+	}
+}
+
+// GatherValues is like Gather, but the caller must set dst.Nulls unless src is constant.
+func GatherValues(src *column.Vector, pos []uint32, dst *column.Vector) {
 	dst.Reset(src.Type)
 	dst.Inherit(src)
 	if src.Const {
@@ -38,10 +46,6 @@ func Gather(src *column.Vector, pos []uint32, dst *column.Vector) {
 		gatherBytes(src, pos, dst)
 	default:
 		AppendRows(dst, src, pos)
-		return
-	}
-	if src.HasNulls() {
-		gatherNulls(src.Nulls, pos, dst)
 	}
 }
 
@@ -185,16 +189,48 @@ func appendBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
 		if p == NoRow {
 			continue
 		}
-		from, n := int(starts[p]), int(ends[i]-uint32(at))
-		if n <= shortCopy && from+shortCopy <= len(in) && at+shortCopy <= len(out) {
-			// This copies shortCopy bytes instead of n. The following values overwrite the extra
-			// bytes.
-			*(*[shortCopy]byte)(out[at : at+shortCopy : at+shortCopy]) = [shortCopy]byte(in[from : from+shortCopy : from+shortCopy])
-		} else {
-			copy(out[at:], in[from:from+n])
-		}
+		n := int(ends[i] - uint32(at))
+		copyString(out, at, in, int(starts[p]), n)
 		at += n
 	}
+}
+
+// copyString copies n bytes from in[from:] to out[at:]. It may also overwrite the bytes that follow them
+// in out, so out must be filled from left to right.
+func copyString(out []byte, at int, in []byte, from, n int) {
+	if n <= shortCopy && from+shortCopy <= len(in) && at+shortCopy <= len(out) {
+		*(*[shortCopy]byte)(out[at : at+shortCopy : at+shortCopy]) = [shortCopy]byte(in[from : from+shortCopy : from+shortCopy])
+	} else {
+		copy(out[at:], in[from:from+n])
+	}
+}
+
+// JoinStrings fills the empty vector dst with the concatenations of the first n rows of a and b, either of
+// which may be constant. It ignores NULLs. It returns false if the result would exceed maxBytes.
+func JoinStrings(dst, a, b *column.Vector, n, maxBytes int) bool {
+	size, strides := 0, [2]int{}
+	for k, v := range [2]*column.Vector{a, b} {
+		if v.Const {
+			size += n * len(v.Bytes(0))
+		} else {
+			size, strides[k] = size+int(v.Offsets[n]-v.Offsets[0]), 1
+		}
+	}
+	if size > maxBytes {
+		return false
+	}
+	dst.Grow(n, size)
+	dst.N, dst.Offsets, dst.Data = n, dst.Offsets[:n+1], dst.Data[:size]
+	at := 0
+	for i := range n {
+		left, right := a.Offsets[i*strides[0]:][:2], b.Offsets[i*strides[1]:][:2]
+		copyString(dst.Data, at, a.Data, int(left[0]), int(left[1]-left[0]))
+		at += int(left[1] - left[0])
+		copyString(dst.Data, at, b.Data, int(right[0]), int(right[1]-right[0]))
+		at += int(right[1] - right[0])
+		dst.Offsets[i+1] = uint32(at)
+	}
+	return true
 }
 
 func gatherNulls(nulls column.Bitmap, pos []uint32, dst *column.Vector) {

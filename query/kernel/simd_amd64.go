@@ -10,8 +10,8 @@ import (
 // level selects the SIMD variants of the kernels that dispatch with a switch. Calling them through
 // function variables would make the callers' slices escape to the heap.
 var level struct {
-	bits, scaled, table, gather64, widen, add, mul       simd.Level
-	matchInts, matchFloats, matchIDs, matchSet, selectID simd.Level
+	bits, scaled, table, gather64, widen, add, mul, arith32 simd.Level
+	matchInts, matchFloats, matchIDs, matchSet, selectID    simd.Level
 }
 
 // Wide reports whether MatchIDRange uses SIMD instructions.
@@ -41,6 +41,7 @@ func init() {
 		simd.Switch("small-tables", &level.table, func() { s := samples(); AddTable(s.out, s.codes, s.table) }, simd.AVX2, simd.AVX512),
 		simd.Switch("small-tables64", &level.gather64, func() { s := samples(); s.decode() }, simd.AVX512),
 		simd.Switch("widen-int32", &level.widen, func() { s := samples(); WidenInt32(s.out64, s.i32) }, simd.AVX512),
+		simd.Switch("arithmetic-int32", &level.arith32, func() { s := samples(); AddInt32(s.out32, s.i32, s.i32) }, simd.AVX2),
 		simd.Switch("add-int64", &level.add, func() { s := samples(); AddInt64(s.out64, s.i64, s.i64) }, simd.AVX2, simd.AVX512),
 		simd.Switch("multiply-int64", &level.mul, func() { s := samples(); MulInt64(s.out64, s.i64, s.i64) }, simd.AVX512),
 		simd.Switch("match-ints", &level.matchInts, func() { s := samples(); MatchInt64(s.i64, 300, 1000, s.words) }, simd.AVX512),
@@ -220,4 +221,25 @@ func mulInt64Wide(dst, a, b []int64) (int, bool) {
 		return 0, false
 	}
 	return mulInt64AVX512(dst, a, b)
+}
+
+func addInt32Wide(dst, a, b []int32) (int, bool) {
+	if level.arith32 == simd.Plain {
+		return 0, false
+	}
+	return addInt32AVX2(dst, a, b)
+}
+
+func subInt32Wide(dst, a, b []int32) (int, bool) {
+	if level.arith32 == simd.Plain {
+		return 0, false
+	}
+	return subInt32AVX2(dst, a, b)
+}
+
+func mulInt32Wide(dst, a, b []int32) (int, bool) {
+	if level.arith32 == simd.Plain {
+		return 0, false
+	}
+	return mulInt32AVX2(dst, a, b)
 }

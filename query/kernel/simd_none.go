@@ -28,6 +28,9 @@ func setTableWide(_, _, _ []uint32) int                   { return 0 }
 func addTableWide(_, _, _ []uint32) int                   { return 0 }
 func gather64Wide(_ []uint64, _ []uint32, _ []uint64) int { return 0 }
 func widenInt32Wide(_ []int64, _ []int32) int             { return 0 }
+func addInt32Wide(_, _, _ []int32) (int, bool)            { return 0, false }
+func subInt32Wide(_, _, _ []int32) (int, bool)            { return 0, false }
+func mulInt32Wide(_, _, _ []int32) (int, bool)            { return 0, false }
 func addInt64Wide(_, _, _ []int64) (int, bool)            { return 0, false }
 func subInt64Wide(_, _, _ []int64) (int, bool)            { return 0, false }
 func mulInt64Wide(_, _, _ []int64) (int, bool)            { return 0, false }

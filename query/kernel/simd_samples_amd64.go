@@ -12,7 +12,7 @@ import (
 
 // sampleData is the input for timing kernel variants.
 type sampleData struct {
-	i32         []int32
+	i32, out32  []int32
 	i64, out64  []int64
 	f64         []float64
 	half, words column.Bitmap // half is a random input bitmap; words is for output
@@ -30,7 +30,7 @@ var samples = sync.OnceValue(func() *sampleData {
 	r := rand.New(rand.NewPCG(1, 2))
 	s := &sampleData{
 		half: column.NewBitmap(sampleRows), words: column.NewBitmap(sampleRows),
-		out: make([]uint32, sampleRows), out64: make([]int64, sampleRows), table: make([]uint32, 30),
+		out: make([]uint32, sampleRows), out32: make([]int32, sampleRows), out64: make([]int64, sampleRows), table: make([]uint32, 30),
 	}
 	for range sampleRows {
 		x := r.Uint64()

@@ -259,7 +259,30 @@ func castToDecimal(c *castArgs) error {
 		copy(c.out.Decimals, c.v.Decimals)
 		return nil
 	}
+	if padDecimals(c) {
+		return nil
+	}
 	return fitRows(c)
+}
+
+// padDecimals casts scaled integers or bigints to a NUMERIC(p,s) by appending zeros. It returns false
+// unless that is exact and within the precision for all rows.
+func padDecimals(c *castArgs) bool {
+	if !c.v.Type.IsScaled() && c.v.Type != schema.Int64 {
+		return false
+	}
+	precision, scale := c.to.Digits()
+	up := scale - int(c.v.Type.Scale)
+	if up < 0 || up >= len(column.PowersOfTen) || scale > column.MaxDecimalScale {
+		return false
+	}
+	values := c.v.Int64s[:c.v.N]
+	if (column.Int128{Lo: kernel.Magnitude(values)}).DigitCount()+up > precision {
+		return false
+	}
+	c.out.Resize(c.v.N)
+	kernel.MulToDecimals(c.out.Decimals, values, column.PowersOfTen[up], uint8(scale))
+	return true
 }
 
 // fitRows converts any numbers to the numeric type c.to.

@@ -77,9 +77,9 @@ func (a arith) register(r *fn.Registry) {
 	registerCrossPairs(r, same)
 }
 
-// vectorizeNumericDiv adds a fast path for a constant divisor.
+// vectorizeNumericDiv vectorizes f, with a faster path for a constant divisor.
 func vectorizeNumericDiv(f *fn.Func) {
-	rowwise := f.Eval
+	general := decimalArith(divNumeric, kernel.DivSmall, f.Eval)
 	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		x, y := args[0], args[1]
 		dense := sel == nil || sel.Count() > n/2
@@ -90,7 +90,7 @@ func vectorizeNumericDiv(f *fn.Func) {
 				return nil
 			}
 		}
-		return rowwise(ctx, args, n, sel, out)
+		return general(ctx, args, n, sel, out)
 	}
 }
 

@@ -23,10 +23,11 @@ const (
 
 func registerFastArith(r *fn.Registry) {
 	for _, op := range []struct {
-		name string
-		op   ArithOp
-		dec  numericOp
-	}{{"+", OpAdd, addNumeric}, {"-", OpSub, subNumeric}, {"*", OpMul, mulNumeric}} {
+		name  string
+		op    ArithOp
+		dec   numericOp
+		small smallDecimalOp
+	}{{"+", OpAdd, addNumeric, kernel.AddSmall}, {"-", OpSub, subNumeric, kernel.SubSmall}, {"*", OpMul, mulNumeric, kernel.MulSmall}} {
 		n := op.name
 		same := map[schema.Type]*fn.Func{
 			schema.Int16:   r.Vec(n+"(int2,int2) int2", intArith(op.op, math.MinInt16, math.MaxInt16)),
@@ -35,13 +36,17 @@ func registerFastArith(r *fn.Registry) {
 			schema.Float32: r.Vec(n+"(float4,float4) float4", float32Arith(op.op)),
 			schema.Float64: r.Vec(n+"(float8,float8) float8", float64Arith(op.op)),
 		}
-		r.Row(n+"(numeric,numeric) numeric", op.dec.row).Scaled = scaledArith(op.op)
+		numeric := r.Row(n+"(numeric,numeric) numeric", op.dec.row)
+		numeric.Eval, numeric.Scaled = decimalArith(op.dec, op.small, numeric.Eval), scaledArith(op.op)
 		registerCrossPairs(r, same)
 	}
 }
 
-// intArith computes in int64 and checks the bounds of the narrower type.
+// intArith implements op for smallint or integer, whose bounds are lo and hi.
 func intArith(op ArithOp, lo, hi int64) fn.EvalFunc {
+	loop := map[ArithOp]func(dst, a, b []int32) bool{
+		OpAdd: kernel.AddInt32, OpSub: kernel.SubInt32, OpMul: kernel.MulInt32,
+	}[op]
 	t := schema.Int32
 	if hi == math.MaxInt16 {
 		t = schema.Int16
@@ -50,7 +55,7 @@ func intArith(op ArithOp, lo, hi int64) fn.EvalFunc {
 		out.Reset(t)
 		out.Resize(n)
 		a, b, sa, sb := args[0].Int32s, args[1].Int32s, fn.Stride(args[0]), fn.Stride(args[1])
-		if op.applyInt32s(out.Int32s, args[0], args[1], lo) <= uint64(hi-lo) {
+		if !loop(out.Int32s, int32Operand(args[0]), int32Operand(args[1])) && (t == schema.Int32 || inRange(out.Int32s, lo, hi)) {
 			return nil
 		}
 		return fn.ErrorIfLive(args, sel, n, pgtype.IntRangeError(t), func(i int) bool {
@@ -60,34 +65,21 @@ func intArith(op ArithOp, lo, hi int64) fn.EvalFunc {
 	}
 }
 
-// applyInt32s sets dst to the truncated results. It returns the bitwise OR of their distances from lo, the
-// minimum of their type. The range of a type is a power of two, so the OR is within it if all results are.
-func (op ArithOp) applyInt32s(dst []int32, a, b *column.Vector, lo int64) (distances uint64) {
-	switch {
-	case b.Const && op == OpMul:
-		return linearInt32s(dst, a.Flatten().Int32s, int64(b.Int32s[0]), 0, lo)
-	case b.Const:
-		return linearInt32s(dst, a.Flatten().Int32s, 1, op.apply(0, int64(b.Int32s[0])), lo)
-	case a.Const && op == OpSub:
-		return linearInt32s(dst, b.Int32s, -1, int64(a.Int32s[0]), lo)
-	case a.Const:
-		return op.applyInt32s(dst, b, a, lo)
+// inRange reports whether all values are in [lo, hi].
+func inRange(values []int32, lo, hi int64) bool {
+	if len(values) == 0 {
+		return true
 	}
-	x, y := a.Int32s[:len(dst)], b.Int32s[:len(dst)]
-	for i := range dst {
-		z := op.apply(int64(x[i]), int64(y[i]))
-		dst[i], distances = int32(z), distances|uint64(z-lo)
-	}
-	return distances
+	least, most := kernel.MinMaxInt32(values)
+	return int64(least) >= lo && int64(most) <= hi
 }
 
-// linearInt32s is like applyInt32s for the results factor·src[i] + offset.
-func linearInt32s(dst, src []int32, factor, offset, lo int64) (distances uint64) {
-	for i, x := range src[:len(dst)] {
-		z := factor*int64(x) + offset
-		dst[i], distances = int32(z), distances|uint64(z-lo)
+// int32Operand returns the values of v, or a single value if v is constant.
+func int32Operand(v *column.Vector) []int32 {
+	if v.Const {
+		return v.Int32s[:1]
 	}
-	return distances
+	return v.Int32s
 }
 
 // apply computes the result, wrapping on overflow.
@@ -135,6 +127,38 @@ func int64Operand(v *column.Vector) []int64 {
 		return v.Int64s[:1]
 	}
 	return v.Int64s
+}
+
+// smallDecimalOp is the fast path of a numericOp. If it returns false, dst is undefined.
+type smallDecimalOp func(dst, a, b *column.Decimal) bool
+
+// decimalArith returns a vectorized form of op. It leaves the batch to rowwise if few rows are selected, or
+// if a row fails or needs arbitrary precision.
+func decimalArith(op numericOp, small smallDecimalOp, rowwise fn.EvalFunc) fn.EvalFunc {
+	isNarrow := func(v *column.Vector) bool { return v.Kind() == schema.KindDecimal && !v.Wide() }
+	return func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+		if !isNarrow(args[0]) || !isNarrow(args[1]) || sel != nil && sel.Count() <= n/2 {
+			return rowwise(ctx, args, n, sel, out)
+		}
+		out.Reset(schema.Numeric)
+		out.Resize(n)
+		a, b, sa, sb := args[0].Decimals, args[1].Decimals, fn.Stride(args[0]), fn.Stride(args[1])
+		for i := range out.Decimals {
+			dst := &out.Decimals[i]
+			if small(dst, &a[i*sa], &b[i*sb]) {
+				continue
+			}
+			if !fn.IsLive(args, sel, i) {
+				*dst = column.Decimal{}
+				continue
+			}
+			var err error
+			if *dst, err = op.narrow(a[i*sa], b[i*sb]); err != nil {
+				return rowwise(ctx, args, n, sel, out)
+			}
+		}
+		return nil
+	}
 }
 
 func float64Arith(op ArithOp) fn.EvalFunc {

@@ -11,11 +11,13 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -236,12 +238,9 @@ func repeat(c *fn.Call, i int) error {
 
 // registerConcat registers || and the functions that print values of any type.
 func registerConcat(r *fn.Registry) {
-	r.Row("||(text,text) text", func(c *fn.Call, i int) error {
-		return PutConcat(c, c.Bytes(0, i), c.Bytes(1, i))
-	})
-	r.Row("||(bytea,bytea) bytea", func(c *fn.Call, i int) error {
-		return PutConcat(c, c.Bytes(0, i), c.Bytes(1, i))
-	})
+	for _, signature := range []string{"||(text,text) text", "||(bytea,bytea) bytea"} {
+		vectorizeConcat(r.Row(signature, func(c *fn.Call, i int) error { return PutConcat(c, c.Bytes(0, i), c.Bytes(1, i)) }))
+	}
 	printed := func(c *fn.Call, i int) error {
 		castArg(c, 0, i)
 		castArg(c, 1, i)
@@ -256,6 +255,19 @@ func registerConcat(r *fn.Registry) {
 		return c.EndRow()
 	})
 	r.Row("concat_ws(text,any...) text stable null", concatWS)
+}
+
+// vectorizeConcat adds a fast path to f for batches of short strings in which most rows are selected.
+func vectorizeConcat(f *fn.Func) {
+	const maxBatchBytes = fn.WideBytes / 4
+	rowwise := f.Eval
+	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+		out.Reset(f.Ret)
+		if (sel == nil || sel.Count() > n/2) && kernel.JoinStrings(out, args[0], args[1], n, maxBatchBytes) {
+			return nil
+		}
+		return rowwise(ctx, args, n, sel, out)
+	}
 }
 
 // PutConcat appends the concatenation of a and b as one value.

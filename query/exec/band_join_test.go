@@ -64,3 +64,21 @@ func TestJoinWithoutMatchesIsCanceled(t *testing.T) {
 		t.Errorf("got %v after %d pairs", err, pairs.Load())
 	}
 }
+
+func TestSemiJoinStopsAtFirstMatch(t *testing.T) {
+	g := newGen(7000)
+	table := slices.Repeat(g.table(1), 500)
+	table[0][colInt] = column.IntValue(schema.Int32, 1)
+	var pairs atomic.Int64
+	accept := testFunc("accept", schema.Bool, []schema.Type{schema.Int32, schema.Int32}, func([]column.Value) (column.Value, error) {
+		pairs.Add(1)
+		return column.BoolValue(true), nil
+	})
+	jf := &joinFixture{leaf: &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{ref(colInt)}}}
+	jf.join(t, plan.LeafJoin{Kind: plan.JoinSemi, Keys: []plan.Expr{ref(colInt)}, BuildKeys: []int{colInt},
+		Residual: call(accept, ref(colInt), sideRef(1, colInt))}, table)
+	batches, _, err := runLeaf(t, New(Config{}), jf.leaf, g.segments(table, 1), Options{})
+	if rows := len(batchRowsOf(batches)); err != nil || rows != len(table) || pairs.Load() > int64(2*rows) {
+		t.Errorf("got %d rows after %d pairs; error %v", rows, pairs.Load(), err)
+	}
+}

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -48,6 +50,7 @@ type joiner struct {
 	aheadAll      bool // true if the buffer ahead holds the entire left input
 
 	lpos, rpos []uint32
+	stepShift  int          // a step tests batchRows >> stepShift pairs; see resizeStep
 	pair       column.Batch // candidate pairs on which the residual predicate is evaluated
 	cond       column.Bitmap
 	out        column.Batch
@@ -316,7 +319,8 @@ func (j *joiner) step() (*column.Batch, error) {
 	if j.lpos == nil {
 		j.lpos, j.rpos = make([]uint32, batchRows), make([]uint32, batchRows)
 	}
-	n := j.matcher.next(j.lpos[:batchRows], j.rpos[:batchRows])
+	size := batchRows >> j.stepShift
+	n := j.matcher.next(j.lpos[:size], j.rpos[:size])
 	if n == 0 {
 		return j.endBatch(), nil
 	}
@@ -339,6 +343,7 @@ func (j *joiner) step() (*column.Batch, error) {
 	}
 	if j.semi() {
 		j.matcher.skip(j.leftMatched)
+		j.resizeStep()
 		return nil, nil
 	}
 	if j.marksRight() {
@@ -352,6 +357,18 @@ func (j *joiner) step() (*column.Batch, error) {
 		return nil, nil
 	}
 	return j.pairs(), nil
+}
+
+// resizeStep adapts the number of pairs that a semi or anti join tests at a time. A left row needs only one
+// match, and its other candidates can be skipped only between steps.
+func (j *joiner) resizeStep() {
+	const minPairs, maxMatchesPerRow = 16, 8
+	matches := len(j.lpos)
+	if rows := len(slices.Compact(j.lpos)); matches <= maxMatchesPerRow*rows {
+		j.stepShift = max(j.stepShift-1, 0)
+	} else if batchRows>>j.stepShift > minPairs {
+		j.stepShift++
+	}
 }
 
 // applyResidual keeps the pairs for which the condition is true.

@@ -259,6 +259,9 @@ func countBelow(sorted []int64, x int64) int {
 	return at
 }
 
+// bandPays reports whether the worker has evaluated enough pairs to justify building the band index.
+func (st *stage) bandPays() bool { return st.pairs.evaluated >= bandPairsPerRow*st.Table.Rows().N }
+
 // prepareBand evaluates the probe-side operands of the join's inequalities for c and returns the
 // band index, which it builds on first use. It returns nil if the index cannot be used, in which
 // case the caller must evaluate all key matches.
@@ -299,9 +302,6 @@ func (run *Run) joinBand(st *stage, c *scan.Chunk, index *bandIndex, start int) 
 			if x.n == scan.ChunkRows {
 				if err := run.evalResidual(st, c); err != nil {
 					return err
-				}
-				if x.hit && x.next == uint32(i) && !st.HasColumns() {
-					break // semi and anti joins need only one match
 				}
 			}
 			x.pos[x.n], x.with[x.n] = uint32(i), r

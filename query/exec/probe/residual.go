@@ -18,6 +18,9 @@ type pairs struct {
 	// match.
 	next uint32
 	hit  bool
+	// Semi and anti joins use searches and matched, which is indexed by probe row, instead.
+	searches []search
+	matched  []bool
 
 	evaluated    int     // running total of pairs on which the residual predicate was evaluated
 	lower, upper []int64 // probe-side operands of the inequalities, by probe row
@@ -30,10 +33,13 @@ func (run *Run) joinResidual(st *stage, c *scan.Chunk) error {
 		x.rows.InitPairs(run.joins.task, st.index+1)
 		x.pos, x.with, x.good = run.r.Buf.Uint32s(scan.ChunkRows), run.r.Buf.Uint32s(scan.ChunkRows), run.r.Buf.Uint32s(scan.ChunkRows)
 	}
+	if !st.HasColumns() {
+		return run.joinSemi(st, c)
+	}
 	x.next, x.hit = 0, false
 	tryBand := st.band != nil
 	for i, r := range st.first[:c.N] {
-		if tryBand && x.evaluated >= bandPairsPerRow*st.Table.Rows().N {
+		if tryBand && st.bandPays() {
 			if index := run.prepareBand(st, c); index != nil {
 				return run.joinBand(st, c, index, i)
 			}
@@ -44,9 +50,6 @@ func (run *Run) joinResidual(st *stage, c *scan.Chunk) error {
 				if err := run.evalResidual(st, c); err != nil {
 					return err
 				}
-			}
-			if x.hit && x.next == uint32(i) && !st.HasColumns() {
-				break // semi and anti joins need only one match
 			}
 			x.pos[x.n], x.with[x.n] = uint32(i), r
 			x.n++
@@ -66,16 +69,16 @@ func (run *Run) finishChunk(st *stage, c *scan.Chunk) error {
 // checkpointPairs is the number of evaluated pairs between two calls of Run.checkpoint.
 const checkpointPairs = 1 << 16
 
-// evalResidual evaluates the buffered pairs and outputs the matches.
-func (run *Run) evalResidual(st *stage, c *scan.Chunk) error {
+// testPairs empties the buffer of pairs, and returns the indexes of those that satisfy the residual predicate.
+func (run *Run) testPairs(st *stage, c *scan.Chunk) ([]uint32, error) {
 	x := &st.pairs
 	n := x.n
 	if n == 0 {
-		return nil
+		return nil, nil
 	}
 	if x.evaluated += n; x.evaluated%checkpointPairs < n {
 		if err := run.checkpoint(); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	x.n, x.rows.N = 0, 0
@@ -85,18 +88,24 @@ func (run *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	run.r.Next(&x.chunk)
 	v, err := run.r.Vector(st.residual, &x.chunk)
 	if err != nil {
+		return nil, err
+	}
+	return trueRows(v, n, x.good[:0]), nil
+}
+
+// evalResidual evaluates the buffered pairs of an inner or left join and outputs the matches.
+func (run *Run) evalResidual(st *stage, c *scan.Chunk) error {
+	x := &st.pairs
+	n := x.n
+	good, err := run.testPairs(st, c)
+	if err != nil || n == 0 {
 		return err
 	}
-	for _, k := range trueRows(v, n, x.good[:0]) {
+	for _, k := range good {
 		if err := run.emitUnmatched(st, c, x.pos[k]); err != nil {
 			return err
 		}
-		if st.HasColumns() {
-			err = run.output(st, c, x.pos[k:k+1], x.with[k:k+1])
-		} else if st.Kind == plan.JoinSemi && !x.hit {
-			err = run.output(st, c, x.pos[k:k+1], nil)
-		}
-		if err != nil {
+		if err := run.output(st, c, x.pos[k:k+1], x.with[k:k+1]); err != nil {
 			return err
 		}
 		x.hit = true
@@ -106,20 +115,16 @@ func (run *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	return run.emitUnmatched(st, c, x.pos[n-1])
 }
 
-// emitUnmatched finishes the probe rows below the given index. For left and anti joins, it outputs
+// emitUnmatched finishes the probe rows below the given index. For a left join, it outputs
 // the rows that had no match.
 func (run *Run) emitUnmatched(st *stage, c *scan.Chunk, until uint32) error {
 	x := &st.pairs
 	for ; x.next < until; x.next, x.hit = x.next+1, false {
-		if x.hit || st.Kind != plan.JoinLeft && st.Kind != plan.JoinAnti {
+		if x.hit || st.Kind != plan.JoinLeft {
 			continue
 		}
 		st.pos[0], st.with[0] = x.next, st.none
-		with := st.with[:1]
-		if st.Kind == plan.JoinAnti {
-			with = nil
-		}
-		if err := run.output(st, c, st.pos[:1], with); err != nil {
+		if err := run.output(st, c, st.pos[:1], st.with[:1]); err != nil {
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ type scope struct {
 	// innermost first. It is nil outside any Let.
 	variables *variable
 	program   *Program // the program that is being compiled
+	bucketed  bool     // the expression is part of a timeBucketed
 }
 
 func compile(e plan.Expr, h scope) (node, error) {
@@ -26,6 +27,15 @@ func compile(e plan.Expr, h scope) (node, error) {
 	case *plan.ColRef, *plan.Const, *plan.Variable, *plan.Let:
 	default:
 		h.program.results = append(h.program.results, e.Type())
+		if h.bucketed {
+			break
+		}
+		if x := matchTimeBucketed(e); x != nil {
+			var err error
+			h.bucketed = true
+			x.expr, err = compile(e, h)
+			return x, err
+		}
 	}
 	switch e := e.(type) {
 	case *plan.ColRef:

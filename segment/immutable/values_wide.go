@@ -1,6 +1,7 @@
 package immutable
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -192,17 +193,48 @@ func (x *listValues) read(from uint32, n int, dst *column.Vector) error {
 	return x.child.Read(uint32(first[0]), int(end-first[0]), dst.Elems)
 }
 
+// gather reads the elements of many lists in one call, because a call costs far more than an element.
 func (x *listValues) gather(docs []uint32, dst *column.Vector) error {
+	starts, ends, buf := intPool.Get().(*[idStep]int64), intPool.Get().(*[idStep]int64), idPool.Get().(*[idStep]uint32)
+	defer intPool.Put(starts)
+	defer intPool.Put(ends)
+	defer idPool.Put(buf)
 	var elems column.Vector
-	var at [2]int64
-	for _, doc := range docs {
-		x.starts.Read(doc, at[:])
-		if err := x.child.Read(uint32(at[0]), int(at[1]-at[0]), &elems); err != nil {
-			return err
+	for part := range slices.Chunk(docs, idStep) {
+		for i, doc := range part {
+			buf[i] = doc + 1
 		}
-		dst.Elems.AppendAll(&elems)
-		dst.Offsets = append(dst.Offsets, uint32(dst.Elems.N))
-		dst.N++
+		x.starts.Gather(part, starts[:len(part)])
+		x.starts.Gather(buf[:len(part)], ends[:len(part)])
+		for i := 0; i < len(part); {
+			first, positions := i, buf[:0]
+			// Positions must ascend, so a repeated document starts a new call.
+			for ; i < len(part) && (i == first || part[i] > part[i-1]) && ends[i]-starts[i] <= int64(min(maxGatheredList, idStep-len(positions))); i++ {
+				for p := starts[i]; p < ends[i]; p++ {
+					positions = append(positions, uint32(p))
+				}
+				dst.Offsets = append(dst.Offsets, uint32(dst.Elems.N+len(positions)))
+			}
+			var err error
+			switch {
+			case i == first:
+				err = x.child.Read(uint32(starts[i]), int(ends[i]-starts[i]), &elems)
+				dst.Offsets = append(dst.Offsets, uint32(dst.Elems.N+elems.N))
+				i++
+			case len(positions) == 0:
+				continue
+			default:
+				err = x.child.Gather(positions, &elems)
+			}
+			if err != nil {
+				return err
+			}
+			dst.Elems.Extend(&elems)
+		}
 	}
+	dst.N = len(docs)
 	return nil
 }
+
+// maxGatheredList is the length above which a list is read faster as a range of elements.
+const maxGatheredList = 64

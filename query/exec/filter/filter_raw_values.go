@@ -183,7 +183,7 @@ func (x *exprNode) open(run *Run) (*exprFilterRun, error) {
 // filter evaluates the expression on the rows in run.chunk and returns a bitmap of the matches.
 func (x *exprNode) filter(run *Run, e *exprFilterRun) (column.Bitmap, error) {
 	c := &run.chunk
-	in, err := run.r.Input(x.pred.x.Cols, c)
+	in, err := run.r.InputOf(x.pred.x, c)
 	if err != nil {
 		return nil, err
 	}

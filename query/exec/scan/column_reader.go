@@ -28,6 +28,7 @@ type ColumnReader struct {
 	buf, raw, konst         column.Vector
 	nullIDs                 []uint32
 	nullIDGen               uint64
+	lengths                 *lengthReader
 }
 
 // open makes r read column c.

@@ -6,7 +6,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -165,7 +164,7 @@ func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.B
 	}
 	for i, p := range x.ep.parts {
 		x.split.bufs[i].ChargeTo(r.Ctx.Account())
-		kernel.Gather(p.vals, r.ColumnIDs(p.Col, c), &x.split.bufs[i])
+		p.gather(p.vals, &r.Cols[p.Col], c, &x.split.bufs[i])
 		in.Cols[s.firstPart+i] = &x.split.bufs[i]
 	}
 	return x.split.prog, in, nil

@@ -15,8 +15,9 @@ import (
 
 // Expr is a leaf expression with its segment-independent properties.
 type Expr struct {
-	Expr plan.Expr
-	Cols []int // referenced columns, in ascending order
+	Expr     plan.Expr
+	Cols     []int // referenced columns, in ascending order
+	measured []int // the array columns among Cols whose elements are not needed
 	// col is the index of the referenced column if the expression is just a column reference, and
 	// -1 if it computes a value.
 	col      int
@@ -32,7 +33,7 @@ func NewExpr(e plan.Expr) *Expr {
 	if ref, ok := e.(*plan.ColRef); ok {
 		return &Expr{Expr: e, col: ref.Index, Cols: []int{ref.Index}}
 	}
-	return &Expr{Expr: e, col: -1, Volatile: isVolatile(e), Cols: ColumnsOf(e)}
+	return &Expr{Expr: e, col: -1, Volatile: isVolatile(e), Cols: ColumnsOf(e), measured: measuredLists(e)}
 }
 
 // IsColumn reports whether the expression is a bare column reference.
@@ -70,6 +71,7 @@ type ExprPlan struct {
 	vals   *column.Vector
 	shown  *segment.Values // vals in the form of dictionary values, returned by dictValues
 	failed bool
+	strict bool // the result is NULL for NULL, and for no other value
 	// scaledVals is vals with its numerics converted to scaled int64, or vals itself if they cannot
 	// be converted.
 	scaledVals *column.Vector
@@ -131,12 +133,24 @@ func (ep *ExprPlan) values(ctx *fn.Context, seg *Segment, x *Expr) *column.Vecto
 		}
 		if ep.failed = err != nil; !ep.failed {
 			ep.shown = segment.ValuesOf(ep.vals)
+			ep.strict = kernel.FirstSet(ep.vals.Nulls, 0) == ep.vals.N-1
 		}
 	})
 	if ep.failed {
 		return nil
 	}
 	return ep.vals
+}
+
+// gather looks up the chunk's results in vals, which values or numbers returned for the column that col reads.
+func (ep *ExprPlan) gather(vals *column.Vector, col *ColumnReader, c *Chunk, dst *column.Vector) {
+	if !ep.strict || col.c.IsBuildSide() {
+		kernel.Gather(vals, col.readNullIDs(c), dst)
+		return
+	}
+	// Copying the column's NULLs is much faster than looking them up.
+	kernel.GatherValues(vals, col.readNullIDs(c), dst)
+	dst.Nulls = append(dst.Nulls[:0], col.ReadNulls(c)...)
 }
 
 // numbers is like values but may return numerics as scaled integers.

@@ -1,6 +1,8 @@
 package scan
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -240,7 +242,7 @@ func (r *Reader) prepare(x *exprReader, c *Chunk) (*eval.Program, *column.Batch,
 		}
 		*prog = p
 	}
-	in, err := r.Input(e.Cols, c)
+	in, err := r.InputOf(e, c)
 	return *prog, in, err
 }
 
@@ -253,15 +255,27 @@ func (l *lookup) take(r *Reader, x *exprReader, vals *column.Vector, c *Chunk) *
 		return &l.konst
 	}
 	l.buf.ChargeTo(r.Ctx.Account())
-	kernel.Gather(vals, r.Cols[x.ep.Col].readNullIDs(c), &l.buf)
+	x.ep.gather(vals, &r.Cols[x.ep.Col], c, &l.buf)
 	return &l.buf
 }
 
 // Input returns a batch with the given columns of the chunk; the others are
 // nil.
-func (r *Reader) Input(cols []int, c *Chunk) (*column.Batch, error) {
+func (r *Reader) Input(cols []int, c *Chunk) (*column.Batch, error) { return r.input(cols, nil, c) }
+
+// InputOf is like Input for the columns of x. The batch is valid only as the input of x.
+func (r *Reader) InputOf(x *Expr, c *Chunk) (*column.Batch, error) {
+	return r.input(x.Cols, x.measured, c)
+}
+
+func (r *Reader) input(cols, measured []int, c *Chunk) (*column.Batch, error) {
 	r.in.N = c.N
 	for _, i := range cols {
+		if slices.Contains(measured, i) {
+			if r.in.Cols[i] = r.Cols[i].readLengths(c); r.in.Cols[i] != nil {
+				continue
+			}
+		}
 		v, err := r.Cols[i].Read(r.Ctx, c)
 		if err != nil {
 			return nil, err

@@ -30,13 +30,14 @@ func registerArray(r *fn.Registry) {
 	}
 	r.Row("array_lower(anyarray,int4) int4", bound(true))
 	r.Row("array_upper(anyarray,int4) int4", bound(false))
-	r.Row("array_length(anyarray,int4) int4", func(c *fn.Call, i int) error {
+	length := r.Row("array_length(anyarray,int4) int4", func(c *fn.Call, i int) error {
 		if n := argumentLength(c, i); n > 0 {
 			return c.PutInt32(n)
 		}
 		return c.PutNull()
 	})
-	r.Row("cardinality(anyarray) int4", func(c *fn.Call, i int) error { return c.PutInt32(int32(pgtype.Flat(c.List(0, i)).N)) })
+	vectorizeLength(length)
+	vectorizeLength(r.Row("cardinality(anyarray) int4", func(c *fn.Call, i int) error { return c.PutInt32(int32(pgtype.Flat(c.List(0, i)).N)) }))
 	r.Row("array_ndims(anyarray) int4", func(c *fn.Call, i int) error {
 		if n := len(pgtype.Lengths(c.List(0, i))); n > 0 {
 			return c.PutInt32(int32(n))
@@ -353,6 +354,27 @@ func parseIdent(c *fn.Call, i int) error {
 
 func invalidIdent(s string) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "string is not a valid identifier: %q", s)
+}
+
+// vectorizeLength adds a fast path for one-dimensional arrays to f, which is cardinality or array_length.
+// That path reads no elements, so scans need not decode them.
+func vectorizeLength(f *fn.Func) {
+	rowwise := f.Eval
+	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+		arrays, hasDimension := args[0], len(args) > 1
+		if arrays.Const || !arrays.Type.List || arrays.Elems.Type.List || hasDimension && (!args[1].Const || args[1].Int32s[0] != 1) {
+			return rowwise(ctx, args, n, sel, out)
+		}
+		lengths := fn.ResetValues[int32](out, schema.Int32, n)
+		for i := range lengths {
+			lengths[i] = int32(arrays.Offsets[i+1] - arrays.Offsets[i])
+		}
+		if hasDimension { // an empty array has no first dimension
+			out.Nulls = append(out.Nulls, make(column.Bitmap, column.Words(n))...)
+			kernel.MatchInt32(lengths, 0, 0, out.Nulls)
+		}
+		return nil
+	}
 }
 
 // argumentLength is dimensionLength for the arguments of row i. The first dimension needs only the offsets.

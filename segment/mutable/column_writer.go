@@ -383,11 +383,15 @@ func idBounds(ids []uint32) (lo, hi uint32) {
 // maxDictBytes is the dictionary size beyond which a column switches to raw encoding.
 const maxDictBytes = 256 << 20
 
-// warmUpBlocks is the length of the warm-up period that storage.warmsUp enables. A column stops
+// warmUpBlocks is the length of the warm-up period of short strings, and of storage.warmsUp. A column stops
 // using its dictionary when too many values in a block are new, and during warm-up that threshold
 // falls from 100% to 50%. This helps columns such as user IDs, whose values are mostly new at first
 // but repeat later. A column of unique values still loses its dictionary after one block.
 const warmUpBlocks = 16
+
+// maxIdentifierBytes is the mean size of a dictionary entry up to which strings get a warm-up period. Longer
+// strings are rarely grouped or counted, and take much less memory in compressed pages.
+const maxIdentifierBytes = 64
 
 // chooseEncoding switches to raw encoding if more than half of the last block's values were new, or
 // the dictionary is too large. Columns with an inverted index or a forced dictionary never switch.
@@ -403,7 +407,7 @@ func (w *columnWriter) chooseEncoding(last *part) {
 		return
 	}
 	allowed := given / 2
-	if w.storage.warmsUp {
+	if w.storage.warmsUp || w.typ.Kind() == schema.KindBytes && w.dict.packedBytes() <= maxIdentifierBytes*int64(w.dict.size()) {
 		allowed = max(allowed, given-given*len(w.closed)/(2*warmUpBlocks))
 	}
 	if (fresh <= allowed || w.storage.lookedUp && !w.dictAscends(fresh)) && w.dict.packedBytes() <= maxDictBytes {

@@ -3,6 +3,7 @@ package mutable
 import (
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -25,6 +26,23 @@ func TestCachedPathKeepsDictionaryOfRepeatingStrings(t *testing.T) {
 		}
 		if got := p.writers[segment.JSONString].state().allDictEncoded; got != want {
 			t.Errorf("%d distinct values: dictionary-encoded is %t", distinct, got)
+		}
+	}
+}
+
+func TestColumnKeepsDictionaryOfRepeatingIdentifiers(t *testing.T) {
+	for padding, want := range map[int]bool{0: true, maxIdentifierBytes: false} {
+		w, err := newColumnWriter(&schema.Field{Type: schema.Text}, storage{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, v := rand.New(rand.NewPCG(1, 2)), column.New(schema.Text, segment.BlockRows)
+		for range segment.BlockRows {
+			v.AppendString(strings.Repeat("x", padding) + strconv.Itoa(r.IntN(500_000)))
+		}
+		w.take(&column.Encoded{N: v.N, Values: v}, 0, v.N, 0, make([]uint32, v.N))
+		if got := w.state().allDictEncoded; got != want {
+			t.Errorf("%d bytes of padding: dictionary-encoded is %t", padding, got)
 		}
 	}
 }

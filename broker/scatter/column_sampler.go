@@ -203,5 +203,5 @@ func (s *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distrib
 	if _, err := r.attempt(env, r.pinned(), false, func() *leafRun { return &leafRun{leaf: scan, emit: add} }); err != nil {
 		return nil
 	}
-	return builder.Build(s.Statistics.Column(id))
+	return builder.Build(s.Statistics.Column(id), s.Rows())
 }

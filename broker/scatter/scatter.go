@@ -249,10 +249,11 @@ func (s *Scatter) Statistics(table uint32) plan.Statistics {
 	st := s.view.State()
 	known := s.router.Statistics(st, table)
 	if known == nil {
-		if rows, ok := s.streamSizes.rows(table); ok {
-			return routing.UnsealedStatistics(rows)
+		rows, ok := s.streamSizes.rows(table)
+		if !ok || st.Tables[table] == nil {
+			return nil
 		}
-		return nil
+		known = routing.UnsealedStatistics(rows)
 	}
 	if !canSample(st.Tables[table]) || known.Rows() < minSampledRows {
 		return known

@@ -41,6 +41,8 @@ type Distribution struct {
 	Hashed map[uint64]float64
 	// Bounds are the ascending bucket bounds of an equi-depth histogram, or nil.
 	Bounds []float64
+	// Estimated holds the statistics that the sample suggests, if no sealed segment provides any.
+	Estimated *ColumnStatistics
 }
 
 // StatisticsOf finds the statistics of a table by its id. It returns nil when there

@@ -32,6 +32,7 @@ type DistributionBuilder struct {
 	counts  map[uint64]float64 // occurrences of each sampled value, keyed by its fingerprint
 	hashed  map[uint64]float64 // the same, keyed by its hash in a shuffle
 	numbers []float64
+	nulls   float64
 }
 
 // Add adds the sampled values in v.
@@ -43,6 +44,9 @@ func (b *DistributionBuilder) Add(v *column.Vector) {
 	kernel.StableHashRows(hashes, v)
 	for i := range v.N {
 		value := v.Value(i)
+		if value.Null {
+			b.nulls++
+		}
 		if x, ok := numberOf(value); ok {
 			b.rows++
 			b.hashed[hashes[i]]++
@@ -54,13 +58,18 @@ func (b *DistributionBuilder) Add(v *column.Vector) {
 	}
 }
 
-// Build returns the distribution of the column with the statistics s, or nil if the sample is too
-// small.
-func (b *DistributionBuilder) Build(s plan.ColumnStatistics) *plan.Distribution {
+// Build returns the distribution of the column with the statistics s in a table of the given size, or nil
+// if the sample is too small.
+func (b *DistributionBuilder) Build(s plan.ColumnStatistics, tableRows float64) *plan.Distribution {
 	if b.rows < histogramBuckets {
 		return nil
 	}
-	d := &plan.Distribution{Common: map[uint64]float64{}, Hashed: map[uint64]float64{}, Bounds: b.histogram(s)}
+	d := &plan.Distribution{Common: map[uint64]float64{}, Hashed: map[uint64]float64{}}
+	if s.Distinct == 0 {
+		s = b.estimate(tableRows)
+		d.Estimated = &s
+	}
+	d.Bounds = b.histogram(s)
 	distinct := max(s.Distinct, float64(len(b.counts)))
 	expected, rest := b.rows/distinct, b.rows
 	for key, n := range b.counts {
@@ -76,6 +85,25 @@ func (b *DistributionBuilder) Build(s plan.ColumnStatistics) *plan.Distribution 
 	}
 	d.Rest = max(rest, 1) / b.rows / max(distinct-float64(len(d.Common)), 1)
 	return d
+}
+
+// estimate derives a column's statistics from the sample. Like PostgreSQL, it estimates the distinct values
+// with Duj1 (Haas and Stokes, "Estimating the Number of Classes in a Finite Population", 1998).
+func (b *DistributionBuilder) estimate(tableRows float64) plan.ColumnStatistics {
+	s := plan.ColumnStatistics{Nulls: b.nulls / (b.nulls + b.rows)}
+	once, population := 0.0, max(tableRows*(1-s.Nulls), b.rows)
+	for _, n := range b.hashed {
+		if n == 1 {
+			once++
+		}
+	}
+	s.Distinct = b.rows * float64(len(b.hashed)) / (b.rows - once + once*b.rows/population)
+	if len(b.numbers) > 0 {
+		// The bounds are on the scale of numberOf, which is all that estimates need.
+		s.HasRange = true
+		s.Min, s.Max = column.FloatValue(schema.Float64, slices.Min(b.numbers)), column.FloatValue(schema.Float64, slices.Max(b.numbers))
+	}
+	return s
 }
 
 // HeavyKeys returns the sorted shuffle hashes of the values, including NULL, that key has in at least the

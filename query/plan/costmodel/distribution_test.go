@@ -18,7 +18,7 @@ func sampledTable(values []int64, distinct float64) (*Cardinality, *plan.Distrib
 	b.Add(&column.Vector{Type: schema.Int64, N: len(values), Int64s: values})
 	s := plan.ColumnStatistics{Distinct: distinct, HasRange: true,
 		Min: column.IntValue(schema.Int64, slices.Min(values)), Max: column.IntValue(schema.Int64, slices.Max(values))}
-	d := b.Build(s)
+	d := b.Build(s, 1e6)
 	s.Distribution = func() *plan.Distribution { return d }
 	card := &Cardinality{Rows: float64(len(values)), Cols: make([]columnEstimate, 1)}
 	card.Cols[0].merge(s, card.Rows, 0)
@@ -73,5 +73,24 @@ func TestHistogramOmitsSpecialNumerics(t *testing.T) {
 	var b DistributionBuilder
 	if b.Add(v); len(b.numbers) > 0 {
 		t.Errorf("got %v", b.numbers)
+	}
+}
+
+func TestStatisticsFromSampleAlone(t *testing.T) {
+	const tableRows = 2e6
+	for period, distinct := range map[int64]float64{50: 50, 3000: tableRows * 0.75} {
+		v := column.New(schema.Int64, 0)
+		for i := range int64(3000) {
+			if v.Append(column.IntValue(schema.Int64, i%period)); i%3 == 0 {
+				v.AppendNull()
+			}
+		}
+		var b DistributionBuilder
+		b.Add(v)
+		table := &slowTable{arrived: b.Build(plan.ColumnStatistics{}, tableRows)}
+		s := new(Sampling).Start(func(uint32) plan.Statistics { return table }, tableRows)(1).Column(1)
+		if s.Distinct != distinct || s.Nulls != 0.25 || s.Max.F != float64(period-1) {
+			t.Errorf("%d sampled values: got %+v", period, s)
+		}
 	}
 }

@@ -39,9 +39,15 @@ func (s *Sampling) Start(of plan.StatisticsOf, largest float64) plan.StatisticsO
 	s.wait = min(time.Duration(largest)*sampleWaitPerRow, maxSampleWait)
 	return mapColumns(of, func(key columnKey, c plan.ColumnStatistics) plan.ColumnStatistics {
 		out := c
-		if c.Distribution != nil {
-			out.Distribution = func() *plan.Distribution { return s.distribution(key, c) }
+		if c.Distribution == nil {
+			return out
 		}
+		if c.Distinct == 0 {
+			if d := s.distribution(key, c); d != nil && d.Estimated != nil {
+				out = *d.Estimated
+			}
+		}
+		out.Distribution, out.Sample = func() *plan.Distribution { return s.distribution(key, c) }, c.Sample
 		return out
 	})
 }
@@ -64,7 +70,7 @@ func (s *Sampling) distribution(key columnKey, c plan.ColumnStatistics) *plan.Di
 type MissingSamples []columnKey
 
 // ShowSkew reports whether a sample that was missing at planning time is now available and shows
-// that its column is not uniformly distributed.
+// that its column is not uniformly distributed, or provides the column's only statistics.
 func (m MissingSamples) ShowSkew(of plan.StatisticsOf) bool {
 	return slices.ContainsFunc(m, func(key columnKey) bool {
 		table := of(key.table)
@@ -73,7 +79,7 @@ func (m MissingSamples) ShowSkew(of plan.StatisticsOf) bool {
 		}
 		c := columnEstimate{sampled: table.Column(key.column).Distribution}
 		d := c.distribution()
-		return d != nil && (len(d.Common) > 0 || d.Bounds != nil)
+		return d != nil && (len(d.Common) > 0 || d.Bounds != nil || d.Estimated != nil)
 	})
 }
 

@@ -3,10 +3,16 @@ package exec
 import (
 	"math"
 	"slices"
+	"strconv"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -66,5 +72,33 @@ func TestDenseGroupsBeyondTheLimit(t *testing.T) {
 	e := New(Config{Workers: 1})
 	if got, want := mergedWith(t, e, leaf, segs, Options{MemoryLimit: 5 << 20}), merged(t, e, leaf, segs); !slices.Equal(got, want) {
 		t.Errorf("the %d groups differ from the %d groups without a limit", len(got), len(want))
+	}
+}
+
+// The groups fit in the limit, but the values that they collect do not.
+func TestDenseGroupsWithGrowingStates(t *testing.T) {
+	testutil.Slow(t)
+	const rows = 300_000
+	distinct := aggOf(t, "count", manyA)
+	var err error
+	if distinct.Spec, _, err = agg.Resolve("count", []schema.Type{schema.Int64}, true, fn.Postgres); err != nil {
+		t.Fatal(err)
+	}
+	for _, groups := range []int{50, 5000} {
+		a, b := column.New(schema.Int64, rows), column.New(schema.Text, rows)
+		for i := range rows {
+			a.Append(column.IntValue(schema.Int64, int64(i%250_000)*1_000_003))
+			b.AppendString(strconv.Itoa(i % groups))
+		}
+		segs := []segment.Segment{testseg.New("s", rows, testseg.Col{ID: 1, Name: "a", Vec: a}, testseg.Col{ID: 2, Name: "b", Vec: b, Dict: true})}
+		// count(*) comes from sum's row counts, or else from the table's.
+		for _, other := range []string{"sum", "bit_xor"} {
+			leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyB},
+				Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, other, manyA), distinct}}
+			e := New(Config{Workers: 1, CacheBytes: -1})
+			if got, want := mergedWith(t, e, leaf, segs, Options{MemoryLimit: 5 << 20}), merged(t, e, leaf, segs); !slices.Equal(got, want) {
+				t.Errorf("%d groups with %s differ from those without a limit", groups, other)
+			}
+		}
 	}
 }

@@ -60,6 +60,18 @@ func newAggState(inp *input, call *Call, p *tablePlan) *aggState {
 	return a
 }
 
+// restart frees the states after a flush. It borrows no more buffers, because the leaf would hold them
+// until it ends.
+func (a *aggState) restart(p *tablePlan) {
+	a.acc, a.retained, a.folded, a.distinct = a.call.Call.Spec.New(), 0, false, nil
+	if a.spare != nil {
+		a.spare = &idCollector{dense: a.spare.dense}
+	}
+	if a.call.space != nil {
+		a.codes = newCodeCollector(nil, a.call.space, a.call, p)
+	}
+}
+
 func (a *aggState) bytes() int64 {
 	n := a.acc.Bytes()
 	if a.distinct != nil {

@@ -220,7 +220,6 @@ func (op *Operator) NewSink(r *scan.Reader) (scan.Sink, error) {
 func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error {
 	base := sinks[0].(*Sink)
 	for _, s := range sinks {
-		s.(*Sink).applyRowCounts()
 		s.(*Sink).SetWorker(false, nil)
 	}
 	if err := base.closeSegment(); err != nil {
@@ -228,6 +227,9 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	}
 	if op.canFlush() && len(sinks) > 1 && op.inp.Mem.UnderPressure() {
 		return flushAll(sinks)
+	}
+	for _, s := range sinks {
+		s.(*Sink).applyRowCounts()
 	}
 	if op.streaming {
 		if op.Found = int(op.streamed.Load()); op.counts != nil {
@@ -285,6 +287,8 @@ type Sink struct {
 	// rows. It is nil if the current segment does not allow that.
 	runs  *runCounter
 	grown int // number of groups for which the accumulators have allocated states
+	// emptyBytes is the size of the sink before its first row.
+	emptyBytes int64
 	// partitioner splits the groups by key hash (radix partitioning). It is nil until the sink
 	// switches to that mode. parent is set in a sink that aggregates one such hash partition, and
 	// is the sink to which it charges its memory.
@@ -329,6 +333,9 @@ func (s *Sink) Open(seg *scan.Segment) error {
 		a.open(seg, s.op.plan)
 	}
 	s.runs = s.openRuns(seg)
+	if s.emptyBytes == 0 {
+		s.emptyBytes = s.Bytes()
+	}
 	return nil
 }
 
@@ -382,6 +389,13 @@ func (s *Sink) Consume(c *scan.Chunk) error {
 
 // find returns the group of each row and grows the accumulators as needed.
 func (s *Sink) find(c *scan.Chunk) ([]uint32, error) {
+	if s.table.p.kind == tableSlots {
+		// The table counts the rows, so nothing may fail afterwards: a retry would count them again.
+		if err := s.reserve(s.growth(c.N)); err != nil {
+			return nil, err
+		}
+		return s.table.groups(c)
+	}
 	if err := s.reserve(s.table.growth(c.N)); err != nil {
 		return nil, err
 	}

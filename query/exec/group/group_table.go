@@ -54,6 +54,9 @@ type tablePlan struct {
 	order            []int
 }
 
+// isDense reports whether the table has a slot for every combination of keys.
+func (p *tablePlan) isDense() bool { return p.kind == tableDense || p.kind == tableSlots }
+
 // planTable preallocates a group for every key combination (tableSlots) if there are at most
 // maxSlots combinations and at least rowsPerSlot expected rows for each. planLarge may also do so
 // for larger tables.

@@ -164,8 +164,14 @@ func (t *groupTable) clear() {
 	t.hash.n, t.wide.n = 0, 0
 }
 
-// reset empties a hashed table and frees its memory.
+// reset empties the table and frees its memory, except for the slots of a dense table.
 func (t *groupTable) reset() {
+	if t.p.isDense() {
+		clear(t.slots)
+		clear(t.rows)
+		t.n, t.words = len(t.rows), nil // only a tableSlots has rows, one for each preallocated group
+		return
+	}
 	t.n, t.words, t.slots = 0, nil, nil
 	for _, k := range t.keys {
 		k.resetCodes()

@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
@@ -12,16 +13,16 @@ import (
 
 // canFlush reports whether groups may be emitted before the scan ends.
 func (op *Operator) canFlush() bool {
-	return op.inp.pushdown == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
+	return op.inp.pushdown == nil && op.plan.kind != tableSingle
 }
 
-// denseExceedsQuota reports whether the plan is a dense table, which cannot flush, that may not fit in a
-// worker's share of the memory limit. It counts only the fixed part of the aggregate states.
+// denseExceedsQuota reports whether the plan is a dense table that may not fit in a worker's share of the
+// memory limit. It counts only the slots and the fixed part of the aggregate states.
 func (op *Operator) denseExceedsQuota() bool {
 	const sampleGroups = 16
 	p, limit := op.plan, op.inp.Mem.Limit
 	// A hash table would not be smaller than a dense table that one chunk can fill.
-	if limit == 0 || p.kind != tableDense && p.kind != tableSlots || p.size <= scan.ChunkRows {
+	if limit == 0 || !p.isDense() || p.size <= scan.ChunkRows {
 		return false
 	}
 	var groupBytes int64
@@ -48,7 +49,7 @@ func (s *Sink) SetWorker(helper bool, turn *resource.Worker) { s.helper, s.turn 
 // maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf
 // is under memory pressure and the worker holds a large share.
 func (s *Sink) maybeFlush(rows int) error {
-	if !s.op.canFlush() {
+	if !s.op.canFlush() || s.op.plan.isDense() && !s.hasGrown() {
 		return nil
 	}
 	m := &s.op.inp.Mem
@@ -59,6 +60,12 @@ func (s *Sink) maybeFlush(rows int) error {
 		return s.flush()
 	}
 	return nil
+}
+
+// hasGrown reports whether a flush would free enough memory. Without this check, a dense table that is
+// large even when empty would be flushed after every chunk.
+func (s *Sink) hasGrown() bool {
+	return s.mem.Held()-s.emptyBytes > max(s.emptyBytes/8, s.op.workerQuota()/16, pool.MinReserve)
 }
 
 // workerQuota returns each worker's share of the memory limit, or 0 if there is no limit. A worker
@@ -82,7 +89,11 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 		return held > quota/2 && held-s.partitioner.bufferedBytes() > quota/8
 	}
 	need := held + s.table.growth(rows) + s.growth(rows)
-	if groups := s.table.n + rows; groups > s.grown {
+	groups := s.table.n + rows
+	if s.op.plan.isDense() {
+		groups = min(groups, s.op.plan.size)
+	}
+	if groups > s.grown {
 		need += s.groupGrowth(2 * groups)
 	}
 	return s.table.n > 0 && need > quota-quota/8
@@ -112,6 +123,7 @@ func (s *Sink) flush() error {
 	// After an out-of-memory error, the table may have groups without accumulator states. Drop
 	// them, because the chunk that created them will be retried.
 	s.table.n = min(s.table.n, s.grown)
+	s.applyRowCounts()
 	if err := s.closeSegment(); err != nil {
 		return err
 	}
@@ -133,9 +145,12 @@ func (s *Sink) flush() error {
 		return err
 	}
 	s.table.reset()
-	s.grown, s.aggs = 0, nil
-	for i := range s.op.Calls {
-		s.aggs = append(s.aggs, s.newState(&s.op.Calls[i]))
+	s.grown = 0
+	for _, a := range s.aggs {
+		a.restart(s.op.plan)
+	}
+	if err := s.grow(); err != nil { // a tableSlots has all of its groups from the start
+		return err
 	}
 	if err := s.updateMemory(); err != nil || seg == nil {
 		return err

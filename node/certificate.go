@@ -22,6 +22,8 @@ const (
 	certificateLife = 365 * 24 * time.Hour
 	// renewBefore is how long before its expiry a certificate is renewed.
 	renewBefore = 30 * 24 * time.Hour
+	// renewLockTimeout is how long a broker waits for another one to write the certificate.
+	renewLockTimeout = 10 * time.Second
 )
 
 // selfSignedCert serves clients that request TLS when no certificate is configured. It is persisted
@@ -42,9 +44,7 @@ func openCertificate(dir string, hosts []string, now func() time.Time) (*selfSig
 		return nil, fmt.Errorf("could not create the certificate directory: %w", err)
 	}
 	c := &selfSignedCert{path: filepath.Join(dir, certificateFile), hosts: hosts, now: now}
-	if kept, err := os.ReadFile(c.path); err == nil {
-		c.cert, _ = parseCertificate(kept) // a corrupt certificate is replaced
-	}
+	c.load()
 	_, err := c.get(nil)
 	return c, err
 }
@@ -53,21 +53,54 @@ func openCertificate(dir string, hosts []string, now func() time.Time) (*selfSig
 func (c *selfSignedCert) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.cert != nil && c.now().Before(c.cert.Leaf.NotAfter.Add(-renewBefore)) {
+	if c.validFor(renewBefore) {
 		return c.cert, nil
 	}
-	text, err := c.issue()
-	if err == nil {
-		err = writeSecretFile(c.path, text)
-	}
-	if err != nil {
-		if c.cert != nil && c.now().Before(c.cert.Leaf.NotAfter) {
-			return c.cert, nil // still valid; the next connection retries the renewal
-		}
+	// If the certificate is still valid after a failure, the next connection retries the renewal.
+	if err := c.renew(); err != nil && !c.validFor(0) {
 		return nil, fmt.Errorf("could not set up the certificate for PostgreSQL connections: %w", err)
 	}
+	return c.cert, nil
+}
+
+func (c *selfSignedCert) validFor(d time.Duration) bool {
+	return c.cert != nil && c.now().Add(d).Before(c.cert.Leaf.NotAfter)
+}
+
+// load adopts the stored certificate, unless it is missing or corrupt.
+func (c *selfSignedCert) load() {
+	if text, err := os.ReadFile(c.path); err == nil {
+		if cert, err := parseCertificate(text); err == nil {
+			c.cert = cert
+		}
+	}
+}
+
+// renew replaces the certificate. Of the brokers that share a directory, only the first issues one, so
+// that all of them serve the certificate that clients find in the file.
+func (c *selfSignedCert) renew() error {
+	lock, err := os.OpenFile(c.path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	for start := time.Now(); flock(lock) != nil; time.Sleep(10 * time.Millisecond) {
+		if time.Since(start) > renewLockTimeout {
+			return fmt.Errorf("could not lock %s", lock.Name())
+		}
+	}
+	if c.load(); c.validFor(renewBefore) {
+		return nil
+	}
+	text, err := c.issue()
+	if err != nil {
+		return err
+	}
+	if err := writeSecretFile(c.path, text); err != nil {
+		return err
+	}
 	c.cert, err = parseCertificate(text)
-	return c.cert, err
+	return err
 }
 
 func parseCertificate(text []byte) (*tls.Certificate, error) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 )
@@ -51,4 +52,26 @@ func TestOwnCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	bytesOf(open())
+}
+
+func TestBrokersShareOneCertificate(t *testing.T) {
+	dir := t.TempDir()
+	var served [8][]byte
+	var wg sync.WaitGroup
+	for i := range served {
+		wg.Go(func() {
+			c, err := openCertificate(dir, []string{"localhost"}, time.Now)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			served[i] = c.cert.Certificate[0]
+		})
+	}
+	wg.Wait()
+	for i := range served {
+		if !bytes.Equal(served[i], served[0]) {
+			t.Errorf("brokers 0 and %d serve different certificates", i)
+		}
+	}
 }

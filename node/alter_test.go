@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // An ALTER TABLE that converts or validates all rows must not commit if it has missed a
@@ -225,5 +227,26 @@ func TestUnknownStreamOptions(t *testing.T) {
 	_, err := conn.Exec(t.Context(), "CREATE TABLE limited (a int) WITH ("+kafka+`"stream.topic.consumption.rate.limit" = 'fast')`)
 	if err == nil || !strings.Contains(err.Error(), "records per second") {
 		t.Errorf("got %v, want an invalid rate", err)
+	}
+}
+
+// Servers would have to copy the default into each row of the open transaction.
+func TestLargeDefaultConflictsWithOlderRows(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	writer, owner := connect(t, n), connect(t, n)
+	run(t, owner, "CREATE TABLE filled (n int)")
+	commitAcross := func(column string) error {
+		run(t, writer, "BEGIN", "INSERT INTO filled (n) SELECT generate_series(1, 5000)", "SELECT count(*) FROM filled")
+		run(t, owner, "ALTER TABLE filled ADD "+column)
+		_, err := writer.Exec(t.Context(), "COMMIT")
+		return err
+	}
+	if err := commitAcross("small int[] DEFAULT '{1,2}'"); err != nil {
+		t.Error(err)
+	}
+	if err := commitAcross("big int[] DEFAULT array_fill(1, ARRAY[1000])"); err == nil || !strings.Contains(err.Error(), "40001") {
+		t.Errorf("got %v, want a serialization failure", err)
 	}
 }

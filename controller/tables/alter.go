@@ -329,7 +329,8 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	switch {
 	case !clusterstate.SameSchema(tab.Schema, d.Stored) || repartitions(def, d) || cmd.NewIngestion || o.addsVersioning:
 		cmd.Schema = d.Stored
-		cmd.AppendsColumns = !o.rowsValidated && !o.Restore && jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) && def.OnlyGainsColumns(d.Schema)
+		cmd.AppendsColumns = !o.rowsValidated && !o.Restore && jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) && def.OnlyGainsColumns(d.Schema) &&
+			!addsLargeDefaults(def.Schema, d.Schema)
 	case o.name != "" || !sameDocument(tab.Schema, d.Stored):
 		cmd.Schema, cmd.KeepSchemaVersion = d.Stored, true
 	}
@@ -387,4 +388,22 @@ func (mgr *Manager) Change(ctx context.Context, tab *pb.Table, d *Definition, o 
 	}
 	mgr.Log.Info("table changed", "table", lookup.TypedName(tab), "version", out.Version, "change", o.Description)
 	return out, nil
+}
+
+// maxFilledBytes limits the encoded defaults that a server adds to each row of a block with an older schema.
+const maxFilledBytes = 512
+
+// addsLargeDefaults reports whether blocks that were written before next appended its columns must be
+// rejected. A consuming segment stores a copy of an array or a document for each row, so a tiny block could
+// take gigabytes. The defaults of earlier changes count too, because a block can be several versions old.
+func addsLargeDefaults(old, next *schema.Schema) bool {
+	size := func(s *schema.Schema) (n int) {
+		for i := range s.Fields {
+			if f := &s.Fields[i]; f.Type.Kind() == schema.KindList || f.Type.Kind() == schema.KindBytes {
+				n += len(f.Missing)
+			}
+		}
+		return n
+	}
+	return size(next) > max(size(old), maxFilledBytes)
 }

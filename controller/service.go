@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
@@ -108,8 +109,8 @@ func (c *Controller) EndSegment(ctx context.Context, r *pb.EndSegmentRequest) (*
 	return out, nil
 }
 
-// PublishSegment implements api.Controller. A file that differs from the committed one is recorded
-// as a conflict and rejected with api.ErrConflict.
+// PublishSegment implements api.Controller. A file that differs from the committed one is rejected
+// with api.ErrConflict, and recorded as a conflict unless its star-trees explain the difference.
 func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentRequest) (*pb.SegmentResponse, error) {
 	out := &pb.SegmentResponse{}
 	err := c.complete(ctx, r.GetProtocolVersion(), &pb.Command{
@@ -120,9 +121,11 @@ func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentReq
 		return nil, err
 	}
 	if s := out.Segment; s.Crc != r.Crc || s.Bytes != r.Bytes {
-		c.metrics.conflicts.Inc()
-		c.log.Error("replica built a segment file that differs from the committed file", "segment", s.Name, "replica", r.InstanceId,
-			"crc", r.Crc, "committed", s.Crc, "bytes", r.Bytes, "committedBytes", s.Bytes)
+		if !clusterstate.DiffersByStarTrees(s, r) {
+			c.metrics.conflicts.Inc()
+			c.log.Error("replica built a segment file that differs from the committed file", "segment", s.Name, "replica", r.InstanceId,
+				"crc", r.Crc, "committed", s.Crc, "bytes", r.Bytes, "committedBytes", s.Bytes)
+		}
 		return nil, api.Errorf(http.StatusConflict, "segment %s was committed with checksum %08x (%d bytes), but this file has checksum %08x (%d bytes)",
 			s.Name, s.Crc, s.Bytes, r.Crc, r.Bytes)
 	}

@@ -23,6 +23,5 @@ func TestSlowViewDoesNotBlockOtherBuilds(t *testing.T) {
 	seal("slow")
 	seal("other")
 	awaitFile("other")
-	run(t, conn, "DROP MATERIALIZED VIEW m")
-	awaitFile("slow")
+	awaitFile("slow") // without the tree
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -129,7 +130,7 @@ func (t *tx) putGap(g *pb.Gap) {
 
 // publishSegment records the checksum and size of the file that a replica built for a sealed
 // segment. The first report wins; a later report of a different file is recorded as a conflict,
-// unless it replaces a lost file.
+// unless it replaces a lost file or differs by its star-trees.
 func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) {
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
 	if err != nil {
@@ -146,6 +147,9 @@ func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) 
 	}
 	if r.LostCrc != nil && *r.LostCrc == seg.Crc {
 		return &pb.SegmentResponse{Segment: t.replaceFile(seg, r)}, nil
+	}
+	if clusterstate.DiffersByStarTrees(seg, r) {
+		return &pb.SegmentResponse{Segment: seg}, nil
 	}
 	return &pb.SegmentResponse{Segment: t.recordConflict(seg, r)}, nil
 }
@@ -173,7 +177,7 @@ func (t *tx) replaceFile(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segme
 func describeFile(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	seg.Crc, seg.Bytes, seg.RowSum = r.Crc, r.Bytes, r.RowSum
 	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime
-	seg.ColumnStats = r.ColumnStats
+	seg.ColumnStats, seg.HasStarTrees = r.ColumnStats, r.HasStarTrees
 }
 
 // recordConflict records that a replica built a different file. The replica detects this from the

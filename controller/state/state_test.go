@@ -393,6 +393,11 @@ func TestPublishAndDurable(t *testing.T) {
 	if res := m.must(publish(seg, 1)); len(res.Changes) > 0 {
 		t.Error("publishing again changes something")
 	}
+	withTrees := publish(seg, 2)
+	withTrees.GetPublishSegment().HasStarTrees = true
+	if res := m.must(withTrees); len(res.Changes) > 0 {
+		t.Error("a file that differs by its star-trees is a conflict")
+	}
 	m.must(publish(seg, 2))
 	m.must(publish(seg, 2))
 	if s := m.st.Segment(seg); s.Crc != 1 || len(s.Conflicts) != 1 || !strings.Contains(s.Conflicts[0], "crc 00000002") {

@@ -8,10 +8,12 @@ package build
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -32,6 +34,11 @@ type Config struct {
 	// StarTrees compiles the aggregations of the table's star-trees; it is
 	// needed only for tables that have some.
 	StarTrees StarTreeCompiler
+	// TreeBudgets, if set, limits the time of the star-trees. If they exceed it, the result is the same as
+	// with OmitStarTrees.
+	TreeBudgets *timebudget.Budgets
+	// OmitStarTrees builds the file without the table's star-trees. Queries then scan its rows.
+	OmitStarTrees bool
 	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
 	QueriedPaths []segment.QueriedPath
 	// PathsOf, if set, describes a file whose choice of JSON paths the build repeats. A file does not
@@ -65,6 +72,8 @@ type Result struct {
 	Metadata *segment.Metadata
 	CRC      uint32 // CRC32C of the whole file
 	Bytes    uint64 // size of the file
+	// SlowStarTrees is true if the star-trees were omitted because of Config.TreeBudgets.
+	SlowStarTrees bool
 }
 
 // Segment atomically writes the rows of src to path: it writes and fsyncs a temporary file, renames
@@ -87,8 +96,21 @@ type source interface {
 	seqs() ([]int64, error)
 }
 
-// write builds one file.
+// write builds one file. If its star-trees run out of time, write starts over without them, so that the
+// bytes do not depend on how far the trees got.
 func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config) (Result, error) {
+	if !cfg.TreeBudgets.Exhausted(treeBudgetKey(cfg.Table)) {
+		if res, err := writeOnce(ctx, fsys, path, src, cfg); !errors.Is(err, timebudget.ErrExhausted) {
+			return res, err
+		}
+	}
+	cfg.OmitStarTrees = true
+	res, err := writeOnce(ctx, fsys, path, src, cfg)
+	res.SlowStarTrees = true
+	return res, err
+}
+
+func writeOnce(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config) (Result, error) {
 	plans, err := planColumns(cfg.Table)
 	if err != nil {
 		return Result{}, err

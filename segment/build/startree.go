@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -45,7 +47,7 @@ type starTrees struct {
 
 // starTreePlan returns a collector for the table's configured star-trees, or nil if it has none.
 func starTreePlan(cfg Config) (*starTrees, error) {
-	if cfg.Table.Config == nil {
+	if cfg.Table.Config == nil || cfg.OmitStarTrees {
 		return nil, nil
 	}
 	ix := &cfg.Table.Config.Indexing
@@ -132,11 +134,27 @@ func (t *starTrees) defaultTree(s *schema.Schema) (schema.StarTreeConfig, bool) 
 	return c, len(dims) > 0
 }
 
-// starTrees builds and writes all trees.
+// treeAllowancePerRow is the time for all star-trees of a row that Config.TreeBudgets does not count.
+const treeAllowancePerRow = 50 * time.Microsecond
+
+func treeBudgetKey(t *schema.Table) timebudget.Key {
+	return timebudget.Key{Table: t.ID, Version: t.Layout()}
+}
+
+// starTrees builds and writes all trees. It can fail with timebudget.ErrExhausted.
 func (b *builder) starTrees() error {
 	if b.trees == nil || b.rows == 0 {
 		return nil
 	}
+	outer := b.ctx
+	defer func() { b.ctx = outer }()
+	return b.cfg.TreeBudgets.Run(outer, treeBudgetKey(b.cfg.Table), time.Duration(b.rows)*treeAllowancePerRow, func(ctx context.Context) error {
+		b.ctx = ctx
+		return b.writeStarTrees()
+	})
+}
+
+func (b *builder) writeStarTrees() error {
 	b.trees.compiler = b.cfg.StarTrees.ForBuild(b.ctx)
 	configs := slices.Clone(b.trees.configs)
 	if b.trees.auto {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -97,7 +98,12 @@ func (s *Service) writeFile(ctx context.Context, path string, src segment.Segmen
 		return err
 	}
 	defer s.env.Memory.Hold(ctx.Done(), footprint.Bytes())()
-	_, err = build.Segment(ctx, s.env.FS, path, src, cfg)
+	cfg.TreeBudgets = &s.treeTime
+	res, err := build.Segment(ctx, s.env.FS, path, src, cfg)
+	if err == nil && res.SlowStarTrees {
+		s.env.Log.Warn("segment built without its star-trees and live views because they are too slow; queries scan its rows instead",
+			"table", cfg.Table.Name, "segment", res.Metadata.Name)
+	}
 	return err
 }
 
@@ -126,11 +132,14 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 		RowSum: meta.RowSum, HasTime: meta.HasTime, MinTime: meta.MinTime, MaxTime: meta.MaxTime,
 		ColumnStats: segment.EncodeStats(meta, s.partitions(t.Def, file)), TimeMicros: time.Now().UnixMicro(), LostCrc: lostCRC,
 	}
+	if built, ok := file.(*immutable.Segment); ok {
+		req.HasStarTrees = len(built.StarTrees()) > 0
+	}
 	if seg.Rereads != "" {
 		req.Rows, req.Records, req.Rejected = uint64(meta.NumDocs), meta.Records, meta.Rejected
 	}
 	if _, err := s.env.Controller.PublishSegment(ctx, req); err != nil {
-		return instance.StepFailed(metrics.StepCommit, s.handlePublishError(seg, err))
+		return instance.StepFailed(metrics.StepCommit, s.handlePublishError(seg, req, err))
 	}
 	h.MarkVerified(crc)
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(start).Seconds())
@@ -139,10 +148,16 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 }
 
 // handlePublishError quarantines a file that differs from the committed one, provided that the deep
-// store or another replica can supply the committed file. It returns err.
-func (s *Service) handlePublishError(seg *pb.Segment, err error) error {
+// store or another replica can supply the committed file. It returns err, unless the file is intact and
+// only has to make way for the committed one.
+func (s *Service) handlePublishError(seg *pb.Segment, req *pb.PublishSegmentRequest, err error) error {
 	now := s.env.View.State().Segment(seg.TableId, seg.Name)
 	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.ServedByPeer(now)) {
+		if clusterstate.DiffersByStarTrees(now, req) {
+			defer s.env.RequestReconcile()
+			s.segments.Remove(seg.Name)
+			return s.env.FS.Remove(s.env.SegmentPath(seg.TableId, seg.Name))
+		}
 		s.quarantine(seg.Name, err)
 	}
 	return err

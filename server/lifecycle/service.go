@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/journal"
@@ -76,6 +77,7 @@ type Service struct {
 	deletions deletionQueue
 	layouts   layoutCache
 	slow      slowTables
+	treeTime  timebudget.Budgets
 	started   time.Time
 	// suspects holds the names of quarantined segments, whose committed file must be verified
 	// before it is served again.

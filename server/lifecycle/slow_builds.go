@@ -18,8 +18,8 @@ import (
 )
 
 // A star-tree evaluates a user's expressions, which can take any time. A build whose trees exceed their
-// time limit starts over in a separate slot that has no limit, so that other tables do not wait for it.
-// The clock decides only when a file is built, never what it contains.
+// time limit starts over in a separate slot, so that other tables do not wait for it. There, the much
+// larger limit of build.Config.TreeBudgets applies.
 const (
 	// The time limit of a segment's star-trees is minTreeTime, plus treeTimePerRow for each row.
 	minTreeTime, treeTimePerRow = time.Second, 5 * time.Microsecond

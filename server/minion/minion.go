@@ -31,6 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/crypt"
@@ -81,6 +82,8 @@ type Minion struct {
 	wg      sync.WaitGroup
 	wake    chan struct{}       // signaled when a subtask finishes
 	merging *semaphore.Weighted // the memory that running merges may still take; see mergeLimit
+
+	treeTime timebudget.Budgets
 
 	mu       sync.Mutex // guards the fields below
 	working  map[uint64]*Work

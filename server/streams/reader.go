@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
-	"github.com/alluviumdb/alluvium/server/transform"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -277,10 +276,10 @@ func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffse
 func (r *Reader) Source() ingest.Source { return r.src }
 
 // Decode decodes as much of b as dec can decode at once, and returns that part. The rest is returned by
-// the next fetches. If ctx cancels a transform, Decode fails, and the reader must be reopened.
+// the next fetches. If a transform is canceled or too slow, Decode fails, and the reader must be reopened.
 func (r *Reader) Decode(ctx context.Context, dec ingest.Decoder, b *ingest.RawBatch, out *ingest.Decoded) (*ingest.RawBatch, error) {
 	for {
-		if err := transform.Decode(ctx, dec, b.Records, out); err != nil || !out.TooLarge {
+		if err := r.decodeWithinBudget(ctx, dec, b.Records, out); err != nil || !out.TooLarge {
 			return b, err
 		}
 		var rest *ingest.RawBatch

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/bucket"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
@@ -41,6 +42,8 @@ type Table struct {
 	env        *instance.Env
 	definition atomic.Pointer[schema.Table]
 	trackers   sync.Map // *StalenessTracker by partition ID
+	// transformTime is shared by all partitions.
+	transformTime timebudget.Budgets
 }
 
 // NewTable returns the state of a table that is ingested until ctx is canceled.

@@ -23,6 +23,12 @@ func pipelinesOf(d ingest.Decoder) []*pipeline {
 	return nil
 }
 
+// IsCancelable reports whether Decode can interrupt dec.
+func IsCancelable(dec ingest.Decoder) bool {
+	_, ok := dec.(*cancelableDecoder)
+	return ok
+}
+
 // Decode calls dec.Decode. If dec is a decoder of this package, its expressions stop once ctx is done.
 // After an error the caller must discard out, in which valid records may be rejected or have NULLs.
 func Decode(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {

@@ -449,6 +449,12 @@ func (c *bucketCheck) rebuild(ctx context.Context, seg *pb.Segment, downloaded s
 	path, cfg := c.buildConfig(def, stored.Metadata().FirstSeq)
 	// Any choice of JSON paths gives the same results. Their sub-columns are still computed from the documents.
 	cfg.PathsOf = stored.Metadata()
+	// A server omits star-trees that are too slow, together with their computed dimensions.
+	computed, err := stored.Column(segment.ComputedColumnID(0))
+	if err != nil {
+		return err
+	}
+	cfg.OmitStarTrees = len(stored.StarTrees()) == 0 && computed == nil
 	built, err := build.Segment(ctx, vfs.OS, path, stored, cfg)
 	if err != nil {
 		return err

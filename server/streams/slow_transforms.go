@@ -1,0 +1,40 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
+	"github.com/alluviumdb/alluvium/server/transform"
+)
+
+// The allowance of a batch is far more than ordinary transforms need, even on an overloaded server.
+const allowancePerRecord, allowancePerByte = time.Millisecond, time.Microsecond
+
+var errSlowTransforms = errors.New("ingestion is suspended because the table's transforms or filter are too slow: " +
+	"they may take 1 ms per record plus 1 ms per kB; change them to resume now, or wait for the next attempt")
+
+// decodeWithinBudget decodes records, unless the table's transforms have used up their time on this server.
+// It never rejects a record for being slow, because replicas would disagree. A replay, which has no sink,
+// restores rows that were already visible, so it has no limit.
+func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
+	decode := func(ctx context.Context) error { return transform.Decode(ctx, dec, records, out) }
+	if r.sink == nil || !transform.IsCancelable(dec) {
+		return decode(ctx)
+	}
+	var allowance time.Duration
+	for i := range records {
+		allowance += allowancePerRecord + time.Duration(len(records[i].Value))*allowancePerByte
+	}
+	// A change of the transforms creates a schema version.
+	def := r.stream.table.Def()
+	key := timebudget.Key{Table: def.ID, Version: strconv.Itoa(int(def.Schema.Version))}
+	err := r.stream.table.transformTime.Run(ctx, key, allowance, decode)
+	if errors.Is(err, timebudget.ErrExhausted) {
+		return errSlowTransforms
+	}
+	return err
+}

@@ -346,8 +346,8 @@ func (ep *explainPlan) explainWrite(ctx context.Context, env *stmt.Env, ex *stmt
 }
 
 // vectorIndexesOf returns the EXPLAIN line for a leaf whose top-N uses an approximate vector index.
-func vectorIndexesOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) []string {
-	n := plan.VectorsOf(l, env.FnContext(ctx).Dialect, env.Settings.ForServers()).First
+func vectorIndexesOf(_ context.Context, env *stmt.Env, l *plan.Leaf) []string {
+	n := plan.VectorsOf(l, env.Settings.Dialect(), env.Settings.ForServers()).First
 	if n == nil {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -60,12 +59,6 @@ func (h host) BeginPlanning(ctx context.Context, text string) (_ *fn.Context, do
 
 func (h host) AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error) {
 	return h.s.acquireLock(wait, request)
-}
-
-func (h host) FnContext(ctx context.Context) *fn.Context {
-	out := h.s.FnContext(ctx)
-	out.Memory = resource.NewAccount(h.s.planningLimit()) // even a literal can expand without bound
-	return out
 }
 
 // ParseInner implements stmt.Host.

@@ -85,13 +85,12 @@ type Host interface {
 	RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error)
 	// Begin lists a statement as running, and gives it an ID, a deadline and a memory account.
 	Begin(ctx context.Context, ex *Execution, text string)
-	// BeginPlanning makes planning subject to cancellation and limits, until done is called.
+	// BeginPlanning makes planning subject to cancellation and limits, until done is called. It returns the
+	// context for evaluating expressions outside an Execution; even a literal can expand without bound.
 	BeginPlanning(ctx context.Context, text string) (_ *fn.Context, done func())
 	// AcquireLock acquires a lock for the session by calling request. If wait is false, request
 	// receives a nil *locks.Wait, so it does not block on a busy lock.
 	AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error)
-	// FnContext returns the context in which expressions are evaluated.
-	FnContext(ctx context.Context) *fn.Context
 }
 
 // Services are shared by all sessions of a broker, and are safe for concurrent use.

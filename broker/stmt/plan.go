@@ -124,7 +124,7 @@ func (env *Env) Resolve(ctx context.Context, parsed *sql.Statement, r *pg.RangeV
 	if ids := parsed.Idents(int(r.Location)); len(ids) > 0 {
 		name, quoted = ids[len(ids)-1].Name, ids[len(ids)-1].Quoted && env.Settings.Dialect() != fn.Pinot
 	}
-	return env.Catalog().In(env.Settings.SearchPath()).Relation(env.FnContext(ctx), r.Schemaname, name, quoted)
+	return env.Catalog().In(env.Settings.SearchPath()).Relation(ctx, r.Schemaname, name, quoted)
 }
 
 // PlanCatalog returns the catalog in which the current statement resolves names.

@@ -39,7 +39,7 @@ func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Ba
 	limited, done := env.BeginPlanning(ctx, "")
 	defer done()
 	ctx = limited.Context
-	ex := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
+	ex := &Execution{Ctx: ctx, FnCtx: limited}
 	ex.Runner = env.NewRunner(leaf.Options{QueryID: env.Txn.NewID(), User: env.Authz.User, NoExchange: true})
 	root, err := q.Bind(ex.FnCtx, nil)
 	if err != nil {

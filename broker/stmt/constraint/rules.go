@@ -236,7 +236,9 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 	if err != nil {
 		return nil, err
 	}
-	root, err := q.Bind(env.FnContext(ctx), nil)
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	root, err := q.Bind(planning, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 	if taken || err != nil {
 		return tag, err
 	}
-	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), syntax.StringValues(c.Into.ColNames), plan.ViewSettingsOf(env.FnContext(ctx)))
+	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), syntax.StringValues(c.Into.ColNames), plan.ViewSettingsOf(ex.FnCtx))
 	if err == nil {
 		err = v.reads.CheckPermanent()
 	}
@@ -55,7 +55,7 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 		return tag, err
 	}
 	if !refresh.stored {
-		table, tree, why := startree.Rollup(env.FnContext(ctx), v.query.Root)
+		table, tree, why := startree.Rollup(ex.FnCtx, v.query.Root)
 		if why == nil && env.Catalog().ByID(table.ID) == nil {
 			why = errors.New("it does not read a stored table")
 		}
@@ -408,7 +408,9 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (
 	if err != nil {
 		return nil, err
 	}
-	_, tree, err := startree.Rollup(env.FnContext(ctx), q.Root)
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	_, tree, err := startree.Rollup(planning, q.Root)
 	return tree, err
 }
 
@@ -479,8 +481,10 @@ func RollupsOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) (lines []string
 	if on, _ := env.Settings.Get("star_tree"); on == "off" || !l.Aggregate {
 		return nil
 	}
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
 	for _, d := range env.Catalog().Rollups(l.Table.ID) {
-		if tree, err := rollupTree(ctx, env, d); err == nil && startree.Covers(env.FnContext(ctx), tree, l) {
+		if tree, err := rollupTree(ctx, env, d); err == nil && startree.Covers(planning, tree, l) {
 			lines = append(lines, "Materialized View: "+d.Name)
 		}
 	}

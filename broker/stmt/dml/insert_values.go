@@ -66,7 +66,9 @@ func valuesAsSelect(row *pg.Node) *pg.SelectStmt {
 }
 
 func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt.Prepared, cols []int, named bool, sel *pg.SelectStmt) (int, error) {
-	b := valueBinder{ctx: env.FnContext(ctx), types: slices.Clone(p.DeclaredTypes)}
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	b := valueBinder{ctx: planning, types: slices.Clone(p.DeclaredTypes)}
 	out := &valueRows{rows: make([][]cell, len(sel.ValuesLists))}
 	width := len(sel.ValuesLists[0].GetList().GetItems())
 	for i, list := range sel.ValuesLists {

@@ -32,7 +32,7 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 	if ids := p.Parsed.Idents(int(r.Location)); len(ids) > 0 {
 		id = ids[len(ids)-1]
 	}
-	rel, err := env.Catalog().In(env.Settings.SearchPath()).Relation(env.FnContext(ctx), schemaName, id.Name, id.Quoted)
+	rel, err := env.Catalog().In(env.Settings.SearchPath()).Relation(ctx, schemaName, id.Name, id.Quoted)
 	loc := int(r.Location)
 	switch {
 	case err != nil:

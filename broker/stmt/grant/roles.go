@@ -290,7 +290,9 @@ func verifierOf(password string) (string, error) {
 
 // validUntil parses VALID UNTIL as Unix µs, with 0 for infinity.
 func validUntil(ctx context.Context, env *stmt.Env, text string) (int64, error) {
-	v, err := textio.ParseText(env.FnContext(ctx), []byte(text), schema.TimestampTZ)
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	v, err := textio.ParseText(planning, []byte(text), schema.TimestampTZ)
 	if err != nil || v.I == math.MaxInt64 {
 		return 0, err
 	}

@@ -1,6 +1,7 @@
 package column
 
 import (
+	"context"
 	"math"
 	"slices"
 	"unsafe"
@@ -69,6 +70,14 @@ func (b *Batch) SetAccount(a *resource.Account) {
 func (v *Vector) Inherit(src *Vector) {
 	if src.mem.account != nil && v.mem.account == nil && src.isVariable() {
 		v.setAccountOfAll(src.mem.account)
+	}
+}
+
+// AbortIfCanceled calls sqlerr.Abort if the statement of v has been canceled. It is for kernels that have
+// no context, and that can spend milliseconds on one value.
+func (v *Vector) AbortIfCanceled() {
+	if v.mem.account.Canceled() {
+		sqlerr.Abort(sqlerr.New(sqlerr.QueryCanceled, "canceling statement: %w", context.Canceled))
 	}
 }
 

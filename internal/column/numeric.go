@@ -157,6 +157,16 @@ func insertPoint(s string, scale int) string {
 	return s
 }
 
+// WholeDigitsOf returns the number of digits before the point of a number in text form, without the cost
+// of expanding its exponent. It returns 0 for zero, for special values and for invalid text.
+func WholeDigitsOf(s string) int {
+	digits, scale, _ := splitNumber(s) // invalid text has no digits
+	if digits = strings.TrimLeft(digits, "+-0"); digits == "" {
+		return 0
+	}
+	return len(digits) - scale
+}
+
 // ParseNumeric is like ParseDecimal but is not limited to 38 digits.
 func ParseNumeric(s string) (Numeric, error) {
 	digits, scale, err := splitNumber(s)

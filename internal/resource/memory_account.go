@@ -59,6 +59,19 @@ func (a *Account) take(n int64) error {
 	return nil
 }
 
+// Canceled reports whether the account's statement has been canceled but has not ended yet.
+func (a *Account) Canceled() bool {
+	if a == nil {
+		return false
+	}
+	select {
+	case <-a.done:
+		return !a.closing.Load()
+	default:
+		return false
+	}
+}
+
 // Release releases n bytes.
 func (a *Account) Release(n int64) {
 	if a == nil || n <= 0 {

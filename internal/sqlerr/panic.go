@@ -44,8 +44,8 @@ func Cause(err error) string {
 // abort is the value with which Abort panics.
 type abort struct{ err *Error }
 
-// Abort ends the current statement with err by panicking. It is only for the allocator of vectors,
-// whose callers are inner loops that return no errors. Panic and RecoverAbort return the error.
+// Abort ends the current statement with err by panicking. It is only for inner loops that return no
+// errors, such as those that grow or compare vectors. Panic and RecoverAbort return the error.
 func Abort(err error) {
 	var e *Error
 	if !errors.As(err, &e) {

@@ -116,6 +116,9 @@ func (a *argExtreme) Update(groups []uint32, n int, args []*column.Vector) error
 // x.
 func (a *argExtreme) take(r *argRow, x *column.Vector, i int, by column.Value) {
 	if r.seen {
+		if kernel.IsStructured(x.Type) || kernel.IsStructured(by.Type) {
+			x.AbortIfCanceled()
+		}
 		c := compareValues(by, r.by) * a.sign
 		if c < 0 || c == 0 && compareValues(x.Value(i), r.x)*a.sign <= 0 {
 			return

@@ -56,6 +56,7 @@ func (a *ties) admits(t *tiedRows, by []*column.Vector, i int) bool {
 			return false
 		}
 		if order == 0 && t.by != nil {
+			v.AbortIfCanceled()
 			order = a.sign * pgtype.CompareValues(v.Value(i), t.by[k])
 		}
 	}

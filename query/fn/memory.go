@@ -238,15 +238,21 @@ func TextBytes(v *column.Vector, from, to int) int {
 	return MulSize(n, repeat)
 }
 
-// ParsedBytes estimates the memory that a JSON text or an array literal needs once parsed.
+// ParsedBytes estimates the memory that a JSON text or an array literal needs once parsed, including the
+// stack of a recursive walk over it.
 func ParsedBytes(b []byte) int {
-	n := 0
+	// Brackets within strings could hide the real depth, so each opening bracket counts as a level.
+	const valueBytes, levelBytes, maxLevels = 96, 512, 10_000
+	separators, brackets := 0, 0
 	for _, c := range b {
-		if c == ',' || c == '[' || c == '{' || c == ':' {
-			n++
+		switch c {
+		case ',', ':':
+			separators++
+		case '[', '{':
+			brackets++
 		}
 	}
-	return MulSize(n, 96)
+	return MulSize(separators+brackets, valueBytes) + min(brackets, maxLevels)*levelBytes
 }
 
 // ResultBytes estimates the size of the variable-length data and array elements of v.

@@ -33,12 +33,18 @@ func CompareRows(a *column.Vector, i int, b *column.Vector, j int) int {
 		return CompareFloats(a.Float64s[i], b.Float64s[j])
 	case schema.KindDecimal:
 		if a.Decimals[i].IsWide() || b.Decimals[j].IsWide() {
+			a.AbortIfCanceled()
+			b.AbortIfCanceled()
 			return column.CompareNumerics(a.Value(i), b.Value(j))
 		}
 		return a.Decimals[i].Cmp(b.Decimals[j])
 	case schema.KindInterval:
 		return CompareIntervals(a.Intervals[i], b.Intervals[j])
 	case schema.KindBytes:
+		if IsStructured(a.Type) {
+			a.AbortIfCanceled()
+			b.AbortIfCanceled()
+		}
 		return CompareBytes(a.Type, a.Bytes(i), b.Bytes(j))
 	}
 	return compareLists(a, i, b, j)

@@ -62,6 +62,7 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 	case schema.KindBytes:
 		b := v.Bytes(i)
 		if IsStructured(v.Type) {
+			v.AbortIfCanceled()
 			// Build the key in a temporary buffer. Passing dst to appendStructuredKey would make it
 			// escape, which would move the stack buffers of all callers to the heap.
 			return append(dst, appendStructuredKey(make([]byte, 0, len(b)+16), v.Type, b)...)
@@ -70,6 +71,7 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 		return append(dst, b...)
 	case schema.KindDecimal:
 		if v.Decimals[i].IsWide() {
+			v.AbortIfCanceled()
 			return appendWideKey(dst, v.Numeric(i))
 		}
 		return appendDecimalKey(dst, v.Decimals[i])

@@ -47,6 +47,7 @@ func appendOrdered(dst []byte, v *column.Vector, i int) []byte {
 		return be.AppendUint64(dst, orderedFloat(v.Float64s[i]))
 	case schema.KindDecimal:
 		if v.Decimals[i].IsWide() {
+			v.AbortIfCanceled()
 			return appendOrderedNumeric(dst, v.Numeric(i))
 		}
 		return appendOrderedDecimal(dst, v.Decimals[i])
@@ -55,6 +56,7 @@ func appendOrdered(dst []byte, v *column.Vector, i int) []byte {
 		return be.AppendUint64(be.AppendUint64(dst, uint64(hi)^1<<63), lo)
 	case schema.KindBytes:
 		if IsStructured(v.Type) {
+			v.AbortIfCanceled()
 			return appendStructuredKey(dst, v.Type, v.Bytes(i))
 		}
 		return appendOrderedBytes(dst, v.Bytes(i))

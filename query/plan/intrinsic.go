@@ -194,7 +194,7 @@ func (q *quantifier) row(x, array column.Value) (column.Value, error) {
 	if x.Null && !q.f.NullCall {
 		return null, nil
 	}
-	args := []*column.Vector{column.NewConst(x, list.N), list}
+	args := []*column.Vector{q.ctx.NewConst(x, list.N), list}
 	if q.swap {
 		args[0], args[1] = args[1], args[0]
 	}

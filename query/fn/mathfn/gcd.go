@@ -2,6 +2,7 @@ package mathfn
 
 import (
 	"math/big"
+	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -44,10 +45,7 @@ func registerDivisors(r *fn.Registry) {
 		if bounds.HasNulls() {
 			return sqlerr.New("22004", "thresholds array must not contain NULLs")
 		}
-		n := 0
-		for n < bounds.N && kernel.CompareRows(bounds, n, c.Args[0], i) <= 0 {
-			n++
-		}
+		n := sort.Search(bounds.N, func(k int) bool { return kernel.CompareRows(bounds, k, c.Args[0], i) > 0 })
 		return c.PutInt32(int32(n))
 	})
 }

@@ -277,6 +277,9 @@ func RegName(ctx *fn.Context, id schema.TypeID, oid uint32) (string, bool) {
 	return "", false
 }
 
+// slowDigits is the length from which printing a number takes far longer than copying its text.
+const slowDigits = 5000
+
 // formatList formats an array as {a,b,…}. The elements of int2vector and oidvector are separated by
 // spaces instead, without braces.
 func formatList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
@@ -305,6 +308,9 @@ func formatList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 			continue
 		}
 		buf = FormatText(buf[:0], ctx, v.Elems, k)
+		if len(buf) > slowDigits && v.Elems.Wide() {
+			v.AbortIfCanceled()
+		}
 		dst = appendArrayElem(dst, buf)
 	}
 	return append(dst, '}')

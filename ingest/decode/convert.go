@@ -36,11 +36,17 @@ func (t *target) fromText(s, raw []byte) string {
 	return t.parse(s)
 }
 
+// maxParsedDigits is far more than a column can store. Parsing a number such as 9e131000 takes milliseconds.
+const maxParsedDigits = 400
+
 // parse appends a value in PostgreSQL's text format. There is no session, so the time zone is UTC,
 // and input that depends on the clock, such as "now", is invalid.
 func (t *target) parse(s []byte) string {
 	if textio.AppendPlain(nil, t.vec, s) {
 		return ""
+	}
+	if (t.op == opNumeric || t.typ.ID == schema.TypeMoney) && column.WholeDigitsOf(string(s)) > maxParsedDigits {
+		return t.outOfRange(s)
 	}
 	unpadded := t.typ
 	if t.typ.IsBits() {
@@ -147,6 +153,9 @@ func (t *target) putSized(s []byte) string {
 			return fmt.Sprintf("value of %d characters is too long for %s", count, t.typ)
 		}
 		s, count = kept, t.length
+	}
+	if t.padded && !t.growth.add(t.length-count) {
+		return reasonGrowth
 	}
 	v := t.vec
 	v.Data = append(v.Data, s...)

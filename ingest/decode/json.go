@@ -72,6 +72,7 @@ type jsonDecoder struct {
 	assigned []assignedValue // see splitRow
 	file     fileBinding     // describes the file that the current record comes from
 	parser   jsonb.Parser    // converts jsonb values; its growth limit is reset for each record
+	growth   growth
 
 	// Scratch space for typed JSON (see json_writer.go).
 	typed      Filler
@@ -114,6 +115,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 		return err
 	}
 	t.column = len(d.cols)
+	t.growth, t.scalar().growth = &d.growth, &d.growth
 	if e := t.scalar(); e.typ.ID == schema.TypeJSONB && !e.unchecked {
 		e.parser = &d.parser
 	}
@@ -165,7 +167,7 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 		t.reset()
 	}
 	out.Rejected = out.Rejected[:0]
-	d.rowsPer = d.rowsPer[:0]
+	d.rowsPer, d.growth = d.rowsPer[:0], growth{}
 	for _, l := range d.levels {
 		l.reset()
 	}
@@ -259,7 +261,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.failed, d.parser = r, nil, jsonb.Parser{}
+	d.record, d.failed, d.parser, d.growth.record = r, nil, jsonb.Parser{}, 0
 	d.Typed = d.alwaysTyped || r.File != nil && r.File.Row != nil
 	switch {
 	case r.Schema != nil && r.Schema.GlueID != "":
@@ -489,6 +491,9 @@ func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
 			return -1
 		}
 		if duplicate || !t.keepsNested(n) {
+			if (t != n.targets[0] || len(n.children) > 0) && !d.growth.add(t.copyBytes(b[i:end])) {
+				return d.reject(t, reasonGrowth)
+			}
 			end = d.field(b, i, t, depth)
 		}
 	}

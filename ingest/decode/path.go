@@ -39,12 +39,17 @@ func pathSteps(f *schema.Field) ([][]string, error) {
 	return parseSteps(f.Path)
 }
 
+// The decoder keeps a node and a prefix of the path for each step.
+const maxPathBytes, maxPathSteps = 1024, 64
+
 // parseSteps splits a JSON path such as "a.b", "$.a.b" or "$['a b'].c" into lists of keys. Each
 // [*], which selects all elements of an array, starts a new list. "$" alone is the record itself
 // and has no keys. Array indexes are not supported.
 func parseSteps(path string) ([][]string, error) {
 	rest, steps := path, [][]string{nil}
 	switch {
+	case len(path) > maxPathBytes || strings.Count(path, ".")+strings.Count(path, "[") > maxPathSteps:
+		return nil, fmt.Errorf("path %q has more than %d bytes or %d steps", clip(path, maxValueBytes), maxPathBytes, maxPathSteps)
 	case rest == "$":
 		return steps, nil
 	case strings.HasPrefix(rest, "$.") || strings.HasPrefix(rest, "$["):

@@ -76,6 +76,8 @@ type target struct {
 	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is exempt from
 	// jsonb.Check or is filled without a decoder (see NewFiller).
 	parser *jsonb.Parser
+	// growth is shared by the columns of a decoder. It is nil without a decoder.
+	growth *growth
 }
 
 // replacement is what a column stores if a record has no value for it. The zero value stands for NULL.
@@ -153,6 +155,9 @@ func (t *target) replace(r *replacement) string {
 	case r.reason != "":
 		return r.reason
 	case r.value != nil:
+		if !t.growth.add(len(r.value.Data) + VectorBytes(r.value.Elems)) {
+			return reasonGrowth
+		}
 		t.vec.AppendFrom(r.value, 0)
 	default:
 		t.vec.AppendNull()

@@ -210,7 +210,7 @@ func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
 			size += VectorBytes(v)
 		}
 	}
-	return size > ingest.MaxRepeatedBytes || rows*len(d.targets) > maxBatchValues
+	return max(size, d.growth.batch) > ingest.MaxRepeatedBytes || rows*len(d.targets) > maxBatchValues
 }
 
 // VectorBytes estimates the memory that the values of v take.

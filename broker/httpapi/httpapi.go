@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -88,7 +87,7 @@ type Handler struct {
 	store responseStore
 	peers *http.Client
 	// ingestBytes is the memory that ingestion requests hold, up to maxIngestBytes.
-	ingestBytes atomic.Int64
+	ingestBytes resource.SharedLimit
 }
 
 // New returns a handler.
@@ -102,7 +101,7 @@ func New(cfg Config) *Handler {
 	if cfg.MaxRows == 0 {
 		cfg.MaxRows = 1_000_000
 	}
-	h := &Handler{cfg: cfg, mux: http.NewServeMux(), peers: newPeerClient(cfg.Dial)}
+	h := &Handler{cfg: cfg, mux: http.NewServeMux(), peers: newPeerClient(cfg.Dial), ingestBytes: resource.SharedLimit{Limit: maxIngestBytes}}
 	for _, path := range []string{"/query/sql", "/query"} {
 		h.mux.HandleFunc("POST "+path, h.withMemory(h.post))
 		h.mux.HandleFunc("GET "+path, h.withMemory(h.get))

@@ -62,7 +62,10 @@ var (
 // postRows serves POST /v1/tables/{table}/rows.
 func (h *Handler) postRows(w http.ResponseWriter, r *http.Request) {
 	req := ingestRequest{h: h, w: w, r: r}
-	defer func() { h.ingestBytes.Add(-req.reserved) }()
+	if !auth.IsAdmin(r.Context()) {
+		req.user = h.cfg.User(r)
+	}
+	defer func() { h.ingestBytes.Release(req.user, req.reserved) }()
 	report, err := req.run()
 	shorten(&report)
 	if err == nil {
@@ -140,13 +143,15 @@ type ingestRequest struct {
 	h        *Handler
 	w        http.ResponseWriter
 	r        *http.Request
-	reserved int64 // the request's share of Handler.ingestBytes
+	user     string // "" for an administrator, who may use all of Handler.ingestBytes
+	reserved int64  // the request's share of Handler.ingestBytes
 }
 
 func (ir *ingestRequest) reserve(n int64) error {
-	if ir.reserved += n; ir.h.ingestBytes.Add(n) > maxIngestBytes {
+	if !ir.h.ingestBytes.Take(ir.user, n) {
 		return errIngestBusy
 	}
+	ir.reserved += n
 	return nil
 }
 
@@ -246,7 +251,7 @@ func (ir *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 	// deadlines.
 	control := http.NewResponseController(ir.w)
 	_ = control.SetReadDeadline(time.Now().Add(ingestReadTimeout))
-	src, err := ir.openBody()
+	src, err := ir.openBody(in)
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +281,7 @@ func (ir *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 	}
 }
 
-func (ir *ingestRequest) openBody() (io.ReadCloser, error) {
+func (ir *ingestRequest) openBody(in *bulk.CopyIn) (io.ReadCloser, error) {
 	raw := http.MaxBytesReader(ir.w, ir.r.Body, maxIngestBody)
 	switch strings.ToLower(strings.Join(ir.r.Header.Values("Content-Encoding"), ",")) {
 	case "", "identity":
@@ -289,6 +294,9 @@ func (ir *ingestRequest) openBody() (io.ReadCloser, error) {
 		return r, nil
 	case "zstd":
 		if err := ir.reserve(maxZstdWindow); err != nil {
+			return nil, err
+		}
+		if err := in.Reserve(maxZstdWindow); err != nil {
 			return nil, err
 		}
 		r, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxZstdWindow))

@@ -26,9 +26,9 @@ type spillDir struct {
 	fs    vfs.FS
 	dir   string
 	last  atomic.Uint64
-	bytes sharedLimit
+	bytes SharedLimit
 	// open counts the files. Its limit leaves file descriptors for connections and data.
-	open sharedLimit
+	open SharedLimit
 }
 
 // OpenSpill creates or empties dir. limit bounds the total size in bytes; 0 means half of the free
@@ -50,7 +50,7 @@ func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 			limit = fallbackBytes
 		}
 	}
-	return &Spill{spillDir: &spillDir{fs: fsys, dir: dir, bytes: sharedLimit{limit: limit}, open: sharedLimit{limit: fileLimit() / 2}}}, nil
+	return &Spill{spillDir: &spillDir{fs: fsys, dir: dir, bytes: SharedLimit{Limit: limit}, open: SharedLimit{Limit: fileLimit() / 2}}}, nil
 }
 
 // For returns the same directory, but charges new files to a user's share. It returns nil if s is nil.
@@ -62,13 +62,13 @@ func (s *Spill) For(user string) *Spill {
 }
 
 // Used returns the bytes of all files.
-func (s *Spill) Used() int64 { return s.bytes.total() }
+func (s *Spill) Used() int64 { return s.bytes.Used() }
 
 // Files returns the number of files created so far.
 func (s *Spill) Files() uint64 { return s.last.Load() }
 
 // Limit returns the maximum total size of the spill files, in bytes.
-func (s *Spill) Limit() int64 { return s.bytes.limit }
+func (s *Spill) Limit() int64 { return s.bytes.Limit }
 
 // SpillFile is a temporary file. It is written by one goroutine, and read once it is
 // written. Close removes it.
@@ -82,15 +82,15 @@ type SpillFile struct {
 
 // Create creates a spill file. owner names the operator in error messages.
 func (s *Spill) Create(owner string) (*SpillFile, error) {
-	if !s.open.take(s.user, 1) {
-		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "could not spill the %s: all queries together can have %d temporary files", owner, s.open.limit).
+	if !s.open.Take(s.user, 1) {
+		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "could not spill the %s: all queries together can have %d temporary files", owner, s.open.Limit).
 			WithDetail(shareDetail).
 			WithHint("Close cursors, or raise the process's limit on open files.")
 	}
 	name := filepath.Join(s.dir, strconv.FormatUint(s.last.Add(1), 10)+".tmp")
 	f, err := s.fs.Create(name)
 	if err != nil {
-		s.open.release(s.user, 1)
+		s.open.Release(s.user, 1)
 		return nil, s.failed(owner, err)
 	}
 	if s.fs.Remove(name) == nil {
@@ -112,7 +112,7 @@ func (f *SpillFile) Size() int64 { return f.size }
 
 // Write appends p. It fails with SQLSTATE 53100 if the user's share is exhausted or the disk is full.
 func (f *SpillFile) Write(p []byte) (int, error) {
-	if !f.s.bytes.take(f.s.user, int64(len(p))) {
+	if !f.s.bytes.Take(f.s.user, int64(len(p))) {
 		return 0, sqlerr.New(sqlerr.DiskFull, "disk full: could not spill the %s to %s: the limit for all queries is %s (--spill-bytes)",
 			f.owner, f.s.dir, Bytes(f.s.Limit())).
 			WithDetail(shareDetail).
@@ -144,7 +144,7 @@ func (f *SpillFile) Close() {
 	if f.name != "" {
 		f.s.fs.Remove(f.name) // if this fails, the next OpenSpill removes the file
 	}
-	f.s.bytes.release(f.s.user, f.size)
-	f.s.open.release(f.s.user, 1)
+	f.s.bytes.Release(f.s.user, f.size)
+	f.s.open.Release(f.s.user, 1)
 	f.f, f.size = nil, 0
 }

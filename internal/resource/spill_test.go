@@ -121,7 +121,7 @@ func TestSpillLimitsOpenFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.open.limit = 1
+	s.open.Limit = 1
 	for range 2 {
 		f, err := s.Create("cursor")
 		if err != nil {
@@ -140,7 +140,7 @@ func TestSpillLeavesRoomForOtherUsers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.open.limit = limits.files
+		s.open.Limit = limits.files
 		var files []*SpillFile
 		// fill returns the number of one-byte files that a user can add.
 		fill := func(user string) int {

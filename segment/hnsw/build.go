@@ -21,9 +21,12 @@ const maxHeight = 24
 // the number of elements in the input.
 const freeElements, maxExpansion = 32 << 20, 8
 
-// ErrSparse is returned if so few documents have vectors that the index would be many times larger
+// freeGraphBytes is how much larger than the input's elements the graph may be.
+const freeGraphBytes = 64 << 20
+
+// ErrSparse is returned if the vectors are so few or so short that the index would be many times larger
 // than the column. Scanning such a column is cheap.
-var ErrSparse = errors.New("cannot build a vector index because too few documents have vectors")
+var ErrSparse = errors.New("cannot build a vector index because it would be much larger than its vectors")
 
 // Builder builds a Graph incrementally. The same sequence of Add calls produces the same graph, and
 // the graph can be searched between calls.
@@ -63,6 +66,10 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 	if (int(b.Docs())+v.N)*len(b.centre) > freeElements+maxExpansion*(b.inputElements+v.Elems.N) {
 		return ErrSparse
 	}
+	const nodeBytes = 64 // what a document takes apart from its links and its elements
+	if (int(b.Docs())+v.N)*(8*b.links+nodeBytes) > freeGraphBytes+4*(b.inputElements+v.Elems.N) {
+		return ErrSparse
+	}
 	b.inputElements += v.Elems.N
 	b.rows = slices.Grow(b.rows, v.N*rowWords)
 	b.codes = slices.Grow(b.codes, v.N*b.stride())
@@ -97,7 +104,7 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 
 func each(ctx context.Context, docs []uint32, f func(uint32)) error {
 	for i, doc := range docs {
-		if i%256 == 0 && ctx.Err() != nil {
+		if i%16 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
 		f(doc)

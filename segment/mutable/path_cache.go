@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -75,7 +76,8 @@ func (c *pathCache) path(parent uint32, keys []string, indexed bool) *cachedPath
 		}
 	}
 	slot := len(c.paths)
-	if slot < maxCachedPaths {
+	// A path takes memory for every row, even if few documents have it.
+	if slot < maxCachedPaths && c.bytes.Load() < resource.Process().Consuming/2 {
 		c.paths = append(c.paths, nil)
 	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
 		return nil

@@ -37,7 +37,18 @@ type slowTables struct {
 
 func (s *slowTables) contains(t *clusterview.Table) bool {
 	def, ok := s.defs.Load(t.Def.ID)
-	return ok && hasStarTreesOf(t, def.(*schema.Table))
+	return ok && hasStarTreesOf(t, def.(*schema.Table)) || hasSlowVectorIndex(t.Def)
+}
+
+// hasSlowVectorIndex reports whether an index takes many times longer to build than with the default options.
+func hasSlowVectorIndex(def *schema.Table) bool {
+	const slowWork = 16 * schema.DefaultVectorLinks * schema.DefaultVectorBreadth
+	for _, c := range def.Config.Indexing.Vector {
+		if max(c.Links, schema.DefaultVectorLinks)*max(c.Breadth, schema.DefaultVectorBreadth) > slowWork {
+			return true
+		}
+	}
+	return false
 }
 
 // queue returns the task queue for a step that builds a file of t.

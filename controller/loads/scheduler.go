@@ -1,6 +1,7 @@
 package loads
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,6 +62,8 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 	defer running.Wait()
 	// Any user who can create a view can schedule a slow refresh, which must not delay the file loads.
 	loadSeats, viewSeats := make(chan struct{}, maxConcurrentBatches), make(chan struct{}, maxConcurrentBatches)
+	// An owner refreshes one view at a time, which leaves a seat for the views of others.
+	ownerSeats := map[string]chan struct{}{}
 	known := map[uint32]*batchTable{}
 	for mgr.FindFiles != nil && mgr.Cluster.Sleep(ctx, time.Second) {
 		st, now := mgr.Cluster.State(), mgr.Now()
@@ -77,15 +80,21 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 			if tab.Type != string(schema.Offline) || b.running.Load() || !b.due(tab, now) || tasks.Stopped(st, taskOf(tab, b.def)) {
 				continue
 			}
-			seats := loadSeats
+			seats, ownSeat := loadSeats, make(chan struct{}, 1)
 			if b.isView() {
 				seats = viewSeats
 			}
+			if owner := st.Owner(st.ViewOf(tab).GetId()); tab.View != nil && owner != "" {
+				ownSeat = cmp.Or(ownerSeats[owner], ownSeat)
+				ownerSeats[owner] = ownSeat
+			}
 			b.running.Store(true)
 			running.Go(func() {
+				ownSeat <- struct{}{}
 				seats <- struct{}{}
 				mgr.runBatch(ctx, b)
 				<-seats
+				<-ownSeat
 				b.running.Store(false)
 			})
 		}

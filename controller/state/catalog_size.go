@@ -1,0 +1,71 @@
+package state
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/security/access"
+)
+
+// Estimates of the memory that definitions take in a process that has all roles.
+const (
+	tableBytes, objectBytes = 16 << 10, 2 << 10
+	// activeColumnBytes covers a column's rows in the system catalogs, or its buffers in one bucket.
+	activeColumnBytes = 1 << 10
+	// storedColumnBytes covers a column of a version that is only stored.
+	storedColumnBytes = 256
+	// textCopies is how often the roles and their caches hold the texts of a definition.
+	textCopies = 8
+)
+
+// Owner returns the owner of a table or object, or "" if only administrators own it.
+func (s *State) Owner(id uint32) string {
+	o := s.Object(access.ACLID(id))
+	if o == nil {
+		return ""
+	}
+	acl, _ := access.ReadACL(o) // putObject has rejected unreadable ACLs
+	return acl.Owner
+}
+
+// ObjectOwner is like Owner. A comment, an index or a policy belongs to the owner of its relation.
+func (s *State) ObjectOwner(o *pb.SQLObject) string {
+	if len(o.Uses) > 0 && droppedWith(o, o.Uses[0]) {
+		return s.Owner(o.Uses[0])
+	}
+	return s.Owner(o.Id)
+}
+
+// CatalogBytes estimates the memory of the definitions that a role owns, including earlier versions and
+// dropped tables. It visits every table and object, but no segments.
+func (s *State) CatalogBytes(owner string) (n int64) {
+	for tab := range s.Tables() {
+		if s.Owner(tab.Id) == owner {
+			n += tableBytes + activeColumnBytes*int64(len(tab.Schema.GetColumns())*int(clusterstate.Buckets(tab))) + s.storedBytes(tab)
+		}
+	}
+	for o := range s.ObjectsExceptTags() {
+		if s.ObjectOwner(o) == owner {
+			n += objectBytes + textCopies*int64(proto.Size(o))
+		}
+	}
+	for d := range s.DroppedTables() {
+		if s.tableOwner(d.Table) == owner {
+			n += objectBytes + s.storedBytes(d.Table) + int64(proto.Size(d))
+		}
+	}
+	return n
+}
+
+// storedBytes estimates the memory of all versions of a table's definition.
+func (s *State) storedBytes(tab *pb.Table) int64 {
+	n := textCopies * proto.Size(tab)
+	for _, past := range tab.SchemaHistory {
+		n += storedColumnBytes * len(past.Columns)
+	}
+	for v := range s.TableVersions(tab.Id) {
+		n += storedColumnBytes*len(v.Schema.GetColumns()) + proto.Size(v)
+	}
+	return int64(n)
+}

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -99,4 +101,29 @@ func testDefine(t *testing.T) {
 	if !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("another command: %v", err)
 	}
+}
+
+func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
+	defer func(process func() resource.Budget) { resource.Process = process }(resource.Process)
+	resource.Process = func() resource.Budget { return resource.Divide(2 << 20) }
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("Server_a_1", 1))
+		create := func(owner string, number int) error {
+			cmd := defined(fmt.Sprint("t", number), false)
+			cmd.Owner = owner
+			_, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Commands: []*pb.Command{cmd}})
+			return err
+		}
+		number, err := 0, error(nil)
+		for ; err == nil && number < 20; number++ {
+			err = create("alluvium_analyst", number)
+		}
+		if number < 3 || !strings.Contains(fmt.Sprint(err), "PURGE DROPPED TABLE") {
+			t.Fatalf("table %d: got %v, want the limit after a few tables", number, err)
+		}
+		if err := errors.Join(create("alluvium_operator", 100), create("", 101)); err != nil {
+			t.Errorf("other owners got %v", err)
+		}
+	})
 }

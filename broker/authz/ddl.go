@@ -33,7 +33,10 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 		return err
 	}
 	for _, cmd := range cmds {
-		var err error
+		err := checkDefinitionSize(cmd)
+		if err != nil {
+			return err
+		}
 		switch c := cmd.Body.(type) {
 		case *pb.Command_CreateTable:
 			t := c.CreateTable.Table

@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -254,15 +255,17 @@ func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.Ro
 	if o == nil {
 		return nil, sqlerr.New(sqlerr.SerializationFailure, "policy %q was concurrently dropped", p.Name)
 	}
-	if rule, ok := o.rules.Load(text); ok {
-		return rule.(*plan.RowRule), nil
+	if cached, ok := o.rules.Load(text); ok {
+		if rule := cached.(weak.Pointer[plan.RowRule]).Value(); rule != nil {
+			return rule, nil
+		}
 	}
 	rule, _, err := rls.ReadRule(text, t)
 	if err != nil {
 		return nil, err
 	}
 	rule.What, rule.Reads, rule.Qualifier, rule.Catalog = PolicyTitle(p), p.Reads, p.Qualifier, &boundCatalog{c, o.Refs}
-	o.rules.Store(text, rule)
+	o.rules.Store(text, weak.Make(rule))
 	return rule, nil
 }
 

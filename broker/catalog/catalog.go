@@ -55,7 +55,10 @@ func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
 		Cols:   d.Cols,
 		Scan: func(ctx *fn.Context, need []int) (*column.Batch, error) {
 			rows, err := c.scan(ctx, d)
-			return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), err
+			if err != nil {
+				return nil, err
+			}
+			return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), nil
 		},
 		Find:     c.findRows(d),
 		Finds:    func(col int) bool { return isKeyColumn(d, col) },
@@ -89,7 +92,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 		return emptyBatch(d), nil
 	}
 	s := c.snapshot()
-	return s.cached(d, func() *column.Batch { return build(c, s, d) }), nil
+	return s.cached(ctx, d, func() *column.Batch { return build(c, s, d) })
 }
 
 // snapshot returns the snapshot of the current catalog version.
@@ -104,6 +107,14 @@ func (c *Catalog) snapshot() *snapshot {
 	s.roleSet = sync.OnceValue(func() *roleSet { return c.newRoleSet(users, objects) })
 	c.current.Store(s)
 	return s
+}
+
+// Bytes implements Reader.
+func (c *Catalog) Bytes() int64 {
+	if s := c.current.Load(); s != nil {
+		return s.bytes.Load()
+	}
+	return 0
 }
 
 // Version returns the catalog version, which changes whenever a name may resolve differently than

@@ -7,7 +7,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -18,6 +20,9 @@ import (
 // definitionSQL returns the SQL of a view or function, with its names rewritten so that they resolve
 // correctly under the given search path.
 func (s *snapshot) definitionSQL(o *object, path []string) string {
+	if err := plan.Current().Canceled(); err != nil { // a system table can print every definition
+		sqlerr.Abort(err)
+	}
 	text := sql.TrimEnd(strings.TrimSpace(o.SQL))
 	stmt, err := o.statement()
 	if err != nil {

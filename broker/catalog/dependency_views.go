@@ -147,7 +147,7 @@ type usedColumn struct {
 // query. A definition that can no longer be bound references no columns.
 func (c *Catalog) columnsUsedBy(ctx *fn.Context, query string) []usedColumn {
 	list, err := sql.Parse(query, false)
-	if err != nil {
+	if err != nil || ctx.Canceled() != nil {
 		return nil
 	}
 	own := *ctx

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // Clients usually query the catalog for one table among thousands. Building the rows of a few
@@ -206,7 +207,9 @@ func (c *Catalog) rowsOf(d *relationDef) func() int {
 		case build != nil && perObject:
 			return (len(s.entries) + len(s.defs)) * max(rowsPerTable[key], 1)
 		case build != nil:
-			return s.cached(d, func() *column.Batch { return build(c, s, d) }).N
+			if rows, err := s.cached(plan.Current(), d, func() *column.Batch { return build(c, s, d) }); err == nil {
+				return rows.N
+			}
 		case d.Schema == "system":
 			return len(s.entries)
 		case liveRelations[key] != nil || filteredRelations[key] != nil:

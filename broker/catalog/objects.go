@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -145,11 +146,12 @@ type object struct {
 	Definition
 	namespace, name string
 
-	once     sync.Once // initializes stmt and parseErr
-	stmt     *sql.Statement
-	parseErr error
+	readErr error
 
-	rules sync.Map // parsed expressions of a policy: SQL text → *plan.RowRule
+	// A syntax tree can be hundreds of times larger than its text, so it is kept only while it is in use.
+	mu    sync.Mutex // guards stmt
+	stmt  weak.Pointer[sql.Statement]
+	rules sync.Map // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
 }
 
 func readObject(o *pb.SQLObject) *object {
@@ -165,25 +167,24 @@ func readObject(o *pb.SQLObject) *object {
 		return out
 	}
 	if err := json.Unmarshal(o.Definition, &out.Definition); err != nil {
-		out.parseErr = fmt.Errorf("could not read %s %s: %w", o.Kind, o.Name, err)
+		out.readErr = fmt.Errorf("could not read %s %s: %w", o.Kind, o.Name, err)
 	}
 	return out
 }
 
 // statement returns the parsed query.
 func (o *object) statement() (*sql.Statement, error) {
-	o.once.Do(func() {
-		if o.parseErr != nil {
-			return
-		}
-		list, err := sql.Parse(o.SQL, false)
-		if err != nil || len(list) != 1 {
-			o.parseErr = sqlerr.New(sqlerr.InternalError, "could not read %s %s: %v", o.Kind, o.SQLObject.Name, err)
-			return
-		}
-		o.stmt = &list[0]
-	})
-	return o.stmt, o.parseErr
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if stmt := o.stmt.Value(); stmt != nil || o.readErr != nil {
+		return stmt, o.readErr
+	}
+	list, err := sql.Parse(o.SQL, false)
+	if err != nil || len(list) != 1 {
+		return nil, sqlerr.New(sqlerr.InternalError, "could not read %s %s: %v", o.Kind, o.SQLObject.Name, err)
+	}
+	o.stmt = weak.Make(&list[0])
+	return &list[0], nil
 }
 
 func columnOf(c Column) plan.OutCol {

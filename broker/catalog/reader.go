@@ -21,6 +21,8 @@ type Reader interface {
 	// Version changes whenever a name may resolve differently; it keys cached
 	// plans.
 	Version() uint64
+	// Bytes estimates the memory of this view of the catalog. It grows as queries read system tables.
+	Bytes() int64
 	LookupRegclass(searchPath []string, name string) (oid uint32, ok bool)
 	RegclassName(oid uint32) (name string, ok bool)
 	LookupRegtype(name string) (oid uint32, ok bool)

@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -85,8 +87,11 @@ type snapshot struct {
 	defs    []*relationDef             // built-in relations
 	names   func() map[string][]*entry // tables by their names and those of their indexes
 
+	// bytes estimates the memory of the snapshot and its cached rows, without the shared table definitions.
+	bytes atomic.Int64
+
 	mu   sync.Mutex // guards the fields below
-	rows map[*relationDef]*column.Batch
+	rows map[*relationDef]*cachedRows
 	keys map[schema.Type]*column.Vector // cached results of allNames, by vector type
 }
 
@@ -105,7 +110,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 		byPartID:   map[uint32]*entry{},
 		byStoreID:  map[uint32]*entry{},
 		indexed:    map[uint32]*entry{},
-		rows:       map[*relationDef]*column.Batch{},
+		rows:       map[*relationDef]*cachedRows{},
 		defs:       relationDefs(),
 		keys:       map[schema.Type]*column.Vector{},
 	}
@@ -130,6 +135,11 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	}
 	s.addIndexes()
 	s.addReferrers()
+	const entryBytes = 512
+	s.bytes.Store(entryBytes * int64(len(s.entries)+len(objects)))
+	for _, o := range objects {
+		s.bytes.Add(int64(len(o.Definition)))
+	}
 	return s
 }
 
@@ -265,14 +275,42 @@ func (s *snapshot) findEntry(name string, quoted bool) *entry {
 	return nil
 }
 
-// cached returns the rows of a relation, and builds them on first use.
-func (s *snapshot) cached(d *relationDef, build func() *column.Batch) *column.Batch {
+// cachedRows holds the rows of one relation.
+type cachedRows struct {
+	lock chan struct{} // a mutex whose waiters can be canceled; held while the rows are built
+	rows atomic.Pointer[column.Batch]
+}
+
+// cached returns the rows of a relation, and builds them on first use. It fails if ctx is canceled.
+// ctx may be nil.
+func (s *snapshot) cached(ctx *fn.Context, d *relationDef, build func() *column.Batch) (*column.Batch, error) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if b := s.rows[d]; b != nil {
-		return b
+	c := s.rows[d]
+	if c == nil {
+		c = &cachedRows{lock: make(chan struct{}, 1)}
+		s.rows[d] = c
 	}
-	b := build()
-	s.rows[d] = b
-	return b
+	s.mu.Unlock()
+	if b := c.rows.Load(); b != nil {
+		return b, nil
+	}
+	var done <-chan struct{}
+	if ctx != nil && ctx.Context != nil {
+		done = ctx.Done()
+	}
+	select {
+	case c.lock <- struct{}{}:
+		defer func() { <-c.lock }()
+	case <-done:
+		return nil, ctx.Canceled()
+	}
+	err := plan.Interruptible(ctx, func() error {
+		if c.rows.Load() == nil {
+			b := build()
+			s.bytes.Add(column.MemoryBytes(b.Cols))
+			c.rows.Store(b)
+		}
+		return nil
+	})
+	return c.rows.Load(), err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/security/redact"
 	"github.com/alluviumdb/alluvium/segment/indextype"
@@ -67,6 +68,10 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 	"avro_aliases":       (*Table).setAvroAliases,
 	"avro_reader_schema": func(t *Table, v string) error { t.config.Ingestion.Avro.ReaderSchema = v; return nil },
 	"config": func(t *Table, v string) error {
+		const copies = 4 // the config is decoded again to validate and to authorize it
+		if err := t.Literals.Memory.Reserve(copies * int64(fn.ParsedBytes([]byte(v)))); err != nil {
+			return err
+		}
 		var patch map[string]any
 		if err := json.Unmarshal([]byte(v), &patch); err != nil {
 			return badOption("config", v, "a JSON object")

@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -199,7 +198,7 @@ func (t *Table) checkComputedOnRead() error {
 		}
 		q := sql.Select{Columns: []*pg.Node{value}, From: sql.From(sql.Table("", "t", ""))}
 		opt := plan.Options{Catalog: plan.OneTable{Table: &schema.Table{Schema: t.Schema}}, Dialect: fn.Postgres}
-		_, err = sqlbind.Statement(&fn.Context{Context: context.Background(), Dialect: fn.Postgres}, tree.Statement(q.Node()), opt)
+		_, err = sqlbind.Statement(&t.Literals, tree.Statement(q.Node()), opt)
 		if sqlerr.Code(err) == sqlerr.UndefinedFunction {
 			// The catalog used above has no user-defined functions, so this error means that the
 			// expression calls a function that is not built in. Other binding errors are ignored

@@ -51,7 +51,7 @@ func (s *Session) reserve(n int64) error {
 	if unnamed := s.stored[""]; unnamed != nil {
 		request += unnamed.Bytes()
 	}
-	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + s.block.bytes() +
+	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + s.txn.CatalogBytes() + s.block.bytes() + s.env.LookupBytes +
 		entryBytes*int64(len(s.channels)+s.txn.Locks.Load().Count()) +
 		settingsCopies*max(s.settings.Bytes(), s.block.before.Bytes(), s.block.onCommit.Bytes())
 	need := max(request-freeBytes, 0) + max(state-freeBytes, 0)

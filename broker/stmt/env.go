@@ -60,6 +60,8 @@ type Env struct {
 	Spare        ReusableBatch
 	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
 	PlannedBytes int64
+	// LookupBytes is the size of the plans that PrepareLookup has cached since it last emptied its cache.
+	LookupBytes int64
 
 	dumpsRows bool // the client is pg_dump, without --schema-only
 	lookups   map[lookupID]*KeyLookup
@@ -121,9 +123,10 @@ type Services struct {
 type TableCache struct {
 	mu     sync.Mutex
 	values map[*schema.Table]any
+	bytes  int64 // of all values that were added since the cache was emptied
 }
 
-const maxCachedTables = 1000
+const maxCachedTables, maxCachedBytes = 1000, 32 << 20
 
 // Get returns the cached value, or nil.
 func (c *TableCache) Get(t *schema.Table) any {
@@ -132,13 +135,18 @@ func (c *TableCache) Get(t *schema.Table) any {
 	return c.values[t]
 }
 
-// Put caches a value, which must not be modified afterwards.
-func (c *TableCache) Put(t *schema.Table, v any) {
+// Put caches a value of the given size, which must not be modified afterwards.
+func (c *TableCache) Put(t *schema.Table, v any, bytes int64) {
+	const fieldBytes = 256 // the key keeps an old version of the table alive
+	if bytes += fieldBytes * int64(len(t.Schema.Fields)); bytes > maxCachedBytes {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.values == nil || len(c.values) >= maxCachedTables {
-		c.values = map[*schema.Table]any{}
+	if c.values == nil || len(c.values) >= maxCachedTables || c.bytes+bytes > maxCachedBytes {
+		c.values, c.bytes = map[*schema.Table]any{}, 0
 	}
+	c.bytes += bytes
 	c.values[t] = v
 }
 

@@ -29,8 +29,8 @@ type lookupID struct {
 	columns string
 }
 
-// maxLookups is the maximum number of prepared key lookups that a session caches.
-const maxLookups = 64
+// These constants limit the prepared key lookups that a session caches.
+const maxLookups, maxLookupBytes = 64, 4 << 20
 
 // lookupBy returns the KeyLookup that searches a table by the given columns, and prepares the
 // lookup if it is not cached.
@@ -71,9 +71,11 @@ func (env *Env) PrepareLookup(ex *Execution, t *schema.Table, id string, l *KeyL
 		return nil, err
 	}
 	l.query = &Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion(), keyLookup: true}
-	if len(env.lookups) >= maxLookups {
+	if len(env.lookups) >= maxLookups || env.LookupBytes > maxLookupBytes {
 		clear(env.lookups)
+		env.LookupBytes = 0
 	}
+	env.LookupBytes += q.Bytes
 	if env.lookups == nil {
 		env.lookups = map[lookupID]*KeyLookup{}
 	}

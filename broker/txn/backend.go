@@ -149,7 +149,7 @@ func DDLError(err error, whenTaken string) error {
 		http.StatusBadRequest: sqlerr.InvalidParameter, http.StatusNotFound: sqlerr.UndefinedTable, http.StatusConflict: whenTaken,
 		http.StatusUnprocessableEntity: sqlerr.FeatureNotSupported, http.StatusServiceUnavailable: sqlerr.CannotConnectNow,
 		clusterstate.CodeKeyReferenced: ddl.DependentObjects, clusterstate.CodeNoUniqueKey: ddl.InvalidForeignKey,
-		clusterstate.CodeHistoryExpired: sqlerr.HistoryExpired,
+		clusterstate.CodeHistoryExpired: sqlerr.HistoryExpired, http.StatusInsufficientStorage: sqlerr.ConfigLimitExceeded,
 	}
 	code := codes[e.Code]
 	if code == "" {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -12,9 +14,10 @@ import (
 // localCatalog caches the committed catalog overlaid with the session's uncommitted DDL and
 // temporary objects. It also records those inputs, to detect when the cache is stale.
 type localCatalog struct {
-	catalog catalog.Reader
-	last    *pb.Command // the transaction's last DDL command when catalog was built
-	temps   int         // version of the temporary tables and views
+	catalog  catalog.Reader
+	last     *pb.Command // the transaction's last DDL command when catalog was built
+	temps    int         // version of the temporary tables and views
+	ddlBytes int64       // estimated memory of the uncommitted DDL
 }
 
 // Catalog returns the session's view of the catalog: the committed one, plus uncommitted DDL and
@@ -26,9 +29,22 @@ func (tx *Txn) Catalog() catalog.Reader {
 		return tx.Shared
 	}
 	if tx.local.catalog == nil || tx.local.last != last || tx.local.temps != tx.Temps.version {
-		tx.local = localCatalog{tx.DDLApplier.With(append(slices.Clip(effects), tx.Temps.viewChanges()...), tx.Temps.relations()), last, tx.Temps.version}
+		changes := append(slices.Clip(effects), tx.Temps.viewChanges()...)
+		tx.local = localCatalog{catalog: tx.DDLApplier.With(changes, tx.Temps.relations()), last: last, temps: tx.Temps.version}
+		for _, c := range effects {
+			const decodedFactor = 8
+			tx.local.ddlBytes += decodedFactor * int64(proto.Size(c))
+		}
 	}
 	return tx.local.catalog
+}
+
+// CatalogBytes estimates the memory of the session-local catalog that the last call of Catalog returned.
+func (tx *Txn) CatalogBytes() int64 {
+	if tx.local.catalog == nil {
+		return 0
+	}
+	return tx.local.ddlBytes + tx.local.catalog.Bytes()
 }
 
 // HasLocalCatalog reports whether the last call of Catalog returned a session-local catalog.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sort"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -14,6 +16,8 @@ const (
 	// ringUnit converts inline rows and definitions of objects to a number of changes for the buffer's
 	// size limit: every ringUnit bytes count as one change.
 	ringUnit = 256
+	// decodedFactor is how much larger a table definition is in memory than on the wire.
+	decodedFactor = 8
 	// The buffer holds no more changes of segments than the state has segments, because a snapshot is then
 	// as cheap as a replay. Its memory thus follows the cluster's size. minRingSegments is the lower limit.
 	minRingSegments = 2 * maxChangesPerEvent
@@ -66,11 +70,14 @@ func countSegments(changes []*pb.Change) (n int) {
 }
 
 // weight returns how much a list of changes counts towards the buffer's size limit: one per change,
-// plus one per ringUnit bytes of inline rows, of rejected records or of an object's definition.
+// plus one per ringUnit bytes of inline rows, of rejected records or of a definition.
 func weight(changes []*pb.Change) int {
 	n := len(changes)
 	for _, c := range changes {
 		size := len(c.GetWriteBlock().GetData()) + len(c.GetObject().GetDefinition())
+		if c.GetTable() != nil || c.GetTableVersion() != nil || c.GetSchema() != nil {
+			size += decodedFactor * proto.Size(c)
+		}
 		for _, r := range c.GetRejected().GetRecords() {
 			size += len(r.Reason) + len(r.Sample)
 		}

@@ -48,11 +48,12 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 		}
 	}
 	for _, cmd := range r.Before {
-		if err := d.apply(cmd, r.User); err != nil {
+		if err := cmp.Or(d.apply(cmd, r.User), ctx.Err()); err != nil {
 			return nil, err
 		}
+		d.changes = nil
 	}
-	d.changes = nil
+	before := d.st
 	for _, cmd := range r.Commands {
 		next, err := d.check(ctx, cmd)
 		if err != nil {
@@ -62,10 +63,15 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 			continue
 		}
 		next.Owner = cmd.Owner
-		if err := d.apply(next, r.User); err != nil {
+		if err := cmp.Or(d.apply(next, r.User), ctx.Err()); err != nil {
 			return nil, err
 		}
 		d.out.Commands = append(d.out.Commands, next)
+	}
+	if !before.User(r.User).GetAdmin() {
+		if err := checkCatalogSize(before, d.st, d.changes); err != nil {
+			return nil, err
+		}
 	}
 	for _, change := range d.changes {
 		d.out.Changes = append(d.out.Changes, RedactChange(change))

@@ -97,15 +97,23 @@ func pollSample() {
 		end := time.Since(clockStart)
 		nextCheck.Store(int64(end + min(20*(end-start), maxCheckPause)))
 	}()
-	ctx, ok := planners.Load(goroutineID())
-	if !ok {
+	ctx := Current()
+	if ctx == nil {
 		return
 	}
-	interruptIf(ctx.(*fn.Context).Canceled())
+	interruptIf(ctx.Canceled())
 	if runtime.Callers(maxStackFrames, make([]uintptr, 1)) > 0 {
 		sqlerr.Abort(sqlerr.New(sqlerr.StatementTooComplex, "stack depth limit exceeded").
 			WithDetail("The statement is nested too deeply once its views, functions and common table expressions are expanded."))
 	}
+}
+
+// Current returns the context of the goroutine's innermost call of Interruptible, or nil. It takes
+// microseconds.
+func Current() *fn.Context {
+	stored, _ := planners.Load(goroutineID())
+	ctx, _ := stored.(*fn.Context)
+	return ctx
 }
 
 // Charge charges the statement for a part of its plan, and checks for cancellation. A pass calls it

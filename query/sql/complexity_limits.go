@@ -111,6 +111,13 @@ func treeBytes(text string) (written, expanded int64) {
 	return written + 2*int64(len(text)), min(expanded, maxExpansionBytes)
 }
 
+// MayParseSlowly reports whether the grammar may backtrack over text for more than a few tenths of a second.
+// text need not be SQL.
+func MayParseSlowly(text string) bool {
+	sum, err := checkLimits(text)
+	return err == nil && sum.backtracking > 8*maxQuickWork
+}
+
 // ParseBytes estimates the memory that parsing text needs, including its syntax tree.
 func ParseBytes(text string) int64 {
 	const bytesPerCharacter = 16 // the parser allocates a token for every three characters in advance

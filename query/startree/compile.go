@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -42,24 +43,29 @@ func (c Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetri
 	return met, nil
 }
 
+// maxCheckTime bounds the folding of constants, which can take any time.
+const maxCheckTime = 5 * time.Second
+
 // Check returns an error for each aggregate in the table's star-tree configs that is unknown, does
 // not accept its column's type, or has no mergeable state, and for each invalid computed dimension.
 func Check(t *schema.Table) error {
 	if t.Config == nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), maxCheckTime)
+	defer cancel()
 	var errs []error
 	for i := range t.Config.Indexing.StarTrees {
 		for _, name := range t.Config.Indexing.StarTrees[i].Dimensions {
 			if text, ok := schema.ParseExpressionDimension(name); ok {
-				if _, err := (Compiler{}).CompileStarTreeDimension(t, text); err != nil {
+				if _, err := (Compiler{ctx}).CompileStarTreeDimension(t, text); err != nil {
 					errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, name, err))
 				}
 			}
 		}
 		metrics := t.Config.Indexing.StarTrees[i].Metrics
 		for k := range metrics {
-			if _, err := (Compiler{}).compile(t, &metrics[k]); err != nil {
+			if _, err := (Compiler{ctx}).compile(t, &metrics[k]); err != nil {
 				errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, metrics[k].String(), err))
 			}
 		}

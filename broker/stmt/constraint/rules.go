@@ -7,12 +7,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
@@ -29,6 +31,7 @@ import (
 type Rules struct {
 	catalog  uint64                  // catalog version at compile time
 	path     string                  // search path at compile time; another path can resolve a regclass literal differently
+	bytes    int64                   // estimated memory
 	defaults map[int]*compiler.Query // DEFAULT expressions, by column index
 	checks   []RowCheck
 	// Generated holds the expressions of the generated columns, by column index.
@@ -77,6 +80,7 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 	k, version, path := &env.Constraints, env.Catalog().Version(), env.Settings.Parsed().SearchPath
 	r, _ := k.Get(t).(*Rules)
 	if r != nil && r.catalog == version && r.path == path {
+		env.PlannedBytes += r.bytes
 		return r, checkSideEffects(env, r, t)
 	}
 	r, err := CompileRules(ctx, env, t)
@@ -84,7 +88,7 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 		return nil, err
 	}
 	r.catalog, r.path = version, path
-	k.Put(t, r)
+	k.Put(t, r, r.bytes)
 	return r, checkSideEffects(env, r, t)
 }
 
@@ -100,10 +104,19 @@ func hasRules(s *schema.Schema) bool {
 // CompileRules compiles the stored expressions of a table, bypassing the cache.
 func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
 	r := &Rules{defaults: map[int]*compiler.Query{}}
+	// Each expression is planned separately, so the limits of planning must also apply to their sum.
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	ctx = planning.Context
+	held, before := resource.Reservation{Account: planning.Memory}, env.PlannedBytes
+	reserve := func(next string) error { return held.Set(env.PlannedBytes - before + sql.ParseBytes(next)) }
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
 		if f.Computed == "" {
 			continue
+		}
+		if err := reserve(f.Computed); err != nil {
+			return nil, err
 		}
 		if ddl.Generated(f) {
 			if err := r.readGenerated(ctx, env, t, i); err != nil {
@@ -128,6 +141,9 @@ func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, 
 		r.defaults[i] = q
 	}
 	for _, c := range t.Schema.Checks {
+		if err := reserve(c.Expression); err != nil {
+			return nil, err
+		}
 		k, err := CompileCheck(ctx, env, t, c)
 		if err != nil {
 			return nil, err
@@ -135,6 +151,9 @@ func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, 
 		r.checks = append(r.checks, *k)
 	}
 	for i := range t.Schema.UniqueIndexes {
+		if err := reserve(strings.Join(t.Schema.UniqueIndexes[i].Parts, ",") + t.Schema.UniqueIndexes[i].Where); err != nil {
+			return nil, err
+		}
 		k, err := CompileIndexKey(ctx, env, t, &t.Schema.UniqueIndexes[i])
 		if err != nil {
 			return nil, err
@@ -144,6 +163,7 @@ func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, 
 		}
 		r.keys[t.Schema.UniqueIndexes[i].Name] = k
 	}
+	r.bytes = env.PlannedBytes - before
 	return r, nil
 }
 

@@ -162,7 +162,7 @@ func addPendingTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *
 	tab := tableOf(t)
 	tab.Pending = &pb.PendingTable{Broker: env.Txn.DDLApplier.Broker(), TimeMicros: time.Now().UnixMicro()}
 	create := ddl.CreateTableCommand(tab)
-	if err := env.Authz.CheckDDL(create); err != nil {
+	if err := object.Admit(ctx, env, create); err != nil {
 		return err
 	}
 	t.InheritKey(keyed)

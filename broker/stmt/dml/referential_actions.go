@@ -267,6 +267,13 @@ func runAction(
 	env *stmt.Env, ex *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows,
 	next []*column.Vector, deleted *pendingDeletes,
 ) error {
+	// A cascade nests one statement for each row in a chain of references.
+	const statementBytes, columnBytes = 16 << 10, 512
+	level := int64(statementBytes + columnBytes*len(ref.Table.Schema.Fields))
+	if err := ex.Memory.Reserve(level); err != nil {
+		return err
+	}
+	defer ex.Memory.Release(level)
 	cols, err := constraint.CastKeys(ex.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err

@@ -22,15 +22,18 @@ func Apply(ctx context.Context, env *stmt.Env, ex *stmt.Execution, whenTaken str
 	if cmds = env.Txn.ApplyTempViewDDL(cmds); len(cmds) == 0 {
 		return nil
 	}
-	if err := env.Authz.CheckDDL(cmds...); err != nil {
+	if err := Admit(ctx, env, cmds...); err != nil {
 		return err
 	}
-	if !env.Authz.Privileges().Superuser() { // any user can at least change their password
-		if err := env.Changes.Wait(ctx, env.Authz.User, resource.CatalogChangeBytes+proto.Size(&pb.Batch{Commands: cmds})); err != nil {
-			return err
-		}
-	}
 	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
+}
+
+// Admit authorizes DDL commands, and waits until the user may add them to the controllers' log.
+func Admit(ctx context.Context, env *stmt.Env, cmds ...*pb.Command) error {
+	if err := env.Authz.CheckDDL(cmds...); err != nil || env.Authz.Privileges().Superuser() {
+		return err
+	}
+	return env.Changes.Wait(ctx, env.Authz.User, resource.CatalogChangeBytes+proto.Size(&pb.Batch{Commands: cmds}))
 }
 
 // Create creates an object. uses lists the IDs of the objects that it depends on.

@@ -1,0 +1,53 @@
+package session_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/auth"
+)
+
+func intColumns(n int) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = fmt.Sprintf("c%d int", i)
+	}
+	return strings.Join(list, ", ")
+}
+
+func TestDefinitionLimits(t *testing.T) {
+	e := testengine.NewWritable(t, session.Config{})
+	mustAsk(t, openSession(t, e, session.Options{}), "CREATE USER root SUPERUSER; CREATE USER ann; CREATE SCHEMA s AUTHORIZATION ann")
+	s, err := e.Open(session.Options{User: "ann", Principal: &auth.Principal{User: "ann"}, Database: testengine.Database})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	mustAsk(t, s, "CREATE TABLE s.widest ("+intColumns(1600)+")")
+	long := "'" + strings.Repeat("a", 1<<20) + "'"
+	for text, want := range map[string]string{
+		"CREATE TABLE s.t (LIKE s.widest, more int)":          "54011",
+		"CREATE VIEW s.v AS SELECT " + long + " a":            "54000",
+		"CREATE TABLE s.t (c text CHECK (c <> " + long + "))": "54000",
+	} {
+		if _, err := ask(s, text); sqlerr.Code(err) != want {
+			t.Errorf("%.40s: got %.200v, want SQLSTATE %s", text, err, want)
+		}
+	}
+}
+
+func TestLocalCatalogIsCharged(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(64 << 20)}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE wide ("+intColumns(1000)+"); CREATE TEMP TABLE t (n int)")
+	before := s.HeldBytes()
+	mustAsk(t, s, "SELECT count(*) FROM information_schema.columns")
+	mustAsk(t, s, "SELECT 1")
+	if grown := s.HeldBytes() - before; grown < 100<<10 {
+		t.Errorf("the session is charged %d bytes for its copy of the rows", grown)
+	}
+}

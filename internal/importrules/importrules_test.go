@@ -47,6 +47,7 @@ var rules = []rule{
 	{"internal/editdist", nil},
 	{"internal/plural", nil},
 	{"internal/retry", nil},
+	{"internal/timebudget", nil},
 	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
@@ -157,6 +158,7 @@ var rules = []rule{
 // universal lists the small libraries that every package may import.
 var universal = []string{
 	"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/saferegexp", "internal/sqlquote",
+	"internal/timebudget",
 }
 
 // exempt lists the directory trees that may import any package, because they wire together or test

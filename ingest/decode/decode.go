@@ -29,6 +29,9 @@ const DefaultMaxDepth = 256
 
 // Options configure a decoder. The zero value is useful.
 type Options struct {
+	// Reserve, if not nil, is called before NULLs, defaults, padding or copies of values take more memory.
+	// If it returns false, the caller must discard the output of Decode.
+	Reserve func(bytes int) bool
 	// TimeColumn names the table's time column: a record without a value for
 	// it is rejected. Empty means that the table has none.
 	TimeColumn string

@@ -9,7 +9,15 @@ import (
 
 // growth counts the bytes that a table's definition adds to decoded records: the padding of char(n),
 // defaults, and the copies of a value that several columns read. No limit on the input bounds them.
-type growth struct{ record, batch int }
+type growth struct {
+	record, batch int
+	// reserve is Options.Reserve, and unreserved is what has been added since its last call.
+	reserve    func(bytes int) bool
+	unreserved int
+}
+
+// valueBytes is the largest fixed size of a value, that of a numeric.
+const valueBytes = 24
 
 var reasonGrowth = fmt.Sprintf("padding, defaults and columns that read the same field add more than %d MB to the record", ingest.MaxRepeatedBytes>>20)
 
@@ -20,14 +28,29 @@ func (g *growth) add(n int) bool {
 	}
 	g.record += n
 	g.batch += n
-	return g.record <= ingest.MaxRepeatedBytes
+	return g.record <= ingest.MaxRepeatedBytes && g.charge(n)
+}
+
+// charge is like add for bytes that another limit bounds, such as those of NULLs.
+func (g *growth) charge(n int) bool {
+	const step = 64 << 10
+	if g == nil || g.reserve == nil {
+		return true
+	}
+	if g.unreserved += n; g.unreserved < step {
+		return true
+	}
+	if !g.reserve(g.unreserved) {
+		return false
+	}
+	g.unreserved = 0
+	return true
 }
 
 // copyBytes estimates the memory that a JSON value takes in the column.
 func (t *target) copyBytes(value []byte) int {
-	const elementBytes = 24 // a numeric
 	if t.elem == nil {
 		return len(value)
 	}
-	return len(value) + elementBytes*bytes.Count(value, []byte(","))
+	return len(value) + valueBytes*bytes.Count(value, []byte(","))
 }

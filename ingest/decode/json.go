@@ -92,6 +92,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
 	d.schema, d.root.at, d.alwaysTyped = s, d.levels[0], opt.Typed
+	d.growth.reserve = opt.Reserve
 	d.MaxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	if opt.TimeColumn != "" && s.Index(opt.TimeColumn) < 0 {
 		return nil, fmt.Errorf("time column %q is not in the schema", opt.TimeColumn)
@@ -167,7 +168,7 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 		t.reset()
 	}
 	out.Rejected = out.Rejected[:0]
-	d.rowsPer, d.growth = d.rowsPer[:0], growth{}
+	d.rowsPer, d.growth.batch = d.rowsPer[:0], 0
 	for _, l := range d.levels {
 		l.reset()
 	}
@@ -191,6 +192,10 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 		}
 	}
 	if out.TooLarge = len(records) > 1 && d.repeatedBytes(false) > ingest.MaxRepeatedBytes; out.TooLarge {
+		return
+	}
+	if d.growth.reserve != nil && !d.growth.charge(d.repeatedBytes(false)) {
+		out.TooLarge = true
 		return
 	}
 	d.filled = d.filled[:0]

@@ -154,6 +154,8 @@ func (t *target) replace(r *replacement) string {
 	switch {
 	case r.reason != "":
 		return r.reason
+	case !t.growth.charge(valueBytes):
+		return reasonGrowth
 	case r.value != nil:
 		if !t.growth.add(len(r.value.Data) + VectorBytes(r.value.Elems)) {
 			return reasonGrowth

@@ -48,7 +48,7 @@ func TestArrow(t *testing.T) {
 	w.Close()
 
 	var accepted, rejected []int32
-	_, err = Decode(t.Context(), table, table.Schema, nil, "arrow", stream.Bytes(), func(rows *column.Batch, _ []*column.Vector, lines []int32, _ func(int32) []byte) error {
+	_, err = Decode(t.Context(), nil, table, table.Schema, nil, "arrow", stream.Bytes(), func(rows *column.Batch, _ []*column.Vector, lines []int32, _ func(int32) []byte) error {
 		accepted = append(accepted, lines...)
 		for i := 0; i < len(want) && rows.N > 0; i++ {
 			if got := string(textio.FormatText(nil, nil, rows.Cols[i], 0)); got != want[i] {
@@ -62,7 +62,7 @@ func TestArrow(t *testing.T) {
 	}
 
 	decode := func(body []byte) error {
-		_, err := Decode(t.Context(), table, table.Schema, nil, "arrow", body, func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error { return nil },
+		_, err := Decode(t.Context(), nil, table, table.Schema, nil, "arrow", body, func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error { return nil },
 			func(int32, string, []byte) {})
 		return err
 	}

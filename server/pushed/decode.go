@@ -9,12 +9,14 @@ import (
 	"context"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -22,6 +24,7 @@ import (
 
 const (
 	batchRecords, batchBytes = 4096, 1 << 20
+	batchValues              = 1 << 18
 	maxRecordBytes           = 8 << 20
 	maxHeaderBytes           = 64 << 10
 )
@@ -37,8 +40,8 @@ const (
 // call. Lines count from 1 and identify the records. In formats other than NDJSON and CSV, they are
 // the positions of the records.
 // reject receives the invalid records. ignored names fields that match no column. The caller must
-// apply the table's privacy rules.
-func Decode(ctx context.Context, t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
+// apply the table's privacy rules. Each batch is charged to memory, which may be nil.
+func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
 	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
 	reject func(line int32, reason string, record []byte)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
@@ -67,6 +70,8 @@ func Decode(ctx context.Context, t *schema.Table, input *schema.Schema, probed [
 	if b.decoder, err = acquireDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
 	}
+	b.decoder.reserve, b.held.Account = b.reserve, memory
+	defer func() { memory.Release(b.held.Held()) }()
 	if err = split(); err == nil {
 		err = b.flush()
 	}
@@ -142,6 +147,33 @@ type batcher struct {
 	size    int // bytes in records
 	total   int // bytes in the records that have been flushed
 	out     ingest.Decoded
+
+	// held covers the largest batch so far, because the decoder keeps its buffers. needed is the size of the
+	// current batch, and refused is the error of reserving it.
+	held    resource.Reservation
+	needed  int
+	refused error
+}
+
+// reserve adds bytes to the current batch, and reports whether they fit.
+func (b *batcher) reserve(bytes int) bool {
+	const copies = 3 // vectors are copied as they grow, and again by the writer
+	if b.needed += copies * bytes; b.refused == nil && int64(b.needed) > b.held.Held() {
+		b.refused = b.held.Set(int64(b.needed))
+	}
+	return b.refused == nil
+}
+
+// decodedBytes estimates the memory of the values that records contain.
+func (b *batcher) decodedBytes(records []ingest.Record) (n int) {
+	const elementBytes = 24 // a numeric
+	hasArrays := slices.ContainsFunc(b.decoder.input.Fields, func(f schema.Field) bool { return f.Type.List || strings.Contains(f.Path, "[*]") })
+	for i := range records {
+		if n += len(records[i].Value); hasArrays {
+			n += elementBytes * bytes.Count(records[i].Value, []byte(","))
+		}
+	}
+	return n
 }
 
 // addCSV adds the records of a text that starts on the given line. An empty line is a record with a
@@ -170,7 +202,7 @@ func (b *batcher) add(value []byte, line int32) error {
 
 func (b *batcher) addRecord(r ingest.Record, line int32) error {
 	b.records, b.lines = append(b.records, r), append(b.lines, line)
-	if b.size += len(r.Value); len(b.records) < batchRecords && b.size < batchBytes {
+	if b.size += len(r.Value); len(b.records) < batchRecords && b.size < batchBytes && len(b.records)*len(b.decoder.input.Fields) < batchValues {
 		return nil
 	}
 	return b.flush()
@@ -198,7 +230,11 @@ func (b *batcher) runDecoder(records []ingest.Record) error {
 			return context.Cause(b.ctx)
 		}
 	}
-	return transform.Decode(b.ctx, b.decoder.Decoder, records, &b.out)
+	if b.needed = 0; !b.reserve(b.decodedBytes(records)) {
+		return b.refused
+	}
+	err := transform.Decode(b.ctx, b.decoder.Decoder, records, &b.out)
+	return cmp.Or(b.refused, err)
 }
 
 func (b *batcher) decode(records []ingest.Record, lines []int32) error {

@@ -19,7 +19,7 @@ func outcomes(t *testing.T, f schema.Field, format, body string) string {
 	t.Helper()
 	s := &schema.Schema{Fields: []schema.Field{f}}
 	var out []string
-	_, err := Decode(t.Context(), &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, format, []byte(body),
+	_, err := Decode(t.Context(), nil, &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, format, []byte(body),
 		func(rows *column.Batch, _ []*column.Vector, lines []int32, _ func(int32) []byte) error {
 			for i, line := range lines {
 				value := "NULL"

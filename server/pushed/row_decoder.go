@@ -33,6 +33,8 @@ type rowDecoder struct {
 	probes []int
 	// storesRecords is true if a column takes each whole record.
 	storesRecords bool
+	// reserve implements decode.Options.Reserve for the request that is using the decoder.
+	reserve func(bytes int) bool
 }
 
 // maxPooledBody is the largest request whose decoder, with its buffers, is reused.
@@ -54,7 +56,10 @@ func acquireDecoder(spec decoderSpec) (*rowDecoder, error) {
 	return newRowDecoder(spec)
 }
 
-func (d *rowDecoder) release() { d.pool().Put(d) }
+func (d *rowDecoder) release() {
+	d.reserve = nil
+	d.pool().Put(d)
+}
 
 func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	t, cfg, read := spec.table, *spec.table.Config, *spec.input
@@ -91,6 +96,7 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	opt := transform.Options(t)
 	// Do not require a time in each record, because the time column can have a default.
 	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes)
+	opt.Reserve = func(bytes int) bool { return d.reserve(bytes) }
 	opt.Exported = spec.format == "exported"
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err

@@ -2,10 +2,13 @@ package pushed
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // No request may observe the state of a decoder that an earlier request used.
@@ -30,7 +33,7 @@ func TestRequestsAreIndependent(t *testing.T) {
 			for _, i := range []int{first, second} {
 				var values []int32
 				r := requests[i]
-				ignored, err := Decode(t.Context(), r.table, r.input, nil, r.format, []byte(r.body),
+				ignored, err := Decode(t.Context(), nil, r.table, r.input, nil, r.format, []byte(r.body),
 					func(rows *column.Batch, _ []*column.Vector, _ []int32, _ func(int32) []byte) error {
 						values = append(values, rows.Cols[0].Int32s...)
 						return nil
@@ -59,13 +62,28 @@ func TestJSONColumnKeepsItsText(t *testing.T) {
 	for path, body := range map[string]string{schema.WholeRecordPath: value, "": `{"doc": ` + value + ` }`} {
 		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON, Path: path}}}
 		var got string
-		_, err := Decode(t.Context(), &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil,
+		_, err := Decode(t.Context(), nil, &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil,
 			"ndjson", []byte(body), func(rows *column.Batch, _ []*column.Vector, _ []int32, _ func(int32) []byte) error {
 				got += string(rows.Cols[0].Data)
 				return nil
 			}, func(_ int32, reason string, _ []byte) { t.Error(reason) })
 		if err != nil || got != value {
 			t.Errorf("path %q: got %s, %v", path, got, err)
+		}
+	}
+}
+
+func TestDecodingIsCharged(t *testing.T) {
+	for body, typ := range map[string]schema.Type{
+		`{"a":"x"}`: {ID: schema.TypeChar, Length: 1 << 20},
+		`{"a":[` + strings.Repeat("1,", 50_000) + `1]}`: schema.Numeric.AsList(),
+	} {
+		s, memory := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: typ}}}, resource.NewAccount(1<<20)
+		_, err := Decode(t.Context(), memory, &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, "ndjson", []byte(body),
+			func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error { return nil },
+			func(_ int32, reason string, _ []byte) { t.Error(reason) })
+		if sqlerr.Code(err) != sqlerr.OutOfMemory || memory.Used() != 0 {
+			t.Errorf("%v: got %v, and %d bytes are still reserved", typ, err, memory.Used())
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment"
@@ -22,7 +23,7 @@ import (
 // RecordDecoder converts a request body to rows, using the decoders and transforms of stream
 // ingestion. It is injected because the broker does not import the server's packages. The
 // implementation, pushed.Decode, documents the arguments.
-type RecordDecoder func(ctx context.Context, t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
+type RecordDecoder func(ctx context.Context, memory *resource.Account, t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
 	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
 	reject func(line int32, reason string, record []byte)) (ignored []string, err error)
 
@@ -151,7 +152,7 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 		return c.writeValidRows(src, lines, record, report)
 	}
 	reject := func(line int32, reason string, record []byte) { c.reject(report, line, reason, record) }
-	if report.IgnoredFields, err = in.Decode(c.ex.Ctx, c.table, input, defaulted, in.Format, in.Body, accept, reject); err != nil {
+	if report.IgnoredFields, err = in.Decode(c.ex.Ctx, c.ex.Memory, c.table, input, defaulted, in.Format, in.Body, accept, reject); err != nil {
 		return err
 	}
 	if report.Rejected > 0 && (in.AbortOnError || report.Accepted == 0) {

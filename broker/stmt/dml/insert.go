@@ -259,7 +259,7 @@ func (ins *insertPlan) run(env *stmt.Env, ex *stmt.Execution, executions ...[]co
 			return nil, err
 		}
 	}
-	w, params := newTableWriter(ex.Ctx, env, ins.table), executions[0]
+	w, params := newTableWriter(ex.Ctx, ex.Memory, env, ins.table), executions[0]
 	defer w.close()
 	if w.batched = len(executions) > 1; ins.returning != nil {
 		w.retained = emptyRows(ins.table)
@@ -375,7 +375,7 @@ func FillTable(env *stmt.Env, ex *stmt.Execution, t *schema.Table, source *stmt.
 	for i := range ins.from {
 		ins.from[i] = i
 	}
-	w := newTableWriter(ex.Ctx, env, t)
+	w := newTableWriter(ex.Ctx, ex.Memory, env, t)
 	defer w.close()
 	w.keys = constraint.NewKeyChecker(env, ex, t, nil)
 	if err := ins.writeQuery(env, ex, w, nil); err != nil {

@@ -103,7 +103,7 @@ type Load struct {
 
 // Begin starts a load.
 func (l *Loader) Begin(env *stmt.Env, ex *stmt.Execution) *Load {
-	w := newTableWriter(ex.Ctx, env, l.ins.table)
+	w := newTableWriter(ex.Ctx, ex.Memory, env, l.ins.table)
 	l.ins.conflict.begin(ex, w)
 	return &Load{ex: ex, w: w, conflict: l.ins.conflict}
 }

@@ -257,7 +257,7 @@ func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Executi
 }
 
 func (m *mergePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
-	w := newTableWriter(ex.Ctx, env, m.table)
+	w := newTableWriter(ex.Ctx, ex.Memory, env, m.table)
 	w.catalogIndex = m.catalogIndex
 	a := strategyOf(m.table).newApplier(ex, w)
 	defer a.close()

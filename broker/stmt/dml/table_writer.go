@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -25,6 +26,9 @@ type tableWriter struct {
 	temp  *txn.TempTable // working copy of a temporary table, or nil
 	ctx   context.Context
 	table *schema.Table
+	// buffers charges memory, the account of the statement, for the blocks of a permanent table.
+	memory  *resource.Account
+	buffers resource.Buffers
 	// privacyColumns are the columns that the table's privacyConfigs transform before storage, for
 	// example by hashing. The list is built when the first rows arrive.
 	privacyColumns []*privacy.Column
@@ -80,8 +84,8 @@ type stagedBlock struct {
 	err    error
 }
 
-func newTableWriter(ctx context.Context, env *stmt.Env, t *schema.Table) *tableWriter {
-	w := &tableWriter{env: env, ctx: ctx, table: t}
+func newTableWriter(ctx context.Context, memory *resource.Account, env *stmt.Env, t *schema.Table) *tableWriter {
+	w := &tableWriter{env: env, ctx: ctx, memory: memory, table: t}
 	if x := env.Txn.Temps.Of(t); x != nil {
 		// Write to a copy of the temporary table, so that the new rows stay invisible until finish
 		// is called.
@@ -103,14 +107,18 @@ func emptyRows(t *schema.Table) *column.Batch {
 // add copies the rows of b into the current block, and sends the block when it is full. b must
 // contain all of the table's columns.
 func (w *tableWriter) add(b *column.Batch) error {
+	if isOversized(b) {
+		if err := w.add(b.Slice(0, b.N/2)); err != nil {
+			return err
+		}
+		return w.add(b.Slice(b.N/2, b.N))
+	}
 	b, err := w.applyPrivacy(b)
 	if err != nil {
 		return err
 	}
-	if w.temp != nil && !w.bufferOnly {
-		if err := w.reserveTempRows(b); err != nil {
-			return err
-		}
+	if err := w.reserveRows(b); err != nil {
+		return err
 	}
 	if w.rows == nil {
 		w.rows = &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
@@ -148,6 +156,43 @@ func (w *tableWriter) add(b *column.Batch) error {
 	return w.stage()
 }
 
+// reserveRows charges for the current block and for a copy of b. Under a low memory_limit it ends the block
+// early, so that most of the limit remains for the query.
+func (w *tableWriter) reserveRows(b *column.Batch) error {
+	const (
+		copies   = 3 // the block being filled, the block being staged, and its encoding
+		minShare = 4 << 20
+	)
+	switch {
+	case w.bufferOnly:
+		return nil
+	case w.temp != nil:
+		return w.reserveTempRows(b)
+	}
+	size := flatSize(b)
+	if w.rows != nil {
+		if both, limit := txn.BatchSize(w.rows)+size, w.memory.Limit(); limit == 0 || copies*both <= max(limit/4, minShare) {
+			size = both
+		} else if err := w.stage(); err != nil {
+			return err
+		}
+	}
+	if size <= fn.SmallBytes {
+		return nil
+	}
+	return w.buffers.Cover(w.memory, copies*size)
+}
+
+// isOversized reports whether b has so many columns or such large constants that it is copied in parts.
+func isOversized(b *column.Batch) bool {
+	return b.N > 1 && b.N*(16*len(b.Cols)+fn.ConstantBytes(b.Cols)) > txn.BlockBytes
+}
+
+// flatSize estimates the memory of a copy of b, in which constants are repeated for each row.
+func flatSize(b *column.Batch) int64 {
+	return txn.BatchSize(b) + int64(fn.ConstantBytes(b.Cols))*int64(b.N)
+}
+
 // tempBlockBytes is the size at which a block of a temporary table ends. Blocks are small because each
 // reader of a spilled table holds one in memory.
 const tempBlockBytes = 1 << 20
@@ -155,12 +200,7 @@ const tempBlockBytes = 1 << 20
 // reserveTempRows charges the session for the current block of a temporary table and for a copy of b. It
 // first ends the block if that would become too large.
 func (w *tableWriter) reserveTempRows(b *column.Batch) error {
-	size := txn.BatchSize(b)
-	for _, v := range b.Cols {
-		if v.Const {
-			size += int64(fn.ResultBytes(v)) * int64(b.N)
-		}
-	}
+	size := flatSize(b)
 	if w.rows != nil {
 		if both := txn.BatchSize(w.rows) + size; both <= tempBlockBytes && w.env.Txn.Reserve(both) == nil {
 			return nil
@@ -206,12 +246,15 @@ func (w *tableWriter) check(b *column.Batch) error {
 
 // addOwned is like add, but takes ownership of b to avoid a copy.
 func (w *tableWriter) addOwned(b *column.Batch) error {
-	if w.temp != nil || w.rows != nil || w.keys != nil || w.refs != nil || w.retained != nil || w.read != nil {
+	if w.temp != nil || w.rows != nil || w.keys != nil || w.refs != nil || w.retained != nil || w.read != nil || isOversized(b) {
 		err := w.add(b)
 		w.spare = b
 		return err
 	}
 	b, err := w.applyPrivacy(b)
+	if err == nil {
+		err = w.reserveRows(b)
+	}
 	if err != nil {
 		return err
 	}

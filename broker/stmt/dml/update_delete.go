@@ -252,7 +252,7 @@ func (up *updatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 }
 
 func (up *updatePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
-	w := newTableWriter(ex.Ctx, env, up.table)
+	w := newTableWriter(ex.Ctx, ex.Memory, env, up.table)
 	a := strategyOf(up.table).newApplier(ex, w)
 	defer a.close()
 	if up.returning != nil {

@@ -81,6 +81,15 @@ func (v *Vector) AbortIfCanceled() {
 	}
 }
 
+// ReserveScratch reserves n bytes of working memory for the statement of v, or calls sqlerr.Abort.
+func (v *Vector) ReserveScratch(n int) (release func()) {
+	account := v.mem.account
+	if err := account.Reserve(int64(n)); err != nil {
+		sqlerr.Abort(err)
+	}
+	return func() { account.Release(int64(n)) }
+}
+
 // Detach makes v, which must own its array elements, belong to no statement. Call it before v is
 // shared with other statements.
 func (v *Vector) Detach() { v.setAccountOfAll(nil) }

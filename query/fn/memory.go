@@ -168,7 +168,8 @@ func (c *Call) reserveForRow(i int) error {
 	if c.Out.N > 0 && ResultBytes(c.Out)+n > WideBytes {
 		return ErrWide
 	}
-	if id := c.Out.Type.ID; n > SmallBytes && (id == schema.TypeJSON || id == schema.TypeJSONB) {
+	// Any function may quote an argument, if only for an error message.
+	if id := c.Out.Type.ID; n > WideBytes || n > SmallBytes && (id == schema.TypeJSON || id == schema.TypeJSONB) {
 		n += EscapeBytes(c.Args, i)
 	}
 	return c.Reserve(MulSize(n, WorkFactor))

@@ -82,9 +82,11 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 	case schema.KindList:
 		from, to := int(v.Offsets[i]), int(v.Offsets[i+1])
 		dst = binary.AppendUvarint(dst, uint64(to-from))
+		release := reserveKey(v, i)
 		for j := from; j < to; j++ {
 			dst = AppendKey(dst, v.Elems, j)
 		}
+		release()
 	}
 	return dst
 }

@@ -61,9 +61,11 @@ func appendOrdered(dst []byte, v *column.Vector, i int) []byte {
 		}
 		return appendOrderedBytes(dst, v.Bytes(i))
 	case schema.KindList:
+		release := reserveKey(v, i)
 		for j := int(v.Offsets[i]); j < int(v.Offsets[i+1]); j++ {
 			dst = AppendOrderKey(dst, v.Elems, j, false, false)
 		}
+		release()
 		return append(dst, 0)
 	}
 	return dst

@@ -197,7 +197,7 @@ func hasRowsPerObject(d *relationDef) bool {
 }
 
 // rowsOf returns a cardinality estimator for join ordering. Small cached relations are counted
-// exactly.
+// exactly during planning.
 func (c *Catalog) rowsOf(d *relationDef) func() int {
 	key, perObject := d.Schema+"."+d.Name, hasRowsPerObject(d)
 	build := tableRelations[key]
@@ -206,6 +206,8 @@ func (c *Catalog) rowsOf(d *relationDef) func() int {
 		switch {
 		case build != nil && perObject:
 			return (len(s.entries) + len(s.defs)) * max(rowsPerTable[key], 1)
+		case build != nil && plan.Current() == nil: // nothing could interrupt the build
+			return len(s.entries) + len(s.defs)
 		case build != nil:
 			if rows, err := s.cached(plan.Current(), d, func() *column.Batch { return build(c, s, d) }); err == nil {
 				return rows.N

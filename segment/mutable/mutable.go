@@ -63,6 +63,8 @@ type Config struct {
 	// TimeColumn is the id of the table's time column. Zero means the one that
 	// the table's config names, if any.
 	TimeColumn uint32
+	// PathCacheBytes is the size at which the cache of JSON paths takes no further paths; 0 means no limit.
+	PathCacheBytes int64
 }
 
 // Commit describes the source records of newly published rows. Counts are deltas, not totals.

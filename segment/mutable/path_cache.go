@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -67,7 +66,7 @@ type cachedPath struct {
 }
 
 // path finds or adds a path. It returns nil if the cache is full.
-func (c *pathCache) path(parent uint32, keys []string, indexed bool) *cachedPath {
+func (c *pathCache) path(parent uint32, keys []string, indexed bool, maxBytes int64) *cachedPath {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.paths {
@@ -77,7 +76,7 @@ func (c *pathCache) path(parent uint32, keys []string, indexed bool) *cachedPath
 	}
 	slot := len(c.paths)
 	// A path takes memory for every row, even if few documents have it.
-	if slot < maxCachedPaths && c.bytes.Load() < resource.Process().Consuming/2 {
+	if slot < maxCachedPaths && (maxBytes == 0 || c.bytes.Load() < maxBytes) {
 		c.paths = append(c.paths, nil)
 	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
 		return nil
@@ -114,7 +113,7 @@ type viewPaths struct {
 // Lookup implements segment.JSONPaths.
 func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath, bool, error) {
 	out, cache := segment.JSONPath{Keys: keys}, &v.st.seg.paths
-	p := cache.path(v.st.cols[v.i].id, keys, v.isIndexed(keys))
+	p := cache.path(v.st.cols[v.i].id, keys, v.isIndexed(keys), v.st.seg.cfg.PathCacheBytes)
 	if p == nil {
 		return out, false, nil
 	}

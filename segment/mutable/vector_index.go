@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -77,11 +78,14 @@ func (x *growingVectors) Nearest(s *segment.VectorSearch) (segment.VectorMatches
 	return x.graph.Nearest(s)
 }
 
-// extend adds the rows of c that are not indexed yet. It stops early if the segment is sealed.
+// extend adds the rows of c that are not indexed yet. It stops early if the segment is sealed, or
+// after maxTime. The next search resumes it, so the work ends soon after the table is dropped.
 func (x *growingVectors) extend(c *Column) error {
 	defer runtime.KeepAlive(c) // keep memory-mapped blocks from being unmapped
+	const maxTime = 10 * time.Second
+	start := time.Now()
 	var rows column.Vector
-	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load(); from = x.docs.Load() {
+	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load() && time.Since(start) < maxTime; from = x.docs.Load() {
 		n := vectorStep
 		if from == 0 {
 			// A large batch holds the write lock for longer, but no search uses the index yet.

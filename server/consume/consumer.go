@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -205,6 +206,7 @@ func SegmentConfig(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutabl
 	return table, mutable.Config{
 		Name: seg.Name, Table: table, Partition: seg.Partition, FirstSeq: seg.FirstSeq,
 		StartOffset: string(seg.StartOffset), CreatedMicros: seg.CreatedMicros,
+		PathCacheBytes: resource.Process().Consuming / 2,
 	}, dec, err
 }
 

@@ -517,20 +517,22 @@ func TestTemporalTablesKeepValuesHidden(t *testing.T) {
 	run(t, f.admin, "CREATE TABLE masked "+columns, "CREATE TABLE narrow "+columns, "CREATE TABLE blocked "+columns,
 		"PUT INTO masked VALUES ('SECRET', 'bob', '2020-01-01', '2030-01-01')", "CREATE MASK m ON masked (email) AS NULL",
 		"CREATE VIEW open WITH (security_barrier) AS SELECT email FROM narrow EXCEPT SELECT email FROM blocked",
-		"GRANT SELECT, UPDATE ON masked, open TO ann", "GRANT SELECT (shop) ON narrow TO ann", "GRANT CREATE ON SCHEMA public TO ann",
+		"CREATE VIEW ranked WITH (security_barrier) AS SELECT email FROM (SELECT email, count(*) OVER (PARTITION BY shop) n FROM narrow) s WHERE n > 1",
+		"GRANT SELECT, UPDATE ON masked, open, ranked TO ann", "GRANT SELECT (shop), DELETE ON narrow TO ann", "GRANT CREATE ON SCHEMA public TO ann",
 		"CREATE TABLE plain (id int PRIMARY KEY, vf date NOT NULL, vt date NOT NULL)", "CREATE MASK m ON plain (vf) AS NULL")
 	if _, err := f.admin.Exec(t.Context(), "ALTER TABLE plain ADD PERIOD FOR p (vf, vt)"); err == nil || !strings.Contains(err.Error(), "masked") {
 		t.Errorf("a period over a masked column: got %v, want an error that names the mask", err)
 	}
 	ann := login(t, f.node, "ann")
 	f.want(ann, "SELECT count(*) FROM DIFF(masked, VERSION 0, VERSION 1)", "ERROR 42501")
-	for _, from := range []string{"narrow", "open"} {
+	for _, from := range []string{"narrow", "open", "ranked"} {
 		f.want(ann, "SELECT count(*) FROM "+from, "0")
 		f.want(ann, "SELECT count(*) FROM "+from+" FOR VALID_TIME AS OF '2021-01-01'", "ERROR 42501")
 		run(t, ann, "SET valid_time = '2021-01-01'")
 		f.want(ann, "SELECT count(*) FROM "+from, "ERROR 42501")
 		run(t, ann, "RESET valid_time")
 	}
+	f.want(ann, "DELETE FROM narrow FOR PORTION OF valid_time FROM '2020-01-01' TO '2021-01-01'", "ERROR 42501")
 
 	run(t, ann, "UPDATE masked FOR PORTION OF valid_time FROM '2020-01-01' TO '2021-01-01' SET shop = 'x'")
 	_, err := ann.Exec(t.Context(), "UPDATE masked SET vt = '2025-01-01' WHERE shop = 'x'")
@@ -538,12 +540,48 @@ func TestTemporalTablesKeepValuesHidden(t *testing.T) {
 		t.Errorf("got %v, want TM001 without the key", err)
 	}
 
-	run(t, ann, "CREATE TABLE own "+columns, "CREATE VIEW changes AS SELECT count(author) FROM HISTORY(own)")
+	run(t, ann, "CREATE TABLE own "+columns, "CREATE VIEW changes AS SELECT count(author) FROM HISTORY(own)",
+		"PUT INTO own VALUES ('a', 'a', '2020-01-01', '2030-01-01')", "CREATE TABLE trap (n int, s text DEFAULT _commit_message(1))")
+	f.want(f.admin, "INSERT INTO trap (n) VALUES (1)", "ERROR 42501")
 	f.want(f.admin, "TABLE changes", "0")
 	run(t, f.admin, "CREATE TAG 'jan'", "DROP VIEW changes")
 	const past = "SELECT * FROM changes FOR TAG 'jan'"
 	f.want(f.admin, past, "0")
+	f.want(ann, "SELECT count(*) FROM narrow FOR TAG 'jan'", "0")
+	callAs(t, f.node, "broker-addr", "admin", "POST /query/sql", `{"sql": "`+past+`"}`) // caches a plan
 	if _, got := callAs(t, f.node, "broker-addr", "admin", "GET /query/sql?sql="+url.QueryEscape(past), ""); !strings.Contains(got, "has been dropped") {
 		t.Errorf("a read-only request ran a dropped view: %s", got)
+	}
+}
+
+// The work of a query depends on the values that a policy hides, so its user sees no exact figures.
+func TestCountersRevealNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	const settings = `{"alluvium.query.log": "on", "alluvium.quota.work": "each=user; queries=9000/24h; values=1000000/24h"}`
+	if status, got := callAs(t, f.node, "controller-addr", "admin", "POST /cluster/configs", settings); status != 200 {
+		t.Fatal(status, got)
+	}
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 4711 AS amount", "CREATE TABLE shown (amount int)", "ALTER TABLE pay ENABLE ROW LEVEL SECURITY",
+		"CREATE POLICY p ON pay USING (amount IN (TABLE shown))", "GRANT SELECT ON pay, shown TO ann")
+	ann := login(t, f.node, "ann")
+	f.want(ann, "SELECT count(*) FROM pay WHERE amount > 5", "0")
+	for _, query := range []string{
+		"SELECT count(*), count(cpu_ms) FROM system.query_log WHERE query LIKE '%pay WHERE%'",
+		"SELECT count(*), count(remaining) FROM system.quotas WHERE holder = 'ann' AND measure = 'values'",
+	} {
+		awaitAnswer(t, f.admin, query, "1|1")
+		f.want(ann, query, "1|0")
+	}
+	run(t, f.admin, "DROP TABLE pay, shown CASCADE") // the policy depends on both
+}
+
+// The error of a table's own expression does not quote a masked value.
+func TestCheckErrorsKeepValuesHidden(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE codes (n int, s text, CHECK (CASE WHEN n > 1 THEN s::int > 0 END))", "INSERT INTO codes VALUES (1, 'SECRET')",
+		"CREATE MASK m ON codes (s) AS NULL", "GRANT SELECT, UPDATE ON codes TO ann")
+	_, err := login(t, f.node, "ann").Exec(t.Context(), "UPDATE codes SET n = 2")
+	if err == nil || !strings.Contains(err.Error(), "22P02") || strings.Contains(err.Error(), "SECRET") {
+		t.Errorf("got %v, want 22P02 without the value", err)
 	}
 }

@@ -6,7 +6,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func systemUsage(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
@@ -38,7 +40,13 @@ func systemQuotas(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 	r := newRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "rejected", "rule")
 	for _, s := range c.src.QuotaStatuses() {
 		if q := s.Quota; seesUsageOf(ctx, "") || q.PerUser() && seesUsageOf(ctx, s.Holder) {
-			r.Add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Rejected, q.Written)
+			// The work of a query can depend on the values that a policy hides. MONITOR does not suffice to
+			// see it, because application tokens can be analysts.
+			var left any
+			if p := sessionPrivileges(ctx); s.Measure == resource.Queries || p == nil || p.Can(access.Operate) {
+				left = s.Left
+			}
+			r.Add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, left, s.Rejected, q.Written)
 		}
 	}
 	return r.Done(map[string]any{"broker": c.src.Broker()}), nil

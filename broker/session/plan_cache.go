@@ -31,6 +31,7 @@ type planKey struct {
 	// keeps plans for EXPLAIN separate, because they omit details that the user may not see.
 	privileges string
 	explaining authz.ExplainMode
+	readsOnly  bool // such a session may not run dropped objects
 	// keepSubqueries is true for a plan that was built without decorrelation.
 	keepSubqueries bool
 	disabledRules  optrule.Set

@@ -23,6 +23,7 @@ const (
 
 // createQueryLog is one transaction, so the table never exists without its policy. MONITOR does not
 // suffice to see all entries, because analysts have it, and application tokens can be analysts.
+// The mask applies where a policy hid data: the CPU time is zero if the bounds of hidden values prune all segments.
 const createQueryLog = `BEGIN;
 CREATE TABLE system.query_log (
 	started_at timestamptz, user_name text, tenant text, endpoint text, query text, sqlstate text, cached boolean,
@@ -31,6 +32,8 @@ CREATE TABLE system.query_log (
 ALTER TABLE system.query_log ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own_entries ON system.query_log FOR SELECT
 	USING (caller_id = current_setting('` + callerIDSetting + `') OR has_database_privilege(current_database(), 'OPERATE'));
+CREATE MASK hidden_work ON system.query_log (cpu_ms)
+	AS (CASE WHEN values_read IS NOT NULL OR has_database_privilege(current_database(), 'OPERATE') THEN cpu_ms END);
 GRANT SELECT ON system.query_log TO PUBLIC;
 COMMIT`
 

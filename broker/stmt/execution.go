@@ -184,12 +184,28 @@ func (ex *Execution) warnStale(warnings []string) {
 	}
 }
 
+var errFromRow = errors.New("an expression of the table failed for a row")
+
+// MarkRowError marks a data exception from a table's own expression for RedactRow, because it can quote any column
+// of the row. It returns other errors unchanged.
+func MarkRowError(err error) error {
+	var e *sqlerr.Error
+	if !errors.As(err, &e) || !strings.HasPrefix(e.Code, "22") {
+		return err
+	}
+	marked := *e
+	marked.Err = errors.Join(e.Err, errFromRow)
+	return &marked
+}
+
 // RedactRow removes the row values from a constraint violation, in place.
 func RedactRow(err error) {
 	switch e := (*sqlerr.Error)(nil); {
 	case !errors.As(err, &e):
 	case strings.HasPrefix(e.Code, "23"):
 		e.Detail = ""
+	case errors.Is(e.Err, errFromRow):
+		*e = *sqlerr.New(e.Code, "%w", errFromRow)
 	case e.Code == sqlerr.PeriodTaken:
 		e.Message, e.Detail = "the key already has a value for that valid time", ""
 	case e.Code == sqlerr.InvalidPeriod:

@@ -254,7 +254,7 @@ func (env *Env) watchPrivileges(ex *Execution, q *compiler.Query) error {
 		return sqlerr.New(sqlerr.InsufficientPrivilege,
 			"permission denied: the settings snapshot, system_time and valid_time cannot be used with a security policy that reads other tables").
 			WithDetail("The same holds for a stored materialized view whose query runs under your policies, " +
-				"a security_barrier view of several tables, and a table whose valid time you may not read.").
+				"a security_barrier view that combines rows, and a table whose valid time you may not read.").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	ex.HasHiddenData = ex.HasHiddenData || q.Hides

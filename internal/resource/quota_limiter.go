@@ -182,9 +182,14 @@ func (b *balance) add(c Cost) {
 }
 
 func quotaExceeded(q *Quota, m Measure, wait time.Duration) error {
+	// The exact time would reveal the work of earlier queries, which can depend on values that a policy hides.
+	step := time.Millisecond
+	if m != Queries {
+		step = max(q.Allowances[m].Per/10, step)
+	}
 	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "quota %q exceeded: %s=%s", q.Name, m, q.Allowances[m].Written).
-		WithHint("Try again in %s. See system.quotas for the remaining allowance. The quota is defined by cluster setting %s%s.",
-			(wait + time.Millisecond).Round(time.Millisecond), QuotaPrefix, q.Name)
+		WithHint("Try again in %s. The quota is defined by cluster setting %s%s.",
+			wait.Round(time.Millisecond).Truncate(step)+step, QuotaPrefix, q.Name)
 	err.Err = sqlerr.ErrQuota
 	return err
 }

@@ -69,7 +69,7 @@ func TestQuotaLimiter(t *testing.T) {
 	// Two brokers share the 20 s quota, so this query overdraws this broker's 10 s. It succeeds,
 	// but ann's next query is rejected.
 	f(ann, Cost{CPU: 15}, "", plain)
-	f(ann, Cost{}, "cpu=20s/1m Try again in 30.001s", plain)
+	f(ann, Cost{}, "cpu=20s/1m Try again in 36s", plain)
 	f(bob, Cost{}, "", plain)
 	f(root, Cost{CPU: 1000}, "", plain)
 	now = now.Add(31 * time.Second)

@@ -69,7 +69,8 @@ func (x *RowExpr) evalSelected(ctx *fn.Context, rows *column.Batch, sel column.B
 	if err != nil {
 		return nil, err
 	}
-	return p.Eval(ctx, in, sel)
+	v, err := p.Eval(ctx, in, sel)
+	return v, stmt.MarkRowError(err)
 }
 
 // RulesOf returns the cached or newly compiled rules of a table, or nil if it has none.

@@ -210,6 +210,9 @@ func (dp *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) 
 		if d.Kind == catalog.KindHold {
 			return nil, history.LegalHoldError(d, what)
 		}
+		if p, err := access.ReadPolicy(d); d.Kind == access.KindPolicy && err == nil && dp.seen[p.Table] {
+			continue // it is dropped with its table
+		}
 		if !dp.seen[d.Id] {
 			list = append(list, d)
 			dp.seen[d.Id] = true

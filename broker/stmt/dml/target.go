@@ -3,6 +3,7 @@ package dml
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -88,6 +89,10 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 	if p.Parsed.SkipsUnchanged() && !privileges.ReadsAll(o) {
 		return authz.Denied(o).WithHint("SKIP UNCHANGED compares with the stored values, so it requires SELECT on all columns, without masks.")
 	}
+	hidden := func(id uint32) bool { return !privileges.On(o, id).Has(access.Select) }
+	if hasPortion(p.Parsed) && slices.ContainsFunc(plan.PeriodColumnIDs(rel.Table), hidden) {
+		return authz.Denied(o).WithHint("FOR PORTION OF compares with the stored periods, so it requires SELECT on their columns.")
+	}
 	if privileges.Rows(o, access.Select) != nil && !supportsRowSecurity(p.Parsed, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
 			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. " +
@@ -106,6 +111,12 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 		}
 	}
 	return err
+}
+
+// hasPortion reports whether a statement is an UPDATE or DELETE with FOR PORTION OF.
+func hasPortion(parsed *sql.Statement) bool {
+	target := cmp.Or(parsed.Node.GetUpdateStmt().GetRelation(), parsed.Node.GetDeleteStmt().GetRelation())
+	return target != nil && parsed.TimesOf(target) != nil
 }
 
 // authorizeTombstones checks the DELETE privilege if one of the rows deletes its key from an upsert

@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -80,15 +81,20 @@ func (b *binder) enter(oid uint32) (leave func()) {
 // allowCall checks whether a call of a built-in function that has side effects, or reads with the session's
 // privileges, is permitted. Without a Guard, it only records the call in b.unchecked.
 func (b *binder) allowCall(call *plan.Call) error {
-	// The query that is built for HISTORY describes only the commits of the rows that it may read.
-	if !sqltree.HasSideEffect(call.Fn) && (!sqltree.ReadsWithPrivileges(call.Fn) || b.stmt != nil && b.stmt.Built) {
+	if !sqltree.HasSideEffect(call.Fn) && !sqltree.ReadsWithPrivileges(call.Fn) {
 		return nil
 	}
 	if b.opt.Guard == nil {
 		b.unchecked = append(b.unchecked, plan.SideEffect{Call: call, Within: slices.Clone(b.definitions)})
 		return nil
 	}
-	return b.opt.Guard.SideEffect(call, b.definitions)
+	err := b.opt.Guard.SideEffect(call, b.definitions)
+	if err != nil && sqltree.ReadsWithPrivileges(call.Fn) && b.stmt.Built {
+		// HISTORY always has these columns. They are NULL, as for any user who may not see the commit.
+		call.Args[0] = &plan.Const{Value: column.NullValue(call.Args[0].Type())}
+		return nil
+	}
+	return err
 }
 
 // restrict queues a restriction for applyRestrictions.
@@ -118,7 +124,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 		}
 		b.noHistory = b.noHistory || ri.NoHistory
 		if ri.hidesPeriod() {
-			if ri.item.Rel.Temporal.Clauses.Valid != nil {
+			if valid := ri.item.Rel.Temporal.Clauses.Valid; valid != nil && (valid.Kind != sql.TimeAsOf || valid.From.Kind != sql.PointTag) {
 				return ri.Denied
 			}
 			b.policyReads = true // forbids the setting valid_time

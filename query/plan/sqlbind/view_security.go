@@ -60,7 +60,7 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	switch {
 	case len(restrictions) > 0 && rls.WeakensView(q, restrictions):
 		return viewDenied(v, "a policy or mask could change which data the view hides")
-	case !v.Materialized && len(tables) < 2:
+	case !v.Materialized && len(tables) < 2 && !combinesRows(q):
 		return nil
 	case b.asOf != "" || b.times != nil:
 		// The rows may have been deleted before the view was created, and a table that grants access may have changed.
@@ -107,6 +107,25 @@ func repeatsCTE(q *logical.Query) (found bool) {
 	eachRelation(q, func(rel *logical.Relation) {
 		if rel.CTE != nil {
 			found, seen[rel.CTE.Query] = found || seen[rel.CTE.Query], true
+		}
+	})
+	return found
+}
+
+// combinesRows reports whether one row of a table can decide if q returns another row of it.
+func combinesRows(q *logical.Query) (found bool) {
+	logical.EachQueryExpr(q, func(e plan.Expr) {
+		_, isWindow := e.(*logical.WindowExpr)
+		found = found || isWindow
+	})
+	check := func(q *logical.Query) {
+		body, ok := q.Body.(*logical.SelectBody)
+		found = found || !ok || body.Grouped || body.DistinctOn != nil || q.Limit != nil || q.Offset != nil
+	}
+	check(q)
+	eachRelation(q, func(rel *logical.Relation) {
+		if found = found || rel.CTE != nil; rel.Query != nil {
+			check(rel.Query)
 		}
 	})
 	return found

@@ -67,8 +67,18 @@ func (s *Sink) RequestCodes(l *plan.Leaf) []*plan.CodeRequest {
 	return s.partitioners[0].requestCodes(l)
 }
 
-// Put sends b and takes ownership of it. It returns ErrReceiverDone once no destination needs more rows.
-func (s *Sink) Put(b *column.Batch) error { return s.put(b, true) }
+// Copies reports whether Put copies the rows, because it divides them among the receivers by hash.
+func (s *Sink) Copies() bool {
+	if len(s.partitioners) != 1 {
+		return false
+	}
+	send := s.partitioners[0].send
+	return len(send.To) > 1 && send.Filters == nil && send.Split == nil
+}
+
+// Put sends b, which it may modify. It takes ownership of b unless Copies is true. It returns ErrReceiverDone
+// once no destination needs more rows.
+func (s *Sink) Put(b *column.Batch) error { return s.put(b, !s.Copies()) }
 
 // put is Put for a batch that the caller reuses unless owned is true.
 func (s *Sink) put(b *column.Batch, owned bool) error {

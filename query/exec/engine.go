@@ -60,6 +60,9 @@ type Options struct {
 	// Codes, if not nil, allows RunLeaf to return string columns as int32 dictionary codes instead
 	// of decoding them.
 	Codes []*plan.CodeRequest
+	// ReuseBatches declares that emit does not retain a batch, so that a scan can fill it again while it is in
+	// the CPU cache.
+	ReuseBatches bool
 }
 
 // Engine executes plan leaves (plan.Leaf), the parts of query plans that a server runs on its

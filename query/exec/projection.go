@@ -102,6 +102,14 @@ func (s *rowSink) reset(rows int) {
 	}
 }
 
+// clear empties the batch and keeps its memory.
+func (s *rowSink) clear() {
+	s.batch.N = 0
+	for _, v := range s.batch.Cols {
+		v.Reset(v.Type)
+	}
+}
+
 func (s *rowSink) Open(*scan.Segment) error { return nil }
 
 func (s *rowSink) Done() bool { return s.q.Leaf.Limit >= 0 && s.op.full() }
@@ -155,7 +163,11 @@ func (s *rowSink) flush() error {
 		return nil
 	}
 	b := s.batch
-	s.reset(b.N)
+	if s.q.opt.ReuseBatches && s.Bytes() < maxBatchBytes {
+		defer s.clear()
+	} else {
+		s.reset(b.N)
+	}
 	if s.cpu == nil {
 		return s.op.send(b)
 	}

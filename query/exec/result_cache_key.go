@@ -52,8 +52,8 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 		return nil
 	}
 	// Return strings instead of dictionary codes, which other queries that reuse the result could
-	// not decode.
-	opt.Codes = nil
+	// not decode. The cache also retains the batches.
+	opt.Codes, opt.ReuseBatches = nil, false
 	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
 	r.split(segs)
 	r.shared = shared && len(r.tail) == 0

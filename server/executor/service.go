@@ -230,11 +230,12 @@ func (s *Service) runLeaf(
 			return err
 		}
 		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{
-			MemoryLimit: f.MemoryLimit,
-			Trace:       f.Trace,
-			Settings:    f.Settings,
-			Pushdown:    f.Pushdown,
-			Codes:       to.RequestCodes(f.Leaf),
+			MemoryLimit:  f.MemoryLimit,
+			Trace:        f.Trace,
+			Settings:     f.Settings,
+			Pushdown:     f.Pushdown,
+			Codes:        to.RequestCodes(f.Leaf),
+			ReuseBatches: to.Copies(),
 		}, put)
 		return err
 	}))

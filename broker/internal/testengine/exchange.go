@@ -242,7 +242,8 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	opt := exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Pushdown: f.Pushdown, Codes: to.RequestCodes(f.Leaf)}
+	opt := exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Pushdown: f.Pushdown}
+	opt.Codes, opt.ReuseBatches = to.RequestCodes(f.Leaf), to.Copies()
 	st, err := n.r.c.exec.RunLeaf(fctx, f.Leaf, segs, opt, to.Put)
 	n.r.mu.Lock()
 	n.r.traceLeaf(sent.Leaf, &st)

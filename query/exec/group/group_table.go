@@ -403,7 +403,7 @@ func (t *groupTable) onlyLive(b *column.Batch, from int) *column.Batch {
 	if t.p.kind != tableSlots {
 		return b
 	}
-	var rows []uint32
+	rows := make([]uint32, 0, b.N)
 	for i, n := range t.rows[from : from+b.N] {
 		if n > 0 {
 			rows = append(rows, uint32(i))

@@ -115,14 +115,9 @@ func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 		}
 		kr.dict.Decode(codes, dst)
 	case kr.k.kind == keyNumber && dst.Kind() == schema.KindInt64:
-		for _, g := range rows {
-			if code, _ := t.code(k, int(g)); code == 0 {
-				dst.AppendNull()
-			} else {
-				dst.Int64s = append(dst.Int64s, kr.k.numbers.decode(code))
-				dst.N++
-			}
-		}
+		appendIntegerKeys(t, k, rows, dst, &dst.Int64s)
+	case kr.k.kind == keyNumber && dst.Kind() == schema.KindInt32:
+		appendIntegerKeys(t, k, rows, dst, &dst.Int32s)
 	case kr.k.kind == keyWord && dst.Kind() == schema.KindInt64:
 		for _, g := range rows {
 			if code, null := t.code(k, int(g)); null {
@@ -139,6 +134,19 @@ func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 		}
 	}
 	return dst
+}
+
+// appendIntegerKeys appends key k, a keyNumber, of the given groups to dst, whose array is values.
+func appendIntegerKeys[T int32 | int64](t *groupTable, k int, groups []uint32, dst *column.Vector, values *[]T) {
+	numbers := t.keys[k].k.numbers
+	for _, g := range groups {
+		if code, _ := t.code(k, int(g)); code == 0 {
+			dst.AppendNull()
+		} else {
+			*values = append(*values, T(numbers.decode(code)))
+			dst.N++
+		}
+	}
 }
 
 // groupRange returns the groups from..to-1.

@@ -10,6 +10,14 @@ type assembler struct {
 	ctes       map[*plan.CTE]*plan.CTE
 	subqueries map[*plan.Subquery]*plan.Subquery
 	exchanges  int
+	cost       float64 // of the plan and its subqueries
+}
+
+// cheapest returns the cheapest plan that delivers the rows of n to the broker.
+func (a *assembler) cheapest(n plan.Node) plan.Node {
+	p := a.d.placements(n)[0]
+	a.cost += p.cost
+	return a.node(p.node)
 }
 
 func (a *assembler) node(n plan.Node) plan.Node {
@@ -73,7 +81,7 @@ func (a *assembler) subquery(e plan.Expr) plan.Expr {
 	}
 	if a.subqueries[q] == nil {
 		out := *q
-		out.Plan = a.node(a.d.placements(q.Plan)[0].node)
+		out.Plan = a.cheapest(q.Plan)
 		a.subqueries[q] = &out
 	}
 	return a.subqueries[q]

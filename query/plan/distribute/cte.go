@@ -2,6 +2,7 @@ package distribute
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -12,8 +13,23 @@ import (
 // materializes it, or it is a stage of a Gather that contains all its scans.
 type sharedCTE struct {
 	references float64
-	brokerOnly bool
+	site       cteSite
 	scans      []*placement // the placements of a scan, each with the whole cost of the CTE
+}
+
+// cteSite restricts where a search places the scans of a CTE.
+type cteSite uint8
+
+const (
+	anywhere cteSite = iota
+	onServersOnly
+	onBrokerOnly
+)
+
+func (d *distributor) confine(ctes map[*plan.CTE]bool, site cteSite) {
+	for id := range ctes {
+		d.ctes[id].site = site
+	}
 }
 
 func findCTEs(root plan.Node) map[*plan.CTE]*sharedCTE {
@@ -37,7 +53,10 @@ func (d *distributor) cteScan(n *plan.CTEScan) (out []*placement) {
 		def, in := *n.CTE, d.placements(n.CTE.Plan)
 		def.Original = n.CTE.Identity()
 		c.scans = []*placement{d.share(def, in[0])}
-		if len(in) > 1 && !c.brokerOnly && plan.SameTypes(n.Out, def.Plan.Columns()) {
+		if c.site == onServersOnly {
+			c.scans[0].cost = math.Inf(1) // every operator needs a placement on the broker
+		}
+		if len(in) > 1 && c.site != onBrokerOnly && plan.SameTypes(n.Out, def.Plan.Columns()) {
 			c.scans = append(c.scans, d.share(def, in[1]))
 		}
 	}

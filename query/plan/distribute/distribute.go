@@ -94,22 +94,45 @@ func newDistributor(opt Options) *distributor {
 func (d *distributor) rows(n plan.Node) float64 { return d.est.Cardinality(n).Rows }
 
 // plan returns the cheapest plan that delivers the rows of root to the broker, and its number of
-// exchanges. The search places each scan of a CTE on its own, so it is repeated if the scans disagree.
+// exchanges. The search places each scan of a CTE on its own. If the scans disagree, it is repeated with
+// that CTE on the servers, and with it on the broker.
 func (d *distributor) plan(root plan.Node) (_ plan.Node, exchanges int) {
 	d.ctes = findCTEs(root)
-	for search := 1; ; search++ {
-		d.memo, d.single = map[plan.Node][]*placement{}, map[plan.Node]*placement{}
-		a := assembler{d: d, ctes: map[*plan.CTE]*plan.CTE{}, subqueries: map[*plan.Subquery]*plan.Subquery{}}
-		out := a.node(d.placements(root)[0].node)
-		repeated := d.repeatedCTEs(out)
-		if len(repeated) == 0 {
-			return out, a.exchanges
-		}
-		for id, c := range d.ctes {
-			// The third search is the last, because it leaves all CTEs to the broker.
-			c.scans, c.brokerOnly = nil, c.brokerOnly || repeated[id] || search == 2
-		}
+	best := d.search(root)
+	if len(best.repeated) == 0 {
+		return best.root, best.exchanges
 	}
+	d.confine(best.repeated, onServersOnly)
+	onServers := d.search(root)
+	d.confine(best.repeated, onBrokerOnly)
+	if best = d.search(root); len(best.repeated) > 0 {
+		for _, c := range d.ctes {
+			c.site = onBrokerOnly
+		}
+		best = d.search(root)
+	}
+	if len(onServers.repeated) == 0 && onServers.cost < best.cost {
+		best = onServers
+	}
+	return best.root, best.exchanges
+}
+
+// candidate is the result of one search. It is valid only if repeated is empty.
+type candidate struct {
+	root      plan.Node
+	exchanges int
+	cost      float64
+	repeated  map[*plan.CTE]bool // see repeatedCTEs
+}
+
+func (d *distributor) search(root plan.Node) candidate {
+	d.memo, d.single = map[plan.Node][]*placement{}, map[plan.Node]*placement{}
+	for _, c := range d.ctes {
+		c.scans = nil
+	}
+	a := assembler{d: d, ctes: map[*plan.CTE]*plan.CTE{}, subqueries: map[*plan.Subquery]*plan.Subquery{}}
+	out := a.cheapest(root)
+	return candidate{out, a.exchanges, a.cost, d.repeatedCTEs(out)}
 }
 
 // placements returns the ways to compute n that may be part of the cheapest plan. The first delivers

@@ -114,7 +114,7 @@ func (d *distributor) canJoin(n plan.Node, q *plan.Subquery) bool {
 	}
 	worthwhile := false
 	for id := range findCTEs(q.Plan) {
-		if c := d.ctes[id]; !c.brokerOnly && !id.Recursive && c.references > 1 {
+		if c := d.ctes[id]; c.site != onBrokerOnly && !id.Recursive && c.references > 1 {
 			rows := placement{node: id.Plan, rows: d.rows(id.Plan)}
 			worthwhile = worthwhile || d.opt.Always || rows.gatherCost()*c.references > joinedSubqueryCost
 		}

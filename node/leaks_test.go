@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -411,13 +412,13 @@ func TestSequenceRevealsNothingToAuthor(t *testing.T) {
 		"CREATE TABLE private AS TABLE people", "CREATE VIEW by_user WITH (security_barrier) AS SELECT name FROM private WHERE name = current_user",
 		"GRANT SELECT ON people, by_user TO ann")
 	ann := login(t, f.node, "ann")
-	run(t, ann, "CREATE SEQUENCE matches", "CREATE VIEW harmless AS TABLE by_user")
+	run(t, ann, "CREATE SEQUENCE matches")
 	for _, from := range []string{"given", "by_user"} {
 		run(t, ann, "CREATE OR REPLACE VIEW bait AS SELECT nextval('matches') FROM "+from+" WHERE name LIKE 'ad%'")
 		f.want(f.admin, "TABLE bait", "ERROR 42501")
 		f.want(ann, "SELECT count(*) FROM bait", "0")
 	}
-	f.want(f.admin, "SELECT name, nextval('matches') FROM harmless", "admin|1")
+	f.want(f.admin, "SELECT name, nextval('matches') FROM by_user", "admin|1")
 }
 
 // The author of a function cannot have another user's statement record what only that user may see.
@@ -431,15 +432,60 @@ func TestNestedAuthorRecordsNothing(t *testing.T) {
 		"CREATE MASK swap ON notes (note) TO victim AS (bait())", "CREATE SEQUENCE matches",
 		"CREATE VIEW read_first AS SELECT bait(), nextval('matches')", "CREATE VIEW read_last AS SELECT nextval('matches'), bait()")
 	run(t, f.admin, "CREATE MATERIALIZED VIEW report AS SELECT bait()", "REFRESH MATERIALIZED VIEW report")
-	for _, body := range []string{"'SELECT max(name) FROM by_role'", "'SELECT max(query) FROM pg_stat_activity'"} {
+	for _, body := range []string{"'SELECT max(name) FROM by_role'", "'SELECT _commit_message(1)'"} {
 		run(t, ann, define+body)
-		for _, sql := range []string{"REFRESH MATERIALIZED VIEW report", "CREATE MATERIALIZED VIEW other AS SELECT bait()", "TABLE read_first", "TABLE read_last"} {
+		for _, sql := range []string{
+			"SELECT bait()", "CREATE TABLE copied AS SELECT bait()", "INSERT INTO notes SELECT bait()",
+			"REFRESH MATERIALIZED VIEW report", "CREATE MATERIALIZED VIEW other AS SELECT bait()", "TABLE read_first", "TABLE read_last",
+		} {
 			f.want(f.admin, sql, "ERROR 42501")
 		}
-		run(t, f.admin, "SET ROLE victim", "TABLE notes")
+		run(t, f.admin, "SET ROLE victim")
 		f.want(f.admin, "UPDATE notes SET note = note || '.'", "ERROR 42501")
 		run(t, f.admin, "RESET ROLE")
 	}
+}
+
+// Another user's view cannot read the system tables that show activity.
+func TestActivityIsHiddenFromAuthors(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE private AS SELECT 1 AS n", "CREATE SEQUENCE orders", "SELECT nextval('orders')",
+		"PREPARE secret AS SELECT 1", "GRANT CREATE ON SCHEMA public TO ann")
+	ann := login(t, f.node, "ann")
+	for _, rows := range []string{
+		"pg_stat_activity WHERE usename = 'admin' AND query LIKE 'SELECT%'",
+		"system.queries WHERE user_name = 'admin' AND query LIKE 'SELECT%'",
+		"pg_prepared_statements WHERE name = 'secret'",
+		"pg_sequences WHERE last_value > 0",
+		"system.segments WHERE table_name LIKE 'private%'",
+	} {
+		query := "SELECT count(*) > 0 AS found FROM " + rows
+		run(t, ann, "CREATE OR REPLACE VIEW probe AS "+query)
+		f.want(f.admin, query, "t")
+		f.want(f.admin, "TABLE probe", "ERROR 42501")
+	}
+}
+
+// A policy sees the reader's roles, even if the table's owner cannot.
+func TestPolicyReadsRoleCatalog(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE ROLE keeper", "CREATE ROLE banned", "GRANT banned TO ann", "CREATE TABLE notes AS SELECT 1 AS n",
+		"ALTER TABLE notes ENABLE ROW LEVEL SECURITY", "ALTER TABLE notes OWNER TO keeper", "GRANT SELECT ON notes TO ann",
+		"CREATE POLICY p ON notes USING (NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'banned' AND pg_has_role(oid, 'member')))")
+	f.want(login(t, f.node, "ann"), "SELECT count(*) FROM notes", "0")
+}
+
+// A mask that depends on the session hides other values from a view's owner than from its reader.
+func TestSharedMaskRevealsNothingToAuthor(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE ROLE victim", "CREATE TABLE cards AS SELECT 'victim' AS holder, 4711 AS pin, 123 AS code",
+		"CREATE MASK own ON cards (pin) AS (CASE WHEN holder = current_user THEN pin END)", "CREATE MASK digit ON cards (code) AS (code % 10)",
+		"GRANT SELECT ON cards TO PUBLIC", "GRANT CREATE ON SCHEMA public TO ann")
+	run(t, login(t, f.node, "ann"), "CREATE VIEW pins AS SELECT pin FROM cards", "CREATE VIEW codes AS SELECT code FROM cards",
+		"GRANT SELECT ON pins, codes TO victim")
+	run(t, f.admin, "SET ROLE victim")
+	f.want(f.admin, "TABLE pins", "ERROR 42501")
+	f.want(f.admin, "TABLE codes", "3")
 }
 
 // The refresh of a Pinot materialized view does not lend its privileges to the owner of a view that it reads.
@@ -462,4 +508,42 @@ func TestPinotViewLimitsNestedAuthor(t *testing.T) {
 	run(t, ann, "CREATE OR REPLACE VIEW bait AS SELECT setval('stolen', amount) AS amount FROM pay")
 	f.want(f.admin, "REFRESH MATERIALIZED VIEW copied", "ERROR 42501")
 	f.want(ann, "SELECT last_value FROM stolen", "1")
+}
+
+// Time clauses and the errors of temporal tables reveal no value that a mask, a grant or a view hides.
+func TestTemporalTablesKeepValuesHidden(t *testing.T) {
+	f := newRollupFixture(t)
+	const columns = "(email text, shop text, vf date, vt date, KEY (email), PERIOD FOR valid_time (vf, vt)) WITH SYSTEM VERSIONING"
+	run(t, f.admin, "CREATE TABLE masked "+columns, "CREATE TABLE narrow "+columns, "CREATE TABLE blocked "+columns,
+		"PUT INTO masked VALUES ('SECRET', 'bob', '2020-01-01', '2030-01-01')", "CREATE MASK m ON masked (email) AS NULL",
+		"CREATE VIEW open WITH (security_barrier) AS SELECT email FROM narrow EXCEPT SELECT email FROM blocked",
+		"GRANT SELECT, UPDATE ON masked, open TO ann", "GRANT SELECT (shop) ON narrow TO ann", "GRANT CREATE ON SCHEMA public TO ann",
+		"CREATE TABLE plain (id int PRIMARY KEY, vf date NOT NULL, vt date NOT NULL)", "CREATE MASK m ON plain (vf) AS NULL")
+	if _, err := f.admin.Exec(t.Context(), "ALTER TABLE plain ADD PERIOD FOR p (vf, vt)"); err == nil || !strings.Contains(err.Error(), "masked") {
+		t.Errorf("a period over a masked column: got %v, want an error that names the mask", err)
+	}
+	ann := login(t, f.node, "ann")
+	f.want(ann, "SELECT count(*) FROM DIFF(masked, VERSION 0, VERSION 1)", "ERROR 42501")
+	for _, from := range []string{"narrow", "open"} {
+		f.want(ann, "SELECT count(*) FROM "+from, "0")
+		f.want(ann, "SELECT count(*) FROM "+from+" FOR VALID_TIME AS OF '2021-01-01'", "ERROR 42501")
+		run(t, ann, "SET valid_time = '2021-01-01'")
+		f.want(ann, "SELECT count(*) FROM "+from, "ERROR 42501")
+		run(t, ann, "RESET valid_time")
+	}
+
+	run(t, ann, "UPDATE masked FOR PORTION OF valid_time FROM '2020-01-01' TO '2021-01-01' SET shop = 'x'")
+	_, err := ann.Exec(t.Context(), "UPDATE masked SET vt = '2025-01-01' WHERE shop = 'x'")
+	if err == nil || !strings.Contains(err.Error(), "TM001") || strings.Contains(err.Error(), "SECRET") {
+		t.Errorf("got %v, want TM001 without the key", err)
+	}
+
+	run(t, ann, "CREATE TABLE own "+columns, "CREATE VIEW changes AS SELECT count(author) FROM HISTORY(own)")
+	f.want(f.admin, "TABLE changes", "0")
+	run(t, f.admin, "CREATE TAG 'jan'", "DROP VIEW changes")
+	const past = "SELECT * FROM changes FOR TAG 'jan'"
+	f.want(f.admin, past, "0")
+	if _, got := callAs(t, f.node, "broker-addr", "admin", "GET /query/sql?sql="+url.QueryEscape(past), ""); !strings.Contains(got, "has been dropped") {
+		t.Errorf("a read-only request ran a dropped view: %s", got)
+	}
 }

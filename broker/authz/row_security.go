@@ -27,11 +27,6 @@ type guard struct {
 	// version and checked become compiler.Query.AccessVersion and Access.
 	version uint64
 	checked map[uint32]string
-	// stores is true if the statement keeps something that the authors of its SQL could read later: it fills a
-	// materialized view, changes stored rows, or lets another user's SQL advance a sequence.
-	stores bool
-	// foreignSystemTable names a system table that another user's SQL reads with the session's visibility, if any.
-	foreignSystemTable string
 }
 
 // ExplainMode says whether a plan will be shown to the user. Such a plan must not contain secrets,
@@ -52,7 +47,7 @@ func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard 
 	if parsed.Unguarded || az.shared == nil {
 		return nil
 	}
-	return &guard{az: az, ctx: ctx, parsed: parsed, version: az.shared.Version(), stores: parsed.Target != nil}
+	return az.ViewGuard(ctx, parsed, 0)
 }
 
 // Function implements plan.Guard.
@@ -84,10 +79,10 @@ func (g *guard) selectsAll(privileges *access.EffectivePrivileges, tables []uint
 	})
 }
 
-// StoresForOther implements plan.Guard.
-func (g *guard) StoresForOther(v *plan.View, tables, within []uint32) bool {
+// AuthorsMayRead implements plan.Guard.
+func (g *guard) AuthorsMayRead(v *plan.View, tables, within []uint32) bool {
 	o, ok := g.az.catalog().Protected(v.OID)
-	return g.stores && slices.ContainsFunc(g.az.authorsOf(within), func(author *access.EffectivePrivileges) bool {
+	return !slices.ContainsFunc(g.az.authorsOf(within), func(author *access.EffectivePrivileges) bool {
 		return (!ok || !author.Owns(o)) && !g.selectsAll(author, tables)
 	})
 }
@@ -112,16 +107,24 @@ func (g *guard) Barrier(v *plan.View) (bool, error) {
 // what that user may read.
 func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
 	c, authors := g.az.catalog(), g.az.authorsOf(use.Within)
+	// A query at a tag can run a dropped object, whose author is unknown. Its result must not be published.
+	if (g.az.ReadsOnly || g.view != 0) && slices.ContainsFunc(use.Within, g.isDropped) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for a view or function that has been dropped").
+			WithDetail("A dashboard, a GET request or a refresh cannot run the past definition of a dropped object.")
+	}
 	if len(authors) == 0 && g.view == 0 && g.az.Privileges().Key() == "" {
 		return nil, nil
 	}
 	o, ok := c.Protected(r.OID)
 	if !ok {
-		// System tables limit their rows for the author of the statement, but not for those of its views and functions.
-		if r.Virtual != nil && len(authors) > len(g.az.authorsOf(nil)) {
-			g.foreignSystemTable = r.Qualifier()
+		// A system table applies the privileges of the statement's author, but of no other author. Hiding more
+		// rows instead of failing would silently change the meaning of a view or policy.
+		if r.Virtual != nil && !catalog.ShowsOnlyDefinitions(r.Virtual) && len(g.az.untrustedOwners(use.Within)) > 0 {
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s", r.Qualifier()).
+				WithDetail("An object that another user owns cannot read this system table.").
+				WithHint("Transfer the object to an administrator.")
 		}
-		return nil, cmp.Or(g.unprotected(r), g.checkForeignSystemTable())
+		return nil, g.unprotected(r)
 	}
 	// Fetch the privileges here instead of caching them in the guard, because name resolution may
 	// have waited for a newer catalog.
@@ -171,6 +174,12 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 		return nil, nil
 	}
 	return x, nil
+}
+
+// isDropped reports whether oid belongs to a permanent view or function that is not in the current catalog.
+func (g *guard) isDropped(oid uint32) bool {
+	_, ok := g.az.catalog().Protected(oid)
+	return !ok && oid != 0 && oid < catalog.FirstTempOID
 }
 
 // unprotected handles a relation for which the catalog has no ACL. System and temporary relations
@@ -341,5 +350,5 @@ func (az *Checker) RowRules(policies *access.RowPolicies, t *schema.Table, text 
 // materialized view with the OID view. The query reads with the privileges of the view's owner or,
 // if view is 0, of the session.
 func (az *Checker) ViewGuard(ctx context.Context, parsed *sql.Statement, view uint32) plan.Guard {
-	return &guard{az: az, ctx: ctx, parsed: parsed, view: view, version: az.shared.Version(), stores: true}
+	return &guard{az: az, ctx: ctx, parsed: parsed, view: view, version: az.shared.Version()}
 }

@@ -147,7 +147,7 @@ type usedColumn struct {
 // query. A definition that can no longer be bound references no columns.
 func (c *Catalog) columnsUsedBy(ctx *fn.Context, query string) []usedColumn {
 	list, err := sql.Parse(query, false)
-	if err != nil {
+	if err != nil || ctx.Canceled() != nil {
 		return nil
 	}
 	own := *ctx
@@ -199,8 +199,8 @@ func (*columnRecorder) MayRead([]uint32) bool { return true }
 // Checked implements plan.Guard.
 func (*columnRecorder) Checked() (map[uint32]string, uint64) { return nil, 0 }
 
-// StoresForOther implements plan.Guard.
-func (*columnRecorder) StoresForOther(*plan.View, []uint32, []uint32) bool { return false }
+// AuthorsMayRead implements plan.Guard.
+func (*columnRecorder) AuthorsMayRead(*plan.View, []uint32, []uint32) bool { return true }
 
 // constraintTableRows builds constraint_table_usage, which lists the referenced table for a foreign
 // key.

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -88,7 +87,7 @@ type Handler struct {
 	store responseStore
 	peers *http.Client
 	// ingestBytes is the memory that ingestion requests hold, up to maxIngestBytes.
-	ingestBytes atomic.Int64
+	ingestBytes resource.SharedLimit
 }
 
 // New returns a handler.
@@ -102,7 +101,7 @@ func New(cfg Config) *Handler {
 	if cfg.MaxRows == 0 {
 		cfg.MaxRows = 1_000_000
 	}
-	h := &Handler{cfg: cfg, mux: http.NewServeMux(), peers: newPeerClient(cfg.Dial)}
+	h := &Handler{cfg: cfg, mux: http.NewServeMux(), peers: newPeerClient(cfg.Dial), ingestBytes: resource.SharedLimit{Limit: maxIngestBytes}}
 	for _, path := range []string{"/query/sql", "/query"} {
 		h.mux.HandleFunc("POST "+path, h.withMemory(h.post))
 		h.mux.HandleFunc("GET "+path, h.withMemory(h.get))
@@ -235,8 +234,10 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	}
 	sc := &script{options: defaultOptions(r), sql: req.SQL, parameters: req.Parameters, pinot: true}
 	if f != nil && !wantsCursor(r) {
+		sc.confined = f.hideSQL
 		if err := h.streamPinot(w, r, req, sc, f); err != nil {
 			h.logInternal(r, req.SQL, err)
+			err = sc.redact(err)
 			doc, quoted := newErrorDocument(err), f.quotes(req.SQL)
 			doc.Error, doc.Position = errorText(withCaret(err, quoted)), errorPosition(err, quoted)
 			writeFailure(w, err, doc)

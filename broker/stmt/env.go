@@ -60,6 +60,8 @@ type Env struct {
 	Spare        ReusableBatch
 	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
 	PlannedBytes int64
+	// LookupBytes is the size of the plans that PrepareLookup has cached since it last emptied its cache.
+	LookupBytes int64
 
 	dumpsRows bool // the client is pg_dump, without --schema-only
 	lookups   map[lookupID]*KeyLookup
@@ -85,13 +87,12 @@ type Host interface {
 	RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error)
 	// Begin lists a statement as running, and gives it an ID, a deadline and a memory account.
 	Begin(ctx context.Context, ex *Execution, text string)
-	// BeginPlanning makes planning subject to cancellation and limits, until done is called.
+	// BeginPlanning makes planning subject to cancellation and limits, until done is called. It returns the
+	// context for evaluating expressions outside an Execution; even a literal can expand without bound.
 	BeginPlanning(ctx context.Context, text string) (_ *fn.Context, done func())
 	// AcquireLock acquires a lock for the session by calling request. If wait is false, request
 	// receives a nil *locks.Wait, so it does not block on a busy lock.
 	AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error)
-	// FnContext returns the context in which expressions are evaluated.
-	FnContext(ctx context.Context) *fn.Context
 }
 
 // Services are shared by all sessions of a broker, and are safe for concurrent use.
@@ -121,9 +122,10 @@ type Services struct {
 type TableCache struct {
 	mu     sync.Mutex
 	values map[*schema.Table]any
+	bytes  int64 // of all values that were added since the cache was emptied
 }
 
-const maxCachedTables = 1000
+const maxCachedTables, maxCachedBytes = 1000, 32 << 20
 
 // Get returns the cached value, or nil.
 func (c *TableCache) Get(t *schema.Table) any {
@@ -132,13 +134,18 @@ func (c *TableCache) Get(t *schema.Table) any {
 	return c.values[t]
 }
 
-// Put caches a value, which must not be modified afterwards.
-func (c *TableCache) Put(t *schema.Table, v any) {
+// Put caches a value of the given size, which must not be modified afterwards.
+func (c *TableCache) Put(t *schema.Table, v any, bytes int64) {
+	const fieldBytes = 256 // the key keeps an old version of the table alive
+	if bytes += fieldBytes * int64(len(t.Schema.Fields)); bytes > maxCachedBytes {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.values == nil || len(c.values) >= maxCachedTables {
-		c.values = map[*schema.Table]any{}
+	if c.values == nil || len(c.values) >= maxCachedTables || c.bytes+bytes > maxCachedBytes {
+		c.values, c.bytes = map[*schema.Table]any{}, 0
 	}
+	c.bytes += bytes
 	c.values[t] = v
 }
 

@@ -152,6 +152,9 @@ func (e *EffectivePrivileges) Superuser() bool { return e.super }
 // Roles returns the login's own and inherited roles.
 func (e *EffectivePrivileges) Roles() []string { return e.roles }
 
+// MemberRoles returns the roles of which the login is a member in any way, including its own.
+func (e *EffectivePrivileges) MemberRoles() []string { return Reach(e.m.Role, e.given, AnyMembership) }
+
 // UsableRoles returns the roles whose privileges the login can use, by inheritance or with SET ROLE.
 func (e *EffectivePrivileges) UsableRoles() []string {
 	return Reach(e.m.Role, e.given, func(u *pb.User, m *pb.Membership) bool { return inherits(u, m) || maySet(u, m) })
@@ -163,6 +166,12 @@ func (e *EffectivePrivileges) OwnFilters() bool { return e.ownFilters }
 
 // Filters returns the token's row predicates by table name.
 func (e *EffectivePrivileges) Filters() map[string]string { return e.filters }
+
+// IsTenant reports whether other logins with the same user name may see other rows. That is so for a token that
+// an application signed, that has row filters, or that has attributes but no stored role.
+func (e *EffectivePrivileges) IsTenant() bool {
+	return e.fixedRole || len(e.filters) > 0 || e.name == "" && len(e.attributes) > 0
+}
 
 // Can reports whether the login may perform a cluster-wide action. It is always false for a token
 // with row filters.
@@ -210,7 +219,7 @@ func (e *EffectivePrivileges) CanViewRole(name string) bool {
 	if e.author != nil && !e.author.CanViewRole(name) {
 		return false
 	}
-	if Predefined(name) || e.Can(Monitor) || slices.Contains(Reach(e.m.Role, e.given, AnyMembership), name) {
+	if Predefined(name) || e.Can(Monitor) || slices.Contains(e.MemberRoles(), name) {
 		return true
 	}
 	return slices.ContainsFunc(e.m.roles[name].GetMemberOf(), func(m *pb.Membership) bool { return e.Administers(m.Role) })
@@ -221,7 +230,7 @@ func (e *EffectivePrivileges) Has(role string) bool { return e.super || e.has[ro
 
 // Member reports whether the login is a member of a role in any way.
 func (e *EffectivePrivileges) Member(role string) bool {
-	return e.super || slices.Contains(Reach(e.m.Role, e.given, AnyMembership), role)
+	return e.super || slices.Contains(e.MemberRoles(), role)
 }
 
 // CanSetRole reports whether SET ROLE is allowed.

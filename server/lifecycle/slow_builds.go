@@ -18,8 +18,8 @@ import (
 )
 
 // A star-tree evaluates a user's expressions, which can take any time. A build whose trees exceed their
-// time limit starts over in a separate slot that has no limit, so that other tables do not wait for it.
-// The clock decides only when a file is built, never what it contains.
+// time limit starts over in a separate slot, so that other tables do not wait for it. There, the much
+// larger limit of build.Config.TreeBudgets applies.
 const (
 	// The time limit of a segment's star-trees is minTreeTime, plus treeTimePerRow for each row.
 	minTreeTime, treeTimePerRow = time.Second, 5 * time.Microsecond
@@ -37,7 +37,18 @@ type slowTables struct {
 
 func (s *slowTables) contains(t *clusterview.Table) bool {
 	def, ok := s.defs.Load(t.Def.ID)
-	return ok && hasStarTreesOf(t, def.(*schema.Table))
+	return ok && hasStarTreesOf(t, def.(*schema.Table)) || hasSlowVectorIndex(t.Def)
+}
+
+// hasSlowVectorIndex reports whether an index takes many times longer to build than with the default options.
+func hasSlowVectorIndex(def *schema.Table) bool {
+	const slowWork = 16 * schema.DefaultVectorLinks * schema.DefaultVectorBreadth
+	for _, c := range def.Config.Indexing.Vector {
+		if max(c.Links, schema.DefaultVectorLinks)*max(c.Breadth, schema.DefaultVectorBreadth) > slowWork {
+			return true
+		}
+	}
+	return false
 }
 
 // queue returns the task queue for a step that builds a file of t.

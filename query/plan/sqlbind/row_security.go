@@ -41,7 +41,6 @@ type securityState struct {
 	inPolicies    []uint32 // the tables whose policies are being bound
 	restricted    []restrictedItem
 	barriers      []*logical.Query // queries of views that are security barriers
-	varyingViews  []varyingView
 	reads         []uint32
 	unchecked     []plan.SideEffect // calls with side effects that no Guard checked
 	scannedTables []uint32          // the OID for each reference to a stored table
@@ -78,10 +77,11 @@ func (b *binder) enter(oid uint32) (leave func()) {
 	return func() { b.definitions = b.definitions[:len(b.definitions)-1] }
 }
 
-// allowCall checks whether a call of a built-in function with side effects is permitted. Without a
-// Guard, it only records the call in b.unchecked.
+// allowCall checks whether a call of a built-in function that has side effects, or reads with the session's
+// privileges, is permitted. Without a Guard, it only records the call in b.unchecked.
 func (b *binder) allowCall(call *plan.Call) error {
-	if !sqltree.HasSideEffect(call.Fn) {
+	// The query that is built for HISTORY describes only the commits of the rows that it may read.
+	if !sqltree.HasSideEffect(call.Fn) && (!sqltree.ReadsWithPrivileges(call.Fn) || b.stmt != nil && b.stmt.Built) {
 		return nil
 	}
 	if b.opt.Guard == nil {
@@ -103,7 +103,7 @@ func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
 // applyRestrictions checks column privileges, and applies policies, masks and security barriers.
 func (b *binder) applyRestrictions(q *logical.Query) error {
 	if len(b.restricted)+len(b.barriers) == 0 {
-		return b.checkVaryingViews()
+		return nil
 	}
 	leaky := b.leaks.LeakyConditions(q)
 	// The list can grow during the loop, because a policy may read other restricted tables.
@@ -117,6 +117,12 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 			return ri.Denied
 		}
 		b.noHistory = b.noHistory || ri.NoHistory
+		if ri.hidesPeriod() {
+			if ri.item.Rel.Temporal.Clauses.Valid != nil {
+				return ri.Denied
+			}
+			b.policyReads = true // forbids the setting valid_time
+		}
 		if len(ri.Rows)+len(ri.Masks) == 0 {
 			continue
 		}
@@ -131,7 +137,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	for _, view := range b.barriers {
 		b.makeBarrier(view, leaky)
 	}
-	return cmp.Or(b.checkVaryingViews(), b.Ctx.Canceled())
+	return b.Ctx.Canceled()
 }
 
 func (ri restrictedItem) checkColumns(uses logical.UseCounts) error {
@@ -144,12 +150,20 @@ func (ri restrictedItem) checkColumns(uses logical.UseCounts) error {
 	return nil
 }
 
+// hidesPeriod reports whether the user lacks the privilege to read the valid time of a temporal table.
+func (ri restrictedItem) hidesPeriod() bool {
+	rel := ri.item.Rel
+	return ri.Column != nil && rel.Temporal != nil && !rel.Target &&
+		slices.ContainsFunc(plan.PeriodColumnIDs(rel.Table.Table), func(id uint32) bool { return !ri.Column(id) })
+}
+
 // wrapInPolicies replaces a relation with a subquery that applies its policies and masks.
 func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logical.UseCounts, leaky bool) error {
 	inner := ri.item.Rel
 	b.inPolicies = append(slices.Clip(ri.enclosingPolicies), inner.Table.OID)
 	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: inner}}}}
 	sub, places := &logical.Query{Body: body}, map[int]int{}
+	scans := len(b.scannedTables)
 	for i, n := 0, len(inner.Cols); i < n; i++ {
 		if uses.Count(inner, i) == 0 {
 			continue
@@ -161,6 +175,9 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 		c := inner.Cols[i]
 		places[i] = len(sub.Cols)
 		body.Targets, sub.Cols = append(body.Targets, logical.Target{Name: c.Name, Expr: e}), append(sub.Cols, logical.OutputColumn{Name: c.Name, Typ: c.Typ})
+	}
+	if ri.FixedMasks && (len(b.scannedTables) > scans || varies(sub)) {
+		return ri.Denied
 	}
 	if len(ri.Rows) > 0 {
 		cond, err := b.policyOf(ri)

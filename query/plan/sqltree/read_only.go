@@ -60,3 +60,9 @@ func HasSideEffect(f *fn.Func) bool {
 	}
 	return f.Name == "set_config" || f.Name == "currval" || f.Name == "lastval" || slices.Contains(sideEffectFunctions, fn.PinotName(f.Name))
 }
+
+// ReadsWithPrivileges reports whether a function returns stored text if the session's privileges allow that at
+// run time.
+func ReadsWithPrivileges(f *fn.Func) bool {
+	return f.Name == "_commit_author" || f.Name == "_commit_message"
+}

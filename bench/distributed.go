@@ -220,13 +220,19 @@ func startLoadedFleet(ctx context.Context, dir string, servers int, sets []*data
 	return f, nil
 }
 
-// measureCost runs q once to warm up, and then up to o.Runs times.
-func (f *fleet) measureCost(ctx context.Context, a *alluvium, q *query, o *Options) (c queryCost, err error) {
-	first, err := a.run(ctx, q, 1)
-	if err != nil {
+// measureCost runs q once to warm up, and then up to o.Runs times. If the first run exceeds the budget, it
+// is the measurement, because so long a query gains nothing from warm CPU caches.
+func (f *fleet) measureCost(ctx context.Context, a *alluvium, q *query, o *Options) (queryCost, error) {
+	start := time.Now()
+	c, err := f.meanCost(ctx, a, q, 1)
+	took := time.Since(start)
+	if err != nil || o.Budget > 0 && took > o.Budget {
 		return c, err
 	}
-	runs := runsWithin(o.Budget, first[0], o.Runs)
+	return f.meanCost(ctx, a, q, runsWithin(o.Budget, report.Millis(took), o.Runs))
+}
+
+func (f *fleet) meanCost(ctx context.Context, a *alluvium, q *query, runs int) (c queryCost, err error) {
 	processes := append(slices.Clone(f.servers), f.cmd)
 	cpu, written := make([]time.Duration, len(processes)), make([]int64, len(processes))
 	for i, p := range processes {

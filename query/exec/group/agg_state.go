@@ -407,7 +407,12 @@ func (f *idFolder) flush() error {
 // true, the caller guarantees that no (group, value) pair repeats, so a DISTINCT accumulator can
 // skip deduplication.
 func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) error {
-	if err := a.reserve(accum.Growth(a.acc, 0, 0, v.N)); err != nil {
+	growth := accum.Growth(a.acc, 0, 0, v.N)
+	isInteger := v.Kind() == schema.KindInt32 || v.Kind() == schema.KindInt64
+	if fresh && !a.folded && a.call.Call.Spec.CountsDistinct() && (isInteger || kernel.IsBytewise(v.Type)) {
+		growth = min(growth, a.acc.Bytes()+2*v.MemoryBytes()) // these values are only appended, and need no hash table
+	}
+	if err := a.reserve(growth); err != nil {
 		return err
 	}
 	if acc, ok := a.acc.(agg.Fresh); ok && fresh {

@@ -47,6 +47,8 @@ type Operator struct {
 	emit   func(*column.Batch) error
 	emitMu sync.Mutex
 	sinks  atomic.Int64 // the number of workers that have started
+	// limit is what the build sides of joins leave of the memory limit, in bytes, or 0 if there is none.
+	limit int64
 	// threshold tracks the Nth best sort key so far for ORDER BY ... LIMIT N. When subsets of the
 	// groups are finalized independently, it lets each subset drop groups that cannot be in the top
 	// N. It may be nil.
@@ -92,6 +94,7 @@ type Call struct {
 func New(t *scan.Task, pushdown *plan.GroupPushdown, domains *domain.Cache, force bool, partitionThreshold int, emit func(*column.Batch) error) *Operator {
 	inp := &input{Task: t, pushdown: pushdown, domains: domains, force: force}
 	op := &Operator{inp: inp, partitionThreshold: partitionThreshold, emit: emit}
+	op.limit = max(t.Mem.Limit-t.Mem.Account.Used(), t.Mem.Limit/4)
 	op.splitKeys(inp.Leaf.GroupBy)
 	for i := range inp.Leaf.Aggs {
 		c := Call{Call: &inp.Leaf.Aggs[i], index: i, Filter: -1}

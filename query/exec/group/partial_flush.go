@@ -72,8 +72,12 @@ func (s *Sink) hasGrown() bool {
 // can flush only its own groups, so without quotas it would fail once the other workers had used up
 // the limit. One share is reserved for a worker that has not started yet.
 func (op *Operator) workerQuota() int64 {
-	return op.inp.Mem.Limit / min(op.sinks.Load()+1, int64(op.inp.maxWorkers()))
+	return op.limit / min(op.sinks.Load()+1, int64(op.inp.maxWorkers()))
 }
+
+// flushedPairBytes is the memory that a flush needs to decode a collected code: a word in an array that is
+// two thirds full, and the reservation for doubling that array.
+const flushedPairBytes = 24
 
 // outgrowsQuota reports whether the worker must flush now, because after adding the given number of
 // new groups it might lack the memory to flush within its quota.
@@ -89,6 +93,11 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 		return held > quota/2 && held-s.partitioner.bufferedBytes() > quota/8
 	}
 	need := held + s.table.growth(rows) + s.growth(rows)
+	for _, a := range s.aggs {
+		if a.codes != nil && a.codes.mode == collectPairs {
+			need += flushedPairBytes * int64(a.codes.pairs.Len()+rows)
+		}
+	}
 	groups := s.table.n + rows
 	if s.op.plan.isDense() {
 		groups = min(groups, s.op.plan.size)

@@ -112,6 +112,9 @@ func (s *Sink) maybePartition(rows int) error {
 	if s.op.canFlush() && s.op.counts == nil && s.passing.paysOff(s.rows, s.table.n, s.op.rows) {
 		return s.passOn()
 	}
+	if quota := s.op.workerQuota(); s.op.canFlush() && quota > 0 && 3*s.Bytes() > quota {
+		return nil // the worker could not flush while it copies its groups to the partitions
+	}
 	s.partitioner = newPartitioner(s)
 	return s.partitioner.takeGroups()
 }

@@ -1,6 +1,10 @@
 package distribute
 
-import "github.com/alluviumdb/alluvium/query/plan"
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
 
 // assembler turns the chosen placement into a plan. It copies every operator, because placements share
 // their inputs, whereas each use of an exchange needs a port and senders of its own.
@@ -30,6 +34,11 @@ func (a *assembler) node(n plan.Node) plan.Node {
 	switch out := out.(type) {
 	case *plan.CTEScan:
 		out.CTE = a.cte(out.CTE)
+	case *plan.Limit:
+		count, isConstant := plan.ConstInt(out.Count)
+		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= maxStageLimit {
+			a.limitStage(out.Input, count+offset)
+		}
 	case *plan.Gather:
 		numberPorts(out.Input)
 	case *plan.Redistribute:
@@ -39,6 +48,25 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		}
 	}
 	return out
+}
+
+// maxStageLimit bounds the limits that a stage repeats. A larger result could not be resumed after a server's
+// failure, because the next attempt may pick other rows.
+const maxStageLimit = 1000
+
+// limitStage stops each server after the given number of rows, if n gathers the rows of a join. A Gather holds
+// its first rows back, so a join with few matches would otherwise compare all pairs of rows.
+func (a *assembler) limitStage(n plan.Node, rows int64) {
+	switch n := n.(type) {
+	case *plan.Project:
+		if a.d.serverSafe(n) { // a set-returning function could drop rows
+			a.limitStage(n.Input, rows)
+		}
+	case *plan.Gather:
+		if slices.ContainsFunc(plan.Operators(n.Input), func(op plan.Node) bool { _, ok := op.(*plan.Join); return ok }) {
+			n.Input = &plan.Limit{Input: n.Input, Count: bigint(rows)}
+		}
+	}
 }
 
 func numberPorts(stage plan.Node) {
@@ -81,7 +109,9 @@ func (a *assembler) subquery(e plan.Expr) plan.Expr {
 	}
 	if a.subqueries[q] == nil {
 		out := *q
-		out.Plan = a.cheapest(q.Plan)
+		if out.Plan = a.cheapest(q.Plan); q.Kind == plan.SubqueryExists {
+			a.limitStage(out.Plan, 1)
+		}
 		a.subqueries[q] = &out
 	}
 	return a.subqueries[q]

@@ -144,6 +144,8 @@ func TestDistributedJoins(t *testing.T) {
 	// A subquery becomes a join, so that the rows of its CTE stay on the servers.
 	f("with c as (select l_orderkey, count(*) n from lineitem group by 1) select count(*) from c where n > (select avg(n) from c)",
 		"Gather", "Cross Join", "CTE Scan", "Broadcast", "CTE Scan")
+	// The servers stop as soon as they have enough rows.
+	f("select l_tax from lineitem, supplier where l_partkey + s_suppkey = 7 limit 2 offset 1", "Gather", "Limit", "Count: 3", "Join")
 	// One server finishes a top-N, and all servers join it.
 	f("select count(*) from lineitem join (select o_custkey k from orders order by o_totalprice limit 9) o on l_partkey < k",
 		"Gather", "Join", "Broadcast", "Limit", "Collect on One Server")

@@ -1,6 +1,10 @@
 package distribute
 
-import "github.com/alluviumdb/alluvium/query/plan"
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
 
 // assembler turns the chosen placement into a plan. It copies every operator, because placements share
 // their inputs, whereas each use of an exchange needs a port and senders of its own.
@@ -10,6 +14,14 @@ type assembler struct {
 	ctes       map[*plan.CTE]*plan.CTE
 	subqueries map[*plan.Subquery]*plan.Subquery
 	exchanges  int
+	cost       float64 // of the plan and its subqueries
+}
+
+// cheapest returns the cheapest plan that delivers the rows of n to the broker.
+func (a *assembler) cheapest(n plan.Node) plan.Node {
+	p := a.d.placements(n)[0]
+	a.cost += p.cost
+	return a.node(p.node)
 }
 
 func (a *assembler) node(n plan.Node) plan.Node {
@@ -22,6 +34,11 @@ func (a *assembler) node(n plan.Node) plan.Node {
 	switch out := out.(type) {
 	case *plan.CTEScan:
 		out.CTE = a.cte(out.CTE)
+	case *plan.Limit:
+		count, isConstant := plan.ConstInt(out.Count)
+		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= maxStageLimit {
+			a.limitStage(out.Input, count+offset)
+		}
 	case *plan.Gather:
 		numberPorts(out.Input)
 	case *plan.Redistribute:
@@ -31,6 +48,25 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		}
 	}
 	return out
+}
+
+// maxStageLimit bounds the limits that a stage repeats. A larger result could not be resumed after a server's
+// failure, because the next attempt may pick other rows.
+const maxStageLimit = 1000
+
+// limitStage stops each server after the given number of rows, if n gathers the rows of a join. A Gather holds
+// its first rows back, so a join with few matches would otherwise compare all pairs of rows.
+func (a *assembler) limitStage(n plan.Node, rows int64) {
+	switch n := n.(type) {
+	case *plan.Project:
+		if a.d.serverSafe(n) { // a set-returning function could drop rows
+			a.limitStage(n.Input, rows)
+		}
+	case *plan.Gather:
+		if slices.ContainsFunc(plan.Operators(n.Input), func(op plan.Node) bool { _, ok := op.(*plan.Join); return ok }) {
+			n.Input = &plan.Limit{Input: n.Input, Count: bigint(rows)}
+		}
+	}
 }
 
 func numberPorts(stage plan.Node) {
@@ -73,7 +109,9 @@ func (a *assembler) subquery(e plan.Expr) plan.Expr {
 	}
 	if a.subqueries[q] == nil {
 		out := *q
-		out.Plan = a.node(a.d.placements(q.Plan)[0].node)
+		if out.Plan = a.cheapest(q.Plan); q.Kind == plan.SubqueryExists {
+			a.limitStage(out.Plan, 1)
+		}
 		a.subqueries[q] = &out
 	}
 	return a.subqueries[q]

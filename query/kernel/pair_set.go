@@ -228,6 +228,52 @@ func (s *PairSet) Each(f func(g uint32, w uint64)) {
 	}
 }
 
+// Merge adds the pairs of o, in which group g becomes groups[g]. Bitmaps are merged as a whole.
+func (s *PairSet) Merge(o *PairSet, groups []uint32) {
+	insert := func(g uint32, w uint64) { s.Insert(groups[g], w) }
+	if o.blocks == nil {
+		o.Each(insert)
+		return
+	}
+	for k := range o.blocks {
+		if b := &o.blocks[permuteIndex(k, len(o.blocks))]; b.group != 0 && !s.mergeBlock(b, groups[b.group-1]) {
+			b.each(insert)
+		}
+	}
+}
+
+// mergeBlock adds the values of src to group g. It returns false if s stores individual pairs.
+func (s *PairSet) mergeBlock(src *pairBlock, g uint32) bool {
+	if s.blocks == nil {
+		return false
+	}
+	dst := s.block(g+1, src.prefix)
+	if dst == nil {
+		return false
+	}
+	for i, w := range src.bits {
+		s.n += bits.OnesCount64(w &^ dst.bits[i])
+		dst.bits[i] |= w
+	}
+	return true
+}
+
+// AddCounts adds the number of pairs of each group g to counts[g].
+func (s *PairSet) AddCounts(counts []int64) {
+	for _, g := range s.groups {
+		if g != 0 {
+			counts[g-1]++
+		}
+	}
+	for i := range s.blocks {
+		if b := &s.blocks[i]; b.group != 0 {
+			for _, w := range b.bits {
+				counts[b.group-1] += int64(bits.OnesCount64(w))
+			}
+		}
+	}
+}
+
 // permuteIndex is a pseudorandom permutation of [0, n). n must be a power of two.
 func permuteIndex(i, n int) int {
 	x, mask := uint64(i), uint64(n-1)

@@ -89,3 +89,25 @@ func TestPairSetMergeDoesNotCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestPairSetMerge(t *testing.T) {
+	// Small strides give bitmaps, and large ones individual pairs.
+	for _, strides := range [][2]uint64{{2, 3}, {1, 1000}, {1000, 1}, {500, 1000}} {
+		var s, o PairSet
+		groups, want := []uint32{2, 0}, []map[uint64]bool{{}, {}, {}}
+		for i := range uint64(5000) {
+			g := uint32(i % 2)
+			s.Insert(g, i*strides[0])
+			o.Insert(g, i*strides[1])
+			want[g][i*strides[0]], want[groups[g]][i*strides[1]] = true, true
+		}
+		s.Merge(&o, groups)
+		counts := make([]int64, len(want))
+		s.AddCounts(counts)
+		for g, n := range counts {
+			if int(n) != len(want[g]) || s.Len() != len(want[0])+len(want[1])+len(want[2]) {
+				t.Errorf("strides %v: group %d has %d of %d pairs, want %d", strides, g, n, s.Len(), len(want[g]))
+			}
+		}
+	}
+}

@@ -48,7 +48,7 @@ type codeCollector struct {
 	ids   column.Bitmap
 	table []uint32
 	// bits stores each (group, code) pair as bit group*size + code. pairs is used instead if the
-	// bitmap would be too large.
+	// bitmap would be too large. Unlike bits, it never holds the code of NULL.
 	bits  column.Bitmap
 	pairs kernel.PairSet
 	// best holds each group's minimum (sign -1) or maximum (sign 1) code, or 0.
@@ -135,7 +135,9 @@ func (c *codeCollector) add(groups, ids []uint32) {
 		}
 	default:
 		for i, id := range ids {
-			c.pairs.Insert(groups[i], uint64(c.table[id]))
+			if code := c.table[id]; code != 0 {
+				c.pairs.Insert(groups[i], uint64(code))
+			}
 		}
 	}
 }
@@ -227,6 +229,10 @@ func (c *codeCollector) absorb(o *codeCollector, groups []uint32) {
 		kernel.Or(c.bits, o.bits)
 		return
 	}
+	if c.mode == collectPairs && o.mode == collectPairs {
+		c.pairs.Merge(&o.pairs, groups)
+		return
+	}
 	o.each(func(g, code uint32) { c.set(groups[g], code) })
 }
 
@@ -234,11 +240,7 @@ func (c *codeCollector) absorb(o *codeCollector, groups []uint32) {
 func (c *codeCollector) each(f func(g, code uint32)) {
 	switch c.mode {
 	case collectPairs:
-		c.pairs.Each(func(g uint32, code uint64) {
-			if code != 0 {
-				f(g, uint32(code))
-			}
-		})
+		c.pairs.Each(func(g uint32, code uint64) { f(g, uint32(code)) })
 		return
 	case collectBest:
 		for g, code := range c.best {
@@ -273,7 +275,7 @@ func (c *codeCollector) counts(n int, dst *column.Vector) {
 			counts[g] = int64(kernel.CountRange(c.bits, g*c.size+1, (g+1)*c.size))
 		}
 	default:
-		c.each(func(g, _ uint32) { counts[g]++ })
+		c.pairs.AddCounts(counts)
 	}
 	for _, x := range counts {
 		dst.Append(column.IntValue(dst.Type, x))

@@ -36,8 +36,13 @@ func (l *listValues) read(from, n int, dst *column.Vector) {
 }
 
 func (l *listValues) gather(docs []uint32, base uint32, dst *column.Vector) {
-	for _, doc := range docs {
-		l.read(int(doc-base), 1, dst)
+	for len(docs) > 0 {
+		n := 1 // consecutive documents are read together
+		for n < len(docs) && docs[n] == docs[n-1]+1 {
+			n++
+		}
+		l.read(int(docs[0]-base), n, dst)
+		docs = docs[n:]
 	}
 }
 

@@ -60,6 +60,9 @@ func (flt *Filter) queryJSONIndex(ctx *fn.Context, x segment.JSONIndex, cond *js
 // 'STRING') = 'x' or column->'a'->>'b' IN (…). Results are rechecked because the index ignores
 // casts and defaults.
 func findJSONValue(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+	if _, isLookup := classify(e); isLookup {
+		return nil, nil // a bare column has no path, so do not collect the constants
+	}
 	arg, values, ok := stringsCompared(e)
 	if !ok {
 		return nil, nil

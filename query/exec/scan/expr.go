@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -33,7 +34,18 @@ func NewExpr(e plan.Expr) *Expr {
 	if ref, ok := e.(*plan.ColRef); ok {
 		return &Expr{Expr: e, col: ref.Index, Cols: []int{ref.Index}}
 	}
-	return &Expr{Expr: e, col: -1, Volatile: isVolatile(e), Cols: ColumnsOf(e), measured: measuredLists(e)}
+	// Filters call NewExpr for each condition in each segment, so it walks e only once.
+	x, readsList := &Expr{Expr: e, col: -1}, false
+	walk(e, func(node plan.Expr) {
+		if ref, ok := node.(*plan.ColRef); ok {
+			x.Cols, readsList = addColumn(x.Cols, ref.Index), readsList || ref.Typ.List
+		}
+		x.Volatile = x.Volatile || plan.IsVolatileCall(node)
+	})
+	if readsList {
+		x.measured = measuredLists(e)
+	}
+	return x
 }
 
 // IsColumn reports whether the expression is a bare column reference.
@@ -95,6 +107,22 @@ func (ep *ExprPlan) choose(seg *Segment, x *Expr, rows float64) {
 	case len(x.Cols) > 1 && !seg.records:
 		ep.split, ep.parts = x.planParts(seg, rows)
 	}
+}
+
+// isIntegerOperator reports whether e is one addition, subtraction or multiplication of integer columns and
+// constants. Its SIMD loop is faster than a lookup by dictionary ID, and all expressions share the decoded column.
+func isIntegerOperator(e plan.Expr) bool {
+	call, ok := e.(*plan.Call)
+	if !ok || !call.Typ.IsInteger() || call.Fn.Name != "+" && call.Fn.Name != "-" && call.Fn.Name != "*" {
+		return false
+	}
+	for _, arg := range call.Args {
+		_, isColumn := arg.(*plan.ColRef)
+		if _, isConst := arg.(*plan.Const); !isColumn && !isConst || arg.Type() != call.Typ {
+			return false
+		}
+	}
+	return true
 }
 
 // prefersDict reports whether evaluating x once per dictionary value is cheaper than evaluating it
@@ -244,31 +272,21 @@ func (seg *Segment) EvalDict(ctx *fn.Context, e plan.Expr, col, first int, grow 
 }
 
 // ColumnsOf lists the columns that e refers to, ascending.
-func ColumnsOf(e plan.Expr) []int {
-	seen := map[int]bool{}
+func ColumnsOf(e plan.Expr) (cols []int) {
 	walk(e, func(x plan.Expr) {
 		if c, ok := x.(*plan.ColRef); ok {
-			seen[c.Index] = true
+			cols = addColumn(cols, c.Index)
 		}
 	})
-	var out []int
-	for i := 0; len(out) < len(seen); i++ {
-		if seen[i] {
-			out = append(out, i)
-		}
-	}
-	return out
+	return cols
 }
 
-// isVolatile reports whether e may differ from one evaluation to the next.
-func isVolatile(e plan.Expr) bool {
-	found := false
-	walk(e, func(x plan.Expr) {
-		if c, ok := x.(*plan.Call); ok && c.Fn.Volatility == fn.Volatile {
-			found = true
-		}
-	})
-	return found
+// addColumn adds col to the ascending set cols.
+func addColumn(cols []int, col int) []int {
+	if at, found := slices.BinarySearch(cols, col); !found {
+		return slices.Insert(cols, at, col)
+	}
+	return cols
 }
 
 // walk calls f for e and all of its subexpressions. It does not enter subqueries, which never occur

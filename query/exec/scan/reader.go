@@ -211,7 +211,7 @@ func (r *Reader) computeNumber(x *exprReader, c *Chunk) (*column.Vector, error) 
 }
 
 func (r *Reader) compute(x *exprReader, c *Chunk) (*column.Vector, error) {
-	if x.ep.Mode != ModeEval {
+	if x.ep.Mode == ModeConst || x.ep.Mode == ModeDict && !isIntegerOperator(x.x.Expr) {
 		if vals := x.ep.values(r.Ctx, r.Segment, x.x); vals != nil {
 			return x.buf.take(r, x, vals, c), nil
 		}

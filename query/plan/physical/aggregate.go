@@ -128,7 +128,7 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 		}
 	}
 	if p.rules.Enabled(optrule.DistinctAggregateInput) && ignoreDuplicates(groups, calls) && !slices.ContainsFunc(n.Columns(), hasEqualVariants) {
-		n = p.distinctSetInput(n)
+		n = p.distinctScan(n, true) // grouping in vain costs far less than sorting all rows
 	}
 	return &plan.Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.GroupingSets, NumberSets: number, Out: out}, after, nil
 }

@@ -11,19 +11,25 @@ import (
 
 // distinctSetInput deduplicates an input of a set operation if most of its rows repeat. Servers
 // group in parallel and on dictionary codes, whereas the set operator hashes every decoded row.
-func (p *planner) distinctSetInput(n plan.Node) plan.Node {
+func (p *planner) distinctSetInput(n plan.Node) plan.Node { return p.distinctScan(n, false) }
+
+// distinctScan deduplicates a scan if most of its rows repeat. If optimistic is set, it assumes that they do
+// when a column has no statistics.
+func (p *planner) distinctScan(n plan.Node, optimistic bool) plan.Node {
 	if !plan.IsPlainScan(n) || plan.IsCorrelated(n) {
 		return n
 	}
 	scan, keys, in := n.(*plan.Leaf), plan.ColumnRefs(n), p.est.Cardinality(n)
+	known := true
 	for i, e := range scan.Output {
 		_, isColumn := e.(*plan.ColRef)
 		repeated := slices.ContainsFunc(scan.Output[:i], func(other plan.Expr) bool { return plan.SameExpr(e, other) })
-		if !isColumn || repeated || e.Type().List || in.Cols[i].Distinct == 0 {
+		if !isColumn || repeated || e.Type().List {
 			return n
 		}
+		known = known && in.Cols[i].Distinct > 0
 	}
-	if len(keys) == 0 || costmodel.GroupCount(in, keys) > maxDedupRatio*in.Rows {
+	if len(keys) == 0 || !known && !optimistic || known && costmodel.GroupCount(in, keys) > maxDedupRatio*in.Rows {
 		return n
 	}
 	out := slices.Clone(n.Columns())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // minParallelRows is the minimum row count at which a parallel sort is worthwhile.
@@ -81,8 +82,6 @@ func runWorkers(workers int, f func(worker int)) {
 	}
 	g.Run(func() error { f(0); return nil })
 	if err := g.Wait(); err != nil {
-		// A worker panicked. Re-panic on the query's goroutine, so that the panic is recovered in
-		// the same place as for a serial sort.
-		panic(err)
+		sqlerr.Abort(err) // a worker was canceled, ran out of memory or panicked
 	}
 }

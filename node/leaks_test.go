@@ -585,3 +585,19 @@ func TestCheckErrorsKeepValuesHidden(t *testing.T) {
 		t.Errorf("got %v, want 22P02 without the value", err)
 	}
 }
+
+// Neither a comparison of records nor a tiny memory limit fails because of a hidden row.
+func TestFailuresRevealNoHiddenRows(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay (shop text, who text)", "INSERT INTO pay VALUES ('ann', 'a'), ('bob', 'secret')", "CREATE TABLE shops (shop text)",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "GRANT SELECT ON pay, shops TO ann",
+		"CREATE POLICY p ON pay USING (shop = current_user OR shop IN (TABLE shops))")
+	ann := login(t, f.node, "ann")
+	f.want(ann, "SELECT count(*) FROM pay WHERE CASE WHEN who = 'secret' THEN row(1, 'a'::text) ELSE row(2, 2) END = row(1, 1)", "0")
+
+	run(t, f.admin, "ALTER POLICY p ON pay USING (shop = current_user)")
+	run(t, ann, "SET result_cache = off", "SET memory_limit = '30B'")
+	for _, who := range []string{"secret", "other"} {
+		run(t, ann, "SELECT who, count(*), approx_count_distinct(shop) FROM pay WHERE who = '"+who+"' GROUP BY 1")
+	}
+}

@@ -158,10 +158,15 @@ func (r *Result) Stats() leaf.Stats {
 		return leaf.Stats{}
 	}
 	if st := r.exec.Stats; r.exec.HasHiddenData {
-		// Omit the scan counts, which would reveal how many rows are hidden by row-level security.
+		// Omit the scan counts, which would reveal how many rows are hidden by row-level security. The number
+		// of servers would reveal their time range, so it tells only whether all have responded.
+		responded := 0
+		if st.ServersResponded >= st.ServersQueried {
+			responded = 1
+		}
 		return leaf.Stats{
-			ServersQueried:   st.ServersQueried,
-			ServersResponded: st.ServersResponded,
+			ServersQueried:   1,
+			ServersResponded: responded,
 			Missing:          st.Missing,
 			Stopped:          st.Stopped,
 			Erased:           st.Erased,

@@ -31,7 +31,7 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 	if ex.HasHiddenData {
 		// Plan without value distributions. Otherwise the exchanges shown by EXPLAIN could reveal
 		// which values are common in rows that a security policy hides.
-		stats = costmodel.WithoutDistributions(stats)
+		stats = costmodel.WithoutValues(stats)
 	}
 	finished := func(l *plan.Leaf) bool { return e.Finished(ex.FnCtx, l) }
 	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, Finished: finished})

@@ -3,6 +3,7 @@ package stmt
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -140,11 +141,25 @@ func (ex *Execution) saveSnapshot() {
 	}
 }
 
+// serverMemoryLimit returns the memory limit for the statement's work on servers. A scan needs slightly less memory
+// if no value matches, hidden or not. A user could measure that with an exact limit, so it is raised by a
+// random amount.
+func (ex *Execution) serverMemoryLimit(limit int64) int64 {
+	const margin = 4 << 20
+	if limit == 0 || !ex.HasHiddenData && !ex.Prepared.hidesData() {
+		return limit
+	}
+	return max(limit, limit+margin+rand.Int64N(margin)) // max handles an overflow
+}
+
 // ClientError prepares an error for the client. It removes row values that the user may not read,
 // and replaces a context error with the cause of the cancellation.
 func (ex *Execution) ClientError(err error) error {
 	if ex.Prepared.hidesRows() {
 		RedactRow(err)
+	}
+	if ex.HasHiddenData && sqlerr.Code(err) == sqlerr.OutOfMemory { // its sizes can depend on hidden values
+		err = sqlerr.New(sqlerr.OutOfMemory, "out of memory").WithHint("Raise memory_limit, or make the query read or keep fewer rows.")
 	}
 	if ex.Ctx == nil || ex.Ctx.Err() == nil {
 		return err

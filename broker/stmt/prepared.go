@@ -127,6 +127,11 @@ func (p *Prepared) IsWrite() bool { return p.Statement != nil && p.Kind == KindW
 // hidesRows reports whether the statement's error messages must omit row values.
 func (p *Prepared) hidesRows() bool { return p != nil && (p.RedactsRows || p.Inner.hidesRows()) }
 
+// hidesData reports whether a policy, a mask or a security barrier applies to the statement.
+func (p *Prepared) hidesData() bool {
+	return p != nil && (p.Query != nil && p.Query.Hides || p.Inner.hidesData())
+}
+
 // policyReads reports whether the statement is subject to a security policy that reads other
 // tables. Partial results are then unsafe, because missing rows could make the policy more
 // permissive.

@@ -143,7 +143,7 @@ func enabledRules(o *plan.Options) optrule.Config {
 func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, error) {
 	rules := enabledRules(&opt)
 	var sampling costmodel.Sampling
-	stats := costmodel.WithoutDistributions(opt.Statistics)
+	stats := costmodel.WithoutValues(opt.Statistics)
 	if b.Hides {
 		// Row-level security or masks apply. Ignore value distributions, because the choice of plan
 		// could reveal which values are common in hidden rows.

@@ -62,8 +62,10 @@ func NodeCanFail(e Expr) bool {
 func callCanFail(c *Call) bool {
 	name := strings.TrimPrefix(strings.TrimPrefix(c.Fn.Name, AnyPrefix), AllPrefix)
 	switch {
-	case totalFuncs[name], CatchesErrors(c), IsSimilarity(c):
+	case CatchesErrors(c), IsSimilarity(c):
 		return false
+	case totalFuncs[name]:
+		return ComparesRecords(c)
 	case failByLaterArgs[name]:
 		return slices.ContainsFunc(c.Args[1:], dependsOnRow)
 	case failByFirstArg[name]:
@@ -81,6 +83,16 @@ func callCanFail(c *Call) bool {
 		return !isConst || !c.Typ.IsInteger() || divisor <= 0
 	}
 	return true
+}
+
+// ComparesRecords reports whether e is a predicate on records. It fails if they differ in their number or
+// types of fields, which can vary from row to row.
+func ComparesRecords(e Expr) (found bool) {
+	switch e.(type) {
+	case *Call, *In:
+		EachChild(e, func(arg Expr) { found = found || arg.Type().ID == schema.TypeRecord })
+	}
+	return found && e.Type() == schema.Bool
 }
 
 func dependsOnRow(e Expr) bool {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -33,7 +34,7 @@ type columnKey struct{ table, column uint32 }
 // rows. of may be nil.
 func (s *Sampling) Start(of plan.StatisticsOf, largest float64) plan.StatisticsOf {
 	if of == nil || largest < minSamplingRows {
-		return WithoutDistributions(of)
+		return withoutDistributions(of)
 	}
 	s.used = map[columnKey]*plan.Distribution{}
 	s.wait = min(time.Duration(largest)*sampleWaitPerRow, maxSampleWait)
@@ -83,10 +84,19 @@ func (m MissingSamples) ShowSkew(of plan.StatisticsOf) bool {
 	})
 }
 
-// WithoutDistributions returns the statistics without histograms and common values. of may be nil.
-func WithoutDistributions(of plan.StatisticsOf) plan.StatisticsOf {
+// withoutDistributions returns the statistics without histograms and common values. of may be nil.
+func withoutDistributions(of plan.StatisticsOf) plan.StatisticsOf {
 	return mapColumns(of, func(_ columnKey, c plan.ColumnStatistics) plan.ColumnStatistics {
 		c.Distribution, c.Sample = nil, nil
+		return c
+	})
+}
+
+// WithoutValues returns only the statistics that are counts. The choice of a plan could reveal the others, which
+// can be values that a policy hides. of may be nil.
+func WithoutValues(of plan.StatisticsOf) plan.StatisticsOf {
+	return mapColumns(withoutDistributions(of), func(_ columnKey, c plan.ColumnStatistics) plan.ColumnStatistics {
+		c.HasRange, c.Min, c.Max = false, column.Value{}, column.Value{}
 		return c
 	})
 }

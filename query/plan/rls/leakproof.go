@@ -20,6 +20,7 @@ package rls
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -34,8 +35,16 @@ var neverFail = map[string]bool{
 // Leakproof reports whether e can never raise an error, and so cannot reveal a hidden row through
 // one. For a subexpression that is not known to be safe, the callback given decides.
 func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
+	if plan.ComparesRecords(e) {
+		return given(e)
+	}
 	switch x := e.(type) {
-	case *plan.Const, *plan.Param, *plan.ColRef, *logical.ColumnVar, *plan.OuterRef, *plan.And, *plan.Or, *plan.Not, *plan.IsNull, *plan.In, *plan.Case:
+	case *plan.Const, *plan.Param, *plan.ColRef, *logical.ColumnVar, *plan.OuterRef, *plan.And, *plan.Or, *plan.Not, *plan.IsNull, *plan.In:
+	case *plan.Case:
+		// A long result for the rows that meet a condition could exceed the memory limit.
+		if kind := x.Type().Kind(); kind == schema.KindBytes || kind == schema.KindList {
+			return given(e)
+		}
 	case *plan.Call:
 		if !neverFail[x.Fn.Name] || x.Fn.Name == "length" && len(x.Args) > 1 {
 			return given(e)

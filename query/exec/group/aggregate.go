@@ -148,7 +148,9 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	}
 	for i := range op.Calls {
 		if c := &op.Calls[i]; c.collectsDistinct() {
-			c.space = inp.codeSpace(c.Args[0], inp.dictSize(c.Args[0]) <= 4*rows)
+			if c.space = inp.codeSpace(c.Args[0], inp.dictSize(c.Args[0]) <= 4*rows); c.space != nil {
+				c.space.maxBits = op.collectorBits()
+			}
 		}
 	}
 	if len(op.Keys) > 0 || op.countGroups(rows) || op.inp.HasJoins() {

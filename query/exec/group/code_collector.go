@@ -21,6 +21,25 @@ type codeSpace struct {
 	tables map[*scan.Segment]*domain.Codes
 	base   int64
 	typ    schema.Type
+	// maxBits limits a collector's bitmap of (group, code) pairs.
+	maxBits int
+}
+
+// collectorBits returns codeSpace.maxBits. A bitmap is several times as fast as a hash set, so it may grow
+// with a worker's rows, as long as all bitmaps together take only a small part of the memory limit.
+func (op *Operator) collectorBits() int {
+	const bitsPerRow, mostBits, memoryShare = 8, 1 << 29, 0.125
+	workers := float64(op.inp.maxWorkers())
+	n := min(bitsPerRow*op.rows/workers, mostBits)
+	if limit := op.inp.Mem.Limit; limit > 0 {
+		n = min(n, 8*memoryShare*float64(limit)/workers/float64(len(op.Calls)))
+	}
+	return max(int(n), maxCollectorBits)
+}
+
+// fitsBitmap reports whether collectors for the group table layout p store their pairs in a bitmap.
+func (s *codeSpace) fitsBitmap(p *tablePlan) bool {
+	return p.maxGroups() > 0 && p.maxGroups() <= s.maxBits/s.size
 }
 
 // codeSpace returns a mapping from the values of expression i to integer codes that are the same in
@@ -76,7 +95,7 @@ func newCodeCollector(buf *pool.Buffers, space *codeSpace, call *Call, p *tableP
 	case p.kind == tableSingle:
 		c.mode = collectSingle
 		c.bits = buf.Bitmap(c.size)
-	case p.maxGroups() > 0 && p.maxGroups()*c.size <= maxCollectorBits:
+	case space.fitsBitmap(p):
 		c.mode = collectBits
 		c.bits = buf.Bitmap(p.maxGroups() * c.size)
 	}

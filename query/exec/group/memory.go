@@ -180,8 +180,8 @@ func (s *codeSpace) planBytes(p *tablePlan) int64 {
 	if p.kind == tableSingle {
 		return int64(s.size) / 8
 	}
-	if groups := p.maxGroups(); groups > 0 && groups <= maxCollectorBits/s.size {
-		return int64(groups*s.size) / 8
+	if s.fitsBitmap(p) {
+		return int64(p.maxGroups()*s.size) / 8
 	}
 	return 0
 }

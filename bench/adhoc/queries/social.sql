@@ -32,3 +32,12 @@ SELECT country, sum(round(cost * likes * 0.0{11..99}, 2)), sum(round(CAST(tips A
 -- correlated-filter
 SELECT plan, count(*), sum(tips) FROM posts JOIN accounts USING (account_id)
 WHERE country = 'country-0' AND region = 'region-0' AND city = 'city-{0..9}' GROUP BY 1 ORDER BY 1
+-- tags-per-post
+SELECT sum(array_length(tags, 1)) FROM posts WHERE ts >= {day 0..2}
+-- tip-ratios
+SELECT country, sum(tips / cost), sum(tips / {100..999}.0) FROM posts GROUP BY 1 ORDER BY 1
+-- day-of-month
+SELECT count(*), sum(likes) FROM posts WHERE CAST(trunc(extract(day FROM ts)) AS integer) = {2..20}
+-- active-regions
+SELECT count(*) FROM posts p WHERE city <> 'city-{700..799}' AND EXISTS (
+  SELECT 1 FROM posts q WHERE q.region = p.region AND q.cost > 7.8 AND CAST(trunc(extract(day FROM q.ts)) AS integer) = 20)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
@@ -111,7 +112,11 @@ func routineRoutineRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 func viewColumnRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "view_schema", "view_name", "table_schema", "table_name", "column_name")
 	for _, v := range c.snapshot().plainViews() {
-		for _, used := range c.columnsUsedBy(ctx, "SELECT * FROM "+visibleName(v.namespace, v.name, nil)) {
+		columns, err := c.columnsUsedBy(ctx, "SELECT * FROM "+visibleName(v.namespace, v.name, nil))
+		if err != nil {
+			return nil, err
+		}
+		for _, used := range columns {
 			r.Add(v.namespace, v.name, used.of.namespace, used.of.name, used.name)
 		}
 	}
@@ -129,7 +134,11 @@ func routineColumnRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Bat
 		if p.Set {
 			call = "* FROM " + call
 		}
-		for _, used := range c.columnsUsedBy(ctx, "SELECT "+call) {
+		columns, err := c.columnsUsedBy(ctx, "SELECT "+call)
+		if err != nil {
+			return nil, err
+		}
+		for _, used := range columns {
 			r.Add(p.namespace, p.specificName(), p.namespace, p.name, used.of.namespace, used.of.name, used.name)
 		}
 	}
@@ -145,22 +154,26 @@ type usedColumn struct {
 // columnsUsedBy returns the columns that the body of a view or function references, given a query
 // that reads only that view or function. Definitions do not store these columns, so it binds the
 // query. A definition that can no longer be bound references no columns.
-func (c *Catalog) columnsUsedBy(ctx *fn.Context, query string) []usedColumn {
+func (c *Catalog) columnsUsedBy(ctx *fn.Context, query string) ([]usedColumn, error) {
 	list, err := sql.Parse(query, false)
 	if err != nil || ctx.Canceled() != nil {
-		return nil
+		return nil, ctx.Canceled()
 	}
 	own := *ctx
-	own.Dialect, own.Memory = fn.Postgres, nil // the definition was bound within a limit when it was created
+	own.Dialect, own.Memory = fn.Postgres, ctx.Memory.OpenScratch()
+	defer own.Memory.Close()
 	rec := &columnRecorder{s: c.snapshot()}
 	err = plan.Interruptible(&own, func() error {
 		_, err := sqlbind.Statement(&own, &list[0], plan.Options{Catalog: c, Dialect: fn.Postgres, Guard: rec})
 		return err
 	})
-	if err != nil {
-		return nil
+	switch {
+	case err == nil:
+		return rec.used, nil
+	case sqlerr.Code(err) == sqlerr.OutOfMemory:
+		return nil, err
 	}
-	return rec.used
+	return nil, ctx.Canceled()
 }
 
 // columnRecorder is a plan.Guard that allows everything, and records the columns for which the

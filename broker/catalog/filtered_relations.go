@@ -78,8 +78,8 @@ func nameFilterOf(d *relationDef, filter plan.Expr) nameFilter {
 		}
 		if col := d.Cols[ref.Index].Name; col == "table_name" || col == "base_table_name" || col == "relname" {
 			names := nameFilter{}
-			for _, v := range values {
-				names[string(v.B)] = true
+			for i := range values.N {
+				names[string(values.Value(i).B)] = true
 			}
 			return names
 		}
@@ -88,19 +88,16 @@ func nameFilterOf(d *relationDef, filter plan.Expr) nameFilter {
 }
 
 // equalityList splits "arg = constant" or "arg IN (constants)". arg is nil for other predicates.
-func equalityList(cond plan.Expr) (arg plan.Expr, values []column.Value) {
+func equalityList(cond plan.Expr) (arg plan.Expr, values *column.Vector) {
 	switch e := cond.(type) {
 	case *plan.In:
 		if !e.Negated {
-			for i := range e.List.N {
-				values = append(values, e.List.Value(i))
-			}
-			return e.Arg, values
+			return e.Arg, e.List
 		}
 	case *plan.Call:
 		for side := 0; side < 2 && len(e.Args) == 2 && e.Fn.Name == "="; side++ {
 			if k, ok := e.Args[side].(*plan.Const); ok {
-				return e.Args[1-side], []column.Value{k.Value}
+				return e.Args[1-side], column.NewConst(k.Value, 1)
 			}
 		}
 	}

@@ -29,6 +29,15 @@ type Account struct {
 // NewAccount returns an account without a pool. A limit of 0 means unlimited.
 func NewAccount(limit int64) *Account { return &Account{limit: limit} }
 
+// OpenScratch returns a second account of the same statement, for work that never releases what it
+// reserves. The caller must close it. The result is nil if a is.
+func (a *Account) OpenScratch() *Account {
+	if a == nil {
+		return nil
+	}
+	return a.pool.OpenFor(a.user, a.done, a.limit, a.end)
+}
+
 // Reserve reserves n bytes, or none if it fails. It may block while the pool reclaims memory. A
 // negative n releases memory.
 func (a *Account) Reserve(n int64) error {
@@ -126,6 +135,10 @@ func (a *Account) UnderPressure(n int64) bool {
 	}
 	return a.pool != nil && now > smallShare && (now > a.pool.size/2 || a.pool.used.Load()-a.pool.charged.Load()+n > a.pool.size/4*3)
 }
+
+// PoolIsBusy reports whether more than a third of the pool is in use, including charges. Buffers whose
+// size only affects speed stop growing then.
+func (a *Account) PoolIsBusy() bool { return a != nil && a.pool.Used() > a.pool.Size()/3 }
 
 // Close releases all remaining memory. The account must not be used afterwards.
 func (a *Account) Close() {

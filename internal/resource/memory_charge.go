@@ -113,6 +113,9 @@ type Buffers struct {
 // minBufferBytes is the smallest growth that Buffers charges for.
 const minBufferBytes = 4 << 10
 
+// Covered returns the bytes that are charged.
+func (b *Buffers) Covered() int64 { return b.charge.Total() }
+
 // Cover raises the charge to n bytes of a, which may be nil. It fails and blocks like Reserve. Like
 // all charges, buffers may exceed the account's limit by garbageAllowance, so a statement with a tiny
 // limit can still process a batch.

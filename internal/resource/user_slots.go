@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"sync"
 )
@@ -9,6 +10,9 @@ import (
 // Each user has one slot per core, so a user's requests cannot pile up as runnable goroutines. It is safe
 // for concurrent use, and the zero value is ready to use.
 type UserSlots struct {
+	// PerUser, if not 0, replaces the number of slots of each user.
+	PerUser int
+
 	mu     sync.Mutex // guards byUser and slotSet.callers
 	byUser map[string]*slotSet
 }
@@ -44,7 +48,7 @@ func (s *UserSlots) count(user string, n int) *slotSet {
 		if s.byUser == nil {
 			s.byUser = map[string]*slotSet{}
 		}
-		slots = &slotSet{taken: make(chan struct{}, Cores())}
+		slots = &slotSet{taken: make(chan struct{}, cmp.Or(s.PerUser, Cores()))}
 		s.byUser[user] = slots
 	}
 	if slots.callers += n; slots.callers == 0 {

@@ -323,26 +323,25 @@ func (c *Call) Reserved() int64 { return c.reserved }
 // TextSize estimates the length of a value's text and the number of quotes and backslashes in it.
 // Values of a fixed width count as empty, since they do not grow with nesting.
 func TextSize(v column.Value) (size, quotes int) {
-	var parts []column.Value
+	add := func(part column.Value) {
+		s, q := TextSize(part)
+		size, quotes = min(size+s+q+3, MaxValueBytes+1), min(quotes+2*q+2, MaxValueBytes+1)
+	}
 	switch {
 	case v.Null:
 	case v.List != nil:
 		for i := range v.List.N {
-			parts = append(parts, v.List.Value(i))
+			add(v.List.Value(i))
 		}
 	case v.Type.ID == schema.TypeRecord:
 		fields, _ := column.Record(v.B) // a malformed row is printed without fields
 		for _, f := range fields {
-			parts = append(parts, f.Value)
+			add(f.Value)
 		}
 	case v.Type.Kind() == schema.KindDecimal && len(v.B) > 0:
 		return column.NewConst(v, 1).WideDigits(0), 0
 	default:
 		return len(v.B), bytes.Count(v.B, []byte(`"`)) + bytes.Count(v.B, []byte(`\`))
-	}
-	for _, part := range parts {
-		s, q := TextSize(part)
-		size, quotes = min(size+s+q+3, MaxValueBytes+1), min(quotes+2*q+2, MaxValueBytes+1)
 	}
 	return size, quotes
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -84,10 +85,15 @@ func FoldLogic(args []Expr, absorbing bool) Expr {
 // NewIn builds an In node and removes duplicate values. The values must satisfy SameOrder with the
 // type of left.
 func NewIn(left Expr, values []column.Value, negated bool) Expr {
-	in := &In{Arg: left, List: column.New(left.Type(), len(values)), Negated: negated}
-	seen := make(map[string]bool, len(values))
+	return CollectIn(left, slices.Values(values), len(values), negated)
+}
+
+// CollectIn is like NewIn for a sequence of n values.
+func CollectIn(left Expr, values iter.Seq[column.Value], n int, negated bool) *In {
+	in := &In{Arg: left, List: column.New(left.Type(), n), Negated: negated}
+	seen := make(map[string]bool, n)
 	var key []byte
-	for _, v := range values {
+	for v := range values {
 		if v.Null {
 			in.HasNull = true
 			continue

@@ -2,6 +2,7 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -15,6 +16,8 @@ type hooks struct {
 	q    *query
 	sub  *subplan
 	subs map[*plan.Subquery]*subquery
+	// filterConstants is the charge for the largest filter that resolveLeaf has returned.
+	filterConstants resource.Buffers
 }
 
 var _ eval.Hooks = (*hooks)(nil)
@@ -102,7 +105,7 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	out.Temporal.EachExpr(func(e *plan.Expr) { *e = norm.Fold(h.q.Ctx, *e, true) })
 	out.Of = n
 	if failed == nil {
-		norm.NormalizeFilter(h.q.Ctx, out)
+		failed = h.filterConstants.Cover(h.q.Ctx.Memory, norm.NormalizeFilter(h.q.Ctx, out))
 	}
 	return out, failed
 }

@@ -101,7 +101,10 @@ func RulesWithPolicies(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *
 
 // checkPolicy rejects rows that do not satisfy the row policies.
 func checkPolicy(ctx *fn.Context, policy *compiler.Query, t *schema.Table, rows *column.Batch) error {
-	root, err := policy.Bind(ctx, nil)
+	binding := *ctx
+	binding.Memory = ctx.Memory.OpenScratch() // the constants of all batches must not add up
+	defer binding.Memory.Close()
+	root, err := policy.Bind(&binding, nil)
 	if err != nil {
 		return err
 	}

@@ -28,12 +28,15 @@ func (z *Normalizer) Expr(e plan.Expr) plan.Expr {
 }
 
 // NormalizeFilter normalizes the filter of l again, in place, after constants have replaced its
-// subqueries and outer references.
-func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) {
+// subqueries and outer references. It returns the memory of the new constants, for which the caller must
+// charge. It can call sqlerr.Abort.
+func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) (bytes int64) {
 	own := *ctx
-	own.Memory = nil // a filter is normalized for each outer row, so its constants must not add up
+	own.Memory = ctx.Memory.OpenScratch() // a filter is normalized for each outer row, so its constants must not add up
+	defer own.Memory.Close()
 	z := Normalizer{Ctx: &own, Dialect: ctx.Dialect, Stable: true, Rules: l.Rules}
 	l.Filter = z.OnlyTrueOrNil(z.Expr(l.Filter))
+	return own.Memory.Used()
 }
 
 // OnlyTrue simplifies a predicate in a context, such as WHERE, that treats FALSE and NULL alike.
@@ -174,11 +177,39 @@ func (z *Normalizer) anyOf(e *plan.Call, negated bool) plan.Expr {
 	if !ok || k.Value.Null || plan.OrderClass(e.Args[0].Type()) == 0 || !plan.SameOrder(e.Args[0].Type(), k.Value.Type.Elem()) {
 		return e
 	}
-	values := make([]column.Value, k.Value.List.N)
-	for i := range values {
-		values[i] = k.Value.List.Value(i)
+	return z.in(z.collectIn(e.Args[0], negated, k.Value.List))
+}
+
+// collectIn builds an IN list from the rows of lists, within the statement's limits. A parameter or a
+// subquery can supply millions of rows to any number of predicates.
+func (z *Normalizer) collectIn(arg plan.Expr, negated bool, lists ...*column.Vector) *plan.In {
+	const setEntryBytes, rowsPerCheck, smallBytes = 64, 4096, 4 << 10
+	rows, bytes := 0, 0
+	for _, list := range lists {
+		rows += list.N
+		bytes += setEntryBytes*list.N + 2*list.DataBytes()
+		if list.Wide() {
+			bytes += 2 * len(list.Data)
+		}
 	}
-	return z.in(plan.NewIn(e.Args[0], values, negated).(*plan.In))
+	plan.Charge(z.Ctx, bytes)
+	// Planning normalizes a predicate many times, but an execution keeps the list and its hash set.
+	if !z.Stable || bytes < smallBytes {
+		defer z.Ctx.Memory.Release(int64(bytes))
+	}
+	values := func(yield func(column.Value) bool) {
+		for _, list := range lists {
+			for i := range list.N {
+				if (i+1)%rowsPerCheck == 0 {
+					plan.Charge(z.Ctx, 0) // checks for cancellation
+				}
+				if !yield(list.Value(i)) {
+					return
+				}
+			}
+		}
+	}
+	return plan.CollectIn(arg, values, rows, negated)
 }
 
 // in simplifies an IN list that is empty, has one value, or tests a cast.
@@ -210,10 +241,9 @@ func (z *Normalizer) mergeEquals(args []plan.Expr, op string, neg bool, whole pl
 		return whole
 	}
 	type entry struct {
-		arg    plan.Expr
-		values []column.Value
-		at     int // index in out where the merged IN list goes
-		n      int
+		arg   plan.Expr
+		lists []*column.Vector
+		at    int // index in out where the merged IN list goes
 	}
 	var entries []*entry
 	var compared []plan.Expr
@@ -231,26 +261,25 @@ func (z *Normalizer) mergeEquals(args []plan.Expr, op string, neg bool, whole pl
 		}
 		if found == nil {
 			compared = append(compared, arg)
-			entries = append(entries, &entry{arg: arg, values: values, at: len(out), n: 1})
+			entries = append(entries, &entry{arg: arg, lists: []*column.Vector{values}, at: len(out)})
 			out = append(out, a)
 			continue
 		}
-		found.values = append(found.values, values...)
-		found.n++
+		found.lists = append(found.lists, values)
 	}
 	if len(out) == len(args) {
 		return whole
 	}
 	for _, en := range entries {
-		if en.n > 1 {
-			out[en.at] = z.in(plan.NewIn(en.arg, en.values, neg).(*plan.In))
+		if len(en.lists) > 1 {
+			out[en.at] = z.in(z.collectIn(en.arg, neg, en.lists...))
 		}
 	}
 	return plan.FoldLogic(out, !neg)
 }
 
 // equalsList matches x op constant and x [NOT] IN (constants).
-func equalsList(e plan.Expr, op string, neg bool) (arg plan.Expr, values []column.Value, ok bool) {
+func equalsList(e plan.Expr, op string, neg bool) (arg plan.Expr, values *column.Vector, ok bool) {
 	switch x := e.(type) {
 	case *plan.Call:
 		if x.Fn.Name != op || len(x.Args) != 2 {
@@ -260,15 +289,12 @@ func equalsList(e plan.Expr, op string, neg bool) (arg plan.Expr, values []colum
 		if !ok || k.Value.Null || plan.OrderClass(x.Args[0].Type()) == 0 || !plan.SameOrder(x.Args[0].Type(), k.Value.Type) {
 			return nil, nil, false
 		}
-		return x.Args[0], []column.Value{k.Value}, true
+		return x.Args[0], column.NewConst(k.Value, 1), true
 	case *plan.In:
 		if x.Negated != neg || x.HasNull {
 			return nil, nil, false
 		}
-		for i := range x.List.N {
-			values = append(values, x.List.Value(i))
-		}
-		return x.Arg, values, true
+		return x.Arg, x.List, true
 	}
 	return nil, nil, false
 }

@@ -127,23 +127,23 @@ func (z *Normalizer) unwrapCastIn(e *plan.In, c *plan.Cast) plan.Expr {
 	if !z.Rules.Enabled(optrule.UnwrapCast) || !preservesValues(t, c.Typ) {
 		return nil
 	}
-	values := make([]column.Value, 0, e.List.N)
+	values := column.New(t, e.List.N)
 	for i := range e.List.N {
 		v, exact, ok := narrow(e.List.Value(i), t)
 		if !ok {
 			return nil
 		}
 		if exact {
-			values = append(values, v)
+			values.Append(v)
 		}
 	}
-	if len(values) == 0 {
+	if values.N == 0 {
 		return nil
 	}
 	if e.HasNull {
-		values = append(values, column.NullValue(t))
+		values.AppendNull()
 	}
-	return z.in(plan.NewIn(c.Arg, values, e.Negated).(*plan.In))
+	return z.in(z.collectIn(c.Arg, e.Negated, values))
 }
 
 // narrow returns the largest value of type t that is at most k, and whether it

@@ -47,7 +47,8 @@ func (r *rowBlocks) addResult(res *session.Result, maxRows int64) (rows int64, e
 }
 
 // add appends the rows of a batch.
-func (r *rowBlocks) add(ctx *fn.Context, b *column.Batch) error {
+func (r *rowBlocks) add(ctx *fn.Context, b *column.Batch) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	for i := range b.N {
 		last := len(r.blocks) - 1
 		if last < 0 || len(r.blocks[last]) > rowBlockBytes/2 {

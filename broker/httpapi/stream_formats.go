@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -208,6 +209,7 @@ func (c *csvLines) add(b *column.Batch) error {
 // writeRows writes n rows, which appendRow encodes. It uses *buf for about rowBlockBytes at a time,
 // because the buffer is not charged and a client that does not read keeps it in memory.
 func writeRows(w io.Writer, buf *[]byte, n int, appendRow func(dst []byte, i int) []byte) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	for i := 0; i < n && err == nil; i++ {
 		if *buf = appendRow(*buf, i); len(*buf) >= rowBlockBytes || i == n-1 {
 			_, err = w.Write(*buf)

@@ -53,17 +53,17 @@ func wireOID(t schema.Type) uint32 {
 }
 
 // appendBinary appends row i of v (not NULL) in binary format.
-func appendBinary(dst []byte, v *column.Vector, i int) []byte {
+func appendBinary(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	if v.Const {
 		i = 0
 	}
 	be := binary.BigEndian
 	switch v.Type.ID {
 	case schema.TypeInt2Vector, schema.TypeOIDVector:
-		return appendBinaryList(dst, v, i)
+		return appendBinaryList(dst, ctx, v, i)
 	}
 	if v.Type.List {
-		return appendBinaryList(dst, v, i)
+		return appendBinaryList(dst, ctx, v, i)
 	}
 	switch v.Type.ID {
 	case schema.TypeBool:
@@ -88,6 +88,7 @@ func appendBinary(dst []byte, v *column.Vector, i int) []byte {
 	case schema.TypeFloat64:
 		return be.AppendUint64(dst, math.Float64bits(v.Float64s[i]))
 	case schema.TypeNumeric:
+		textio.AbortSlowNumeric(ctx, v, i)
 		return appendBinaryNumeric(dst, v.Numeric(i))
 	case schema.TypeInterval:
 		iv := v.Intervals[i]
@@ -99,11 +100,11 @@ func appendBinary(dst []byte, v *column.Vector, i int) []byte {
 	case schema.TypeVoid:
 		return dst
 	}
-	return appendBinaryRare(dst, v, i)
+	return appendBinaryRare(dst, ctx, v, i)
 }
 
 // appendBinaryList writes an array (array_send): the lengths of its dimensions, then all elements.
-func appendBinaryList(dst []byte, v *column.Vector, i int) []byte {
+func appendBinaryList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	be := binary.BigEndian
 	list := v.Elems.Slice(int(v.Offsets[i]), int(v.Offsets[i+1]))
 	lower := uint32(1)
@@ -130,7 +131,7 @@ func appendBinaryList(dst []byte, v *column.Vector, i int) []byte {
 		}
 		at := len(dst)
 		dst = append(dst, 0, 0, 0, 0)
-		dst = appendBinary(dst, list, j)
+		dst = appendBinary(dst, ctx, list, j)
 		be.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	}
 	return dst

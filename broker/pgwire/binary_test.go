@@ -2,11 +2,14 @@ package pgwire
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
+	"io"
 	"math"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -36,7 +39,7 @@ func TestBinaryFormat(t *testing.T) {
 		t.Helper()
 		vec := column.New(v.Type, 1)
 		vec.Append(v)
-		got := appendBinary(nil, vec, 0)
+		got := appendBinary(nil, nil, vec, 0)
 		if hex.EncodeToString(got) != wantHex {
 			t.Errorf("%v: encoded as %x, want %s", v.Type, got, wantHex)
 		}
@@ -46,7 +49,7 @@ func TestBinaryFormat(t *testing.T) {
 		}
 		vec2 := column.New(back.Type, 1)
 		vec2.Append(back)
-		if again := appendBinary(nil, vec2, 0); !bytes.Equal(again, got) {
+		if again := appendBinary(nil, nil, vec2, 0); !bytes.Equal(again, got) {
 			t.Errorf("%v: decoded and encoded again as %x, want %x", v.Type, again, got)
 		}
 	}
@@ -108,7 +111,7 @@ func FuzzDecodeBinary(f *testing.F) {
 		}
 		vec := column.New(v.Type, 1)
 		vec.Append(v)
-		appendBinary(nil, vec, 0)
+		appendBinary(nil, nil, vec, 0)
 	})
 }
 
@@ -121,7 +124,7 @@ func TestBinaryOfRareTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := hex.EncodeToString(appendBinary(nil, column.NewConst(v, 1), 0)); got != want {
+		if got := hex.EncodeToString(appendBinary(nil, nil, column.NewConst(v, 1), 0)); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}
@@ -135,8 +138,30 @@ func TestBinaryOfRareTypes(t *testing.T) {
 	row := column.AppendRecord(nil, "a", column.IntValue(schema.Int32, 1))
 	row = column.AppendRecord(row, "b", column.TextValue("a"))
 	row = column.AppendRecord(row, "c", column.NullValue(schema.Int32))
-	if got, want := hex.EncodeToString(appendBinary(nil, column.NewConst(column.BytesValue(schema.Type{ID: schema.TypeRecord}, row), 1), 0)),
+	if got, want := hex.EncodeToString(appendBinary(nil, nil, column.NewConst(column.BytesValue(schema.Type{ID: schema.TypeRecord}, row), 1), 0)),
 		"00000003000000170000000400000001000000190000000161"+"00000017ffffffff"; got != want {
 		t.Errorf("row: %s, want %s", got, want)
+	}
+}
+
+func TestBitParametersAreCharged(t *testing.T) {
+	ctx, digits := &fn.Context{Memory: resource.NewAccount(256 << 10)}, bytes.Repeat([]byte("a"), 64<<10)
+	for format, head := range map[int16]string{formatText: "x", formatBinary: "\x00\x08\x00\x00"} {
+		if _, err := decodeParam(ctx, append([]byte(head), digits...), schema.Type{ID: schema.TypeVarbit}, format); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("format %d: got %v, want SQLSTATE 53200", format, err)
+		}
+	}
+}
+
+func TestEncodingOfWideNumericsIsCanceled(t *testing.T) {
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	ctx := &fn.Context{Context: canceled, Memory: resource.NewPool(1<<20).Open(canceled.Done(), 0, nil)}
+	wide := column.NumericValue(schema.Numeric, column.Numeric{Coef: column.Pow10(6000)})
+	for _, format := range []int16{formatText, formatBinary} {
+		e := encoder{w: newWriter(io.Discard), ctx: ctx, formats: []int16{format}}
+		if err := e.rows(&column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(wide, 1)}}, 0, 1); sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("format %d: got %v, want SQLSTATE 57014", format, err)
+		}
 	}
 }

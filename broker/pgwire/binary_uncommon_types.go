@@ -21,7 +21,7 @@ const (
 	familyIPv6 = 3
 )
 
-func appendBinaryRare(dst []byte, v *column.Vector, i int) []byte {
+func appendBinaryRare(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	be := binary.BigEndian
 	if v.Kind() == schema.KindInt64 {
 		x := uint64(v.Int64s[i])
@@ -36,7 +36,7 @@ func appendBinaryRare(dst []byte, v *column.Vector, i int) []byte {
 	b := v.Bytes(i)
 	switch v.Type.ID {
 	case schema.TypeRecord:
-		return appendBinaryRecord(dst, b)
+		return appendBinaryRecord(dst, ctx, b)
 	case schema.TypeTimeTZ:
 		local, east := pgtime.TimeTZ(b)
 		return be.AppendUint32(be.AppendUint64(dst, uint64(local)), uint32(-east))
@@ -52,7 +52,7 @@ func appendBinaryRare(dst []byte, v *column.Vector, i int) []byte {
 
 // appendBinaryRecord appends a composite value: the number of fields, followed by each field with
 // its type.
-func appendBinaryRecord(dst, b []byte) []byte {
+func appendBinaryRecord(dst []byte, ctx *fn.Context, b []byte) []byte {
 	fields, _ := column.Record(b) // a malformed record has no fields
 	be := binary.BigEndian
 	dst = be.AppendUint32(dst, uint32(len(fields)))
@@ -63,7 +63,7 @@ func appendBinaryRecord(dst, b []byte) []byte {
 			continue
 		}
 		at := len(dst)
-		dst = appendBinary(append(dst, 0, 0, 0, 0), column.NewConst(f.Value, 1), 0)
+		dst = appendBinary(append(dst, 0, 0, 0, 0), ctx, column.NewConst(f.Value, 1), 0)
 		be.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	}
 	return dst
@@ -92,6 +92,19 @@ func appendBinaryBits(dst, b []byte) []byte {
 		dst[len(dst)-1] |= (c - '0') << (7 - i%8)
 	}
 	return dst
+}
+
+// decodeBinaryBits decodes the first n bits of packed. Each takes a byte in the result.
+func decodeBinaryBits(ctx *fn.Context, packed []byte, n int64, t schema.Type) (column.Value, error) {
+	if err := ctx.Memory.Reserve(2 * n); err != nil { // ParseText makes a copy
+		return column.Value{}, err
+	}
+	defer ctx.Memory.Release(2 * n)
+	bits := make([]byte, n)
+	for i := range bits {
+		bits[i] = '0' + packed[i/8]>>(7-i%8)&1
+	}
+	return textio.ParseText(ctx, bits, t)
 }
 
 // decodeBinaryRare decodes a parameter of a less common type. ok is false for other types.
@@ -141,11 +154,8 @@ func decodeBinaryRare(ctx *fn.Context, b []byte, t schema.Type) (v column.Value,
 		if len(b) < 4 || int64(be.Uint32(b)) > 8*int64(len(b)-4) {
 			return bad(true)
 		}
-		bits := make([]byte, be.Uint32(b))
-		for i := range bits {
-			bits[i] = '0' + b[4+i/8]>>(7-i%8)&1
-		}
-		text = string(bits)
+		v, err = decodeBinaryBits(ctx, b[4:], int64(be.Uint32(b)), t)
+		return v, true, err
 	case schema.TypeJSONPath:
 		if len(b) == 0 || b[0] != 1 {
 			return bad(true)

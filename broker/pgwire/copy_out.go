@@ -3,6 +3,7 @@ package pgwire
 import (
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // binaryCopyHead begins a binary copy: the signature, no flags, no extension.
@@ -81,8 +82,10 @@ func (e *copyEncoder) begin() {
 
 func (e *copyEncoder) end() { putLen(e.buf, e.start+1, len(e.buf)-e.start-1) }
 
-// rows queues a batch as CopyData messages. It fails if the client has disconnected.
-func (e *copyEncoder) rows(b *column.Batch) error {
+// rows queues a batch as CopyData messages. It fails if the client has disconnected, and
+// may fail if the statement is canceled.
+func (e *copyEncoder) rows(b *column.Batch) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	for i := range b.N {
 		switch {
 		case e.lines == nil && e.head != "":

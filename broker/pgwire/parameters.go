@@ -48,6 +48,14 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 		if err := checkText(raw); err != nil {
 			return column.Value{}, err
 		}
+		work := int64(len(raw)) // for the parser's copies
+		if t.ID == schema.TypeBit || t.ID == schema.TypeVarbit {
+			work *= 8 // a hexadecimal digit becomes four bytes, which are copied
+		}
+		if err := ctx.Memory.Reserve(work); err != nil {
+			return column.Value{}, err
+		}
+		defer ctx.Memory.Release(work)
 		whole := t
 		// Take the number of array dimensions from the value instead of the declared type. The
 		// session plans the statement for the actual dimensions.

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
@@ -26,8 +27,10 @@ var rowBuffers = sync.Pool{New: func() any {
 	return &b
 }}
 
-// rows queues rows [from, to) as DataRow messages. It fails if the client has disconnected.
-func (e *encoder) rows(b *column.Batch, from, to int) error {
+// rows queues rows [from, to) as DataRow messages. It fails if the client has disconnected, and
+// may fail if the statement is canceled.
+func (e *encoder) rows(b *column.Batch, from, to int) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	room := rowBuffers.Get().(*[]byte)
 	buf := (*room)[:0]
 	for i := from; i < to; i++ {
@@ -57,7 +60,7 @@ func (e *encoder) row(buf []byte, b *column.Batch, i int) []byte {
 		}
 		buf = append(buf, 0, 0, 0, 0)
 		if formatOf(e.formats, k) == formatBinary {
-			buf = appendBinary(buf, v, i)
+			buf = appendBinary(buf, e.ctx, v, i)
 		} else {
 			buf = textio.FormatText(buf, e.ctx, v, i)
 		}

@@ -140,7 +140,7 @@ func (c *conn) startTLS() error {
 func (c *conn) attach(nc net.Conn) {
 	c.net = nc
 	c.in = newBoundedReader(nc)
-	c.client = &deadlineWriter{conn: nc, limit: c.srv.cfg.WriteTimeout}
+	c.client = &deadlineWriter{conn: nc, limit: c.srv.cfg.WriteTimeout, ended: c.ctx.Done()}
 	c.out = newWriter(c.client)
 }
 

@@ -27,11 +27,18 @@ type writer struct {
 type deadlineWriter struct {
 	conn  net.Conn
 	limit time.Duration
+	// ended is closed when the session is terminated. Its client must not be able to hold on to its memory.
+	ended <-chan struct{}
 }
 
 func (w *deadlineWriter) Write(b []byte) (int, error) {
 	if err := w.conn.SetWriteDeadline(time.Now().Add(w.limit)); err != nil {
 		return 0, err
+	}
+	select {
+	case <-w.ended: // checked last, because the deadline above may have replaced that of conn.end
+		w.conn.SetWriteDeadline(time.Now().Add(finalWriteTimeout))
+	default:
 	}
 	return w.conn.Write(b)
 }

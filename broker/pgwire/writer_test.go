@@ -31,5 +31,11 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		if _, err := w.Write([]byte("x")); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != time.Minute {
 			t.Errorf("a client that does not read: %v after %v", err, time.Since(start))
 		}
+		ended := make(chan struct{})
+		close(ended)
+		w.ended, start = ended, time.Now()
+		if _, err := w.Write([]byte("x")); err == nil || time.Since(start) != finalWriteTimeout {
+			t.Errorf("a terminated session: %v after %v", err, time.Since(start))
+		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -39,6 +40,7 @@ func FormatText(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 		return appendStyledFloat(dst, ctx, v.Float64s[i], 64, 15)
 	case schema.KindDecimal:
 		if v.Decimals[i].IsWide() {
+			AbortSlowNumeric(ctx, v, i)
 			return append(dst, v.Numeric(i).String()...)
 		}
 		return appendDecimal(dst, v.Decimals[i])
@@ -280,6 +282,16 @@ func RegName(ctx *fn.Context, id schema.TypeID, oid uint32) (string, bool) {
 // slowDigits is the length from which printing a number takes far longer than copying its text.
 const slowDigits = 5000
 
+// AbortSlowNumeric calls sqlerr.Abort if the numeric in row i is slow to print and the statement has been
+// canceled. One row of a result can hold thousands of them. ctx may be nil.
+func AbortSlowNumeric(ctx *fn.Context, v *column.Vector, i int) {
+	if v.Wide() && v.WideDigits(i) > slowDigits && ctx.Account().Canceled() {
+		if err := ctx.Canceled(); err != nil {
+			sqlerr.Abort(err)
+		}
+	}
+}
+
 // formatList formats an array as {a,b,…}. The elements of int2vector and oidvector are separated by
 // spaces instead, without braces.
 func formatList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
@@ -308,7 +320,7 @@ func formatList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 			continue
 		}
 		buf = FormatText(buf[:0], ctx, v.Elems, k)
-		if len(buf) > slowDigits && v.Elems.Wide() {
+		if ctx.Account() == nil && len(buf) > slowDigits && v.Elems.Wide() {
 			v.AbortIfCanceled()
 		}
 		dst = appendArrayElem(dst, buf)

@@ -270,6 +270,8 @@ func testHTTPAuthentication(t *testing.T) {
 	}
 	f("reader reads", 200, "GET", "/tables", login("reader", "secret"))
 	f("reader validates", 200, "POST", "/schemas/validate", login("reader", "secret"))
+	f("reader compiles a config", 403, "POST", "/tableConfigs/tune", login("reader", "secret"))
+	f("reader simulates tags", 403, "POST", "/instances/updateTags/validate", login("reader", "secret"))
 	f("reader changes", 403, "POST", "/schemas", login("reader", "secret"))
 	// A read-only user must not test a stream connection, because that could send stored
 	// credentials to an address of the user's choice.

@@ -33,6 +33,8 @@ var actions = map[string]access.Action{
 	"POST /v1/tables/{table}/branch": access.Administer, "POST /ingestFromURI": access.Administer,
 	"POST /v1/tables/{table}/purge": access.Erase, "POST /v1/wipe": access.Erase,
 	"POST /users": access.Administer, "DELETE /users/{user}": access.Roles,
+	// These change nothing, but their work can be neither interrupted nor charged.
+	"POST /instances/updateTags/validate": access.Operate, "POST /tableConfigs/tune": access.Operate,
 }
 
 // tableScoped lists the operations for which OPERATE on the table is enough.

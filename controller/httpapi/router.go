@@ -251,7 +251,7 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(w, r)
 		return
 	}
-	if path, slash := strings.CutSuffix(r.URL.Path, "/"); slash && path != "" { // some Pinot clients append a slash
+	if path := strings.TrimRight(r.URL.Path, "/"); path != r.URL.Path && path != "" { // some Pinot clients append a slash
 		r = r.Clone(r.Context())
 		r.URL.Path, r.URL.RawPath = path, ""
 		ro.ServeHTTP(w, r)

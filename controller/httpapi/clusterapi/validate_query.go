@@ -55,6 +55,9 @@ func (h *Handlers) validateQueries(r *http.Request) (any, error) {
 	return out, nil
 }
 
+// messageCopies covers an error message and its JSON encoding, in which a character can take six bytes.
+const messageCopies = 8
+
 func (h *Handlers) validateQuery(r *http.Request, sql string) (validation, error) {
 	out := validation{Valid: true, SQL: &sql}
 	brokers := h.Proxy.BrokersOfQuery(r.Context(), sql)
@@ -90,6 +93,7 @@ func (h *Handlers) validateQuery(r *http.Request, sql string) (validation, error
 			name = "UNKNOWN"
 		}
 		out.Valid, out.Error, out.Code = false, &e.Message, &name
+		return out, httpapi.Reserve(r, messageCopies*len(e.Message)) // a message can be far longer than its statement
 	}
 	return out, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func (h *Handlers) schemaRoutes() []httpapi.Route {
@@ -108,7 +109,14 @@ func (h *Handlers) postSchema(r *http.Request) (any, error) {
 	return httpapi.Changed(d.Name+" successfully added", d.Warnings), nil
 }
 
+// maxValidatedBytes limits the schemas that users other than administrators may validate. Validation takes
+// quadratic time in the number of columns, and cannot be interrupted.
+const maxValidatedBytes = 256 << 10
+
 func (h *Handlers) validateSchema(r *http.Request) (any, error) {
+	if !auth.IsAdmin(r.Context()) {
+		r.Body = http.MaxBytesReader(nil, r.Body, maxValidatedBytes)
+	}
 	d, err := schemaOf(r)
 	if err != nil {
 		return nil, err

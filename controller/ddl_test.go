@@ -115,12 +115,22 @@ func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
 			_, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Commands: []*pb.Command{cmd}})
 			return err
 		}
-		number, err := 0, error(nil)
+		early := defined("early", false)
+		early.Owner = "alluvium_analyst"
+		checked, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Check: true, Commands: []*pb.Command{early}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		number := 0
 		for ; err == nil && number < 20; number++ {
 			err = create("alluvium_analyst", number)
 		}
 		if number < 3 || !strings.Contains(fmt.Sprint(err), "PURGE DROPPED TABLE") {
 			t.Fatalf("table %d: got %v, want the limit after a few tables", number, err)
+		}
+		checked.Commands[0].User = early.Owner
+		if _, err := n.Propose(t.Context(), checked.Commands[0]); !strings.Contains(fmt.Sprint(err), "PURGE DROPPED TABLE") {
+			t.Errorf("the commit of a transaction that was checked earlier: got %v, want the limit", err)
 		}
 		if err := errors.Join(create("alluvium_operator", 100), create("", 101)); err != nil {
 			t.Errorf("other owners got %v", err)

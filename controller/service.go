@@ -155,7 +155,7 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 
 // Propose implements api.Controller.
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	res, err := c.cluster.Propose(ctx, cmd)
+	res, err := c.tables.ProposeWithinLimit(ctx, cmd)
 	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetRequested()) > 0 {
 		// A broker that requests locks waits until its state watch reaches this Raft index. Request
 		// a notification explicitly, because a log entry that changes nothing does not wake

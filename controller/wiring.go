@@ -30,6 +30,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/audit"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -80,6 +81,7 @@ func (c *Controller) wireServices() {
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
 	c.tables = &tables.Manager{
+		Commits: resource.UserSlots{PerUser: 1},
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Placement: c.placement, Log: c.log, Ctx: c.ctx,
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,

@@ -361,6 +361,8 @@ func controllerError(err error) error {
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: %w", err).WithHint("The transaction might succeed if retried.")
 	case http.StatusBadRequest:
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)
+	case http.StatusInsufficientStorage:
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "%w", err)
 	case http.StatusUnprocessableEntity:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "%w", err)
 	}

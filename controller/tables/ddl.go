@@ -79,7 +79,7 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 	if r.Check || len(d.out.Commands) == 0 {
 		return d.out, nil
 	}
-	res, err := mgr.Cluster.Propose(ctx, proposer.BatchOf(d.out.Commands, r.User, r.Key))
+	res, err := mgr.ProposeWithinLimit(ctx, proposer.BatchOf(d.out.Commands, r.User, r.Key))
 	if err != nil {
 		return nil, err
 	}

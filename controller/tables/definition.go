@@ -32,6 +32,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/security/redact"
@@ -54,6 +55,8 @@ type Manager struct {
 	TableNames    func(sql string) ([]string, error)
 	RenameColumns schema.ExpressionRenamer
 	ReadsOnly     func(sql string) bool
+	// Commits serializes the DDL of each user whose definitions are limited. It needs one slot per user.
+	Commits resource.UserSlots
 }
 
 // Definition is a validated schema, with or without a table config.

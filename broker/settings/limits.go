@@ -1,7 +1,9 @@
 package settings
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -26,6 +28,13 @@ func StrictestLimits(roles []map[string]string) map[string]string {
 		}
 	}
 	return out
+}
+
+// StoredTimeout returns the statement_timeout of a user, given the stored settings of the user and of the
+// user's roles. It returns 0 if there is none.
+func StoredTimeout(own map[string]string, roles []map[string]string) time.Duration {
+	const name = "statement_timeout"
+	return time.Duration(settingByName[name].amount(cmp.Or(own[name], StrictestLimits(roles)[name]))) * time.Microsecond
 }
 
 // LockLimits keeps the limits that have been set so far from being raised.

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
@@ -330,6 +331,12 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 	if err := env.Authz.CheckRefresh(d); err != nil && !none {
 		return err
 	}
+	if limit := scheduledTimeout(env, d.ID); limit > 0 {
+		running := ex.Running
+		defer time.AfterFunc(limit, func() {
+			running.Cancel(sqlerr.New(sqlerr.QueryCanceled, "canceling refresh due to the statement timeout of the view's owner"))
+		}).Stop()
+	}
 	return env.Txn.Atomically(ctx, func() error {
 		// The view must count as populated first, because the check of its unique indexes reads it.
 		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
@@ -342,6 +349,25 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 		}
 		return replaceRows(ctx, env, ex, store, source, none)
 	})
+}
+
+// scheduledTimeout returns the statement_timeout of a view's owner if the session runs a scheduled refresh,
+// and otherwise 0. A schedule must not lift a limit that the owner cannot raise.
+func scheduledTimeout(env *stmt.Env, view uint32) time.Duration {
+	if env.Authz.User != auth.ClusterUser {
+		return 0
+	}
+	c := env.Catalog()
+	name := c.Access().Owner(view)
+	owner := c.Access().OfRole(name)
+	if name == "" || owner.Can(access.Administer) {
+		return 0
+	}
+	var roles []map[string]string
+	for _, role := range owner.UsableRoles() {
+		roles = append(roles, c.SettingsOf(role))
+	}
+	return settings.StoredTimeout(c.SettingsOf(name), roles)
 }
 
 // replaceRows replaces the rows of store with those of source, or with none. The transaction must defer its commit.

@@ -90,6 +90,7 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT concat(VARIADIC string_to_array(repeat('a', 200000), NULL))", want: sqlerr.OutOfMemory},
 		{text: "SELECT percentile_disc(array_fill(0.5::float8, ARRAY[200])) WITHIN GROUP (ORDER BY repeat('x', 1000000))", want: sqlerr.OutOfMemory},
 		{text: "SELECT json_strip_nulls(concat('[', repeat('1,', 500000), '1]')::json)", want: sqlerr.OutOfMemory},
+		{text: "SELECT 1 FROM numbers WHERE n = ANY ((SELECT array_fill(i::int8, ARRAY[300000]) FROM generate_series(1, 1) i)::int8[])", want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})
@@ -108,17 +109,39 @@ func TestExpansionsAreLimited(t *testing.T) {
 	}
 }
 
-// copyChunk starts COPY FROM STDIN and sends one chunk of input.
-func copyChunk(ctx context.Context, s *session.Session, text, chunk string) error {
+// With blocks of the full size, a few of these would exhaust the pool.
+func TestConcurrentCopiesShareThePool(t *testing.T) {
+	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(64 << 20)})
+	mustAsk(t, openSession(t, e, session.Options{}), "CREATE TABLE copied (c text)")
+	rows := []byte(strings.Repeat(strings.Repeat("x", 500)+"\n", 36_000))
+	for i := range 3 {
+		r, err := beginCopy(t.Context(), openSession(t, e, session.Options{}), "COPY copied FROM STDIN")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		defer r.CopyIn().Close()
+		if err := r.CopyIn().Write(rows); err != nil {
+			t.Fatalf("COPY %d: %v", i, err)
+		}
+	}
+}
+
+func beginCopy(ctx context.Context, s *session.Session, text string) (*session.Result, error) {
 	stmts, err := s.Parse(text)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	p, err := s.Prepare(ctx, &stmts[0], nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r, err := s.Execute(ctx, p, nil, session.ExecuteOptions{})
+	return s.Execute(ctx, p, nil, session.ExecuteOptions{})
+}
+
+// copyChunk starts COPY FROM STDIN and sends one chunk of input.
+func copyChunk(ctx context.Context, s *session.Session, text, chunk string) error {
+	r, err := beginCopy(ctx, s, text)
 	if err != nil {
 		return err
 	}

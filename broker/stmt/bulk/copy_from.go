@@ -239,7 +239,7 @@ func (c *CopyIn) Close() { c.writer.Close() }
 func (c *CopyIn) endRow() error {
 	c.n++
 	c.lines = append(c.lines, c.line)
-	if c.n < txn.BlockRows && c.parsedBytes < txn.BlockBytes && (c.n%1024 != 0 || c.size() < txn.BlockBytes) {
+	if c.n < txn.BlockRows && c.parsedBytes < txn.BlockBytes && (c.n%256 != 0 || c.writer.MayBuffer(c.size())) {
 		return nil
 	}
 	return c.flush()
@@ -256,7 +256,7 @@ func (c *CopyIn) chargeBuffers(input int) error {
 
 func (c *CopyIn) size() (n int) {
 	for i := range c.fields {
-		n += fn.ResultBytes(c.fields[i].v) + 8*c.n
+		n += fn.ResultBytes(c.fields[i].v) + 16*c.n // like txn.BatchSize
 	}
 	return n
 }

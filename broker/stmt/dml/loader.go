@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -106,6 +107,11 @@ func (l *Loader) Begin(env *stmt.Env, ex *stmt.Execution) *Load {
 	w := newTableWriter(ex.Ctx, ex.Memory, env, l.ins.table)
 	l.ins.conflict.begin(ex, w)
 	return &Load{ex: ex, w: w, conflict: l.ins.conflict}
+}
+
+// MayBuffer reports whether the caller may collect more rows for AddOwned, if it has the given bytes so far.
+func (l *Load) MayBuffer(bytes int) bool {
+	return bytes < txn.BlockBytes && (l.w.temp != nil || l.w.bufferOnly || l.w.growBlock(int64(bytes)))
 }
 
 // AddCopy writes a copy of rows from BuildRows.

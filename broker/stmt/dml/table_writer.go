@@ -156,13 +156,22 @@ func (w *tableWriter) add(b *column.Batch) error {
 	return w.stage()
 }
 
-// reserveRows charges for the current block and for a copy of b. Under a low memory_limit it ends the block
-// early, so that most of the limit remains for the query.
+// blockCopies counts the block being filled, the block being staged, and its encoding.
+const blockCopies = 3
+
+// growBlock charges for a block of the given size. It returns false if the block should end early instead,
+// which leaves most of a low memory_limit to the query, and a busy pool to concurrent writes.
+func (w *tableWriter) growBlock(size int64) bool {
+	const minShare = 4 << 20
+	need, limit := blockCopies*size, w.memory.Limit()
+	if need <= max(minShare, w.buffers.Covered()) {
+		return true // reserveRows charges for a small block
+	}
+	return (limit == 0 || need <= limit/4) && !w.memory.PoolIsBusy() && w.buffers.Cover(w.memory, need) == nil
+}
+
+// reserveRows charges for the current block and for a copy of b. It first ends the block if that cannot grow.
 func (w *tableWriter) reserveRows(b *column.Batch) error {
-	const (
-		copies   = 3 // the block being filled, the block being staged, and its encoding
-		minShare = 4 << 20
-	)
 	switch {
 	case w.bufferOnly:
 		return nil
@@ -171,7 +180,7 @@ func (w *tableWriter) reserveRows(b *column.Batch) error {
 	}
 	size := flatSize(b)
 	if w.rows != nil {
-		if both, limit := txn.BatchSize(w.rows)+size, w.memory.Limit(); limit == 0 || copies*both <= max(limit/4, minShare) {
+		if both := txn.BatchSize(w.rows) + size; w.growBlock(both) {
 			size = both
 		} else if err := w.stage(); err != nil {
 			return err
@@ -180,7 +189,7 @@ func (w *tableWriter) reserveRows(b *column.Batch) error {
 	if size <= fn.SmallBytes {
 		return nil
 	}
-	return w.buffers.Cover(w.memory, copies*size)
+	return w.buffers.Cover(w.memory, blockCopies*size)
 }
 
 // isOversized reports whether b has so many columns or such large constants that it is copied in parts.

@@ -75,6 +75,7 @@ func TestAggregatesOfTablesSpill(t *testing.T) {
 	f("SELECT mode() WITHIN GROUP (ORDER BY id::text) FROM ids GROUP BY CASE WHEN id % 10000 = 1 THEN id END ORDER BY 1")
 	f("SELECT odd, mode() WITHIN GROUP (ORDER BY id::text DESC) FROM ids GROUP BY ROLLUP (odd) ORDER BY odd")
 	f("SELECT odd, mode() WITHIN GROUP (ORDER BY id::text) FROM (SELECT odd, id FROM ids UNION ALL SELECT odd, -id FROM ids) u GROUP BY odd ORDER BY odd")
+	f("SELECT id, sum(r) FROM (SELECT id, rank() OVER (PARTITION BY id % 100 ORDER BY id) r FROM ids) x GROUP BY ROLLUP (id) ORDER BY 2 DESC LIMIT 1")
 	f("SELECT median(a.id), count(DISTINCT b.id::text) FROM ids a JOIN ids b ON a.id = b.id")
 	mustAsk(t, s, "SET dialect = pinot")
 	f("SELECT distinctCountMV(list), percentileMV(list, 75), distinctCount(id) FROM ids")

@@ -303,6 +303,9 @@ func (p *Partitioner) flush(r *receiver, more bool) error {
 }
 
 func (p *Partitioner) put(r *receiver, rows Rows) error {
+	if r.done {
+		return nil
+	}
 	err := r.out.Put(rows)
 	if !errors.Is(err, ErrReceiverDone) {
 		return err

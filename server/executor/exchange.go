@@ -68,6 +68,7 @@ type exchangeSender struct {
 	from, to string
 	stream   grpc.ClientStreamingClient[pb.ExchangeChunk, pb.ExchangeReply]
 	stop     context.CancelFunc
+	done     bool // the receiver needs no more rows, and the stream is closed
 }
 
 func (es *exchangeSender) Put(r exchange.Rows) error {
@@ -82,9 +83,13 @@ func (es *exchangeSender) Put(r exchange.Rows) error {
 func (es *exchangeSender) Copies() {}
 
 func (es *exchangeSender) send(c *pb.ExchangeChunk) error {
+	if es.done {
+		return exchange.ErrReceiverDone
+	}
 	err := es.stream.Send(c)
 	if errors.Is(err, io.EOF) { // the receiver has already responded
 		if err = es.awaitResponse(); err == nil {
+			es.done = true
 			return exchange.ErrReceiverDone
 		}
 		return err

@@ -209,6 +209,7 @@ func (d *Dataset) limitedQuery(seed uint64) *Syntax {
 		seq("SELECT k, v, s, row_number() OVER () FROM ", top),
 		seq("SELECT k, string_agg(s || v, ',') FROM ", top, " GROUP BY k"),
 		seq("SELECT count(*), sum(v + (SELECT max(k) FROM tb)) FROM ", top, oneOf(r, "", " GROUP BY s", " GROUP BY ROLLUP (s, k)")),
+		seq("SELECT k, v, s, row_number() OVER () FROM ", top, " WHERE k NOT IN (SELECT k FROM tb WHERE k > 2)"),
 		seq("SELECT 1 FROM ", top, " JOIN tb b ON a.k < b.k LIMIT 4 OFFSET 2"),
 		seq("SELECT k, s FROM ", top, oneOf(r, " UNION", " UNION ALL", " EXCEPT"), " SELECT k, s FROM tb"),
 		seq("SELECT a.s, b.v FROM ", top, oneOf(r, "", " LEFT", " RIGHT", " FULL"), " JOIN tb b ON a.k ", oneOf(r, "=", "<"), " b.k",

@@ -33,7 +33,7 @@ func (d *distributor) aggregate(n *plan.Aggregate) []*placement {
 	}
 	out := d.placeEach(n, d.rows(n), complete)
 	m := &plan.MergeAgg{Groups: len(n.GroupBy), Aggs: n.Aggs, GroupingSets: n.GroupingSets, NumberSets: n.NumberSets, Pushdown: plan.AllGroups(), Out: n.Out}
-	out = append(out, d.place(m, d.rows(n), d.gather(partial)))
+	out = append(out, d.place(spillingMerge(m, partial.node), d.rows(n), d.gather(partial)))
 	out = append(out, d.mergeOnServers(m, d.rows(n), []*placement{partial})...)
 	if s := d.splitDistinct(m, partial, n.GroupBy, n.Aggs); s != nil {
 		for _, p := range in {
@@ -91,12 +91,17 @@ func (d *distributor) mergeOnServers(m *plan.MergeAgg, rows float64, partial []*
 	}
 	refs := plan.ColumnRefs(partial[0].node)
 	in := d.partitioned(partial, pick(refs, commonKeys(m.Groups, m.GroupingSets)))
-	if m.GroupingSets != nil { // unlike a MergeAgg, an Aggregate can spill grouping sets
-		aggs := merging(m.Aggs, refs[m.Groups:])
-		a := &plan.Aggregate{GroupBy: refs[:m.Groups], Aggs: aggs, GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
-		return d.placeEach(a, rows, in)
+	return d.placeEach(spillingMerge(m, partial[0].node), rows, in)
+}
+
+// spillingMerge returns an operator that computes m from the rows of partial, and can spill. A MergeAgg cannot
+// spill grouping sets.
+func spillingMerge(m *plan.MergeAgg, partial plan.Node) plan.Node {
+	if m.GroupingSets == nil {
+		return m
 	}
-	return d.placeEach(m, rows, in)
+	refs := plan.ColumnRefs(partial)
+	return &plan.Aggregate{GroupBy: refs[:m.Groups], Aggs: merging(m.Aggs, refs[m.Groups:]), GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
 }
 
 // mergeBySet places a final aggregation whose grouping sets have no common key. Each server computes the

@@ -36,7 +36,7 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		out.CTE = a.cte(out.CTE)
 	case *plan.Limit:
 		count, isConstant := plan.ConstInt(out.Count)
-		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= maxStageLimit {
+		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= maxStageLimitBytes {
 			a.limitStage(out.Input, count+offset)
 		}
 	case *plan.Gather:
@@ -50,24 +50,26 @@ func (a *assembler) node(n plan.Node) plan.Node {
 	return out
 }
 
-// maxStageLimit bounds the limits that a stage repeats. A larger result could not be resumed after a server's
-// failure, because the next attempt may pick other rows.
-const maxStageLimit = 1000
+// maxStageLimitBytes is about how much a Gather holds back. It streams a larger result, which could not be resumed
+// after a server's failure if the stage had a limit, because the next attempt may pick other rows.
+const maxStageLimitBytes = 2 << 20
 
-// limitStage stops each server after the given number of rows, if n gathers the rows of a join. A Gather holds
-// its first rows back, so a join with few matches would otherwise compare all pairs of rows.
+// limitStage stops each server after the given number of rows, if n gathers them. A Gather holds its first rows
+// back, so a join with few matches would otherwise compare all pairs of rows.
 func (a *assembler) limitStage(n plan.Node, rows int64) {
 	switch n := n.(type) {
 	case *plan.Project:
-		if a.d.serverSafe(n) { // a set-returning function could drop rows
+		if !slices.ContainsFunc(n.Exprs, returnsSet) { // an empty set drops its row
 			a.limitStage(n.Input, rows)
 		}
 	case *plan.Gather:
-		if slices.ContainsFunc(plan.Operators(n.Input), func(op plan.Node) bool { _, ok := op.(*plan.Join); return ok }) {
+		if float64(rows)*rowWidth(n.Columns()) <= maxStageLimitBytes {
 			n.Input = &plan.Limit{Input: n.Input, Count: bigint(rows)}
 		}
 	}
 }
+
+func returnsSet(e plan.Expr) bool { return plan.Contains(e, plan.IsSetCall) }
 
 func numberPorts(stage plan.Node) {
 	ports := plan.Ports(stage)

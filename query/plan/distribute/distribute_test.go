@@ -146,6 +146,7 @@ func TestDistributedJoins(t *testing.T) {
 		"Gather", "Cross Join", "CTE Scan", "Broadcast", "CTE Scan")
 	// The servers stop as soon as they have enough rows.
 	f("select l_tax from lineitem, supplier where l_partkey + s_suppkey = 7 limit 2 offset 1", "Gather", "Limit", "Count: 3", "Join")
+	f("select l_tax, random() from lineitem, supplier where l_partkey + s_suppkey = 7 limit 5000", "Gather", "Limit", "Count: 5000", "Join")
 	// One server finishes a top-N, and all servers join it.
 	f("select count(*) from lineitem join (select o_custkey k from orders order by o_totalprice limit 9) o on l_partkey < k",
 		"Gather", "Join", "Broadcast", "Limit", "Collect on One Server")

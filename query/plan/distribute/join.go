@@ -13,7 +13,10 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 	if n.Lateral {
 		return d.lateralJoin(n)
 	}
-	left, right, rows := d.inAnyOrder(n.Left), d.inAnyOrder(n.Right), d.rows(n)
+	left, right, rows := d.onServers(n.Left), d.inAnyOrder(n.Right), d.rows(n)
+	if len(left) == 0 && !d.isConstant(n.Left) {
+		return nil // the left rows may be sorted, and a filter such as IN (subquery) should keep their order
+	}
 	if n.Asof != nil && len(d.onServers(n.Right)) == 0 && !d.isConstant(n.Right) {
 		return nil // the order of the right rows breaks ties
 	}

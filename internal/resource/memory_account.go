@@ -18,6 +18,7 @@ type Account struct {
 	limit int64  // 0: limited only by the pool
 	used  atomic.Int64
 	peak  atomic.Int64
+	taken atomic.Int64 // the sum of all reservations and charges, released or not
 	// end cancels the statement when the pool is exhausted and picks this statement to free memory.
 	end     func(error)
 	done    <-chan struct{} // closed when the statement ends
@@ -62,6 +63,9 @@ func (a *Account) take(n int64) error {
 	if err := a.pool.reserve(a, n); err != nil {
 		a.used.Add(-n)
 		return err
+	}
+	if taken := a.taken.Add(n); a.pool != nil && taken/heapCheckBytes != (taken-n)/heapCheckBytes {
+		makeHeapRoom(n)
 	}
 	for p := a.peak.Load(); now > p && !a.peak.CompareAndSwap(p, now); p = a.peak.Load() {
 	}

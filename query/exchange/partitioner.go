@@ -162,7 +162,7 @@ func (p *Partitioner) byHash(b *column.Batch) error {
 // receiverOf rehashes before it chooses the receiver. Otherwise all rows sent to one receiver would share
 // some hash bits, and could cluster in its hash tables.
 func receiverOf(hash uint64, receivers int) uint64 {
-	return kernel.HashWord(^hash) >> 32 * uint64(receivers) >> 32
+	return kernel.StableHashWord(^hash) >> 32 * uint64(receivers) >> 32
 }
 
 // reassignHeavy takes the rows with heavy keys from their receivers. Each receiver then gets all of them,

@@ -116,7 +116,7 @@ func (d *sentDictionary) partition(receivers int) []*column.Vector {
 	codes := make([][]uint32, receivers)
 	d.renumbered = make([]int32, all.N)
 	for code := range all.N {
-		to := receiverOf(kernel.HashWord(d.digests[code]), receivers)
+		to := receiverOf(kernel.StableHashWord(d.digests[code]), receivers)
 		d.renumbered[code], codes[to] = int32(len(codes[to])), append(codes[to], uint32(code))
 	}
 	for i := range parts {
@@ -156,7 +156,7 @@ func (d *sentDictionary) hashRows(hashes []uint64, codes *column.Vector) {
 		if codes.Nulls.Get(i) {
 			code = int32(d.Dictionary.N)
 		}
-		hashes[i] = kernel.HashWord(hashes[i] ^ d.digests[code])
+		hashes[i] = kernel.StableHashWord(hashes[i] ^ d.digests[code])
 	}
 }
 

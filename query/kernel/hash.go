@@ -1,20 +1,35 @@
 package kernel
 
-import "math/bits"
+import (
+	"hash/maphash"
+	"math/bits"
+)
 
 const (
 	mixA = 0x9E3779B97F4A7C15
 	mixB = 0xD6E8FEB86659FD93
 )
 
-// HashWord hashes x. The upper and the lower 32 bits of the result can each serve as a hash.
+// wordSeed is secret. Otherwise a user could compute colliding keys, for which building a hash table takes
+// quadratic time.
+var wordSeed = maphash.String(rowSeed, "word")
+
+// HashWord hashes x. The upper and the lower 32 bits of the result can each serve as a hash. The result
+// differs between processes, so neither it nor an order that depends on it may be stored or sent.
 func HashWord(x uint64) uint64 {
+	hi, lo := bits.Mul64(x^wordSeed, mixB)
+	return hi ^ lo
+}
+
+// StableHashWord is like HashWord, but identical across processes.
+func StableHashWord(x uint64) uint64 {
 	hi, lo := bits.Mul64(x^mixA, mixB)
 	return hi ^ lo
 }
 
-// HashPair returns a hash of the group number g and the value w.
+// HashPair returns a hash of the group number g and the value w. It has no seed, because star-trees
+// store the members of a PairSet in an order that replicas must agree on.
 func HashPair(g uint32, w uint64) uint64 {
 	hi, lo := bits.Mul64(w^mixA, uint64(g)*2+mixB)
-	return HashWord(hi ^ lo)
+	return StableHashWord(hi ^ lo)
 }

@@ -26,3 +26,22 @@ func TestHashRowsWithNulls(t *testing.T) {
 		}
 	}
 }
+
+// Anyone can compute keys that collide under the stable hash. They must not collide in hash tables.
+func TestHashRowsIsSeeded(t *testing.T) {
+	const rows = 100
+	a, b := column.New(schema.Int64, rows), column.New(schema.Int64, rows)
+	for i := range uint64(rows) {
+		a.Append(column.IntValue(schema.Int64, int64(i)))
+		b.Append(column.IntValue(schema.Int64, int64(StableHashWord(i))))
+	}
+	stable, seeded := make([]uint64, rows), make([]uint64, rows)
+	for _, v := range []*column.Vector{a, b} {
+		StableHashRows(stable, v)
+		HashRows(seeded, v, 0)
+	}
+	slices.Sort(seeded)
+	if x, y := len(slices.Compact(stable)), len(slices.Compact(seeded)); x != 1 || y != rows {
+		t.Errorf("got %d stable and %d seeded hashes, want 1 and %d", x, y, rows)
+	}
+}

@@ -123,7 +123,10 @@ func hashNumeric(v *column.Vector, i int) uint64 {
 		}
 	}
 	d = Canonical(d)
-	return d.Coef.Lo + uint64(d.Coef.Hi)*0xD6E8FEB86659FD93 + uint64(d.Scale)*0x9E3779B97F4A7C15
+	if d.Scale == 0 && d.Coef.Hi == 0 {
+		return d.Coef.Lo
+	}
+	return d.Coef.Lo + HashWord(uint64(d.Coef.Hi)) + uint64(d.Scale)*mixA
 }
 
 // SameKey reports whether row i of a and row j of b, which have the same kind, are

@@ -13,22 +13,32 @@ func StableHashRows(h []uint64, v *column.Vector) {
 	if v.Const {
 		w := StableHashValue(v, 0)
 		for i := range h {
-			h[i] = HashWord(h[i] ^ w)
+			h[i] = StableHashWord(h[i] ^ w)
 		}
 		return
 	}
 	if k := v.Kind(); (k == schema.KindInt32 || k == schema.KindInt64) && !anySet(v.Nulls, 0, len(h)) {
-		hashPlain(h, v, 0)
+		if k == schema.KindInt32 {
+			stableHashInts(h, v.Int32s)
+		} else {
+			stableHashInts(h, v.Int64s)
+		}
 		return
 	}
 	if IsBytewise(v.Type) && !anySet(v.Nulls, 0, len(h)) {
 		for i := range h {
-			h[i] = HashWord(h[i] ^ xxhash.Sum64(v.Data[v.Offsets[i]:v.Offsets[i+1]]))
+			h[i] = StableHashWord(h[i] ^ xxhash.Sum64(v.Data[v.Offsets[i]:v.Offsets[i+1]]))
 		}
 		return
 	}
 	for i := range h {
-		h[i] = HashWord(h[i] ^ StableHashValue(v, i))
+		h[i] = StableHashWord(h[i] ^ StableHashValue(v, i))
+	}
+}
+
+func stableHashInts[T int32 | int64](h []uint64, values []T) {
+	for i, x := range values[:len(h)] {
+		h[i] = StableHashWord(h[i] ^ uint64(x))
 	}
 }
 

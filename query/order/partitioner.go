@@ -1,7 +1,6 @@
 package order
 
 import (
-	"math/bits"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -231,8 +230,7 @@ func (t *pairTable) renumber(ids []uint32, codes []uint64) int {
 
 // findPair returns the slot of a pair, or the empty slot where it belongs.
 func findPair(slots []pairSlot, id uint32, code uint64) *pairSlot {
-	hi, lo := bits.Mul64(code+uint64(id)*0xD6E8FEB86659FD93, 0x9E3779B97F4A7C15)
-	for at := hi ^ lo>>32; ; at++ {
+	for at := kernel.HashWord(code ^ kernel.HashWord(uint64(id))); ; at++ {
 		if s := &slots[at&uint64(len(slots)-1)]; s.code == code && s.id == id || s.number == 0 {
 			return s
 		}

@@ -3,6 +3,7 @@ package build
 import (
 	"bytes"
 	"math/bits"
+	"math/rand/v2"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -49,7 +50,7 @@ func (e *dictEncoder) encode(part vector, nulls column.Bitmap, base int, ids []u
 		hashKeys(part, from, keys[:n])
 		e.prefetch(keys[:n])
 		for i, key := range keys[:n] {
-			switch s := &e.slots[spreadHash(key)&uint64(len(e.slots)-1)]; {
+			switch s := &e.slots[slotHash(key)&uint64(len(e.slots)-1)]; {
 			case nulls != nil && nulls.Get(base+from+i):
 				ids = append(ids, 0)
 			case s.key == key && s.next != 0 && (e.exact || isText && key < hashedText):
@@ -147,7 +148,7 @@ func (e *dictEncoder) prefetch(keys []uint64) {
 	var found [keyStep]uint32
 	mask := uint64(len(e.slots) - 1)
 	for i, key := range keys {
-		found[i] = e.slots[spreadHash(key)&mask].next
+		found[i] = e.slots[slotHash(key)&mask].next
 	}
 	if e.values.Kind() != schema.KindBytes {
 		e.warm = byte(found[0])
@@ -169,7 +170,7 @@ func (e *dictEncoder) prefetch(keys []uint64) {
 // key from hashKeys.
 func (e *dictEncoder) id(part vector, i int, key uint64) uint32 {
 	mask := uint64(len(e.slots) - 1)
-	for at := spreadHash(key) & mask; ; at = (at + 1) & mask {
+	for at := slotHash(key) & mask; ; at = (at + 1) & mask {
 		s := &e.slots[at]
 		if s.next == 0 {
 			return e.insert(s, part, i, key)
@@ -179,6 +180,11 @@ func (e *dictEncoder) id(part vector, i int, key uint64) uint32 {
 		}
 	}
 }
+
+// slotSeed keeps a writer from choosing keys that fill adjacent slots. The ids do not depend on it.
+var slotSeed = rand.Uint64()
+
+func slotHash(key uint64) uint64 { return spreadHash(key ^ slotSeed) }
 
 func spreadHash(k uint64) uint64 {
 	hi, lo := bits.Mul64(k, 0x9e3779b97f4a7c15)
@@ -266,7 +272,7 @@ func (e *dictEncoder) grow(size int) {
 		if s.next == 0 {
 			continue
 		}
-		at := spreadHash(s.key) & mask
+		at := slotHash(s.key) & mask
 		for e.slots[at].next != 0 {
 			at = (at + 1) & mask
 		}

@@ -119,7 +119,7 @@ func (s *kllSketch) compactLevel(h int) {
 // coin returns a deterministic pseudo-random bit.
 func (s *kllSketch) coin(l []uint64, h int) int {
 	x := uint64(s.n) ^ bits.RotateLeft64(l[0], 21) ^ bits.RotateLeft64(l[len(l)-1], 42) ^ bits.RotateLeft64(l[len(l)/2], 11)
-	return int(kernel.HashWord(x+uint64(h)) & 1)
+	return int(kernel.StableHashWord(x+uint64(h)) & 1)
 }
 
 // mergeWords merges the sorted slice b into the sorted slice a.

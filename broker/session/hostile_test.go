@@ -111,11 +111,13 @@ func TestExpansionsAreLimited(t *testing.T) {
 
 // With blocks of the full size, a few of these would exhaust the pool.
 func TestConcurrentCopiesShareThePool(t *testing.T) {
-	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(64 << 20)})
-	mustAsk(t, openSession(t, e, session.Options{}), "CREATE TABLE copied (c text)")
+	pool := resource.NewPool(64 << 20)
 	rows := []byte(strings.Repeat(strings.Repeat("x", 500)+"\n", 36_000))
 	for i := range 3 {
-		r, err := beginCopy(t.Context(), openSession(t, e, session.Options{}), "COPY copied FROM STDIN")
+		// The store of a test engine allows only one writer.
+		s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool}), session.Options{})
+		mustAsk(t, s, "CREATE TABLE copied (c text)")
+		r, err := beginCopy(t.Context(), s, "COPY copied FROM STDIN")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
@@ -21,15 +22,23 @@ import (
 )
 
 // Compiler implements segment.StarTreeCompiler. The zero value cannot be canceled.
-type Compiler struct{ ctx context.Context }
+type Compiler struct {
+	ctx context.Context
+	// memory is shared by all expressions of a build, because each keeps its buffers until the build ends.
+	memory *resource.Account
+}
 
 // ForBuild implements build.StarTreeCompiler.
-func (Compiler) ForBuild(ctx context.Context) segment.StarTreeCompiler { return Compiler{ctx} }
+func (Compiler) ForBuild(ctx context.Context) segment.StarTreeCompiler { return newCompiler(ctx) }
+
+func newCompiler(ctx context.Context) Compiler {
+	return Compiler{ctx, fn.Background(fn.Postgres).Memory}
+}
 
 func (c Compiler) newContext(d fn.Dialect) *fn.Context {
 	ctx := fn.Background(d)
 	if c.ctx != nil {
-		ctx.Context = c.ctx
+		ctx.Context, ctx.Memory = c.ctx, c.memory
 	}
 	return ctx
 }
@@ -58,14 +67,14 @@ func Check(t *schema.Table) error {
 	for i := range t.Config.Indexing.StarTrees {
 		for _, name := range t.Config.Indexing.StarTrees[i].Dimensions {
 			if text, ok := schema.ParseExpressionDimension(name); ok {
-				if _, err := (Compiler{ctx}).CompileStarTreeDimension(t, text); err != nil {
+				if _, err := newCompiler(ctx).CompileStarTreeDimension(t, text); err != nil {
 					errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, name, err))
 				}
 			}
 		}
 		metrics := t.Config.Indexing.StarTrees[i].Metrics
 		for k := range metrics {
-			if _, err := (Compiler{ctx}).compile(t, &metrics[k]); err != nil {
+			if _, err := newCompiler(ctx).compile(t, &metrics[k]); err != nil {
 				errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, metrics[k].String(), err))
 			}
 		}

@@ -1,0 +1,18 @@
+package startree
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+func TestExpressionsOfABuildShareOneLimit(t *testing.T) {
+	c := Compiler{}.ForBuild(t.Context()).(Compiler)
+	first, second := c.newContext(fn.Postgres).Memory, c.newContext(fn.Pinot).Memory
+	if err := first.Reserve(first.Limit()); err != nil {
+		t.Fatal(err)
+	}
+	if second.Reserve(1) == nil {
+		t.Error("the second expression has its own limit")
+	}
+}

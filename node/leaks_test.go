@@ -595,8 +595,8 @@ func TestFailuresRevealNoHiddenRows(t *testing.T) {
 	ann := login(t, f.node, "ann")
 	f.want(ann, "SELECT count(*) FROM pay WHERE CASE WHEN who = 'secret' THEN row(1, 'a'::text) ELSE row(2, 2) END = row(1, 1)", "0")
 
+	run(t, ann, "SET result_cache = off", "SET memory_limit = '30B'", "SELECT who FROM pay WHERE who >= 's'")
 	run(t, f.admin, "ALTER POLICY p ON pay USING (shop = current_user)")
-	run(t, ann, "SET result_cache = off", "SET memory_limit = '30B'")
 	for _, who := range []string{"secret", "other"} {
 		run(t, ann, "SELECT who, count(*), approx_count_distinct(shop) FROM pay WHERE who = '"+who+"' GROUP BY 1")
 	}

@@ -110,6 +110,7 @@ func TestPoliciesResistTimingAttacks(t *testing.T) {
 		"(" + hit + "'1e100000' ELSE '1' END::numeric * 2)::text":                                  true,
 		"upper(split_part(digits, '/', 1)) || '-' || left(word, 3)":                                false,
 		"regexp_replace(digits, '[0-4]', 'low')":                                                   false,
+		"(digits ~ '(.?){250}x')::text":                                                            true,
 		"(digits::int / 2)::text":                                                                  false,
 	} {
 		for _, sql := range []string{
@@ -125,6 +126,16 @@ func TestPoliciesResistTimingAttacks(t *testing.T) {
 			if got, want := answer(ann, own), answer(admin, strings.Replace(sql, "TABLE", "seen.t", 1)); got != want || strings.HasPrefix(got, "ERROR") {
 				t.Errorf("%.200s: %.200s, want %.200s", own, got, want)
 			}
+		}
+	}
+	// Expressions that are cheap one by one share a budget.
+	var list []string
+	for i := range 20 {
+		list = append(list, fmt.Sprintf("max(replace(digits, '%d', '%s'))", i, strings.Repeat("y", 500)))
+	}
+	for n, slow := range map[int]bool{1: false, 20: true} {
+		if got := strings.Contains(answer(ann, "EXPLAIN (VERBOSE) SELECT "+strings.Join(list[:n], ", ")+" FROM t"), "random()"); got != slow {
+			t.Errorf("%d expressions: computed for rows is %t", n, got)
 		}
 	}
 }

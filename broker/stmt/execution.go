@@ -141,10 +141,10 @@ func (ex *Execution) saveSnapshot() {
 	}
 }
 
-// serverMemoryLimit returns the memory limit for the statement's work on servers. A scan needs slightly less memory
+// MemoryLimit returns the memory limit that the statement gets for the setting limit. A scan needs slightly less memory
 // if no value matches, hidden or not. A user could measure that with an exact limit, so it is raised by a
 // random amount.
-func (ex *Execution) serverMemoryLimit(limit int64) int64 {
+func (ex *Execution) MemoryLimit(limit int64) int64 {
 	const margin = 4 << 20
 	if limit == 0 || !ex.HasHiddenData && !ex.Prepared.hidesData() {
 		return limit

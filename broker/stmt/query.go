@@ -216,7 +216,7 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 		User:           env.Authz.User,
 		AllowPartial:   p.AllowPartial && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL && !ex.Prepared.policyReads(),
 		NoExchange:     p.Exchange == "off",
-		MemoryLimit:    ex.serverMemoryLimit(p.MemoryLimit),
+		MemoryLimit:    ex.MemoryLimit(p.MemoryLimit),
 		Spill:          env.Spill.For(env.Authz.User),
 		Trace:          trace,
 		Settings:       p.Servers,

@@ -36,19 +36,29 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 	var safe, leaky, last []plan.Expr
 	filter := l.Filter
 	l.Filter = nil
-	plan.ReplaceExprs(l, f.forcePerRow)
+	budget := workBudget(maxWorkPerValue)
+	limit := func(e plan.Expr) plan.Expr {
+		if budget.take(e) {
+			return e
+		}
+		return f.forcePerRow(e)
+	}
 	for _, c := range plan.Conjuncts(filter) {
 		switch {
 		case isValidSimilarity(c):
 			// Keep VECTOR_SIMILARITY as a separate conjunct. It cannot leak hidden rows, because
 			// servers search only among the rows that pass all other predicates.
 			last = append(last, c)
-		case rls.Leakproof(c, f.cannotFail):
-			safe = append(safe, f.forcePerRow(c))
+		case rls.Leakproof(c, isSubquery):
+			// This may be the policy, which must run first whatever the user has spent of the budget.
+			safe = append(safe, c)
+		case rls.Leakproof(c, f.cannotFail) && budget.take(c):
+			safe = append(safe, c)
 		default:
-			leaky = append(leaky, f.forcePerRow(c))
+			leaky = append(leaky, limit(c))
 		}
 	}
+	plan.ReplaceExprs(l, limit)
 	if len(leaky) > 0 && len(safe) > 0 {
 		behind := &plan.Case{
 			Whens: []plan.When{{Cond: plan.Conjoin(slices.Clone(safe)), Then: plan.Conjoin(leaky)}},
@@ -58,6 +68,11 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 		leaky = []plan.Expr{behind}
 	}
 	l.Filter = plan.Conjoin(slices.Concat(safe, leaky, last))
+}
+
+func isSubquery(e plan.Expr) bool {
+	_, ok := e.(*plan.Subquery)
+	return ok
 }
 
 // isValidSimilarity reports whether e is a VECTOR_SIMILARITY call with valid arguments.
@@ -75,7 +90,7 @@ func isValidSimilarity(e plan.Expr) bool {
 //   - a call of a function that can fail only because of its constant arguments (failByConstants),
 //     if a trial call with a dummy column value succeeds.
 func (f *finalizer) cannotFail(e plan.Expr) bool {
-	if _, ok := e.(*plan.Subquery); ok {
+	if isSubquery(e) {
 		return true
 	}
 	call, ok := e.(*plan.Call)

@@ -1,6 +1,7 @@
 package finalize
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strings"
@@ -18,9 +19,9 @@ import (
 const (
 	// assumedValueSize is the assumed size of a column value, which an attacker does not control.
 	assumedValueSize = 32
-	// maxWorkPerValue is the maximum estimated cost, in steps of about a nanosecond, of an expression
-	// that may be evaluated on the values of rows that a policy hides.
-	maxWorkPerValue = 1 << 20
+	// maxWorkPerValue is the maximum estimated cost, in steps of about a nanosecond, of all expressions of a
+	// leaf that may be evaluated on the values of rows that a policy hides. It also bounds their results in bytes.
+	maxWorkPerValue = 1 << 17
 )
 
 // lowGrowthFuncs lists common functions whose result is at most twice as long as their arguments.
@@ -58,9 +59,11 @@ func boundWork(e plan.Expr) workBound {
 	case *plan.ColRef, *plan.Subquery, *plan.OuterRef:
 		return workBound{size: assumedValueSize}
 	case *plan.Case:
-		return workBound{largest, work}
+		return workBound{largest, work + largest}
 	case *plan.Call:
 		switch name := x.Fn.Name; {
+		case hasCostlyPattern(x):
+			return workBound{size, math.Inf(1)}
 		case slices.Contains(replaceFuncs, name):
 			size = sum + largest*second
 		case slices.Contains(lowGrowthFuncs, name) || slices.ContainsFunc(lowGrowthPrefixes, func(k string) bool { return strings.HasPrefix(name, k) }):
@@ -70,7 +73,7 @@ func boundWork(e plan.Expr) workBound {
 		// A cast adds little to the size, unless it parses a computed string. For example, the
 		// short string '1e100000' becomes a numeric with over 100,000 digits.
 		if _, column := x.Arg.(*plan.ColRef); column || !x.Arg.Type().IsText() || x.Typ.IsText() {
-			size = sum + assumedValueSize
+			size = sum + assumedValueSize + float64(x.Typ.Length) // char(n) pads
 		}
 	default:
 		size = sum
@@ -82,11 +85,42 @@ func boundWork(e plan.Expr) workBound {
 	return workBound{size, work + size + largest*max(second, 1)}
 }
 
+// hasCostlyPattern reports whether a call takes a regular expression or a JSON path, unless that is a short constant
+// without repetition counts or filters. The work of other patterns is not bounded by their length.
+func hasCostlyPattern(call *plan.Call) bool {
+	const maxPatternBytes = 64
+	name := strings.ReplaceAll(call.Fn.Name, "~~", "like")
+	if len(call.Args) < 2 || !slices.ContainsFunc([]string{"~", "regex", "substring", "path", "@?", "@@"}, func(part string) bool { return strings.Contains(name, part) }) {
+		return false
+	}
+	pattern, isConst := call.Args[1].(*plan.Const)
+	switch kind := call.Args[1].Type().Kind(); {
+	case kind != schema.KindBytes:
+		return kind == schema.KindList // ~ ANY (patterns)
+	case !isConst:
+		return true
+	}
+	return len(pattern.Value.B) > maxPatternBytes || bytes.ContainsAny(pattern.Value.B, "{?")
+}
+
+// workBudget is what remains of maxWorkPerValue for a leaf.
+type workBudget float64
+
+// take reports whether e fits in the budget, and deducts it if so.
+func (b *workBudget) take(e plan.Expr) bool {
+	work := workBudget(boundWork(e).work)
+	fits := work <= *b
+	if fits {
+		*b -= work
+	}
+	return fits
+}
+
 // forcePerRow wraps a potentially slow expression in CASE WHEN random() IS NOT NULL, which makes it
 // volatile. Servers then evaluate it row by row instead of on dictionaries, segment constants or
 // star-trees, where its run time could reveal the values of rows that a policy hides.
 func (f *finalizer) forcePerRow(e plan.Expr) plan.Expr {
-	if boundWork(e).work <= maxWorkPerValue || plan.Contains(e, plan.IsVolatileCall) || plan.Contains(e, plan.IsSimilarity) {
+	if plan.Contains(e, plan.IsVolatileCall) || plan.Contains(e, plan.IsSimilarity) {
 		return e
 	}
 	random, _, err := builtins.Resolve("random", nil, f.z.Dialect)

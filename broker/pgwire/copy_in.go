@@ -22,12 +22,12 @@ func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 	}
 	c.out.send(&pgproto3.CopyInResponse{OverallFormat: format, ColumnFormatCodes: formats})
 	if err := c.out.flush(); err != nil {
-		return err
+		return asConnectionFailure(err)
 	}
 	for {
 		msg, err := c.receive()
 		if err != nil {
-			return err // the next receive fails as well and ends the connection
+			return asConnectionFailure(err) // the next receive fails as well and ends the connection
 		}
 		switch m := msg.(type) {
 		case *pgproto3.CopyData:
@@ -47,4 +47,12 @@ func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 			return protocolError("unexpected message %s during COPY from stdin", messageName(msg))
 		}
 	}
+}
+
+// asConnectionFailure gives an error of the socket a SQLSTATE, so that a lost client is not logged as a bug.
+func asConnectionFailure(err error) error {
+	if sqlerr.Code(err) != sqlerr.InternalError {
+		return err
+	}
+	return sqlerr.New(sqlerr.ConnectionFailure, "lost the connection during COPY: %w", err)
 }

@@ -601,3 +601,20 @@ func TestFailuresRevealNoHiddenRows(t *testing.T) {
 		run(t, ann, "SELECT who, count(*), approx_count_distinct(shop) FROM pay WHERE who = '"+who+"' GROUP BY 1")
 	}
 }
+
+// An expression whose result is large only for a hidden value does not make the query run out of memory.
+func TestHiddenValuesTakeNoMemory(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT CASE WHEN i % 2 = 0 THEN 'ann' END AS shop, (i % 2) || '-' || i % 2 * i % 900 AS who FROM generate_series(1, 9000) i",
+		"CREATE TABLE private AS TABLE pay", "CREATE VIEW mine WITH (security_barrier) AS SELECT who FROM private WHERE shop = 'ann'",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shop = current_user)", "GRANT SELECT ON pay, mine TO ann")
+	var keys []string
+	for i := range 60 {
+		keys = append(keys, fmt.Sprintf("lower(CASE WHEN who >= '1' THEN '%0500d' END)", i))
+	}
+	ann := login(t, f.node, "ann")
+	run(t, ann, "SET memory_limit = '6MB'")
+	for _, from := range []string{"pay", "mine"} {
+		f.want(ann, "SELECT count(*) FROM "+from+" GROUP BY "+strings.Join(keys, ", "), "4500")
+	}
+}

@@ -47,6 +47,11 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	if b.barriers = append(b.barriers, q); readsTables {
 		return nil
 	}
+	if v.Barrier { // its WHERE clause serves as a policy
+		eachRelation(q, func(rel *logical.Relation) {
+			rel.HasPolicy = rel.HasPolicy || rel.Table != nil && rel.Table.Table != nil
+		})
+	}
 	restrictions := map[*logical.Relation]*plan.Restriction{}
 	for _, ri := range restricted {
 		switch {

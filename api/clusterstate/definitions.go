@@ -20,6 +20,12 @@ const (
 	KindFunction = "function"
 )
 
+// The kinds of the console's documents, which only controllers interpret.
+const (
+	KindDashboard  = "dashboard"
+	KindSavedQuery = "saved query"
+)
+
 // Definitions holds the definitions of tables and SQL objects that exist as of one commit of the
 // commit log, by object ID.
 type Definitions map[uint32]*pb.Definition

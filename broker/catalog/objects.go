@@ -163,13 +163,19 @@ func readObject(o *pb.SQLObject) *object {
 	if o.Kind == KindFunction { // functions are stored as "name(parameter types)"
 		out.name, _, _ = strings.Cut(out.name, "(")
 	}
-	if o.Kind == access.KindACL { // package access decodes ACL definitions itself
+	if o.Kind == access.KindACL || isDocument(o) { // package access decodes ACL definitions itself
 		return out
 	}
 	if err := json.Unmarshal(o.Definition, &out.Definition); err != nil {
 		out.readErr = fmt.Errorf("could not read %s %s: %w", o.Kind, o.Name, err)
 	}
 	return out
+}
+
+// isDocument reports whether o is a dashboard or a saved query. These can be large, and a session with temporary
+// tables builds its own snapshot, so snapshots do not decode them.
+func isDocument(o *pb.SQLObject) bool {
+	return o.Kind == clusterstate.KindDashboard || o.Kind == clusterstate.KindSavedQuery
 }
 
 // statement returns the parsed query.

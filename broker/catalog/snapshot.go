@@ -138,7 +138,9 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	const entryBytes = 512
 	s.bytes.Store(entryBytes * int64(len(s.entries)+len(objects)))
 	for _, o := range objects {
-		s.bytes.Add(int64(len(o.Definition)))
+		if !isDocument(o) {
+			s.bytes.Add(int64(len(o.Definition)))
+		}
 	}
 	return s
 }

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"errors"
 	"runtime"
 	"sync"
 	"testing"
@@ -85,5 +86,18 @@ func TestClosedAccountChargesNothing(t *testing.T) {
 	a.Close()
 	if _, err := a.Charge(nil, Growth{Added: 1000}); err != nil || p.Used() != 0 {
 		t.Errorf("%d bytes used, %v", p.Used(), err)
+	}
+}
+
+func TestLightUserDoesNotWaitForAnExhaustedPool(t *testing.T) {
+	pool, canceled := NewPool(128<<20), false
+	var heavy *Account
+	heavy = pool.OpenFor("heavy", nil, 0, func(error) { canceled = true; heavy.Close() })
+	light := pool.OpenFor("light", nil, 0, nil)
+	if err := errors.Join(heavy.Reserve(128<<20), light.Reserve(1<<20)); err != nil || canceled {
+		t.Fatalf("a small reservation: got %v, canceled %t", err, canceled)
+	}
+	if err := light.Reserve(1); err != nil || !canceled {
+		t.Errorf("beyond the overdraft: got %v, canceled %t", err, canceled)
 	}
 }

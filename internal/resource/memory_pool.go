@@ -100,7 +100,7 @@ func (p *Pool) Used() int64 {
 }
 
 func (p *Pool) reserve(a *Account, n int64) error {
-	if p == nil || p.tryTake(n) {
+	if p == nil || p.tryTake(n) || p.overdraw(a, n) {
 		return nil
 	}
 	return p.reclaim(a, n)
@@ -113,6 +113,32 @@ func (p *Pool) tryTake(n int64) bool {
 	}
 	p.used.Add(-n)
 	return false
+}
+
+// A user who holds at most 1/lightUserShare of the pool may overdraw it, until it is 1/overdraftShare too full.
+const lightUserShare, overdraftShare = 128, 32
+
+// overdraw takes n bytes from the exhausted pool if the user of a holds very little. That user's small query
+// would otherwise wait for each allocation behind all statements of the user who has exhausted the pool.
+func (p *Pool) overdraw(a *Account, n int64) bool {
+	if a.user == "" {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var held int64 // includes n
+	for other := range p.accounts {
+		if other.user == a.user {
+			if held += other.Used(); held > p.size/lightUserShare {
+				return false
+			}
+		}
+	}
+	if p.used.Load()+n > p.size+p.size/overdraftShare {
+		return false
+	}
+	p.used.Add(n)
+	return true
 }
 
 // reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -25,8 +26,8 @@ import (
 // The object kinds of dashboards and saved queries, which this package calls documents. Storing one
 // requires the DASHBOARD privilege, and only its owner and administrators may change it.
 const (
-	kindDashboard = "dashboard"
-	kindQuery     = "saved query"
+	kindDashboard = clusterstate.KindDashboard
+	kindQuery     = clusterstate.KindSavedQuery
 )
 
 // Limits on the dashboards, and separately on the saved queries, that users other than administrators

@@ -114,18 +114,33 @@ func (r *Router) health() *Health {
 // Route prunes the visible segments of the leaf's table and assigns each remaining segment to
 // exactly one server.
 func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
+	return r.route(st, leaf, false)
+}
+
+// RouteConsolidated is like Route, but assigns a small scan to few servers, because each request has a
+// fixed cost. It suits a leaf whose work is proportional to the rows that it scans.
+func (r *Router) RouteConsolidated(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
+	return r.route(st, leaf, true)
+}
+
+func (r *Router) route(st *clusterview.State, leaf *plan.Leaf, consolidate bool) (*Route, error) {
 	id := leaf.Table.ID
 	if st.Tables[id] == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", leaf.Table.Name)
 	}
 	lst := r.listings.of(st, id)
 	tables := lst.routingTables(st, id, r.health())
-	if skip := lst.key.prune(leaf); leaf.Filter != nil || !skip.Empty() {
+	smallTable := consolidate && tables.canConsolidate(lst.segments, lst.rows)
+	if skip := lst.key.prune(leaf); leaf.Filter != nil || !skip.Empty() || smallTable {
 		rs := newReplicaSelector(tables, leaf, skip)
 		defer rs.release()
-		if len(rs.segs) < lst.segments {
+		if len(rs.segs) < lst.segments || smallTable {
 			choices := rs.alternatives()
-			out := rs.route(choices[r.leastLoaded(lst, choices)], st.Index)
+			at := choices[r.leastLoaded(lst, choices)]
+			if consolidate && tables.canConsolidate(len(rs.segs), sumRows(rs.segs)) {
+				rs.consolidate(at, r.Load)
+			}
+			out := rs.route(at, st.Index)
 			out.PrunedBuckets = skip
 			return out, nil
 		}

@@ -56,6 +56,9 @@ type leafRun struct {
 	tally tally
 	open  []string          // instances with a request in flight
 	ends  map[uint32]uint64 // read position of each consuming partition
+	// consolidate routes a small scan to few servers. It is false if a join or a stage follows the scan on
+	// the servers, because these can do much work for few rows.
+	consolidate bool
 }
 
 // tally holds the execution statistics of a leaf.
@@ -81,6 +84,7 @@ func (l *leafRun) deliver(b *column.Batch, finished bool) error {
 
 // scatter sends the fragments and waits for all of them.
 func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
+	l.consolidate = len(l.leaf.Joins) == 0
 	route, err := l.route(ctx, st)
 	if err != nil {
 		return err
@@ -149,6 +153,9 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 // routeSource routes the leaf in l.src. Later routes in l.src avoid the failed servers too.
 func (l *leafRun) routeSource() (*routing.Route, error) {
 	l.src.router = l.src.router.Avoiding(l.src.st, l.leaf.Table.ID, l.avoid)
+	if l.consolidate {
+		return l.src.router.RouteConsolidated(l.src.st, l.leaf.ForPruning())
+	}
 	return l.src.router.Route(l.src.st, l.leaf.ForPruning())
 }
 

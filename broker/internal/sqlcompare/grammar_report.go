@@ -97,7 +97,7 @@ func (g *grammar) reportInput(kinds []kind) *Syntax {
 	return seq("SELECT ", selectList(exprs), " FROM ", from, g.where(in), groupBy)
 }
 
-// lateralReport generates a LATERAL join that finds, for each row, the top few rows with the same
+// lateralReport generates a LATERAL join that finds, for each row, all or the top few rows with the same
 // key in another table.
 func (g *grammar) lateralReport() *Syntax {
 	left, right := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
@@ -106,8 +106,10 @@ func (g *grammar) lateralReport() *Syntax {
 	key := func() string {
 		return oneOf(g.r, "i.k = o.k", "o.v = i.w", "i.s = o.s", "i.n = o.n", "i.v % 2 = o.k - 1")
 	}
-	top := seq("LATERAL (SELECT ", selectList(g.exprs(inner, []kind{kInt, kText}, 1)), " FROM ", right.name, " i WHERE ", key(),
-		oneOf(g.r, "", " AND "+key(), " AND i.v > 0"), " ORDER BY ", oneOf(g.r, "", "i.w DESC, "), "1, 2 LIMIT ", oneOf(g.r, "1", "2"), ") l")
+	order := " ORDER BY " + oneOf(g.r, "", "i.w DESC, ") + "1, 2 LIMIT "
+	output := oneOf(g.r, seq("i.v c0, i.s c1"), selectList(g.exprs(inner, []kind{kInt, kText}, 1)))
+	top := seq("LATERAL (SELECT ", output, " FROM ", right.name, " i WHERE ", key(),
+		oneOf(g.r, "", " AND "+key(), " AND i.v > 0"), oneOf(g.r, "", order+"1", order+"2"), ") l")
 	join := oneOf(g.r, seq(", ", top), seq(oneOf(g.r, " ", " LEFT "), "JOIN ", top, " ON ", oneOf(g.r, "true", "l.c0 > o.v")))
 	if input == left.name {
 		join = seq(join, g.where(outer))

@@ -109,8 +109,8 @@ const (
 	// DecorrelateArray turns ARRAY(subquery) into a left join with array_agg, under the
 	// conditions of DecorrelateQuantified and without DISTINCT.
 	DecorrelateArray
-	// DecorrelateLateral turns a lateral subquery with a small constant LIMIT into a join with a
-	// top-N per key, if that is estimated to be cheaper than a scan per outer row.
+	// DecorrelateLateral turns a lateral subquery with a small constant LIMIT into a join with a top-N per key, and
+	// a left-joined one without LIMIT into a plain join, if that is estimated to be cheaper than a scan per outer row.
 	//
 	// Preconditions: the subquery is not volatile, cannot fail, only filters and sorts one table,
 	// and is correlated only by equalities in WHERE.

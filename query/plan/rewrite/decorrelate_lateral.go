@@ -1,6 +1,7 @@
 package rewrite
 
 import (
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -21,11 +22,17 @@ const (
 	minLateralRows = 32
 )
 
+// allRows is the limit of a subquery without LIMIT.
+const allRows = math.MaxInt64
+
 // decorrelateLaterals turns lateral subqueries with a LIMIT into joins:
 //
 //	SELECT … FROM o, LATERAL (SELECT x FROM i WHERE i.k = o.k ORDER BY t LIMIT 3) d
 //	SELECT … FROM o, (SELECT x, k FROM i QUALIFY row_number() OVER (PARTITION BY k ORDER BY t) <= 3) d
 //	WHERE d.k = o.k
+//
+// A subquery without ORDER BY and LIMIT needs no row numbers. It is rewritten only in a left join, because
+// in an inner join it is merged into the enclosing query.
 //
 // The function searches the given FROM item of q. filters are the predicates above that item, and
 // are used only for row estimates.
@@ -36,28 +43,29 @@ func (u *unnester) decorrelateLaterals(q *logical.Query, it logical.FromItem, fi
 			if _, isRel := item.(*logical.RelItem); !isRel {
 				u.decorrelateLaterals(q, item, slices.Concat(filters, it.Where))
 			} else if i > 0 {
-				it.Where = append(slices.Clip(it.Where), u.lateralToJoin(q, it.Items[:i], item, filters, it.Where)...)
+				it.Where = append(slices.Clip(it.Where), u.lateralToJoin(q, it.Items[:i], item, false, filters, it.Where)...)
 			}
 		}
 	case *logical.JoinItem:
 		u.decorrelateLaterals(q, it.Left, filters)
 		u.decorrelateLaterals(q, it.Right, filters)
 		if it.Plain() && (it.Kind == plan.JoinInner || it.Kind == plan.JoinLeft) {
-			it.On = append(slices.Clip(it.On), u.lateralToJoin(q, []logical.FromItem{it.Left}, it.Right, filters)...)
+			// Without row numbers, predicates can reach the scan, and must not fail there for rows without a match.
+			unlimited := it.Kind == plan.JoinLeft && !slices.ContainsFunc(slices.Concat(it.On, filters), norm.CanFail)
+			it.On = append(slices.Clip(it.On), u.lateralToJoin(q, []logical.FromItem{it.Left}, it.Right, unlimited, filters)...)
 		}
 	}
 }
 
 // lateralToJoin decorrelates right from left and returns the join predicates. It returns nil if
-// the rule does not apply.
-func (u *unnester) lateralToJoin(q *logical.Query, left []logical.FromItem, right logical.FromItem, filters ...[]plan.Expr) []plan.Expr {
-	item, ok := right.(*logical.RelItem)
-	if !ok || item.Rel.Query == nil {
+// the rule does not apply. unlimited allows a subquery without LIMIT.
+func (u *unnester) lateralToJoin(q *logical.Query, left []logical.FromItem, right logical.FromItem, unlimited bool, filters ...[]plan.Expr) []plan.Expr {
+	sub := subqueryOf(right)
+	if sub == nil {
 		return nil
 	}
-	sub := item.Rel.Query
-	limit, ok := constantLimit(sub.Limit)
-	if !ok || limit < 1 || limit > plan.MaxPartitionTopN || len(sub.VisibleCols()) != len(item.Rel.Cols) || !readsAllRowsOnce(q) {
+	limit, ok := rowsPerKey(sub)
+	if !ok || limit == allRows && !unlimited || !readsAllRowsOnce(q) {
 		return nil
 	}
 	outer := &logical.FromGroup{Items: left}
@@ -72,7 +80,41 @@ func (u *unnester) lateralToJoin(q *logical.Query, left []logical.FromItem, righ
 	if !u.topNIsCheaper(outer, &c, limit) {
 		return nil
 	}
-	return u.limitPerKey(item.Rel, &c, limit)
+	group, pulledUp := right.(*logical.FromGroup)
+	if !pulledUp {
+		return u.limitPerKey(right.(*logical.RelItem).Rel, &c, limit)
+	}
+	group.Items, group.Where = c.items, c.own
+	var on []plan.Expr
+	for _, k := range c.keys {
+		on = append(on, k.with(k.in))
+	}
+	return on
+}
+
+// subqueryOf returns the query of a derived table, or nil. If the table has been pulled up, only its FROM and
+// WHERE clauses remain.
+func subqueryOf(it logical.FromItem) *logical.Query {
+	switch it := it.(type) {
+	case *logical.RelItem:
+		if q := it.Rel.Query; q != nil && len(q.VisibleCols()) == len(it.Rel.Cols) {
+			return q
+		}
+	case *logical.FromGroup:
+		return &logical.Query{Body: &logical.SelectBody{From: it}}
+	}
+	return nil
+}
+
+// rowsPerKey returns the LIMIT of a sorted SELECT, or allRows if q only filters and projects. ok is false for
+// other queries, and if the limit is not a small constant.
+func rowsPerKey(q *logical.Query) (limit int64, ok bool) {
+	if q.SelectWith(0) != nil {
+		return allRows, true
+	}
+	b := q.SelectWith(logical.ClauseOrderBy | logical.ClauseLimit)
+	limit, ok = constantLimit(q.Limit)
+	return limit, ok && b != nil && len(b.Order) > 0 && limit >= 1 && limit <= plan.MaxPartitionTopN
 }
 
 // readsAllRowsOnce reports whether the SELECT q is uncorrelated and has no LIMIT that could stop its
@@ -82,11 +124,11 @@ func readsAllRowsOnce(q *logical.Query) bool {
 	return (q.Limit == nil || b.Grouped || len(b.Order) > 0) && logical.IsClosed(q)
 }
 
-// correlateTopN matches a subquery that filters and sorts one table, cannot fail, and whose only outer
+// correlateTopN matches a subquery that filters and may sort one table, cannot fail, and whose only outer
 // references are equalities with the relations in outer.
 func (u *unnester) correlateTopN(q *logical.Query, outer logical.RelSet) (c correlation, ok bool) {
 	b := q.SelectWith(logical.ClauseOrderBy | logical.ClauseLimit)
-	if b == nil || len(b.Order) == 0 || len(b.Targets) != len(q.Cols) || logical.IsVolatile(q) || !u.isEstimable(q) {
+	if b == nil || len(b.Targets) != len(q.Cols) || logical.IsVolatile(q) || !u.isEstimable(q) {
 		return c, false
 	}
 	c, ok = u.correlate(q, b)
@@ -148,7 +190,9 @@ func (u *unnester) limitPerKey(rel *logical.Relation, c *correlation, limit int6
 	b := &logical.SelectBody{
 		From:    &logical.FromGroup{Items: c.items, Where: c.own},
 		Targets: slices.Clone(old.Targets),
-		Qualify: &plan.Call{Fn: atMost, Args: []plan.Expr{number, &plan.Const{Value: column.IntValue(schema.Int64, limit)}}, Typ: schema.Bool},
+	}
+	if limit != allRows {
+		b.Qualify = &plan.Call{Fn: atMost, Args: []plan.Expr{number, &plan.Const{Value: column.IntValue(schema.Int64, limit)}}, Typ: schema.Bool}
 	}
 	rel.Query = &logical.Query{Body: b, Cols: slices.Clone(rel.Query.Cols)}
 	var on []plan.Expr

@@ -598,6 +598,7 @@ func TestFailuresRevealNoHiddenRows(t *testing.T) {
 	run(t, ann, "SET result_cache = off", "SET memory_limit = '30B'", "SELECT who FROM pay WHERE who >= 's'")
 	run(t, f.admin, "ALTER POLICY p ON pay USING (shop = current_user)")
 	for _, who := range []string{"secret", "other"} {
+		f.want(ann, "SELECT count(*) FROM pay WHERE shop::int > 0 AND 1 / CASE WHEN who = '"+who+"' THEN 0 ELSE 1 END = 7", "ERROR 22P02")
 		run(t, ann, "SELECT who, count(*), approx_count_distinct(shop) FROM pay WHERE who = '"+who+"' GROUP BY 1")
 	}
 }

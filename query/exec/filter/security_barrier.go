@@ -39,7 +39,11 @@ func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (pred
 		}
 		out = addPredicate(out, guard, true)
 	}
-	for _, c := range cheapFirst(plan.Conjuncts(then)) {
+	conjuncts, last := plan.Conjuncts(then), plan.Expr(nil)
+	if flt.Task.Leaf.HasPolicy {
+		conjuncts, last = splitFallible(conjuncts)
+	}
+	for _, c := range cheapFirst(conjuncts) {
 		p, err := flt.predicates(ctx, c, false)
 		if err != nil {
 			// Planning c failed. Evaluate it per row instead, so that the error is raised only for
@@ -49,7 +53,36 @@ func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (pred
 		containsExpr(p, func(x *predExpr) bool { x.fallible = true; return false })
 		out = addPredicate(out, p, true)
 	}
+	if last != nil {
+		out = addPredicate(out, perRow(scan.NewExpr(last), last, false), true)
+	}
 	return connect(out, true), nil
+}
+
+// splitFallible takes the conjuncts that can fail, and returns their conjunction for evaluation per row, or nil.
+// A dictionary can prove one of them false, which skips the others. Whether those fail for a visible row would
+// then depend on the values of hidden rows. A single comparison has nothing to skip, and may use indexes.
+func splitFallible(conjuncts []plan.Expr) (others []plan.Expr, fallible plan.Expr) {
+	var list []plan.Expr
+	for _, c := range conjuncts {
+		if plan.CanFail(c) {
+			list = append(list, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	if len(list) == 0 || len(list) == 1 && !plan.Contains(list[0], hasBranches) {
+		return conjuncts, nil
+	}
+	return others, plan.Conjoin(list)
+}
+
+func hasBranches(e plan.Expr) bool {
+	switch e.(type) {
+	case *plan.And, *plan.Or, *plan.Case:
+		return true
+	}
+	return false
 }
 
 // notGiven reports whether e is missing from the preceding conjuncts of the enclosing AND, and so

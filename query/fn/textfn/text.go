@@ -327,9 +327,7 @@ func registerTextTransforms(r *fn.Registry) {
 	})
 	r.Row("translate(text,text,text) text", translate)
 	r.Row("split_part(text,text,int4) text", splitPart)
-	r.Row("starts_with(text,text) bool", func(c *fn.Call, i int) error {
-		return c.PutBool(bytes.HasPrefix(c.Bytes(0, i), c.Bytes(1, i)))
-	})
+	r.Vec("starts_with(text,text) bool", startsWith)
 	r.Alias("starts_with", "^@")
 	r.Row("ascii(text) int4", ascii)
 	r.Row("chr(int4) text", chr)
@@ -548,4 +546,15 @@ func quoteLiteral(s string) string {
 		return "E" + strings.ReplaceAll(q, `\`, `\\`)
 	}
 	return q
+}
+
+// startsWith counts as leakproof under row policies, so unlike a row function it must not reserve memory.
+func startsWith(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+	out.Reset(schema.Bool)
+	out.Resize(n)
+	text, prefix := args[0], args[1]
+	for i := range n {
+		out.Bools[i] = bytes.HasPrefix(text.Bytes(i*fn.Stride(text)), prefix.Bytes(i*fn.Stride(prefix)))
+	}
+	return nil
 }

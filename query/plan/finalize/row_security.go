@@ -1,11 +1,13 @@
 package finalize
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
@@ -22,7 +24,10 @@ var failByConstants = map[string]bool{
 // computeAhead evaluates constants and returns the first error.
 func (f *finalizer) computeAhead(list []plan.Expr) error {
 	for _, e := range list {
-		if _, err := norm.Evaluate(f.z.Ctx, f.values(e), true); err != nil {
+		if _, err := norm.Evaluate(f.z.Ctx, f.values(e), true); errors.Is(err, norm.ErrNotConstant) {
+			return sqlerr.New("54000", "a computed constant is too large for a query under a row policy or a security barrier").
+				WithHint("Pass the value as a parameter.")
+		} else if err != nil {
 			return err
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
 
-// errNotConstant is returned by Evaluate for an expression whose value is not known yet.
-var errNotConstant = errors.New("not constant")
+// ErrNotConstant is returned by Evaluate for an expression whose value is not known yet.
+var ErrNotConstant = errors.New("not constant")
 
 // Evaluate computes a constant expression, and fails for any other. If stable is set, it also calls
 // functions that are constant within one execution.
@@ -65,12 +65,12 @@ func (ev *evaluator) value(e plan.Expr) (column.Value, error) {
 	case *plan.Array:
 		return ev.array(e)
 	}
-	return column.Value{}, errNotConstant
+	return column.Value{}, ErrNotConstant
 }
 
 func (ev *evaluator) call(e *plan.Call) (column.Value, error) {
 	if !ev.foldable(e.Fn) {
-		return column.Value{}, errNotConstant
+		return column.Value{}, ErrNotConstant
 	}
 	args := make([]*column.Vector, len(e.Args))
 	null := false
@@ -90,7 +90,7 @@ func (ev *evaluator) call(e *plan.Call) (column.Value, error) {
 		return column.Value{}, err
 	}
 	if out.MemoryBytes() > maxFolded {
-		return column.Value{}, errNotConstant
+		return column.Value{}, ErrNotConstant
 	}
 	v := out.Value(0)
 	v.Type = e.Typ
@@ -124,7 +124,7 @@ func (ev *evaluator) cast(e *plan.Cast) (column.Value, error) {
 		return column.NullValue(e.Typ), nil
 	}
 	if !ev.stable && !immutableCast(v, e.Typ) || ev.ctx.Session == nil && sessionCast(v.Type, e.Typ) {
-		return v, errNotConstant
+		return v, ErrNotConstant
 	}
 	out, err := castfn.CastValue(ev.ctx, v, e.Typ)
 	out.Type = e.Typ

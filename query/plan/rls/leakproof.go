@@ -46,7 +46,7 @@ func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 			return given(e)
 		}
 	case *plan.Call:
-		if !neverFail[x.Fn.Name] || x.Fn.Name == "length" && len(x.Args) > 1 {
+		if !neverFail[x.Fn.Name] || x.Fn.Name == "length" && len(x.Args) > 1 || mayExhaustMemory(x) {
 			return given(e)
 		}
 	case *plan.Cast:
@@ -60,6 +60,19 @@ func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 	// Do not short-circuit, because the callback must see every node.
 	plan.EachChild(e, func(c plan.Expr) { ok = Leakproof(c, given) && ok })
 	return ok
+}
+
+// mayExhaustMemory reports whether a call in neverFail needs memory for an argument whose size the user chooses.
+// Documents are parsed for a comparison, and the string functions work on a copy.
+func mayExhaustMemory(c *plan.Call) bool {
+	readsColumn := func(e plan.Expr) bool {
+		switch e.(type) {
+		case *plan.ColRef, *logical.ColumnVar:
+			return true
+		}
+		return false
+	}
+	return c.Args[0].Type().ID == schema.TypeJSONB || len(c.Args) == 1 && !plan.Contains(c.Args[0], readsColumn)
 }
 
 // PassesBarrier reports whether a predicate on rel may be pushed into rel's subquery q, which is a

@@ -2,9 +2,12 @@ package scan
 
 import (
 	"slices"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -28,6 +31,7 @@ type Reader struct {
 	gen     uint64
 	// buildRows caches, for each join, the matching build rows of the current chunk.
 	buildRows []buildRowReader
+	charge    resource.Buffers
 }
 
 // exprReader computes one expression of the leaf for one worker.
@@ -42,12 +46,23 @@ type exprReader struct {
 
 	gen uint64
 	vec *column.Vector
-	buf lookup
 	// number caches the result of Reader.Number. It is valid while numberGen equals the current
 	// Chunk.gen.
 	number    *column.Vector
 	numberGen uint64
-	numberBuf lookup
+	// lookups is allocated on first use, because the reader of an aggregate with FILTER needs few of the
+	// leaf's expressions.
+	lookups *exprLookups
+}
+
+// exprLookups holds the buffers of exprReader.vec and exprReader.number.
+type exprLookups struct{ values, numbers lookup }
+
+func (x *exprReader) buffers() *exprLookups {
+	if x.lookups == nil {
+		x.lookups = &exprLookups{}
+	}
+	return x.lookups
 }
 
 // lookup holds a chunk's values gathered from precomputed results.
@@ -57,9 +72,16 @@ type lookup struct {
 	konst column.Vector
 }
 
-// NewReader returns a reader for exprs. It is valid until task.Release.
+// NewReader returns a reader for exprs. It is valid until task.Release. It calls sqlerr.Abort if the query
+// is out of memory.
 func NewReader(task *Task, exprs []*Expr) *Reader {
 	r := task.acquireReader()
+	if len(exprs) > maxPooledCols { // a leaf can have thousands of readers, each for thousands of expressions
+		size := len(exprs)*int(unsafe.Sizeof(exprReader{})) + task.Width()*int(unsafe.Sizeof(ColumnReader{}))
+		if err := r.charge.Cover(task.Mem.Account, int64(size)); err != nil {
+			sqlerr.Abort(err)
+		}
+	}
 	r.Ctx, r.Buf, r.width, r.exprs = task.Ctx, &task.Buf, task.Width(), sized(r.exprs, len(exprs))
 	for i, x := range exprs {
 		r.exprs[i].x = x
@@ -176,8 +198,8 @@ func (r *Reader) Nulls(i int, c *Chunk) (*column.Vector, error) {
 	if col.c.Dict == nil || col.c.Values.N == 0 || col.c.Type.Kind() != schema.KindBytes {
 		return r.Vector(i, c)
 	}
-	x.buf.konst = column.Vector{Type: col.c.Type, N: c.N, Nulls: col.ReadNulls(c), Offsets: emptyOffsets[:c.N+1]}
-	return &x.buf.konst, nil
+	x.buffers().values.konst = column.Vector{Type: col.c.Type, N: c.N, Nulls: col.ReadNulls(c), Offsets: emptyOffsets[:c.N+1]}
+	return &x.buffers().values.konst, nil
 }
 
 // Number is like Vector but may return numerics as scaled integers (schema.ScaledNumeric).
@@ -200,7 +222,7 @@ func (r *Reader) Number(i int, c *Chunk) (*column.Vector, error) {
 func (r *Reader) computeNumber(x *exprReader, c *Chunk) (*column.Vector, error) {
 	if x.ep.Mode != ModeEval {
 		if vals := x.ep.numbers(r.Ctx, r.Segment, x.x); vals != nil {
-			return x.numberBuf.take(r, x, vals, c), nil
+			return x.buffers().numbers.take(r, x, vals, c), nil
 		}
 	}
 	prog, in, err := r.prepare(x, c)
@@ -213,7 +235,7 @@ func (r *Reader) computeNumber(x *exprReader, c *Chunk) (*column.Vector, error) 
 func (r *Reader) compute(x *exprReader, c *Chunk) (*column.Vector, error) {
 	if x.ep.Mode == ModeConst || x.ep.Mode == ModeDict && !isIntegerOperator(x.x.Expr) {
 		if vals := x.ep.values(r.Ctx, r.Segment, x.x); vals != nil {
-			return x.buf.take(r, x, vals, c), nil
+			return x.buffers().values.take(r, x, vals, c), nil
 		}
 	}
 	prog, in, err := r.prepare(x, c)

@@ -599,6 +599,7 @@ func TestFailuresRevealNoHiddenRows(t *testing.T) {
 	run(t, f.admin, "ALTER POLICY p ON pay USING (shop = current_user)")
 	for _, who := range []string{"secret", "other"} {
 		f.want(ann, "SELECT count(*) FROM pay WHERE shop::int > 0 AND 1 / CASE WHEN who = '"+who+"' THEN 0 ELSE 1 END = 7", "ERROR 22P02")
+		f.want(ann, "SELECT count(*) FROM pay WHERE shop ~ '(' AND 1 / (who <> '"+who+"')::int = 7", "ERROR 2201B")
 		run(t, ann, "SELECT who, count(*), approx_count_distinct(shop) FROM pay WHERE who = '"+who+"' GROUP BY 1")
 	}
 }

@@ -39,11 +39,16 @@ func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (pred
 		}
 		out = addPredicate(out, guard, true)
 	}
-	conjuncts, last := plan.Conjuncts(then), plan.Expr(nil)
-	if flt.Task.Leaf.HasPolicy {
-		conjuncts, last = splitFallible(conjuncts)
+	conjuncts := cheapFirst(plan.Conjuncts(then))
+	if flt.Task.Leaf.HasPolicy && plan.Contains(then, hasBranches) {
+		// A dictionary can decide one branch, which skips the others. Whether those fail for a visible row would
+		// then depend on the values of hidden rows. A single comparison has nothing to skip, and may use indexes.
+		all := plan.Conjoin(conjuncts)
+		p := perRow(scan.NewExpr(all), all, false)
+		p.fallible = true
+		return connect(addPredicate(out, p, true), true), nil
 	}
-	for _, c := range cheapFirst(conjuncts) {
+	for _, c := range conjuncts {
 		p, err := flt.predicates(ctx, c, false)
 		if err != nil {
 			// Planning c failed. Evaluate it per row instead, so that the error is raised only for
@@ -53,28 +58,7 @@ func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (pred
 		containsExpr(p, func(x *predExpr) bool { x.fallible = true; return false })
 		out = addPredicate(out, p, true)
 	}
-	if last != nil {
-		out = addPredicate(out, perRow(scan.NewExpr(last), last, false), true)
-	}
 	return connect(out, true), nil
-}
-
-// splitFallible takes the conjuncts that can fail, and returns their conjunction for evaluation per row, or nil.
-// A dictionary can prove one of them false, which skips the others. Whether those fail for a visible row would
-// then depend on the values of hidden rows. A single comparison has nothing to skip, and may use indexes.
-func splitFallible(conjuncts []plan.Expr) (others []plan.Expr, fallible plan.Expr) {
-	var list []plan.Expr
-	for _, c := range conjuncts {
-		if plan.CanFail(c) {
-			list = append(list, c)
-		} else {
-			others = append(others, c)
-		}
-	}
-	if len(list) == 0 || len(list) == 1 && !plan.Contains(list[0], hasBranches) {
-		return conjuncts, nil
-	}
-	return others, plan.Conjoin(list)
 }
 
 func hasBranches(e plan.Expr) bool {

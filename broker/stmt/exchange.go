@@ -34,5 +34,7 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 		stats = costmodel.WithoutValues(stats)
 	}
 	finished := func(l *plan.Leaf) bool { return e.Finished(ex.FnCtx, l) }
-	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, Finished: finished})
+	return distribute.AddExchanges(root, distribute.Options{
+		Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, HasHiddenData: ex.HasHiddenData, Finished: finished,
+	})
 }

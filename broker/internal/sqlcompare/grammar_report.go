@@ -98,7 +98,7 @@ func (g *grammar) reportInput(kinds []kind) *Syntax {
 }
 
 // lateralReport generates a LATERAL join that finds, for each row, all or the top few rows with the same
-// key in another table.
+// key in another table, or their aggregates.
 func (g *grammar) lateralReport() *Syntax {
 	left, right := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
 	outer, inner := scope{}.with(qualified("o", left.cols)), scope{}.with(qualified("i", right.cols))
@@ -108,13 +108,41 @@ func (g *grammar) lateralReport() *Syntax {
 	}
 	order := " ORDER BY " + oneOf(g.r, "", "i.w DESC, ") + "1, 2 LIMIT "
 	output := oneOf(g.r, seq("i.v c0, i.s c1"), selectList(g.exprs(inner, []kind{kInt, kText}, 1)))
+	tail := oneOf(g.r, "", order+"1", order+"2")
+	if g.oneIn(2) {
+		output = seq(oneOf(g.r, "count(*)", "sum(i.v + 1)", "count(DISTINCT i.w) + o.v", "coalesce(max(i.v), 7)"), " c0, min(i.s) c1")
+		tail = oneOf(g.r, "", "", " HAVING count(*) <> 1")
+		if tail != "" && g.oneIn(2) { // HAVING guards the division
+			output = seq("10 / (count(*) - 1) c0, sum(i.v + 1) c1")
+		}
+	}
 	top := seq("LATERAL (SELECT ", output, " FROM ", right.name, " i WHERE ", key(),
-		oneOf(g.r, "", " AND "+key(), " AND i.v > 0"), oneOf(g.r, "", order+"1", order+"2"), ") l")
+		oneOf(g.r, "", " AND "+key(), " AND i.v > 0"), tail, ") l")
 	join := oneOf(g.r, seq(", ", top), seq(oneOf(g.r, " ", " LEFT "), "JOIN ", top, " ON ", oneOf(g.r, "true", "l.c0 > o.v")))
+	if g.oneIn(4) {
+		join = seq(join, oneOf(g.r, " ", " RIGHT ", " FULL "), "JOIN ", right.name, " z ON z.k = l.c0")
+	}
 	if input == left.name {
 		join = seq(join, g.where(outer))
 	}
+	if g.oneIn(4) {
+		return seq("SELECT l.c0, count(l.c1) FROM ", input, " o", join, " GROUP BY 1")
+	}
 	return seq("SELECT o.k, l.* FROM ", input, " o", join)
+}
+
+// inSubqueryReport generates a query with uncorrelated IN subqueries that cannot become semi joins.
+func (g *grammar) inSubqueryReport() *Syntax {
+	in := func() *Syntax {
+		column := oneOf(g.r, "k", "v", "w", "s", "n")
+		return seq("(", column, oneOf(g.r, " ", " NOT "), "IN (SELECT ", column, " FROM ", oneOf(g.r, g.tables...).name,
+			" WHERE ", g.keyFilter(oneOf(g.r, "k", "v")), oneOf(g.r, "", "", " AND w > 1000", " GROUP BY 1 HAVING count(*) > 1"), "))")
+	}
+	from := " FROM " + oneOf(g.r, g.tables...).name
+	return oneOf(g.r,
+		seq("SELECT k, ", in(), ", ", in(), from),
+		seq("SELECT k, v", from, " WHERE ", in(), " OR ", oneOf(g.r, in(), g.keyFilter("w"))),
+		seq("SELECT ", in(), ", count(*) FILTER (WHERE ", in(), ")", from, " GROUP BY ", oneOf(g.r, "1", "1, ROLLUP (k)")))
 }
 
 // functionJoinReport generates a join of several tables and a set-returning function, in any order.

@@ -125,6 +125,9 @@ func TestOracleCluster(t *testing.T) {
 
 // exchangeQuery generates a query, often of a kind that has a special distributed plan.
 func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
+	if seed%16 == 4 {
+		return d.grammar(rand.New(rand.NewPCG(seed, 67)), 0).inSubqueryReport()
+	}
 	switch seed % 8 {
 	case 3:
 		return d.distinctQuery(seed)

@@ -20,6 +20,8 @@ type Options struct {
 	Servers int
 	// Always moves as much work as possible to the servers, however little there is.
 	Always bool
+	// HasHiddenData is true if access control hides rows or values. IN subqueries then do not become joins.
+	HasHiddenData bool
 	// Finished reports whether most groups of the aggregating scan l have all their rows on one
 	// server. Servers can then compute the final aggregates without a shuffle. A nil function
 	// counts as false.
@@ -52,7 +54,7 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 func hasWorkToMove(n plan.Node) bool {
 	found := false
 	eachSubquery(n, func(q *plan.Subquery) { found = found || runsOnce(q) && hasWorkToMove(q.Plan) })
-	if found {
+	if found || len(joinableIn(n)) > 0 {
 		return true
 	}
 	switch n := n.(type) {
@@ -146,6 +148,10 @@ func (d *distributor) placements(n plan.Node) []*placement {
 		list = d.placements(hoisted)
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
+		if joined, saved := d.withJoinedIn(n); joined != nil {
+			list[0].cost += saved
+			list = append(list, joined...)
+		}
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}

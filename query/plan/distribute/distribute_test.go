@@ -96,6 +96,17 @@ func TestDistributeByCost(t *testing.T) {
 	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 0, 0)
 	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 0, 0)
 
+	const urgent = " in (select o_orderkey from orders where o_orderpriority < '3')"
+	f("select count(*) from lineitem where l_tax = 0 or l_orderkey"+urgent, 2, 4)
+	f("select l_orderkey not"+urgent+", count(*) from lineitem group by 1", 2, 5)
+	f("select count(*) from lineitem where l_linenumber = 0 or l_orderkey / l_linenumber"+urgent, 0, 0)
+	f("select n_regionkey in (select r_regionkey from region) from nation", 0, 0)
+
+	const items = "lateral (select count(*) n, sum(l_tax) x from lineitem where l_orderkey = o_orderkey) l"
+	f("select max(n), max(x) from orders, "+items, 0, 2)
+	f("select max(n), max(x) from orders left join "+items+" on true", 0, 2)
+	f("select n, x from orders, "+items+" where o_orderkey = 5", 0, 0)
+
 	const lagged = "select l_partkey, l_suppkey, lag(l_tax) over (partition by l_partkey order by l_shipdate) x from lineitem"
 	f(lagged, 1, 1)
 	f(lagged+" where l_orderkey = 5", 0, 0)

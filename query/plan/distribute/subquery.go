@@ -54,7 +54,7 @@ func (d *distributor) withJoinedSubquery(n plan.Node) []*placement {
 	default:
 		return nil
 	}
-	input, joined := n.Inputs()[0], plan.CopyWithHints(n)
+	input, results := n.Inputs()[0], map[*plan.Subquery]plan.Expr{}
 	var subqueries []*plan.Subquery
 	eachSubquery(n, func(q *plan.Subquery) {
 		if !slices.Contains(subqueries, q) && d.canJoin(n, q) {
@@ -70,28 +70,38 @@ func (d *distributor) withJoinedSubquery(n plan.Node) []*placement {
 		} else {
 			input = &plan.Join{Kind: plan.JoinCross, Left: input, Right: q.Plan, Out: slices.Concat(input.Columns(), q.Plan.Columns())}
 		}
-	}
-	first := len(input.Columns()) - len(subqueries)
-	plan.ReplaceExprs(joined, func(e plan.Expr) plan.Expr {
-		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
-			if q, ok := x.(*plan.Subquery); ok && slices.Contains(subqueries, q) {
-				return plan.ColumnRef(input, first+slices.Index(subqueries, q))
-			}
-			return x
-		})
-	})
-	switch out := joined.(type) {
-	case *plan.Project:
-		out.Input = input
-	case *plan.Filter:
-		out.Input, joined = input, &plan.Project{Input: out, Exprs: plan.ColumnRefs(n), Out: n.Columns()}
+		results[q] = plan.ColumnRef(input, len(input.Columns())-1)
 	}
 	// Only the placements on the servers have all scans of the CTE below one Gather.
-	list := d.onServers(joined)
+	list := d.onServers(replaceSubqueries(n, input, results))
 	if len(list) == 0 {
 		return nil
 	}
 	return append([]*placement{d.gather(list[0])}, list...)
+}
+
+// replaceSubqueries returns a copy of n with the given expressions in place of subqueries. The copy reads input,
+// whose columns begin with those of n's own input.
+func replaceSubqueries(n, input plan.Node, results map[*plan.Subquery]plan.Expr) plan.Node {
+	out := plan.CopyWithHints(n)
+	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr {
+		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+			if q, ok := x.(*plan.Subquery); ok && results[q] != nil {
+				return results[q]
+			}
+			return x
+		})
+	})
+	switch out := out.(type) {
+	case *plan.Project:
+		out.Input = input
+	case *plan.Aggregate:
+		out.Input = input
+	case *plan.Filter:
+		out.Input = input
+		return &plan.Project{Input: out, Exprs: plan.ColumnRefs(n), Out: n.Columns()}
+	}
+	return out
 }
 
 const (

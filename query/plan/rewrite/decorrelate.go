@@ -61,7 +61,9 @@ func (u *unnester) query(q *logical.Query) {
 		return
 	}
 	if u.rules.Enabled(optrule.DecorrelateLateral) {
-		u.decorrelateLaterals(q, b.From, nil)
+		if u.decorrelateLaterals(q, b.From, nil) && u.rules.Enabled(optrule.PullUpSubquery) {
+			pullUp(q, b)
+		}
 	}
 	if b.Grouped && q.Only(logical.RewritableOutput|logical.ClauseGapFill) {
 		if u.rules.Enabled(optrule.EagerAggregation) {
@@ -191,11 +193,17 @@ func (j *subJoins) subquery(s *logical.SubqueryExpr) plan.Expr {
 	case plan.SubqueryAny, plan.SubqueryAll:
 		by = j.quantified(s)
 	}
-	if len(j.failures) > 0 {
-		by = plan.UnlessError(logical.CoalesceOf(j.failures, schema.Text), by)
-	}
+	by = j.unlessFailed(by)
 	j.done = append(j.done, replacedSub{s, by})
 	return by
+}
+
+// unlessFailed returns an expression that raises the first error in j.failures, and otherwise equals e.
+func (j *subJoins) unlessFailed(e plan.Expr) plan.Expr {
+	if len(j.failures) == 0 {
+		return e
+	}
+	return plan.UnlessError(logical.CoalesceOf(j.failures, schema.Text), e)
 }
 
 // readsStored reports whether a query reads a stored table or a CTE. Catalog tables are too small

@@ -35,26 +35,100 @@ const allRows = math.MaxInt64
 // in an inner join it is merged into the enclosing query.
 //
 // The function searches the given FROM item of q. filters are the predicates above that item, and
-// are used only for row estimates.
-func (u *unnester) decorrelateLaterals(q *logical.Query, it logical.FromItem, filters []plan.Expr) {
+// are used only for row estimates. It also applies joinAggregates, and reports whether that left a subquery to pull up.
+func (u *unnester) decorrelateLaterals(q *logical.Query, it logical.FromItem, filters []plan.Expr) (found bool) {
 	switch it := it.(type) {
 	case *logical.FromGroup:
 		for i, item := range it.Items {
 			if _, isRel := item.(*logical.RelItem); !isRel {
-				u.decorrelateLaterals(q, item, slices.Concat(filters, it.Where))
+				found = u.decorrelateLaterals(q, item, slices.Concat(filters, it.Where)) || found
+			} else if u.joinAggregates(q, it.Items[:i], item, false, filters, it.Where) {
+				found = true
 			} else if i > 0 {
 				it.Where = append(slices.Clip(it.Where), u.lateralToJoin(q, it.Items[:i], item, false, filters, it.Where)...)
 			}
 		}
 	case *logical.JoinItem:
-		u.decorrelateLaterals(q, it.Left, filters)
-		u.decorrelateLaterals(q, it.Right, filters)
+		found = u.decorrelateLaterals(q, it.Left, filters)
+		found = u.decorrelateLaterals(q, it.Right, filters) || found
 		if it.Plain() && (it.Kind == plan.JoinInner || it.Kind == plan.JoinLeft) {
+			// A left join ON true with exactly one row is an inner join.
+			left, isOuter := []logical.FromItem{it.Left}, it.Kind == plan.JoinLeft
+			on := slices.DeleteFunc(slices.Clone(it.On), plan.IsTrue)
+			if (!isOuter || len(on) == 0) && u.joinAggregates(q, left, it.Right, isOuter, filters) {
+				it.Kind, it.Left, it.On = plan.JoinInner, left[0], on
+				return true
+			}
 			// Without row numbers, predicates can reach the scan, and must not fail there for rows without a match.
 			unlimited := it.Kind == plan.JoinLeft && !slices.ContainsFunc(slices.Concat(it.On, filters), norm.CanFail)
-			it.On = append(slices.Clip(it.On), u.lateralToJoin(q, []logical.FromItem{it.Left}, it.Right, unlimited, filters)...)
+			it.On = append(slices.Clip(it.On), u.lateralToJoin(q, left, it.Right, unlimited, filters)...)
 		}
 	}
+	return found
+}
+
+// joinAggregates decorrelates right if it aggregates without GROUP BY, and reports whether it did. The item of
+// left that has the keys is replaced with a join, and right keeps only the expressions over the aggregates:
+//
+//	SELECT … FROM o, LATERAL (SELECT count(*) FROM i WHERE i.k = o.k) d
+//	SELECT … FROM o LEFT JOIN (SELECT k, count(*) FROM i GROUP BY k) g ON g.k = o.k, LATERAL (SELECT coalesce(g.count, 0)) d
+//
+// needsRow excludes a subquery with HAVING, which may return no row.
+func (u *unnester) joinAggregates(q *logical.Query, left []logical.FromItem, right logical.FromItem, needsRow bool, filters ...[]plan.Expr) bool {
+	item, isRel := right.(*logical.RelItem)
+	if !isRel || len(left) == 0 || subqueryOf(item) == nil {
+		return false
+	}
+	sub := item.Rel.Query
+	b := sub.SelectWith(logical.ClauseGrouping | logical.ClauseHaving)
+	if b == nil || !b.Grouped || len(b.GroupBy) > 0 || needsRow && b.Having != nil {
+		return false
+	}
+	if !q.Only(logical.RewritableOutput) || !readsAllRowsOnce(q) || logical.IsVolatile(sub) || !u.isEstimable(sub) {
+		return false
+	}
+	c, ok := u.correlate(sub, b)
+	at := slices.IndexFunc(left, func(it logical.FromItem) bool {
+		return !slices.ContainsFunc(c.keys, func(k keyPair) bool { return !logical.RelsOf(it).Covers(k.out) })
+	})
+	if !ok || at < 0 {
+		return false
+	}
+	// A group costs no more than the first row of a key.
+	j := subJoins{unnester: u, local: logical.RelsOf(left[at])}
+	if !j.canJoin(&c) || c.canFail() || !u.topNIsCheaper(outerRows(left, filters), &c, 1) {
+		return false
+	}
+	var results []plan.Expr
+	for _, t := range b.Targets {
+		results = append(results, t.Expr)
+	}
+	if b.Having != nil {
+		results = append(results, b.Having)
+	}
+	if results = j.aggregated(b, &c, results...); results == nil {
+		return false
+	}
+	results, _ = plan.RewriteList(results, j.unlessFailed)
+	rest := &logical.SelectBody{From: &logical.FromGroup{Where: results[len(b.Targets):]}, Targets: slices.Clone(b.Targets)}
+	for i := range rest.Targets {
+		rest.Targets[i].Expr = results[i]
+	}
+	item.Rel.Query = &logical.Query{Body: rest, Cols: sub.Cols}
+	for _, s := range j.joins {
+		left[at] = &logical.JoinItem{Kind: plan.JoinLeft, Left: left[at], Right: &logical.RelItem{Rel: s.rel}, On: s.on}
+	}
+	return true
+}
+
+// outerRows returns the items before a lateral subquery with the filters that apply to them, for row estimates.
+func outerRows(left []logical.FromItem, filters [][]plan.Expr) *logical.FromGroup {
+	outer := &logical.FromGroup{Items: left}
+	rels := logical.RelsOf(outer)
+	outer.Where = slices.DeleteFunc(slices.Concat(filters...), func(e plan.Expr) bool {
+		return !rels.Covers(e) && (!logical.HasSubquery(e) || rels.UnusedBy(e))
+	})
+	return outer
 }
 
 // lateralToJoin decorrelates right from left and returns the join predicates. It returns nil if
@@ -68,16 +142,9 @@ func (u *unnester) lateralToJoin(q *logical.Query, left []logical.FromItem, righ
 	if !ok || limit == allRows && !unlimited || !readsAllRowsOnce(q) {
 		return nil
 	}
-	outer := &logical.FromGroup{Items: left}
-	outerRels := logical.RelsOf(outer)
-	c, ok := u.correlateTopN(sub, outerRels)
-	if !ok {
-		return nil
-	}
-	outer.Where = slices.DeleteFunc(slices.Concat(filters...), func(e plan.Expr) bool {
-		return !outerRels.Covers(e) && (!logical.HasSubquery(e) || outerRels.UnusedBy(e))
-	})
-	if !u.topNIsCheaper(outer, &c, limit) {
+	outer := outerRows(left, filters)
+	c, ok := u.correlateTopN(sub, logical.RelsOf(outer))
+	if !ok || !u.topNIsCheaper(outer, &c, limit) {
 		return nil
 	}
 	group, pulledUp := right.(*logical.FromGroup)

@@ -27,7 +27,9 @@ func (j *subJoins) scalar(s *logical.SubqueryExpr) plan.Expr {
 	case q.Only(logical.ClauseOrderBy|logical.ClauseLimit) && isOne(q.Limit):
 		return j.first(s, b, &c)
 	case q.Only(logical.ClauseGrouping|logical.ClauseOrderBy|logical.ClauseDistinct) && b.Grouped && len(b.GroupBy) == 0:
-		return j.aggregated(s, b, &c)
+		if results := j.aggregated(b, &c, b.Targets[0].Expr); results != nil {
+			return results[0]
+		}
 	}
 	return s
 }
@@ -46,31 +48,33 @@ func constantLimit(e plan.Expr) (int64, bool) {
 }
 
 // aggregated decorrelates (SELECT f(sum(x), …) …). The aggregates are joined, and f stays in
-// the outer query.
-func (j *subJoins) aggregated(s *logical.SubqueryExpr, b *logical.SelectBody, c *correlation) plan.Expr {
-	result := b.Targets[0].Expr
+// the outer query. It returns the replacements for results, which are expressions over the aggregates
+// of b, or nil if the rule does not apply.
+func (j *subJoins) aggregated(b *logical.SelectBody, c *correlation, results ...plan.Expr) []plan.Expr {
 	aggs := b.Aggregates()
 	outputs := make([]plan.Expr, len(aggs))
 	empty := make([]column.Value, len(aggs))
 	for i, a := range aggs {
 		v, err := emptyResult(a.Call.Spec)
 		if err != nil || !c.inside.Covers(a) || logical.HasSubquery(a) || aggregateCanFail(a) {
-			return s
+			return nil
 		}
 		outputs[i], empty[i] = a, v
 	}
-	if outsideAggs(result, computedInPlace) {
-		return s
+	if slices.ContainsFunc(results, func(e plan.Expr) bool { return outsideAggs(e, computedInPlace) }) {
+		return nil
 	}
 	rel, first := j.derive(c, outputs)
 	var index logical.ExprIndex
-	return plan.Rewrite(result, func(x plan.Expr) plan.Expr {
+	joined := func(x plan.Expr) plan.Expr {
 		if _, isAgg := x.(*logical.AggExpr); !isAgg {
 			return x
 		}
 		i := index.Find(outputs, x)
 		return orEmpty(rel.Ref(first+i, -1), empty[i])
-	})
+	}
+	results, _ = plan.RewriteList(results, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, joined) })
+	return results
 }
 
 // outsideAggs reports whether f is true for a node of e that is not inside an aggregate.

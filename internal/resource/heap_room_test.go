@@ -21,3 +21,19 @@ func TestLargeReservationWaitsForGarbage(t *testing.T) {
 		t.Errorf("the garbage and the reservation together exceed the limit (error: %v)", err)
 	}
 }
+
+func TestFullHeapRejectsHeavyUsers(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	uncharged, pool := new([460 << 20]byte), NewPool(256<<20)
+	heavy, light := pool.OpenFor("heavy", nil, 0, nil), pool.OpenFor("light", nil, 0, nil)
+	if err := heavy.Reserve(20 << 20); err == nil || pool.Used() != 0 {
+		t.Errorf("got %v and %d reserved bytes, want an error and none", err, pool.Used())
+	}
+	if err := light.Reserve(1 << 20); err != nil {
+		t.Errorf("a light user: %v", err)
+	}
+	runtime.KeepAlive(uncharged)
+	if err := heavy.Reserve(20 << 20); err != nil {
+		t.Errorf("after the memory became garbage: %v", err)
+	}
+}

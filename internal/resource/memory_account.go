@@ -65,7 +65,10 @@ func (a *Account) take(n int64) error {
 		return err
 	}
 	if taken := a.taken.Add(n); a.pool != nil && taken/heapCheckBytes != (taken-n)/heapCheckBytes {
-		makeHeapRoom(n)
+		if err := a.pool.checkHeap(a, n); err != nil {
+			a.Release(n)
+			return err
+		}
 	}
 	for p := a.peak.Load(); now > p && !a.peak.CompareAndSwap(p, now); p = a.peak.Load() {
 	}

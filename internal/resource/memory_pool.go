@@ -121,23 +121,28 @@ const lightUserShare, overdraftShare = 128, 32
 // overdraw takes n bytes from the exhausted pool if the user of a holds very little. That user's small query
 // would otherwise wait for each allocation behind all statements of the user who has exhausted the pool.
 func (p *Pool) overdraw(a *Account, n int64) bool {
-	if a.user == "" {
+	if a.user == "" || !p.isLight(a.user) {
 		return false
 	}
+	if p.used.Add(n) <= p.size+p.size/overdraftShare {
+		return true
+	}
+	p.used.Add(-n)
+	return false
+}
+
+// isLight reports whether a user holds very little memory, including the reservations in progress.
+func (p *Pool) isLight(user string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var held int64 // includes n
-	for other := range p.accounts {
-		if other.user == a.user {
-			if held += other.Used(); held > p.size/lightUserShare {
+	var held int64
+	for a := range p.accounts {
+		if a.user == user {
+			if held += a.Used(); held > p.size/lightUserShare {
 				return false
 			}
 		}
 	}
-	if p.used.Load()+n > p.size+p.size/overdraftShare {
-		return false
-	}
-	p.used.Add(n)
 	return true
 }
 

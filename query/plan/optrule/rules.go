@@ -113,7 +113,8 @@ const (
 	// a left-joined one without LIMIT into a plain join, if that is estimated to be cheaper than a scan per outer row.
 	//
 	// Preconditions: the subquery is not volatile, cannot fail, only filters and sorts one table,
-	// and is correlated only by equalities in WHERE.
+	// and is correlated only by equalities in WHERE. A subquery that aggregates without GROUP BY is joined
+	// under the conditions of DecorrelateScalar.
 	DecorrelateLateral
 	// WrapSubquery moves the query of IN or EXISTS into a derived table, so that the rules for
 	// subqueries that only filter apply.

@@ -620,3 +620,15 @@ func TestHiddenValuesTakeNoMemory(t *testing.T) {
 		f.want(ann, "SELECT count(*) FROM "+from+" GROUP BY "+strings.Join(keys, ", "), "4500")
 	}
 }
+
+// The order of a user's groups does not depend on the key that a hidden value would have.
+func TestGroupOrderRevealsNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT (ARRAY['z', 'a', 's', 'qq'])[i % 4 + 1] AS who, i % 4 < 3 AS shown FROM generate_series(0, 5000) i",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shown)", "GRANT SELECT ON pay TO ann")
+	f.post("/tables/pay/forceCommit")
+	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'pay%'", "t")
+	ann := login(t, f.node, "ann")
+	const query = "SELECT CASE WHEN who = '%s' THEN 122 ELSE ascii(who) END, count(*) FROM pay GROUP BY 1"
+	f.want(ann, fmt.Sprintf(query, "qq"), answer(ann, fmt.Sprintf(query, "qr")))
+}

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -101,8 +100,9 @@ func (ep *ExprPlan) choose(seg *Segment, x *Expr, rows float64) {
 	case x.Volatile:
 	case x.col >= 0:
 		ep.Mode, ep.Col = ModeColumn, x.col
-	case seg.Task.Leaf.HasPolicy && len(x.Cols) > 0 && plan.Contains(x.Expr, hasChosenSize):
-		// A dictionary includes the values of hidden rows, and running out of memory for them would reveal them.
+	case seg.Task.Leaf.HasPolicy && len(x.Cols) > 0:
+		// A dictionary includes the values of hidden rows. Their results would show in the query's memory and in the
+		// order of its groups.
 	case seg.AllConst(x.Cols):
 		ep.Mode = ModeConst
 	case len(x.Cols) == 1 && seg.Cols[x.Cols[0]].IsDict() && x.prefersDict(seg.Cols[x.Cols[0]].Values, rows):
@@ -110,19 +110,6 @@ func (ep *ExprPlan) choose(seg *Segment, x *Expr, rows float64) {
 	case len(x.Cols) > 1 && !seg.records:
 		ep.split, ep.parts = x.planParts(seg, rows)
 	}
-}
-
-// hasChosenSize reports whether the author of a query can choose for which values the node e has a large result.
-// That needs a type of variable width, and an input besides the column.
-func hasChosenSize(e plan.Expr) (chosen bool) {
-	if kind := e.Type().Kind(); kind != schema.KindBytes && kind != schema.KindList && kind != schema.KindDecimal {
-		return false
-	}
-	plan.EachChild(e, func(input plan.Expr) {
-		_, isColumn := input.(*plan.ColRef)
-		chosen = chosen || !isColumn
-	})
-	return chosen
 }
 
 // isIntegerOperator reports whether e is one addition, subtraction or multiplication of integer columns and

@@ -632,3 +632,14 @@ func TestGroupOrderRevealsNoHiddenValues(t *testing.T) {
 	const query = "SELECT CASE WHEN who = '%s' THEN 122 ELSE ascii(who) END, count(*) FROM pay GROUP BY 1"
 	f.want(ann, fmt.Sprintf(query, "qq"), answer(ann, fmt.Sprintf(query, "qr")))
 }
+
+// A join applies to the neighbors that a search has found.
+func TestVectorSearchKeepsJoins(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE docs (shop text, v real[])", "CREATE TABLE members AS SELECT 'ann' AS shop",
+		"INSERT INTO docs SELECT CASE WHEN i % 3 = 0 THEN 'ann' ELSE 'bob' END, ARRAY[i, 1] FROM generate_series(1, 60) i")
+	const near = "vector_similarity(v, ARRAY[0, 1], 6)"
+	f.want(f.admin, "SELECT count(*) FROM docs WHERE shop IN (TABLE members) AND "+near, "2")
+	f.want(f.admin, "SELECT count(*), max(m.shop) FROM docs d JOIN members m ON m.shop = d.shop WHERE "+near, "2|ann")
+	f.want(f.admin, "SELECT count(*) FROM docs d WHERE NOT EXISTS (SELECT FROM members m WHERE m.shop = d.shop) AND "+near, "4")
+}

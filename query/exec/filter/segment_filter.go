@@ -47,11 +47,6 @@ func (flt *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.R
 	flt.Segment, flt.matches, flt.share, flt.rowsHint = view, matches, 1, float64(view.Docs)
 	flt.vectors = vectors
 	rest, similar := splitSimilarity(flt.FilterExpr())
-	if len(similar) > 0 {
-		// Ignore runtime join filters. They would remove candidates before the VECTOR_SIMILARITY
-		// search and thereby change which rows are the nearest neighbors.
-		joined = nil
-	}
 	switch err := flt.plan(rest, joined); {
 	case err != nil || flt.None:
 		return err

@@ -146,7 +146,8 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	}
 	op.planGroupLimit()
 	op.partitionable = op.canPartition()
-	if op.plan.kind == tableSlots && !inp.countable() {
+	// Slots are in the order of the dictionary, and chosen by an estimate. Both depend on the rows that a policy hides.
+	if op.plan.kind == tableSlots && (!inp.countable() || inp.Leaf.HasPolicy) {
 		op.plan.kind = tableDense
 	}
 	if op.plan.kind == tableSlots {

@@ -29,9 +29,6 @@ func (st *step) runtimeFilter(seg *scan.Segment, k int, have []scan.RuntimeFilte
 // idFilter returns a runtime filter for the dictionary IDs that pass the join. It returns nil if
 // every row passes, or if the fraction of passing IDs exceeds share.
 func (st *step) idFilter(seg *scan.Segment, at int, first []uint32, share float64) *scan.RuntimeFilter {
-	if seg.Task.Leaf.HasPolicy {
-		share = 1 // hidden values must not decide which rows reach a predicate that can fail
-	}
 	vals := first[:len(first)-1]
 	ids := seg.Task.Buf.Bitmap(len(vals))
 	markMatched(vals, ids)

@@ -44,6 +44,10 @@ type DocsLookup func(seg *scan.Segment, col int, set *scan.IntSet) (column.Bitma
 func (j *Joins) Open(seg *scan.Segment, known DocsLookup) (*Segment, []scan.RuntimeFilter, error) {
 	s := &Segment{first: make([][]uint32, len(j.steps)), resolved: make([]bool, len(j.steps)), all: j.after < 0}
 	seg.JoinIndexes = make([]scan.JoinIndex, len(j.steps))
+	if mustFilterFirst(seg.Task.Leaf) {
+		s.all = false
+		return s, nil, nil
+	}
 	var out []scan.RuntimeFilter
 	for i := range j.steps {
 		st := &j.steps[i]
@@ -92,6 +96,16 @@ func (j *Joins) Open(seg *scan.Segment, known DocsLookup) (*Segment, []scan.Runt
 		s.all = s.all && s.resolved[i]
 	}
 	return s, out, nil
+}
+
+// mustFilterFirst reports whether no runtime filter may remove rows before the leaf's own filter sees them.
+// That would change the neighbors that VECTOR_SIMILARITY finds. Under a policy, a CASE guards the predicates that
+// can fail, and the choice of runtime filters, which depends on hidden values, would decide whether they do.
+func mustFilterFirst(l *plan.Leaf) bool {
+	return l.Filter != nil && plan.Contains(l.Filter, func(e plan.Expr) bool {
+		_, isCase := e.(*plan.Case)
+		return isCase && l.HasPolicy || plan.IsSimilarity(e)
+	})
 }
 
 // ownColumn returns the column index of key k if it is a stored column of the scanned table, or -1.

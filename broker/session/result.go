@@ -159,7 +159,7 @@ func (r *Result) Stats() leaf.Stats {
 	}
 	if st := r.exec.Stats; r.exec.HasHiddenData {
 		// Omit the scan counts, which would reveal how many rows are hidden by row-level security. The number
-		// of servers would reveal their time range, so it tells only whether all have responded.
+		// of servers would reveal their time range, so report only whether all servers have responded.
 		responded := 0
 		if st.ServersResponded >= st.ServersQueried {
 			responded = 1

@@ -117,7 +117,7 @@ func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 	out := plan.CopyWithHints(n)
 	plan.EachInput(out, func(in *plan.Node) error {
-		// The broker runs the other build sides of a leaf, with their own fallbacks.
+		// Skip a leaf's join inputs that are not stages: the broker runs and restarts those separately.
 		_, isLeaf := out.(*plan.Leaf)
 		if _, isStage := (*in).(*plan.Redistribute); isStage || !isLeaf {
 			*in = withRowsFromLeaves(*in, ctes)

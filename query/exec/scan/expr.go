@@ -173,7 +173,7 @@ func (ep *ExprPlan) values(ctx *fn.Context, seg *Segment, x *Expr) *column.Vecto
 	return ep.vals
 }
 
-// gather looks up the chunk's results in vals, which values or numbers returned for the column that col reads.
+// gather writes each row's result to dst. vals holds the precomputed results, indexed by col's dictionary IDs.
 func (ep *ExprPlan) gather(vals *column.Vector, col *ColumnReader, c *Chunk, dst *column.Vector) {
 	if !ep.strict || col.c.IsBuildSide() {
 		kernel.Gather(vals, col.readNullIDs(c), dst)

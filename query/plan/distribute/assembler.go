@@ -50,8 +50,8 @@ func (a *assembler) node(n plan.Node) plan.Node {
 	return out
 }
 
-// maxStageLimitBytes is about how much a Gather holds back. It streams a larger result, which could not be resumed
-// after a server's failure if the stage had a limit, because the next attempt may pick other rows.
+// maxStageLimitBytes bounds the result of a LIMIT that is pushed into a stage. The broker must buffer that whole
+// result, because a retry after a server's failure may pick other rows. The value is about the size of its buffer.
 const maxStageLimitBytes = 2 << 20
 
 // limitStage stops each server after the given number of rows, if n gathers them. A Gather holds its first rows

@@ -67,7 +67,7 @@ func (d *distributor) withJoinedIn(n plan.Node) (out []*placement, saved float64
 }
 
 // resultOfIn returns the value of x IN (subquery). match is the subquery's value that equals x, or NULL. hasNull
-// tells whether the subquery returns a NULL, and is itself NULL if the subquery is empty.
+// is true if the subquery returns a NULL, false if it returns only other values, and NULL if it returns no rows.
 func resultOfIn(x, match, hasNull plan.Expr) plan.Expr {
 	unknown := &plan.Const{Value: column.NullValue(schema.Bool)}
 	return &plan.Case{Typ: schema.Bool, Else: plan.BoolConst(false), Whens: []plan.When{

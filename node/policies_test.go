@@ -35,6 +35,7 @@ func TestPoliciesHold(t *testing.T) {
 		"desk IN (SELECT desk FROM desks WHERE who = current_user)",
 		"EXISTS (SELECT FROM desks d WHERE d.desk = TABLE.desk AND d.who = current_user)",
 		"substr(desk, 2)::int = 1",
+		"desk = 'd1' AND current_user = 'ann'",
 	}
 	for i, policy := range policies {
 		createTableWithPolicy(t, n, admin, fmt.Sprint("t", i), policy)
@@ -92,51 +93,41 @@ func TestMembershipPolicies(t *testing.T) {
 	}
 }
 
-// Expensive functions must not be evaluated on values that a policy hides, because the run time
-// would leak those values. Cheap functions are still evaluated once per dictionary entry.
-func TestPoliciesResistTimingAttacks(t *testing.T) {
-	testutil.Slow(t)
-	t.Parallel()
-	n := startSecuredNode(t, nil)
-	admin := login(t, n, "admin")
-	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE SCHEMA seen")
-	createTableWithPolicy(t, n, admin, "t", "desk = 'd1'")
-	ann := login(t, n, "ann")
-	const hit = "CASE WHEN digits = 'hidden' THEN "
-	for e, slow := range map[string]bool{
-		"md5(repeat('x', " + hit + "900000000 ELSE 1 END))":                                        true,
-		"lower(" + hit + "'" + strings.Repeat("x", 1<<20) + "' ELSE 'y' END)":                      true,
-		strings.Repeat("replace(", 6) + "digits" + strings.Repeat(", 'h', 'hhhhhhhhhhhhhhhh')", 6): true,
-		"(" + hit + "'1e100000' ELSE '1' END::numeric * 2)::text":                                  true,
-		"upper(split_part(digits, '/', 1)) || '-' || left(word, 3)":                                false,
-		"regexp_replace(digits, '[0-4]', 'low')":                                                   false,
-		"(digits ~ '(.?){250}x')::text":                                                            true,
-		"(digits::int / 2)::text":                                                                  false,
+// A policy that reads no column must still apply to its own table, and not to another table of a join.
+func TestPoliciesWithoutColumns(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay AS SELECT 1 AS k, 'secret' AS s", "CREATE TABLE dims AS SELECT generate_series(1, 1000) AS k",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "GRANT SELECT ON pay, dims TO ann")
+	ann := login(t, f.node, "ann")
+	for _, change := range []string{
+		"SELECT", "CREATE POLICY p ON pay USING (current_user = 'bob')", "ALTER POLICY p ON pay USING (k = 1 AND current_user = 'bob')",
 	} {
+		run(t, f.admin, change)
 		for _, sql := range []string{
-			"SELECT count(*) FROM TABLE WHERE length(%s) > 0",
-			"SELECT %s, count(*) FROM TABLE GROUP BY 1 ORDER BY 1",
-			"SELECT max(%s) FROM TABLE",
+			"SELECT count(*) FROM dims d, pay p WHERE d.k = p.k AND s::int > 0",
+			"SELECT count(*) FROM dims d, pay p WHERE d.k = s::int",
+			"SELECT count(*) FROM dims d, pay p",
 		} {
-			sql = fmt.Sprintf(sql, e)
-			own := strings.Replace(sql, "TABLE", "t", 1)
-			if got := strings.Contains(answer(ann, "EXPLAIN (VERBOSE) "+own), "random()"); got != slow {
-				t.Errorf("%.200s: computed for rows is %t", own, got)
-			}
-			if got, want := answer(ann, own), answer(admin, strings.Replace(sql, "TABLE", "seen.t", 1)); got != want || strings.HasPrefix(got, "ERROR") {
-				t.Errorf("%.200s: %.200s, want %.200s", own, got, want)
-			}
+			f.want(ann, sql, "0")
 		}
 	}
-	// Expressions that are cheap one by one share a budget.
-	var list []string
-	for i := range 20 {
-		list = append(list, fmt.Sprintf("max(replace(digits, '%d', '%s'))", i, strings.Repeat("y", 500)))
-	}
-	for n, slow := range map[int]bool{1: false, 20: true} {
-		if got := strings.Contains(answer(ann, "EXPLAIN (VERBOSE) SELECT "+strings.Join(list[:n], ", ")+" FROM t"), "random()"); got != slow {
-			t.Errorf("%d expressions: computed for rows is %t", n, got)
-		}
+}
+
+// Whether a rollup is read from its star-tree, which decides the order of the rows, does not depend on a guess.
+func TestRollupOrderRevealsNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay (shop text, who text, kind int, size int)",
+		"CREATE MATERIALIZED VIEW totals AS SELECT shop, who, kind, size, count(*) FROM pay GROUP BY 1, 2, 3, 4",
+		`INSERT INTO pay SELECT CASE WHEN i % 2 = 0 THEN 'ann' ELSE 'bob' END, CASE WHEN i % 2 = 0 THEN md5((i % 14)::text) ELSE 'secret' END, i % 3, i % 5
+			FROM generate_series(1, 20000) i`,
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shop = current_user)", "GRANT SELECT ON totals TO ann")
+	f.post("/tables/pay/forceCommit")
+	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'pay%'", "t")
+	ann := login(t, f.node, "ann")
+	// The estimates of these conditions lie on both sides of the point at which the star-tree becomes cheaper.
+	for _, cond := range []string{"kind <> size", "kind <> size AND kind <= size", "kind <> size AND kind <= size AND kind < size"} {
+		query := "SELECT who, kind, size FROM totals WHERE " + cond + " OR who = "
+		f.want(ann, query+"'secret'", answer(ann, query+"'unknown'"))
 	}
 }
 

@@ -20,8 +20,11 @@ type Span struct {
 }
 
 // Spans returns the value range of a column in each of the assigned segments for which the range is
-// known.
+// known. It returns nothing for a column that a row policy protects.
 func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
+	if col.Protected {
+		return nil
+	}
 	r.eachSealed(st, leaf, parts, func(instance string, seg *pb.Segment, p *pruner) {
 		b := p.currentRange(col)
 		if k := b.Type.Kind(); b.HasRange && (k == schema.KindInt32 || k == schema.KindInt64) {

@@ -133,7 +133,7 @@ func zone(seg *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 		return 0, 0, false
 	}
 	c := seg.Cols[ep.Col]
-	if c.Source == nil || c.Cast || c.HasNulls() || !isInteger(c.Type.Kind()) {
+	if c.Source == nil || c.Cast || c.Protected || c.HasNulls() || !isInteger(c.Type.Kind()) {
 		return 0, 0, false
 	}
 	switch z := c.Source.Zones(); {

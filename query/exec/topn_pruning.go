@@ -113,7 +113,7 @@ func (op *topN) rangeOfSegment(seg segment.Segment) keyRange {
 		return keyRange{}
 	}
 	c := &op.q.LeafFor(seg).Cols[ref.Index]
-	if c.Pseudo != "" || !isInteger(c.Type.Kind()) {
+	if c.Pseudo != "" || c.Protected || !isInteger(c.Type.Kind()) {
 		return keyRange{}
 	}
 	cm := op.q.MetadataFor(seg).Column(c.ID)

@@ -50,6 +50,10 @@ type LeafCol struct {
 	Pseudo string
 	// Missing is the column's schema.Field.Missing: its value in segments that lack it.
 	Missing string
+	// Protected is true if the leaf's filter hides rows, and the column's values in those rows must not
+	// influence the query. Its bounds and its dictionary must then not be compared with values that the user
+	// can choose, such as the keys of a join or the cutoff of a top-N.
+	Protected bool
 	// Join, if not 0, means that the column comes from a join instead of the table: it is column
 	// number BuildCol of Leaf.Joins[Join-1].Build. ID is then 0.
 	Join     uint32

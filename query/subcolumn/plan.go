@@ -194,6 +194,7 @@ func (r *rewriter) pathsOf(c *plan.LeafCol) segment.JSONPaths {
 func (r *rewriter) input(p *path, m *segment.ColumnMeta) *plan.ColRef {
 	in := Input{Parent: p.doc.Index, Keys: p.keys}
 	in.Name = r.Leaf.Cols[in.Parent].Name + "." + strings.Join(p.keys, ".")
+	in.Protected = r.Leaf.Cols[in.Parent].Protected
 	if m == nil {
 		in.Type, in.Reads = schema.JSONB, p.column.JSON.Inputs(p.keys)
 	} else {

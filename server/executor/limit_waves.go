@@ -80,7 +80,7 @@ func (w *limitWaves) findKey() bool {
 	w.key = &w.leaf.Cols[ref.Index]
 	w.keyOutput = slices.IndexFunc(w.leaf.Output, func(e plan.Expr) bool { return plan.SameExpr(e, ref) })
 	kind := w.key.Type.Kind()
-	return w.keyOutput >= 0 && w.key.Pseudo == "" && (kind == schema.KindInt32 || kind == schema.KindInt64)
+	return w.keyOutput >= 0 && w.key.Pseudo == "" && !w.key.Protected && (kind == schema.KindInt32 || kind == schema.KindInt64)
 }
 
 // sortSegments sorts segs by their bounds. Among equals, open segments come first.

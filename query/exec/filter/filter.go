@@ -146,6 +146,8 @@ func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 		return &bitmapNode{pred: &IDs{Col: p.col}, share: p.share, dense: p.docs}, nil
 	case *predExpr:
 		return b.buildExpr(p), nil
+	case *predGuarded:
+		return b.buildGuarded(p, rows)
 	case And:
 		return b.buildAnd(p, rows)
 	case predOr:
@@ -194,7 +196,7 @@ func stageOf(p predicate) stage {
 	if docs, ok := p.(*predDocs); ok && docs.method == visibleRows {
 		return stageVisibility
 	}
-	if canFail(p) {
+	if _, guarded := p.(*predGuarded); guarded || canFail(p) {
 		return stageFallible
 	}
 	return stageInfallible

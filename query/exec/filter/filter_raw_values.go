@@ -140,9 +140,10 @@ type exprFilterRun struct {
 	node *exprNode
 	prog *eval.Program
 	hit  column.Bitmap
+	memo idMemo // used by guardedExprNode
 }
 
-func (b *filterBuilder) buildExpr(p *predExpr) filterNode {
+func (b *filterBuilder) buildExpr(p *predExpr) *exprNode {
 	b.exprs++
 	return &exprNode{pred: p, index: b.exprs - 1}
 }

@@ -87,6 +87,8 @@ func containsExpr(p predicate, f func(*predExpr) bool) bool {
 		parts = p
 	case predOr:
 		parts = p
+	case *predGuarded:
+		return containsExpr(p.inner, f)
 	}
 	return slices.ContainsFunc(parts, func(part predicate) bool { return containsExpr(part, f) })
 }
@@ -363,6 +365,10 @@ func (flt *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predic
 			return foldConstant(&IDs{Col: i, set: set, src: e, neg: neg}), nil
 		}
 	}
+	first, then, guards := onlyIf(e)
+	if guards = guards && !neg; guards && flt.Task.Leaf.HasPolicy {
+		return flt.onlyIfPredicate(ctx, first, then)
+	}
 	x := scan.NewExpr(negated(e, neg))
 	switch {
 	case x.Volatile:
@@ -374,8 +380,7 @@ func (flt *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predic
 			return p, err
 		}
 		return flt.columnPredicate(ctx, e, neg, x), nil
-	}
-	if first, then, ok := onlyIf(e); ok && !neg {
+	case guards:
 		return flt.onlyIfPredicate(ctx, first, then)
 	}
 	return perRow(x, e, neg), nil

@@ -87,6 +87,11 @@ func (flt *Filter) scans(f filterNode, b scan.Block, dst []int) ([]int, bool) {
 		return zoned(f.pred.col, !f.excludesBlock(flt.Cols[f.pred.col], b), false)
 	case *rangeIndexNode:
 		return zoned(f.col, !f.skips(b), false)
+	case *guardedIndexNode:
+		dst, _ = flt.scans(f.filterNode, b, dst)
+		return dst, true
+	case *guardedExprNode:
+		return flt.scans(f.exprNode, b, dst)
 	case *exprNode:
 		return append(dst, f.pred.x.Cols...), true
 	}

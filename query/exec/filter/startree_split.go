@@ -41,6 +41,8 @@ func readsOnly(p predicate, need func(cols []int) bool) bool {
 		return need([]int{p.Col})
 	case *predExpr:
 		return !p.x.Volatile && need(p.x.Cols)
+	case *predGuarded:
+		return readsOnly(p.inner, need)
 	case And:
 		return !slices.ContainsFunc(p, other)
 	case predOr:

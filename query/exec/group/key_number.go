@@ -138,7 +138,7 @@ func (inp *input) columnBounds(i int) ([2]int64, bool) {
 			return ends, false
 		}
 		c := flt.Cols[x.Cols[0]]
-		if c.Source == nil || c.Cast || !c.Meta.HasRange {
+		if c.Source == nil || c.Cast || c.Protected || !c.Meta.HasRange {
 			return ends, false
 		}
 		ends = [2]int64{min(ends[0], c.Meta.Min.I), max(ends[1], c.Meta.Max.I)}

@@ -11,9 +11,10 @@ import (
 
 // Joins is the join pipeline of a leaf, shared by its workers.
 type Joins struct {
-	task  *scan.Task
-	steps []step
-	after int // post-join filter (Leaf.After) in Task.Exprs, or -1
+	task        *scan.Task
+	steps       []step
+	after       int  // post-join filter (Leaf.After) in Task.Exprs, or -1
+	filterFirst bool // see mustFilterFirst
 }
 
 // step is one join in a leaf's sequence of hash joins.
@@ -81,7 +82,7 @@ func New(t *scan.Task) *Joins {
 	if !t.HasJoins() {
 		return nil
 	}
-	j := &Joins{task: t, after: -1}
+	j := &Joins{task: t, after: -1, filterFirst: mustFilterFirst(t.Leaf)}
 	repeats := false
 	for i := range t.Leaf.Joins {
 		s := step{LeafJoin: &t.Leaf.Joins[i], residual: -1, side: &buildSummary{}}

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -44,7 +45,7 @@ type DocsLookup func(seg *scan.Segment, col int, set *scan.IntSet) (column.Bitma
 func (j *Joins) Open(seg *scan.Segment, known DocsLookup) (*Segment, []scan.RuntimeFilter, error) {
 	s := &Segment{first: make([][]uint32, len(j.steps)), resolved: make([]bool, len(j.steps)), all: j.after < 0}
 	seg.JoinIndexes = make([]scan.JoinIndex, len(j.steps))
-	if mustFilterFirst(seg.Task.Leaf) {
+	if j.filterFirst {
 		s.all = false
 		return s, nil, nil
 	}
@@ -101,7 +102,15 @@ func (j *Joins) Open(seg *scan.Segment, known DocsLookup) (*Segment, []scan.Runt
 // mustFilterFirst reports whether no runtime filter may remove rows before the leaf's own filter sees them.
 // That would change the neighbors that VECTOR_SIMILARITY finds. Under a policy, a CASE guards the predicates that
 // can fail, and the choice of runtime filters, which depends on hidden values, would decide whether they do.
+// A runtime filter on a protected column would also compare the user's keys with hidden values.
 func mustFilterFirst(l *plan.Leaf) bool {
+	for _, join := range l.Joins {
+		for _, key := range join.Keys {
+			if slices.ContainsFunc(scan.ColumnsOf(key), func(c int) bool { return l.Cols[c].Protected }) {
+				return true
+			}
+		}
+	}
 	return l.Filter != nil && plan.Contains(l.Filter, func(e plan.Expr) bool {
 		_, isCase := e.(*plan.Case)
 		return isCase && l.HasPolicy || plan.IsSimilarity(e)

@@ -37,6 +37,8 @@ type Column struct {
 	outer bool
 	// Ordered is true if the dictionary is sorted, so that IDs compare like their values.
 	Ordered bool
+	// Protected is plan.LeafCol.Protected.
+	Protected bool
 
 	// Path is set if the column is a JSON path into a jsonb column. If the segment does not store
 	// that path as a single sub-column, values are read from assembled instead of Source.
@@ -58,7 +60,7 @@ const (
 
 // open opens column lc of a segment; c is a zero Column.
 func (c *Column) open(ctx *fn.Context, seg segment.Segment, lc *plan.LeafCol) error {
-	c.Type = lc.Type
+	c.Type, c.Protected = lc.Type, lc.Protected
 	if lc.Pseudo != "" {
 		return c.openPseudo(seg, lc)
 	}

@@ -143,16 +143,17 @@ func (s *joinSplitter) joined(l *plan.Leaf) (plan.Node, []int) {
 // output positions.
 func firstJoins(l *plan.Leaf, keep int) (*plan.Leaf, []int) {
 	out := &plan.Leaf{
-		Table:    l.Table,
-		Offline:  l.Offline,
-		TableOID: l.TableOID,
-		AsOf:     l.AsOf,
-		Temporal: l.Temporal,
-		Sample:   l.Sample,
-		Filter:   l.Filter,
-		Joins:    slices.Clone(l.Joins[:keep]),
-		Limit:    -1,
-		Rules:    l.Rules,
+		Table:     l.Table,
+		Offline:   l.Offline,
+		TableOID:  l.TableOID,
+		AsOf:      l.AsOf,
+		Temporal:  l.Temporal,
+		Sample:    l.Sample,
+		Filter:    l.Filter,
+		Joins:     slices.Clone(l.Joins[:keep]),
+		Limit:     -1,
+		Rules:     l.Rules,
+		HasPolicy: l.HasPolicy,
 	}
 	read, place, at := columnsReadFrom(l, keep), make([]int, len(l.Cols)), make([]int, len(l.Cols))
 	for i, c := range l.Cols {

@@ -1,9 +1,9 @@
 package finalize
 
 import (
+	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -13,13 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
-// failByConstants lists the functions that can fail because of a constant argument, such as an
-// invalid pattern or unit, but not because of the column value. Their errors reveal nothing about
-// rows that a policy hides.
-var failByConstants = map[string]bool{
-	"~~": true, "!~~": true, "~~*": true, "!~~*": true, "~": true, "!~": true, "~*": true, "!~*": true,
-	"date_trunc": true, "date_part": true, "extract": true, "text_match": true,
-}
+// Statistics, dictionaries and zone maps describe hidden rows too. If a query compared them with the user's
+// constants, its errors, its duration and the order of its rows would let the user search for hidden values.
+//
+// INVARIANT: the user's predicates on a protected column (plan.LeafCol.Protected) are evaluated only for the
+// rows that the policy shows. Times and keys are not protected, because no query on a large table could do
+// without pruning by them. Comparisons with them cannot fail, so they can reveal something only through timing.
 
 // computeAhead evaluates constants and returns the first error.
 func (f *finalizer) computeAhead(list []plan.Expr) error {
@@ -34,50 +33,127 @@ func (f *finalizer) computeAhead(list []plan.Expr) error {
 	return f.err
 }
 
-// protectPolicy keeps a leaf from leaking rows that row-level security hides. Predicates that are
-// not leakproof are evaluated only after the leakproof ones, which include the policy. Potentially
-// slow expressions are evaluated only for visible rows, which closes a timing side channel.
+// protectPolicy replaces the marks of plan.Hiding in a leaf's filter with guards. The filter becomes
+//
+//	open AND CASE WHEN open THEN (CASE WHEN row filters THEN the user's predicates END) END
+//
+// where open consists of the policy and the comparisons of times and keys. Pruning does not look into a
+// CASE, and servers evaluate its branch row by row (package filter).
 func (f *finalizer) protectPolicy(l *plan.Leaf) {
-	var safe, leaky, last []plan.Expr
-	filter := l.Filter
-	l.Filter = nil
-	budget := workBudget(maxWorkPerValue)
-	limit := func(e plan.Expr) plan.Expr {
-		if budget.take(e) {
-			return e
-		}
-		return f.forcePerRow(e)
+	conjuncts := map[plan.HidingKind][]plan.Expr{}
+	for _, c := range plan.Conjuncts(l.Filter) {
+		cond, kind := plan.AsHiding(c)
+		conjuncts[kind] = append(conjuncts[kind], plan.Conjuncts(f.z.OnlyTrueOrNil(cond))...)
 	}
-	for _, c := range plan.Conjuncts(filter) {
+	open, filters, user := conjuncts[plan.HidingPolicy], conjuncts[plan.HidingFilter], conjuncts[""]
+	if len(open) == 0 {
+		open, filters = filters, nil
+	}
+	if len(open) == 0 {
+		// Nothing is hidden, or a join hides the rows. Only leakproof predicates get past such a barrier.
+		l.Filter = plan.Conjoin(user)
+		return
+	}
+	l.Cols = slices.Clone(l.Cols)
+	for i := range l.Cols {
+		c := &l.Cols[i]
+		c.Protected = c.ID != 0 && !isTime(l.Table, c) && !isKey(l.Table, c)
+	}
+	var searches []plan.Expr
+	takeOpen := func(c plan.Expr) bool {
 		switch {
-		case isValidSimilarity(c):
-			// Keep VECTOR_SIMILARITY as a separate conjunct. It cannot leak hidden rows, because
-			// servers search only among the rows that pass all other predicates.
-			last = append(last, c)
-		case rls.Leakproof(c, isSubquery):
-			// This may be the policy, which must run first whatever the user has spent of the budget.
-			safe = append(safe, c)
-		case rls.Leakproof(c, f.cannotFail) && budget.take(c):
-			safe = append(safe, c)
+		case isValidSimilarity(c): // servers search only among the rows that pass all other predicates
+			searches = append(searches, c)
+		case f.isOpen(l, c):
+			open = append(open, c)
 		default:
-			leaky = append(leaky, limit(c))
+			return false
 		}
+		return true
 	}
-	plan.ReplaceExprs(l, limit)
-	if len(leaky) > 0 && len(safe) > 0 {
-		behind := &plan.Case{
-			Whens: []plan.When{{Cond: plan.Conjoin(slices.Clone(safe)), Then: plan.Conjoin(leaky)}},
-			Else:  plan.BoolConst(false),
-			Typ:   schema.Bool,
-		}
-		leaky = []plan.Expr{behind}
+	filters, user = slices.DeleteFunc(filters, takeOpen), slices.DeleteFunc(user, takeOpen)
+	if guarded := guard(filters, plan.FallibleLast(plan.Conjoin(user))); guarded != nil {
+		open = append(open, guard(open, guarded))
 	}
-	l.Filter = plan.Conjoin(slices.Concat(safe, leaky, last))
+	l.Filter = plan.Conjoin(append(open, searches...))
 }
 
-func isSubquery(e plan.Expr) bool {
-	_, ok := e.(*plan.Subquery)
-	return ok
+// guard returns the conjunction of first and then, in a form that evaluates then only for the rows that pass
+// first. Either may be empty.
+func guard(first []plan.Expr, then plan.Expr) plan.Expr {
+	cond := plan.FallibleLast(plan.Conjoin(first))
+	if cond == nil || then == nil {
+		return cmp.Or(cond, then)
+	}
+	return &plan.Case{Whens: []plan.When{{Cond: cond, Then: then}}, Else: plan.BoolConst(false), Typ: schema.Bool}
+}
+
+// isTime reports whether c is a timestamp or the table's time column.
+func isTime(t *schema.Table, c *plan.LeafCol) bool {
+	return c.Type == schema.Timestamp || c.Type == schema.TimestampTZ || t.Config != nil && c.Name == t.Config.TimeColumn
+}
+
+// isKey reports whether c is part of a key that identifies a row or its versions.
+func isKey(t *schema.Table, c *plan.LeafCol) bool {
+	hasColumn := func(u schema.Unique) bool { return slices.Contains(u.Columns, c.Name) }
+	return t.Config != nil && (slices.Contains(t.VersionKey(), c.Name) || slices.ContainsFunc(t.Keys(), hasColumn))
+}
+
+// isOpen reports whether the predicate e may be evaluated for hidden rows. It may only compare columns that
+// are not protected with constants. A string may only be looked up, because a range would allow a search
+// for any value.
+func (f *finalizer) isOpen(l *plan.Leaf, e plan.Expr) bool {
+	switch e := e.(type) {
+	case *plan.Const:
+		return true
+	case *plan.And, *plan.Or:
+		ok := true
+		plan.EachChild(e, func(c plan.Expr) { ok = ok && f.isOpen(l, c) })
+		return ok
+	case *plan.IsNull:
+		return f.isOpenOperand(l, e.Arg)
+	case *plan.In:
+		return f.isOpenOperand(l, e.Arg)
+	case *plan.Call:
+		isLookup := e.Fn.Name == "=" || e.Fn.Name == plan.AnyPrefix+"="
+		if len(e.Args) != 2 || !isLookup && (!plan.IsComparison(e.Fn.Name) || e.Args[0].Type().Kind() == schema.KindBytes) {
+			return false
+		}
+		return f.isOpenOperand(l, e.Args[0]) && isFixed(e.Args[1]) || f.isOpenOperand(l, e.Args[1]) && isFixed(e.Args[0])
+	}
+	return false
+}
+
+// isOpenOperand reports whether e is a column that is not protected, possibly rounded or converted without
+// a risk of failure.
+func (f *finalizer) isOpenOperand(l *plan.Leaf, e plan.Expr) bool {
+	switch e := e.(type) {
+	case *plan.ColRef:
+		return !l.Cols[e.Index].Protected && !e.Typ.List && e.Typ.ID != schema.TypeJSONB && e.Typ.ID != schema.TypeRecord
+	case *plan.Cast:
+		return !plan.NodeCanFail(e) && e.Typ.IsText() == e.Arg.Type().IsText() && f.isOpenOperand(l, e.Arg)
+	case *plan.Call:
+		if !rls.IsTimeBucket(e) || !f.isOpenOperand(l, e.Args[1]) {
+			return false
+		}
+		// An invalid unit fails for every row, and so would reveal whether a hidden row passes the other predicates.
+		trial := &plan.Call{Fn: e.Fn, Args: slices.Clone(e.Args), Typ: e.Typ}
+		trial.Args[1] = &plan.Const{Value: column.Value{Type: e.Args[1].Type()}}
+		_, err := norm.Evaluate(f.z.Ctx, trial, true)
+		return err == nil
+	}
+	return false
+}
+
+// isFixed reports whether the broker replaces e with a constant before the leaf runs.
+func isFixed(e plan.Expr) bool {
+	switch e := e.(type) {
+	case *plan.Const, *plan.OuterRef, *plan.Subquery:
+		return true
+	case *plan.Cast:
+		return !plan.NodeCanFail(e) && isFixed(e.Arg)
+	}
+	return false
 }
 
 // isValidSimilarity reports whether e is a VECTOR_SIMILARITY call with valid arguments.
@@ -87,37 +163,4 @@ func isValidSimilarity(e plan.Expr) bool {
 	}
 	_, err := plan.Similarity(e)
 	return err == nil
-}
-
-// cannotFail reports whether no column value can make e raise an error. It is the callback for
-// rls.Leakproof once parameters have values. It accepts:
-//   - a subquery, which is replaced with its result before the scan's filter runs;
-//   - a call of a function that can fail only because of its constant arguments (failByConstants),
-//     if a trial call with a dummy column value succeeds.
-func (f *finalizer) cannotFail(e plan.Expr) bool {
-	if isSubquery(e) {
-		return true
-	}
-	call, ok := e.(*plan.Call)
-	if !ok || !failByConstants[call.Fn.Name] {
-		return false
-	}
-	trial, values := &plan.Call{Fn: call.Fn, Typ: call.Typ}, 0
-	for i, a := range call.Args {
-		k, constant := a.(*plan.Const)
-		switch {
-		case constant && strings.Contains(call.Fn.Name, "~~") && strings.HasSuffix(string(k.Value.B), `\`):
-			// A LIKE pattern that ends in an escape character fails only for values that match up
-			// to that point, so a trial with a dummy value would miss the error.
-			return false
-		case constant:
-		case i > 0 && a.Type().IsText(), a.Type().List, a.Type().ID == schema.TypeNumeric, !rls.Leakproof(a, f.cannotFail):
-			return false
-		default:
-			a, values = &plan.Const{Value: column.Value{Type: a.Type()}}, values+1
-		}
-		trial.Args = append(trial.Args, a)
-	}
-	_, err := norm.Evaluate(f.z.Ctx, trial, true)
-	return values == 1 && err == nil
 }

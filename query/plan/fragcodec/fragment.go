@@ -17,7 +17,7 @@ import (
 // rejects any other version. A new expression, operator or aggregate does not need a new version:
 // it gets a new tag, name or ID, which a server rejects if it does not know it. A change to the
 // format of the response needs a new version, because an older broker could misread the response.
-const FragmentVersion = 3
+const FragmentVersion = 4
 
 // ErrFragment reports a malformed fragment or an unsupported version.
 var ErrFragment = errors.New("malformed query fragment")

@@ -145,6 +145,7 @@ func AppendLeaf(dst []byte, l *plan.Leaf) ([]byte, error) {
 		enc.typ(c.Type)
 		enc.string(c.Pseudo)
 		enc.string(c.Missing)
+		enc.bool(c.Protected)
 	}
 	enc.joins(l)
 	enc.optional(l.Filter)
@@ -170,7 +171,9 @@ func (d *decoder) leaf() *plan.Leaf {
 	l.Table.Name = d.string()
 	l.Table.Type = schema.TableType(d.string())
 	for range d.length(4) {
-		l.Cols = append(l.Cols, plan.LeafCol{ID: d.uint32(), Name: d.string(), Type: d.typ(), Pseudo: d.string(), Missing: d.string()})
+		l.Cols = append(l.Cols, plan.LeafCol{
+			ID: d.uint32(), Name: d.string(), Type: d.typ(), Pseudo: d.string(), Missing: d.string(), Protected: d.bool(),
+		})
 	}
 	d.cols = l.Cols
 	d.joins(l)

@@ -21,14 +21,25 @@ func (a *Analysis) evaluatedAhead(e plan.Expr) bool {
 }
 
 // PlainPolicy reports whether a row policy is leakproof and certain to become part of the filter of
-// the table scan (the leaf). An equality between two columns does not qualify, because the planner
-// may turn it into a join predicate.
+// the table scan (the leaf).
 func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
-	joinable := func(c plan.Expr) bool {
-		call, ok := c.(*plan.Call)
-		return ok && call.Fn.Name == "=" && !norm.FoldsAtBind(call.Args[0]) && !norm.FoldsAtBind(call.Args[1])
+	return norm.LeafSafe(cond, d) && Leakproof(cond, a.evaluatedAhead)
+}
+
+// MarkHiding returns the conjuncts of cond. Those that a table scan can evaluate have the mark of plan.Hiding.
+// anchor is a column of the table that the statement reads, or nil.
+func MarkHiding(d fn.Dialect, kind plan.HidingKind, cond, anchor plan.Expr) []plan.Expr {
+	conjuncts := plan.Conjuncts(cond)
+	for i, c := range conjuncts {
+		switch tables := len(norm.RelationsOf(c)); {
+		case !norm.LeafSafe(WithoutSets(c), d) || plan.Contains(c, plan.IsSimilarity):
+		case tables == 1:
+			conjuncts[i] = plan.Hiding(kind, c)
+		case tables == 0 && anchor != nil:
+			conjuncts[i] = plan.Hiding(kind, c, anchor)
+		}
 	}
-	return norm.LeafSafe(cond, d) && !slices.ContainsFunc(plan.Conjuncts(cond), joinable) && Leakproof(cond, a.evaluatedAhead)
+	return conjuncts
 }
 
 // LeakyConditions reports whether q has an expression whose errors could leak rows that a policy

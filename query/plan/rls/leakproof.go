@@ -5,11 +5,10 @@
 // nothing. The invariant is that only leakproof expressions, which cannot fail, are evaluated on
 // hidden rows:
 //
-//   - A plain policy compares columns with constants and becomes part of the leaf's filter. Package
-//     finalize guards the other predicates: CASE WHEN leakproof THEN others END. Joins, groups and
-//     outputs see only rows that passed.
-//   - A policy that checks a membership table is made plain if the statement has predicates that
-//     can fail; see WithSets.
+//   - A plain policy compares columns with constants and becomes part of the leaf's filter, with the
+//     mark of plan.Hiding. Package finalize guards the other predicates: CASE WHEN policy THEN others
+//     END. Joins, groups and outputs see only rows that passed.
+//   - A policy that checks a membership table is made plain; see WithSets.
 //   - Any other policy, like a security_barrier view, stays in a subquery that only leakproof
 //     predicates can enter. If the statement has other predicates, an OFFSET 0 also keeps its joins
 //     out of the subquery's leaf.
@@ -65,14 +64,7 @@ func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 // mayExhaustMemory reports whether a call in neverFail needs memory for an argument whose size the user chooses.
 // Documents are parsed for a comparison, and the string functions work on a copy.
 func mayExhaustMemory(c *plan.Call) bool {
-	readsColumn := func(e plan.Expr) bool {
-		switch e.(type) {
-		case *plan.ColRef, *logical.ColumnVar:
-			return true
-		}
-		return false
-	}
-	return c.Args[0].Type().ID == schema.TypeJSONB || len(c.Args) == 1 && !plan.Contains(c.Args[0], readsColumn)
+	return c.Args[0].Type().ID == schema.TypeJSONB || len(c.Args) == 1 && !plan.Contains(c.Args[0], isColumn)
 }
 
 // PassesBarrier reports whether a predicate on rel may be pushed into rel's subquery q, which is a
@@ -83,18 +75,25 @@ func PassesBarrier(q *logical.Query, rel *logical.Relation, cond plan.Expr) bool
 	body, ok := q.Body.(*logical.SelectBody)
 	return ok && Leakproof(cond, norm.FoldsAtBind) && !plan.Contains(cond, func(e plan.Expr) bool {
 		v, ok := e.(*logical.ColumnVar)
-		return ok && v.Rel == rel && !Leakproof(body.Targets[v.Col].Expr, isTimeBucket)
+		return ok && v.Rel == rel && !Leakproof(body.Targets[v.Col].Expr, IsTimeBucket)
 	})
 }
 
-// isTimeBucket reports whether e rounds a column down by constant arguments. Except at the limits of its type,
+// IsTimeBucket reports whether e rounds a column down by constant arguments. Except at the limits of its type,
 // such a call fails for all rows or for none.
-func isTimeBucket(e plan.Expr) bool {
+func IsTimeBucket(e plan.Expr) bool {
 	call, ok := e.(*plan.Call)
 	if !ok || call.Fn.Name != "date_trunc" && call.Fn.Name != "time_bucket" {
 		return false
 	}
 	varying := slices.DeleteFunc(slices.Clone(call.Args), func(a plan.Expr) bool { _, ok := a.(*plan.Const); return ok })
-	_, isColumn := call.Args[1].(*logical.ColumnVar)
-	return isColumn && len(varying) == 1
+	return len(varying) == 1 && isColumn(call.Args[1])
+}
+
+func isColumn(e plan.Expr) bool {
+	switch e.(type) {
+	case *plan.ColRef, *logical.ColumnVar:
+		return true
+	}
+	return false
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Many policies check a membership table: tenant IN (SELECT …), or the equivalent EXISTS. As a semi
-// join, the check runs after the scan's filter, so non-leakproof predicates have to be evaluated
-// later, on the broker. Rewritten to tenant = ANY (ARRAY(SELECT …)) with a precomputed array, the
+// join, the check runs after the scan's filter, which would evaluate the user's predicates for hidden
+// rows. Rewritten to tenant = ANY (ARRAY(SELECT …)) with a precomputed array, the
 // check becomes part of the scan's filter.
 
 // WithSets rewrites the membership subqueries of a policy on rel to precomputed arrays.

@@ -170,6 +170,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: inner}}}}
 	sub, places := &logical.Query{Body: body}, map[int]int{}
 	scans := len(b.scannedTables)
+	var anchor plan.Expr
 	for i, n := 0, len(inner.Cols); i < n; i++ {
 		if uses.Count(inner, i) == 0 {
 			continue
@@ -179,6 +180,9 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 			return err
 		}
 		c := inner.Cols[i]
+		if anchor == nil {
+			anchor = inner.Ref(i, -1)
+		}
 		places[i] = len(sub.Cols)
 		body.Targets, sub.Cols = append(body.Targets, logical.Target{Name: c.Name, Expr: e}), append(sub.Cols, logical.OutputColumn{Name: c.Name, Typ: c.Typ})
 	}
@@ -186,18 +190,11 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 		return ri.Denied
 	}
 	if len(ri.Rows) > 0 {
-		cond, err := b.policyOf(ri)
+		plain, err := b.addPolicies(body.From, ri, anchor)
 		if err != nil {
 			return err
 		}
-		plain := b.leaks.PlainPolicy(b.Dialect, cond)
-		if !plain && leaky {
-			if sets := rls.WithSets(cond, inner); b.leaks.PlainPolicy(b.Dialect, rls.WithoutSets(sets)) {
-				cond, plain = sets, true
-			}
-		}
-		body.From.Where, inner.HasPolicy = plan.Conjuncts(cond), true
-		if !plain {
+		if inner.HasPolicy = true; !plain {
 			b.makeBarrier(sub, leaky)
 		}
 	}
@@ -240,27 +237,51 @@ func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
 	})
 }
 
-// policyOf returns the predicate that selects the visible rows of a restricted relation.
-func (b *binder) policyOf(ri restrictedItem) (plan.Expr, error) {
-	if ri.frozen == nil {
-		return b.rowCondition(ri.item.Rel, ri.Rows)
+// addPolicies adds the predicates that select the visible rows of a restricted relation to from. It reports
+// whether they are plain (see rls.Analysis.PlainPolicy). anchor is passed to rls.MarkHiding.
+func (b *binder) addPolicies(from *logical.FromGroup, ri restrictedItem, anchor plan.Expr) (plain bool, err error) {
+	rel := ri.item.Rel
+	if ri.frozen != nil {
+		rel = ri.frozen.base
 	}
-	cond, err := b.rowCondition(ri.frozen.base, ri.Rows)
+	policy, filter, err := b.rowConditions(rel, ri.Rows)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	return ri.frozen.overKeys(cond)
+	plain = true
+	add := func(kind plan.HidingKind, cond plan.Expr) (err error) {
+		if ri.frozen != nil {
+			if cond, err = ri.frozen.overKeys(cond); err != nil {
+				return err
+			}
+		}
+		if sets := rls.WithSets(cond, ri.item.Rel); b.leaks.PlainPolicy(b.Dialect, rls.WithoutSets(sets)) {
+			cond = sets
+		} else {
+			plain = false
+		}
+		if !plan.IsTrue(cond) {
+			from.Where = append(from.Where, rls.MarkHiding(b.Dialect, kind, cond, anchor)...)
+		}
+		return nil
+	}
+	if err := add(plan.HidingPolicy, policy); err != nil {
+		return false, err
+	}
+	err = add(plan.HidingFilter, filter)
+	return plain, err
 }
 
-// rowCondition binds the policies of a relation as one predicate.
-func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (plan.Expr, error) {
+// rowConditions binds the policies of a relation as one predicate, and the row filters of the user's own token
+// as another.
+func (b *binder) rowConditions(rel *logical.Relation, rows [][]*plan.RowRule) (policy, filter plan.Expr, err error) {
 	var all, own []plan.Expr
 	for _, rules := range rows {
 		var any []plan.Expr
 		for _, rule := range rules {
 			e, err := b.bindRule(rel, rule, func(x *exprBinder, n *pg.Node) (plan.Expr, error) { return x.condition(n, "POLICY") })
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			any = append(any, e)
 		}
@@ -270,17 +291,17 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 			all = append(all, plan.FoldLogic(any, true))
 		}
 	}
-	// own holds the row filters of the user's access token, which are untrusted because the user
+	policy, filter = plan.FoldLogic(all, false), plan.FoldLogic(own, false)
+	// The row filters of the user's access token are untrusted because the user
 	// wrote them. An error raised by such a filter could leak a row that the table's policies hide.
 	// The filters must therefore be leakproof, unless the policies are certain to run first, in the
 	// scan (see rls.Analysis.PlainPolicy).
-	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) &&
-		!b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege,
+	if !rls.Leakproof(filter, norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, policy) {
+		return nil, nil, sqlerr.New(sqlerr.InsufficientPrivilege,
 			"permission denied: the access token's row filter is too complex for table %s", rel.Table.Qualifier()).
 			WithDetail("On a table with row-level security policies, the filter can only compare columns with constants.")
 	}
-	return plan.FoldLogic(append(all, own...), false), nil
+	return policy, filter, nil
 }
 
 // bindRule binds a policy or mask independently of the session. It uses PostgreSQL's dialect and
@@ -324,7 +345,10 @@ func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked u
 	if masked != 0 {
 		e, err = b.maskedColumn(restrictedItem{item: item, Restriction: x}, item.Rel.FieldColumn(table.Table.Schema.IndexID(masked)))
 	} else {
-		e, err = b.rowCondition(item.Rel, x.Rows)
+		var policy, filter plan.Expr
+		if policy, filter, err = b.rowConditions(item.Rel, x.Rows); err == nil {
+			e = plan.FoldLogic([]plan.Expr{policy, filter}, false)
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -1,12 +1,14 @@
 package sqlbind
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
@@ -47,11 +49,6 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	if b.barriers = append(b.barriers, q); readsTables {
 		return nil
 	}
-	if v.Barrier { // its WHERE clause serves as a policy
-		eachRelation(q, func(rel *logical.Relation) {
-			rel.HasPolicy = rel.HasPolicy || rel.Table != nil && rel.Table.Table != nil
-		})
-	}
 	restrictions := map[*logical.Relation]*plan.Restriction{}
 	for _, ri := range restricted {
 		switch {
@@ -62,9 +59,13 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 			restrictions[ri.item.Rel] = ri.Restriction
 		}
 	}
-	switch {
-	case len(restrictions) > 0 && rls.WeakensView(q, restrictions):
+	if len(restrictions) > 0 && rls.WeakensView(q, restrictions) {
 		return viewDenied(v, "a policy or mask could change which data the view hides")
+	}
+	if v.Barrier {
+		b.markViewFilters(q)
+	}
+	switch {
 	case !v.Materialized && len(tables) < 2 && !combinesRows(q):
 		return nil
 	case b.asOf != "" || b.times != nil:
@@ -78,6 +79,29 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	}
 	b.noHistory, b.policyReads = true, b.policyReads || v.Stored
 	return nil
+}
+
+// markViewFilters makes the WHERE clauses in q, the query of a security_barrier view, serve as row policies.
+func (b *binder) markViewFilters(q *logical.Query) {
+	isTable := func(rel *logical.Relation) bool { return rel.Table != nil && rel.Table.Table != nil }
+	eachRelation(q, func(rel *logical.Relation) { rel.HasPolicy = rel.HasPolicy || isTable(rel) })
+	eachQuery(q, func(q *logical.Query) {
+		body, ok := q.Body.(*logical.SelectBody)
+		if !ok {
+			return
+		}
+		tables := logical.RelsOf(body.From)
+		maps.DeleteFunc(tables, func(rel *logical.Relation, _ bool) bool { return !isTable(rel) })
+		var where []plan.Expr
+		for _, c := range body.From.Where {
+			if _, marked := plan.AsHiding(c); marked == "" && tables.ContainsAll(norm.RelationsOf(c)) {
+				where = append(where, rls.MarkHiding(b.Dialect, plan.HidingFilter, c, nil)...)
+			} else {
+				where = append(where, c)
+			}
+		}
+		body.From.Where = where
+	})
 }
 
 func viewDenied(v *plan.View, reason string) *sqlerr.Error {

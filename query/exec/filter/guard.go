@@ -39,16 +39,10 @@ func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (pred
 		}
 		out = addPredicate(out, guard, true)
 	}
-	conjuncts := cheapFirst(plan.Conjuncts(then))
-	if flt.Task.Leaf.HasPolicy && plan.Contains(then, hasBranches) {
-		// A dictionary can decide one branch, which skips the others. Whether those fail for a visible row would
-		// then depend on the values of hidden rows. A single comparison has nothing to skip, and may use indexes.
-		all := plan.Conjoin(conjuncts)
-		p := perRow(scan.NewExpr(all), all, false)
-		p.fallible = true
-		return connect(addPredicate(out, p, true), true), nil
+	if flt.Task.Leaf.HasPolicy {
+		return connect(append(out, flt.guardedPredicates(ctx, then)...), true), nil
 	}
-	for _, c := range conjuncts {
+	for _, c := range cheapFirst(plan.Conjuncts(then)) {
 		p, err := flt.predicates(ctx, c, false)
 		if err != nil {
 			// Planning c failed. Evaluate it per row instead, so that the error is raised only for
@@ -59,14 +53,6 @@ func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (pred
 		out = addPredicate(out, p, true)
 	}
 	return connect(out, true), nil
-}
-
-func hasBranches(e plan.Expr) bool {
-	switch e.(type) {
-	case *plan.And, *plan.Or, *plan.Case:
-		return true
-	}
-	return false
 }
 
 // notGiven reports whether e is missing from the preceding conjuncts of the enclosing AND, and so

@@ -51,15 +51,14 @@ func (part *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time)
 
 // reconcileLateRows starts a task that marks late rows as deleted in the cluster state. A late row
 // lost to an earlier row with the same primary key. Once the segment with that earlier row is
-// deleted, a rebuilt index would make the unmarked late row visible. closedEnd is the sequence
-// number after the partition's closed segments.
-func (part *Partition) reconcileLateRows(t *clusterview.Table, closedEnd uint64) {
+// deleted, a rebuilt index would make the unmarked late row visible.
+func (part *Partition) reconcileLateRows(t *clusterview.Table, scan spanScan) {
 	first := firstVisibleRow(t, part.id.Partition)
 	if first == 0 || time.Now().UnixMicro() < part.lateRowsDue.Load() {
 		return
 	}
 	x := part.Index()
-	complete := x.Next() >= closedEnd && !part.env.Starting.Load() // otherwise more late rows can turn up
+	complete := x.Next() >= scan.exist && !part.env.Starting.Load() && !part.isBehind(scan.consuming) // otherwise more late rows can turn up
 	report := func() {
 		if complete {
 			part.lateRowsRecorded.Store(first)
@@ -80,6 +79,13 @@ func (part *Partition) reconcileLateRows(t *clusterview.Table, closedEnd uint64)
 		}
 		return nil
 	})
+}
+
+// isBehind reports whether this replica lacks rows of a consuming segment that queries may have seen. It can
+// stay so beyond the server's startup, for example if the stream is unreachable. name may be "".
+func (part *Partition) isBehind(name string) bool {
+	h := part.owner.segments.Get(name)
+	return name != "" && (h == nil || h.Behind.Load())
 }
 
 // firstVisibleRow returns the first sequence number of the partition's oldest visible segment, or 0

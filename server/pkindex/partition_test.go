@@ -2,9 +2,11 @@ package pkindex_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -73,5 +75,28 @@ func TestAppendOnlyTableHasNoIndex(t *testing.T) {
 	part := pkindex.NewSet(env, segments, nil).Attach(h, env.View.State().Tables[instancetest.TableID].Def)
 	if part != nil || !h.Indexed(&pb.Segment{FirstSeq: 9}) {
 		t.Error("the segment waits for a primary-key index")
+	}
+}
+
+// The controllers drop a deleted segment once a server reports that it has recorded the late rows. A replica
+// that has yet to reread its consuming segment does not know all of them.
+func TestLaggingReplicaReportsNoLateRows(t *testing.T) {
+	consuming := &pb.Segment{TableId: instancetest.TableID, Name: "last", Sequence: 1, FirstSeq: 10, Replicas: []string{"a"},
+		Status: pb.SegmentStatus_SEGMENT_CONSUMING}
+	env := instancetest.NewEnv(t, "a", instancetest.Table(`,"upsertConfig":{"mode":"FULL"}`), &pb.Change{Entity: &pb.Change_Segment{Segment: consuming}})
+	env.Starting.Store(false)
+	segments := segstore.NewSet()
+	s := pkindex.NewSet(env, segments, nil)
+	t.Cleanup(s.Close)
+	instancetest.Consuming(t, env, segments, "last", 10)
+	if err := s.ForPartition(env.View.State().Tables[instancetest.TableID].Def, 0).CatchUp(t.Context(), 10); err != nil {
+		t.Fatal(err)
+	}
+	for _, behind := range []bool{true, false} {
+		segments.Get("last").Behind.Store(behind)
+		s.Reconcile(env.View.State(), map[instance.PartitionID]uint64{{Table: instancetest.TableID}: 0}, false)
+		if got := s.SampleKeys(time.Now())[0].LateRowsRecorded; (got == 0) != behind {
+			t.Errorf("behind is %t, and the late rows before row %d count as recorded", behind, got)
+		}
 	}
 }

@@ -126,7 +126,7 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 func (s *Set) Reconcile(st *clusterview.State, changed map[instance.PartitionID]uint64, all bool) {
 	for id, from := range changed {
 		if s.rescan(st.Tables[id.Table], id, from) && !all {
-			s.reconcilePartition(st, id, s.spans[id].all.keySpan)
+			s.reconcilePartition(st, id, s.spans[id].all)
 		}
 	}
 	if !all {
@@ -134,7 +134,7 @@ func (s *Set) Reconcile(st *clusterview.State, changed map[instance.PartitionID]
 	}
 	wanted := make(map[instance.PartitionID]*Partition, len(s.spans))
 	for id, spans := range s.spans {
-		wanted[id] = s.reconcilePartition(st, id, spans.all.keySpan)
+		wanted[id] = s.reconcilePartition(st, id, spans.all)
 	}
 	if gone := s.retain(wanted); st.Synced && (gone || !s.swept) {
 		s.swept = true
@@ -174,8 +174,8 @@ func (s *Set) rescan(t *clusterview.Table, id instance.PartitionID, from uint64)
 	return true
 }
 
-func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID, span keySpan) *Partition {
-	t := st.Tables[id.Table]
+func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID, scan spanScan) *Partition {
+	t, span := st.Tables[id.Table], scan.keySpan
 	part := s.ForPartition(t.Def, id.Partition)
 	part.setFirstRow(span.first)
 	if part.Index().Next() < span.end { // the index may have been reset, so that settled segments cannot be served
@@ -186,7 +186,7 @@ func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID,
 		}
 	}
 	s.scheduleWork(st, part, span, purgedIndex(t, id.Partition))
-	part.reconcileLateRows(t, span.exist)
+	part.reconcileLateRows(t, scan)
 	return part
 }
 
@@ -229,8 +229,9 @@ type keySpan struct{ first, end, exist uint64 }
 // spanScan is the keySpan of a partition's segments up to some point.
 type spanScan struct {
 	keySpan
-	begun bool // the scan has seen a segment
-	here  bool // one of the segments is assigned to this server
+	begun     bool   // the scan has seen a segment
+	here      bool   // one of the segments is assigned to this server
+	consuming string // the name of the consuming segment, or ""
 }
 
 // partitionSpans holds the scan of all segments of a partition, and that of the segments whose Sequence is
@@ -252,6 +253,8 @@ func (s *Set) extend(span *spanScan, t *clusterview.Table, seg *pb.Segment) {
 	}
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		span.exist = max(span.exist, seg.FirstSeq+clusterstate.SeqCount(seg))
+	} else if clusterstate.Visible(seg) {
+		span.consuming = seg.Name
 	}
 	if h := s.segments.Get(seg.Name); h != nil && h.IsSealed() && seg.FirstSeq <= span.end {
 		span.end = max(span.end, seg.FirstSeq+clusterstate.SeqCount(seg))

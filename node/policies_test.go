@@ -36,6 +36,8 @@ func TestPoliciesHold(t *testing.T) {
 		"EXISTS (SELECT FROM desks d WHERE d.desk = TABLE.desk AND d.who = current_user)",
 		"substr(desk, 2)::int = 1",
 		"desk = 'd1' AND current_user = 'ann'",
+		"desk = (SELECT user_attribute('desk')) AND digits::int >= 0",
+		"EXISTS (SELECT FROM desks d WHERE d.desk = TABLE.desk AND d.who > TABLE.digits AND d.who = current_user) AND digits::int >= 0",
 	}
 	for i, policy := range policies {
 		createTableWithPolicy(t, n, admin, fmt.Sprint("t", i), policy)
@@ -86,7 +88,7 @@ func TestMembershipPolicies(t *testing.T) {
 			if got := one[int](t, ann, sql); got != want {
 				t.Errorf("%s: %d rows, want %d", policy, got, want)
 			}
-			if shown := answer(ann, "EXPLAIN "+sql); strings.Contains(shown, "Limit") || !strings.Contains(shown, "CASE WHEN") {
+			if shown := answer(ann, "EXPLAIN "+sql); strings.Contains(shown, "Limit") || !strings.Contains(shown, "for visible rows(") {
 				t.Errorf("%s: the division is not in the leaf:\n%s", policy, shown)
 			}
 		}
@@ -110,6 +112,53 @@ func TestPoliciesWithoutColumns(t *testing.T) {
 		} {
 			f.want(ann, sql, "0")
 		}
+	}
+}
+
+// The holder of a token must not get a predicate ahead of the token's filter, through a view or as a comparison of times.
+func TestOwnFilterPrecedesUsersPredicates(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE people (n int, secret text, born timestamp)", "INSERT INTO people VALUES (2, 'x', '1961-05-06'), (10, '1', '1990-01-01'), (11, '1', '1990-01-01')",
+		"CREATE TABLE private AS SELECT 1 AS k", "CREATE VIEW shown AS TABLE private", "GRANT SELECT ON people, shown TO ann")
+	for _, change := range []string{"SELECT", "ALTER TABLE people ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON people USING (n > 0)"} {
+		run(t, f.admin, change)
+		for _, sql := range []string{
+			"SELECT count(*) FROM people WHERE time_bucket('3000000 days', born, '1965-01-01') > '1900-01-01'",
+			`CREATE TEMP VIEW v WITH (security_barrier, security_invoker) AS SELECT 1 FROM people, shown
+				WHERE CASE WHEN n = 2 THEN substr(secret, 1, -1) END IS NULL; SELECT count(*) FROM v`,
+		} {
+			if got := askFiltered(t, f.node, "people", "n >= 10", sql); !strings.Contains(got, "[[2]]") {
+				t.Errorf("%s: %.300s", sql, got)
+			}
+		}
+	}
+}
+
+// These ways to hide rows put the user's predicates behind a guard.
+func TestGuardsCoverPoliciesAndViews(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE members AS SELECT 'ann' AS who, 'a' AS customer", "CREATE VIEW plain AS TABLE calls",
+		"CREATE VIEW nested WITH (security_barrier) AS SELECT * FROM plain WHERE customer = (SELECT customer FROM members)",
+		"CREATE MATERIALIZED VIEW live AS SELECT units, count(*) FROM calls WHERE customer = 'a' GROUP BY 1",
+		"GRANT SELECT ON members, nested, live TO ann")
+	ann := login(t, f.node, "ann")
+	check := func(from, about string) {
+		t.Helper()
+		if got := answer(ann, "EXPLAIN SELECT count(*) FROM "+from+" WHERE units > 5"); !strings.Contains(got, "for visible rows((units > 5))") {
+			t.Errorf("%s:\n%s", about, got)
+		}
+	}
+	check("nested", "a barrier over a view")
+	check("live", "a live view")
+	run(t, f.admin, "GRANT SELECT ON calls TO ann", "ALTER TABLE calls ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON calls USING (true)")
+	for _, policy := range []string{
+		"customer = (SELECT customer FROM members WHERE who = current_user)",
+		"customer = current_user OR EXISTS (SELECT FROM members WHERE who = 'root')",
+		"customer = ANY (ARRAY(SELECT customer FROM members))",
+		"customer IN (SELECT customer FROM members) AND customer NOT LIKE 'x%'",
+	} {
+		run(t, f.admin, "ALTER POLICY p ON calls USING ("+policy+")")
+		check("calls", policy)
 	}
 }
 

@@ -54,11 +54,10 @@ func newPolicyTable(rng *rand.Rand) *policyTable {
 
 // guardedLeaf returns the leaf that the planner makes for a user's predicate under the policy shown.
 func guardedLeaf(cond plan.Expr) *plan.Leaf {
-	guard := &plan.Case{Whens: []plan.When{{Cond: shownRef, Then: cond}}, Else: plan.BoolConst(false), Typ: schema.Bool}
 	return &plan.Leaf{
 		Table: &schema.Table{Name: "t"}, HasPolicy: true, Limit: -1, Output: []plan.Expr{whoRef},
 		Cols:   []plan.LeafCol{{ID: 1, Type: schema.Bool, Protected: true}, {ID: 2, Type: schema.Text, Protected: true}},
-		Filter: &plan.And{Args: []plan.Expr{shownRef, guard}},
+		Filter: &plan.And{Args: []plan.Expr{plan.Guarded([]plan.Expr{cond}), shownRef}},
 	}
 }
 

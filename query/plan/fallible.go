@@ -62,7 +62,7 @@ func NodeCanFail(e Expr) bool {
 func callCanFail(c *Call) bool {
 	name := strings.TrimPrefix(strings.TrimPrefix(c.Fn.Name, AnyPrefix), AllPrefix)
 	switch {
-	case CatchesErrors(c), IsSimilarity(c), isHidingName(name):
+	case CatchesErrors(c), IsSimilarity(c), name == HidingName:
 		return false
 	case totalFuncs[name]:
 		return ComparesRecords(c)

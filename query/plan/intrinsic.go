@@ -31,7 +31,8 @@ const (
 func isIntrinsic(name string) bool {
 	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName ||
 		strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName ||
-		name == onErrorName || name == errorOfName || name == checkErrorName || isHidingName(name) || strings.HasPrefix(name, pinnedPrefix) ||
+		name == onErrorName || name == errorOfName || name == checkErrorName || name == HidingName || name == guardName ||
+		strings.HasPrefix(name, pinnedPrefix) ||
 		strings.HasPrefix(name, FilterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
@@ -47,8 +48,8 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if f := deferredErrorIntrinsic(name, args); f != nil {
 		return f
 	}
-	if isHidingName(name) && len(args) > 0 && args[0] == schema.Bool {
-		return hidingFunc(HidingKind(name), args)
+	if f := rowPolicyIntrinsic(name, args); f != nil {
+		return f
 	}
 	if of, ok := strings.CutPrefix(name, VariadicPrefix); ok {
 		f := builtins.ExpandVariadic(of, args, d)

@@ -296,10 +296,12 @@ func (r *rewriter) condition(e plan.Expr) plan.Expr {
 	}
 	switch x := e.(type) {
 	case *plan.And, *plan.Or, *plan.Case:
-		// Rewrite only the children. In particular, a CASE must stay a CASE, because row-level
-		// security uses it to enforce the order of evaluation.
+		// Rewrite only the children, which keeps the order of evaluation.
 		return plan.RewriteChildren(e, r.condition)
 	case *plan.Call:
+		if plan.IsGuard(x) {
+			return plan.RewriteChildren(e, r.condition)
+		}
 		if p, result := r.documentCall(x); result != nil {
 			if p.always || falseIfMissing[x.Fn.Name] {
 				return r.withPrefilter(result)

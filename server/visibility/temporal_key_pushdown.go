@@ -30,7 +30,7 @@ func matchingKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32,
 	sets, some := make([][]uint32, len(t.cols.Key)), false
 	for _, cond := range conds {
 		at := onlyColumn(cond)
-		if at < 0 {
+		if at < 0 || plan.IsGuard(cond) {
 			continue
 		}
 		for i, id := range t.cols.Key {

@@ -165,7 +165,7 @@ func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 		cands[i] = candidate{p: p, stage: stageOf(p), share: share, cost: b.cost(p, rows)}
 	}
 	slices.SortStableFunc(cands, func(x, y candidate) int {
-		if x.stage != y.stage || x.stage == stageFallible {
+		if x.stage != y.stage || x.stage >= stageFallible {
 			return cmp.Compare(x.stage, y.stage)
 		}
 		return cmp.Compare((x.share-1)/x.cost, (y.share-1)/y.cost)
@@ -190,13 +190,17 @@ const (
 	stageVisibility stage = iota // hides deleted, superseded and uncommitted rows
 	stageInfallible              // ordered by rank
 	stageFallible                // in written order, because one conjunct may guard the next
+	stageGuarded                 // in written order; see plan.Guarded
 )
 
 func stageOf(p predicate) stage {
 	if docs, ok := p.(*predDocs); ok && docs.method == visibleRows {
 		return stageVisibility
 	}
-	if _, guarded := p.(*predGuarded); guarded || canFail(p) {
+	if _, ok := p.(*predGuarded); ok {
+		return stageGuarded
+	}
+	if canFail(p) {
 		return stageFallible
 	}
 	return stageInfallible

@@ -110,6 +110,9 @@ func (flt *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate
 		if plan.IsSimilarity(e) {
 			return flt.similarPredicate(e, neg)
 		}
+		if plan.IsGuard(e) && !neg {
+			return connect(flt.guardedPredicates(ctx, e.Args), true), nil
+		}
 		if cond, is, ok := truthCompared(e); ok {
 			return flt.predicates(ctx, cond, neg != !is)
 		}
@@ -145,13 +148,10 @@ func truthCompared(e *plan.Call) (cond plan.Expr, is, ok bool) {
 // combine builds the conjunction or disjunction of args, merging predicates on the same column.
 func (flt *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (predicate, error) {
 	var out []predicate
-	hint, given := flt.rowsHint, flt.given
-	defer func() { flt.rowsHint, flt.given = hint, given }()
+	hint := flt.rowsHint
+	defer func() { flt.rowsHint = hint }()
 	args = cheapFirst(args)
 	for i, a := range args {
-		if and && !neg {
-			flt.given = args[:i]
-		}
 		p, err := flt.predicates(ctx, a, neg)
 		if err != nil {
 			return nil, err
@@ -365,10 +365,6 @@ func (flt *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predic
 			return foldConstant(&IDs{Col: i, set: set, src: e, neg: neg}), nil
 		}
 	}
-	first, then, guards := onlyIf(e)
-	if guards = guards && !neg; guards && flt.Task.Leaf.HasPolicy {
-		return flt.onlyIfPredicate(ctx, first, then)
-	}
 	x := scan.NewExpr(negated(e, neg))
 	switch {
 	case x.Volatile:
@@ -380,7 +376,8 @@ func (flt *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predic
 			return p, err
 		}
 		return flt.columnPredicate(ctx, e, neg, x), nil
-	case guards:
+	}
+	if first, then, ok := onlyIf(e); ok && !neg {
 		return flt.onlyIfPredicate(ctx, first, then)
 	}
 	return perRow(x, e, neg), nil

@@ -13,23 +13,19 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Under a row policy, the planner puts the user's predicates behind a guard: CASE WHEN policy THEN
-// predicates ELSE FALSE END.
+// Under a row policy, the planner puts the user's predicates behind a guard (plan.Guarded).
 //
 // INVARIANT: what a guarded predicate yields for hidden rows affects no choice. It is never folded to a
-// constant, has a fixed selectivity, skips no block, and runs after the guard in the written order. Only
+// constant, has a fixed selectivity, skips no block, and runs after the policy in the written order. Only
 // an index that the table's owner has created may read hidden values for it.
 
 // predGuarded is a conjunct behind a guard. inner is a *predExpr, or the result of an index lookup.
 type predGuarded struct{ inner predicate }
 
-// guardedPredicates plans the THEN branch of a guard as a list of conjuncts.
-func (flt *Filter) guardedPredicates(ctx *fn.Context, e plan.Expr) (out []predicate) {
-	for _, c := range plan.Conjuncts(e) {
-		if first, then, ok := onlyIf(c); ok {
-			out = slices.Concat(out, flt.guardedPredicates(ctx, first), flt.guardedPredicates(ctx, then))
-			continue
-		}
+// guardedPredicates plans the operands of a guard.
+func (flt *Filter) guardedPredicates(ctx *fn.Context, conds []plan.Expr) (out []predicate) {
+	// The rewriting of JSON paths can turn an operand into a conjunction.
+	for _, c := range plan.Conjuncts(&plan.And{Args: conds}) {
 		x := scan.NewExpr(c)
 		inner := flt.guardedLookup(ctx, c, x)
 		switch inner {

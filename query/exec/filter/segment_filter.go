@@ -24,10 +24,7 @@ type Filter struct {
 	// share is the estimated fraction of rows that pass the filter. rowsHint is a running estimate
 	// during planning: the number of rows that pass the AND operands planned so far.
 	share, rowsHint float64
-	// given holds the conjuncts that precede the condition being planned. A security barrier uses it
-	// to avoid adding a condition that they already check (see notGiven).
-	given   []plan.Expr
-	vectors *plan.Vectors
+	vectors         *plan.Vectors
 	// applied holds the trace entries of the predicates that ran before a nearest-neighbor search.
 	applied []stats.Filter
 }

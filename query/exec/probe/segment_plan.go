@@ -100,7 +100,7 @@ func (j *Joins) Open(seg *scan.Segment, known DocsLookup) (*Segment, []scan.Runt
 }
 
 // mustFilterFirst reports whether no runtime filter may remove rows before the leaf's own filter sees them.
-// That would change the neighbors that VECTOR_SIMILARITY finds. Under a policy, a CASE guards the predicates that
+// That would change the neighbors that VECTOR_SIMILARITY finds. Under a policy, guarded predicates
 // can fail, and the choice of runtime filters, which depends on hidden values, would decide whether they do.
 // A runtime filter on a protected column would also compare the user's keys with hidden values.
 func mustFilterFirst(l *plan.Leaf) bool {
@@ -112,8 +112,7 @@ func mustFilterFirst(l *plan.Leaf) bool {
 		}
 	}
 	return l.Filter != nil && plan.Contains(l.Filter, func(e plan.Expr) bool {
-		_, isCase := e.(*plan.Case)
-		return isCase && l.HasPolicy || plan.IsSimilarity(e)
+		return plan.IsGuard(e) || plan.IsSimilarity(e)
 	})
 }
 

@@ -30,7 +30,7 @@ func (e *Estimator) Filter(card *Cardinality, cond plan.Expr) *Cardinality {
 		cond = e.z.Expr(cond)
 	}
 	for _, c := range plan.Conjuncts(cond) {
-		c, _ = plan.AsHiding(c)
+		c, _, _ = plan.AsHiding(c)
 		share := e.Selectivity(card, c)
 		restrictColumn(card, c, share)
 		card.scale(share)
@@ -102,7 +102,7 @@ func (e *Estimator) Selectivity(card *Cardinality, cond plan.Expr) float64 {
 	if arg, _, ok := plan.AsOnError(cond); ok {
 		cond = arg
 	}
-	cond, _ = plan.AsHiding(cond)
+	cond, _, _ = plan.AsHiding(cond)
 	return min(max(selectivityOf(card, cond), minSelectivity), 1)
 }
 
@@ -139,6 +139,9 @@ func selectivityOf(card *Cardinality, cond plan.Expr) float64 {
 		}
 		return s
 	case *plan.Call:
+		if plan.IsGuard(c) {
+			return selectivityOf(card, &plan.And{Args: c.Args})
+		}
 		return callSelectivity(card, c)
 	}
 	return defaultSelectivity

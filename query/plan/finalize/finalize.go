@@ -186,7 +186,9 @@ func (f *finalizer) conditions(n plan.Node) {
 
 // condition simplifies a predicate whose conjuncts are evaluated from left to right. A leaf's filter
 // is not one of them, because servers order its conjuncts for each segment.
-func (f *finalizer) condition(e plan.Expr) plan.Expr { return plan.FallibleLast(f.z.OnlyTrueOrNil(e)) }
+func (f *finalizer) condition(e plan.Expr) plan.Expr {
+	return plan.FallibleLast(f.z.OnlyTrueOrNil(withoutMarks(e)))
+}
 
 // aggregateFilter simplifies a FILTER clause, which is evaluated as a value. An AND would then evaluate
 // a fallible conjunct even for the rows in which its guard is NULL.

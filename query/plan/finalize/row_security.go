@@ -1,8 +1,9 @@
 package finalize
 
 import (
-	"cmp"
 	"errors"
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -18,7 +19,8 @@ import (
 //
 // INVARIANT: the user's predicates on a protected column (plan.LeafCol.Protected) are evaluated only for the
 // rows that the policy shows. Times and keys are not protected, because no query on a large table could do
-// without pruning by them. Comparisons with them cannot fail, so they can reveal something only through timing.
+// without pruning by them. Comparisons with them raise no error for a hidden row, so they reveal something only
+// through timing.
 
 // computeAhead evaluates constants and returns the first error.
 func (f *finalizer) computeAhead(list []plan.Expr) error {
@@ -33,25 +35,24 @@ func (f *finalizer) computeAhead(list []plan.Expr) error {
 	return f.err
 }
 
-// protectPolicy replaces the marks of plan.Hiding in a leaf's filter with guards. The filter becomes
-//
-//	open AND CASE WHEN open THEN (CASE WHEN row filters THEN the user's predicates END) END
-//
-// where open consists of the policy and the comparisons of times and keys. Pruning does not look into a
-// CASE, and servers evaluate its branch row by row (package filter).
+// protectPolicy replaces the marks of plan.Hiding in a leaf's filter with a guard (plan.Guarded). The conjuncts of
+// the lowest rank and the comparisons of times and keys stay outside it. It has those of the other ranks, and then the user's.
 func (f *finalizer) protectPolicy(l *plan.Leaf) {
-	conjuncts := map[plan.HidingKind][]plan.Expr{}
+	const userRank = plan.HidingRank(math.MaxInt32)
+	byRank := map[plan.HidingRank][]plan.Expr{}
 	for _, c := range plan.Conjuncts(l.Filter) {
-		cond, kind := plan.AsHiding(c)
-		conjuncts[kind] = append(conjuncts[kind], plan.Conjuncts(f.z.OnlyTrueOrNil(cond))...)
+		cond, rank, marked := plan.AsHiding(c)
+		if !marked {
+			rank = userRank
+		}
+		if cond = f.z.OnlyTrueOrNil(cond); cond != nil {
+			byRank[rank] = append(byRank[rank], plan.Conjuncts(cond)...)
+		}
 	}
-	open, filters, user := conjuncts[plan.HidingPolicy], conjuncts[plan.HidingFilter], conjuncts[""]
-	if len(open) == 0 {
-		open, filters = filters, nil
-	}
-	if len(open) == 0 {
-		// Nothing is hidden, or a join hides the rows. Only leakproof predicates get past such a barrier.
-		l.Filter = plan.Conjoin(user)
+	ranks := slices.Sorted(maps.Keys(byRank))
+	if len(ranks) == 0 || ranks[0] == userRank {
+		// Nothing is hidden, or an operator above the scan hides the rows. Only leakproof predicates get past its barrier.
+		l.Filter = plan.Conjoin(byRank[userRank])
 		return
 	}
 	l.Cols = slices.Clone(l.Cols)
@@ -59,33 +60,38 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 		c := &l.Cols[i]
 		c.Protected = c.ID != 0 && !isTime(l.Table, c) && !isKey(l.Table, c)
 	}
-	var searches []plan.Expr
-	takeOpen := func(c plan.Expr) bool {
-		switch {
-		case isValidSimilarity(c): // servers search only among the rows that pass all other predicates
-			searches = append(searches, c)
-		case f.isOpen(l, c):
-			open = append(open, c)
-		default:
-			return false
+	open := byRank[ranks[0]]
+	var guarded, searches []plan.Expr
+	for i, rank := range ranks[1:] {
+		for _, c := range plan.Conjuncts(plan.FallibleLast(plan.Conjoin(byRank[rank]))) {
+			switch {
+			case isValidSimilarity(c): // servers search only among the rows that pass all other predicates
+				searches = append(searches, c)
+			case f.isOpen(l, c) && (i == 0 || !plan.CanFail(c)): // a fallible conjunct follows only the lowest rank
+				open = append(open, c)
+			default:
+				guarded = append(guarded, c)
+			}
 		}
-		return true
 	}
-	filters, user = slices.DeleteFunc(filters, takeOpen), slices.DeleteFunc(user, takeOpen)
-	if guarded := guard(filters, plan.FallibleLast(plan.Conjoin(user))); guarded != nil {
-		open = append(open, guard(open, guarded))
+	if len(guarded) > 0 {
+		open = append(open, plan.Guarded(guarded))
 	}
 	l.Filter = plan.Conjoin(append(open, searches...))
 }
 
-// guard returns the conjunction of first and then, in a form that evaluates then only for the rows that pass
-// first. Either may be empty.
-func guard(first []plan.Expr, then plan.Expr) plan.Expr {
-	cond := plan.FallibleLast(plan.Conjoin(first))
-	if cond == nil || then == nil {
-		return cmp.Or(cond, then)
+// withoutMarks removes the marks of plan.Hiding from the conjuncts of cond, which may be nil.
+func withoutMarks(cond plan.Expr) plan.Expr {
+	conjuncts, marked := plan.Conjuncts(cond), false
+	for i, c := range conjuncts {
+		if inner, _, ok := plan.AsHiding(c); ok {
+			conjuncts[i], marked = inner, true
+		}
 	}
-	return &plan.Case{Whens: []plan.When{{Cond: cond, Then: then}}, Else: plan.BoolConst(false), Typ: schema.Bool}
+	if !marked {
+		return cond
+	}
+	return plan.FoldLogic(conjuncts, false)
 }
 
 // isTime reports whether c is a timestamp or the table's time column.

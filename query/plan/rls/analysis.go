@@ -26,20 +26,25 @@ func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 	return norm.LeafSafe(cond, d) && Leakproof(cond, a.evaluatedAhead)
 }
 
-// MarkHiding returns the conjuncts of cond. Those that a table scan can evaluate have the mark of plan.Hiding.
-// anchor is a column of the table that the statement reads, or nil.
-func MarkHiding(d fn.Dialect, kind plan.HidingKind, cond, anchor plan.Expr) []plan.Expr {
-	conjuncts := plan.Conjuncts(cond)
+// MarkHiding gives the mark of plan.Hiding to those of conjuncts that a scan of one of rels can evaluate, in
+// place. anchor is a column that the statement reads from the only relation, or nil. It reports whether any has a mark.
+func MarkHiding(d fn.Dialect, rank plan.HidingRank, conjuncts []plan.Expr, rels logical.RelSet, anchor plan.Expr) (marked bool) {
+	staysOutside := func(c plan.Expr) bool {
+		reads := norm.RelationsOf(c)
+		return len(reads) > 1 || !rels.ContainsAll(reads) || !norm.LeafSafe(WithoutSets(c), d) || plan.Contains(c, plan.IsSimilarity)
+	}
+	// A marked conjunct runs first, so it must not be able to fail on a row that an unmarked one would remove.
+	partial := slices.ContainsFunc(conjuncts, staysOutside)
 	for i, c := range conjuncts {
-		switch tables := len(norm.RelationsOf(c)); {
-		case !norm.LeafSafe(WithoutSets(c), d) || plan.Contains(c, plan.IsSimilarity):
-		case tables == 1:
-			conjuncts[i] = plan.Hiding(kind, c)
-		case tables == 0 && anchor != nil:
-			conjuncts[i] = plan.Hiding(kind, c, anchor)
+		switch {
+		case staysOutside(c), partial && norm.CanFail(c):
+		case len(norm.RelationsOf(c)) == 1:
+			conjuncts[i], marked = plan.Hiding(rank, c), true
+		case anchor != nil:
+			conjuncts[i], marked = plan.Hiding(rank, c, anchor), true
 		}
 	}
-	return conjuncts
+	return marked
 }
 
 // LeakyConditions reports whether q has an expression whose errors could leak rows that a policy

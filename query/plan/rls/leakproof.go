@@ -6,9 +6,9 @@
 // hidden rows:
 //
 //   - A plain policy compares columns with constants and becomes part of the leaf's filter, with the
-//     mark of plan.Hiding. Package finalize guards the other predicates: CASE WHEN policy THEN others
-//     END. Joins, groups and outputs see only rows that passed.
-//   - A policy that checks a membership table is made plain; see WithSets.
+//     mark of plan.Hiding. Package finalize puts the other predicates behind a
+//     plan.Guarded. Joins, groups and outputs see only rows that passed.
+//   - A policy that reads other tables, such as one of members, is made plain; see WithSets.
 //   - Any other policy, like a security_barrier view, stays in a subquery that only leakproof
 //     predicates can enter. If the statement has other predicates, an OFFSET 0 also keeps its joins
 //     out of the subquery's leaf.
@@ -28,7 +28,7 @@ import (
 // neverFail are functions and operators that have a result for all arguments.
 var neverFail = map[string]bool{
 	"=": true, "<>": true, "<": true, "<=": true, ">": true, ">=": true, plan.AnyPrefix + "=": true, plan.AllPrefix + "<>": true,
-	"lower": true, "upper": true, "length": true, "char_length": true, "starts_with": true,
+	"lower": true, "upper": true, "length": true, "char_length": true, "starts_with": true, plan.HidingName: true,
 }
 
 // Leakproof reports whether e can never raise an error, and so cannot reveal a hidden row through

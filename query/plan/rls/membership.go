@@ -17,7 +17,8 @@ import (
 // rows. Rewritten to tenant = ANY (ARRAY(SELECT …)) with a precomputed array, the
 // check becomes part of the scan's filter.
 
-// WithSets rewrites the membership subqueries of a policy on rel to precomputed arrays.
+// WithSets rewrites the membership subqueries of a policy on rel to precomputed arrays, and applies
+// WithFetchedSubqueries to the rest.
 func WithSets(cond plan.Expr, rel *logical.Relation) plan.Expr {
 	each := func(args []plan.Expr) []plan.Expr {
 		out := make([]plan.Expr, len(args))
@@ -35,7 +36,21 @@ func WithSets(cond plan.Expr, rel *logical.Relation) plan.Expr {
 	if set := asSet(cond, rel); set != nil {
 		return set
 	}
-	return cond
+	return WithFetchedSubqueries(cond)
+}
+
+// WithFetchedSubqueries requires the broker to compute the uncorrelated subqueries of cond that have one value
+// before the scan, whichever optimizer rules the user has disabled.
+func WithFetchedSubqueries(cond plan.Expr) plan.Expr {
+	return plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
+		s, ok := e.(*logical.SubqueryExpr)
+		if !ok || s.Arg != nil || !logical.IsClosed(s.Query) || logical.IsVolatile(s.Query) {
+			return e
+		}
+		fetched := *s
+		fetched.Fetched = true
+		return &fetched
+	})
 }
 
 // asSet rewrites a single-key semi join predicate on rel to = ANY (ARRAY(…)). It returns nil for
@@ -82,7 +97,7 @@ func widened(e plan.Expr, to schema.Type) plan.Expr {
 	return &plan.Cast{Arg: e, Typ: to}
 }
 
-// WithoutSets replaces the ARRAY(SELECT …) subqueries that WithSets created with NULL constants.
+// WithoutSets replaces the subqueries that the broker computes before the scan with NULL constants.
 // The result is only for analysis: it has the shape that cond will have on servers, after the
 // broker has evaluated the subqueries.
 func WithoutSets(cond plan.Expr) plan.Expr {

@@ -28,7 +28,7 @@ func (g policyGuard) Relation(r *plan.Relation, _ plan.Use) (*plan.Restriction, 
 }
 
 // TestPolicies plans a query under the policy in the first line of each case. A predicate that can fail
-// must be inside a CASE on the policy, or above the barrier.
+// must be behind a guard, or above the barrier.
 func TestPolicies(t *testing.T) {
 	plantest.RunGolden(t, "testdata/policies.txt", func(input string) string {
 		policy, text, _ := strings.Cut(input, "\n")

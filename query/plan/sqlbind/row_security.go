@@ -249,26 +249,27 @@ func (b *binder) addPolicies(from *logical.FromGroup, ri restrictedItem, anchor 
 		return false, err
 	}
 	plain = true
-	add := func(kind plan.HidingKind, cond plan.Expr) (err error) {
+	add := func(rank plan.HidingRank, cond plan.Expr) (err error) {
 		if ri.frozen != nil {
 			if cond, err = ri.frozen.overKeys(cond); err != nil {
 				return err
 			}
 		}
-		if sets := rls.WithSets(cond, ri.item.Rel); b.leaks.PlainPolicy(b.Dialect, rls.WithoutSets(sets)) {
+		if sets := rls.WithSets(cond, ri.item.Rel); norm.LeafSafe(rls.WithoutSets(sets), b.Dialect) {
 			cond = sets
-		} else {
-			plain = false
 		}
+		plain = b.leaks.PlainPolicy(b.Dialect, rls.WithoutSets(cond)) && plain
 		if !plan.IsTrue(cond) {
-			from.Where = append(from.Where, rls.MarkHiding(b.Dialect, kind, cond, anchor)...)
+			conjuncts := plan.Conjuncts(cond)
+			rls.MarkHiding(b.Dialect, rank, conjuncts, logical.RelSet{ri.item.Rel: true}, anchor)
+			from.Where = append(from.Where, conjuncts...)
 		}
 		return nil
 	}
-	if err := add(plan.HidingPolicy, policy); err != nil {
+	if err := add(plan.RankPolicy, policy); err != nil {
 		return false, err
 	}
-	err = add(plan.HidingFilter, filter)
+	err = add(plan.RankOwnFilter, filter)
 	return plain, err
 }
 

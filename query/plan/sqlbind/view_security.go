@@ -1,14 +1,12 @@
 package sqlbind
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
@@ -62,9 +60,7 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	if len(restrictions) > 0 && rls.WeakensView(q, restrictions) {
 		return viewDenied(v, "a policy or mask could change which data the view hides")
 	}
-	if v.Barrier {
-		b.markViewFilters(q)
-	}
+	b.markViewFilters(v, q)
 	switch {
 	case !v.Materialized && len(tables) < 2 && !combinesRows(q):
 		return nil
@@ -81,27 +77,28 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 	return nil
 }
 
-// markViewFilters makes the WHERE clauses in q, the query of a security_barrier view, serve as row policies.
-func (b *binder) markViewFilters(q *logical.Query) {
-	isTable := func(rel *logical.Relation) bool { return rel.Table != nil && rel.Table.Table != nil }
-	eachRelation(q, func(rel *logical.Relation) { rel.HasPolicy = rel.HasPolicy || isTable(rel) })
+// markViewFilters makes the WHERE clauses in q, the query of the view v, serve as row policies. The views that q reads
+// have been protected before, so their clauses have lower ranks.
+func (b *binder) markViewFilters(v *plan.View, q *logical.Query) {
+	rank, hides := plan.RankView+plan.HidingRank(len(b.barriers)), v.Barrier
 	eachQuery(q, func(q *logical.Query) {
 		body, ok := q.Body.(*logical.SelectBody)
-		if !ok {
+		if !ok || slices.ContainsFunc(body.From.Where, isHiding) {
 			return
 		}
-		tables := logical.RelsOf(body.From)
-		maps.DeleteFunc(tables, func(rel *logical.Relation, _ bool) bool { return !isTable(rel) })
-		var where []plan.Expr
-		for _, c := range body.From.Where {
-			if _, marked := plan.AsHiding(c); marked == "" && tables.ContainsAll(norm.RelationsOf(c)) {
-				where = append(where, rls.MarkHiding(b.Dialect, plan.HidingFilter, c, nil)...)
-			} else {
-				where = append(where, c)
-			}
+		for i, c := range body.From.Where {
+			body.From.Where[i] = rls.WithFetchedSubqueries(c)
 		}
-		body.From.Where = where
+		hides = rls.MarkHiding(b.Dialect, rank, body.From.Where, logical.RelsOf(body.From), nil) || hides
 	})
+	eachRelation(q, func(rel *logical.Relation) {
+		rel.HasPolicy = rel.HasPolicy || hides && rel.Table != nil && rel.Table.Table != nil
+	})
+}
+
+func isHiding(e plan.Expr) bool {
+	_, _, ok := plan.AsHiding(e)
+	return ok
 }
 
 func viewDenied(v *plan.View, reason string) *sqlerr.Error {

@@ -1,16 +1,13 @@
 package filter
 
 import (
-	"slices"
-
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // onlyIf matches CASE WHEN a THEN b ELSE FALSE END and returns a and b. The expression selects the
-// same rows as a AND b, but b may raise errors only on rows that satisfy a. The planner uses this
-// form as a security barrier for row-level security.
+// same rows as a AND b, but b may raise errors only on rows that satisfy a.
 func onlyIf(e plan.Expr) (first, then plan.Expr, ok bool) {
 	c, ok := e.(*plan.Case)
 	if !ok || len(c.Whens) != 1 || hasSimilarity(c) {
@@ -31,17 +28,11 @@ func hasSimilarity(e plan.Expr) bool {
 // onlyIfPredicate plans CASE WHEN first THEN then ELSE FALSE END as a conjunction. All per-row
 // expressions of the THEN branch count as fallible, so they run only on rows that satisfy first.
 func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predicate, error) {
-	var out []predicate
-	if slices.ContainsFunc(plan.Conjuncts(first), flt.notGiven) {
-		guard, err := flt.predicates(ctx, first, false)
-		if err != nil || guard == predicate(predConst(false)) {
-			return guard, err
-		}
-		out = addPredicate(out, guard, true)
+	guard, err := flt.predicates(ctx, first, false)
+	if err != nil || guard == predicate(predConst(false)) {
+		return guard, err
 	}
-	if flt.Task.Leaf.HasPolicy {
-		return connect(append(out, flt.guardedPredicates(ctx, then)...), true), nil
-	}
+	out := addPredicate(nil, guard, true)
 	for _, c := range cheapFirst(plan.Conjuncts(then)) {
 		p, err := flt.predicates(ctx, c, false)
 		if err != nil {
@@ -53,10 +44,4 @@ func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (pred
 		out = addPredicate(out, p, true)
 	}
 	return connect(out, true), nil
-}
-
-// notGiven reports whether e is missing from the preceding conjuncts of the enclosing AND, and so
-// must still be checked.
-func (flt *Filter) notGiven(e plan.Expr) bool {
-	return !slices.ContainsFunc(flt.given, func(g plan.Expr) bool { return plan.SameExpr(g, e) })
 }

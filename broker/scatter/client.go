@@ -146,9 +146,15 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 	if err != nil {
 		return nil, err
 	}
+	room := api.MaxMessageBytes - len(raw) - 1<<10
+	if room < 0 {
+		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "the query is too large to send to the servers: %s, but the limit is %s",
+			resource.Bytes(int64(len(raw))), resource.Bytes(api.MaxMessageBytes)).
+			WithDetail("Servers receive the values of constants, parameters and scalar subqueries with the query.")
+	}
 	var sides [][]byte
 	if f.EncodeBuildSides != nil {
-		if sides, err = f.EncodeBuildSides(api.MaxMessageBytes - len(raw) - 1<<10); err != nil {
+		if sides, err = f.EncodeBuildSides(room); err != nil {
 			return nil, err
 		}
 	}
@@ -171,7 +177,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 	defer cancel()
 	stream, err := r.c.Execute(ctx, req)
 	if err != nil {
-		return st, api.Plain(err)
+		return st, r.classifyError(err)
 	}
 	for {
 		chunk, err := stream.Recv()

@@ -144,6 +144,19 @@ func TestRemoteAnswers(t *testing.T) {
 	}
 }
 
+// A request that exceeds a message must not count as an outage, which would be retried and blamed on the server.
+func TestOversizedRequests(t *testing.T) {
+	s, large := dial(t, &fakeQueryService{}), make([]byte, api.MaxMessageBytes)
+	constant, uncommitted := fragment(), fragment()
+	constant.Leaf.Output = []plan.Expr{&plan.Const{Value: column.Value{Type: schema.Bytea, B: large}}}
+	uncommitted.UncommittedDeletes = []plan.DeletedRows{{Rows: large}}
+	for f, want := range map[*plan.Fragment]string{constant: sqlerr.ConfigLimitExceeded, uncommitted: sqlerr.OutOfMemory} {
+		if _, err := s.Execute(t.Context(), "q", f, nil); sqlerr.Code(err) != want || !strings.Contains(err.Error(), "too large") {
+			t.Errorf("got %v, want SQLSTATE %s", err, want)
+		}
+	}
+}
+
 func TestRemoteErrors(t *testing.T) {
 	svc := &fakeQueryService{}
 	s := dial(t, svc)

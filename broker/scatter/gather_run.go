@@ -446,7 +446,7 @@ func (r *gatherRun) bufferLimit() int64 {
 	if r.scans[0].to == nil {
 		return r.scans[0].run.bufferLimit()
 	}
-	return maxBufferedRowBytes
+	return plan.MaxBufferedRowBytes
 }
 
 // flushBuffered emits the buffered batches. The caller holds r.out, unless all goroutines have

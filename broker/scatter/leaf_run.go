@@ -240,7 +240,7 @@ func (l *leafRun) bufferLimit() int64 {
 	if l.leaf.Aggregate {
 		return maxBufferedGroupBytes
 	}
-	return maxBufferedRowBytes
+	return plan.MaxBufferedRowBytes
 }
 
 func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown) *plan.Fragment {

@@ -10,12 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-const (
-	// Limits on the buffered response bytes per leaf. Groups must be merged before any output
-	// anyway, whereas buffering rows delays the client.
-	maxBufferedRowBytes   = 2 << 20
-	maxBufferedGroupBytes = 32 << 20
-)
+// maxBufferedGroupBytes replaces plan.MaxBufferedRowBytes for a leaf that aggregates. Groups must be merged
+// before any output anyway, whereas buffering rows delays the client.
+const maxBufferedGroupBytes = 32 << 20
 
 // errLostRace ends the attempt that has lost a hedge race.
 var errLostRace = errors.New("another replica responded first")

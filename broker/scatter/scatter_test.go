@@ -301,7 +301,7 @@ func TestTruncatedResponses(t *testing.T) {
 		})
 	}
 	f("little", 1, "s1", true)
-	f("much", maxBufferedRowBytes+1, strings.Repeat("x", maxBufferedRowBytes+1), false)
+	f("much", plan.MaxBufferedRowBytes+1, strings.Repeat("x", plan.MaxBufferedRowBytes+1), false)
 }
 
 func TestUnplacedSegmentIsWaitedFor(t *testing.T) {

@@ -17,6 +17,10 @@ type Gather struct {
 	Ordered bool
 }
 
+// MaxBufferedRowBytes is how much of the result of a Gather or a Leaf the broker holds back, so that it can
+// discard these rows and retry if a server fails.
+const MaxBufferedRowBytes = 2 << 20
+
 // Redistribute sends its input to the servers that run the stage above it, which extends to the
 // next Redistribute or Gather. The input is a Leaf, another stage, or a CTEScan. The plan of that CTE
 // is a stage, which runs once for the Gather and sends its rows to each of its scans. A Redistribute can

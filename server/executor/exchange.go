@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -120,5 +122,9 @@ func (es *exchangeSender) End(err error) error {
 
 // connectionError wraps a transport error with the names of both servers.
 func (es *exchangeSender) connectionError(err error) error {
+	if s := status.Convert(err); s.Code() == codes.ResourceExhausted {
+		// A retry would fail too. After this SQLSTATE, the broker shuffles rows instead of large aggregate states.
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: a message from server %s to server %s is too large: %s", es.from, es.to, s.Message())
+	}
 	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", es.from, es.to, api.Plain(err))
 }

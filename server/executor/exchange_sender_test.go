@@ -6,8 +6,11 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exchange"
 )
 
@@ -34,6 +37,14 @@ func TestReceiverThatFinishesEarlyIsNoFailure(t *testing.T) {
 	for _, err := range []error{es.send(&pb.ExchangeChunk{}), es.End(nil)} {
 		if !errors.Is(err, exchange.ErrReceiverDone) {
 			t.Errorf("got %v, want ErrReceiverDone", err)
+		}
+	}
+}
+
+func TestOversizedMessageIsNoConnectionFailure(t *testing.T) {
+	for code, want := range map[codes.Code]string{codes.ResourceExhausted: sqlerr.OutOfMemory, codes.Unavailable: sqlerr.ConnectionFailure} {
+		if err := (&exchangeSender{}).connectionError(status.Error(code, "failed")); sqlerr.Code(err) != want {
+			t.Errorf("%v: got %v, want SQLSTATE %s", code, err, want)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		out.CTE = a.cte(out.CTE)
 	case *plan.Limit:
 		count, isConstant := plan.ConstInt(out.Count)
-		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= maxStageLimitBytes {
+		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= plan.MaxBufferedRowBytes {
 			a.limitStage(out.Input, count+offset)
 		}
 	case *plan.Gather:
@@ -50,12 +50,9 @@ func (a *assembler) node(n plan.Node) plan.Node {
 	return out
 }
 
-// maxStageLimitBytes bounds the result of a LIMIT that is pushed into a stage. The broker must buffer that whole
-// result, because a retry after a server's failure may pick other rows. The value is about the size of its buffer.
-const maxStageLimitBytes = 2 << 20
-
 // limitStage stops each server after the given number of rows, if n gathers them. A Gather holds its first rows
-// back, so a join with few matches would otherwise compare all pairs of rows.
+// back, so a join with few matches would otherwise compare all pairs of rows. The broker must be able to buffer
+// the whole result, because a retry after a server's failure may pick other rows.
 func (a *assembler) limitStage(n plan.Node, rows int64) {
 	switch n := n.(type) {
 	case *plan.Project:
@@ -63,7 +60,7 @@ func (a *assembler) limitStage(n plan.Node, rows int64) {
 			a.limitStage(n.Input, rows)
 		}
 	case *plan.Gather:
-		if float64(rows)*rowWidth(n.Columns()) <= maxStageLimitBytes {
+		if float64(rows)*rowWidth(n.Columns()) <= plan.MaxBufferedRowBytes {
 			n.Input = &plan.Limit{Input: n.Input, Count: bigint(rows)}
 		}
 	}

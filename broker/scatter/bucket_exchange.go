@@ -141,6 +141,11 @@ func (r *gatherRun) senders(receiver int, match func(*target) bool) (n int) {
 			n += len(r.servers)
 		}
 	}
+	for _, s := range r.scattered {
+		if match(s.to) {
+			n += r.partsFor(s, receiver)
+		}
+	}
 	for _, s := range r.scans {
 		if s.to == nil || !match(s.to) {
 			continue

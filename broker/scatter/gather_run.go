@@ -40,9 +40,10 @@ type gatherRun struct {
 
 	// stages lists the exchange stages. Either stages[0] or the top table scan sends the result to the
 	// broker.
-	stages  []*stage
-	scans   []*scan
-	servers []string
+	stages    []*stage
+	scans     []*scan
+	scattered []*scattered
+	servers   []string
 	// If ordered is set, the result has the rows of each server in turn. delivered[i] is closed after
 	// the last row of servers[i].
 	ordered   bool
@@ -82,7 +83,7 @@ type stage struct {
 // run executes the prepared stages and scans.
 func (r *gatherRun) run(ctx *fn.Context) error {
 	if len(r.servers) == 0 { // no segments to read
-		if !slices.ContainsFunc(r.stages, (*stage).hasGroupingSets) {
+		if len(r.scattered) == 0 && !slices.ContainsFunc(r.stages, (*stage).hasGroupingSets) {
 			return nil
 		}
 		if r.servers = []string{r.anyServer()}; r.servers[0] == "" {
@@ -164,10 +165,14 @@ func (r *gatherRun) stage(ctx *fn.Context, resolved plan.Resolved, root plan.Nod
 	r.stages = append(r.stages, s)
 	for _, p := range plan.Ports(root) {
 		var err error
-		if leaf, ok := p.Input.(*plan.Leaf); ok {
-			err = r.leaf(ctx, resolved, resolved.Leaves[leaf], pushdownOf(resolved, root, p), &target{stage: s, by: p})
-		} else {
-			err = r.stage(ctx, resolved, p.Source(), &target{stage: s, by: p})
+		to := &target{stage: s, by: p}
+		switch in := p.Input.(type) {
+		case *plan.Leaf:
+			err = r.leaf(ctx, resolved, resolved.Leaves[in], pushdownOf(resolved, root, p), to)
+		case *plan.Scatter:
+			r.scattered = append(r.scattered, &scattered{parts: resolved.Scatters[in], to: to})
+		default:
+			err = r.stage(ctx, resolved, p.Source(), to)
 		}
 		if err != nil {
 			return err
@@ -229,8 +234,8 @@ func (r *gatherRun) begin() {
 	})
 }
 
-// launches lists the plan fragments to start: one per server for each exchange stage, and one per
-// assignment for each table scan.
+// launches lists the plan fragments to start: one per server for each exchange stage, one per
+// assignment for each table scan, and one for all parts of a plan.Scatter.
 func (r *gatherRun) launches() (list []launch) {
 	for _, s := range r.stages {
 		for k := range s.at {
@@ -245,6 +250,9 @@ func (r *gatherRun) launches() (list []launch) {
 		for i := range s.parts {
 			list = append(list, launch{depth, s.to == nil, func(began func()) { r.runScan(s, i, began) }})
 		}
+	}
+	for _, s := range r.scattered {
+		list = append(list, launch{math.MaxInt, false, func(func()) { r.runScattered(s) }})
 	}
 	return list
 }
@@ -318,10 +326,13 @@ func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 			finalSenders = append(finalSenders, r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p && t.finalized }))
 		}
 		senders := len(r.servers)
-		if _, ok := p.Input.(*plan.Leaf); ok {
+		switch p.Input.(type) {
+		case *plan.Leaf, *plan.Scatter:
 			senders = r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p && !t.finalized })
-		} else if p.Mode == plan.Local {
-			senders = 1
+		default:
+			if p.Mode == plan.Local {
+				senders = 1
+			}
 		}
 		if p.Mode == plan.Single && receiver != s.single {
 			senders = 0

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"io"
 	"maps"
 	"slices"
 
@@ -22,8 +23,8 @@ type Gather struct {
 const MaxBufferedRowBytes = 2 << 20
 
 // Redistribute sends its input to the servers that run the stage above it, which extends to the
-// next Redistribute or Gather. The input is a Leaf, another stage, or a CTEScan. The plan of that CTE
-// is a stage, which runs once for the Gather and sends its rows to each of its scans. A Redistribute can
+// next Redistribute or Gather. The input is a Leaf, a Scatter, another stage, or a CTEScan. The plan of that
+// CTE is a stage, which runs once for the Gather and sends its rows to each of its scans. A Redistribute can
 // also be the build side of a LeafJoin.
 type Redistribute struct {
 	Input Node // produces the rows to shuffle; nil in the plan sent to a receiving server
@@ -43,11 +44,24 @@ type Redistribute struct {
 	Out       []OutCol
 }
 
+// Scatter is the opposite of a Gather: the broker runs Input to its end, and divides the rows among the
+// servers. It occurs only as the input of a Redistribute.
+type Scatter struct{ Input Node }
+
+// EncodedRows returns a batch that batchcodec has encoded. It is the root of the stage that passes one part
+// of a Scatter on to its receivers.
+type EncodedRows struct {
+	Data []byte
+	Out  []OutCol
+}
+
 // Resolved maps the parts of an exchange to the copies that are sent to servers, in which the broker has
 // evaluated subqueries and build sides.
 type Resolved struct {
 	Leaves map[*Leaf]*Leaf
 	Stages map[Node]Node // by root; a stage without an entry is sent as it is
+	// Scatters has the rows of each Scatter, in parts that are the Data of an EncodedRows.
+	Scatters map[*Scatter][]*io.SectionReader
 	// StatesOnly forbids servers to finalize the groups of these leaves.
 	StatesOnly bool
 }
@@ -79,7 +93,7 @@ const (
 // IsBroadcast reports whether all servers receive the same rows.
 func (n *Redistribute) IsBroadcast() bool { return n.Mode == Broadcast || n.Mode == KeySample }
 
-// Source returns the Leaf or the root of the stage that sends the rows.
+// Source returns the Leaf, the Scatter or the root of the stage that sends the rows.
 func (n *Redistribute) Source() Node {
 	if s, ok := n.Input.(*CTEScan); ok {
 		return s.CTE.Plan
@@ -120,6 +134,18 @@ func (n *Gather) Columns() []OutCol { return n.Input.Columns() }
 
 // Columns implements Node.
 func (n *Redistribute) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *Scatter) Columns() []OutCol { return n.Input.Columns() }
+
+// Columns implements Node.
+func (n *EncodedRows) Columns() []OutCol { return n.Out }
+
+// Inputs implements Node.
+func (n *Scatter) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *EncodedRows) Inputs() []Node { return nil }
 
 // Inputs implements Node.
 func (n *Gather) Inputs() []Node { return []Node{n.Input} }

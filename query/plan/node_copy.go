@@ -80,6 +80,9 @@ func CopyNode(n Node) Node {
 	case *Gather:
 		c := *n
 		return &c
+	case *Scatter:
+		c := *n
+		return &c
 	case *Redistribute:
 		c := *n
 		c.Keys, c.SampleKeys = slices.Clone(n.Keys), slices.Clone(n.SampleKeys)

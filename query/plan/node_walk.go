@@ -144,6 +144,8 @@ func EachInput(n Node, f func(in *Node) error) error {
 		return f(&n.Input)
 	case *Gather:
 		return f(&n.Input)
+	case *Scatter:
+		return f(&n.Input)
 	case *Redistribute:
 		if n.Input != nil {
 			return f(&n.Input)

@@ -115,6 +115,9 @@ func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 // withRowsFromLeaves returns a copy of a stage and those below it, in which the leaves that collect values
 // send rows instead. ctes has the copies of the shared stages.
 func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
+	if _, onBroker := n.(*plan.Scatter); onBroker {
+		return n
+	}
 	out := plan.CopyWithHints(n)
 	plan.EachInput(out, func(in *plan.Node) error {
 		// Skip a leaf's join inputs that are not stages: the broker runs and restarts those separately.

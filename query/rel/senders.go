@@ -1,16 +1,21 @@
 package rel
 
-import "github.com/alluviumdb/alluvium/query/plan"
+import (
+	"io"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
 
 // senders holds the stages of one exchange and the leaves below them. They run on servers, but
-// their subqueries and some of their build sides run on the broker. The zero value is empty.
+// their subqueries, their scatters and some of their build sides run on the broker. The zero value is empty.
 type senders struct {
-	leaves map[*plan.Leaf]*leaf
-	stages map[plan.Node]bool
-	h      *hooks
+	leaves   map[*plan.Leaf]*leaf
+	stages   map[plan.Node]bool
+	scatters []*scatter
+	h        *hooks
 }
 
-// collect builds operators for the leaves below a stage.
+// collect builds operators for the leaves and scatters below a stage.
 func (s *senders) collect(b *builder, stage plan.Node) (err error) {
 	if s.stages[stage] { // a stage with several consumers
 		return nil
@@ -20,9 +25,14 @@ func (s *senders) collect(b *builder, stage plan.Node) (err error) {
 	}
 	s.stages[stage] = true
 	for _, p := range plan.Ports(stage) {
-		if l, ok := p.Input.(*plan.Leaf); ok {
-			s.leaves[l], err = b.leaf(l, s)
-		} else {
+		switch in := p.Input.(type) {
+		case *plan.Leaf:
+			s.leaves[in], err = b.leaf(in, s)
+		case *plan.Scatter:
+			sc := &scatter{rt: b.Runtime(), node: in}
+			sc.input, err = b.Build(in.Input)
+			s.scatters = append(s.scatters, sc)
+		default:
 			err = s.collect(b, p.Source())
 		}
 		if err != nil {
@@ -32,7 +42,7 @@ func (s *senders) collect(b *builder, stage plan.Node) (err error) {
 	return nil
 }
 
-// resolve prepares all parts for sending to servers, by evaluating their subqueries and join build
+// resolve prepares all parts for sending to servers, by evaluating their subqueries, scatters and join build
 // sides. The build sides are computed concurrently.
 func (s *senders) resolve() (out plan.Resolved, err error) {
 	if s.leaves == nil {
@@ -53,6 +63,13 @@ func (s *senders) resolve() (out plan.Resolved, err error) {
 		if out.Stages[root], err = s.resolveStage(root); err != nil {
 			return out, err
 		}
+	}
+	out.Scatters = map[*plan.Scatter][]*io.SectionReader{}
+	for _, sc := range s.scatters {
+		if err := sc.run(); err != nil {
+			return out, err
+		}
+		out.Scatters[sc.node] = sc.parts
 	}
 	return out, nil
 }
@@ -83,5 +100,8 @@ func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 func (s *senders) close() {
 	for _, l := range s.leaves {
 		l.Close()
+	}
+	for _, sc := range s.scatters {
+		sc.free()
 	}
 }

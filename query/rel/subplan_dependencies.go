@@ -81,7 +81,7 @@ func (w *walker) cte(c *plan.CTE) *walker {
 		for _, part := range []plan.Node{c.Plan, c.Base, c.Step} {
 			in.node(part, 1)
 		}
-		in.workTables = slices.DeleteFunc(in.workTables, func(t *plan.CTE) bool { return t == c })
+		in.workTables = slices.DeleteFunc(in.workTables, func(t *plan.CTE) bool { return t.Identity() == c.Identity() })
 		w.ctes[c] = in
 	}
 	return w.ctes[c]

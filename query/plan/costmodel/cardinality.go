@@ -139,8 +139,8 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 		if n.CTE.Plan != nil {
 			return e.Cardinality(n.CTE.Plan)
 		}
-	case *plan.Gather:
-		return e.Cardinality(n.Input)
+	case *plan.Gather, *plan.Scatter:
+		return e.Cardinality(n.Inputs()[0])
 	case *plan.Redistribute:
 		if n.Mode == plan.KeySample {
 			return &Cardinality{Rows: plan.KeySampleRows}

@@ -43,7 +43,7 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		numberPorts(out.Input)
 	case *plan.Redistribute:
 		a.exchanges++
-		if !isLeaf(out.Input) {
+		if _, onBroker := out.Input.(*plan.Scatter); !onBroker && !isLeaf(out.Input) {
 			numberPorts(out.Source())
 		}
 	}
@@ -89,12 +89,16 @@ func isLeaf(n plan.Node) bool {
 }
 
 func (a *assembler) cte(c *plan.CTE) *plan.CTE {
-	if c.Recursive || c.Correlated {
+	if c.Correlated {
 		return c
 	}
 	if a.ctes[c] == nil {
 		out := *c
-		out.Plan, out.Original = a.node(c.Plan), c.Identity()
+		if out.Original = c.Identity(); c.Recursive {
+			out.Base = a.cheapest(c.Base) // Step runs once per iteration, so it gets no exchanges
+		} else {
+			out.Plan = a.node(c.Plan)
+		}
 		a.ctes[c] = &out
 	}
 	return a.ctes[c]

@@ -118,6 +118,8 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 		switch n := n.(type) {
 		case *plan.Gather:
 			g = &plan.Gather{Input: n.Input} // each occurrence of a shared subquery may run separately
+		case *plan.Scatter:
+			g = nil
 		case *plan.Leaf:
 			g = cmp.Or(g, &plan.Gather{Input: n}) // the stages that send its build sides form one exchange
 		case *plan.CTEScan:

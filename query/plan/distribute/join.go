@@ -14,11 +14,18 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 		return d.lateralJoin(n)
 	}
 	left, right, rows := d.onServers(n.Left), d.inAnyOrder(n.Right), d.rows(n)
-	if len(left) == 0 && !d.isConstant(n.Left) {
-		return nil // the left rows may be sorted, and a filter such as IN (subquery) should keep their order
-	}
-	if n.Asof != nil && len(d.onServers(n.Right)) == 0 && !d.isConstant(n.Right) {
+	switch {
+	case len(left) == 0 && len(right) == 0:
+		return nil // sending all rows to the servers would cost the broker as much as joining them
+	case len(left) == 0 && mayBeSorted(n.Left):
+		return nil // a filter such as IN (subquery) should keep the order of the left rows
+	case n.Asof != nil && len(d.onServers(n.Right)) == 0 && !d.isConstant(n.Right):
 		return nil // the order of the right rows breaks ties
+	}
+	if len(left) == 0 {
+		left = d.orScattered(n.Left, left)
+	} else if n.Asof == nil {
+		right = d.orScattered(n.Right, right)
 	}
 	add := func(l, r *placement) {
 		p := d.place(n, rows, l, r)
@@ -38,14 +45,14 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 		}
 	}
 	if canCopyRight(n) && len(left) > 0 {
-		if r := d.broadcast(n.Right); r != nil {
+		if r := d.broadcast(n.Right, right); r != nil {
 			for _, l := range left {
 				add(l, r)
 			}
 		}
 	}
 	if canCopyLeft(n) && len(right) > 0 {
-		if l := d.broadcast(n.Left); l != nil {
+		if l := d.broadcast(n.Left, left); l != nil {
 			for _, r := range right {
 				add(l, r)
 			}
@@ -179,11 +186,19 @@ func shiftKeys(by [][]plan.Expr, leftCols, rightCols int) (out [][]plan.Expr) {
 // setOp places a set operation, whose inputs are partitioned by all columns. UNION ALL needs no
 // partitioning, and leaves it to the operator above to connect its branches.
 func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
-	// Equal values of different types may have different hashes.
 	left, right := d.onServers(n.Left), d.onServers(n.Right)
 	if !isUnionAll(n) {
 		left, right = d.inAnyOrder(n.Left), d.inAnyOrder(n.Right)
 	}
+	switch {
+	case isUnionAll(n) && (len(left) == 0 && mayBeSorted(n.Left) || len(right) == 0 && mayBeSorted(n.Right)):
+		return nil
+	case len(left) == 0 && len(right) > 0:
+		left = d.orScattered(n.Left, left)
+	case len(right) == 0 && len(left) > 0:
+		right = d.orScattered(n.Right, right)
+	}
+	// Equal values of different types may have different hashes.
 	if len(left) == 0 || len(right) == 0 || !plan.SameTypes(n.Left.Columns(), n.Out) || !plan.SameTypes(n.Right.Columns(), n.Out) {
 		return nil
 	}

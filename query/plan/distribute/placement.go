@@ -24,7 +24,7 @@ type placement struct {
 	// single is true if one server has all rows. If ordered is true as well, the query may rely on their
 	// order, which another exchange would lose.
 	single, ordered bool
-	// open is true if node is a leaf, a scan of a CTE, or a UNION ALL with one of them. These are not
+	// open is true if node is a leaf, a Scatter, a scan of a CTE, or a UNION ALL with one of them. These are not
 	// part of a stage, so an operator can read them only through an exchange.
 	open bool
 	// finished is true for an aggregating leaf for which Options.Finished holds.
@@ -179,13 +179,12 @@ func (d *distributor) shuffle(p *placement, keys []plan.Expr) *placement {
 	return out
 }
 
-// broadcast returns the placement in which every server has all rows of n. It returns nil if there are
-// too many, or if only the broker can compute them.
-func (d *distributor) broadcast(n plan.Node) *placement {
+// broadcast returns the placement in which every server has all rows of n, whose placements on the servers are
+// in. It returns nil if there are none, or too many rows.
+func (d *distributor) broadcast(n plan.Node, in []*placement) *placement {
 	if d.isConstant(n) {
 		return &placement{node: n, share: 1, replicated: true, rows: d.rows(n)}
 	}
-	in := d.inAnyOrder(n)
 	if len(in) == 0 || !d.opt.Always && in[0].rows*rowWidth(n.Columns()) > maxBroadcastBytes {
 		return nil
 	}
@@ -217,7 +216,7 @@ func (d *distributor) isConstant(n plan.Node) bool {
 }
 
 // exchange sends the rows of p to a new stage, and charges the fixed cost of that. Each branch of a
-// UNION ALL sends its own rows. With plan.Local, only leaves and CTEs need to.
+// UNION ALL sends its own rows. With plan.Local, only those that are not stages need to.
 func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan.Expr) *placement {
 	out := &placement{share: p.share, depth: p.depth, rows: p.rows, valuesCost: p.valuesCost, cost: p.cost}
 	var connect func(n plan.Node) plan.Node
@@ -227,8 +226,12 @@ func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan
 			union.Left, union.Right = connect(union.Left), connect(union.Right)
 			return &union
 		}
-		if _, isCTE := n.(*plan.CTEScan); !isLeaf(n) && !isCTE && mode == plan.Local {
-			return n
+		switch n.(type) {
+		case *plan.Leaf, *plan.Scatter, *plan.CTEScan:
+		default:
+			if mode == plan.Local {
+				return n
+			}
 		}
 		if !d.opt.Always {
 			out.cost += exchangeCost + exchangeCostPerServer*d.servers

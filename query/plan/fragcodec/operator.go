@@ -29,6 +29,7 @@ const (
 	tagLateralJoin
 	tagFunctionScan
 	tagLimit
+	tagEncodedRows
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -103,6 +104,11 @@ func (enc *encoder) node(n plan.Node) {
 		enc.node(n.Input)
 		enc.keys(n.Keys)
 		enc.uvarint(uint64(n.Ranges))
+	case *plan.EncodedRows:
+		enc.byte(tagEncodedRows)
+		enc.columns(n.Out)
+		enc.uvarint(uint64(len(n.Data)))
+		enc.dst = append(enc.dst, n.Data...)
 	default:
 		enc.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
 	}
@@ -238,6 +244,8 @@ func (d *decoder) node() plan.Node {
 		return d.window()
 	case tagRangePartition:
 		return d.rangePartition()
+	case tagEncodedRows:
+		return &plan.EncodedRows{Out: d.columns(), Data: d.take(d.length(1))}
 	default:
 		d.fail("unknown operator tag %d", tag)
 		return invalidNode

@@ -103,7 +103,7 @@ func (ex *explainer) node(n plan.Node, part string) *Explained {
 	for _, i := range n.Inputs() {
 		e.Inputs = append(e.Inputs, ex.node(i, ""))
 	}
-	if s, ok := n.(*plan.CTEScan); ok && !ex.seen[s.CTE] {
+	if s, ok := n.(*plan.CTEScan); ok && !s.WorkTable && !ex.seen[s.CTE] {
 		ex.seen[s.CTE] = true
 		e.Inputs = append(e.Inputs, ex.node(s.CTE, ""))
 	}
@@ -211,6 +211,8 @@ func describe(n plan.Node) string {
 			return "Ordered Gather"
 		}
 		return "Gather"
+	case *plan.Scatter:
+		return "Scatter from Broker"
 	case *plan.RangePartition:
 		return "Range Partition"
 	case *plan.Redistribute:

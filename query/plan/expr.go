@@ -101,7 +101,7 @@ type Array struct {
 }
 
 // Let evaluates Value once for each row, and then Body, in which Var stands for the result. It lets
-// Body use a volatile value more than once. Only brokers evaluate it.
+// Body use a volatile value more than once. Leaves cannot evaluate it.
 type Let struct {
 	Var         *Variable
 	Value, Body Expr

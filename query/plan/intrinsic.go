@@ -32,6 +32,7 @@ func isIntrinsic(name string) bool {
 	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName ||
 		strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName ||
 		name == onErrorName || name == errorOfName || name == checkErrorName || isHidingName(name) || strings.HasPrefix(name, pinnedPrefix) ||
+		strings.HasPrefix(name, rowsFromPrefix) || name == relabelJSONBName ||
 		strings.HasPrefix(name, FilterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
@@ -49,6 +50,12 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	}
 	if isHidingName(name) && len(args) > 0 && args[0] == schema.Bool {
 		return hidingFunc(HidingKind(name), args)
+	}
+	if list, ok := strings.CutPrefix(name, rowsFromPrefix); ok {
+		return rowsFromIntrinsic(list, args)
+	}
+	if name == relabelJSONBName && slices.Equal(args, RelabelJSONB.Args) {
+		return RelabelJSONB
 	}
 	if of, ok := strings.CutPrefix(name, VariadicPrefix); ok {
 		f := builtins.ExpandVariadic(of, args, d)

@@ -113,14 +113,22 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 // resolveExpr returns the value of e if it is an outer reference or a subquery, and otherwise e.
 func (h *hooks) resolveExpr(e plan.Expr, deferErrors bool) (plan.Expr, error) {
 	v, ok, err := h.constant(e)
-	if failure, isData := plan.DeferError(err); isData && deferErrors {
-		// The subquery ran early. Its error counts only if a row reaches it.
-		return plan.UnlessError(&plan.Const{Value: failure}, &plan.Const{Value: column.NullValue(e.Type())}), nil
+	if err != nil && deferErrors {
+		return deferError(e, err)
 	}
 	if !ok || err != nil {
 		return e, err
 	}
 	return &plan.Const{Value: v}, nil
+}
+
+// deferError handles the error of the subquery e, which ran early. A data error counts only if a row reaches
+// the subquery, so it becomes an expression that raises it. Otherwise the results are e and err.
+func deferError(e plan.Expr, err error) (plan.Expr, error) {
+	if failure, isData := plan.DeferError(err); isData {
+		return plan.UnlessError(&plan.Const{Value: failure}, &plan.Const{Value: column.NullValue(e.Type())}), nil
+	}
+	return e, err
 }
 
 // constant evaluates e if it is an outer reference or a subquery, which has the same value for all

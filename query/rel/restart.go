@@ -90,7 +90,7 @@ func (b *builder) withFallback(n plan.Node, op operator) operator {
 // fallback returns an equivalent of n that will need less memory, or nil.
 func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 	w := walker{}
-	if w.node(n, 1); w.volatile { // the subplan must be safe to run twice
+	if w.node(n, 1); w.sideEffects { // the subplan must be safe to run twice
 		return nil
 	}
 	if errors.Is(cause, ErrTooManyGroups) {

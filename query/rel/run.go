@@ -20,6 +20,8 @@ type query struct {
 	stop context.CancelFunc
 	env  Env
 	ctes map[*plan.CTE]*cteState
+	// received has the results of the subqueries that a stage reads from ports, which can be read only once.
+	received map[*plan.Redistribute]*subResult
 	// forks are the copies of this query that prefetcher goroutines use. top is the context from
 	// which their contexts are derived.
 	forks []*query
@@ -49,7 +51,9 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		ctx = &own
 	}
 	q := &query{queryRuntime: newQueryRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
-	q.statesOnly = new(atomic.Bool)
+	if q.statesOnly = new(atomic.Bool); len(env.Ports) > 0 {
+		q.received = map[*plan.Redistribute]*subResult{}
+	}
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may be closed from several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {

@@ -2,6 +2,7 @@ package rel
 
 import (
 	"io"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -74,7 +75,8 @@ func (s *senders) resolve() (out plan.Resolved, err error) {
 	return out, nil
 }
 
-// resolveStage returns a copy of a stage in which subqueries are replaced by their values.
+// resolveStage returns a copy of a stage in which the subqueries that servers cannot evaluate are replaced by
+// their values.
 func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 	if _, isPort := n.(*plan.Redistribute); isPort {
 		return n, nil
@@ -82,8 +84,12 @@ func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 	out := plan.CopyWithHints(n)
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr {
 		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
-			if _, ok := x.(*plan.Subquery); ok && err == nil {
-				x, err = s.h.resolveExpr(x, true)
+			switch q, ok := x.(*plan.Subquery); {
+			case !ok || err != nil || q.Correlated:
+			case q.Port() != nil:
+				x, err = deferError(q, s.scatterOf(q.Port()).run())
+			default:
+				x, err = s.h.resolveExpr(q, true)
 			}
 			return x
 		})
@@ -95,6 +101,10 @@ func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 		*in, err = s.resolveStage(*in)
 		return err
 	})
+}
+
+func (s *senders) scatterOf(port *plan.Redistribute) *scatter {
+	return s.scatters[slices.IndexFunc(s.scatters, func(sc *scatter) bool { return sc.node == port.Input })]
 }
 
 func (s *senders) close() {

@@ -15,6 +15,8 @@ type walker struct {
 	// iteration) the plan reads.
 	workTables []*plan.CTE
 	volatile   bool
+	// sideEffects is true if running the plan twice could do more than return other random values.
+	sideEffects bool
 	// session is true if the plan may read the state of the session, such as its settings.
 	session bool
 	// ctes has the dependencies of every CTE that the plan reads.
@@ -37,6 +39,7 @@ func (w *walker) node(n plan.Node, level int) {
 	case *plan.FunctionScan:
 		w.session = w.session || n.Call.Fn.NeedsSession
 		w.volatile = w.volatile || plan.IsVolatileCall(n.Call)
+		w.sideEffects = w.sideEffects || plan.HasSideEffects(n.Call)
 	case *plan.Join:
 		w.node(n.Left, level)
 		if n.Lateral {
@@ -69,6 +72,7 @@ func (w *walker) cteScan(n *plan.CTEScan, level int) {
 	// A volatile function such as random() in the CTE makes this plan volatile only if the CTE is
 	// correlated. An uncorrelated CTE is computed once, so every scan sees the same rows.
 	w.volatile = w.volatile || c.volatile && len(c.refs) > 0
+	w.sideEffects = w.sideEffects || c.sideEffects && len(c.refs) > 0
 }
 
 // cte returns the dependencies of a CTE, as seen from the query that defines it.
@@ -117,6 +121,7 @@ func (w *walker) expr(e plan.Expr, level int) {
 		w.ref(outerKey{e.Depth - level + 1, e.Index})
 	case *plan.Call:
 		w.volatile = w.volatile || e.Fn.Volatility == fn.Volatile
+		w.sideEffects = w.sideEffects || plan.HasSideEffects(e)
 		w.session = w.session || e.Fn.NeedsSession
 	case *plan.Cast:
 		w.session = w.session || norm.IsReg(e.Typ.ID) || norm.IsReg(e.Arg.Type().ID)

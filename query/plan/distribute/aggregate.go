@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // aggregate places an aggregation in one phase, which needs all rows of a group on one server, or in two.
@@ -20,7 +21,8 @@ func (d *distributor) aggregate(n *plan.Aggregate) []*placement {
 	case n.Partial:
 		return []*placement{d.partial(n.Input, in[0], n.GroupBy, n.Aggs, n.Out)}
 	}
-	complete := d.partitioned(in, pick(n.GroupBy, commonKeys(len(n.GroupBy), n.GroupingSets)))
+	keys := pick(n.GroupBy, commonKeys(len(n.GroupBy), n.GroupingSets))
+	complete := d.partitioned(in, slices.DeleteFunc(keys, func(k plan.Expr) bool { return !norm.LeafSafe(k, d.opt.Dialect) }))
 	if slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return len(c.OrderBy) > 0 }) || len(n.GroupBy)+len(n.Aggs) == 0 {
 		return d.placeEach(n, d.rows(n), complete)
 	}

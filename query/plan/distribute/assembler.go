@@ -1,10 +1,6 @@
 package distribute
 
-import (
-	"slices"
-
-	"github.com/alluviumdb/alluvium/query/plan"
-)
+import "github.com/alluviumdb/alluvium/query/plan"
 
 // assembler turns the chosen placement into a plan. It copies every operator, because placements share
 // their inputs, whereas each use of an exchange needs a port and senders of its own.
@@ -40,10 +36,12 @@ func (a *assembler) node(n plan.Node) plan.Node {
 			a.limitStage(out.Input, count+offset)
 		}
 	case *plan.Gather:
+		a.connectSubqueries(out.Input)
 		numberPorts(out.Input)
 	case *plan.Redistribute:
 		a.exchanges++
 		if _, onBroker := out.Input.(*plan.Scatter); !onBroker && !isLeaf(out.Input) {
+			a.connectSubqueries(out.Source())
 			numberPorts(out.Source())
 		}
 	}
@@ -56,7 +54,7 @@ func (a *assembler) node(n plan.Node) plan.Node {
 func (a *assembler) limitStage(n plan.Node, rows int64) {
 	switch n := n.(type) {
 	case *plan.Project:
-		if !slices.ContainsFunc(n.Exprs, returnsSet) { // an empty set drops its row
+		if !hasExpr(n, plan.IsSetCall) { // an empty set drops its row
 			a.limitStage(n.Input, rows)
 		}
 	case *plan.Gather:
@@ -66,7 +64,22 @@ func (a *assembler) limitStage(n plan.Node, rows int64) {
 	}
 }
 
-func returnsSet(e plan.Expr) bool { return plan.Contains(e, plan.IsSetCall) }
+// connectSubqueries gives a stage a port for each ANY or ALL subquery that the broker computes.
+func (a *assembler) connectSubqueries(stage plan.Node) {
+	connect := func(e plan.Expr) plan.Expr {
+		q, ok := e.(*plan.Subquery)
+		if !ok || q.Arg == nil || q.Correlated || q.Port() != nil {
+			return e
+		}
+		out := *q
+		out.Plan = &plan.Redistribute{Input: &plan.Scatter{Input: q.Plan}, Mode: plan.Broadcast, Out: q.Plan.Columns()}
+		a.exchanges++
+		return &out
+	}
+	for _, n := range plan.Operators(stage) {
+		plan.ReplaceExprs(n, func(e plan.Expr) plan.Expr { return plan.RewriteUp(e, connect) })
+	}
+}
 
 func numberPorts(stage plan.Node) {
 	ports := plan.Ports(stage)

@@ -21,6 +21,7 @@ const (
 	gatherCost    = 30  // buffering a row on the broker, and taking its fingerprint for a retry
 	exprCost      = 4   // evaluating an expression or updating an aggregate
 	callCost      = 50  // running the right side of a lateral join for one row
+	subplanCost   = 500 // running a correlated subquery for one row
 	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
 	cacheMissCost = 80  // the same in a table with more than cachedKeys keys, in addition
 	sortCost      = 100 // sorting a row
@@ -111,6 +112,27 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 		return joinWork(n, rows, in)
 	}
 	return first.rows * exprCost
+}
+
+// chargeSubqueries adds to p the cost of computing the ANY and ALL subqueries of its operator on the broker, and of
+// broadcasting their rows. It returns the work of evaluating all subqueries for the rows of in.
+func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work float64) {
+	if len(in) == 0 {
+		return 0
+	}
+	eachSubquery(p.node, func(q *plan.Subquery) {
+		switch {
+		case q.Correlated:
+			work += in[0].rows * subplanCost
+		case q.Arg != nil && runsOnce(q):
+			rows := d.placements(q.Plan)[0]
+			work += in[0].rows * lookupCost(exprsWidth([]plan.Expr{q.Arg}), rows.rows)
+			if p.cost += rows.cost + rows.buildCost(); !p.onBroker() && !d.opt.Always {
+				p.cost += scatterCost + rows.transferCost()*(d.servers+1)
+			}
+		}
+	})
+	return work
 }
 
 func joinWork(n *plan.Join, rows float64, in []*placement) float64 {

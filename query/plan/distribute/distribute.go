@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // Options control when AddExchanges adds exchanges.
@@ -54,7 +53,7 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 func hasWorkToMove(n plan.Node) bool {
 	found := false
 	eachSubquery(n, func(q *plan.Subquery) { found = found || runsOnce(q) && hasWorkToMove(q.Plan) })
-	if found || len(joinableIn(n)) > 0 {
+	if found {
 		return true
 	}
 	switch n := n.(type) {
@@ -64,8 +63,10 @@ func hasWorkToMove(n plan.Node) bool {
 		if n.Limit >= 0 && plan.ComparedStrings(n) == nil {
 			return hasWorkToMove(n.Input)
 		}
-	case *plan.Limit, *plan.Project, *plan.Filter:
-		return slices.ContainsFunc(n.Inputs(), hasWorkToMove)
+	case *plan.Limit, *plan.Project:
+		if !hasExpr(n, staysAboveLeaf) {
+			return hasWorkToMove(n.Inputs()[0])
+		}
 	case *plan.MergeAgg:
 		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct }) {
 			return hasWorkToMove(n.Input)
@@ -73,6 +74,12 @@ func hasWorkToMove(n plan.Node) bool {
 	}
 	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(*plan.Leaf) { found = true })
 	return found
+}
+
+// staysAboveLeaf reports whether the node e keeps its projection, and a top-N above it, out of a leaf.
+func staysAboveLeaf(e plan.Expr) bool {
+	_, isSubquery := e.(*plan.Subquery)
+	return isSubquery || plan.IsRandomCall(e) || plan.IsSetCall(e)
 }
 
 // distributor searches bottom-up, as System R does for sort orders: it keeps the cheapest placement
@@ -84,6 +91,8 @@ type distributor struct {
 	memo    map[plan.Node][]*placement
 	single  map[plan.Node]*placement // the results of onOneServer
 	ctes    map[*plan.CTE]*sharedCTE // by plan.CTE.Identity
+	// inSubplan is true while isFunctionOfRow checks expressions.
+	inSubplan bool
 }
 
 func newDistributor(opt Options) *distributor {
@@ -148,10 +157,7 @@ func (d *distributor) placements(n plan.Node) []*placement {
 		list = d.placements(hoisted)
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
-		if joined, saved := d.withJoinedIn(n); joined != nil {
-			list[0].cost += saved
-			list = append(list, joined...)
-		}
+		list = append(list, d.withJoinedIn(n)...)
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}
@@ -220,17 +226,6 @@ func (d *distributor) enumerate(n plan.Node) []*placement {
 		}
 	}
 	return list
-}
-
-// serverSafe reports whether servers can evaluate the expressions of an operator. That excludes
-// volatile functions, functions that read the session, and most subqueries.
-func (d *distributor) serverSafe(n plan.Node) bool {
-	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool {
-		if !mayBecomeKey(n, e) {
-			e = plan.Rewrite(e, asPrecomputed)
-		}
-		return !norm.LeafSafe(e, d.opt.Dialect)
-	})
 }
 
 // distribute returns the placements in which servers do all or some of the work of n. Each operator

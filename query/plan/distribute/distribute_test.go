@@ -86,20 +86,20 @@ func TestDistributeByCost(t *testing.T) {
 	f("select n_name, count(*) from lineitem join nation on l_linenumber < n_nationkey group by 1", 1, 2)
 	f("select sum(lo) from lineitem join (values (0, 5), (5, 9)) v (lo, hi) on l_linenumber between lo and hi", 1, 1)
 	f("select sum(lo) from lineitem join generate_series(0, 9) lo on l_linenumber between lo and lo + 2", 1, 1)
-	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 1)
+	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 2)
 
 	f("select length(w) > 3, count(*) from orders, unnest(string_to_array(o_comment, ' ')) w group by 1", 1, 2)
 	f("select max(w) from orders left join unnest(string_to_array(o_comment, ' ')) w on w > 'a'", 1, 1)
 	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w where w < 'b'", 1, 1)
 	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w where w < 'b' limit 5", 0, 0)
 	f("select max(w) from nation, unnest(string_to_array(n_name, ' ')) w", 0, 0)
-	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 0, 0)
-	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 0, 0)
+	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 1, 1)
+	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 1, 1)
 
 	const urgent = " in (select o_orderkey from orders where o_orderpriority < '3')"
 	f("select count(*) from lineitem where l_tax = 0 or l_orderkey"+urgent, 2, 4)
-	f("select l_orderkey not"+urgent+", count(*) from lineitem group by 1", 2, 5)
-	f("select count(*) from lineitem where l_linenumber = 0 or l_orderkey / l_linenumber"+urgent, 0, 0)
+	f("select l_orderkey not"+urgent+", count(*) from lineitem group by 1", 1, 3)
+	f("select count(*) from lineitem where l_linenumber = 0 or l_orderkey / l_linenumber"+urgent, 1, 2)
 	f("select n_regionkey in (select r_regionkey from region) from nation", 0, 0)
 
 	const items = "lateral (select count(*) n, sum(l_tax) x from lineitem where l_orderkey = o_orderkey) l"
@@ -151,7 +151,7 @@ func TestDistributedJoins(t *testing.T) {
 		"on lineitem", "Broadcast", "Merge Aggregate")
 	// The broker sends the value of a subquery to the stage.
 	f("select l_partkey from lineitem group by 1 having count(*) > (select count(*) from nation)", "Gather", "Filter", "Redistribute")
-	f("select l_partkey from lineitem group by 1 having count(*) > (select sum(random()) from nation)", "Filter", "Gather", "Redistribute")
+	f("select l_partkey from lineitem group by 1 having count(*) > (select count(pg_sleep(0)) from nation)", "Filter", "Gather", "Redistribute")
 	// A subquery becomes a join, so that the rows of its CTE stay on the servers.
 	f("with c as (select l_orderkey, count(*) n from lineitem group by 1) select count(*) from c where n > (select avg(n) from c)",
 		"Gather", "Cross Join", "CTE Scan", "Broadcast", "CTE Scan")

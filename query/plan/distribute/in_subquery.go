@@ -10,29 +10,27 @@ import (
 )
 
 // withJoinedIn returns the placements of n in which left joins replace its uncorrelated IN subqueries, or nil.
-// Only the broker can evaluate such a subquery in an expression, because its values may not fit into a fragment.
+// Otherwise the values of such a subquery pass through the broker, and every server needs all of them.
 //
 //	SELECT x IN (SELECT y FROM i) FROM o
 //	SELECT CASE WHEN d.y IS NOT NULL THEN true … END FROM o LEFT JOIN (SELECT DISTINCT y FROM i) d ON d.y = x
-//
-// saved is the cost of the subqueries on the broker, which the other placements of n do not include.
-func (d *distributor) withJoinedIn(n plan.Node) (out []*placement, saved float64) {
+func (d *distributor) withJoinedIn(n plan.Node) (out []*placement) {
 	if d.servers < 2 || d.opt.HasHiddenData {
-		return nil, 0
+		return nil
 	}
 	subqueries := joinableIn(n)
 	if len(subqueries) == 0 || len(subqueries) > maxJoinedSubqueries || len(d.onServers(n.Inputs()[0])) == 0 {
-		return nil, 0
+		return nil
 	}
 	boolOr, _, err := agg.Resolve("bool_or", []schema.Type{schema.Bool}, false, d.opt.Dialect)
 	if err != nil {
-		return nil, 0
+		return nil
 	}
 	input, results, flagsCost := n.Inputs()[0], map[*plan.Subquery]plan.Expr{}, 0.0
 	for _, q := range subqueries {
 		keys := &plan.Distinct{Input: q.Plan}
 		if len(d.onServers(keys)) == 0 {
-			return nil, 0
+			return nil
 		}
 		join := &plan.Join{
 			Kind: plan.JoinLeft, Left: input, Right: keys, LeftKeys: []plan.Expr{q.Arg}, RightKeys: plan.ColumnRefs(keys),
@@ -52,18 +50,17 @@ func (d *distributor) withJoinedIn(n plan.Node) (out []*placement, saved float64
 		}
 		results[q] = plan.ColumnRef(input, last)
 		flagsCost += d.placements(hasNull.Plan)[0].cost
-		saved += d.placements(q.Plan)[0].cost + (d.rows(n.Inputs()[0])+d.rows(q.Plan))*lookupCost(rowWidth(keys.Columns()), d.rows(keys))
 	}
 	joined := replaceSubqueries(n, input, results)
 	if len(d.onServers(joined)) == 0 {
-		return nil, 0
+		return nil
 	}
 	for _, p := range d.placements(joined) {
 		withFlags := *p
 		withFlags.cost += flagsCost
 		out = append(out, &withFlags)
 	}
-	return out, saved
+	return out
 }
 
 // resultOfIn returns the value of x IN (subquery). match is the subquery's value that equals x, or NULL. hasNull

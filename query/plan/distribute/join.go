@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // join partitions both inputs of a join by its keys, or broadcasts one input to the servers that have
@@ -122,7 +121,7 @@ func (d *distributor) splitHeavyKeys(large, small *placement, largeKeys, smallKe
 	return true
 }
 
-// lateralJoin expands each row on the server that has it, if the right side is a function such as unnest.
+// lateralJoin expands each row on the server that has it, if the right side needs only that row.
 func (d *distributor) lateralJoin(n *plan.Join) (out []*placement) {
 	if !d.isFunctionOfRow(n.Right) {
 		return nil
@@ -148,29 +147,6 @@ func (d *distributor) expandOnDemand(n plan.Node) *placement {
 		}
 	}
 	return nil
-}
-
-// isFunctionOfRow reports whether the right side of a lateral join is a set-returning function, possibly
-// filtered, that servers can evaluate from the left row alone.
-func (d *distributor) isFunctionOfRow(right plan.Node) bool {
-	asColumn := func(e plan.Expr) plan.Expr {
-		if ref, ok := e.(*plan.OuterRef); ok && ref.Depth == 1 {
-			return &plan.ColRef{Index: ref.Index, Typ: ref.Typ}
-		}
-		return e
-	}
-	for _, e := range plan.NodeExprs(right) {
-		if !norm.LeafSafe(plan.Rewrite(e, asColumn), d.opt.Dialect) {
-			return false
-		}
-	}
-	switch n := right.(type) {
-	case *plan.Filter:
-		return d.isFunctionOfRow(n.Input)
-	case *plan.FunctionScan:
-		return n.Call.Fn.Set && norm.ServerCanCall(n.Call, d.opt.Dialect)
-	}
-	return false
 }
 
 // shiftKeys rewrites keys over the right input of a join to keys over its output.

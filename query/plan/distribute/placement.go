@@ -91,7 +91,7 @@ func (d *distributor) place(n plan.Node, rows float64, in ...*placement) *placem
 		}
 		return nil
 	})
-	switch cost := work(n, p.rows, in); {
+	switch cost := work(n, p.rows, in) + d.chargeSubqueries(p, in); {
 	case p.single && d.opt.Always:
 		p.cost += cost * alwaysSingleWeight
 	case !p.onBroker():
@@ -197,22 +197,6 @@ func (d *distributor) replicate(p *placement) *placement {
 	out.replicated = true
 	out.cost += out.transferCost()*((d.servers-1)*out.share+1-1/d.servers) + out.buildCost()
 	return out
-}
-
-// maxConstantRows limits the VALUES lists that are sent to every server as part of a stage.
-const maxConstantRows = 1000
-
-// isConstant reports whether each server can compute n by itself, because its source is a short VALUES
-// list or a function such as generate_series.
-func (d *distributor) isConstant(n plan.Node) bool {
-	switch n := n.(type) {
-	case *plan.Values:
-		return len(n.Rows) <= maxConstantRows && len(n.Out) > 0 && d.serverSafe(n)
-	case *plan.Project:
-		_, nested := n.Input.(*plan.Project)
-		return !nested && len(n.Out) > 0 && d.serverSafe(n) && d.isConstant(n.Input)
-	}
-	return d.isFunctionOfRow(n) && !plan.IsCorrelated(n)
 }
 
 // exchange sends the rows of p to a new stage, and charges the fixed cost of that. Each branch of a

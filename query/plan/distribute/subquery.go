@@ -3,47 +3,8 @@ package distribute
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
-
-// mayBecomeKey reports whether the senders of a shuffle may have to evaluate e, an expression of n. The
-// broker fills in the values of subqueries only for the operators of a stage.
-func mayBecomeKey(n plan.Node, e plan.Expr) bool {
-	switch n := n.(type) {
-	case *plan.Filter, *plan.Project:
-		return false
-	case *plan.Join:
-		return n.Lateral || e != n.Residual
-	case *plan.Aggregate:
-		return slices.Contains(n.GroupBy, e)
-	}
-	return true
-}
-
-// asPrecomputed returns a placeholder if e is a subquery whose value the broker can send with a stage, and
-// otherwise e. An array could exceed the size of a message.
-func asPrecomputed(e plan.Expr) plan.Expr {
-	if q, ok := e.(*plan.Subquery); ok && q.Arg == nil && !q.Typ.List && runsOnce(q) && canRunEarly(q.Plan, map[plan.Node]bool{}) {
-		return &plan.Const{Value: column.NullValue(q.Typ)}
-	}
-	return e
-}
-
-// canRunEarly reports whether n may run even if no row needs it: it has no side effects, and it ends.
-func canRunEarly(n plan.Node, seen map[plan.Node]bool) bool {
-	if seen[n] {
-		return true
-	}
-	seen[n] = true
-	if s, ok := n.(*plan.CTEScan); ok {
-		return !s.CTE.Recursive && canRunEarly(s.CTE, seen)
-	}
-	inputs := slices.Clip(n.Inputs())
-	eachSubquery(n, func(q *plan.Subquery) { inputs = append(inputs, q.Plan) })
-	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, plan.IsVolatileCall) }) &&
-		!slices.ContainsFunc(inputs, func(in plan.Node) bool { return !canRunEarly(in, seen) })
-}
 
 // withJoinedSubquery returns the placements of a filter or projection in which a join replaces a subquery
 // that aggregates a shared CTE. Otherwise the broker would need all rows of the CTE to compute that subquery
@@ -135,12 +96,11 @@ func (d *distributor) canJoin(n plan.Node, q *plan.Subquery) bool {
 	return worthwhile && (needed || !canFail(q.Plan, findCTEs(n.Inputs()[0])))
 }
 
-// hasOneRow reports whether n is an aggregation without keys, possibly below projections. A projection with
-// a set-returning function is no exception here, because servers do not run it.
+// hasOneRow reports whether n is an aggregation without keys, possibly below projections.
 func hasOneRow(n plan.Node) bool {
 	switch n := n.(type) {
 	case *plan.Project:
-		return hasOneRow(n.Input)
+		return !hasExpr(n, plan.IsSetCall) && hasOneRow(n.Input)
 	case *plan.Aggregate:
 		return len(n.GroupBy) == 0 && n.GroupingSets == nil
 	case *plan.MergeAgg:

@@ -11,7 +11,9 @@ func (enc *encoder) exchange(f *plan.Fragment) {
 	enc.bool(f.Stage != nil)
 	if s := f.Stage; s != nil {
 		enc.string(s.ID)
+		enc.inStage = true
 		enc.node(s.Root)
+		enc.inStage = false
 		enc.uvarint(uint64(len(s.Senders)))
 		for _, n := range s.Senders {
 			enc.uvarint(uint64(n))
@@ -53,7 +55,9 @@ func (enc *encoder) send(s *plan.Send) {
 
 func (d *decoder) exchange(f *plan.Fragment) {
 	if d.bool() {
+		d.inStage = true
 		s := &plan.Stage{ID: d.string(), Root: d.node()}
+		d.inStage = false
 		for range d.length(1) {
 			s.Senders = append(s.Senders, int(d.uint32()))
 		}

@@ -29,7 +29,10 @@ const (
 	tagIn
 	tagCase
 	tagArray
-	tagOuterRef // a column of the left side of a lateral join
+	tagOuterRef // a column of the left side of a lateral join, or of the row for which a subquery runs
+	tagSubquery
+	tagLet
+	tagVariable
 )
 
 // maxExprDepth bounds the nesting of a decoded expression.
@@ -45,8 +48,11 @@ const (
 type encoder struct {
 	dst []byte
 	err error
-	// lateral is true in the right side of a lateral join, where outer references are valid.
-	lateral bool
+	// inStage is true in the operators of a stage. Only they can evaluate subqueries and variables.
+	inStage bool
+	// correlated is true in a subquery or the right side of a lateral join, where outer references are valid.
+	correlated bool
+	variables  []*plan.Variable // of the enclosing Lets, from the outermost
 }
 
 func (enc *encoder) typ(t schema.Type) { enc.dst = column.AppendType(enc.dst, t) }
@@ -83,7 +89,7 @@ func (enc *encoder) expr(e plan.Expr) {
 		enc.byte(tagColRef)
 		enc.uvarint(uint64(e.Index))
 	case *plan.OuterRef:
-		if !enc.lateral || e.Depth != 1 {
+		if !enc.correlated || e.Depth != 1 {
 			enc.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
 		}
 		enc.byte(tagOuterRef)
@@ -126,7 +132,9 @@ func (enc *encoder) expr(e plan.Expr) {
 		enc.typ(e.Typ)
 		enc.exprs(e.Elems)
 	default:
-		enc.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
+		if !enc.inStage || !enc.stageExpr(e) {
+			enc.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
+		}
 	}
 }
 
@@ -189,8 +197,11 @@ type decoder struct {
 	err     error
 	dialect fn.Dialect
 	cols    []plan.LeafCol
-	outer   []plan.OutCol // the left columns, in the right side of a lateral join
 	depth   int
+	// These fields correspond to those of encoder. outer has the columns that outer references read.
+	inStage   bool
+	outer     []plan.LeafCol
+	variables []*plan.Variable
 }
 
 func (d *decoder) fail(format string, args ...any) {
@@ -336,7 +347,7 @@ func (d *decoder) expr() plan.Expr {
 	case tagConst:
 		return &plan.Const{Value: d.value()}
 	case tagCall:
-		return d.call(false)
+		return d.scalarCall()
 	case tagCast:
 		t := d.typ()
 		return &plan.Cast{Typ: t, Arg: d.expr()}
@@ -354,6 +365,8 @@ func (d *decoder) expr() plan.Expr {
 		return d.caseExpr()
 	case tagArray:
 		return d.array()
+	case tagSubquery, tagLet, tagVariable:
+		return d.stageExpr(tag)
 	default:
 		d.fail("unknown expression tag %d", tag)
 		return plan.NullExpr
@@ -400,20 +413,31 @@ func (d *decoder) booleans(least int) []plan.Expr {
 	return list
 }
 
-// call decodes a call of a set-returning function if set is true, and otherwise of a scalar function.
-func (d *decoder) call(set bool) plan.Expr {
+func (d *decoder) scalarCall() plan.Expr {
+	e := d.call(nil)
+	if plan.IsSetCall(e) {
+		d.fail("set-returning function %s is not allowed here", e.(*plan.Call).Fn.Name)
+	}
+	return e
+}
+
+// call decodes a call of any function. cols are the columns of a function in FROM, or nil.
+func (d *decoder) call(cols []fn.SetCol) plan.Expr {
 	name := d.string()
 	args := d.exprs()
 	t := d.typ()
 	if d.err != nil {
 		return plan.NullExpr
 	}
+	if f := plan.RecordFunc(name, plan.ExprTypes(args), cols); f != nil {
+		return &plan.Call{Fn: f, Args: args, Typ: t}
+	}
 	f, err := d.resolve(name, plan.ExprTypes(args))
 	if err != nil {
 		d.fail("function %s: %v", name, err)
 		return plan.NullExpr
 	}
-	if f.NeedsSession || f.Set != set {
+	if f.NeedsSession {
 		d.fail("function %s can run only on a broker", name)
 		return plan.NullExpr
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -30,6 +31,7 @@ const (
 	tagFunctionScan
 	tagLimit
 	tagEncodedRows
+	tagRecordScan // a FunctionScan whose function depends on its columns
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -92,10 +94,7 @@ func (enc *encoder) node(n plan.Node) {
 	case *plan.Join:
 		enc.join(n)
 	case *plan.FunctionScan:
-		enc.byte(tagFunctionScan)
-		enc.call(n.Call)
-		enc.bool(n.Ordinality)
-		enc.columns(n.Out)
+		enc.functionScan(n)
 	case *plan.Window:
 		enc.window(n)
 	case *plan.RangePartition:
@@ -160,6 +159,20 @@ func (enc *encoder) aggregate(n *plan.Aggregate) {
 	enc.bool(n.NumberSets)
 }
 
+func (enc *encoder) functionScan(n *plan.FunctionScan) {
+	isRecord := plan.IsRecordCall(n.Call)
+	if enc.tag(isRecord, tagRecordScan, tagFunctionScan); isRecord {
+		enc.uvarint(uint64(len(n.Call.Fn.SetCols)))
+		for _, c := range n.Call.Fn.SetCols {
+			enc.string(c.Name)
+			enc.typ(c.Type)
+		}
+	}
+	enc.call(n.Call)
+	enc.bool(n.Ordinality)
+	enc.columns(n.Out)
+}
+
 // specs appends aggregates without their arguments, which merging does not need.
 func (enc *encoder) specs(aggs []plan.AggCall) {
 	bare := make([]plan.AggCall, len(aggs))
@@ -175,10 +188,11 @@ func (enc *encoder) join(n *plan.Join) {
 	} else {
 		enc.tag(n.NullAware, tagNotInJoin, tagJoin)
 	}
-	enc.node(n.Left)
-	enc.lateral = n.Lateral
-	enc.node(n.Right)
-	enc.lateral = false
+	if enc.node(n.Left); n.Lateral {
+		enc.subplan(n.Right)
+	} else {
+		enc.node(n.Right)
+	}
 	enc.byte(byte(n.Kind))
 	enc.bool(n.BuildLeft)
 	enc.exprs(n.LeftKeys)
@@ -217,10 +231,7 @@ func (d *decoder) node() plan.Node {
 		f.Cond = d.boolean()
 		return f
 	case tagProject:
-		p := &plan.Project{Input: d.input()}
-		p.Exprs = d.exprs()
-		p.Out = typesAsColumns(p.Exprs)
-		return p
+		return d.project()
 	case tagSort:
 		return &plan.Sort{Input: d.input(), Keys: d.keys(), Limit: d.varint()}
 	case tagLimit:
@@ -238,8 +249,8 @@ func (d *decoder) node() plan.Node {
 		return d.values()
 	case tagJoin, tagNotInJoin, tagLateralJoin:
 		return d.joinNode(tag)
-	case tagFunctionScan:
-		return d.functionScan()
+	case tagFunctionScan, tagRecordScan:
+		return d.functionScan(tag == tagRecordScan)
 	case tagWindow:
 		return d.window()
 	case tagRangePartition:
@@ -389,11 +400,32 @@ func (d *decoder) regrouping(a *plan.Aggregate) {
 	a.NumberSets = d.bool()
 }
 
-func (d *decoder) functionScan() plan.Node {
+// project decodes a Project, whose expressions may be calls of set-returning functions.
+func (d *decoder) project() plan.Node {
+	p := &plan.Project{Input: d.input()}
+	for n := d.length(1); n > 0 && d.err == nil; n-- {
+		if len(d.src) > 0 && d.src[0] == tagCall {
+			d.byte()
+			p.Exprs = append(p.Exprs, d.call(nil))
+		} else {
+			p.Exprs = append(p.Exprs, d.expr())
+		}
+	}
+	p.Out = typesAsColumns(p.Exprs)
+	return p
+}
+
+func (d *decoder) functionScan(isRecord bool) plan.Node {
+	var cols []fn.SetCol
+	if isRecord {
+		for range d.length(2) {
+			cols = append(cols, fn.SetCol{Name: d.string(), Type: d.typ()})
+		}
+	}
 	d.cols = nil
-	call, ok := d.call(true).(*plan.Call)
+	call, ok := d.call(cols).(*plan.Call)
 	n := &plan.FunctionScan{Call: call, Ordinality: d.bool(), Out: d.columns()}
-	if !ok || len(n.Out) != max(len(call.Fn.SetCols), 1)+int(boolByte(n.Ordinality)) {
+	if !ok || isRecord != plan.IsRecordCall(call) || len(n.Out) != max(len(call.Fn.SetCols), 1)+int(boolByte(n.Ordinality)) {
 		d.fail("the columns of a function scan do not match its function")
 		return invalidNode
 	}
@@ -403,10 +435,10 @@ func (d *decoder) functionScan() plan.Node {
 func (d *decoder) joinNode(tag byte) plan.Node {
 	n := &plan.Join{Left: d.node(), NullAware: tag == tagNotInJoin, Lateral: tag == tagLateralJoin}
 	if n.Lateral {
-		d.outer = n.Left.Columns()
+		n.Right = d.subplan(inputCols(n.Left))
+	} else {
+		n.Right = d.node()
 	}
-	n.Right = d.node()
-	d.outer = nil
 	n.Kind, n.BuildLeft = plan.JoinKind(d.byte()), d.bool()
 	if d.err != nil {
 		return invalidNode

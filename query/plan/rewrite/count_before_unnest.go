@@ -5,13 +5,12 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
 
-// countBeforeUnnest counts equal JSON arrays in the scan, so that the broker expands each distinct
-// array once:
+// countBeforeUnnest counts equal JSON arrays in the scan, so that each distinct array is expanded
+// once:
 //
 //	SELECT e, count(*) FROM t, jsonb_array_elements(t.a) e GROUP BY e
 //	SELECT e, sum(d.count) FROM (SELECT a::text, count(*) FROM t GROUP BY 1) d, jsonb_array_elements(d.a::jsonb) e GROUP BY e
@@ -63,7 +62,7 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 		rel := item.(*logical.RelItem).Rel
 		if v, ok := rel.Call.Args[0].(*logical.ColumnVar); ok && v.Rel == table && v.Typ == schema.JSONB {
 			call, text := *rel.Call, counted.Ref(slices.IndexFunc(columns, v.Equal), -1)
-			call.Args, rel.Call = []plan.Expr{&plan.Call{Fn: relabelJSONB, Args: []plan.Expr{text}, Typ: schema.JSONB}}, &call
+			call.Args, rel.Call = []plan.Expr{&plan.Call{Fn: plan.RelabelJSONB, Args: []plan.Expr{text}, Typ: schema.JSONB}}, &call
 		}
 	}
 	replace := func(e plan.Expr) plan.Expr {
@@ -82,15 +81,6 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 	}
 	q.EachSlot(func(e *plan.Expr) { *e = plan.Rewrite(*e, replace) })
 }
-
-// relabelJSONB converts the result of a jsonb-to-text cast back to jsonb, without parsing it. It is
-// not in the function registry, so servers cannot resolve it. Use it only in the arguments of a
-// FunctionScan, which then stays on the broker.
-var relabelJSONB = func() *fn.Func {
-	f := &fn.Func{Name: "as_jsonb", Args: []schema.Type{schema.Text}, Ret: schema.JSONB, Volatility: fn.Immutable}
-	f.Eval = fn.Rowwise(f, func(c *fn.Call, i int) error { return c.PutBytes(c.Bytes(0, i)) })
-	return f
-}()
 
 // unnestedTable returns the first item if it is a stored table and all other items expand JSON
 // arrays. Otherwise it returns nil.

@@ -180,5 +180,5 @@ func (x *exprBinder) rowsFrom(functions []*pg.Node) (*plan.Call, string, error) 
 		}
 		calls = append(calls, c)
 	}
-	return lockstep(calls), calls[0].Fn.Name, nil
+	return plan.RowsFrom(calls), calls[0].Fn.Name, nil
 }

@@ -3,10 +3,7 @@ package sqlbind
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
@@ -115,7 +112,7 @@ func (s *setFunctions) innermostSets() []*plan.Call {
 func (s *setFunctions) joinSets(calls []*plan.Call) {
 	call := calls[0]
 	if len(calls) > 1 {
-		call = lockstep(calls)
+		call = plan.RowsFrom(calls)
 	}
 	rel := s.relation(call)
 	for i, c := range calls {
@@ -180,16 +177,4 @@ func (s *setFunctions) checkSets() error {
 		}
 	}
 	return nil
-}
-
-// lockstep returns a call that yields the rows of several calls side by side.
-func lockstep(calls []*plan.Call) *plan.Call {
-	var fns []*fn.Func
-	var types [][]schema.Type
-	var args []plan.Expr
-	for _, c := range calls {
-		fns, types, args = append(fns, c.Fn), append(types, plan.ExprTypes(c.Args)), append(args, c.Args...)
-	}
-	f := builtins.RowsFrom(fns, types)
-	return &plan.Call{Fn: f, Args: args, Typ: f.Ret}
 }

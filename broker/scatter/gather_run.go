@@ -83,7 +83,7 @@ type stage struct {
 // run executes the prepared stages and scans.
 func (r *gatherRun) run(ctx *fn.Context) error {
 	if len(r.servers) == 0 { // no segments to read
-		if len(r.scattered) == 0 && !slices.ContainsFunc(r.stages, (*stage).hasGroupingSets) {
+		if len(r.scattered) == 0 && !slices.ContainsFunc(r.stages, (*stage).mattersWithoutInput) {
 			return nil
 		}
 		if r.servers = []string{r.anyServer()}; r.servers[0] == "" {
@@ -133,12 +133,17 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 	return r.flushBuffered()
 }
 
-// hasGroupingSets reports whether the stage may have a grouping set without keys, which returns a row even
-// without input.
-func (s *stage) hasGroupingSets() bool {
+// mattersWithoutInput reports whether the stage may return a row or an error even without input. A grouping set
+// without keys returns a row, and gap filling checks its arguments.
+func (s *stage) mattersWithoutInput() bool {
 	return slices.ContainsFunc(plan.Operators(s.root), func(n plan.Node) bool {
-		a, ok := n.(*plan.Aggregate)
-		return ok && a.GroupingSets != nil
+		switch n := n.(type) {
+		case *plan.Aggregate:
+			return n.GroupingSets != nil
+		case *plan.GapFill:
+			return true
+		}
+		return false
 	})
 }
 

@@ -362,6 +362,9 @@ func (s *Sample) String() string {
 // series columns and the time, and NULL elsewhere. The output is ordered by series and time.
 type GapFill struct {
 	Input Node
+	// Times, if set, replaces Input as the source of the default time range, because Input has only some of
+	// the series. Its one column has the times of all series.
+	Times Node
 	// Time is the index of the input column that holds the start of each time bucket.
 	Time int
 	// Width, Zone and Origin define the buckets; see timefn.NewBuckets. Zone and Origin may be nil.
@@ -384,7 +387,12 @@ type TimeBound struct {
 func (n *GapFill) Columns() []OutCol { return n.Input.Columns() }
 
 // Inputs implements Node.
-func (n *GapFill) Inputs() []Node { return []Node{n.Input} }
+func (n *GapFill) Inputs() []Node {
+	if n.Times == nil {
+		return []Node{n.Input}
+	}
+	return []Node{n.Input, n.Times}
+}
 
 // BarrierOffset is the constant 0 of the OFFSET that the planner places above a security barrier
 // subquery. The OFFSET skips no rows, but keeps operators from being pushed into the subquery.

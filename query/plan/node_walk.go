@@ -141,6 +141,9 @@ func EachInput(n Node, f func(in *Node) error) error {
 	case *Window:
 		return f(&n.Input)
 	case *GapFill:
+		if n.Times != nil {
+			return two(&n.Input, &n.Times)
+		}
 		return f(&n.Input)
 	case *Gather:
 		return f(&n.Input)

@@ -17,6 +17,7 @@ import (
 type gapFill struct {
 	rt    *queryRuntime
 	input operator
+	times operator // reads plan.GapFill.Times, or is nil
 	node  *plan.GapFill
 	types []schema.Type
 	// constants evaluates the node's Width, Zone, Origin, From, To and Bounds, in that order.
@@ -34,6 +35,11 @@ func newGapFill(b operatorBuilder, n *plan.GapFill) (operator, error) {
 	}
 	g := &gapFill{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Columns())}
 	g.rows = newBatchAccumulator(b.Runtime(), g.types)
+	if n.Times != nil {
+		if g.times, err = b.Build(n.Times); err != nil {
+			return nil, err
+		}
+	}
 	constants := []plan.Expr{n.Width, n.Zone, n.Origin, n.From, n.To}
 	for _, bound := range n.Bounds {
 		constants = append(constants, bound.Value)
@@ -54,7 +60,9 @@ func (g *gapFill) Open() error {
 }
 
 func (g *gapFill) Close() {
-	g.input.Close()
+	if g.input.Close(); g.times != nil {
+		g.times.Close()
+	}
 	g.rows.Free()
 }
 
@@ -137,7 +145,11 @@ func (g *gapFill) filler(in *column.Batch) (_ *filler, err error) {
 		return nil, err
 	}
 	explicit := f.rangeOf([]plan.TimeBound{{Op: ">="}, {Op: "<"}}, []column.Value{from, to})
-	r := explicit.or(f.rangeOf(g.node.Bounds, values[5:])).or(f.inputRange())
+	observed, err := g.observedRange(f)
+	if err != nil {
+		return nil, err
+	}
+	r := explicit.or(f.rangeOf(g.node.Bounds, values[5:])).or(observed)
 	if r.hasFrom && r.hasTo && r.from < r.to {
 		f.to = r.to
 		f.from, err = f.buckets.CheckedStart(r.from, t)
@@ -183,18 +195,31 @@ func (f *filler) rangeOf(bounds []plan.TimeBound, values []column.Value) timeRan
 	return r
 }
 
-// inputRange returns the range of the input's finite times.
-func (f *filler) inputRange() timeRange {
+// observedRange returns the range of the finite times of all series.
+func (g *gapFill) observedRange(f *filler) (timeRange, error) {
 	r := timeRange{from: math.MaxInt64, to: math.MinInt64}
-	for i := range f.time.N {
-		if f.time.IsNull(i) {
-			continue
-		}
-		if t := timeAt(f.time, i); f.buckets.IsFinite(t) {
-			r = timeRange{min(r.from, t), max(r.to, successor(t)), true, true}
+	extend := func(times *column.Vector, rows int) {
+		for i := range rows {
+			if times.IsNull(i) {
+				continue
+			}
+			if t := timeAt(times, i); f.buckets.IsFinite(t) {
+				r = timeRange{min(r.from, t), max(r.to, successor(t)), true, true}
+			}
 		}
 	}
-	return r
+	if g.times == nil {
+		extend(f.time, f.in.N)
+		return r, nil
+	}
+	if err := g.times.Open(); err != nil {
+		return r, err
+	}
+	err := drain(g.rt, g.times, func(b *column.Batch, _ bool) error {
+		extend(b.Cols[0], b.N)
+		return nil
+	})
+	return r, err
 }
 
 // successor returns t + 1, or t if that would overflow.

@@ -106,6 +106,8 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 			}
 		}
 		return first.rows * each
+	case *plan.GapFill:
+		return first.rows * (sortCost + partitionCost)
 	case *plan.RangePartition:
 		return first.rows * rangeCost
 	case *plan.Join:

@@ -250,6 +250,8 @@ func (d *distributor) distribute(n plan.Node) []*placement {
 		return d.window(n)
 	case *plan.Sort:
 		return d.sort(n)
+	case *plan.GapFill:
+		return d.gapFill(n)
 	}
 	return nil
 }

@@ -128,6 +128,12 @@ func partitioningAbove(n plan.Node, by [][]plan.Expr) (out [][]plan.Expr) {
 		for _, k := range commonKeys(len(n.GroupBy), n.GroupingSets) {
 			outputs[k] = n.GroupBy[k]
 		}
+	case *plan.GapFill:
+		// The added rows have other times, and NULL in all other columns but those of the series.
+		outputs = make([]plan.Expr, len(n.Columns()))
+		for _, k := range n.Series {
+			outputs[k] = plan.ColumnRef(n, k)
+		}
 	default:
 		return by
 	}

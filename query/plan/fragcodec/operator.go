@@ -32,6 +32,7 @@ const (
 	tagLimit
 	tagEncodedRows
 	tagRecordScan // a FunctionScan whose function depends on its columns
+	tagGapFill
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -103,6 +104,8 @@ func (enc *encoder) node(n plan.Node) {
 		enc.node(n.Input)
 		enc.keys(n.Keys)
 		enc.uvarint(uint64(n.Ranges))
+	case *plan.GapFill:
+		enc.gapFill(n)
 	case *plan.EncodedRows:
 		enc.byte(tagEncodedRows)
 		enc.columns(n.Out)
@@ -255,6 +258,8 @@ func (d *decoder) node() plan.Node {
 		return d.window()
 	case tagRangePartition:
 		return d.rangePartition()
+	case tagGapFill:
+		return d.gapFill()
 	case tagEncodedRows:
 		return &plan.EncodedRows{Out: d.columns(), Data: d.take(d.length(1))}
 	default:

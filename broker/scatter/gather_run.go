@@ -134,12 +134,14 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 }
 
 // mattersWithoutInput reports whether the stage may return a row or an error even without input. A grouping set
-// without keys returns a row, and gap filling checks its arguments.
+// without keys and plan.SplitSets return a row, and gap filling checks its arguments.
 func (s *stage) mattersWithoutInput() bool {
 	return slices.ContainsFunc(plan.Operators(s.root), func(n plan.Node) bool {
 		switch n := n.(type) {
 		case *plan.Aggregate:
 			return n.GroupingSets != nil
+		case *plan.DivideStates:
+			return n.Step == plan.SplitSets
 		case *plan.GapFill:
 			return true
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -25,26 +26,32 @@ func (a *valueCounts) FinalSorted(next func() (*column.Batch, error), n int, dst
 	return nil
 }
 
-// sortedRanks appends the result of group g, whose values are next in rows. It calls finish twice:
-// first to learn which ranks finish reads, and then with the values at those ranks.
-func (a *valueCounts) sortedRanks(rows *sortedValues, g int, dst *column.Vector) error {
-	total := a.evicted[g]
-	ascending := func(rank int64) int64 {
-		if a.cfg.Descending {
-			return total - 1 - rank
-		}
-		return rank
+// ascending converts a rank among total values from the order of the aggregate to ascending order.
+func (a *valueCounts) ascending(rank, total int64) int64 {
+	if a.cfg.Descending {
+		return total - 1 - rank
 	}
-	var ranks []int64
-	err := a.finish(column.New(dst.Type, 0), ranking{group: g, N: total, lookup: func(rank int64) column.Value {
-		ranks = append(ranks, ascending(rank))
+	return rank
+}
+
+// wantedRanks returns the sorted ascending ranks that finish reads if group g has total values. result is the
+// type of the aggregate.
+func (a *valueCounts) wantedRanks(g int, total int64, result schema.Type) (ranks []int64, err error) {
+	err = a.finish(column.New(result, 0), ranking{group: g, N: total, lookup: func(rank int64) column.Value {
+		ranks = append(ranks, a.ascending(rank, total))
 		return column.NullValue(a.cfg.Type)
 	}})
+	slices.Sort(ranks)
+	return slices.Compact(ranks), err
+}
+
+// sortedRanks appends the result of group g, whose values are next in rows.
+func (a *valueCounts) sortedRanks(rows *sortedValues, g int, dst *column.Vector) error {
+	total := a.evicted[g]
+	ranks, err := a.wantedRanks(g, total, dst.Type)
 	if err != nil {
 		return err
 	}
-	slices.Sort(ranks)
-	ranks = slices.Compact(ranks)
 
 	// Value i of kept is the value of the ranks below ends[i] that no earlier value covers.
 	kept, ends, seen := column.New(a.cfg.Type, 0), []int64(nil), int64(0)
@@ -59,7 +66,7 @@ func (a *valueCounts) sortedRanks(rows *sortedValues, g int, dst *column.Vector)
 		return err
 	}
 	return a.finish(dst, ranking{group: g, N: total, lookup: func(rank int64) column.Value {
-		i, _ := slices.BinarySearch(ends, ascending(rank)+1)
+		i, _ := slices.BinarySearch(ends, a.ascending(rank, total)+1)
 		return kept.Value(i)
 	}})
 }

@@ -80,6 +80,9 @@ func CopyNode(n Node) Node {
 	case *Gather:
 		c := *n
 		return &c
+	case *DivideStates:
+		c := *n
+		return &c
 	case *Scatter:
 		c := *n
 		return &c

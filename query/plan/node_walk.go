@@ -17,8 +17,9 @@ func EachExpr(n Node, f func(Expr)) { eachExprSlot(n, func(e *Expr) { f(*e) }) }
 func ReplaceExprs(n Node, f func(Expr) Expr) { eachExprSlot(n, func(e *Expr) { *e = f(*e) }) }
 
 // eachExprSlot calls f with a pointer to each non-nil expression field of an operator. It is the
-// only place that lists these fields. It omits the pushdown hints and MergeAgg.Aggs, which are
-// derived from other operators. For a FunctionScan, it visits only the call's arguments.
+// only place that lists these fields. It omits the pushdown hints and the Aggs of MergeAgg and
+// DivideStates, which are derived from other operators. For a FunctionScan, it visits only the call's
+// arguments.
 func eachExprSlot(n Node, f func(*Expr)) {
 	Poll()
 	one := func(e *Expr) {
@@ -146,6 +147,11 @@ func EachInput(n Node, f func(in *Node) error) error {
 		}
 		return f(&n.Input)
 	case *Gather:
+		return f(&n.Input)
+	case *DivideStates:
+		if n.Summaries != nil {
+			return two(&n.Input, &n.Summaries)
+		}
 		return f(&n.Input)
 	case *Scatter:
 		return f(&n.Input)

@@ -12,7 +12,9 @@ import (
 
 // unwalked lists the fields that the walks skip on purpose: hints and copies that are derived from other
 // operators, and links to other operators.
-var unwalked = []string{"Leaf.First", "Leaf.Of", "Leaf.Senders", "LeafJoin.From", "MergeAgg.Aggs", "MergeAgg.Pushdown", "CTEScan.CTE", "SubqueryExpr.Query"}
+var unwalked = []string{
+	"Leaf.First", "Leaf.Of", "Leaf.Senders", "LeafJoin.From", "MergeAgg.Aggs", "MergeAgg.Pushdown", "DivideStates.Aggs", "CTEScan.CTE", "SubqueryExpr.Query",
+}
 
 // fillExprs sets every Expr field reachable from v to a ColRef whose name is the path of that
 // field. It returns the names, sorted.
@@ -56,7 +58,7 @@ func emptyOperators() []plan.Node {
 		&plan.Leaf{}, &plan.MergeAgg{}, &plan.Aggregate{}, &plan.Filter{}, &plan.Project{}, &plan.Sort{},
 		&plan.Limit{}, &plan.Distinct{}, &plan.Join{}, &plan.SetOp{}, &plan.Values{}, &plan.VirtualScan{},
 		&plan.FunctionScan{}, &plan.CTEScan{}, &plan.Window{}, &plan.GapFill{}, &plan.Gather{}, &plan.Redistribute{},
-		&plan.RangePartition{}, &plan.Scatter{}, &plan.EncodedRows{},
+		&plan.RangePartition{}, &plan.Scatter{}, &plan.EncodedRows{}, &plan.DivideStates{},
 	}
 }
 

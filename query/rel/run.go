@@ -213,6 +213,8 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 		return b.gather(n)
 	case *plan.Redistribute:
 		return b.receive(n)
+	case *plan.DivideStates:
+		return b.divideStates(n)
 	case *plan.EncodedRows:
 		return &encodedRows{rt: b.Runtime(), node: n}, nil
 	case *plan.RangePartition:

@@ -148,6 +148,8 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 		if n.Input != nil {
 			return e.Cardinality(n.Input)
 		}
+	case *plan.DivideStates:
+		return &Cardinality{Rows: e.Cardinality(n.Input).Rows * float64(max(n.Parts, 1))}
 	case *plan.RangePartition:
 		card := e.copyOf(n.Input)
 		card.Cols = append(card.Cols[:len(n.Input.Columns())], columnEstimate{Distinct: float64(n.Ranges)})
@@ -402,6 +404,16 @@ func DistinctValues(card *Cardinality, e plan.Expr) float64 {
 		return true
 	})
 	return min(n, max(card.Rows, 1))
+}
+
+// IsDenseInteger reports whether e is an integer column that has at least one in 32 of the values in its range.
+func IsDenseInteger(card *Cardinality, e plan.Expr) bool {
+	ref, ok := plan.BareColumn(e)
+	if !ok || !e.Type().IsInteger() || ref.Index >= len(card.Cols) {
+		return false
+	}
+	c := &card.Cols[ref.Index]
+	return c.ranged && c.hi-c.lo < 32*card.DistinctOf(ref.Index)
 }
 
 // fieldValues holds the number of values of the cyclic fields of extract.

@@ -37,7 +37,8 @@ func (d *distributor) aggregate(n *plan.Aggregate) []*placement {
 	m := &plan.MergeAgg{Groups: len(n.GroupBy), Aggs: n.Aggs, GroupingSets: n.GroupingSets, NumberSets: n.NumberSets, Pushdown: plan.AllGroups(), Out: n.Out}
 	out = append(out, d.place(spillingMerge(m, partial.node), d.rows(n), d.gather(partial)))
 	out = append(out, d.mergeOnServers(m, d.rows(n), []*placement{partial})...)
-	if s := d.splitDistinct(m, partial, n.GroupBy, n.Aggs); s != nil {
+	s := d.splitDistinct(m, partial, n.GroupBy, n.Aggs)
+	if out = append(out, d.mergeOneGroup(m, partial, s == nil)...); s != nil {
 		for _, p := range in {
 			out = append(out, s.placements(d.partial(n.Input, p, s.keys, s.plain, s.keyColumns()))...)
 		}
@@ -63,11 +64,15 @@ func (d *distributor) mergeAgg(n *plan.MergeAgg) []*placement {
 		return d.mergeFinished(n, *in[0])
 	}
 	out := d.mergeOnServers(n, d.rows(n), in)
-	l, ok := n.Input.(*plan.Leaf)
-	if !ok || len(in) == 0 {
+	if len(in) == 0 {
 		return out
 	}
-	if s := d.splitDistinct(n, in[0], l.GroupBy, l.Aggs); s != nil {
+	var s *distinctSplit
+	l, isLeaf := n.Input.(*plan.Leaf)
+	if isLeaf {
+		s = d.splitDistinct(n, in[0], l.GroupBy, l.Aggs)
+	}
+	if out = append(out, d.mergeOneGroup(n, in[0], s == nil)...); s != nil {
 		fine := *l
 		fine.GroupBy, fine.Aggs, fine.OutNames = s.keys, s.plain, nil
 		for _, c := range s.keyColumns() {

@@ -108,6 +108,8 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 		return first.rows * each
 	case *plan.GapFill:
 		return first.rows * (sortCost + partitionCost)
+	case *plan.DivideStates:
+		return first.valuesCost * stateStepWeight
 	case *plan.RangePartition:
 		return first.rows * rangeCost
 	case *plan.Join:
@@ -170,7 +172,7 @@ func lookupCost(keyBytes, keys float64) float64 {
 // and 0 for other aggregates.
 func valueCost(c *plan.AggCall) float64 {
 	switch {
-	case len(c.Args) == 0 || c.Params != nil || !c.Spec.CollectsValues():
+	case len(c.Args) == 0 || !c.Spec.CanTrim() && (c.Params != nil || !c.Spec.CollectsValues()):
 		return 0
 	case exprsWidth(c.Args) <= 8:
 		return wordValueCost
@@ -193,7 +195,10 @@ func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, k
 			if values > cachedValues {
 				cost += cacheMissCost
 			}
-			p.valuesCost += cost * d.partialGroups(in.Rows, values)
+			cost *= d.partialGroups(in.Rows, values)
+			if p.valuesCost += cost; aggs[i].Spec.CountsDistinct() && !costmodel.IsDenseInteger(in, aggs[i].Args[0]) {
+				p.hasSparseSets = p.hasSparseSets || cost > exchangeCost
+			}
 		}
 	}
 	p.cost += p.valuesCost * p.share // encoding the values costs about as much as merging them

@@ -18,7 +18,8 @@ import (
 //  4. Merge these groups as usual.
 //
 // All calls with DISTINCT must have the same argument. A grouping set for each argument would allow
-// several, but is hardly faster than merging their sets of values, and needs twice the CPU time.
+// several, but is hardly faster than merging their sets of values, and needs twice the CPU time. Without
+// keys, mergeOneGroup divides these sets instead.
 type distinctSplit struct {
 	d     *distributor
 	final *plan.MergeAgg // the aggregation that is replaced; its Input is ignored

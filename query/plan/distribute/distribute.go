@@ -68,7 +68,7 @@ func hasWorkToMove(n plan.Node) bool {
 			return hasWorkToMove(n.Inputs()[0])
 		}
 	case *plan.MergeAgg:
-		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct }) {
+		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct || c.Spec.CanTrim() }) {
 			return hasWorkToMove(n.Input)
 		}
 	}

@@ -184,6 +184,7 @@ func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
 		return []*placement{{
 			node: &union, share: max(l.share, r.share), open: l.open || r.open, depth: max(l.depth, r.depth) + 1,
 			rows: l.rows + r.rows, valuesCost: l.valuesCost + r.valuesCost, cost: l.cost + r.cost,
+			hasSparseSets: l.hasSparseSets || r.hasSparseSets,
 		}}
 	}
 	keys := plan.ColumnRefs(n)

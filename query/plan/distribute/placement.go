@@ -29,7 +29,10 @@ type placement struct {
 	open bool
 	// finished is true for an aggregating leaf for which Options.Finished holds.
 	finished bool
-	depth    int // nesting of the operators on servers
+	// hasSparseSets is true if the rows have large states of distinct counts that are not bitmaps. The
+	// broker unites bitmaps faster than servers can split them.
+	hasSparseSets bool
+	depth         int // nesting of the operators on servers
 
 	rows       float64
 	valuesCost float64 // cost of merging the values that the rows' partial states have collected

@@ -33,6 +33,7 @@ const (
 	tagEncodedRows
 	tagRecordScan // a FunctionScan whose function depends on its columns
 	tagGapFill
+	tagDivideStates
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -106,6 +107,14 @@ func (enc *encoder) node(n plan.Node) {
 		enc.uvarint(uint64(n.Ranges))
 	case *plan.GapFill:
 		enc.gapFill(n)
+	case *plan.DivideStates:
+		enc.byte(tagDivideStates)
+		enc.byte(byte(n.Step))
+		for _, in := range n.Inputs() {
+			enc.node(in)
+		}
+		enc.specs(n.Aggs)
+		enc.uvarint(uint64(n.Parts))
 	case *plan.EncodedRows:
 		enc.byte(tagEncodedRows)
 		enc.columns(n.Out)
@@ -260,6 +269,8 @@ func (d *decoder) node() plan.Node {
 		return d.rangePartition()
 	case tagGapFill:
 		return d.gapFill()
+	case tagDivideStates:
+		return d.divideStates()
 	case tagEncodedRows:
 		return &plan.EncodedRows{Out: d.columns(), Data: d.take(d.length(1))}
 	default:
@@ -294,7 +305,7 @@ func (d *decoder) setOp() plan.Node {
 	return n
 }
 
-// maxRanges bounds the memory for the bounds of a decoded RangePartition.
+// maxRanges bounds the memory for the bounds of a decoded RangePartition, and for the parts of a DivideStates.
 const maxRanges = 1 << 16
 
 func (d *decoder) rangePartition() plan.Node {
@@ -344,6 +355,22 @@ func (d *decoder) mergeAgg() plan.Node {
 	}
 	m.Out = append(slices.Clone(in[:m.Groups]), results(m.Aggs)...)
 	return m
+}
+
+func (d *decoder) divideStates() plan.Node {
+	n := &plan.DivideStates{Step: plan.StateStep(d.byte()), Input: d.input()}
+	if n.Step == plan.TrimPercentiles {
+		n.Summaries = d.node()
+	}
+	n.Aggs, n.Parts = d.aggs(), int(d.uint32())
+	summaries := plan.DivideStates{Step: plan.SummarizePercentiles, Aggs: n.Aggs}
+	if d.err != nil || n.Step > plan.SplitSets || (n.Parts > 0) != (n.Step == plan.SplitSets) || n.Parts > maxRanges ||
+		!plan.SameTypes(n.Input.Columns(), plan.StateColumns(n.Aggs)) ||
+		n.Summaries != nil && !plan.SameTypes(n.Summaries.Columns(), summaries.Columns()) {
+		d.fail("invalid step %d over partial aggregation states", n.Step)
+		return invalidNode
+	}
+	return n
 }
 
 func results(aggs []plan.AggCall) []plan.OutCol {

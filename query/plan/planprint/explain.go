@@ -211,6 +211,8 @@ func describe(n plan.Node) string {
 			return "Ordered Gather"
 		}
 		return "Gather"
+	case *plan.DivideStates:
+		return [...]string{"Summarize Percentiles", "Trim Percentiles", "Split Distinct Sets"}[n.Step]
 	case *plan.Scatter:
 		return "Scatter from Broker"
 	case *plan.RangePartition:

@@ -1,0 +1,89 @@
+package distribute
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// An aggregation without keys has one group, so no shuffle by keys can divide the merging of the values that it
+// collects. The servers work on its states instead, which are much smaller than rows, and already sorted or
+// deduplicated. Percentiles and distinct counts can be combined:
+//
+//	Aggregate                          adds the counts of the parts, and takes all other results from part 0
+//	  Gather
+//	    Merge Aggregate                by part
+//	      Redistribute Ranges
+//	        Split Distinct Sets        by a hash of the values
+//	          Trim Percentiles         keeps the values that are near the wanted ranks
+//	            Local Exchange         the states wait in this port, which can spill
+//	            Broadcast
+//	              Summarize Percentiles
+
+// stateStepWeight is the cost of a plan.DivideStates relative to that of merging the same states.
+const stateStepWeight = 0.3
+
+// mergeOneGroup returns placements on the broker of the final aggregation m over states, in which the servers do
+// most of the merging. split allows dividing the sets of distinct counts. m.Input is ignored.
+func (d *distributor) mergeOneGroup(m *plan.MergeAgg, states *placement, split bool) (out []*placement) {
+	if m.Groups > 0 || m.GroupingSets != nil || d.servers < 2 || !d.opt.Always && states.valuesCost < exchangeCost {
+		return nil
+	}
+	inputs := []*placement{states}
+	if share := percentileShare(m.Aggs); share > 0 {
+		trimmed := d.trimPercentiles(m.Aggs, states, share)
+		inputs, out = append(inputs, trimmed), append(out, d.place(m, 1, d.gather(trimmed)))
+	}
+	countsDistinct := func(c plan.AggCall) bool { return c.Spec.CountsDistinct() }
+	if split && (states.hasSparseSets || d.opt.Always && slices.ContainsFunc(m.Aggs, countsDistinct)) {
+		for _, p := range inputs {
+			out = append(out, d.splitSets(m, p))
+		}
+	}
+	return out
+}
+
+// percentileShare estimates the fraction of the cost of merging aggs that is due to exact percentiles.
+func percentileShare(aggs []plan.AggCall) float64 {
+	var some, all float64
+	for i := range aggs {
+		cost := valueCost(&aggs[i])
+		if all += cost; aggs[i].Spec.CanTrim() {
+			some += cost
+		}
+	}
+	return some / max(all, 1)
+}
+
+// trimPercentiles returns states without most values of the percentiles, which cause the given share of their cost.
+func (d *distributor) trimPercentiles(aggs []plan.AggCall, states *placement, share float64) *placement {
+	shared := d.share(plan.CTE{Name: "aggregate states"}, states)
+	shared.valuesCost = states.valuesCost * share
+	summaries := d.place(&plan.DivideStates{Step: plan.SummarizePercentiles, Aggs: aggs}, states.rows, shared.readAgain())
+	summaries = d.replicate(summaries)
+	out := d.place(&plan.DivideStates{Step: plan.TrimPercentiles, Summaries: summaries.node, Aggs: aggs}, states.rows, shared, summaries)
+	out.valuesCost = states.valuesCost * (1 - share)
+	return out
+}
+
+// splitSets returns the placement of m in which each server merges one part of the sets of the distinct counts.
+func (d *distributor) splitSets(m *plan.MergeAgg, states *placement) *placement {
+	parts := int(d.servers)
+	split := d.place(&plan.DivideStates{Step: plan.SplitSets, Aggs: m.Aggs, Parts: parts}, states.rows*d.servers, states)
+	part := plan.ColumnRef(split.node, 0)
+	received := d.exchange(split, plan.Range, []plan.Expr{part})
+	received.node.(*plan.Redistribute).Ranges = parts
+	received.share, received.valuesCost = 1/d.servers, states.valuesCost
+
+	merge := &plan.MergeAgg{Groups: 1, Aggs: m.Aggs, Pushdown: plan.AllGroups(), Out: slices.Concat(split.node.Columns()[:1], m.Out)}
+	combine, result := &plan.Aggregate{}, &plan.Project{Out: m.Out}
+	for i, c := range m.Aggs {
+		call := mustAggregate("any_value", plan.ColumnRef(merge, 1+i))
+		if call.Filter = mustCall("=", part, plan.Int32Const(0)); c.Spec.CountsDistinct() {
+			call = mustAggregate("sum", call.Args...)
+		}
+		combine.Aggs, combine.Out = append(combine.Aggs, call), append(combine.Out, plan.OutCol{Name: m.Out[i].Name, Type: call.Spec.ResultType()})
+		result.Exprs = append(result.Exprs, cast(plan.ColumnRef(combine, i), m.Out[i].Type))
+	}
+	return d.place(result, 1, d.place(combine, 1, d.gather(d.place(merge, d.servers, received))))
+}

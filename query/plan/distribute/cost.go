@@ -15,6 +15,7 @@ const (
 	// its fragments cannot be hedged. It also costs a request and a stream per server.
 	exchangeCost          = 3e6
 	exchangeCostPerServer = 3e5
+	requestCost           = 1e5 // the broker's part of a scan on one server
 
 	byteCost      = 1   // encoding and sending a byte, or receiving and decoding it
 	partitionCost = 30  // choosing a row's receiver and copying the row
@@ -137,6 +138,17 @@ func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work floa
 		}
 	})
 	return work
+}
+
+// rescanCost returns the cost of the requests for one run of n, the right side of a lateral join. The broker caches
+// the scans that do not depend on the outer row.
+func (d *distributor) rescanCost(n plan.Node) (cost float64) {
+	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+		if plan.IsCorrelated(l) {
+			cost += requestCost * d.servers
+		}
+	})
+	return cost
 }
 
 func joinWork(n *plan.Join, rows float64, in []*placement) float64 {

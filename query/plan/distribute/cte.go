@@ -3,6 +3,7 @@ package distribute
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -139,4 +140,22 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 		}
 	}
 	visit(root, nil)
+}
+
+// asCTE returns a scan of the rows of p, which are on the servers, for use in a plan that has yet to be placed. The
+// caller must add the returned cost to that plan, and check it with readsInOneGather.
+func (d *distributor) asCTE(name string, p *placement) (scan plan.Node, cost float64) {
+	shared := d.share(plan.CTE{Name: name}, p)
+	d.memo[shared.node] = []*placement{{node: shared.node, rows: p.rows, cost: math.Inf(1)}, shared.readAgain()}
+	return shared.node, shared.cost
+}
+
+// readsInOneGather reports whether the broker can run stage without running the CTE of one of scans elsewhere.
+func readsInOneGather(stage plan.Node, scans ...plan.Node) bool {
+	ok := true
+	eachCTEScan(&plan.Gather{Input: stage}, func(id *plan.CTE, g *plan.Gather) {
+		isListed := slices.ContainsFunc(scans, func(s plan.Node) bool { return s.(*plan.CTEScan).CTE == id })
+		ok = ok && (!isListed || g != nil && g.Input == stage)
+	})
+	return ok
 }

@@ -262,7 +262,7 @@ func (d *distributor) onBroker(n plan.Node) *placement {
 	for i, input := range n.Inputs() {
 		if j, ok := n.(*plan.Join); ok && j.Lateral && i == 1 {
 			// The right side of a lateral join runs once per row, so an exchange would not pay off there.
-			in = append(in, &placement{node: input})
+			in = append(in, &placement{node: input, cost: d.rows(j.Left) * d.rescanCost(input)})
 		} else {
 			in = append(in, d.placements(input)[0])
 		}

@@ -155,13 +155,14 @@ func TestDistributedJoins(t *testing.T) {
 	// A subquery becomes a join, so that the rows of its CTE stay on the servers.
 	f("with c as (select l_orderkey, count(*) n from lineitem group by 1) select count(*) from c where n > (select avg(n) from c)",
 		"Gather", "Cross Join", "CTE Scan", "Broadcast", "CTE Scan")
-	// A lateral subquery becomes a join, unless it runs for only a few rows or its output needs the outer row.
+	// A lateral subquery becomes a join, unless it runs for only a few rows. It needs the distinct outer values
+	// if it can fail, or if its output reads the outer row.
 	const lateral = " from customer left join lateral (select o_totalprice x from orders where o_custkey = c_custkey) o on true"
 	f("select c_name, max(x)"+lateral+" group by 1", "Gather", "Hash")
 	f("select x from customer left join lateral (select o_totalprice > 5 x from orders where o_custkey = c_custkey) o on true", "Left Join: c_custkey = o_custkey")
-	f("select x"+lateral+" and 1 / x > 0", "Lateral")
+	f("select x"+lateral+" and 1 / x > 0", "Join Filter: ((1 /", "outer values")
 	f("select x"+lateral+" where c_custkey = 5", "Lateral")
-	f("select x from customer left join lateral (select o_totalprice > c_acctbal x from orders where o_custkey = c_custkey) o on true", "Lateral")
+	f("select x from customer left join lateral (select o_totalprice > c_acctbal x from orders where o_custkey = c_custkey) o on true", "outer values")
 	// The servers stop as soon as they have enough rows.
 	f("select l_tax from lineitem, supplier where l_partkey + s_suppkey = 7 limit 2 offset 1", "Gather", "Limit", "Count: 3", "Join")
 	f("select l_tax, random() from lineitem, supplier where l_partkey + s_suppkey = 7 limit 5000", "Gather", "Limit", "Count: 5000", "Join")

@@ -124,7 +124,7 @@ func (d *distributor) splitHeavyKeys(large, small *placement, largeKeys, smallKe
 // lateralJoin expands each row on the server that has it, if the right side needs only that row.
 func (d *distributor) lateralJoin(n *plan.Join) (out []*placement) {
 	if !d.isFunctionOfRow(n.Right) {
-		return nil
+		return d.decorrelate(n)
 	}
 	for _, left := range d.onServers(n.Left) {
 		out = append(out, d.place(n, d.rows(n), left, &placement{node: n.Right, share: 1, replicated: true}))

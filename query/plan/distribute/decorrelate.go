@@ -1,0 +1,348 @@
+package distribute
+
+import (
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// decorrelate returns placements of a lateral join on the servers, although its right side scans tables. That side
+// runs once, for all distinct values of the outer columns that it reads (Neumann and Kemper, "Unnesting Arbitrary
+// Queries", 2015):
+//
+//	SELECT … FROM o, LATERAL (SELECT g, count(*) FROM i WHERE i.t < o.t GROUP BY g) s
+//	SELECT … FROM o JOIN (SELECT g, count(*), d.t FROM i JOIN (SELECT DISTINCT t FROM o) d ON i.t < d.t GROUP BY g, d.t) s
+//		ON s.t IS NOT DISTINCT FROM o.t
+//
+// The cost decides between this and a scan for each outer row. Package rewrite has already replaced the lateral
+// joins that need no distinct values, because they have only equalities.
+func (d *distributor) decorrelate(n *plan.Join) (out []*placement) {
+	left := d.onServers(n.Left)
+	// Servers would resolve the comparison of row numbers in Pinot's dialect.
+	if len(left) == 0 || d.opt.HasHiddenData || d.opt.Dialect != fn.Postgres || !isInnerOrLeft(n) || !canDecorrelate(n.Right) {
+		return nil
+	}
+	u := decorrelator{columns: outerColumns(n.Right)}
+	keys := pick(plan.ColumnRefs(n.Left), u.columns)
+	if len(keys) == 0 || slices.ContainsFunc(keys, func(k plan.Expr) bool { return !isExactKey(k.Type()) }) {
+		return nil
+	}
+	outer, outerCost := d.asCTE("outer rows", left[0])
+	distinct := d.onServers(&plan.Distinct{Input: project(outer, keys)})
+	if len(distinct) == 0 {
+		return nil
+	}
+	values, valuesCost := d.asCTE("outer values", distinct[0])
+	u.values = values
+	right := u.node(n.Right)
+	if right == nil {
+		return nil
+	}
+	join := newJoin(n.Kind, outer, right)
+	join.LeftKeys = slices.Concat(n.LeftKeys, nullSafe(keys))
+	join.RightKeys, join.Residual = slices.Concat(n.RightKeys, nullSafe(u.valuesIn(right))), n.Residual
+	for _, p := range d.onServers(&plan.Project{Input: join, Exprs: plan.ColumnRefs(n), Out: n.Out}) {
+		if whole := *p; !math.IsInf(p.cost, 0) && readsInOneGather(p.node, outer, values) {
+			whole.cost += outerCost + valuesCost
+			out = append(out, &whole)
+		}
+	}
+	return out
+}
+
+func isInnerOrLeft(n *plan.Join) bool {
+	return n.Kind == plan.JoinInner || n.Kind == plan.JoinCross || n.Kind == plan.JoinLeft
+}
+
+// canDecorrelate reports whether the expressions of n return the same for equal outer rows, and whether the
+// outer references are in the operators themselves.
+func canDecorrelate(n plan.Node) bool {
+	if j, ok := n.(*plan.Join); ok && j.Lateral {
+		return false
+	}
+	return !hasExpr(n, func(e plan.Expr) bool {
+		q, isSubquery := e.(*plan.Subquery)
+		return plan.IsVolatileCall(e) || isSubquery && !runsOnce(q)
+	}) && !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !canDecorrelate(in) })
+}
+
+// outerColumns returns the columns of the outer row that n reads.
+func outerColumns(n plan.Node) (columns []int) {
+	planHasExpr(n, func(e plan.Expr) bool {
+		if ref, ok := e.(*plan.OuterRef); ok && !slices.Contains(columns, ref.Index) {
+			columns = append(columns, ref.Index)
+		}
+		return false
+	})
+	return columns
+}
+
+// isExactKey reports whether t can be a key for nullSafe, and no expression can tell its equal values apart.
+func isExactKey(t schema.Type) bool { return plan.Hashable(t, t) && kernel.EqualImpliesIdentical(t) }
+
+// nullSafe returns join keys under which NULL matches NULL.
+func nullSafe(keys []plan.Expr) (out []plan.Expr) {
+	for _, k := range keys {
+		zero := column.Value{Type: k.Type()}
+		if k.Type() == schema.UUID {
+			zero.B = make([]byte, 16)
+		}
+		out = append(out, plan.OrElse(k, &plan.Const{Value: zero}), &plan.IsNull{Arg: k})
+	}
+	return out
+}
+
+// decorrelator rewrites the operators of a lateral subquery.
+type decorrelator struct {
+	columns []int     // the outer columns that the subquery reads
+	values  plan.Node // their distinct values
+}
+
+// node returns an uncorrelated plan with the rows of n for each row of u.values, whose columns follow those of n. It
+// returns nil if there is none, or if it could raise an error that n does not.
+func (u *decorrelator) node(n plan.Node) plan.Node {
+	if !plan.IsCorrelated(n) {
+		return u.joinValues(n, nil)
+	}
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return u.leaf(n, n)
+	case *plan.MergeAgg:
+		if l, ok := n.Input.(*plan.Leaf); ok {
+			return u.leaf(l, n)
+		}
+		return nil
+	case *plan.Join:
+		return u.join(n)
+	case *plan.Filter:
+		if !plan.IsCorrelated(n.Input) {
+			return u.joinValues(n.Input, n.Cond)
+		}
+	case *plan.Limit:
+		if count, ok := plan.ConstInt(n.Count); !ok || n.Offset != nil || !isTopN(n.Input, count) {
+			return nil
+		}
+		return u.node(n.Input)
+	case *plan.Project, *plan.Aggregate, *plan.Sort, *plan.Distinct:
+	default:
+		return nil
+	}
+	in := u.node(n.Inputs()[0])
+	if in == nil {
+		return nil
+	}
+	out := plan.CopyNode(n)
+	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return u.bind(e, in) })
+	switch out := out.(type) {
+	case *plan.Filter:
+		out.Input = in
+	case *plan.Project:
+		return project(in, slices.Concat(out.Exprs, u.valuesIn(in)))
+	case *plan.Distinct:
+		if out.Input = in; out.On != nil {
+			return nil
+		}
+	case *plan.Aggregate:
+		return u.aggregate(out, in)
+	case *plan.Sort:
+		return u.topN(out, in)
+	}
+	return out
+}
+
+// valuesIn returns the columns of the outer values in a result of u.node.
+func (u *decorrelator) valuesIn(n plan.Node) []plan.Expr {
+	return plan.ColumnRefs(n)[len(n.Columns())-len(u.columns):]
+}
+
+// bind replaces the outer references of e with the last columns of in.
+func (u *decorrelator) bind(e plan.Expr, in plan.Node) plan.Expr {
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if ref, ok := x.(*plan.OuterRef); ok {
+			return u.valuesIn(in)[slices.Index(u.columns, ref.Index)]
+		}
+		return x
+	})
+}
+
+// leaf rewrites n, which is l or its MergeAgg, after moving all that depends on the outer row out of l.
+func (u *decorrelator) leaf(l *plan.Leaf, n plan.Node) plan.Node {
+	correlatedTime := false
+	l.Temporal.EachExpr(func(e *plan.Expr) { correlatedTime = correlatedTime || readsOuterRow(*e) })
+	if correlatedTime || l.HasPolicy || l.Sample != nil {
+		return nil
+	}
+	// A conjunct that can fail must wait for the conjuncts that select the rows of an outer row.
+	bare, later := *l, []plan.Expr(nil)
+	bare.Filter = nil
+	for _, c := range plan.Conjuncts(l.Filter) {
+		if readsOuterRow(c) || plan.CanFail(c) {
+			later = append(later, c)
+		} else {
+			bare.Filter = plan.AddConjunct(bare.Filter, c)
+		}
+	}
+	bare.After = plan.Conjoin(append(later, plan.Conjuncts(l.After)...))
+	for _, j := range l.Joins {
+		if slices.ContainsFunc(j.Keys, plan.CanFail) || plan.CanFail(j.Residual) {
+			return nil
+		}
+	}
+	splitter := joinSplitter{only: &bare}
+	if m, ok := n.(*plan.MergeAgg); ok {
+		merge := *m
+		merge.Input = &bare
+		return u.node(splitter.node(&merge))
+	}
+	if l.Aggregate {
+		return nil
+	}
+	return u.node(splitter.rows(&bare))
+}
+
+func readsOuterRow(e plan.Expr) bool {
+	return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*plan.OuterRef); return ok })
+}
+
+// joinValues joins the uncorrelated plan n with the outer values, on the correlated condition cond, which may be nil.
+func (u *decorrelator) joinValues(n plan.Node, cond plan.Expr) plan.Node {
+	if canFail(n, nil) || mayBeSorted(n) {
+		return nil
+	}
+	join := newJoin(plan.JoinInner, n, u.values)
+	for _, c := range plan.Conjuncts(plan.FallibleLast(cond)) {
+		if inner, outer := equalityWithOuterRow(c); inner != nil {
+			join.LeftKeys, join.RightKeys = append(join.LeftKeys, inner), append(join.RightKeys, u.bind(outer, u.values))
+		} else {
+			join.Residual = plan.AddConjunct(join.Residual, u.bind(c, join))
+		}
+	}
+	return join
+}
+
+// equalityWithOuterRow returns the operands of e if it can be a key of a join with the outer values.
+func equalityWithOuterRow(e plan.Expr) (inner, outer plan.Expr) {
+	eq, ok := e.(*plan.Call)
+	if !ok || eq.Fn.Name != "=" || len(eq.Args) != 2 || !plan.Hashable(eq.Args[0].Type(), eq.Args[1].Type()) || plan.CanFail(e) {
+		return nil, nil
+	}
+	for i := range 2 {
+		if inner, outer = eq.Args[i], eq.Args[1-i]; !readsOuterRow(inner) && readsOuterRow(outer) && !plan.Contains(outer, isColumn) {
+			return inner, outer
+		}
+	}
+	return nil, nil
+}
+
+// join rewrites a join within the subquery. If both inputs have the outer values, these become keys too.
+func (u *decorrelator) join(n *plan.Join) plan.Node {
+	keys := slices.Concat(n.LeftKeys, n.RightKeys)
+	if n.Kind == plan.JoinRight || n.Kind == plan.JoinFull || n.NullAware || n.Asof != nil ||
+		slices.ContainsFunc(keys, readsOuterRow) || slices.ContainsFunc(keys, plan.CanFail) {
+		return nil
+	}
+	inRight := plan.IsCorrelated(n.Right)
+	inLeft := plan.IsCorrelated(n.Left) || !inRight || n.Kind != plan.JoinInner && n.Kind != plan.JoinCross
+	left, right := u.input(n.Left, inLeft), u.input(n.Right, inRight)
+	if left == nil || right == nil {
+		return nil
+	}
+	out := newJoin(n.Kind, left, right)
+	if out.LeftKeys, out.RightKeys = n.LeftKeys, n.RightKeys; inLeft && inRight {
+		out.LeftKeys = slices.Concat(n.LeftKeys, nullSafe(u.valuesIn(left)))
+		out.RightKeys = slices.Concat(n.RightKeys, nullSafe(u.valuesIn(right)))
+	}
+	// at maps the columns of the inputs of n to those of out. values ends with the outer values.
+	both, values := newJoin(plan.JoinInner, left, right), left
+	if !inLeft {
+		values = both
+	}
+	at := slices.Concat(firstColumns(len(n.Left.Columns())), firstColumns(len(both.Out))[len(left.Columns()):])
+	out.Residual = u.bind(plan.Renumber(n.Residual, at), values)
+	return project(out, slices.Concat(pick(plan.ColumnRefs(both), at[:len(n.Out)]), u.valuesIn(values)))
+}
+
+// input returns an input of a join, with or without the outer values, or nil.
+func (u *decorrelator) input(n plan.Node, withValues bool) plan.Node {
+	switch {
+	case withValues:
+		return u.node(n)
+	case canFail(n, nil) || mayBeSorted(n):
+		return nil
+	}
+	return n
+}
+
+// aggregate adds the outer values to the keys of a, whose expressions refer to in. a.Input is the original input.
+func (u *decorrelator) aggregate(a *plan.Aggregate, in plan.Node) plan.Node {
+	unsupported := func(c plan.AggCall) bool { return c.Params != nil || dependsOnOrder(c) && mayBeSorted(a.Input) }
+	if a.GroupingSets != nil || a.Partial || slices.ContainsFunc(a.Aggs, unsupported) {
+		return nil
+	}
+	keys, values := len(a.GroupBy), u.valuesIn(in)
+	if a.Input = in; keys == 0 {
+		// Each outer value needs a group, so it gets one more row, which the aggregates skip.
+		padding := plan.ColumnRefs(u.values)
+		for _, c := range slices.Backward(in.Columns()[:len(in.Columns())-len(values)]) {
+			padding = slices.Insert(padding, 0, plan.Expr(&plan.Const{Value: column.NullValue(c.Type)}))
+		}
+		rows := project(in, append(plan.ColumnRefs(in), plan.BoolConst(true)))
+		a.Input = &plan.SetOp{Kind: plan.SetUnion, All: true, Left: rows, Right: project(u.values, append(padding, plan.BoolConst(false))), Out: rows.Out}
+		for i := range a.Aggs {
+			c, isRow := &a.Aggs[i], plan.Expr(plan.ColumnRef(rows, len(rows.Out)-1))
+			if c.Filter != nil {
+				isRow = ifElse(isRow, c.Filter, plan.BoolConst(false))
+			}
+			c.Filter = isRow
+		}
+	}
+	a.GroupBy, a.Out = slices.Concat(a.GroupBy, values), slices.Concat(a.Out[:keys], u.values.Columns(), a.Out[keys:])
+	refs := plan.ColumnRefs(a)
+	return project(a, slices.Concat(refs[:keys], refs[keys+len(values):], refs[keys:keys+len(values)]))
+}
+
+// isTopN reports whether n is a Sort that keeps count rows, possibly below projections.
+func isTopN(n plan.Node, count int64) bool {
+	if p, ok := n.(*plan.Project); ok && !hasExpr(p, plan.IsSetCall) {
+		return isTopN(p.Input, count)
+	}
+	s, ok := n.(*plan.Sort)
+	return ok && s.Limit == count
+}
+
+// topN numbers the rows of each outer value, and keeps the first. The keys of s refer to in. s.Input is the original input.
+func (u *decorrelator) topN(s *plan.Sort, in plan.Node) plan.Node {
+	// A scan with a top-N computes its output only for some rows.
+	if l, ok := s.Input.(*plan.Leaf); s.Limit < 0 || ok && slices.ContainsFunc(l.Output, plan.CanFail) {
+		return nil
+	}
+	w := newWindow(in)
+	w.Top = &plan.WindowTop{Limit: s.Limit}
+	number := addCall(w, plan.WindowCall{Func: "row_number", PartitionBy: u.valuesIn(in), OrderBy: s.Keys, Frame: plan.DefaultFrame, Typ: schema.Int64})
+	return project(&plan.Filter{Input: w, Cond: mustCall("<=", number, bigint(s.Limit))}, plan.ColumnRefs(in))
+}
+
+func project(in plan.Node, exprs []plan.Expr) *plan.Project {
+	p := &plan.Project{Input: in, Exprs: exprs}
+	for _, e := range exprs {
+		p.Out = append(p.Out, plan.OutCol{Name: nameOf(e), Type: e.Type()})
+	}
+	return p
+}
+
+// newJoin returns a join without a condition. A cross join becomes an inner join, so that it can get keys.
+func newJoin(kind plan.JoinKind, left, right plan.Node) *plan.Join {
+	j := &plan.Join{Kind: kind, Left: left, Right: right, Out: slices.Concat(left.Columns(), right.Columns())}
+	switch kind {
+	case plan.JoinCross:
+		j.Kind = plan.JoinInner
+	case plan.JoinSemi, plan.JoinAnti:
+		j.Out = left.Columns()
+	}
+	return j
+}

@@ -76,7 +76,7 @@ func TestOracleExchanges(t *testing.T) {
 		defer s.Close()
 		o.load(t, localEngine{s, c}, d)
 		o.exchanges = true
-		for i := range uint64(100) {
+		for i := range uint64(150) {
 			o.check(t, d.exchangeQuery(seed<<16+i), "", seed<<16+i)
 		}
 		if c.Exchanged() < 50 {
@@ -105,7 +105,7 @@ func TestOracleCluster(t *testing.T) {
 		}
 		o.load(t, ours, d)
 		o.exchanges = true
-		for i := range uint64(100) {
+		for i := range uint64(150) {
 			statement, written := d.exchangeQuery(seed<<16+i), ""
 			if i%8 == 0 {
 				statement, written = d.Write(seed<<16 + i)
@@ -125,6 +125,10 @@ func TestOracleCluster(t *testing.T) {
 
 // exchangeQuery generates a query, often of a kind that has a special distributed plan.
 func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
+	if seed%3 == 2 {
+		r := rand.New(rand.NewPCG(seed, 71))
+		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery, lateralQuery, lateralQuery)(r)
+	}
 	if seed%16 == 4 {
 		return d.grammar(rand.New(rand.NewPCG(seed, 67)), 0).inSubqueryReport()
 	}

@@ -94,6 +94,14 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 		"SELECT k, ntile(7) OVER (ORDER BY sum(d), k), dense_rank() OVER (ORDER BY min(s)) FROM a GROUP BY k",
 		"SELECT k, sum(d) OVER (ORDER BY k), avg(n) OVER () FROM a",
 		"SELECT (SELECT count(DISTINCT s) FROM a), (SELECT count(DISTINCT k) FROM b)",
+		"SELECT median(k * n), percentile_disc(ARRAY[0.1, 0.9]) WITHIN GROUP (ORDER BY s DESC), count(*) FROM a",
+		"SELECT count(DISTINCT k), count(DISTINCT s || n), count(DISTINCT d), median(d), avg(n) FROM a",
+		"WITH RECURSIVE r (k) AS (SELECT 1 UNION ALL SELECT k + 1 FROM r WHERE k < 300) SELECT r.k, count(s) FROM a FULL JOIN r ON a.k = r.k GROUP BY 1",
+		// The broker's rows need several parts, and spill under the memory limit.
+		"SELECT a.n, count(*), max(x) FROM a FULL JOIN (SELECT k, repeat(s, 9) || pg_get_userbyid(n) x FROM a) c USING (k) GROUP BY 1",
+		"SELECT n, count(*) FROM a WHERE n = 1 OR k IN (SELECT k + n FROM b ORDER BY 1 LIMIT 700) AND random() < 2 GROUP BY n",
+		"SELECT time_bucket_gapfill(2, n) x, s, locf(sum(d)) FROM a WHERE k < 900 GROUP BY x, s",
+		"SELECT b.k, l.* FROM b, LATERAL (SELECT n, count(*) FROM a WHERE a.k = b.k AND a.n <= b.n GROUP BY n) l",
 	}
 	want := make([][]string, len(statements))
 	for i, sql := range statements {

@@ -134,17 +134,24 @@ func TestDistributeByCost(t *testing.T) {
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
 }
 
+// checkPlan checks that the cheapest plan of a query has the given parts in this order.
+func checkPlan(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	explained := plantest.ExplainText(plantest.Distributed(t, text, false))
+	rest := explained
+	for _, part := range parts {
+		var found bool
+		if _, rest, found = strings.Cut(rest, part); !found {
+			t.Errorf("%s: the plan lacks %q:\n%s", text, part, explained)
+			return
+		}
+	}
+}
+
 func TestDistributedJoins(t *testing.T) {
 	f := func(text string, parts ...string) {
 		t.Helper()
-		explained := plantest.ExplainText(plantest.Distributed(t, text, false))
-		rest := explained
-		for _, part := range parts {
-			var found bool
-			if _, rest, found = strings.Cut(rest, part); !found {
-				t.Fatalf("%s: the plan lacks %q:\n%s", text, part, explained)
-			}
-		}
+		checkPlan(t, text, parts...)
 	}
 	// A stage sends its groups to the leaf that probes them.
 	f("select count(*) from lineitem join (select ps_partkey k, avg(ps_availqty) q from partsupp group by 1) s on l_partkey = k and l_quantity < q",
@@ -173,6 +180,27 @@ func TestDistributedJoins(t *testing.T) {
 	// The orders are too wide to broadcast, but their keys filter the line items before the shuffle.
 	f("select max(l_comment || o_comment || o_clerk || o_orderpriority || o_orderstatus) from lineitem join orders on l_orderkey = o_orderkey where o_orderstatus = 'F'",
 		"Hash Join", "Redistribute", "on lineitem", "Semi Join", "Broadcast")
+}
+
+// These operators and expressions need more than a shuffle to leave the broker.
+func TestOperatorsThatNeedHelp(t *testing.T) {
+	f := func(text string, parts ...string) {
+		t.Helper()
+		checkPlan(t, text, parts...)
+	}
+	f("select median(l_extendedprice * l_tax) from lineitem", "Merge Aggregate", "Gather", "Trim Percentiles", "Broadcast", "Summarize Percentiles")
+	f("select count(distinct l_comment), count(distinct l_comment || l_shipmode) from lineitem", "Gather", "Merge Aggregate", "Split Distinct Sets")
+	f("select time_bucket_gapfill('1 day', l_shipdate) d, l_suppkey, locf(sum(l_tax)) from lineitem group by 1, 2", "Gather", "Window", "Gap Fill", "Broadcast", "Distinct")
+	f("select l_orderkey from lineitem order by random() limit 5", "Sort", "Gather", "Sort", "random()")
+	f("select max(x) from (select generate_series(1, count(*)) x from lineitem group by l_orderkey) s", "Gather", "generate_series")
+	f("select max((select sum(length(w)) from unnest(string_to_array(o_comment, ' ')) w)) from orders", "Gather", "SubPlan")
+	f("select count(*) from lineitem where l_tax = 0 or l_suppkey > all (select n_nationkey from nation limit 3)", "Gather", "SubPlan", "Broadcast", "Scatter")
+	const recursive = "with recursive r (k) as (select 1 union all select k + 1 from r where k < 9) "
+	f(recursive+"select k, count(*) from lineitem join r on l_linenumber < k group by 1", "Gather", "Join", "Broadcast", "Scatter", "Recursive CTE")
+	f(recursive+"select count(*) from r left join lineitem on l_partkey = k", "Gather", "Join", "Scatter")
+	const lateral = " from customer, lateral (select o_orderstatus, count(*) n from orders where o_custkey = c_custkey and o_orderkey > c_nationkey group by 1) o"
+	f("select max(n)"+lateral, "Gather", "Hash Join", "outer rows", "outer values")
+	f("select max(n)"+lateral+" where c_custkey = 5", "Lateral")
 }
 
 // Merging sets of a few distinct strings is cheaper than shuffling each pair of a group and a string.

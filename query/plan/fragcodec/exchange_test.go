@@ -40,13 +40,16 @@ func stagesOf(root plan.Node) (out []*plan.Fragment) {
 		out = append(out, f)
 		for _, p := range plan.Ports(n) {
 			f.Stage.Senders = append(f.Stage.Senders, 2)
-			if l, ok := p.Input.(*plan.Leaf); ok {
+			switch in := p.Input.(type) {
+			case *plan.Scatter:
+				add(&plan.EncodedRows{Data: []byte("rows"), Out: p.Out}, p)
+			case *plan.Leaf:
 				out = append(out, &plan.Fragment{
-					Leaf:     l,
+					Leaf:     in,
 					Segments: []string{"s"},
 					Sends:    []*plan.Send{{Port: p.Port, Keys: p.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}}}},
 				})
-			} else {
+			default:
 				add(p.Source(), p)
 			}
 		}
@@ -75,6 +78,11 @@ var exchangedSQL = []string{
 	"select count(*) from orders join (values (1, 5)) v (lo, hi) on o_custkey between lo and hi",
 	"select o_comment from orders order by o_totalprice desc, 1",
 	"select max(w) from orders, unnest(string_to_array(o_comment, ' ')) with ordinality u (w, i) where i > 1 and i < o_custkey",
+	"select count(*) from orders where o_custkey > all (select c_custkey from customer limit 5) and random() * o_custkey between 1 and 5",
+	"select max((select sum(e) from unnest(array[o_custkey, 1], array[2]) u (e, f))) from orders, json_to_record(o_comment::json) r (w int)",
+	"select max(x) from (select generate_series(1, count(*)) x from orders group by o_custkey) s",
+	"select time_bucket_gapfill('1 day', o_orderdate) d, o_custkey, count(*) from orders where o_orderdate > '1995-01-01' group by 1, 2",
+	"select median(o_totalprice), count(distinct o_custkey), count(distinct o_comment) from orders",
 }
 
 const windowSQL = `select lag(o_totalprice, 2, 0) over w, count(*) filter (where o_totalprice > 5) over (w range interval '2 days' preceding exclude ties)

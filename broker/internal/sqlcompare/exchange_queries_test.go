@@ -1,0 +1,119 @@
+package sqlcompare
+
+import "math/rand/v2"
+
+// These generators cover the operators and expressions that need the broker's help to run on servers.
+
+// anyRows generates a relation with at least the columns k, v and s, which may be empty.
+func anyRows(r *rand.Rand) string {
+	return oneOf(r, "ta", "tb", "tc", "td", "(SELECT * FROM tb WHERE k > 9)", "(SELECT k, max(v) v, min(s) s FROM tc GROUP BY k)",
+		"(SELECT * FROM ta UNION ALL SELECT * FROM td)")
+}
+
+// scatterQuery generates a join or a set operation of a table with rows that only the broker can compute.
+func scatterQuery(r *rand.Rand) *Syntax {
+	const with = `WITH RECURSIVE c AS MATERIALIZED (SELECT k, v, s FROM tc),
+		r AS (SELECT k, count(*)::int v, min(s) s FROM c GROUP BY k UNION SELECT r.k + 1, td.v, r.s FROM r JOIN td ON td.k = r.k) `
+	onBroker := oneOf(r, "r", "r", "(SELECT oid::int % 5 k, length(nspname) % 5 v, left(nspname, 1) s FROM pg_namespace WHERE oid < 3000)",
+		"(SELECT k, v, s FROM c WHERE pg_get_userbyid(k) <> '')", "(SELECT k, v, s FROM tb WHERE v <= (SELECT count(*) FROM td WHERE td.k < tb.k LIMIT 1))",
+		"(SELECT 1 k, NULL::int v, current_setting('server_encoding') s)", "(SELECT * FROM r WHERE k > 99)")
+	sides := []string{oneOf(r, anyRows(r), anyRows(r), "c"), onBroker}
+	r.Shuffle(2, func(i, k int) { sides[i], sides[k] = sides[k], sides[i] })
+	a, b, on := sides[0]+" a", sides[1]+" b", oneOf(r, "a.k = b.k", "a.s = b.s AND a.v <> b.v", "a.k < b.v", "a.k + b.k = 3")
+	join := seq(" FROM ", a, oneOf(r, "", " LEFT", " RIGHT", " FULL"), " JOIN ", b, " ON ", on)
+	set := seq("SELECT k, s FROM ", a, oneOf(r, " UNION", " UNION ALL", " INTERSECT ALL", " EXCEPT"), " SELECT k, s FROM ", b)
+	return seq(with, oneOf(r, seq("SELECT a.k, a.s, b.v", join), seq("SELECT b.k, count(*), sum(a.v)", join, " GROUP BY 1"),
+		set, seq("SELECT s, count(*) FROM (", set, ") u GROUP BY 1"), seq("SELECT count(*), median(k) FROM (", set, ") u"),
+		seq("SELECT a.k, a.s FROM ", a, " WHERE ", oneOf(r, "", "NOT"), " EXISTS (SELECT FROM ", b, " WHERE ", on, ")"),
+		seq("SELECT a.k, a.s FROM ", a, " WHERE k NOT IN (SELECT v FROM ", b, ")")))
+}
+
+// quantifiedQuery generates uncorrelated ANY and ALL subqueries that cannot become joins.
+func quantifiedQuery(r *rand.Rand) *Syntax {
+	test := func() *Syntax {
+		values := oneOf(r, "SELECT v FROM "+anyRows(r)+" i", "SELECT v FROM td ORDER BY 1 DESC LIMIT 2", "SELECT k FROM c", "SELECT 4 / d FROM tb",
+			"SELECT rank() OVER (ORDER BY v) FROM ta", "SELECT n FROM tb WHERE random() < 2", "SELECT k FROM ta WHERE v > ALL (SELECT k FROM c WHERE k < 2)")
+		return oneOf(r,
+			seq("(", oneOf(r, "a.k", "a.v + 1", "a.k + (SELECT min(k) FROM tb)"), oneOf(r, " = ANY", " <> ALL", " < ANY", " >= ALL", " <> ANY", " = ALL"), " (", values, "))"),
+			seq("(a.s ", oneOf(r, "LIKE ANY", "> ALL", "NOT IN"), " (SELECT s || '' FROM tb WHERE k > 1 ORDER BY 1 LIMIT 3))"),
+			seq("CASE WHEN a.k > 99 THEN a.k > ALL (SELECT 1 / (k - k) FROM tb) ELSE a.v > 1 END"))
+	}
+	from := " FROM " + oneOf(r, anyRows(r), "c") + " a"
+	return seq("WITH c AS MATERIALIZED (SELECT k, v, s FROM tc) ", oneOf(r,
+		seq("SELECT k, ", test(), ", ", test(), from),
+		seq("SELECT s, count(*)", from, " WHERE ", test(), " OR ", test(), " GROUP BY 1"),
+		seq("SELECT ", test(), ", count(DISTINCT v) FILTER (WHERE ", test(), ")", from, " GROUP BY ", oneOf(r, "1", "1, ROLLUP (k)")),
+		seq("SELECT k, rank() OVER (ORDER BY k), ", test(), from),
+		seq("SELECT a.k, b.v", from, oneOf(r, " LEFT", " FULL"), " JOIN tb b ON a.k = b.k AND (b.v > 2 OR ", test(), ")")))
+}
+
+// rowFunctionQuery generates random functions, set-returning functions and subqueries that read only their row.
+// The result does not depend on the random values, unless a plan evaluates one of them twice.
+func rowFunctionQuery(r *rand.Rand) *Syntax {
+	from := " FROM " + anyRows(r) + " a"
+	const elements = " FROM unnest(ARRAY[a.k, a.v, 2]) e"
+	rows := oneOf(r,
+		seq("SELECT k, (random() BETWEEN 0 AND 1)::int + length(gen_random_uuid()::text) x", from, " WHERE random() < 2 AND v + random() < 3"),
+		seq("SELECT min(k) k, count(*) x", from, " GROUP BY gen_random_uuid()"),
+		seq("SELECT 1 k, count(DISTINCT z) x", from, " JOIN (SELECT random() z FROM generate_series(1, 2)) g ON z < k + 1"),
+		seq("SELECT a.k, b.v x FROM (SELECT k, random() z", from, ") a JOIN tb b ON a.k = b.k AND z + random() < 2"),
+		seq("SELECT generate_series(1, k) k, unnest(ARRAY[v, 7]) x", from),
+		seq("SELECT count(*) k, generate_series(1, max(v)) x", from, oneOf(r, "", " GROUP BY s")),
+		seq("SELECT k, x + y x", from, ", ROWS FROM (generate_series(1, k), abs(v), unnest(ARRAY[k, v])) f (x, z, y)"),
+		seq("SELECT k, x", from, ", jsonb_to_record(jsonb_build_object('x', v, 'y', s)) f (y text, x int)"),
+		seq("SELECT k, x", from, ", json_to_recordset(json_build_array(json_build_object('x', v), '{}'::json)) f (x int)"),
+		seq("SELECT k, x", from, ", abs(v - 2) x"),
+		seq("SELECT k, x", from, oneOf(r, "", " LEFT"), " JOIN LATERAL (", oneOf(r, "VALUES (a.k), (a.v)", "SELECT sum(e)"+elements+" HAVING min(e) > 0",
+			"SELECT DISTINCT e"+elements+" ORDER BY 1 LIMIT 2"), ") f (x) ON true"),
+		seq("SELECT k, ", oneOf(r, "(SELECT max(e + a.v)"+elements+")", "cardinality(ARRAY(SELECT DISTINCT e"+elements+"))",
+			"(EXISTS (SELECT"+elements+" WHERE e > 3))::int", "(k >= ALL (SELECT e"+elements+"))::int"), " x", from))
+	return oneOf(r, rows, seq("SELECT k, count(*), sum(x) FROM (", rows, ") q GROUP BY 1"), seq("SELECT q.k, x, b.s FROM (", rows, ") q FULL JOIN td b ON x = b.v"))
+}
+
+// gapFillQuery generates gap filling, whose range has zero, one or two fixed ends.
+func gapFillQuery(r *rand.Rand) *Syntax {
+	bucket := seq("time_bucket_gapfill(", oneOf(r, "'12 hours'", "'1 day'"), ", ts",
+		oneOf(r, "", "", ", timestamp '2023-12-31', timestamp '2024-01-03'", ", timestamp '2023-12-31', timestamp 'infinity'"), ")")
+	where := oneOf(r, "", "", " WHERE ts >= '2023-12-30'", " WHERE ts > '2024-01-01' AND ts <= '2024-01-04'", " WHERE k > 9")
+	series := oneOf(r, "s", "k", "s, f", "n")
+	filled := seq("SELECT ", bucket, " b, sum(v) x, ", oneOf(r, "count(*)", "locf(max(v))", "interpolate(min(v))"), " y, ", series,
+		" FROM ", oneOf(r, "ta", "tb", "tc JOIN (SELECT w FROM td) z USING (w)"), where, " GROUP BY b, ", series)
+	return oneOf(r, filled, seq("SELECT ", oneOf(r, "b", "x", series), ", count(*), sum(y) FROM (", filled, ") g GROUP BY ", oneOf(r, "1, "+series, "1, b, "+series)),
+		seq("SELECT b, count(*) FROM (", filled, ") g GROUP BY 1"))
+}
+
+// oneGroupQuery generates percentiles and distinct counts without GROUP BY.
+func oneGroupQuery(r *rand.Rand) *Syntax {
+	var calls []*Syntax
+	for range 1 + r.IntN(4) {
+		fraction, order := oneOf(r, "0", "0.3", "0.5", "1", "ARRAY[0.9, NULL, 0.1]"), oneOf(r, "", " DESC")
+		calls = append(calls, seq(oneOf(r,
+			seq("percentile_cont(", fraction, ") WITHIN GROUP (ORDER BY ", oneOf(r, "v", "n", "ts - timestamp '2024-01-01'"), order, ")"),
+			seq("percentile_disc(", fraction, ") WITHIN GROUP (ORDER BY ", oneOf(r, "k", "s", "n", "ts", "f"), order, ")"),
+			seq("count(DISTINCT ", oneOf(r, "k", "s", "t || u", "ts", "n * v", "(v - 2) * 0::float8", "j", "ARRAY[k, v]"), ")"),
+			seq("count(DISTINCT ", oneOf(r, "w", "f", "u"), ")"),
+			seq(oneOf(r, "count(*)", "avg(n)", "min(s)", "sum(DISTINCT v)", "mode() WITHIN GROUP (ORDER BY k)"))),
+			oneOf(r, "", "", " FILTER (WHERE f)")))
+	}
+	group := seq("SELECT ", commaList(calls), " FROM ", oneOf(r, "ta", "tb", "tc WHERE k > 9", "td WHERE k + v > 9",
+		"ta JOIN (SELECT k FROM tb) b USING (k)", "(SELECT * FROM ta UNION ALL SELECT * FROM td) u"))
+	return oneOf(r, group, group, seq("SELECT o.k, g.* FROM tb o, (", group, ") g"))
+}
+
+// lateralQuery generates a lateral subquery that scans tables, and that package rewrite does not decorrelate.
+func lateralQuery(r *rand.Rand) *Syntax {
+	where := seq(" WHERE ", oneOf(r, "i.k = o.k", "i.k < o.k", "i.k = o.k AND i.v >= o.v - 1", "i.s = o.s OR i.k = o.v", "i.k IS NOT DISTINCT FROM o.k",
+		"o.v > 1", "i.k = o.k AND CASE WHEN i.dirty_d <> 0 THEN 6 / i.dirty_d > o.v END", "i.v > 1"))
+	from := seq(" FROM ", oneOf(r, "tb i", "tc i", "td i JOIN ta z ON z.k = i.k", "td i LEFT JOIN ta z ON z.k = i.v AND z.v <> o.v",
+		"tb i JOIN (SELECT k FROM tc WHERE tc.v <= o.v) z ON z.k = i.k", "(SELECT * FROM ta WHERE v IN (SELECT k FROM tc WHERE tc.s <> o.s)) i"), where)
+	sub := oneOf(r,
+		seq("SELECT i.v, count(*)", from, " GROUP BY 1", oneOf(r, "", " HAVING min(i.k) <= o.v")),
+		seq("SELECT count(*), ", oneOf(r, "sum(i.v + o.v)", "count(1) FILTER (WHERE i.f)", "count(DISTINCT i.s)", "median(i.v)"), from),
+		seq("SELECT DISTINCT i.v, o.k", from),
+		seq("SELECT i.v, i.k", from, " ORDER BY 1 DESC, 2 LIMIT ", oneOf(r, "1", "3")),
+		seq("SELECT i.v, sum(i.w)", from, " GROUP BY 1 ORDER BY 2, 1 LIMIT 2"),
+		seq("SELECT max(c), count(*) FROM (SELECT count(*) c", from, " GROUP BY i.s) g"),
+		seq("SELECT coalesce(i.v, o.v), i.k", from))
+	join := seq(" FROM ", anyRows(r), " o", oneOf(r, "", " LEFT"), " JOIN LATERAL (", sub, ") l (x, y) ON ", oneOf(r, "true", "true", "x = o.v", "y > o.k"))
+	return oneOf(r, seq("SELECT o.k, o.s, x, y", join), seq("SELECT o.s, count(*), sum(x)", join, " GROUP BY 1"))
+}

@@ -100,12 +100,22 @@ func oneGroupQuery(r *rand.Rand) *Syntax {
 	return oneOf(r, group, group, seq("SELECT o.k, g.* FROM tb o, (", group, ") g"))
 }
 
-// lateralQuery generates a lateral subquery that scans tables, and that package rewrite does not decorrelate.
+// lateralQuery generates a lateral or correlated subquery that scans tables, and that package rewrite does not decorrelate.
 func lateralQuery(r *rand.Rand) *Syntax {
 	where := seq(" WHERE ", oneOf(r, "i.k = o.k", "i.k < o.k", "i.k = o.k AND i.v >= o.v - 1", "i.s = o.s OR i.k = o.v", "i.k IS NOT DISTINCT FROM o.k",
 		"o.v > 1", "i.k = o.k AND CASE WHEN i.dirty_d <> 0 THEN 6 / i.dirty_d > o.v END", "i.v > 1"))
 	from := seq(" FROM ", oneOf(r, "tb i", "tc i", "td i JOIN ta z ON z.k = i.k", "td i LEFT JOIN ta z ON z.k = i.v AND z.v <> o.v",
 		"tb i JOIN (SELECT k FROM tc WHERE tc.v <= o.v) z ON z.k = i.k", "(SELECT * FROM ta WHERE v IN (SELECT k FROM tc WHERE tc.s <> o.s)) i"), where)
+	if r.IntN(3) == 0 {
+		test := func() *Syntax {
+			return oneOf(r, seq("EXISTS (SELECT", from, ")"), seq("(SELECT ", oneOf(r, "count(*)", "max(i.v)"), from, ") > o.k"),
+				seq("(SELECT i.v", from, " ORDER BY i.k, 1 LIMIT 1) = o.v"), seq("CASE WHEN o.k > 99 THEN (SELECT max(1 / (i.k - i.k))", from, ") > 0 END"),
+				seq("o.v ", oneOf(r, "IN", "NOT IN", "< ANY", ">= ALL"), " (SELECT ", oneOf(r, "i.v", "max(i.v)"), from, ")"))
+		}
+		outer := " FROM " + anyRows(r) + " o"
+		return oneOf(r, seq("SELECT o.k, ", test(), ", ", test(), outer), seq("SELECT o.k, o.s", outer, " WHERE o.v = 1 OR ", test()),
+			seq("SELECT o.s, count(*) FILTER (WHERE ", test(), ")", outer, " GROUP BY 1"))
+	}
 	sub := oneOf(r,
 		seq("SELECT i.v, count(*)", from, " GROUP BY 1", oneOf(r, "", " HAVING min(i.k) <= o.v")),
 		seq("SELECT count(*), ", oneOf(r, "sum(i.v + o.v)", "count(1) FILTER (WHERE i.f)", "count(DISTINCT i.s)", "median(i.v)"), from),

@@ -2,6 +2,7 @@ package distribute
 
 import (
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -119,16 +120,22 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 	return first.rows * exprCost
 }
 
-// chargeSubqueries adds to p the cost of computing the ANY and ALL subqueries of its operator on the broker, and of
-// broadcasting their rows. It returns the work of evaluating all subqueries for the rows of in.
+// chargeSubqueries adds to p what the broker does for the subqueries of its operator: it starts their scans for each
+// row, or computes and broadcasts the rows of ANY and ALL. It returns the work of evaluating the subqueries for in.
 func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work float64) {
 	if len(in) == 0 {
 		return 0
 	}
 	eachSubquery(p.node, func(q *plan.Subquery) {
 		switch {
-		case q.Correlated:
+		case q.Correlated && d.rescanCost(q.Plan) == 0:
 			work += in[0].rows * subplanCost
+		case q.Correlated: // the broker caches the result for each outer value
+			runs, outer := in[0].rows, plan.ColumnRefs(in[0].node)
+			if columns := outerColumns(q.Plan); len(columns) > 0 && slices.Max(columns) < len(outer) {
+				runs = costmodel.GroupCount(d.est.Cardinality(in[0].node), pick(outer, columns))
+			}
+			p.cost += runs * d.rescanCost(q.Plan)
 		case q.Arg != nil && runsOnce(q):
 			rows := d.placements(q.Plan)[0]
 			work += in[0].rows * lookupCost(exprsWidth([]plan.Expr{q.Arg}), rows.rows)
@@ -140,8 +147,8 @@ func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work floa
 	return work
 }
 
-// rescanCost returns the cost of the requests for one run of n, the right side of a lateral join. The broker caches
-// the scans that do not depend on the outer row.
+// rescanCost returns the cost of the requests for one run of n, a subquery or the right side of a lateral join. The
+// broker caches the scans that do not depend on the outer row.
 func (d *distributor) rescanCost(n plan.Node) (cost float64) {
 	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
 		if plan.IsCorrelated(l) {

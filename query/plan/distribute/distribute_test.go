@@ -201,6 +201,11 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 	const lateral = " from customer, lateral (select o_orderstatus, count(*) n from orders where o_custkey = c_custkey and o_orderkey > c_nationkey group by 1) o"
 	f("select max(n)"+lateral, "Gather", "Hash Join", "outer rows", "outer values")
 	f("select max(n)"+lateral+" where c_custkey = 5", "Lateral")
+	const later = " from orders where o_custkey = c_custkey and o_orderkey > c_nationkey"
+	f("select max((select sum(o_totalprice)"+later+" + 1)) from customer", "Gather", "outer values")
+	f("select count(*) from customer where c_acctbal > 0 or c_nationkey in (select o_shippriority"+later+")", "Gather", "outer values")
+	// A join would evaluate the addition, which can fail, for customers that do not need it.
+	f("select case when c_acctbal > 0 then (select sum(o_totalprice)"+later+" + 1) end from customer", "SubPlan per row")
 }
 
 // Merging sets of a few distinct strings is cheaper than shuffling each pair of a group and a string.

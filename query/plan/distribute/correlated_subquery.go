@@ -1,0 +1,137 @@
+package distribute
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// withLateralJoins returns the placements of n in which decorrelated lateral joins replace the subqueries that
+// start scans for each row, or nil.
+//
+//	SELECT EXISTS (SELECT FROM i WHERE i.k = o.k AND i.t > o.t) FROM o
+//	SELECT n > 0 FROM o, LATERAL (SELECT count(*) n FROM i WHERE i.k = o.k AND i.t > o.t) s
+func (d *distributor) withLateralJoins(n plan.Node) []*placement {
+	switch n.(type) {
+	case *plan.Filter, *plan.Project, *plan.Aggregate:
+	default:
+		return nil
+	}
+	var subqueries []*plan.Subquery
+	eachSubquery(n, func(q *plan.Subquery) {
+		if q.Correlated && d.rescanCost(q.Plan) > 0 && !slices.Contains(subqueries, q) {
+			subqueries = append(subqueries, q)
+		}
+	})
+	if len(subqueries) == 0 || len(subqueries) > maxLateralJoins || d.opt.HasHiddenData {
+		return nil
+	}
+	input, results := n.Inputs()[0], map[*plan.Subquery]plan.Expr{}
+	for _, q := range subqueries {
+		join := asLateralJoin(q, input, isAlwaysEvaluated(n, q))
+		if join == nil || len(d.onServers(join)) == 0 {
+			return nil
+		}
+		input, results[q] = join, cast(plan.ColumnRef(join, len(join.Out)-1), q.Typ)
+	}
+	return d.placements(replaceSubqueries(n, input, results))
+}
+
+// maxLateralJoins limits the subqueries of one operator that are decorrelated, because each needs many stages.
+const maxLateralJoins = 4
+
+// asLateralJoin returns a join that appends the value of q to each row of input, or nil if there is none. needed
+// is true if the query evaluates q for every row.
+func asLateralJoin(q *plan.Subquery, input plan.Node, needed bool) *plan.Join {
+	// The join reads all rows of q for all outer rows, so it must not raise an error that the query avoids.
+	if q.PerCall || (!needed || q.Kind != plan.SubqueryScalar) && canFail(q.Plan, nil) {
+		return nil
+	}
+	var value plan.Node
+	switch q.Kind {
+	case plan.SubqueryScalar:
+		if len(q.Plan.Columns()) == 1 && hasAtMostOneRow(q.Plan) {
+			value = q.Plan
+		}
+	case plan.SubqueryExists:
+		counts := countRows(q.Plan, nil)
+		value = project(counts, []plan.Expr{hasRows(counts, 0)})
+	case plan.SubqueryAny, plan.SubqueryAll:
+		value = quantify(q)
+	}
+	if value == nil {
+		return nil
+	}
+	join := newJoin(plan.JoinLeft, input, value)
+	join.Lateral = true
+	return join
+}
+
+// quantify returns a plan whose one row has the value of the ANY or ALL subquery q, or nil.
+func quantify(q *plan.Subquery) plan.Node {
+	operand := plan.Rewrite(q.Arg, func(e plan.Expr) plan.Expr {
+		if c, ok := e.(*plan.ColRef); ok {
+			return &plan.OuterRef{Depth: 1, Index: c.Index, Typ: c.Typ}
+		}
+		return e
+	})
+	compare := &plan.Call{Fn: q.Op, Args: []plan.Expr{operand, plan.ColumnRef(q.Plan, 0)}, Typ: schema.Bool}
+	if plan.CanFail(compare) {
+		return nil
+	}
+	// One true comparison decides ANY, and one false comparison decides ALL.
+	isAny, decides := q.Kind == plan.SubqueryAny, plan.Expr(compare)
+	if !isAny {
+		decides = &plan.Not{Arg: compare}
+	}
+	counts := countRows(q.Plan, decides, &plan.IsNull{Arg: compare})
+	undecided := ifElse(hasRows(counts, 1), &plan.Const{Value: column.NullValue(schema.Bool)}, plan.BoolConst(!isAny))
+	return project(counts, []plan.Expr{ifElse(hasRows(counts, 0), plan.BoolConst(isAny), undecided)})
+}
+
+// countRows counts the rows of n that satisfy each of filters. A nil filter counts all rows.
+func countRows(n plan.Node, filters ...plan.Expr) *plan.Aggregate {
+	a := &plan.Aggregate{Input: n}
+	for _, filter := range filters {
+		count := mustAggregate("count")
+		count.Filter = filter
+		a.Aggs, a.Out = append(a.Aggs, count), append(a.Out, plan.OutCol{Name: "count", Type: schema.Int64})
+	}
+	return a
+}
+
+func hasRows(counts *plan.Aggregate, i int) plan.Expr {
+	return mustCall(">", plan.ColumnRef(counts, i), bigint(0))
+}
+
+func hasAtMostOneRow(n plan.Node) bool {
+	switch n := n.(type) {
+	case *plan.Project:
+		return !hasExpr(n, plan.IsSetCall) && hasAtMostOneRow(n.Input)
+	case *plan.Limit:
+		count, ok := plan.ConstInt(n.Count)
+		return ok && count == 1
+	}
+	return hasOneRow(n)
+}
+
+// isAlwaysEvaluated reports whether the operator n evaluates its subquery q for every row, because no CASE, AND, OR or
+// FILTER guards it.
+func isAlwaysEvaluated(n plan.Node, q *plan.Subquery) (found bool) {
+	if a, ok := n.(*plan.Aggregate); ok && slices.ContainsFunc(a.Aggs, func(c plan.AggCall) bool { return c.Filter != nil }) {
+		return false
+	}
+	plan.EachExpr(n, func(e plan.Expr) {
+		plan.Walk(e, func(x plan.Expr) bool {
+			found = found || x == q
+			switch x.(type) {
+			case *plan.Call, *plan.Cast:
+				return true
+			}
+			return false
+		})
+	})
+	return found
+}

@@ -157,7 +157,7 @@ func (d *distributor) placements(n plan.Node) []*placement {
 		list = d.placements(hoisted)
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
-		list = slices.Concat(list, d.withJoinedIn(n), d.withLateralJoins(n))
+		list = slices.Concat(list, d.withJoinedIn(n), d.withLateralJoins(n), d.withProjectedOperands(n))
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}

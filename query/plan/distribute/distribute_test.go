@@ -192,6 +192,7 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 	f("select count(distinct l_comment), count(distinct l_comment || l_shipmode) from lineitem", "Gather", "Merge Aggregate", "Split Distinct Sets")
 	f("select time_bucket_gapfill('1 day', l_shipdate) d, l_suppkey, locf(sum(l_tax)) from lineitem group by 1, 2", "Gather", "Window", "Gap Fill", "Broadcast", "Distinct")
 	f("select l_orderkey from lineitem order by random() limit 5", "Sort", "Gather", "Sort", "random()")
+	f("select * from (select row_number() over (partition by l_partkey order by random()) n from lineitem) s where n = 1", "Gather", "Window", "Redistribute", "random()")
 	f("select max(x) from (select generate_series(1, count(*)) x from lineitem group by l_orderkey) s", "Gather", "generate_series")
 	f("select max((select sum(length(w)) from unnest(string_to_array(o_comment, ' ')) w)) from orders", "Gather", "SubPlan")
 	f("select count(*) from lineitem where l_tax = 0 or l_suppkey > all (select n_nationkey from nation limit 3)", "Gather", "SubPlan", "Broadcast", "Scatter")

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -28,6 +29,44 @@ func (d *distributor) window(n *plan.Window) []*placement {
 		return nil
 	}
 	return d.windowByRange(n, in[0])
+}
+
+// withProjectedOperands returns the placements of a Window in which a projection first computes the keys and arguments
+// that must be evaluated only once, as in ORDER BY random(). It returns nil if there are none, or for another operator.
+func (d *distributor) withProjectedOperands(n plan.Node) []*placement {
+	w, ok := n.(*plan.Window)
+	if !ok || d.serverSafe(w) {
+		return nil
+	}
+	exprs, width := plan.ColumnRefs(w.Input), len(w.Input.Columns())
+	move := func(e *plan.Expr) {
+		if norm.LeafSafe(*e, d.opt.Dialect) {
+			return
+		}
+		at := slices.IndexFunc(exprs, func(other plan.Expr) bool { return plan.SameExpr(other, *e) })
+		if at < 0 {
+			at, exprs = len(exprs), append(exprs, *e)
+		}
+		*e = &plan.ColRef{Index: at, Typ: exprs[at].Type()}
+	}
+	out := plan.CopyWithHints(w).(*plan.Window)
+	for _, c := range out.Calls {
+		for i := range c.PartitionBy {
+			move(&c.PartitionBy[i])
+		}
+		for i := range c.OrderBy {
+			move(&c.OrderBy[i].Expr)
+		}
+		// Only an aggregate without FILTER is certain to evaluate its arguments for every row.
+		for i := 0; c.Agg != nil && c.Agg.Filter == nil && i < len(c.Agg.Args); i++ {
+			move(&c.Agg.Args[i])
+		}
+	}
+	out.Input = project(w.Input, exprs)
+	if out.Out = slices.Concat(out.Input.Columns(), w.Out[width:]); !d.serverSafe(out) || len(d.onServers(out.Input)) == 0 {
+		return nil
+	}
+	return d.placements(&plan.Project{Input: out, Exprs: slices.Delete(plan.ColumnRefs(out), width, len(exprs)), Out: w.Out})
 }
 
 // maxWindowSteps limits the OVER clauses that are placed separately, because each needs its own stages.

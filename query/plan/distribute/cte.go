@@ -143,19 +143,18 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 }
 
 // asCTE returns a scan of the rows of p, which are on the servers, for use in a plan that has yet to be placed. The
-// caller must add the returned cost to that plan, and check it with readsInOneGather.
+// caller must use only placements of that plan on the servers, and add the returned cost to them.
 func (d *distributor) asCTE(name string, p *placement) (scan plan.Node, cost float64) {
 	shared := d.share(plan.CTE{Name: name}, p)
 	d.memo[shared.node] = []*placement{{node: shared.node, rows: p.rows, cost: math.Inf(1)}, shared.readAgain()}
 	return shared.node, shared.cost
 }
 
-// readsInOneGather reports whether the broker can run stage without running the CTE of one of scans elsewhere.
-func readsInOneGather(stage plan.Node, scans ...plan.Node) bool {
-	ok := true
-	eachCTEScan(&plan.Gather{Input: stage}, func(id *plan.CTE, g *plan.Gather) {
-		isListed := slices.ContainsFunc(scans, func(s plan.Node) bool { return s.(*plan.CTEScan).CTE == id })
-		ok = ok && (!isListed || g != nil && g.Input == stage)
-	})
-	return ok
+// readsStage reports whether n has a scan that asCTE has returned. No rows of n may pass through the broker, because
+// the CTE would then run once for each Gather.
+func (d *distributor) readsStage(n plan.Node) bool {
+	if s, ok := n.(*plan.CTEScan); ok {
+		return d.ctes[s.CTE.Identity()] == nil
+	}
+	return slices.ContainsFunc(n.Inputs(), d.readsStage)
 }

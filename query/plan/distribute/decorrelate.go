@@ -1,7 +1,6 @@
 package distribute
 
 import (
-	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -47,10 +46,9 @@ func (d *distributor) decorrelate(n *plan.Join) (out []*placement) {
 	join.LeftKeys = slices.Concat(n.LeftKeys, nullSafe(keys))
 	join.RightKeys, join.Residual = slices.Concat(n.RightKeys, nullSafe(u.valuesIn(right))), n.Residual
 	for _, p := range d.onServers(&plan.Project{Input: join, Exprs: plan.ColumnRefs(n), Out: n.Out}) {
-		if whole := *p; !math.IsInf(p.cost, 0) && readsInOneGather(p.node, outer, values) {
-			whole.cost += outerCost + valuesCost
-			out = append(out, &whole)
-		}
+		whole := *p
+		whole.cost += outerCost + valuesCost
+		out = append(out, &whole)
 	}
 	return out
 }

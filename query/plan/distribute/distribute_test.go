@@ -205,6 +205,7 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 	const later = " from orders where o_custkey = c_custkey and o_orderkey > c_nationkey"
 	f("select max((select sum(o_totalprice)"+later+" + 1)) from customer", "Gather", "outer values")
 	f("select count(*) from customer where c_acctbal > 0 or c_nationkey in (select o_shippriority"+later+")", "Gather", "outer values")
+	f("select count(*) filter (where exists (select"+later+" and o_shippriority <> c_nationkey)) from customer where c_custkey < 2500", "Gather", "outer values")
 	// A join would evaluate the addition, which can fail, for customers that do not need it.
 	f("select case when c_acctbal > 0 then (select sum(o_totalprice)"+later+" + 1) end from customer", "SubPlan per row")
 }

@@ -25,7 +25,7 @@ func (d *distributor) scatter(n plan.Node) *placement {
 
 // orScattered returns the placements of n on the servers. It puts a Scatter first if that is cheaper than all of them.
 func (d *distributor) orScattered(n plan.Node, placements []*placement) []*placement {
-	if len(n.Columns()) == 0 || plan.IsCorrelated(n) || len(placements) > 0 && d.opt.Always {
+	if len(n.Columns()) == 0 || plan.IsCorrelated(n) || d.readsStage(n) || len(placements) > 0 && d.opt.Always {
 		return placements
 	}
 	if p := d.scatter(n); len(placements) == 0 || p.cost < placements[0].cost {

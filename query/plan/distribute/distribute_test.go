@@ -210,6 +210,27 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 	f("select case when c_acctbal > 0 then (select sum(o_totalprice)"+later+" + 1) end from customer", "SubPlan per row")
 }
 
+func TestSubqueriesStayOnTheBrokerIfDataIsHidden(t *testing.T) {
+	c, s := plantest.TPCH()
+	for _, text := range []string{
+		"select count(*) from lineitem where l_tax = 0 or l_suppkey > all (select n_nationkey from nation)",
+		"select max((select sum(length(w)) from unnest(string_to_array(o_comment, ' ')) w)) from orders",
+		"select max((select count(*) from orders where o_custkey = c_custkey and o_orderkey > c_nationkey)) from customer",
+		"select max(n) from customer, lateral (select count(*) n from orders where o_custkey = c_custkey group by o_orderstatus) o",
+	} {
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, hidden := range []bool{false, true} {
+			root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, HasHiddenData: hidden})
+			if explained := plantest.ExplainText(root); strings.Contains(explained, "Gather") == hidden {
+				t.Errorf("hidden = %v:\n%s", hidden, explained)
+			}
+		}
+	}
+}
+
 // Merging sets of a few distinct strings is cheaper than shuffling each pair of a group and a string.
 func TestDistinctCountOfFewStringsIsNotSplit(t *testing.T) {
 	for arg, split := range map[string]bool{"l_suppkey::text": false, "l_comment": true} {

@@ -2,6 +2,7 @@ package testengine
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -142,6 +143,49 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 	}
 	if spill.Used() != 0 {
 		t.Errorf("%d bytes of temporary files are left", spill.Used())
+	}
+}
+
+// Servers resolve functions in the statement's dialect, and Pinot's aggregates have other result types.
+func TestPinotExchangesMatchSingleServer(t *testing.T) {
+	c := New(t)
+	fields := []schema.Field{{ID: 1, Name: "t", Type: schema.Int64}, {ID: 2, Name: "k", Type: schema.Text}, {ID: 3, Name: "a", Type: schema.Int32.AsList()}}
+	parts := make([][][]string, 3)
+	for i := range 40 {
+		parts[i%3] = append(parts[i%3], []string{fmt.Sprint(i / 4 * 7_200_000), fmt.Sprint("k", i%4), fmt.Sprintf("{%d,%d}", i, i*i%17)})
+	}
+	c.PutParts(t, "m", schema.TableConfig{}, fields, parts...)
+	c.Spread(3, nil)
+	s, err := c.Engine(session.Config{}).Open(session.Options{User: "u", Database: Database})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	ask := func(sql string) string {
+		t.Helper()
+		rows, err := run(s, sql)
+		if err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+		return strings.Join(rows, "\n")
+	}
+	ask("SET dialect = pinot")
+	const fill = "GAPFILL(t, '1:MILLISECONDS:EPOCH', '0', '14400000', '1:HOURS', FILL(v, 'FILL_PREVIOUS_VALUE'), TIMESERIESON(k))"
+	for sql, operator := range map[string]string{
+		"SELECT percentile(t, 30), percentilemv(a, 90), max(t) FROM m":                                "Trim Percentiles",
+		"SELECT distinctcount(t), distinctcount(k), min(t) FROM m":                                    "Split Distinct Sets",
+		"SELECT distinctcount(t), distinctcount(k), min(t) FROM m WHERE t < 0":                        "Split Distinct Sets",
+		"SELECT " + fill + " AS t, k, v FROM (SELECT t, k, t + 1 AS v FROM m) ORDER BY 1, 2 LIMIT 99": "Gap Fill",
+	} {
+		ask("SET exchange = off")
+		want := ask(sql)
+		ask("SET exchange = on")
+		if got := ask(sql); got != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", sql, got, want)
+		}
+		if explained := ask("EXPLAIN " + sql); !regexp.MustCompile("(?s)Gather.*" + operator).MatchString(explained) {
+			t.Errorf("%s: servers do not run %s:\n%s", sql, operator, explained)
+		}
 	}
 }
 

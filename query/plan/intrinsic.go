@@ -32,7 +32,7 @@ func isIntrinsic(name string) bool {
 	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName ||
 		strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName ||
 		name == onErrorName || name == errorOfName || name == checkErrorName || name == HidingName || name == guardName ||
-		strings.HasPrefix(name, pinnedPrefix) ||
+		strings.HasPrefix(name, pinnedPrefix) || strings.HasPrefix(name, rowsFromPrefix) || name == relabelJSONBName ||
 		strings.HasPrefix(name, FilterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
@@ -50,6 +50,12 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	}
 	if f := rowPolicyIntrinsic(name, args); f != nil {
 		return f
+	}
+	if list, ok := strings.CutPrefix(name, rowsFromPrefix); ok {
+		return rowsFromIntrinsic(list, args)
+	}
+	if name == relabelJSONBName && slices.Equal(args, RelabelJSONB.Args) {
+		return RelabelJSONB
 	}
 	if of, ok := strings.CutPrefix(name, VariadicPrefix); ok {
 		f := builtins.ExpandVariadic(of, args, d)

@@ -90,7 +90,7 @@ func (b *builder) withFallback(n plan.Node, op operator) operator {
 // fallback returns an equivalent of n that will need less memory, or nil.
 func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 	w := walker{}
-	if w.node(n, 1); w.volatile { // the subplan must be safe to run twice
+	if w.node(n, 1); w.sideEffects { // the subplan must be safe to run twice
 		return nil
 	}
 	if errors.Is(cause, ErrTooManyGroups) {
@@ -115,6 +115,9 @@ func (b *builder) fallback(n plan.Node, cause error) plan.Node {
 // withRowsFromLeaves returns a copy of a stage and those below it, in which the leaves that collect values
 // send rows instead. ctes has the copies of the shared stages.
 func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
+	if _, onBroker := n.(*plan.Scatter); onBroker {
+		return n
+	}
 	out := plan.CopyWithHints(n)
 	plan.EachInput(out, func(in *plan.Node) error {
 		// Skip a leaf's join inputs that are not stages: the broker runs and restarts those separately.
@@ -129,9 +132,11 @@ func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 		out.FinalPort = 0 // only a MergeAgg reads such a port, and their numbers must have no gaps
 	case *plan.CTEScan:
 		if ctes[out.CTE] == nil {
-			ctes[out.CTE] = &plan.CTE{Name: out.CTE.Name, Plan: withRowsFromLeaves(out.CTE.Plan, ctes), Out: out.CTE.Out}
+			ctes[out.CTE] = &plan.CTE{Name: out.CTE.Name, Plan: statesFromRows(withRowsFromLeaves(out.CTE.Plan, ctes)), Out: out.CTE.Out}
 		}
 		out.CTE = ctes[out.CTE]
+	case *plan.DivideStates:
+		out.Input = statesFromRows(out.Input)
 	case *plan.MergeAgg:
 		if rows := aggregateRows(out); rows != nil {
 			return rows
@@ -142,4 +147,16 @@ func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 		}
 	}
 	return out
+}
+
+// statesFromRows returns n, unless n receives the states of leaves without keys that collect values. It then returns
+// a partial aggregation of their rows, which can spill its states.
+func statesFromRows(n plan.Node) plan.Node {
+	if leaves := leavesOf(n); leaves != nil && len(leaves[0].GroupBy) == 0 {
+		if rows := aggregateRows(&plan.MergeAgg{Input: n, Out: n.Columns()}); rows != nil {
+			rows.Partial = true
+			return rows
+		}
+	}
+	return n
 }

@@ -1,10 +1,6 @@
 package distribute
 
-import (
-	"slices"
-
-	"github.com/alluviumdb/alluvium/query/plan"
-)
+import "github.com/alluviumdb/alluvium/query/plan"
 
 // assembler turns the chosen placement into a plan. It copies every operator, because placements share
 // their inputs, whereas each use of an exchange needs a port and senders of its own.
@@ -36,40 +32,54 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		out.CTE = a.cte(out.CTE)
 	case *plan.Limit:
 		count, isConstant := plan.ConstInt(out.Count)
-		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= maxStageLimitBytes {
+		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= plan.MaxBufferedRowBytes {
 			a.limitStage(out.Input, count+offset)
 		}
 	case *plan.Gather:
+		a.connectSubqueries(out.Input)
 		numberPorts(out.Input)
 	case *plan.Redistribute:
 		a.exchanges++
-		if !isLeaf(out.Input) {
+		if _, onBroker := out.Input.(*plan.Scatter); !onBroker && !isLeaf(out.Input) {
+			a.connectSubqueries(out.Source())
 			numberPorts(out.Source())
 		}
 	}
 	return out
 }
 
-// maxStageLimitBytes bounds the result of a LIMIT that is pushed into a stage. The broker must buffer that whole
-// result, because a retry after a server's failure may pick other rows. The value is about the size of its buffer.
-const maxStageLimitBytes = 2 << 20
-
 // limitStage stops each server after the given number of rows, if n gathers them. A Gather holds its first rows
-// back, so a join with few matches would otherwise compare all pairs of rows.
+// back, so a join with few matches would otherwise compare all pairs of rows. The broker must be able to buffer
+// the whole result, because a retry after a server's failure may pick other rows.
 func (a *assembler) limitStage(n plan.Node, rows int64) {
 	switch n := n.(type) {
 	case *plan.Project:
-		if !slices.ContainsFunc(n.Exprs, returnsSet) { // an empty set drops its row
+		if !hasExpr(n, plan.IsSetCall) { // an empty set drops its row
 			a.limitStage(n.Input, rows)
 		}
 	case *plan.Gather:
-		if float64(rows)*rowWidth(n.Columns()) <= maxStageLimitBytes {
+		if float64(rows)*rowWidth(n.Columns()) <= plan.MaxBufferedRowBytes {
 			n.Input = &plan.Limit{Input: n.Input, Count: bigint(rows)}
 		}
 	}
 }
 
-func returnsSet(e plan.Expr) bool { return plan.Contains(e, plan.IsSetCall) }
+// connectSubqueries gives a stage a port for each ANY or ALL subquery that the broker computes.
+func (a *assembler) connectSubqueries(stage plan.Node) {
+	connect := func(e plan.Expr) plan.Expr {
+		q, ok := e.(*plan.Subquery)
+		if !ok || q.Arg == nil || q.Correlated || q.Port() != nil {
+			return e
+		}
+		out := *q
+		out.Plan = &plan.Redistribute{Input: &plan.Scatter{Input: q.Plan}, Mode: plan.Broadcast, Out: q.Plan.Columns()}
+		a.exchanges++
+		return &out
+	}
+	for _, n := range plan.Operators(stage) {
+		plan.ReplaceExprs(n, func(e plan.Expr) plan.Expr { return plan.RewriteUp(e, connect) })
+	}
+}
 
 func numberPorts(stage plan.Node) {
 	ports := plan.Ports(stage)
@@ -92,12 +102,16 @@ func isLeaf(n plan.Node) bool {
 }
 
 func (a *assembler) cte(c *plan.CTE) *plan.CTE {
-	if c.Recursive || c.Correlated {
+	if c.Correlated {
 		return c
 	}
 	if a.ctes[c] == nil {
 		out := *c
-		out.Plan, out.Original = a.node(c.Plan), c.Identity()
+		if out.Original = c.Identity(); c.Recursive {
+			out.Base = a.cheapest(c.Base) // Step runs once per iteration, so it gets no exchanges
+		} else {
+			out.Plan = a.node(c.Plan)
+		}
 		a.ctes[c] = &out
 	}
 	return a.ctes[c]

@@ -2,6 +2,7 @@ package distribute
 
 import (
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -15,12 +16,14 @@ const (
 	// its fragments cannot be hedged. It also costs a request and a stream per server.
 	exchangeCost          = 3e6
 	exchangeCostPerServer = 3e5
+	requestCost           = 1e5 // the broker's part of a scan on one server
 
 	byteCost      = 1   // encoding and sending a byte, or receiving and decoding it
 	partitionCost = 30  // choosing a row's receiver and copying the row
 	gatherCost    = 30  // buffering a row on the broker, and taking its fingerprint for a retry
 	exprCost      = 4   // evaluating an expression or updating an aggregate
 	callCost      = 50  // running the right side of a lateral join for one row
+	subplanCost   = 500 // running a correlated subquery for one row
 	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
 	cacheMissCost = 80  // the same in a table with more than cachedKeys keys, in addition
 	sortCost      = 100 // sorting a row
@@ -105,12 +108,54 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 			}
 		}
 		return first.rows * each
+	case *plan.GapFill:
+		return first.rows * (sortCost + partitionCost)
+	case *plan.DivideStates:
+		return first.valuesCost * stateStepWeight
 	case *plan.RangePartition:
 		return first.rows * rangeCost
 	case *plan.Join:
 		return joinWork(n, rows, in)
 	}
 	return first.rows * exprCost
+}
+
+// chargeSubqueries adds to p what the broker does for the subqueries of its operator: it starts their scans for each
+// row, or computes and broadcasts the rows of ANY and ALL. It returns the work of evaluating the subqueries for in.
+func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work float64) {
+	if len(in) == 0 {
+		return 0
+	}
+	eachSubquery(p.node, func(q *plan.Subquery) {
+		switch {
+		case q.Correlated && d.rescanCost(q.Plan) == 0:
+			work += in[0].rows * subplanCost
+		case q.Correlated: // the broker caches the result for each outer value
+			runs, outer := in[0].rows, plan.ColumnRefs(in[0].node)
+			if columns := outerColumns(q.Plan); len(columns) > 0 && slices.Max(columns) < len(outer) {
+				runs = costmodel.GroupCount(d.est.Cardinality(in[0].node), pick(outer, columns))
+			}
+			p.cost += runs * d.rescanCost(q.Plan)
+		case q.Arg != nil && runsOnce(q):
+			rows := d.placements(q.Plan)[0]
+			work += in[0].rows * lookupCost(exprsWidth([]plan.Expr{q.Arg}), rows.rows)
+			if p.cost += rows.cost + rows.buildCost(); !p.onBroker() && !d.opt.Always {
+				p.cost += scatterCost + rows.transferCost()*(d.servers+1)
+			}
+		}
+	})
+	return work
+}
+
+// rescanCost returns the cost of the requests for one run of n, a subquery or the right side of a lateral join. The
+// broker caches the scans that do not depend on the outer row.
+func (d *distributor) rescanCost(n plan.Node) (cost float64) {
+	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+		if plan.IsCorrelated(l) {
+			cost += requestCost * d.servers
+		}
+	})
+	return cost
 }
 
 func joinWork(n *plan.Join, rows float64, in []*placement) float64 {
@@ -146,7 +191,7 @@ func lookupCost(keyBytes, keys float64) float64 {
 // and 0 for other aggregates.
 func valueCost(c *plan.AggCall) float64 {
 	switch {
-	case len(c.Args) == 0 || c.Params != nil || !c.Spec.CollectsValues():
+	case len(c.Args) == 0 || !c.Spec.CanTrim() && (c.Params != nil || !c.Spec.CollectsValues()):
 		return 0
 	case exprsWidth(c.Args) <= 8:
 		return wordValueCost
@@ -169,7 +214,10 @@ func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, k
 			if values > cachedValues {
 				cost += cacheMissCost
 			}
-			p.valuesCost += cost * d.partialGroups(in.Rows, values)
+			cost *= d.partialGroups(in.Rows, values)
+			if p.valuesCost += cost; aggs[i].Spec.CountsDistinct() && !costmodel.IsDenseInteger(in, aggs[i].Args[0]) {
+				p.hasSparseSets = p.hasSparseSets || cost > exchangeCost
+			}
 		}
 	}
 	p.cost += p.valuesCost * p.share // encoding the values costs about as much as merging them

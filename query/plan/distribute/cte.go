@@ -3,6 +3,7 @@ package distribute
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -118,6 +119,8 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 		switch n := n.(type) {
 		case *plan.Gather:
 			g = &plan.Gather{Input: n.Input} // each occurrence of a shared subquery may run separately
+		case *plan.Scatter:
+			g = nil
 		case *plan.Leaf:
 			g = cmp.Or(g, &plan.Gather{Input: n}) // the stages that send its build sides form one exchange
 		case *plan.CTEScan:
@@ -137,4 +140,21 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 		}
 	}
 	visit(root, nil)
+}
+
+// asCTE returns a scan of the rows of p, which are on the servers, for use in a plan that has yet to be placed. The
+// caller must use only placements of that plan on the servers, and add the returned cost to them.
+func (d *distributor) asCTE(name string, p *placement) (scan plan.Node, cost float64) {
+	shared := d.share(plan.CTE{Name: name}, p)
+	d.memo[shared.node] = []*placement{{node: shared.node, rows: p.rows, cost: math.Inf(1)}, shared.readAgain()}
+	return shared.node, shared.cost
+}
+
+// readsStage reports whether n has a scan that asCTE has returned. No rows of n may pass through the broker, because
+// the CTE would then run once for each Gather.
+func (d *distributor) readsStage(n plan.Node) bool {
+	if s, ok := n.(*plan.CTEScan); ok {
+		return d.ctes[s.CTE.Identity()] == nil
+	}
+	return slices.ContainsFunc(n.Inputs(), d.readsStage)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // Options control when AddExchanges adds exchanges.
@@ -54,7 +53,7 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 func hasWorkToMove(n plan.Node) bool {
 	found := false
 	eachSubquery(n, func(q *plan.Subquery) { found = found || runsOnce(q) && hasWorkToMove(q.Plan) })
-	if found || len(joinableIn(n)) > 0 {
+	if found {
 		return true
 	}
 	switch n := n.(type) {
@@ -64,15 +63,23 @@ func hasWorkToMove(n plan.Node) bool {
 		if n.Limit >= 0 && plan.ComparedStrings(n) == nil {
 			return hasWorkToMove(n.Input)
 		}
-	case *plan.Limit, *plan.Project, *plan.Filter:
-		return slices.ContainsFunc(n.Inputs(), hasWorkToMove)
+	case *plan.Limit, *plan.Project:
+		if !hasExpr(n, staysAboveLeaf) {
+			return hasWorkToMove(n.Inputs()[0])
+		}
 	case *plan.MergeAgg:
-		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct }) {
+		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct || c.Spec.CanTrim() }) {
 			return hasWorkToMove(n.Input)
 		}
 	}
 	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(*plan.Leaf) { found = true })
 	return found
+}
+
+// staysAboveLeaf reports whether the node e keeps its projection, and a top-N above it, out of a leaf.
+func staysAboveLeaf(e plan.Expr) bool {
+	_, isSubquery := e.(*plan.Subquery)
+	return isSubquery || plan.IsRandomCall(e) || plan.IsSetCall(e)
 }
 
 // distributor searches bottom-up, as System R does for sort orders: it keeps the cheapest placement
@@ -84,6 +91,8 @@ type distributor struct {
 	memo    map[plan.Node][]*placement
 	single  map[plan.Node]*placement // the results of onOneServer
 	ctes    map[*plan.CTE]*sharedCTE // by plan.CTE.Identity
+	// inSubplan is true while isFunctionOfRow checks expressions.
+	inSubplan bool
 }
 
 func newDistributor(opt Options) *distributor {
@@ -148,10 +157,7 @@ func (d *distributor) placements(n plan.Node) []*placement {
 		list = d.placements(hoisted)
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
-		if joined, saved := d.withJoinedIn(n); joined != nil {
-			list[0].cost += saved
-			list = append(list, joined...)
-		}
+		list = slices.Concat(list, d.withJoinedIn(n), d.withLateralJoins(n), d.withProjectedOperands(n))
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}
@@ -222,17 +228,6 @@ func (d *distributor) enumerate(n plan.Node) []*placement {
 	return list
 }
 
-// serverSafe reports whether servers can evaluate the expressions of an operator. That excludes
-// volatile functions, functions that read the session, and most subqueries.
-func (d *distributor) serverSafe(n plan.Node) bool {
-	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool {
-		if !mayBecomeKey(n, e) {
-			e = plan.Rewrite(e, asPrecomputed)
-		}
-		return !norm.LeafSafe(e, d.opt.Dialect)
-	})
-}
-
 // distribute returns the placements in which servers do all or some of the work of n. Each operator
 // states which distribution of its input it requires.
 func (d *distributor) distribute(n plan.Node) []*placement {
@@ -255,6 +250,8 @@ func (d *distributor) distribute(n plan.Node) []*placement {
 		return d.window(n)
 	case *plan.Sort:
 		return d.sort(n)
+	case *plan.GapFill:
+		return d.gapFill(n)
 	}
 	return nil
 }
@@ -265,7 +262,7 @@ func (d *distributor) onBroker(n plan.Node) *placement {
 	for i, input := range n.Inputs() {
 		if j, ok := n.(*plan.Join); ok && j.Lateral && i == 1 {
 			// The right side of a lateral join runs once per row, so an exchange would not pay off there.
-			in = append(in, &placement{node: input})
+			in = append(in, &placement{node: input, cost: d.rows(j.Left) * d.rescanCost(input)})
 		} else {
 			in = append(in, d.placements(input)[0])
 		}

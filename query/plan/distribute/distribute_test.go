@@ -86,20 +86,20 @@ func TestDistributeByCost(t *testing.T) {
 	f("select n_name, count(*) from lineitem join nation on l_linenumber < n_nationkey group by 1", 1, 2)
 	f("select sum(lo) from lineitem join (values (0, 5), (5, 9)) v (lo, hi) on l_linenumber between lo and hi", 1, 1)
 	f("select sum(lo) from lineitem join generate_series(0, 9) lo on l_linenumber between lo and lo + 2", 1, 1)
-	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 1)
+	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 2)
 
 	f("select length(w) > 3, count(*) from orders, unnest(string_to_array(o_comment, ' ')) w group by 1", 1, 2)
 	f("select max(w) from orders left join unnest(string_to_array(o_comment, ' ')) w on w > 'a'", 1, 1)
 	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w where w < 'b'", 1, 1)
 	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w where w < 'b' limit 5", 0, 0)
 	f("select max(w) from nation, unnest(string_to_array(n_name, ' ')) w", 0, 0)
-	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 0, 0)
-	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 0, 0)
+	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 1, 1)
+	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 1, 1)
 
 	const urgent = " in (select o_orderkey from orders where o_orderpriority < '3')"
 	f("select count(*) from lineitem where l_tax = 0 or l_orderkey"+urgent, 2, 4)
-	f("select l_orderkey not"+urgent+", count(*) from lineitem group by 1", 2, 5)
-	f("select count(*) from lineitem where l_linenumber = 0 or l_orderkey / l_linenumber"+urgent, 0, 0)
+	f("select l_orderkey not"+urgent+", count(*) from lineitem group by 1", 1, 3)
+	f("select count(*) from lineitem where l_linenumber = 0 or l_orderkey / l_linenumber"+urgent, 1, 2)
 	f("select n_regionkey in (select r_regionkey from region) from nation", 0, 0)
 
 	const items = "lateral (select count(*) n, sum(l_tax) x from lineitem where l_orderkey = o_orderkey) l"
@@ -134,34 +134,42 @@ func TestDistributeByCost(t *testing.T) {
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
 }
 
+// checkPlan checks that the cheapest plan of a query has the given parts in this order.
+func checkPlan(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	explained := plantest.ExplainText(plantest.Distributed(t, text, false))
+	rest := explained
+	for _, part := range parts {
+		var found bool
+		if _, rest, found = strings.Cut(rest, part); !found {
+			t.Errorf("%s: the plan lacks %q:\n%s", text, part, explained)
+			return
+		}
+	}
+}
+
 func TestDistributedJoins(t *testing.T) {
 	f := func(text string, parts ...string) {
 		t.Helper()
-		explained := plantest.ExplainText(plantest.Distributed(t, text, false))
-		rest := explained
-		for _, part := range parts {
-			var found bool
-			if _, rest, found = strings.Cut(rest, part); !found {
-				t.Fatalf("%s: the plan lacks %q:\n%s", text, part, explained)
-			}
-		}
+		checkPlan(t, text, parts...)
 	}
 	// A stage sends its groups to the leaf that probes them.
 	f("select count(*) from lineitem join (select ps_partkey k, avg(ps_availqty) q from partsupp group by 1) s on l_partkey = k and l_quantity < q",
 		"on lineitem", "Broadcast", "Merge Aggregate")
 	// The broker sends the value of a subquery to the stage.
 	f("select l_partkey from lineitem group by 1 having count(*) > (select count(*) from nation)", "Gather", "Filter", "Redistribute")
-	f("select l_partkey from lineitem group by 1 having count(*) > (select sum(random()) from nation)", "Filter", "Gather", "Redistribute")
+	f("select l_partkey from lineitem group by 1 having count(*) > (select count(pg_sleep(0)) from nation)", "Filter", "Gather", "Redistribute")
 	// A subquery becomes a join, so that the rows of its CTE stay on the servers.
 	f("with c as (select l_orderkey, count(*) n from lineitem group by 1) select count(*) from c where n > (select avg(n) from c)",
 		"Gather", "Cross Join", "CTE Scan", "Broadcast", "CTE Scan")
-	// A lateral subquery becomes a join, unless it runs for only a few rows or its output needs the outer row.
+	// A lateral subquery becomes a join, unless it runs for only a few rows. It needs the distinct outer values
+	// if it can fail, or if its output reads the outer row.
 	const lateral = " from customer left join lateral (select o_totalprice x from orders where o_custkey = c_custkey) o on true"
 	f("select c_name, max(x)"+lateral+" group by 1", "Gather", "Hash")
 	f("select x from customer left join lateral (select o_totalprice > 5 x from orders where o_custkey = c_custkey) o on true", "Left Join: c_custkey = o_custkey")
-	f("select x"+lateral+" and 1 / x > 0", "Lateral")
+	f("select x"+lateral+" and 1 / x > 0", "Join Filter: ((1 /", "outer values")
 	f("select x"+lateral+" where c_custkey = 5", "Lateral")
-	f("select x from customer left join lateral (select o_totalprice > c_acctbal x from orders where o_custkey = c_custkey) o on true", "Lateral")
+	f("select x from customer left join lateral (select o_totalprice > c_acctbal x from orders where o_custkey = c_custkey) o on true", "outer values")
 	// The servers stop as soon as they have enough rows.
 	f("select l_tax from lineitem, supplier where l_partkey + s_suppkey = 7 limit 2 offset 1", "Gather", "Limit", "Count: 3", "Join")
 	f("select l_tax, random() from lineitem, supplier where l_partkey + s_suppkey = 7 limit 5000", "Gather", "Limit", "Count: 5000", "Join")
@@ -172,6 +180,55 @@ func TestDistributedJoins(t *testing.T) {
 	// The orders are too wide to broadcast, but their keys filter the line items before the shuffle.
 	f("select max(l_comment || o_comment || o_clerk || o_orderpriority || o_orderstatus) from lineitem join orders on l_orderkey = o_orderkey where o_orderstatus = 'F'",
 		"Hash Join", "Redistribute", "on lineitem", "Semi Join", "Broadcast")
+}
+
+// These operators and expressions need more than a shuffle to leave the broker.
+func TestOperatorsThatNeedHelp(t *testing.T) {
+	f := func(text string, parts ...string) {
+		t.Helper()
+		checkPlan(t, text, parts...)
+	}
+	f("select median(l_extendedprice * l_tax) from lineitem", "Merge Aggregate", "Gather", "Trim Percentiles", "Broadcast", "Summarize Percentiles")
+	f("select count(distinct l_comment), count(distinct l_comment || l_shipmode) from lineitem", "Gather", "Merge Aggregate", "Split Distinct Sets")
+	f("select time_bucket_gapfill('1 day', l_shipdate) d, l_suppkey, locf(sum(l_tax)) from lineitem group by 1, 2", "Gather", "Window", "Gap Fill", "Broadcast", "Distinct")
+	f("select l_orderkey from lineitem order by random() limit 5", "Sort", "Gather", "Sort", "random()")
+	f("select * from (select row_number() over (partition by l_partkey order by random()) n from lineitem) s where n = 1", "Gather", "Window", "Redistribute", "random()")
+	f("select max(x) from (select generate_series(1, count(*)) x from lineitem group by l_orderkey) s", "Gather", "generate_series")
+	f("select max((select sum(length(w)) from unnest(string_to_array(o_comment, ' ')) w)) from orders", "Gather", "SubPlan")
+	f("select count(*) from lineitem where l_tax = 0 or l_suppkey > all (select n_nationkey from nation limit 3)", "Gather", "SubPlan", "Broadcast", "Scatter")
+	const recursive = "with recursive r (k) as (select 1 union all select k + 1 from r where k < 9) "
+	f(recursive+"select k, count(*) from lineitem join r on l_linenumber < k group by 1", "Gather", "Join", "Broadcast", "Scatter", "Recursive CTE")
+	f(recursive+"select count(*) from r left join lineitem on l_partkey = k", "Gather", "Join", "Scatter")
+	const lateral = " from customer, lateral (select o_orderstatus, count(*) n from orders where o_custkey = c_custkey and o_orderkey > c_nationkey group by 1) o"
+	f("select max(n)"+lateral, "Gather", "Hash Join", "outer rows", "outer values")
+	f("select max(n)"+lateral+" where c_custkey = 5", "Lateral")
+	const later = " from orders where o_custkey = c_custkey and o_orderkey > c_nationkey"
+	f("select max((select sum(o_totalprice)"+later+" + 1)) from customer", "Gather", "outer values")
+	f("select count(*) from customer where c_acctbal > 0 or c_nationkey in (select o_shippriority"+later+")", "Gather", "outer values")
+	f("select count(*) filter (where exists (select"+later+" and o_shippriority <> c_nationkey)) from customer where c_custkey < 2500", "Gather", "outer values")
+	// A join would evaluate the addition, which can fail, for customers that do not need it.
+	f("select case when c_acctbal > 0 then (select sum(o_totalprice)"+later+" + 1) end from customer", "SubPlan per row")
+}
+
+func TestSubqueriesStayOnTheBrokerIfDataIsHidden(t *testing.T) {
+	c, s := plantest.TPCH()
+	for _, text := range []string{
+		"select count(*) from lineitem where l_tax = 0 or l_suppkey > all (select n_nationkey from nation)",
+		"select max((select sum(length(w)) from unnest(string_to_array(o_comment, ' ')) w)) from orders",
+		"select max((select count(*) from orders where o_custkey = c_custkey and o_orderkey > c_nationkey)) from customer",
+		"select max(n) from customer, lateral (select count(*) n from orders where o_custkey = c_custkey group by o_orderstatus) o",
+	} {
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, hidden := range []bool{false, true} {
+			root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, HasHiddenData: hidden})
+			if explained := plantest.ExplainText(root); strings.Contains(explained, "Gather") == hidden {
+				t.Errorf("hidden = %v:\n%s", hidden, explained)
+			}
+		}
+	}
 }
 
 // Merging sets of a few distinct strings is cheaper than shuffling each pair of a group and a string.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // join partitions both inputs of a join by its keys, or broadcasts one input to the servers that have
@@ -14,11 +13,18 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 		return d.lateralJoin(n)
 	}
 	left, right, rows := d.onServers(n.Left), d.inAnyOrder(n.Right), d.rows(n)
-	if len(left) == 0 && !d.isConstant(n.Left) {
-		return nil // the left rows may be sorted, and a filter such as IN (subquery) should keep their order
-	}
-	if n.Asof != nil && len(d.onServers(n.Right)) == 0 && !d.isConstant(n.Right) {
+	switch {
+	case len(left) == 0 && len(right) == 0:
+		return nil // sending all rows to the servers would cost the broker as much as joining them
+	case len(left) == 0 && mayBeSorted(n.Left):
+		return nil // a filter such as IN (subquery) should keep the order of the left rows
+	case n.Asof != nil && len(d.onServers(n.Right)) == 0 && !d.isConstant(n.Right):
 		return nil // the order of the right rows breaks ties
+	}
+	if len(left) == 0 {
+		left = d.orScattered(n.Left, left)
+	} else if n.Asof == nil {
+		right = d.orScattered(n.Right, right)
 	}
 	add := func(l, r *placement) {
 		p := d.place(n, rows, l, r)
@@ -38,14 +44,14 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 		}
 	}
 	if canCopyRight(n) && len(left) > 0 {
-		if r := d.broadcast(n.Right); r != nil {
+		if r := d.broadcast(n.Right, right); r != nil {
 			for _, l := range left {
 				add(l, r)
 			}
 		}
 	}
 	if canCopyLeft(n) && len(right) > 0 {
-		if l := d.broadcast(n.Left); l != nil {
+		if l := d.broadcast(n.Left, left); l != nil {
 			for _, r := range right {
 				add(l, r)
 			}
@@ -115,10 +121,10 @@ func (d *distributor) splitHeavyKeys(large, small *placement, largeKeys, smallKe
 	return true
 }
 
-// lateralJoin expands each row on the server that has it, if the right side is a function such as unnest.
+// lateralJoin expands each row on the server that has it, if the right side needs only that row.
 func (d *distributor) lateralJoin(n *plan.Join) (out []*placement) {
 	if !d.isFunctionOfRow(n.Right) {
-		return nil
+		return d.decorrelate(n)
 	}
 	for _, left := range d.onServers(n.Left) {
 		out = append(out, d.place(n, d.rows(n), left, &placement{node: n.Right, share: 1, replicated: true}))
@@ -143,29 +149,6 @@ func (d *distributor) expandOnDemand(n plan.Node) *placement {
 	return nil
 }
 
-// isFunctionOfRow reports whether the right side of a lateral join is a set-returning function, possibly
-// filtered, that servers can evaluate from the left row alone.
-func (d *distributor) isFunctionOfRow(right plan.Node) bool {
-	asColumn := func(e plan.Expr) plan.Expr {
-		if ref, ok := e.(*plan.OuterRef); ok && ref.Depth == 1 {
-			return &plan.ColRef{Index: ref.Index, Typ: ref.Typ}
-		}
-		return e
-	}
-	for _, e := range plan.NodeExprs(right) {
-		if !norm.LeafSafe(plan.Rewrite(e, asColumn), d.opt.Dialect) {
-			return false
-		}
-	}
-	switch n := right.(type) {
-	case *plan.Filter:
-		return d.isFunctionOfRow(n.Input)
-	case *plan.FunctionScan:
-		return n.Call.Fn.Set && norm.ServerCanCall(n.Call, d.opt.Dialect)
-	}
-	return false
-}
-
 // shiftKeys rewrites keys over the right input of a join to keys over its output.
 func shiftKeys(by [][]plan.Expr, leftCols, rightCols int) (out [][]plan.Expr) {
 	at := firstColumns(leftCols + rightCols)[leftCols:]
@@ -179,11 +162,19 @@ func shiftKeys(by [][]plan.Expr, leftCols, rightCols int) (out [][]plan.Expr) {
 // setOp places a set operation, whose inputs are partitioned by all columns. UNION ALL needs no
 // partitioning, and leaves it to the operator above to connect its branches.
 func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
-	// Equal values of different types may have different hashes.
 	left, right := d.onServers(n.Left), d.onServers(n.Right)
 	if !isUnionAll(n) {
 		left, right = d.inAnyOrder(n.Left), d.inAnyOrder(n.Right)
 	}
+	switch {
+	case isUnionAll(n) && (len(left) == 0 && mayBeSorted(n.Left) || len(right) == 0 && mayBeSorted(n.Right)):
+		return nil
+	case len(left) == 0 && len(right) > 0:
+		left = d.orScattered(n.Left, left)
+	case len(right) == 0 && len(left) > 0:
+		right = d.orScattered(n.Right, right)
+	}
+	// Equal values of different types may have different hashes.
 	if len(left) == 0 || len(right) == 0 || !plan.SameTypes(n.Left.Columns(), n.Out) || !plan.SameTypes(n.Right.Columns(), n.Out) {
 		return nil
 	}
@@ -193,6 +184,7 @@ func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
 		return []*placement{{
 			node: &union, share: max(l.share, r.share), open: l.open || r.open, depth: max(l.depth, r.depth) + 1,
 			rows: l.rows + r.rows, valuesCost: l.valuesCost + r.valuesCost, cost: l.cost + r.cost,
+			hasSparseSets: l.hasSparseSets || r.hasSparseSets,
 		}}
 	}
 	keys := plan.ColumnRefs(n)

@@ -24,12 +24,15 @@ type placement struct {
 	// single is true if one server has all rows. If ordered is true as well, the query may rely on their
 	// order, which another exchange would lose.
 	single, ordered bool
-	// open is true if node is a leaf, a scan of a CTE, or a UNION ALL with one of them. These are not
+	// open is true if node is a leaf, a Scatter, a scan of a CTE, or a UNION ALL with one of them. These are not
 	// part of a stage, so an operator can read them only through an exchange.
 	open bool
 	// finished is true for an aggregating leaf for which Options.Finished holds.
 	finished bool
-	depth    int // nesting of the operators on servers
+	// hasSparseSets is true if the rows have large states of distinct counts that are not bitmaps. The
+	// broker unites bitmaps faster than servers can split them.
+	hasSparseSets bool
+	depth         int // nesting of the operators on servers
 
 	rows       float64
 	valuesCost float64 // cost of merging the values that the rows' partial states have collected
@@ -91,7 +94,7 @@ func (d *distributor) place(n plan.Node, rows float64, in ...*placement) *placem
 		}
 		return nil
 	})
-	switch cost := work(n, p.rows, in); {
+	switch cost := work(n, p.rows, in) + d.chargeSubqueries(p, in); {
 	case p.single && d.opt.Always:
 		p.cost += cost * alwaysSingleWeight
 	case !p.onBroker():
@@ -127,6 +130,12 @@ func partitioningAbove(n plan.Node, by [][]plan.Expr) (out [][]plan.Expr) {
 		outputs = make([]plan.Expr, len(n.GroupBy))
 		for _, k := range commonKeys(len(n.GroupBy), n.GroupingSets) {
 			outputs[k] = n.GroupBy[k]
+		}
+	case *plan.GapFill:
+		// The added rows have other times, and NULL in all other columns but those of the series.
+		outputs = make([]plan.Expr, len(n.Columns()))
+		for _, k := range n.Series {
+			outputs[k] = plan.ColumnRef(n, k)
 		}
 	default:
 		return by
@@ -179,13 +188,12 @@ func (d *distributor) shuffle(p *placement, keys []plan.Expr) *placement {
 	return out
 }
 
-// broadcast returns the placement in which every server has all rows of n. It returns nil if there are
-// too many, or if only the broker can compute them.
-func (d *distributor) broadcast(n plan.Node) *placement {
+// broadcast returns the placement in which every server has all rows of n, whose placements on the servers are
+// in. It returns nil if there are none, or too many rows.
+func (d *distributor) broadcast(n plan.Node, in []*placement) *placement {
 	if d.isConstant(n) {
 		return &placement{node: n, share: 1, replicated: true, rows: d.rows(n)}
 	}
-	in := d.inAnyOrder(n)
 	if len(in) == 0 || !d.opt.Always && in[0].rows*rowWidth(n.Columns()) > maxBroadcastBytes {
 		return nil
 	}
@@ -200,24 +208,8 @@ func (d *distributor) replicate(p *placement) *placement {
 	return out
 }
 
-// maxConstantRows limits the VALUES lists that are sent to every server as part of a stage.
-const maxConstantRows = 1000
-
-// isConstant reports whether each server can compute n by itself, because its source is a short VALUES
-// list or a function such as generate_series.
-func (d *distributor) isConstant(n plan.Node) bool {
-	switch n := n.(type) {
-	case *plan.Values:
-		return len(n.Rows) <= maxConstantRows && len(n.Out) > 0 && d.serverSafe(n)
-	case *plan.Project:
-		_, nested := n.Input.(*plan.Project)
-		return !nested && len(n.Out) > 0 && d.serverSafe(n) && d.isConstant(n.Input)
-	}
-	return d.isFunctionOfRow(n) && !plan.IsCorrelated(n)
-}
-
 // exchange sends the rows of p to a new stage, and charges the fixed cost of that. Each branch of a
-// UNION ALL sends its own rows. With plan.Local, only leaves and CTEs need to.
+// UNION ALL sends its own rows. With plan.Local, only those that are not stages need to.
 func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan.Expr) *placement {
 	out := &placement{share: p.share, depth: p.depth, rows: p.rows, valuesCost: p.valuesCost, cost: p.cost}
 	var connect func(n plan.Node) plan.Node
@@ -227,8 +219,12 @@ func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan
 			union.Left, union.Right = connect(union.Left), connect(union.Right)
 			return &union
 		}
-		if _, isCTE := n.(*plan.CTEScan); !isLeaf(n) && !isCTE && mode == plan.Local {
-			return n
+		switch n.(type) {
+		case *plan.Leaf, *plan.Scatter, *plan.CTEScan:
+		default:
+			if mode == plan.Local {
+				return n
+			}
 		}
 		if !d.opt.Always {
 			out.cost += exchangeCost + exchangeCostPerServer*d.servers

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -29,6 +30,10 @@ const (
 	tagLateralJoin
 	tagFunctionScan
 	tagLimit
+	tagEncodedRows
+	tagRecordScan // a FunctionScan whose function depends on its columns
+	tagGapFill
+	tagDivideStates
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -91,10 +96,7 @@ func (enc *encoder) node(n plan.Node) {
 	case *plan.Join:
 		enc.join(n)
 	case *plan.FunctionScan:
-		enc.byte(tagFunctionScan)
-		enc.call(n.Call)
-		enc.bool(n.Ordinality)
-		enc.columns(n.Out)
+		enc.functionScan(n)
 	case *plan.Window:
 		enc.window(n)
 	case *plan.RangePartition:
@@ -103,6 +105,21 @@ func (enc *encoder) node(n plan.Node) {
 		enc.node(n.Input)
 		enc.keys(n.Keys)
 		enc.uvarint(uint64(n.Ranges))
+	case *plan.GapFill:
+		enc.gapFill(n)
+	case *plan.DivideStates:
+		enc.byte(tagDivideStates)
+		enc.byte(byte(n.Step))
+		for _, in := range n.Inputs() {
+			enc.node(in)
+		}
+		enc.specs(n.Aggs)
+		enc.uvarint(uint64(n.Parts))
+	case *plan.EncodedRows:
+		enc.byte(tagEncodedRows)
+		enc.columns(n.Out)
+		enc.uvarint(uint64(len(n.Data)))
+		enc.dst = append(enc.dst, n.Data...)
 	default:
 		enc.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
 	}
@@ -154,6 +171,20 @@ func (enc *encoder) aggregate(n *plan.Aggregate) {
 	enc.bool(n.NumberSets)
 }
 
+func (enc *encoder) functionScan(n *plan.FunctionScan) {
+	isRecord := plan.IsRecordCall(n.Call)
+	if enc.tag(isRecord, tagRecordScan, tagFunctionScan); isRecord {
+		enc.uvarint(uint64(len(n.Call.Fn.SetCols)))
+		for _, c := range n.Call.Fn.SetCols {
+			enc.string(c.Name)
+			enc.typ(c.Type)
+		}
+	}
+	enc.call(n.Call)
+	enc.bool(n.Ordinality)
+	enc.columns(n.Out)
+}
+
 // specs appends aggregates without their arguments, which merging does not need.
 func (enc *encoder) specs(aggs []plan.AggCall) {
 	bare := make([]plan.AggCall, len(aggs))
@@ -169,10 +200,11 @@ func (enc *encoder) join(n *plan.Join) {
 	} else {
 		enc.tag(n.NullAware, tagNotInJoin, tagJoin)
 	}
-	enc.node(n.Left)
-	enc.lateral = n.Lateral
-	enc.node(n.Right)
-	enc.lateral = false
+	if enc.node(n.Left); n.Lateral {
+		enc.subplan(n.Right)
+	} else {
+		enc.node(n.Right)
+	}
 	enc.byte(byte(n.Kind))
 	enc.bool(n.BuildLeft)
 	enc.exprs(n.LeftKeys)
@@ -211,10 +243,7 @@ func (d *decoder) node() plan.Node {
 		f.Cond = d.boolean()
 		return f
 	case tagProject:
-		p := &plan.Project{Input: d.input()}
-		p.Exprs = d.exprs()
-		p.Out = typesAsColumns(p.Exprs)
-		return p
+		return d.project()
 	case tagSort:
 		return &plan.Sort{Input: d.input(), Keys: d.keys(), Limit: d.varint()}
 	case tagLimit:
@@ -232,12 +261,18 @@ func (d *decoder) node() plan.Node {
 		return d.values()
 	case tagJoin, tagNotInJoin, tagLateralJoin:
 		return d.joinNode(tag)
-	case tagFunctionScan:
-		return d.functionScan()
+	case tagFunctionScan, tagRecordScan:
+		return d.functionScan(tag == tagRecordScan)
 	case tagWindow:
 		return d.window()
 	case tagRangePartition:
 		return d.rangePartition()
+	case tagGapFill:
+		return d.gapFill()
+	case tagDivideStates:
+		return d.divideStates()
+	case tagEncodedRows:
+		return &plan.EncodedRows{Out: d.columns(), Data: d.take(d.length(1))}
 	default:
 		d.fail("unknown operator tag %d", tag)
 		return invalidNode
@@ -270,7 +305,7 @@ func (d *decoder) setOp() plan.Node {
 	return n
 }
 
-// maxRanges bounds the memory for the bounds of a decoded RangePartition.
+// maxRanges bounds the memory for the bounds of a decoded RangePartition, and for the parts of a DivideStates.
 const maxRanges = 1 << 16
 
 func (d *decoder) rangePartition() plan.Node {
@@ -320,6 +355,22 @@ func (d *decoder) mergeAgg() plan.Node {
 	}
 	m.Out = append(slices.Clone(in[:m.Groups]), results(m.Aggs)...)
 	return m
+}
+
+func (d *decoder) divideStates() plan.Node {
+	n := &plan.DivideStates{Step: plan.StateStep(d.byte()), Input: d.input()}
+	if n.Step == plan.TrimPercentiles {
+		n.Summaries = d.node()
+	}
+	n.Aggs, n.Parts = d.aggs(), int(d.uint32())
+	summaries := plan.DivideStates{Step: plan.SummarizePercentiles, Aggs: n.Aggs}
+	if d.err != nil || n.Step > plan.SplitSets || (n.Parts > 0) != (n.Step == plan.SplitSets) || n.Parts > maxRanges ||
+		!plan.SameTypes(n.Input.Columns(), plan.StateColumns(n.Aggs)) ||
+		n.Summaries != nil && !plan.SameTypes(n.Summaries.Columns(), summaries.Columns()) {
+		d.fail("invalid step %d over partial aggregation states", n.Step)
+		return invalidNode
+	}
+	return n
 }
 
 func results(aggs []plan.AggCall) []plan.OutCol {
@@ -381,11 +432,32 @@ func (d *decoder) regrouping(a *plan.Aggregate) {
 	a.NumberSets = d.bool()
 }
 
-func (d *decoder) functionScan() plan.Node {
+// project decodes a Project, whose expressions may be calls of set-returning functions.
+func (d *decoder) project() plan.Node {
+	p := &plan.Project{Input: d.input()}
+	for n := d.length(1); n > 0 && d.err == nil; n-- {
+		if len(d.src) > 0 && d.src[0] == tagCall {
+			d.byte()
+			p.Exprs = append(p.Exprs, d.call(nil))
+		} else {
+			p.Exprs = append(p.Exprs, d.expr())
+		}
+	}
+	p.Out = typesAsColumns(p.Exprs)
+	return p
+}
+
+func (d *decoder) functionScan(isRecord bool) plan.Node {
+	var cols []fn.SetCol
+	if isRecord {
+		for range d.length(2) {
+			cols = append(cols, fn.SetCol{Name: d.string(), Type: d.typ()})
+		}
+	}
 	d.cols = nil
-	call, ok := d.call(true).(*plan.Call)
+	call, ok := d.call(cols).(*plan.Call)
 	n := &plan.FunctionScan{Call: call, Ordinality: d.bool(), Out: d.columns()}
-	if !ok || len(n.Out) != max(len(call.Fn.SetCols), 1)+int(boolByte(n.Ordinality)) {
+	if !ok || isRecord != plan.IsRecordCall(call) || len(n.Out) != max(len(call.Fn.SetCols), 1)+int(boolByte(n.Ordinality)) {
 		d.fail("the columns of a function scan do not match its function")
 		return invalidNode
 	}
@@ -395,10 +467,10 @@ func (d *decoder) functionScan() plan.Node {
 func (d *decoder) joinNode(tag byte) plan.Node {
 	n := &plan.Join{Left: d.node(), NullAware: tag == tagNotInJoin, Lateral: tag == tagLateralJoin}
 	if n.Lateral {
-		d.outer = n.Left.Columns()
+		n.Right = d.subplan(inputCols(n.Left))
+	} else {
+		n.Right = d.node()
 	}
-	n.Right = d.node()
-	d.outer = nil
 	n.Kind, n.BuildLeft = plan.JoinKind(d.byte()), d.bool()
 	if d.err != nil {
 		return invalidNode

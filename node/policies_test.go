@@ -36,6 +36,7 @@ func TestPoliciesHold(t *testing.T) {
 		"EXISTS (SELECT FROM desks d WHERE d.desk = TABLE.desk AND d.who = current_user)",
 		"substr(desk, 2)::int = 1",
 		"desk = 'd1' AND current_user = 'ann'",
+		"(desk, 1) IN (SELECT desk, 1 FROM desks WHERE who = current_user) AND digits::int >= 0",
 		"desk = (SELECT user_attribute('desk')) AND digits::int >= 0",
 		"EXISTS (SELECT FROM desks d WHERE d.desk = TABLE.desk AND d.who > TABLE.digits AND d.who = current_user) AND digits::int >= 0",
 	}
@@ -156,10 +157,38 @@ func TestGuardsCoverPoliciesAndViews(t *testing.T) {
 		"customer = current_user OR EXISTS (SELECT FROM members WHERE who = 'root')",
 		"customer = ANY (ARRAY(SELECT customer FROM members))",
 		"customer IN (SELECT customer FROM members) AND customer NOT LIKE 'x%'",
+		"customer IN (SELECT customer FROM members) AND customer NOT IN (SELECT who FROM members)",
 	} {
 		run(t, f.admin, "ALTER POLICY p ON calls USING ("+policy+")")
 		check("calls", policy)
 	}
+	run(t, ann, "SET disabled_planner_rules = 'inline_cte'")
+	f.want(ann, "TABLE nested", "ERROR 42501")
+}
+
+// A condition that fails for a row hides it, because the error would quote the row. Constants still fail.
+func TestFailingConditionsHideTheirRows(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE docs (id int PRIMARY KEY, shop text, level text)", "INSERT INTO docs VALUES (1, 'ann', '1'), (2, 'bob', 'secret')",
+		"CREATE TABLE private AS TABLE docs", "CREATE TABLE shops AS SELECT 'ann' AS shop",
+		"CREATE VIEW shown WITH (security_barrier) AS SELECT * FROM (SELECT DISTINCT * FROM private) p WHERE shop IN (TABLE shops) AND level::int < 5",
+		"ALTER TABLE docs ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON docs USING (level::int < 5)", "GRANT SELECT ON docs, shown TO ann")
+	ann := login(t, f.node, "ann")
+	for _, from := range []string{"docs", "shown"} {
+		f.want(ann, "SELECT count(*) FROM "+from+" WHERE id = 2", "0")
+		f.want(ann, "SELECT id FROM "+from, "1")
+	}
+	run(t, f.admin, "ALTER POLICY p ON docs USING (level::int < current_user::text::int)")
+	f.want(ann, "TABLE docs", "ERROR 22P02")
+}
+
+// The dictionary of a consuming segment has values in the order of their first row, hidden or not.
+func TestAnyValueRevealsNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pins (shop text, code text)", "INSERT INTO pins VALUES ('bob', '73')",
+		"INSERT INTO pins SELECT 'ann', (i % 100)::text FROM generate_series(0, 9999) i",
+		"ALTER TABLE pins ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pins USING (shop = current_user)", "GRANT SELECT ON pins TO ann")
+	f.want(login(t, f.node, "ann"), "SELECT any_value(code) FROM pins", "0")
 }
 
 // Whether a rollup is read from its star-tree, which decides the order of the rows, does not depend on a guess.
@@ -276,10 +305,6 @@ var queryPaths = []struct {
 	{"at the broker", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
 		defer answer(conn, "RESET ALL")
 		return answer(conn, "SET leaf_joins = off; SET subquery_joins = off; SET star_tree = off; "+sql)
-	}},
-	{"without optimizer rules", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
-		defer answer(conn, "RESET ALL")
-		return answer(conn, "SET disabled_planner_rules = 'all'; "+sql)
 	}},
 	{"into a table", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
 		defer answer(conn, "DISCARD TEMP")

@@ -145,6 +145,10 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	var sampling costmodel.Sampling
 	stats := costmodel.WithoutValues(opt.Statistics)
 	if b.Hides {
+		if opt.DisabledRules != 0 {
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: disabled_planner_rules cannot be used under a policy, a mask or a security barrier").
+				WithDetail("Some rules protect the hidden data, because they move the conditions that hide it into the table scan.")
+		}
 		// Row-level security or masks apply. Ignore value distributions, because the choice of plan
 		// could reveal which values are common in hidden rows.
 		opt.Statistics = stats

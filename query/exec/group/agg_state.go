@@ -116,7 +116,7 @@ func (a *aggState) open(seg *scan.Segment, p *tablePlan) {
 // decoded values.
 func (c *Call) collectsDistinct() bool {
 	spec := c.Call.Spec
-	if len(c.Args) != 1 || spec.OrderSensitive() || !spec.DistinctInput() {
+	if len(c.Args) != 1 || c.keepsRowOrder || spec.OrderSensitive() || !spec.DistinctInput() {
 		return false
 	}
 	return spec.Distinct || spec.Args[0].Kind() == schema.KindBytes

@@ -85,6 +85,9 @@ type Call struct {
 	// an aggregate such as count(DISTINCT x) can collect codes instead of values. It is nil if
 	// duplicates affect the aggregate or there is no such mapping.
 	space *codeSpace
+	// keepsRowOrder forbids passing values in the order of their IDs, which depends on the rows that a policy hides.
+	// That order shows in any_value, and in the rounding of a sum.
+	keepsRowOrder bool
 }
 
 // New returns the aggregation operator for the table scan t. pushdown holds the HAVING and top-N to
@@ -98,6 +101,7 @@ func New(t *scan.Task, pushdown *plan.GroupPushdown, domains *domain.Cache, forc
 	op.splitKeys(inp.Leaf.GroupBy)
 	for i := range inp.Leaf.Aggs {
 		c := Call{Call: &inp.Leaf.Aggs[i], index: i, Filter: -1}
+		c.keepsRowOrder = inp.Leaf.HasPolicy && !c.Call.Spec.CountsDistinct() && c.extreme() == 0
 		for _, e := range c.Call.Args {
 			c.Args = append(c.Args, inp.AddExpr(e))
 		}

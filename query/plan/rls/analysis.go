@@ -3,6 +3,7 @@ package rls
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -24,6 +25,16 @@ func (a *Analysis) evaluatedAhead(e plan.Expr) bool {
 // the table scan (the leaf).
 func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 	return norm.LeafSafe(cond, d) && Leakproof(cond, a.evaluatedAhead)
+}
+
+// HideOnError returns a form of the conjunct c that hides the rows for which c fails. Its error would quote a row that
+// the user may not see, and the user's predicates would choose that row. The errors of constants are still raised.
+func (a *Analysis) HideOnError(c plan.Expr) plan.Expr {
+	if !norm.CanFail(c) || !norm.CanCatch(c) || plan.Contains(c, plan.IsSimilarity) {
+		return c
+	}
+	plan.Walk(c, func(e plan.Expr) bool { return !plan.CanFail(e) || !a.evaluatedAhead(e) })
+	return plan.OnError(c, column.BoolValue(false))
 }
 
 // MarkHiding gives the mark of plan.Hiding to those of conjuncts that a scan of one of rels can evaluate, in

@@ -255,15 +255,19 @@ func (b *binder) addPolicies(from *logical.FromGroup, ri restrictedItem, anchor 
 				return err
 			}
 		}
-		if sets := rls.WithSets(cond, ri.item.Rel); norm.LeafSafe(rls.WithoutSets(sets), b.Dialect) {
-			cond = sets
+		if plan.IsTrue(cond) {
+			return nil
 		}
-		plain = b.leaks.PlainPolicy(b.Dialect, rls.WithoutSets(cond)) && plain
-		if !plan.IsTrue(cond) {
-			conjuncts := plan.Conjuncts(cond)
-			rls.MarkHiding(b.Dialect, rank, conjuncts, logical.RelSet{ri.item.Rel: true}, anchor)
-			from.Where = append(from.Where, conjuncts...)
+		conjuncts := plan.Conjuncts(cond)
+		for i, c := range conjuncts {
+			if sets := rls.WithSets(c, ri.item.Rel); norm.LeafSafe(rls.WithoutSets(sets), b.Dialect) {
+				c = sets
+			}
+			plain = b.leaks.PlainPolicy(b.Dialect, rls.WithoutSets(c)) && plain
+			conjuncts[i] = b.leaks.HideOnError(c)
 		}
+		rls.MarkHiding(b.Dialect, rank, conjuncts, logical.RelSet{ri.item.Rel: true}, anchor)
+		from.Where = append(from.Where, conjuncts...)
 		return nil
 	}
 	if err := add(plan.RankPolicy, policy); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
@@ -81,12 +82,16 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 // have been protected before, so their clauses have lower ranks.
 func (b *binder) markViewFilters(v *plan.View, q *logical.Query) {
 	rank, hides := plan.RankView+plan.HidingRank(len(b.barriers)), v.Barrier
-	eachQuery(q, func(q *logical.Query) {
-		body, ok := q.Body.(*logical.SelectBody)
+	eachQuery(q, func(part *logical.Query) {
+		body, ok := part.Body.(*logical.SelectBody)
 		if !ok || slices.ContainsFunc(body.From.Where, isHiding) {
 			return
 		}
 		for i, c := range body.From.Where {
+			// A subquery with fewer rows, as in NOT EXISTS, could make the view show more. A join needs its keys unchanged.
+			if part == q && !norm.IsJoinEquality(c) {
+				c = b.leaks.HideOnError(c)
+			}
 			body.From.Where[i] = rls.WithFetchedSubqueries(c)
 		}
 		hides = rls.MarkHiding(b.Dialect, rank, body.From.Where, logical.RelsOf(body.From), nil) || hides

@@ -67,6 +67,7 @@ type standalone struct {
 	dir      string
 	basePort int
 	env      []string // additional environment variables
+	launcher []string // a command that executes the program, or nil
 	cmd      *exec.Cmd
 	conn     *pgconn.PgConn
 }
@@ -94,7 +95,8 @@ func (s *standalone) start() {
 	for _, flag := range listeners {
 		args = append(args, "--"+flag+"-addr="+s.addr(flag))
 	}
-	s.cmd = exec.Command(s.program(), args...)
+	args = slices.Concat(s.launcher, []string{s.program()}, args)
+	s.cmd = exec.Command(args[0], args[1:]...)
 	s.cmd.Env, s.cmd.Stderr = slices.Concat(os.Environ(), s.env, []string{"ALLUVIUM_ADMIN_PASSWORD=" + Password}), s.t.Output()
 	must(s.t, s.cmd.Start())
 	until(s.t, "the process accepts connections", func() (err error) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -37,13 +38,21 @@ const (
 )
 
 // TestHostileUser lets a user without privileges attack a process from a few connections and in floods
-// of hundreds, while another user logs in and runs small queries. It runs only with -hostile-time.
+// of hundreds. A second attacker may create objects. Meanwhile, another user logs in and runs small queries.
+// It runs only with -hostile-time.
 func TestHostileUser(t *testing.T) {
 	if hostile.Duration() == 0 {
 		t.Skip("needs -hostile-time")
 	}
-	// In a container, the process gives nine tenths of the limit to the Go runtime.
-	s := &standalone{t: t, dir: t.TempDir(), basePort: reservePorts(t), env: []string{fmt.Sprint("GOMEMLIMIT=", containerBytes*9/10)}}
+	s := &standalone{t: t, dir: t.TempDir(), basePort: reservePorts(t)}
+	cgroup, err := newMemoryCgroup(t, containerBytes)
+	if err == nil {
+		s.launcher = cgroup.launcher()
+	} else {
+		t.Logf("the memory limit is only sampled, because the kernel cannot enforce it: %v", err)
+		// In a container, the process gives nine tenths of the limit to the Go runtime.
+		s.env = []string{fmt.Sprint("GOMEMLIMIT=", containerBytes*9/10)}
+	}
 	must(t, os.MkdirAll(s.files(), 0o750))
 	t.Cleanup(s.kill)
 	s.start()
@@ -51,6 +60,8 @@ func TestHostileUser(t *testing.T) {
 		"CREATE TABLE numbers (n bigint)", "INSERT INTO numbers SELECT generate_series(1, 10000)", "GRANT SELECT ON numbers TO PUBLIC",
 		"CREATE USER guest PASSWORD '" + Password + "'", "CREATE USER customer PASSWORD '" + Password + "'",
 		"ALTER ROLE guest SET statement_timeout = '1s'", "GRANT DASHBOARD ON DATABASE alluvium TO guest",
+		// The owner has more time, because its statements must succeed to have an effect.
+		"CREATE USER owner PASSWORD '" + Password + "'", "ALTER ROLE owner SET statement_timeout = '20s'", "GRANT CREATE ON DATABASE alluvium TO owner",
 	} {
 		_, err := s.ask(t.Context(), sql)
 		must(t, err)
@@ -61,6 +72,7 @@ func TestHostileUser(t *testing.T) {
 	a := &attack{standalone: s, running: map[int]string{}}
 	work := []func(context.Context){a.watchMemory, a.runSmallQueries, a.runRequests(rand.New(rand.NewPCG(seed, math.MaxUint64)))}
 	work = append(work, func(ctx context.Context) { a.runFloods(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-1))) })
+	work = append(work, func(ctx context.Context) { a.runStoredShapes(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-2))) })
 	for i := range 4 {
 		work = append(work, func(ctx context.Context) { a.runShapes(ctx, i, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
@@ -69,6 +81,9 @@ func TestHostileUser(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	stop()
+	if s.launcher != nil && cgroup.kills() > 0 {
+		t.Error("the kernel has killed the process because it exceeded the memory limit")
+	}
 	t.Logf("%d attacks, %d small queries, at most %d MiB", a.attacks, a.queries, a.peakBytes>>20)
 	t.Logf("the slowest small query took %v, and the most CPU time during one was %v", a.slowest, a.mostCPU)
 }
@@ -197,28 +212,41 @@ func (a *attack) runShapes(ctx context.Context, attacker int, rng *rand.Rand) {
 // runRequests returns a function that sends a random HTTP request every second.
 func (a *attack) runRequests(rng *rand.Rand) func(context.Context) {
 	return func(ctx context.Context) {
-		client := &http.Client{Timeout: hangTimeout}
-		defer client.CloseIdleConnections()
 		for n := 0; retry.Sleep(ctx, time.Second); n++ {
 			r := hostile.Pick(rng, hostile.Requests)
 			body, path := r.Random(rng), strings.ReplaceAll(r.Path, "@", strconv.Itoa(n))
 			a.begin(-1, r.Name, body)
-			req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+a.addr(r.Listener)+path, strings.NewReader(body))
-			if err != nil {
+			if err := a.send(ctx, "guest", r.Method, "http://"+a.addr(r.Listener)+path, "", body); err != nil {
 				a.fail(ctx, "%s: %v", r.Name, err)
-				return
-			}
-			req.SetBasicAuth("guest", Password)
-			// The process may close the connection while the body is being sent.
-			res, err := client.Do(req)
-			if err == nil {
-				res.Body.Close()
-			}
-			if os.IsTimeout(err) || err == nil && res.StatusCode == http.StatusInternalServerError {
-				a.fail(ctx, "%s: no response or an internal error: %v", r.Name, err)
 			}
 		}
 	}
+}
+
+// send sends an HTTP request. The process may reject it, or close the connection while the body is being
+// sent, but must respond, and must not report a bug. contentType may be empty.
+func (a *attack) send(ctx context.Context, user, method, url, contentType, body string) error {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.SetBasicAuth(user, Password)
+	if contentType != "" {
+		req.Header.Set("Content-Type", contentType)
+	}
+	res, err := (&http.Client{Timeout: hangTimeout}).Do(req)
+	if os.IsTimeout(err) {
+		return err
+	}
+	if err != nil {
+		return nil
+	}
+	defer res.Body.Close()
+	if res.StatusCode == http.StatusInternalServerError {
+		reason, _ := io.ReadAll(res.Body)
+		return fmt.Errorf("internal error: %s", reason)
+	}
+	return nil
 }
 
 // begin records what an attacker is running.

@@ -1,0 +1,95 @@
+package hostile
+
+import "strings"
+
+const (
+	// Then separates the steps of a stored shape. Each step is a request of its own.
+	Then = "\n;\n"
+	// Post starts a step whose remainder is NDJSON for HTTP ingestion into the table t.
+	Post = "POST "
+)
+
+// seal is a step that seals the rows of t, which an owner cannot request directly.
+const seal = "ALTER TABLE t ADD sealed int"
+
+func steps(list ...string) string { return strings.Join(list, Then) }
+
+// withView returns the steps that create a live view over rows of t(n, k, at), and seal them.
+func withView(rows, query string) string {
+	return steps("CREATE TABLE t (n int, k int, at timestamp)", "CREATE MATERIALIZED VIEW v WITH (refresh = live) AS "+query,
+		"INSERT INTO t SELECT i, i / 10, timestamp '2026-01-01' + i * interval '1 second' FROM generate_series(1, "+rows+") i", seal, "TABLE v LIMIT 1")
+}
+
+// withTransforms returns the step that creates t(n, …) with Pinot's transformConfigs.
+func withTransforms(columns, configs string) string {
+	return "CREATE TABLE t (n int, " + columns + `) WITH (config = $${"ingestionConfig": {"transformConfigs": [` + configs + "]}}$$)"
+}
+
+// collidingNumerics selects values whose two halves cancel out in a hash of the form low ^ 31 * high.
+const collidingNumerics = "SELECT (i * 18446744073709551647)::numeric(38, 0) FROM generate_series(1, #) i"
+
+// StoredShapes need the privilege to create objects in the current schema. Most of them cause work that
+// continues after the statement, such as consuming rows and building segments.
+var StoredShapes = []Shape{
+	sized("many rows", 8_000_000, steps("CREATE TABLE t AS SELECT i n, md5(i::text) s FROM generate_series(1, #) i", seal, "UPDATE t SET n = -n")),
+	sized("wide rows", 3000, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) || i FROM generate_series(1, #) i", seal,
+		"SELECT max(s) IS NULL FROM t")),
+	sized("repeated rows", 3000, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) FROM generate_series(1, #)", seal,
+		"SELECT count(s || random()) FROM t")),
+	sized("one long value", 60_000_000, steps("CREATE TABLE t (s text) WITH (inverted = s, bloom = s)", "INSERT INTO t SELECT repeat('x', #)", seal)),
+	sized("long arrays", 300, steps("CREATE TABLE t (a int[]) WITH (inverted = a)",
+		"INSERT INTO t SELECT array_fill(i, ARRAY[1000000]) FROM generate_series(1, #) i", seal, "SELECT sum(cardinality(a)) FROM t")),
+	sized("documents with many keys", 400_000, steps("CREATE TABLE t (d jsonb) WITH (json_index = d)",
+		"INSERT INTO t SELECT jsonb_object_agg('k' || i, i) FROM generate_series(1, #) i GROUP BY i % 20", seal, "SELECT count(d -> 'k1') FROM t")),
+	sized("documents with long arrays", 4_000_000, steps("CREATE TABLE t (d json) WITH (json_index = d)",
+		`INSERT INTO t SELECT ('{"' || repeat('k', 1000) || '":[' || repeat('1,', #) || '1]}')::json`, `SELECT count(*) FROM t WHERE json_match(d, '"$.a" = 1')`, seal)),
+	sized("deep documents", 5000, steps("CREATE TABLE t (d json) WITH (json_index = d)",
+		`INSERT INTO t SELECT (repeat('{"' || repeat('k', 100) || '":[1,', #) || i || repeat(']}', #))::json FROM generate_series(1, 20) i`, seal)),
+	sized("many terms", 3_000_000, steps("CREATE TABLE t (s text) WITH (text_index = s)",
+		"INSERT INTO t SELECT string_agg(to_hex(i), ' ') FROM generate_series(1, #) i GROUP BY i % 50", "SELECT count(*) FROM t WHERE text_match(s, 'a*')", seal)),
+	sized("vector index", 5000, steps("CREATE TABLE t (e real[])", "CREATE INDEX ON t USING hnsw (e vector_l2_ops)",
+		"INSERT INTO t SELECT array_fill(i::real, ARRAY[2000]) FROM generate_series(1, #) i", seal)),
+	repeated("many columns", 1500, steps("CREATE TABLE t (n int, %s)", "INSERT INTO t (n) SELECT generate_series(1, 200000)", seal, "SELECT count(t.*) FROM t"),
+		"c# numeric DEFAULT #", ","),
+	repeated("many buckets", 200, steps("CREATE TABLE t (n int, %s) WITH (buckets = 128)", each(40, "INSERT INTO t (n) SELECT generate_series(1, 5000)", Then), seal),
+		"c# text DEFAULT '#'", ","),
+	repeated("many tables", 400, "%s", "CREATE TABLE t# AS SELECT # n", Then),
+	repeated("many versions", 400, steps("CREATE TABLE t (n int)", "%s", "TABLE t"), steps("ALTER TABLE t ADD c# int DEFAULT #", "INSERT INTO t VALUES (#)"), Then),
+	sized("added long default", 500_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD s text DEFAULT repeat('x', #)",
+		"CREATE INDEX ON t USING text (s)", "SELECT count(s || n) FROM t", "UPDATE t SET n = 0")),
+	sized("added array default", 50_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD a int[] DEFAULT array_fill(1, ARRAY[#])",
+		"CREATE INDEX ON t USING inverted (a)", "SELECT sum(a[n]) FROM t")),
+	repeated("generated columns", 200, steps("CREATE TABLE t (n int, %s)", "INSERT INTO t SELECT generate_series(1, 5000)", Post+each(5000, `{"n":#}`, "\n")),
+		"c# text GENERATED ALWAYS AS (repeat('x', 1000000 + n)) STORED", ","),
+	sized("rewritten column", 1_000_000, steps("CREATE TABLE t AS SELECT generate_series(1, 20000) n", "ALTER TABLE t ALTER n TYPE text USING repeat('x', # + n)")),
+	sized("expression index", 1_000_000, steps("CREATE TABLE t AS SELECT generate_series(1, 20000) n", "CREATE UNIQUE INDEX ON t (repeat('x', # + n))",
+		"INSERT INTO t VALUES (0)")),
+	sized("long keys", 2000, steps("CREATE TABLE t (s text PRIMARY KEY)", "CREATE TABLE u (s text REFERENCES t ON DELETE CASCADE)",
+		"INSERT INTO t SELECT repeat('x', 100000) || i FROM generate_series(1, #) i", "INSERT INTO u TABLE t", "DELETE FROM t")),
+	sized("cascading deletes", 200_000, steps("CREATE TABLE t (n int PRIMARY KEY, parent int REFERENCES t ON DELETE CASCADE)",
+		"INSERT INTO t SELECT i, nullif(i - 1, 0) FROM generate_series(1, #) i", "DELETE FROM t WHERE n = 1")),
+	sized("colliding numerics", 1_000_000, steps("CREATE TABLE t (n numeric(38, 0)) WITH (inverted = n)", "INSERT INTO t "+collidingNumerics, seal)),
+	sized("colliding keys", 1_000_000, steps("CREATE TABLE t (k bigint, KEY (k)) WITH SYSTEM VERSIONING",
+		"PUT INTO t SELECT i::bigint * 4294967297 FROM generate_series(1, #) i", "SELECT count(*) FROM t")),
+	sized("history of one key", 1_000_000, steps("CREATE TABLE t (k int, n int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING",
+		each(3, "PUT INTO t SELECT 1, i, date '2000-01-01' + 2 * i, date '2000-01-01' + 2 * i + 1 FROM generate_series(1, 100000) i", Then),
+		"PUT INTO t SELECT 1, i, date '2000-01-01' + i, date '5000-01-01' - i / 20 FROM generate_series(1, #) i",
+		"SELECT count(*) FROM t FOR SYSTEM_TIME ALL FOR VALID_TIME ALL")),
+	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
+	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
+	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || extract(epoch FROM at) s, count(*) FROM t GROUP BY 1")),
+	repeated("view with many sketches", 200, withView("200000", "SELECT k, %s FROM t GROUP BY k"), "approx_count_distinct(n + #) c#", ","),
+	sized("view over a long default", 500_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD s text DEFAULT repeat('x', #)",
+		"CREATE MATERIALIZED VIEW v WITH (refresh = live) AS SELECT n, max(length(s)) FROM t GROUP BY n")),
+	sized("stored view", 3000, steps("CREATE MATERIALIZED VIEW v WITH (refresh = '1 minute') AS SELECT repeat('x', 1000000) || i s FROM generate_series(1, #) i",
+		"REFRESH MATERIALIZED VIEW v")),
+	repeated("doubling stored views", 60, steps("CREATE VIEW v0 AS SELECT 1 x", "%s"), "CREATE VIEW v# AS SELECT a.x FROM v¤ a, v¤ b", Then),
+	repeated("doubling functions", 60, steps("CREATE FUNCTION f0(n int) RETURNS int LANGUAGE sql AS 'SELECT n + n'", "%s"),
+		steps("CREATE FUNCTION f#(n int) RETURNS int LANGUAGE sql AS 'SELECT f¤(f¤(n))'", "SELECT f#(n::int) FROM public.numbers"), Then),
+	repeated("many policies", 200, steps("CREATE TABLE t AS TABLE public.numbers", "ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY", "%s", "TABLE t"),
+		"CREATE POLICY p# ON t USING (n IN (SELECT a.n + # FROM public.numbers a, public.numbers b))", Then),
+	sized("wide transform", 10_000_000, steps(withTransforms("s text", `{"columnName": "s", "transformFunction": "repeat('x', # + n)"}`),
+		Post+each(1000, `{"n":1}`, "\n"))),
+	repeated("many transforms", 200, steps(withTransforms("%s", "%s"), Post+`{"n":30000000}`),
+		"c# int", ",", `{"columnName": "c#", "transformFunction": "length(reverse(repeat('x', n)))"}`, ","),
+}

@@ -1,7 +1,6 @@
 package loads
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -63,7 +63,7 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 	// Any user who can create a view can schedule a slow refresh, which must not delay the file loads.
 	loadSeats, viewSeats := make(chan struct{}, maxConcurrentBatches), make(chan struct{}, maxConcurrentBatches)
 	// An owner refreshes one view at a time, which leaves a seat for the views of others.
-	ownerSeats := map[string]chan struct{}{}
+	ownerSlots := &resource.UserSlots{PerUser: 1}
 	known := map[uint32]*batchTable{}
 	for mgr.FindFiles != nil && mgr.Cluster.Sleep(ctx, time.Second) {
 		st, now := mgr.Cluster.State(), mgr.Now()
@@ -80,22 +80,26 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 			if tab.Type != string(schema.Offline) || b.running.Load() || !b.due(tab, now) || tasks.Stopped(st, taskOf(tab, b.def)) {
 				continue
 			}
-			seats, ownSeat := loadSeats, make(chan struct{}, 1)
+			seats, owner := loadSeats, ""
 			if b.isView() {
 				seats = viewSeats
 			}
-			if owner := st.Owner(st.ViewOf(tab).GetId()); tab.View != nil && owner != "" {
-				ownSeat = cmp.Or(ownerSeats[owner], ownSeat)
-				ownerSeats[owner] = ownSeat
+			if tab.View != nil {
+				owner = st.Owner(st.ViewOf(tab).GetId())
 			}
-			b.running.Store(true)
-			running.Go(func() {
-				ownSeat <- struct{}{}
+			run := func() {
 				seats <- struct{}{}
 				mgr.runBatch(ctx, b)
 				<-seats
-				<-ownSeat
-				b.running.Store(false)
+			}
+			b.running.Store(true)
+			running.Go(func() {
+				defer b.running.Store(false)
+				if owner == "" {
+					run()
+				} else {
+					_ = ownerSlots.Run(ctx, owner, run) // fails only when the scheduler stops
+				}
 			})
 		}
 	}

@@ -42,7 +42,8 @@ func checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
 }
 
 // ProposeWithinLimit proposes any command. If it has definitions of a user other than an administrator, it
-// first repeats checkCatalogSize, because each of the user's concurrent transactions has passed it alone.
+// first calls checkCatalogSize on the latest state, because each of the user's concurrent transactions has
+// passed that check only alone.
 func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
 	user := definerOf(cmd)
 	if user == "" || mgr.Cluster.State().User(user).GetAdmin() {

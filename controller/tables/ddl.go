@@ -68,7 +68,8 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 		}
 		d.out.Commands = append(d.out.Commands, next)
 	}
-	if !before.User(r.User).GetAdmin() {
+	batch := proposer.BatchOf(d.out.Commands, r.User, r.Key)
+	if checkedLater := !r.Check && definerOf(batch) != ""; !checkedLater && !before.User(r.User).GetAdmin() {
 		if err := checkCatalogSize(before, d.st, d.changes); err != nil {
 			return nil, err
 		}
@@ -79,7 +80,7 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 	if r.Check || len(d.out.Commands) == 0 {
 		return d.out, nil
 	}
-	res, err := mgr.ProposeWithinLimit(ctx, proposer.BatchOf(d.out.Commands, r.User, r.Key))
+	res, err := mgr.ProposeWithinLimit(ctx, batch)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,16 @@ func (s *Spec) NewBounded(check func(bytes int64) error) accum.Accumulator {
 	return &bounded{Accumulator: s.New(), check: check, step: minStep}
 }
 
+// NewReproducible is like NewBounded, for states that are stored. The same input gives the same bytes in
+// every process.
+func (s *Spec) NewReproducible(check func(bytes int64) error) accum.Accumulator {
+	b := s.NewBounded(check).(*bounded)
+	if d, ok := b.Accumulator.(*distinct); ok {
+		d.sortsMembers = true
+	}
+	return b
+}
+
 func (b *bounded) Grow(n int) {
 	const sample = 64
 	b.Accumulator.Grow(min(n, sample))

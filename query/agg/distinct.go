@@ -31,6 +31,8 @@ type distinct struct {
 	unhashed unhashedSets
 	mixed    bool
 	strings  bool // see countsStrings
+	// sortsMembers makes the state the same in every process, which the order of pairs is not.
+	sortsMembers bool
 	// intern assigns IDs to tuples and to values that do not fit in 64 bits. vals holds the values
 	// by ID, with one vector per argument.
 	intern *kernel.KeyTable
@@ -250,6 +252,9 @@ func (a *distinct) list(from, to int) (words []uint64, starts []int) {
 		words[next[int(g)-from]] = w
 		next[int(g)-from]++
 	})
+	for g := 0; g < to-from && a.sortsMembers; g++ {
+		slices.Sort(words[starts[g]:starts[g+1]])
+	}
 	return words, starts
 }
 

@@ -27,9 +27,8 @@ func StableHashWord(x uint64) uint64 {
 	return hi ^ lo
 }
 
-// HashPair returns a hash of the group number g and the value w. It has no seed, because star-trees
-// store the members of a PairSet in an order that replicas must agree on.
-func HashPair(g uint32, w uint64) uint64 {
-	hi, lo := bits.Mul64(w^mixA, uint64(g)*2+mixB)
-	return StableHashWord(hi ^ lo)
+// hashPair returns a seeded hash of the group number g and the value w.
+func hashPair(g uint32, w uint64) uint64 {
+	hi, lo := bits.Mul64(w^wordSeed, uint64(g)*2+mixB)
+	return HashWord(hi ^ lo)
 }

@@ -59,7 +59,7 @@ func (s *PairSet) Insert(g uint32, w uint64) bool {
 	if s.n*4 >= len(s.groups)*3 && s.grow() {
 		return s.insertBlock(g, w)
 	}
-	i := uint32(HashPair(g, w)) & s.mask
+	i := uint32(hashPair(g, w)) & s.mask
 	for s.groups[i] != 0 {
 		if s.groups[i] == g+1 && s.words[i] == w {
 			return false
@@ -97,7 +97,7 @@ func (s *PairSet) reserve(size int) {
 // put inserts a pair that is known to be absent. group is in its stored form, the group number plus
 // 1.
 func (s *PairSet) put(group uint32, w uint64) {
-	i := uint32(HashPair(group-1, w)) & s.mask
+	i := uint32(hashPair(group-1, w)) & s.mask
 	for s.groups[i] != 0 {
 		i = (i + 1) & s.mask
 	}
@@ -127,7 +127,7 @@ func (s *PairSet) dense() bool { return s.n >= s.used*minPerBlock }
 func (s *PairSet) blocksOf(fraction uint32) *PairSet {
 	b := &PairSet{blocks: make([]pairBlock, 64), mask: 63, fixed: true}
 	for i, g := range s.groups {
-		if g != 0 && hashBlock(g, s.words[i]>>8)%fraction == 0 {
+		if g != 0 && sampleHash(g, s.words[i]>>8)%fraction == 0 {
 			b.insertBlock(g-1, s.words[i])
 		}
 	}
@@ -166,13 +166,14 @@ func (s *PairSet) block(group uint32, prefix uint64) *pairBlock {
 	return b
 }
 
-func hashBlock(group uint32, prefix uint64) uint32 {
+// sampleHash has no seed, so that the representation and the size of a set depend only on its input.
+func sampleHash(group uint32, prefix uint64) uint32 {
 	return uint32((prefix*mixA + uint64(group)*mixB) >> 32)
 }
 
 // findSlot returns the slot of a block, or the empty slot in which to insert it.
 func (s *PairSet) findSlot(group uint32, prefix uint64) *pairBlock {
-	i := hashBlock(group, prefix) >> 8 & s.mask
+	i := uint32(hashPair(group, prefix)) & s.mask
 	for s.blocks[i].group != 0 && (s.blocks[i].group != group || s.blocks[i].prefix != prefix) {
 		i = (i + 1) & s.mask
 	}
@@ -208,7 +209,7 @@ func (s *PairSet) switchToPairs() {
 
 // Each calls f for every pair, in an order that is unrelated to their hashes. Inserting pairs into
 // another set in slot order would overfill one region of its table long before the table grows, and
-// linear probing would take quadratic time.
+// linear probing would take quadratic time. The order differs between processes.
 func (s *PairSet) Each(f func(g uint32, w uint64)) {
 	// Visit runs of consecutive slots, for cache locality. An allocated table has at least this
 	// many slots.

@@ -111,3 +111,22 @@ func TestPairSetMerge(t *testing.T) {
 		}
 	}
 }
+
+// Multiples of a Fibonacci number have nearly equal products with mixA. They must not fill adjacent slots.
+func TestPairSetSpreadsChosenBlocks(t *testing.T) {
+	const blocks, fibonacci = 4000, 139583862445
+	var s PairSet
+	for i := range uint64(8 * blocks) {
+		s.Insert(0, i/8*fibonacci<<8|i%8)
+	}
+	longest, run := 0, 0
+	for _, b := range s.blocks {
+		if run++; b.group == 0 {
+			run = 0
+		}
+		longest = max(longest, run)
+	}
+	if s.used != blocks || longest > blocks/4 {
+		t.Errorf("%d of %d blocks are adjacent", longest, s.used)
+	}
+}

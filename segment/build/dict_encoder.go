@@ -2,6 +2,7 @@ package build
 
 import (
 	"bytes"
+	"hash/maphash"
 	"math/bits"
 	"math/rand/v2"
 
@@ -47,7 +48,7 @@ func (e *dictEncoder) encode(part vector, nulls column.Bitmap, base int, ids []u
 	isText := part.Kind() == schema.KindBytes
 	for from := 0; from < part.N; from += keyStep {
 		n := min(keyStep, part.N-from)
-		hashKeys(part, from, keys[:n])
+		seededKeys(part, from, keys[:n])
 		e.prefetch(keys[:n])
 		for i, key := range keys[:n] {
 			switch s := &e.slots[slotHash(key)&uint64(len(e.slots)-1)]; {
@@ -78,7 +79,7 @@ func textKey(v vector, row int) uint64 {
 }
 
 // hashKeys computes the hash table keys of len(keys) rows, starting at row from. The key is the
-// value itself for kinds of up to 64 bits, and otherwise a hash.
+// value itself for kinds of up to 64 bits, and otherwise a hash that is the same in every process.
 func hashKeys(v vector, from int, keys []uint64) {
 	const sign = 1 << 63
 	n := len(keys)
@@ -120,13 +121,59 @@ func hashKeys(v vector, from int, keys []uint64) {
 	}
 }
 
+// seededKeys is like hashKeys, but a writer cannot choose values with equal keys, for which building a
+// dictionary would take quadratic time.
+func seededKeys(v vector, from int, keys []uint64) {
+	switch v.Kind() {
+	case schema.KindBytes:
+		for i := range keys {
+			if start, end := v.Offsets[from+i], v.Offsets[from+i+1]; end-start >= 8 {
+				keys[i] = maphash.Bytes(textSeed, v.Data[start:end]) | hashedText
+			} else {
+				keys[i] = textKey(v, from+i)
+			}
+		}
+	case schema.KindDecimal, schema.KindInterval, schema.KindList:
+		for i := range keys {
+			keys[i] = seededHash(v, from+i)
+		}
+	default:
+		hashKeys(v, from, keys)
+	}
+}
+
+var textSeed = maphash.MakeSeed()
+
+// seededHash hashes one value, such that identical values have equal hashes.
+func seededHash(v vector, row int) uint64 {
+	switch v.Kind() {
+	case schema.KindBytes:
+		return maphash.Bytes(textSeed, v.Bytes(row))
+	case schema.KindDecimal:
+		d := v.Decimals[row]
+		return slotHash(slotHash(d.Coef.Lo)^uint64(d.Coef.Hi)) + uint64(d.Scale)
+	case schema.KindInterval:
+		x := v.Intervals[row]
+		return slotHash(uint64(x.Micros)) ^ uint64(x.Months)<<32 ^ uint64(uint32(x.Days))
+	case schema.KindList:
+		h := uint64(0)
+		for i := int(v.Offsets[row]); i < int(v.Offsets[row+1]); i++ {
+			if h = slotHash(h); !v.Elems.IsNull(i) {
+				h ^= slotHash(seededHash(v.Elems, i))
+			}
+		}
+		return h
+	}
+	return segment.NewCellHasher(0).Value(v.Value(row))
+}
+
 // encodeSelected appends the ids of the selected rows of part to ids.
 func (e *dictEncoder) encodeSelected(part vector, rows, ids []uint32) []uint32 {
 	var keys [keyStep]uint64
 	for len(rows) > 0 {
 		n := min(keyStep, len(rows))
 		for i, row := range rows[:n] {
-			hashKeys(part, int(row), keys[i:i+1])
+			seededKeys(part, int(row), keys[i:i+1])
 		}
 		e.prefetch(keys[:n])
 		for i, row := range rows[:n] {
@@ -167,7 +214,7 @@ func (e *dictEncoder) prefetch(keys []uint64) {
 }
 
 // id returns the dictionary id of row i of part, adding the value if it is new. key is the row's
-// key from hashKeys.
+// key from seededKeys.
 func (e *dictEncoder) id(part vector, i int, key uint64) uint32 {
 	mask := uint64(len(e.slots) - 1)
 	for at := slotHash(key) & mask; ; at = (at + 1) & mask {

@@ -33,7 +33,7 @@ type dictionary struct {
 
 const (
 	minSlots = 64
-	// spread is the multiplier for Fibonacci hashing.
+	// spread is an odd multiplier with irregular bits.
 	spread = 0x9e3779b97f4a7c15
 	// prefetchRows is the number of values whose slots are loaded together.
 	prefetchRows = 128
@@ -42,9 +42,17 @@ const (
 	cachedSlots = 1 << 17
 )
 
-var textSeed = maphash.MakeSeed()
+// The seeds keep a writer from choosing keys that collide, whose insertion would take quadratic time. Codes
+// do not depend on them.
+var (
+	textSeed = maphash.MakeSeed()
+	wordSeed = maphash.String(textSeed, "word")
+)
 
-func hashWord(w uint64) uint32 { return uint32((w ^ w>>32) * spread >> 32) }
+func hashWord(w uint64) uint32 {
+	hi, lo := bits.Mul64(w^wordSeed, spread)
+	return uint32((hi ^ lo) * spread >> 32)
+}
 
 func hashText(b []byte) uint32 { return uint32(maphash.Bytes(textSeed, b)) }
 

@@ -85,3 +85,16 @@ func checkSelect(t *testing.T, r *rand.Rand, k *keyDict, keys [][3]uint32) {
 		t.Fatalf("Select(%v, %d) = %v, want %v", sets, limit, got, want)
 	}
 }
+
+// Without a seed, these keys would all have the hash 0.
+func TestChosenWordsDoNotCollide(t *testing.T) {
+	const keys, inverseOfSpread = 1000, 0xf1de83e19937733d
+	hashes := map[uint32]bool{}
+	for i := range uint64(keys) {
+		x := i * inverseOfSpread
+		hashes[hashWord(x^x>>32)] = true
+	}
+	if len(hashes) < keys/2 {
+		t.Errorf("%d keys have %d hashes", keys, len(hashes))
+	}
+}

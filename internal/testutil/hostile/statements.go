@@ -198,6 +198,7 @@ var ExecutionShapes = []Shape{
 		"n::text::bpchar < (SELECT # FROM generate_series(1, 1))::text::char(10000000)", " AND "),
 	repeated("row of wide numerics", 800, "SELECT %s FROM (SELECT 9e131000 + i x FROM generate_series(1, 1) i OFFSET 0) s", "x", ","),
 	sized("long error", 30_000_000, "SELECT repeat('a', # + i)::int FROM generate_series(1, 1) i"),
+	sized("colliding bitmaps", 2_000_000, "SELECT count(DISTINCT i / 8 * 139583862445 * 256 + i % 8) FROM generate_series(1, #) i"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

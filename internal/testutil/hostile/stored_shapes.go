@@ -28,6 +28,10 @@ func withTransforms(columns, configs string) string {
 // collidingNumerics selects values whose two halves cancel out in a hash of the form low ^ 31 * high.
 const collidingNumerics = "SELECT (i * 18446744073709551647)::numeric(38, 0) FROM generate_series(1, #) i"
 
+// collidingKeys selects values that collide under Fibonacci hashing of w ^ w>>32.
+const collidingKeys = "SELECT (x | y) & ~(x & y) FROM (SELECT x, x >> 32 & 4294967295 y FROM (SELECT " +
+	"((i * 17428512612931826493 + 9223372036854775808) % 18446744073709551616 - 9223372036854775808)::bigint x FROM generate_series(1, #) i) a) b"
+
 // StoredShapes need the privilege to create objects in the current schema. Most of them cause work that
 // continues after the statement, such as consuming rows and building segments.
 var StoredShapes = []Shape{
@@ -70,7 +74,7 @@ var StoredShapes = []Shape{
 		"INSERT INTO t SELECT i, nullif(i - 1, 0) FROM generate_series(1, #) i", "DELETE FROM t WHERE n = 1")),
 	sized("colliding numerics", 1_000_000, steps("CREATE TABLE t (n numeric(38, 0)) WITH (inverted = n)", "INSERT INTO t "+collidingNumerics, seal)),
 	sized("colliding keys", 1_000_000, steps("CREATE TABLE t (k bigint, KEY (k)) WITH SYSTEM VERSIONING",
-		"PUT INTO t SELECT i::bigint * 4294967297 FROM generate_series(1, #) i", "SELECT count(*) FROM t")),
+		"PUT INTO t "+collidingKeys, "SELECT count(*) FROM t")),
 	sized("history of one key", 1_000_000, steps("CREATE TABLE t (k int, n int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING",
 		each(3, "PUT INTO t SELECT 1, i, date '2000-01-01' + 2 * i, date '2000-01-01' + 2 * i + 1 FROM generate_series(1, 100000) i", Then),
 		"PUT INTO t SELECT 1, i, date '2000-01-01' + i, date '5000-01-01' - i / 20 FROM generate_series(1, #) i",

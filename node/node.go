@@ -129,6 +129,9 @@ type Config struct {
 	// LeaveTime is how long a stopping process still accepts connections while it reports that it
 	// is not ready, so that load balancers can redirect traffic.
 	LeaveTime time.Duration
+	// GuardHeap cancels statements when the process is about to run out of memory (see resource.Pool.GuardHeap).
+	// Only the main program sets it, because it assumes that the node has the heap to itself.
+	GuardHeap bool
 	// Flags holds the effective settings for /debug/flags, and CommandLine the arguments of the
 	// process. Neither may contain secrets.
 	Flags       map[string]string
@@ -193,7 +196,7 @@ func newNode(cfg Config) *Node {
 		cfg.Logger.Warn("cluster secret is short and could be guessed; generate a random one with openssl rand -hex 32")
 	}
 	registry := obs.NewRegistry()
-	return &Node{
+	n := &Node{
 		cfg:            cfg,
 		log:            cfg.Logger,
 		registry:       registry,
@@ -205,6 +208,12 @@ func newNode(cfg Config) *Node {
 		addrs:          map[string]string{},
 		failed:         make(chan error, 8),
 	}
+	if cfg.GuardHeap {
+		ctx, stop := context.WithCancel(context.Background())
+		go n.memory.GuardHeap(ctx, n.log)
+		n.OnClose(stop)
+	}
+	return n
 }
 
 // onClose registers a cleanup function. Close runs them in reverse order.

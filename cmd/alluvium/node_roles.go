@@ -169,6 +169,7 @@ func (f *roleFlags) prepare() (err error) {
 	restrictUmask()
 	resource.SpareProcessor()
 	resource.AllowPacing()
+	f.cfg.GuardHeap = true
 	return nil
 }
 

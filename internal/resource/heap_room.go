@@ -2,7 +2,9 @@ package resource
 
 import (
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -18,9 +20,11 @@ const heapCheckBytes = 1 << 20
 // allocatedAtCollection is heapState.allocated at the last collection by checkHeap.
 var allocatedAtCollection atomic.Uint64
 
-// heapState holds sizes in bytes.
+// heapState holds sizes in bytes. Goroutine stacks count as objects.
 type heapState struct {
-	full      uint64 // seven eighths of Go's memory limit
+	limit     uint64 // Go's memory limit
+	mapped    uint64 // all that counts toward the limit
+	free      uint64 // the part of mapped that could be returned to the kernel
 	objects   uint64 // including garbage
 	live      uint64 // at the last collection
 	allocated uint64 // since the process started
@@ -28,27 +32,61 @@ type heapState struct {
 
 func readHeapState() heapState {
 	samples := [...]metrics.Sample{
-		{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(samples[:])
-	return heapState{samples[0].Value.Uint64() / 8 * 7, samples[1].Value.Uint64(), samples[2].Value.Uint64(), samples[3].Value.Uint64()}
+	value := func(i int) uint64 { return samples[i].Value.Uint64() }
+	stacks := value(3)
+	return heapState{limit: value(0), mapped: value(1) - value(2), objects: value(4) + stacks, live: value(5) + stacks, allocated: value(6), free: value(7)}
 }
 
-// checkHeap is called before a allocates n bytes. A light user never waits, and work without a user never fails.
-func (p *Pool) checkHeap(a *Account, n int64) error {
-	heap, mayFail := readHeapState(), a.user != ""
-	if heap.objects+uint64(n) <= heap.full || mayFail && p.isLight(a.user) {
+// full is the size of the live objects from which the collector has too little room to work in.
+func (h heapState) full() uint64 { return h.limit / 8 * 7 }
+
+// hasRoom reports whether n more bytes fit once the garbage has been collected.
+func (h heapState) hasRoom(n uint64) bool { return h.live <= h.full() && h.live+n <= h.limit }
+
+// overshoots reports whether mapping n more bytes would exceed the limit by more than the runtime's usual
+// margin. The runtime normally returns free pages to make room for a large object, but stops doing so while
+// the collector takes half of the CPU time, which is just when memory is short.
+func (h heapState) overshoots(n uint64) bool { return h.mapped+n > h.limit+h.limit/32 }
+
+func heapFullError() error {
+	return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the process is close to its memory limit").
+		WithHint("Retry when the load is lower, or give the process more memory.")
+}
+
+// checkHeap is called before a allocates n bytes. A light user never waits. Work without a user never fails,
+// unless it has a scope.
+func (p *Pool) checkHeap(a *Account, n uint64) error {
+	heap, mayFail := readHeapState(), a.user != "" || a.scoped
+	if heap.objects+n <= heap.full() && !heap.overshoots(n) || a.user != "" && p.isLight(a.user) {
 		return nil
 	}
 	// Space the collections out, but never reject a statement because of an old one.
-	if heap.allocated+uint64(n) > allocatedAtCollection.Load()+heap.full/32 || mayFail && heap.live > heap.full {
+	if heap.allocated+n > allocatedAtCollection.Load()+heap.full()/32 || mayFail && !heap.hasRoom(n) {
 		runtime.GC() // concurrent callers share one collection
 		allocatedAtCollection.Store(heap.allocated)
 		heap = readHeapState()
 	}
-	if mayFail && heap.live > heap.full {
-		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the process is close to its memory limit").
-			WithHint("Retry when the load is lower, or give the process more memory.")
+	if mayFail && !heap.hasRoom(n) {
+		return heapFullError()
 	}
+	releaseFreePages(n)
 	return nil
+}
+
+// releasing lets one caller of releaseFreePages do the work for those that wait.
+var releasing sync.Mutex
+
+// releaseFreePages returns all free pages to the kernel if mapping n more bytes would overshoot. That takes
+// a collection, so it does nothing for a few pages.
+func releaseFreePages(n uint64) {
+	releasing.Lock()
+	defer releasing.Unlock()
+	if heap := readHeapState(); heap.overshoots(n) && heap.free > heap.limit/32 {
+		debug.FreeOSMemory()
+	}
 }

@@ -37,3 +37,12 @@ func TestFullHeapRejectsHeavyUsers(t *testing.T) {
 		t.Errorf("after the memory became garbage: %v", err)
 	}
 }
+
+func TestReservationMustFitBesideLiveObjects(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	uncharged, account := new([400 << 20]byte), NewPool(256<<20).OpenFor("user", nil, 0, nil)
+	if account.Reserve(200<<20) == nil {
+		t.Error("the live objects and the reservation together exceed the limit")
+	}
+	runtime.KeepAlive(uncharged)
+}

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -24,6 +25,8 @@ type Account struct {
 	done    <-chan struct{} // closed when the statement ends
 	ended   atomic.Bool
 	closing atomic.Bool
+	opened  time.Duration // as returned by uptime
+	scoped  bool          // see OpenScoped
 	charges chargeList
 }
 
@@ -36,7 +39,23 @@ func (a *Account) OpenScratch() *Account {
 	if a == nil {
 		return nil
 	}
-	return a.pool.OpenFor(a.user, a.done, a.limit, a.end)
+	return a.pool.open(&Account{user: a.user, done: a.done, limit: a.limit, end: a.end, scoped: a.scoped})
+}
+
+// Pool returns the pool of a. Both may be nil.
+func (a *Account) Pool() *Pool {
+	if a == nil {
+		return nil
+	}
+	return a.pool
+}
+
+// User returns the user who is responsible for a, or "".
+func (a *Account) User() string {
+	if a == nil {
+		return ""
+	}
+	return a.user
 }
 
 // Reserve reserves n bytes, or none if it fails. It may block while the pool reclaims memory. A
@@ -62,17 +81,25 @@ func (a *Account) take(n int64) error {
 	}
 	if err := a.pool.reserve(a, n); err != nil {
 		a.used.Add(-n)
-		return err
+		return a.refuse(err)
 	}
 	if taken := a.taken.Add(n); a.pool != nil && taken/heapCheckBytes != (taken-n)/heapCheckBytes {
-		if err := a.pool.checkHeap(a, n); err != nil {
+		if err := a.pool.checkHeap(a, uint64(n)); err != nil {
 			a.Release(n)
-			return err
+			return a.refuse(err)
 		}
 	}
 	for p := a.peak.Load(); now > p && !a.peak.CompareAndSwap(p, now); p = a.peak.Load() {
 	}
 	return nil
+}
+
+// refuse returns err, which reports that the process is short of memory, and cancels the scope of a.
+func (a *Account) refuse(err error) error {
+	if a.scoped {
+		a.end(err)
+	}
+	return err
 }
 
 // Canceled reports whether the account's statement has been canceled but has not ended yet.

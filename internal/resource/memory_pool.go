@@ -49,8 +49,12 @@ func (p *Pool) Open(done <-chan struct{}, limit int64, end func(error)) *Account
 
 // OpenFor is like Open, for memory that a user is responsible for.
 func (p *Pool) OpenFor(user string, done <-chan struct{}, limit int64, end func(error)) *Account {
-	a := &Account{pool: p, user: user, limit: limit, end: end, done: done}
+	return p.open(&Account{user: user, limit: limit, end: end, done: done})
+}
+
+func (p *Pool) open(a *Account) *Account {
 	if p != nil {
+		a.pool, a.opened = p, uptime()
 		p.mu.Lock()
 		p.accounts[a] = struct{}{}
 		p.mu.Unlock()
@@ -107,8 +111,11 @@ func (p *Pool) reserve(a *Account, n int64) error {
 }
 
 // tryTake takes n bytes if they are free.
-func (p *Pool) tryTake(n int64) bool {
-	if p.used.Add(n) <= p.size {
+func (p *Pool) tryTake(n int64) bool { return p.takeWithin(p.size, n) }
+
+// takeWithin takes n bytes if at most limit bytes are in use afterwards.
+func (p *Pool) takeWithin(limit, n int64) bool {
+	if p.used.Add(n) <= limit {
 		return true
 	}
 	p.used.Add(-n)
@@ -121,14 +128,7 @@ const lightUserShare, overdraftShare = 128, 32
 // overdraw takes n bytes from the exhausted pool if the user of a holds very little. That user's small query
 // would otherwise wait for each allocation behind all statements of the user who has exhausted the pool.
 func (p *Pool) overdraw(a *Account, n int64) bool {
-	if a.user == "" || !p.isLight(a.user) {
-		return false
-	}
-	if p.used.Add(n) <= p.size+p.size/overdraftShare {
-		return true
-	}
-	p.used.Add(-n)
-	return false
+	return a.user != "" && p.isLight(a.user) && p.takeWithin(p.size+p.size/overdraftShare, n)
 }
 
 // isLight reports whether a user holds very little memory, including the reservations in progress.

@@ -64,9 +64,10 @@ func (ctx *Context) NewVector(t schema.Type) *column.Vector {
 const backgroundBytes = 256 << 20
 
 // Background returns a context for an expression of a table's definition, which runs outside any statement.
-// Evaluation can call sqlerr.Abort.
-func Background(d Dialect) *Context {
-	return &Context{Context: context.Background(), Dialect: d, Memory: resource.NewAccount(backgroundBytes)}
+// Its memory belongs to the scope of ctx (see resource.OpenScoped), and the caller must close it. Evaluation
+// can call sqlerr.Abort.
+func Background(ctx context.Context, d Dialect) *Context {
+	return &Context{Context: ctx, Dialect: d, Memory: resource.OpenScoped(ctx, backgroundBytes)}
 }
 
 // MulSize multiplies two sizes, saturating at MaxInt64/4 so that a few results can be added safely.

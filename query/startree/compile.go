@@ -5,6 +5,7 @@
 package startree
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,21 +27,28 @@ type Compiler struct {
 	ctx context.Context
 	// memory is shared by all expressions of a build, because each keeps its buffers until the build ends.
 	memory *resource.Account
+	// states holds the memory of the build's current accumulator.
+	states *resource.Reservation
 }
 
 // ForBuild implements build.StarTreeCompiler.
-func (Compiler) ForBuild(ctx context.Context) segment.StarTreeCompiler { return newCompiler(ctx) }
+func (Compiler) ForBuild(ctx context.Context) (_ segment.StarTreeCompiler, release func()) {
+	c := newCompiler(ctx)
+	return c, func() {
+		c.memory.Close()
+		c.states.Account.Close()
+	}
+}
 
 func newCompiler(ctx context.Context) Compiler {
-	return Compiler{ctx, fn.Background(fn.Postgres).Memory}
+	return Compiler{ctx, fn.Background(ctx, fn.Postgres).Memory, &resource.Reservation{Account: resource.OpenScoped(ctx, 0)}}
 }
 
 func (c Compiler) newContext(d fn.Dialect) *fn.Context {
-	ctx := fn.Background(d)
-	if c.ctx != nil {
-		ctx.Context, ctx.Memory = c.ctx, c.memory
+	if c.ctx == nil {
+		return fn.Background(context.Background(), d)
 	}
-	return ctx
+	return &fn.Context{Context: c.ctx, Dialect: d, Memory: c.memory}
 }
 
 // CompileStarTreeMetric implements segment.StarTreeCompiler.
@@ -92,6 +100,8 @@ type metric struct {
 	ctx   *fn.Context
 	in    column.Batch
 	args  []*column.Vector
+	// states is Compiler.states.
+	states *resource.Reservation
 }
 
 // compile plans m as a query over t, so that it gets the same casts and key as in user queries.
@@ -112,7 +122,7 @@ func (c Compiler) compile(t *schema.Table, m *schema.StarTreeMetric) (_ *metric,
 	if leaf == nil || !leaf.Aggregate || len(leaf.Aggs) != 1 || leaf.Filter != nil || len(leaf.GroupBy) > 0 {
 		return nil, errNotOne
 	}
-	met := &metric{call: &leaf.Aggs[0], cols: leaf.Cols, ctx: ctx}
+	met := &metric{call: &leaf.Aggs[0], cols: leaf.Cols, ctx: ctx, states: cmp.Or(c.states, &resource.Reservation{})}
 	return met, met.prepare()
 }
 
@@ -176,5 +186,11 @@ func (met *metric) StateTypes() []schema.Type { return met.call.Spec.StateTypes(
 
 // New implements segment.StarTreeMetric.
 func (met *metric) New() segment.StarTreeAccumulator {
-	return met.call.Spec.NewBounded(met.ctx.CheckMemory)
+	_ = met.states.Set(0) // shrinking cannot fail
+	return met.call.Spec.NewReproducible(func(bytes int64) error {
+		if err := met.ctx.CheckMemory(bytes); err != nil {
+			return err
+		}
+		return met.states.Set(max(2*bytes, met.states.Held())) // State makes a copy
+	})
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestExpressionsOfABuildShareOneLimit(t *testing.T) {
-	c := Compiler{}.ForBuild(t.Context()).(Compiler)
+	c := newCompiler(t.Context())
 	first, second := c.newContext(fn.Postgres).Memory, c.newContext(fn.Pinot).Memory
 	if err := first.Reserve(first.Limit()); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -37,6 +38,9 @@ type Config struct {
 	// TreeBudgets, if set, limits the time of the star-trees. If they exceed it, the result is the same as
 	// with OmitStarTrees.
 	TreeBudgets *timebudget.Budgets
+	// TreeMemory, if set, supplies the memory of the star-trees. If it has too little, the result is the same
+	// as with OmitStarTrees. Otherwise the trees use the scope of the build's context, if it has one.
+	TreeMemory *resource.Pool
 	// OmitStarTrees builds the file without the table's star-trees. Queries then scan its rows.
 	OmitStarTrees bool
 	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
@@ -72,8 +76,8 @@ type Result struct {
 	Metadata *segment.Metadata
 	CRC      uint32 // CRC32C of the whole file
 	Bytes    uint64 // size of the file
-	// SlowStarTrees is true if the star-trees were omitted because of Config.TreeBudgets.
-	SlowStarTrees bool
+	// WhyNoStarTrees is set if the star-trees were omitted because of Config.TreeBudgets or Config.TreeMemory.
+	WhyNoStarTrees error
 }
 
 // Segment atomically writes the rows of src to path: it writes and fsyncs a temporary file, renames
@@ -96,17 +100,19 @@ type source interface {
 	seqs() ([]int64, error)
 }
 
-// write builds one file. If its star-trees run out of time, write starts over without them, so that the
-// bytes do not depend on how far the trees got.
-func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config) (Result, error) {
+// write builds one file. If its star-trees run out of time or memory, write starts over without them, so
+// that the bytes do not depend on how far the trees got.
+func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config) (res Result, err error) {
+	why := timebudget.ErrExhausted
 	if !cfg.TreeBudgets.Exhausted(treeBudgetKey(cfg.Table)) {
-		if res, err := writeOnce(ctx, fsys, path, src, cfg); !errors.Is(err, timebudget.ErrExhausted) {
-			return res, err
+		res, why = writeOnce(ctx, fsys, path, src, cfg)
+		if ctx.Err() != nil || !errors.Is(why, timebudget.ErrExhausted) && !errors.Is(why, resource.ErrScopeEvicted) {
+			return res, why
 		}
 	}
 	cfg.OmitStarTrees = true
-	res, err := writeOnce(ctx, fsys, path, src, cfg)
-	res.SlowStarTrees = true
+	res, err = writeOnce(ctx, fsys, path, src, cfg)
+	res.WhyNoStarTrees = why
 	return res, err
 }
 

@@ -103,6 +103,40 @@ func plainFootprint(p *plan, v *column.Vector) columnFootprint {
 	return columnFootprint{plan: p, values: n, plainBytes: size, entries: n, dictBytes: size}
 }
 
+// encodingBytes returns the peak memory of copying and encoding the values of v, which may be constant.
+func encodingBytes(v *column.Vector) int64 {
+	size := vectorBytes(v)
+	if v.Const {
+		size *= int64(v.N)
+	}
+	if v.Type.Elem().Kind() == schema.KindBytes {
+		return stringCopies * size
+	}
+	return numberCopies * size
+}
+
+// plainBytes returns the size of the values of d without a dictionary.
+func (d *data) plainBytes() (size int64) {
+	switch k := d.typ.Kind(); {
+	case d.dict == nil:
+		return vectorBytes(d.values)
+	case k != schema.KindBytes && k != schema.KindList:
+		return int64(d.n) * valueBytes(d.typ)
+	}
+	// The elements of arrays count with their average size.
+	unit := 1.0
+	if e := d.dict.Elems; e != nil {
+		unit = float64(vectorBytes(e)) / float64(max(e.N, 1))
+	}
+	nulls := d.nullBits()
+	for row, id := range d.ids {
+		if !nulls.Get(row) {
+			size += int64(d.dict.Offsets[id+1] - d.dict.Offsets[id])
+		}
+	}
+	return 4*int64(d.n) + int64(unit*float64(size))
+}
+
 // maxSampleBytes limits the text in which sample counts words.
 const maxSampleBytes = 256 << 10
 

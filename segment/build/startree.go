@@ -10,6 +10,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/segment"
@@ -21,8 +22,8 @@ import (
 // StarTreeCompiler supplies the compiler for the expressions of a build's star-trees.
 type StarTreeCompiler interface {
 	// ForBuild is called once, when the build begins its star-trees. The compiler and its expressions
-	// fail once ctx is done.
-	ForBuild(ctx context.Context) segment.StarTreeCompiler
+	// fail once ctx is done, and take their memory from its scope until the build calls release.
+	ForBuild(ctx context.Context) (_ segment.StarTreeCompiler, release func())
 }
 
 // treeDimension holds the final dictionary ids of a star-tree dimension.
@@ -43,7 +44,16 @@ type starTrees struct {
 	retained map[uint32]*treeDimension
 	raw      map[uint32]bool // dimensions that could not be dictionary-encoded (see sortDictionary)
 	computed []string        // keys of the computed dimensions that have been written; see segment.ComputedColumnID
+	// memory covers the vectors of the current dimension or metric, which Footprint cannot predict. It has no
+	// limit of its own, so a failed reservation has canceled the trees.
+	memory resource.Reservation
 }
+
+// reserve adds n bytes to the memory of the current dimension or metric.
+func (t *starTrees) reserve(n int64) error { return t.memory.Set(t.memory.Held() + n) }
+
+// releaseMemory ends the current dimension or metric.
+func (t *starTrees) releaseMemory() { _ = t.memory.Set(0) } // shrinking cannot fail
 
 // starTreePlan returns a collector for the table's configured star-trees, or nil if it has none.
 func starTreePlan(cfg Config) (*starTrees, error) {
@@ -141,7 +151,8 @@ func treeBudgetKey(t *schema.Table) timebudget.Key {
 	return timebudget.Key{Table: t.ID, Version: t.Layout()}
 }
 
-// starTrees builds and writes all trees. It can fail with timebudget.ErrExhausted.
+// starTrees builds and writes all trees. It can fail with timebudget.ErrExhausted or
+// resource.ErrScopeEvicted.
 func (b *builder) starTrees() error {
 	if b.trees == nil || b.rows == 0 {
 		return nil
@@ -149,13 +160,22 @@ func (b *builder) starTrees() error {
 	outer := b.ctx
 	defer func() { b.ctx = outer }()
 	return b.cfg.TreeBudgets.Run(outer, treeBudgetKey(b.cfg.Table), time.Duration(b.rows)*treeAllowancePerRow, func(ctx context.Context) error {
-		b.ctx = ctx
-		return b.writeStarTrees()
+		if b.ctx = ctx; b.cfg.TreeMemory != nil {
+			scope, cancel := b.cfg.TreeMemory.WithScope(ctx, "")
+			defer cancel()
+			b.ctx = scope
+		}
+		// An expression that fails is left out. If it was only canceled, the file would differ from other replicas'.
+		err := b.writeStarTrees()
+		return cmp.Or(context.Cause(b.ctx), err)
 	})
 }
 
 func (b *builder) writeStarTrees() error {
-	b.trees.compiler = b.cfg.StarTrees.ForBuild(b.ctx)
+	compiler, release := b.cfg.StarTrees.ForBuild(b.ctx)
+	defer release()
+	b.trees.compiler, b.trees.memory.Account = compiler, resource.OpenScoped(b.ctx, 0)
+	defer b.trees.memory.Account.Close()
 	configs := slices.Clone(b.trees.configs)
 	if b.trees.auto {
 		if c, ok := b.trees.defaultTree(b.cfg.Table.Schema); ok {
@@ -174,8 +194,7 @@ func (b *builder) writeStarTrees() error {
 			b.footer.StarTrees = append(b.footer.StarTrees, *t)
 		}
 	}
-	// An expression that fails is left out. If it was only canceled, the file would differ from other replicas'.
-	return b.ctx.Err()
+	return nil
 }
 
 // starTree builds one star-tree. It returns nil if the dimensions have too many distinct values or
@@ -235,6 +254,7 @@ func (b *builder) computedDimension(text string) (uint32, error) {
 	if n := slices.Index(b.trees.computed, x.Key); n >= 0 {
 		return segment.ComputedColumnID(n), nil
 	}
+	defer b.trees.releaseMemory()
 	in, err := b.values(x.Column)
 	if err != nil {
 		return 0, err
@@ -244,6 +264,9 @@ func (b *builder) computedDimension(text string) (uint32, error) {
 		v, err := x.Eval(in.Slice(from, min(from+segment.BlockRows, b.rows)))
 		if err != nil || b.ctx.Err() != nil {
 			return 0, b.ctx.Err()
+		}
+		if err := b.trees.reserve(encodingBytes(v)); err != nil {
+			return 0, err
 		}
 		v = v.Flatten()
 		d.addNulls(v, from)
@@ -292,6 +315,7 @@ func (b *builder) treeMetrics(t *format.StarTree, shape *startree.Shape, c *sche
 		metrics[x.Key()] = x
 	}
 	for _, key := range sortedKeys(metrics) {
+		b.trees.releaseMemory()
 		states, err := b.foldMetric(shape, metrics[key])
 		if err != nil {
 			return err
@@ -367,6 +391,9 @@ func (b *builder) values(id uint32) (*column.Vector, error) {
 	if b.perm != nil {
 		d.reorder(b.perm)
 	}
+	if err := b.trees.reserve(d.plainBytes()); err != nil {
+		return nil, err
+	}
 	d.materialise()
 	v := *d.values
 	v.Nulls = d.nullBits()
@@ -375,6 +402,9 @@ func (b *builder) values(id uint32) (*column.Vector, error) {
 
 // treeState writes one column of a metric's intermediate aggregate states.
 func (b *builder) treeState(v *column.Vector) (format.Column, error) {
+	if err := b.trees.reserve(encodingBytes(v)); err != nil {
+		return format.Column{}, err
+	}
 	d := &data{typ: v.Type, n: v.N, values: column.New(v.Type, v.N)}
 	d.addNulls(v, 0)
 	if err := appendRows(d.values, v); err != nil {

@@ -98,11 +98,11 @@ func (s *Service) writeFile(ctx context.Context, path string, src segment.Segmen
 		return err
 	}
 	defer s.env.Memory.Hold(ctx.Done(), footprint.Bytes())()
-	cfg.TreeBudgets = &s.treeTime
+	cfg.TreeBudgets, cfg.TreeMemory = &s.treeTime, s.env.Memory
 	res, err := build.Segment(ctx, s.env.FS, path, src, cfg)
-	if err == nil && res.SlowStarTrees {
-		s.env.Log.Warn("segment built without its star-trees and live views because they are too slow; queries scan its rows instead",
-			"table", cfg.Table.Name, "segment", res.Metadata.Name)
+	if err == nil && res.WhyNoStarTrees != nil {
+		s.env.Log.Warn("segment built without its star-trees and live views; queries scan its rows instead",
+			"table", cfg.Table.Name, "segment", res.Metadata.Name, "reason", res.WhyNoStarTrees)
 	}
 	return err
 }

@@ -81,7 +81,7 @@ type timedCompiler struct {
 }
 
 // ForBuild implements build.StarTreeCompiler.
-func (c *timedCompiler) ForBuild(ctx context.Context) segment.StarTreeCompiler {
+func (c *timedCompiler) ForBuild(ctx context.Context) (_ segment.StarTreeCompiler, release func()) {
 	c.timer = time.AfterFunc(c.limit, c.exceeded)
 	return startree.Compiler{}.ForBuild(ctx)
 }

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -51,7 +52,10 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 	defer cancel(nil)
 	held := resource.Reservation{Account: r.memory.Open(ctx.Done(), 0, func(error) { cancel(errJobMemory) })}
 	defer held.Account.Close()
-	return r.runJob(ctx, table, job, env, func(bytes int64) error {
+	// The table's transforms and star-trees have accounts of their own.
+	ctx, endScope := r.memory.WithScope(ctx, "")
+	defer endScope()
+	res, err := r.runJob(ctx, table, job, env, func(bytes int64) error {
 		if held.Set(bytes) != nil {
 			// Cancel the job with a cause instead of returning the memory error, which would be
 			// reported as a problem with the input file.
@@ -59,6 +63,10 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 		}
 		return ctx.Err()
 	})
+	if errors.Is(err, resource.ErrScopeEvicted) {
+		err = errJobMemory
+	}
+	return res, err
 }
 
 func (r *JobRunner) runJob(

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +45,8 @@ func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, inpu
 	reject func(line int32, reason string, record []byte)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	spec := decoderSpec{table: t, input: input, probed: probed, format: format}
+	ctx, cancel := memory.Pool().WithScope(ctx, memory.User())
+	defer cancel()
 	b := &batcher{ctx: ctx, accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
 	split := func() error { return b.addNDJSON(body) }
 	switch format {
@@ -217,23 +218,27 @@ func (b *batcher) flush() error {
 	return err
 }
 
-// decodeSlots limits concurrent decoding to the number of CPUs. Decoding a record can take ten
-// times its size in scratch memory, which is not charged to any memory budget.
-var decodeSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
+// decodeSlots limits each user's concurrent decoding to the number of CPUs. Decoding a record can take ten
+// times its size in scratch memory, which is not charged to any memory budget. Users do not share the
+// slots, because a table's transforms can hold one for any time.
+var decodeSlots resource.UserSlots
 
-func (b *batcher) runDecoder(records []ingest.Record) error {
-	if b.size > maxPooledBody { // Small requests do not wait behind large ones.
-		select {
-		case decodeSlots <- struct{}{}:
-			defer func() { <-decodeSlots }()
-		case <-b.ctx.Done():
-			return context.Cause(b.ctx)
-		}
+func (b *batcher) runDecoder(records []ingest.Record) (err error) {
+	if b.size <= maxPooledBody { // Small requests do not wait behind large ones.
+		return b.decodeBatch(records)
 	}
+	canceled := decodeSlots.Run(b.ctx, b.held.Account.User(), func() { err = b.decodeBatch(records) })
+	return cmp.Or(canceled, err)
+}
+
+func (b *batcher) decodeBatch(records []ingest.Record) error {
 	if b.needed = 0; !b.reserve(b.decodedBytes(records)) {
 		return b.refused
 	}
 	err := transform.Decode(b.ctx, b.decoder.Decoder, records, &b.out)
+	if err == nil && !b.out.TooLarge {
+		b.reserve(transform.ComputedBytes(b.decoder.Decoder))
+	}
 	return cmp.Or(b.refused, err)
 }
 

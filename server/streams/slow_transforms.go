@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
@@ -19,7 +20,8 @@ var errSlowTransforms = errors.New("ingestion is suspended because the table's t
 
 // decodeWithinBudget decodes records, unless the table's transforms have used up their time on this server.
 // It never rejects a record for being slow, because replicas would disagree. A replay, which has no sink,
-// restores rows that were already visible, so it has no limit.
+// restores rows that were already visible, so it has no limit. If the process is short of memory, the batch is
+// split, and a single record fails without being rejected.
 func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
 	decode := func(ctx context.Context) error { return transform.Decode(ctx, dec, records, out) }
 	if r.sink == nil || !transform.IsCancelable(dec) {
@@ -29,12 +31,18 @@ func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, rec
 	for i := range records {
 		allowance += allowancePerRecord + time.Duration(len(records[i].Value))*allowancePerByte
 	}
+	ctx, cancel := r.stream.table.env.Memory.WithScope(ctx, "")
+	defer cancel()
 	// A change of the transforms creates a schema version.
 	def := r.stream.table.Def()
 	key := timebudget.Key{Table: def.ID, Version: strconv.Itoa(int(def.Schema.Version))}
 	err := r.stream.table.transformTime.Run(ctx, key, allowance, decode)
 	if errors.Is(err, timebudget.ErrExhausted) {
 		return errSlowTransforms
+	}
+	if errors.Is(err, resource.ErrScopeEvicted) && len(records) > 1 {
+		out.TooLarge = true
+		return nil
 	}
 	return err
 }

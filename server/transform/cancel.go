@@ -29,7 +29,8 @@ func IsCancelable(dec ingest.Decoder) bool {
 	return ok
 }
 
-// Decode calls dec.Decode. If dec is a decoder of this package, its expressions stop once ctx is done.
+// Decode calls dec.Decode. If dec is a decoder of this package, its expressions stop once ctx is done,
+// and take their memory from its scope (see resource.Pool.WithScope).
 // After an error the caller must discard out, in which valid records may be rejected or have NULLs.
 func Decode(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
 	d, ok := dec.(*cancelableDecoder)

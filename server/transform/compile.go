@@ -80,7 +80,8 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	}
 	for _, r := range checks {
 		s := c.stepOf(r, schema.Bool)
-		s.to, s.fill = &value{name: r.where, typ: schema.Bool}, c.filler(schema.Field{Name: r.where, Type: schema.Bool})
+		s.to, s.isCheck = &value{name: r.where, typ: schema.Bool}, true
+		c.addStep(s, schema.Field{Name: r.where, Type: schema.Bool}, c.opt)
 		c.p.checks = append(c.p.checks, s)
 	}
 	c.finishLevels()
@@ -403,8 +404,7 @@ func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 // stepOf compiles the expression and the inputs of a rule whose result is converted to type to.
 func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 	r.emitted = true
-	s := &step{ctx: *fn.Background(r.dialect)}
-	s.ctx.UncheckedJSONB = true
+	s := &step{ctx: fn.Context{Dialect: r.dialect, UncheckedJSONB: true}}
 	for _, id := range r.expr.Names {
 		if id.Name == r.name {
 			s.inputs = append(s.inputs, c.raw(id.Name))
@@ -420,6 +420,7 @@ func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 	})
 	e, err := listAsJSON(e, to)
 	if err == nil {
+		s.expr = e
 		s.program, err = eval.Compile(e, nil)
 	}
 	if err != nil {
@@ -446,11 +447,18 @@ func (c *compiler) computed(f schema.Field, s *step) *value {
 	}
 	opt := c.opt
 	opt.PostgresInput = false // Pinot's functions return times as milliseconds and bytes as hexadecimal text
-	s.fill = c.fillerWith(f, opt)
+	c.addStep(s, f, opt)
 	s.lenient, s.anyText = c.opt.ContinueOnErrorFor(&f), f.Type == schema.Text && f.MaxLength == 0
 	l := c.p.levels[s.to.level]
 	l.steps, l.values = append(l.steps, s), append(l.values, s.to)
 	return s.to
+}
+
+// addStep registers a step whose results are converted like values of f.
+func (c *compiler) addStep(s *step, f schema.Field, opt decode.Options) {
+	s.field, s.options, s.fill = f, opt, c.fillerWith(f, opt)
+	s.field.NotNull = false // as in fillerWith
+	c.p.steps = append(c.p.steps, s)
 }
 
 func (c *compiler) filler(f schema.Field) *decode.Filler { return c.fillerWith(f, c.opt) }

@@ -96,7 +96,7 @@ func (r *fileReader) Next(ctx context.Context) (*column.Batch, error) {
 		r.todo, r.out = r.todo[:len(r.todo)-1], ingest.Decoded{Rows: *b}
 		r.p.ctx = ctx
 		if r.p.run(nil, b.N, &r.out); ctx.Err() != nil {
-			return nil, ctx.Err()
+			return nil, context.Cause(ctx)
 		}
 		if r.out.TooLarge {
 			r.todo = append(r.todo, b.Slice(b.N/2, b.N), b.Slice(0, b.N/2))

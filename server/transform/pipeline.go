@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/security/privacy"
@@ -26,6 +27,7 @@ type pipeline struct {
 	filter         *value // nil for none
 	columns        []output
 	checks         []*step // the CHECK constraints
+	steps          []*step // those of all levels, and the checks
 	privacyColumns []*privacy.Column
 	changes        *changeRules // nil unless the records are change events
 	// redactErrors is true if rejection reasons must not contain record data.
@@ -35,9 +37,13 @@ type pipeline struct {
 
 	// ctx, if set, cancels the expressions. The output of a canceled run is invalid.
 	ctx context.Context
+	// keptBytes estimates the buffers that the steps keep between batches.
+	keptBytes int
 
 	// Per-batch state.
-	origin, spare []uint32 // origin maps each row to its record; spare is its scratch buffer
+	computed      int               // bytes in the results of the steps
+	results       *resource.Account // the memory of these results
+	origin, spare []uint32          // origin maps each row to its record; spare is its scratch buffer
 	rowErrors     []rowError
 	reasons       map[uint32]string // rejection reason by record
 	times         []uint32
@@ -62,8 +68,8 @@ type value struct {
 	unnested bool
 	metadata bool // the value is record or change-event metadata rather than row data
 	unfilled bool // the decoder found only NULLs and defaults in this batch
-	// copies double-buffers vec when rows are repeated or dropped.
-	copies [2]column.Vector
+	// copies double-buffers vec when rows are repeated or dropped. It may be nil.
+	copies *[2]column.Vector
 }
 
 // output is a column of the table.
@@ -81,6 +87,8 @@ type rowError struct {
 
 // run transforms count decoded records in out to table rows. records is nil for files.
 func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) {
+	p.openAccounts()
+	defer p.closeAccounts()
 	p.begin(count, out)
 	if p.changes != nil {
 		p.changes.begin(p, out.Changes)
@@ -95,6 +103,10 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 		}
 		for _, s := range l.steps {
 			s.run(p)
+		}
+		if p.computed > maxComputedBytes && count > 1 {
+			out.TooLarge = true
+			return
 		}
 	}
 	p.filled = p.filled[:0]
@@ -161,6 +173,9 @@ func (p *pipeline) repeatRows(times []uint32) {
 // next returns the buffer in v.copies that v.vec does not point to, emptied so that rows of v.vec
 // can be copied into it.
 func (v *value) next() *column.Vector {
+	if v.copies == nil {
+		v.copies = new([2]column.Vector)
+	}
 	to := &v.copies[0]
 	if v.vec == to {
 		to = &v.copies[1]

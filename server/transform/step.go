@@ -3,6 +3,7 @@ package transform
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"math"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
@@ -12,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // step evaluates one expression over a batch. The result is coerced like a record field: for
@@ -20,14 +22,21 @@ import (
 type step struct {
 	to     *value
 	inputs []*value
-	// program is nil if the step passes through its single input.
+	// program is compiled from expr. It is nil if the step passes through its single input.
 	program *eval.Program
+	expr    plan.Expr
 	// own, if set, is the record's value for the output column. It overrides the expression's
 	// result wherever it is not NULL.
 	own     *value
 	lenient bool
+	isCheck bool // the step evaluates a CHECK constraint
 	// anyText is true for a text column without a length limit.
 	anyText bool
+	// field and options configure fill.
+	field   schema.Field
+	options decode.Options
+	// computed is the size of the step's result in this batch, and mostComputed that of the largest one.
+	computed, mostComputed int
 
 	ctx    fn.Context
 	fill   *decode.Filler
@@ -42,9 +51,6 @@ type step struct {
 func (s *step) isSQL() bool { return s.program != nil && s.ctx.Dialect == fn.Postgres }
 
 func (s *step) run(p *pipeline) {
-	if p.ctx != nil {
-		s.ctx.Context = p.ctx
-	}
 	s.in.N, s.in.Cols = len(p.origin), s.in.Cols[:0]
 	for _, v := range s.inputs {
 		vec := v.vec
@@ -62,7 +68,7 @@ func (s *step) run(p *pipeline) {
 		s.to.vec = s.fill.Finish()
 		return
 	}
-	v, err := s.eval(&s.in)
+	v, err := s.compute(p, &s.in)
 	if err == nil && own == nil && !v.Const && !v.HasNulls() && s.tryUseVector(v) {
 		s.to.vec = &s.direct
 		return
@@ -93,6 +99,21 @@ func (s *step) tryUseVector(v *column.Vector) bool {
 	return s.anyText && v.Type == schema.Text && decode.ValidText(v)
 }
 
+// compute evaluates the expression, and counts its result toward the limit of the batch.
+func (s *step) compute(p *pipeline, in *column.Batch) (*column.Vector, error) {
+	if s.isCheck { // the result is small, and the batch can no longer be split
+		return s.eval(in)
+	}
+	if p.computed > maxComputedBytes {
+		return nil, errTooMuchComputed
+	}
+	v, err := s.eval(in)
+	if err != nil {
+		return nil, err
+	}
+	return v, p.countResult(s, v, in.N)
+}
+
 // eval evaluates the expression, converting panics to errors. Otherwise a poison record would crash
 // the server on every restart.
 func (s *step) eval(in *column.Batch) (v *column.Vector, err error) {
@@ -114,9 +135,9 @@ func (s *step) eval(in *column.Batch) (v *column.Vector, err error) {
 // rows appends rows [from, to) given their evaluation result. After an error it bisects the range
 // to find the failing rows.
 func (s *step) rows(p *pipeline, from, to int, own, v *column.Vector, err error) {
-	if err != nil && to-from > 1 {
+	if err != nil && to-from > 1 && !errors.Is(err, errTooMuchComputed) {
 		for _, half := range [][2]int{{from, (from + to) / 2}, {(from + to) / 2, to}} {
-			v, err := s.eval(s.in.Slice(half[0], half[1]))
+			v, err := s.compute(p, s.in.Slice(half[0], half[1]))
 			s.rows(p, half[0], half[1], own, v, err)
 		}
 		return

@@ -449,7 +449,7 @@ func (c *bucketCheck) rebuild(ctx context.Context, seg *pb.Segment, downloaded s
 	path, cfg := c.buildConfig(def, stored.Metadata().FirstSeq)
 	// Any choice of JSON paths gives the same results. Their sub-columns are still computed from the documents.
 	cfg.PathsOf = stored.Metadata()
-	// A server omits star-trees that are too slow, together with their computed dimensions.
+	// A server omits star-trees that are too slow or large, together with their computed dimensions.
 	computed, err := stored.Column(segment.ComputedColumnID(0))
 	if err != nil {
 		return err

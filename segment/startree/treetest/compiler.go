@@ -89,4 +89,4 @@ func (s *sums) State(from, to int, dst []*column.Vector) error {
 }
 
 // ForBuild implements build.StarTreeCompiler.
-func (c Compiler) ForBuild(context.Context) segment.StarTreeCompiler { return c }
+func (c Compiler) ForBuild(context.Context) (segment.StarTreeCompiler, func()) { return c, func() {} }

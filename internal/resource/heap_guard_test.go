@@ -1,0 +1,40 @@
+package resource
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
+	pool := NewPool(1 << 20)
+	var canceled []string
+	open := func(user string, done <-chan struct{}, age time.Duration) {
+		pool.OpenFor(user, done, 0, func(error) { canceled = append(canceled, user) }).opened -= age
+	}
+	running := make(chan struct{})
+	open("many", running, 2*time.Hour)
+	open("many", running, 2*time.Hour)
+	open("long", running, 3*time.Hour)
+	open("brief", running, -time.Hour)
+	open("session", nil, 9*time.Hour)
+	open("", running, 9*time.Hour)
+
+	guard := heapGuard{pool: pool, log: slog.New(slog.DiscardHandler)}
+	for i, step := range []struct {
+		live, objects uint64
+		want          []string
+	}{
+		{900, 1000, nil}, // the collector can free enough
+		{940, 960, []string{"many", "many"}},
+		{945, 990, nil}, // no growth
+		{945, 1010, []string{"long"}},
+		{1100, 1100, nil}, // no suspect is left
+	} {
+		canceled = nil
+		if guard.check(heapState{limit: 1000, live: step.live, objects: step.objects}); !slices.Equal(canceled, step.want) {
+			t.Errorf("step %d canceled %v, want %v", i, canceled, step.want)
+		}
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
@@ -147,7 +146,7 @@ func (rec *recovery) restore(seg *mutable.Segment, name string, block int) error
 
 // readRows decodes frames until one is torn or past rec.end, and returns their rows and the last
 // position.
-func (rec *recovery) readRows(raw []byte, block int) (rows []*column.Batch, at mutable.Position, err error) {
+func (rec *recovery) readRows(raw []byte, block int) (rows []*mutable.Rows, at mutable.Position, err error) {
 	rec.note = ""
 	for len(raw) > 0 {
 		var r *frame.Reader

@@ -27,7 +27,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/frame"
@@ -91,7 +90,7 @@ func keyOf(c *mutable.Config) string {
 // scratch holds the reusable buffers of a checkpoint.
 type scratch struct {
 	frame frame.Writer
-	rows  column.Batch
+	rows  mutable.Rows
 	out   *bufio.Writer
 }
 

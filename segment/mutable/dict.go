@@ -156,7 +156,11 @@ func (d *dictView) appendBytes(dst *column.Vector, ids []uint32) {
 		}
 		return
 	}
-	offsets, data := d.values.Offsets, d.values.Data
+	offsets, data, size := d.values.Offsets, d.values.Data, 0
+	for _, id := range ids {
+		size += int(offsets[id+1] - offsets[id])
+	}
+	dst.Grow(len(ids), size) // charges the query, to which the values are far larger than the dictionary
 	for _, id := range ids {
 		dst.Data = append(dst.Data, data[offsets[id]:offsets[id+1]]...)
 		dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))

@@ -116,10 +116,10 @@ func TestPagesCompressDocuments(t *testing.T) {
 		t.Errorf("%d bytes held and %d counted of %d: %v", s.Bytes(), s.PackedBytes(), size, err)
 	}
 	var w frame.Writer
-	if err := s.Snapshot().PutRows(&w, 0, new(column.Batch)); err != nil || w.Size() >= size/2 {
+	if err := s.Snapshot().PutRows(&w, 0, new(Rows)); err != nil || w.Size() >= size/2 {
 		t.Errorf("a frame of %d bytes: %v", w.Size(), err)
 	}
-	got := openRows(t, s, s.Snapshot())[0].Cols[0]
+	got := openRows(t, s, s.Snapshot())[0].Cols[0].Values
 	if !bytes.Equal(got.Data, docs.Data) || !slices.Equal(got.Offsets, docs.Offsets) || !got.IsNull(1000) || got.IsNull(999) {
 		t.Error("rows did not round-trip through the frame")
 	}

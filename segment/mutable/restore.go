@@ -4,9 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
 // Position is a segment's stream position and counters as of one commit.
@@ -31,7 +29,7 @@ func (v *View) Position() Position {
 // Restore initializes a new segment from the saved state of another segment: its closed blocks, the
 // rows of its open block, and its stream position. The restored segment behaves exactly like the
 // original. After an error the segment is unusable.
-func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) error {
+func (s *Segment) Restore(blocks []*Block, open []*Rows, at Position) error {
 	s.growScratch(segment.BlockRows)
 	for _, b := range blocks {
 		for i, w := range s.cols {
@@ -42,7 +40,7 @@ func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) er
 		s.rows += segment.BlockRows
 	}
 	for _, b := range open {
-		if err := s.Append(b); err != nil {
+		if err := s.AppendRuns(b.N, b.Cols); err != nil {
 			return err
 		}
 	}
@@ -128,51 +126,4 @@ func (s *Segment) Adopt(blocks map[int]*Block) {
 	if now := s.state.Load(); now.rows == s.rows && !s.sealed.Load() {
 		s.state.Store(s.publish(now, Commit{NextOffset: now.next}))
 	}
-}
-
-// PutRows adds the open-block rows starting at from to a frame. It uses buf as storage, which must
-// not change until the frame is written.
-func (v *View) PutRows(w *frame.Writer, from uint32, buf *column.Batch) error {
-	if err := v.ReadRows(from, int(v.st.rows-from), buf); err != nil {
-		return err
-	}
-	w.Uint(uint64(buf.N))
-	for i, c := range buf.Cols {
-		if v.st.cols[i].pages {
-			putDocuments(w, c)
-		} else {
-			putVector(w, c)
-		}
-	}
-	return nil
-}
-
-// ReadRows reads rows [from, from+n) into buf, with columns in schema order.
-func (v *View) ReadRows(from uint32, n int, buf *column.Batch) error {
-	for len(buf.Cols) < len(v.st.cols) {
-		buf.Cols = append(buf.Cols, new(column.Vector))
-	}
-	buf.N, buf.Cols = n, buf.Cols[:len(v.st.cols)]
-	for i := range v.st.cols {
-		if err := v.st.column(i).Read(from, n, buf.Cols[i]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// ReadRows reads what PutRows wrote. The batch points into the frame.
-func ReadRows(r *frame.Reader, s *schema.Schema) (*column.Batch, error) {
-	b := &column.Batch{N: int(min(r.Uint(), maxRows))}
-	for _, f := range s.Fields {
-		v, err := readVector(r, f.Type)
-		if err == nil && v.N == 0 && b.N > 0 && f.Type.Kind() == schema.KindBytes {
-			err = readDocuments(r, b.N, v)
-		}
-		if err != nil {
-			return nil, err
-		}
-		b.Cols = append(b.Cols, v)
-	}
-	return b, r.Err()
 }

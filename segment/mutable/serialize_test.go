@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -39,14 +38,14 @@ func images(t testing.TB, s *Segment, v *View) []*Block {
 }
 
 // openRows round-trips the rows of the open block.
-func openRows(t testing.TB, s *Segment, v *View) []*column.Batch {
+func openRows(t testing.TB, s *Segment, v *View) []*Rows {
 	t.Helper()
 	from := uint32(v.Blocks() * segment.BlockRows)
 	if v.NumDocs() == from {
 		return nil
 	}
 	var w frame.Writer
-	v.PutRows(&w, from, new(column.Batch))
+	v.PutRows(&w, from, new(Rows))
 	r, _, err := frame.Next(encoding.AlignedCopy(w.Bytes()), true)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +54,7 @@ func openRows(t testing.TB, s *Segment, v *View) []*column.Batch {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []*column.Batch{b}
+	return []*Rows{b}
 }
 
 func sealedBytes(t testing.TB, v segment.Segment, cfg build.Config) []byte {

@@ -28,9 +28,9 @@ func (v *View) Cut(at Position) (*Segment, error) {
 	for k := range blocks {
 		blocks[k] = v.block(k)
 	}
-	var open []*column.Batch
+	var open []*Rows
 	if first := uint32(len(blocks)) * segment.BlockRows; first < at.Rows {
-		rows := new(column.Batch)
+		rows := new(Rows)
 		if err := v.ReadRows(first, int(at.Rows-first), rows); err != nil {
 			return nil, err
 		}

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -52,11 +51,15 @@ func TestCutEqualsEarlier(t *testing.T) {
 				if !bytes.Equal(sealedBytes(t, then, cfg), sealedBytes(t, cut.Snapshot(), cfg)) {
 					t.Fatalf("cut at %d of %d rows: the sealed file differs", at.Rows, last.NumDocs())
 				}
-				var rest column.Batch
-				if err := last.ReadRows(at.Rows, int(last.NumDocs()-at.Rows), &rest); err != nil {
-					t.Fatal(err)
+				var rest Rows
+				for from := at.Rows; from < last.NumDocs(); from += uint32(rest.N) {
+					if err := last.ReadRows(from, int(last.NumDocs()-from), &rest); err != nil {
+						t.Fatal(err)
+					}
+					if err := cut.AppendRuns(rest.N, rest.Cols); err != nil {
+						t.Fatal(err)
+					}
 				}
-				mustAppend(t, cut, &rest)
 				end := last.Position()
 				mustCommit(t, cut, Commit{NextOffset: end.NextOffset, Records: end.Records - at.Records, Rejected: end.Rejected - at.Rejected,
 					Errors: end.Errors[at.Rejected:], Marks: end.Marks[len(cut.marks):]})

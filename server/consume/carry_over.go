@@ -3,7 +3,6 @@ package consume
 import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
@@ -70,12 +69,12 @@ func (a *appender) marksFrom(end mutable.Position) (marks []segment.SeqMark, kno
 // moveTo appends the rows to an empty segment.
 func (co *carryOver) moveTo(live *mutable.Segment) error {
 	at := co.view.Position()
-	var rows column.Batch
+	var rows mutable.Rows
 	for from := co.end.Rows; from < at.Rows; from += uint32(rows.N) {
-		if err := co.view.ReadRows(from, int(min(at.Rows-from, segment.BlockRows)), &rows); err != nil {
+		if err := co.view.ReadRows(from, int(at.Rows-from), &rows); err != nil {
 			return err
 		}
-		if err := live.Append(&rows); err != nil {
+		if err := live.AppendRuns(rows.N, rows.Cols); err != nil {
 			return err
 		}
 	}

@@ -75,11 +75,11 @@ func TestCarryOverMatchesReplay(t *testing.T) {
 	if got, want := next.live.Snapshot().Position(), again.live.Snapshot().Position(); !reflect.DeepEqual(got, want) {
 		t.Errorf("position %+v, want %+v", got, want)
 	}
-	var got column.Batch
+	var got mutable.Rows
 	if err := next.live.Snapshot().ReadRows(0, rows-end, &got); err != nil {
 		t.Fatal(err)
 	}
-	for i, n := range got.Cols[0].Int32s {
+	for i, n := range got.Cols[0].Values.Int32s {
 		if int(n) != end+i {
 			t.Fatalf("row %d is %d", i, n)
 		}

@@ -1,0 +1,38 @@
+package mutable
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func TestRepeatedStringsAreJournaledOnce(t *testing.T) {
+	const rows, width = 1000, 10_000
+	v := column.New(schema.Text, rows)
+	for i := range rows {
+		if i%7 == 0 {
+			v.AppendNull()
+		} else {
+			v.AppendString(strings.Repeat("abc"[i%3:][:1], width))
+		}
+	}
+	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}}, Config: &schema.TableConfig{}}
+	s, err := New(Config{Table: table})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustAppend(t, s, &column.Batch{N: rows, Cols: []*column.Vector{v}})
+	mustCommit(t, s, Commit{NextOffset: "1", Records: rows})
+	got := openRows(t, s, s.Snapshot())[0].Cols[0]
+	if size := len(got.Values.Data); size != 3*width {
+		t.Errorf("the frame has %d bytes of strings", size)
+	}
+	plain := got.Flatten(0, rows)
+	for i := range rows {
+		if plain.IsNull(i) != v.IsNull(i) || string(plain.Bytes(i)) != string(v.Bytes(i)) {
+			t.Fatalf("row %d differs", i)
+		}
+	}
+}

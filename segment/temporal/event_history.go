@@ -27,7 +27,7 @@ func (r *resolver) replay() (*result, error) {
 		rp.before.ended = func(cell, uint64) {}
 	}
 	err := r.eachBatch(func(events []event) error {
-		for len(events) > 0 {
+		for len(events) > 0 && rp.err == nil {
 			n := 1
 			for n < len(events) && events[n].key == events[0].key {
 				n++
@@ -35,9 +35,8 @@ func (r *resolver) replay() (*result, error) {
 			rp.key(events[:n])
 			events = events[n:]
 		}
-		grown := int64(rp.emitted-rp.reserved) * fragmentBytes
-		rp.reserved = rp.emitted
-		return r.reserve(grown)
+		rp.reserve()
+		return rp.err
 	})
 	if err != nil {
 		return nil, err
@@ -58,6 +57,27 @@ type replay struct {
 	// emitted is the number of fragments emitted. reserved is the number of fragments for which
 	// memory has been reserved.
 	emitted, reserved int
+	// err is the first failure to reserve memory, or the query's cancellation. No event is applied after it.
+	err error
+}
+
+// apply applies event i to a timeline. One key can have any number of events, so the limits are checked here.
+func (rp *replay) apply(timeline *fold, i int) {
+	const maxUnreserved = 1 << 14 // fragments
+	if rp.emitted-rp.reserved > maxUnreserved {
+		rp.reserve()
+	}
+	if rp.err == nil {
+		timeline.apply(i)
+		rp.err = rp.r.poll()
+	}
+}
+
+// reserve reserves the memory of the fragments that were emitted since its last call.
+func (rp *replay) reserve() {
+	if rp.err == nil {
+		rp.err, rp.reserved = rp.r.reserve(int64(rp.emitted-rp.reserved)*fragmentBytes), rp.emitted
+	}
 }
 
 func (rp *replay) key(events []event) {
@@ -69,7 +89,7 @@ func (rp *replay) key(events []event) {
 	unlike := rp.r.q.Except
 	for i := range events {
 		if unlike == nil || within(rp.r.q.Seen, uint64(events[i].seq)) {
-			rp.now.apply(i)
+			rp.apply(&rp.now, i)
 		}
 	}
 	if unlike == nil {
@@ -81,7 +101,7 @@ func (rp *replay) key(events []event) {
 	rp.before.reset(events)
 	for i := range events {
 		if within(unlike, uint64(events[i].seq)) {
-			rp.before.apply(i)
+			rp.apply(&rp.before, i)
 		}
 	}
 	other := coalesce(rp.before.cells)
@@ -114,7 +134,7 @@ func (rp *replay) history(events []event) {
 	sys := rp.r.q.System
 	for e := range sys.Epochs {
 		epoch, end := &sys.Epochs[e], sys.To
-		if epoch.Commit >= sys.To {
+		if epoch.Commit >= sys.To || rp.err != nil {
 			break
 		}
 		if e+1 < len(sys.Epochs) {
@@ -124,7 +144,7 @@ func (rp *replay) history(events []event) {
 			rp.before.reset(events)
 			for i := range events {
 				if within(epoch.Seen, uint64(events[i].seq)) {
-					rp.before.apply(i)
+					rp.apply(&rp.before, i)
 				}
 			}
 			// An event's interval may have been split into adjacent pieces by other events. Merge
@@ -135,7 +155,7 @@ func (rp *replay) history(events []event) {
 		}
 		for i := range events {
 			if ev := &events[i]; uint64(ev.seq) >= epoch.Next && ev.commit < end {
-				rp.now.apply(i)
+				rp.apply(&rp.now, i)
 			}
 		}
 	}

@@ -33,7 +33,7 @@ type RetainedRange struct {
 // Expired alone decides which rows of a temporal table can be garbage-collected. Removing them
 // preserves all query results in the retained ranges, and a second call finds nothing more.
 func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []RetainedRange, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
-	r := t.newResolver(&Query{Seen: []Rows{{To: 1 << 63}}, Valid: Always, Reserve: reserve})
+	r := t.newResolver(&Query{Seen: []Rows{{To: 1 << 63}}, Valid: Always, Reserve: reserve, Canceled: ctx.Err})
 	defer r.close()
 	if err := r.openAll(segs); err != nil {
 		return nil, err
@@ -159,6 +159,9 @@ func (col *collector) span(e *event) Span {
 func (col *collector) retainEffective(events []event, state []Rows, r *RetainedRange) {
 	var c cover
 	for i, e := range slices.Backward(events) {
+		if col.r.poll() != nil {
+			return // Expired discards the result
+		}
 		if !within(state, uint64(e.seq)) {
 			continue
 		}
@@ -177,6 +180,9 @@ func (col *collector) retainEffective(events []event, state []Rows, r *RetainedR
 func (col *collector) dropDeletes(events []event) {
 	var below cover
 	for i := range events {
+		if col.r.poll() != nil {
+			return // Expired discards the result
+		}
 		e := &events[i]
 		switch s := col.span(e); {
 		case !col.stays[i] || s.From >= s.To:

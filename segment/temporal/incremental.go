@@ -96,6 +96,9 @@ func (r *resolver) walkKeys(keys []uint32, walks []walk) error {
 		if i == len(events)-1 || events[i+1].key != e.key {
 			c = cover{more: c.more[:0]} // reuse the previous key's buffer
 		}
+		if err := r.poll(); err != nil {
+			return err
+		}
 		w := &walks[e.source]
 		if span, ok := w.extent(Span{e.from, e.to}); ok {
 			w.parts = c.take(span, w.parts[:0])

@@ -17,6 +17,7 @@ type resolver struct {
 	// mixed is true if the sequence ranges of the sources overlap.
 	mixed bool
 	keys  int
+	polls uint // the number of calls of poll
 	// sel and tmp are scratch bitmaps with one bit per row of a block.
 	sel, tmp column.Bitmap
 }
@@ -111,6 +112,18 @@ func (r *resolver) resolve(of []sourceKey) (*result, error) {
 }
 
 func (r *resolver) reserve(bytes int64) error { return r.q.reserve(bytes) }
+
+// pollEvents is the number of events between two checks for cancellation. An event can take a millisecond,
+// because it may move all the intervals of its key.
+const pollEvents = 64
+
+// poll is called for each event. It fails if the query has been canceled.
+func (r *resolver) poll() error {
+	if r.polls++; r.polls%pollEvents != 0 || r.q.Canceled == nil {
+		return nil
+	}
+	return r.q.Canceled()
+}
 
 // scratch returns bitmaps for n documents.
 func (r *resolver) scratch(n int) (sel, tmp column.Bitmap) {

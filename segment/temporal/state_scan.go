@@ -165,6 +165,9 @@ func (w *walk) scanBatch(covers *coverSet, first int, docs []uint32) error {
 	}
 	for _, part := range w.byKey {
 		for _, d := range part {
+			if err := covers.r.poll(); err != nil {
+				return err
+			}
 			w.document(covers, d, int(d)-first)
 		}
 	}

@@ -175,6 +175,8 @@ type Query struct {
 	// Reserve, if set, is called before memory is allocated, and with a negative size to release
 	// working memory. The other reservations last until the query ends.
 	Reserve func(bytes int64) error
+	// Canceled, if set, is called regularly, and ends the query with its error.
+	Canceled func() error
 	// UnderPressure, if set, reports whether per-key state of this size should spill to the Table's
 	// Memory instead of being reserved.
 	UnderPressure func(bytes int64) bool

@@ -2,8 +2,10 @@ package temporal
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -801,5 +803,25 @@ func TestRewritingIntervalsIsNotQuadratic(t *testing.T) {
 	}
 	if len(f.cells) != readings || ended != readings*(rounds-1) {
 		t.Errorf("%d intervals are true and %d ended, want %d and %d", len(f.cells), ended, readings, readings*(rounds-1))
+	}
+}
+
+// One key can have any number of events, so a query must check for cancellation within a key.
+func TestCancelWithinOneKey(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	h := newHistory(r)
+	for h.Forward || h.pair || h.sorted {
+		h = newHistory(r)
+	}
+	const events = 500
+	for i := range int64(events) {
+		h.Events = append(h.Events, temporaltest.Event{From: 2 * i, To: 2*i + 1, Commit: 1})
+	}
+	h.flush(t, true)
+	for _, keys := range [][]uint32{nil, {0}} { // a scan and a replay
+		q := &Query{Seen: []Rows{{0, events}}, Valid: Always, Keys: keys, Canceled: func() error { return io.EOF }}
+		if _, err := h.table.Resolve(h.segs, q); !errors.Is(err, io.EOF) {
+			t.Errorf("keys %v: got %v", keys, err)
+		}
 	}
 }

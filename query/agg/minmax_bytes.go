@@ -33,8 +33,9 @@ func (a *bytesExtreme) Update(groups []uint32, n int, args []*column.Vector) err
 		if cur == nil {
 			cur = make([]byte, 0, max(len(x), 8))
 		}
-		a.bytes += int64(len(x) - len(cur))
+		a.bytes -= int64(cap(a.val[g]))
 		a.val[g] = append(cur[:0], x...)
+		a.bytes += int64(cap(a.val[g])) // a shorter value keeps the array of its predecessor
 	}
 	return nil
 }

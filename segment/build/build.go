@@ -38,9 +38,12 @@ type Config struct {
 	// TreeBudgets, if set, limits the time of the star-trees. If they exceed it, the result is the same as
 	// with OmitStarTrees.
 	TreeBudgets *timebudget.Budgets
-	// TreeMemory, if set, supplies the memory of the star-trees. If it has too little, the result is the same
+	// Memory, if set, supplies the memory of the star-trees. If it has too little, the result is the same
 	// as with OmitStarTrees. Otherwise the trees use the scope of the build's context, if it has one.
-	TreeMemory *resource.Pool
+	//
+	// A sealed segment must be built whatever its Footprint is, so the pool's size also limits each column. A
+	// text or JSON index that would not fit is omitted, and strings that would not fit keep their dictionary.
+	Memory *resource.Pool
 	// OmitStarTrees builds the file without the table's star-trees. Queries then scan its rows.
 	OmitStarTrees bool
 	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
@@ -76,7 +79,7 @@ type Result struct {
 	Metadata *segment.Metadata
 	CRC      uint32 // CRC32C of the whole file
 	Bytes    uint64 // size of the file
-	// WhyNoStarTrees is set if the star-trees were omitted because of Config.TreeBudgets or Config.TreeMemory.
+	// WhyNoStarTrees is set if the star-trees were omitted because of Config.TreeBudgets or Config.Memory.
 	WhyNoStarTrees error
 }
 
@@ -122,7 +125,7 @@ func writeOnce(ctx context.Context, fsys vfs.FS, path string, src source, cfg Co
 		return Result{}, err
 	}
 	for i := range plans {
-		plans[i].yielder = cfg.Yield
+		plans[i].yielder, plans[i].maxBytes = cfg.Yield, maxColumnBytes(cfg.Memory)
 	}
 	trees, err := starTreePlan(cfg)
 	if err != nil {
@@ -271,6 +274,10 @@ func (b *builder) column(p *plan, d *data) error {
 		return err
 	}
 	p.bases = &b.bases
+	if p.maxBytes > 0 && d.dict != nil && d.typ.Kind() == schema.KindBytes && d.plainBytes() > p.maxBytes/2 {
+		p.dict, p.noDict = true, false // any other encoding would copy the strings for each row
+		return b.add(d, p)
+	}
 	if b.shouldShred(d, p) {
 		return b.addShredded(d, p)
 	}

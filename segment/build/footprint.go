@@ -3,12 +3,14 @@ package build
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"unicode"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -40,6 +42,23 @@ func (f Footprint) Bytes() int64 {
 		largest = max(largest, c.buildBytes())
 	}
 	return rowBytes*f.rows + largest
+}
+
+// maxColumnBytes returns plan.maxBytes for a build with the given pool, which may be nil.
+func maxColumnBytes(pool *resource.Pool) int64 { return pool.Size() / 4 * 3 }
+
+// Check returns an error if a build with Config.Memory set to pool could end the process, because it would take
+// most of the process's memory. Work that is not a seal then fails instead. pool may be nil.
+func (f Footprint) Check(pool *resource.Pool) error {
+	var need int64
+	for _, c := range f.columns {
+		index := c.indexBytes()
+		need = max(need, rowBytes*f.rows+c.buildBytes()-index+min(index, maxColumnBytes(pool)))
+	}
+	if limit := 2 * maxColumnBytes(pool); pool != nil && need > limit {
+		return fmt.Errorf("building the segment would take about %s of memory, but the limit in this process is %s", resource.Bytes(need), resource.Bytes(limit))
+	}
+	return nil
 }
 
 // These weights come from TestBuildMemory, which compares them with the heap.
@@ -90,8 +109,12 @@ func (c columnFootprint) buildBytes() int64 {
 	if t == schema.JSON { // the text is stored beside the sub-columns
 		size += size * 3 / 5
 	}
-	index := (wordBytes*float64(c.words)*float64(c.plainBytes) + termBytes*float64(c.terms)*float64(c.dictBytes)) / float64(max(c.sampleBytes, 1))
-	return stringCopies*size + entryBytes*c.entries + int64(index)
+	return stringCopies*size + entryBytes*c.entries + c.indexBytes()
+}
+
+// indexBytes returns the part of buildBytes that a text or JSON index takes.
+func (c columnFootprint) indexBytes() int64 {
+	return int64((wordBytes*float64(c.words)*float64(c.plainBytes) + termBytes*float64(c.terms)*float64(c.dictBytes)) / float64(max(c.sampleBytes, 1)))
 }
 
 // plainFootprint returns the size of values that have no dictionary.

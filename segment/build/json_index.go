@@ -39,12 +39,14 @@ func pathKeys(paths []string) ([]string, error) {
 }
 
 // json writes the JSON index of a column. The index is omitted if the column is constant or the
-// index would exceed the format's limits or be far larger than the column; queries then scan.
+// index would exceed the format's limits or plan.maxBytes, or be far larger than the column; queries
+// then scan.
 func (e *encodedColumn) json(d *data, p *plan) error {
 	if p.json == nil || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil
 	}
 	b := index.NewJSONBuilder(*p.json)
+	b.MaxBytes = p.maxBytes
 	err := addDocuments(b, d)
 	if errors.Is(err, index.ErrIndexTooLarge) {
 		return nil
@@ -82,11 +84,13 @@ func addDocuments(b *index.JSONBuilder, d *data) error {
 		return nil
 	}
 	for i := range d.n {
-		records := [][]uint32(nil)
-		if !nulls.Get(i) {
-			records = b.Flatten(d.values.Bytes(i))
+		var err error
+		if nulls.Get(i) {
+			err = b.AddRecords(nil)
+		} else {
+			err = b.Add(d.values.Bytes(i))
 		}
-		if err := b.AddRecords(records); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/index"
 )
@@ -33,6 +35,31 @@ func TestJSONIndexOfRepeatedDocumentsIsAbandoned(t *testing.T) {
 		d := &data{typ: schema.JSONB, n: rows, dict: dict, ids: make([]uint32, rows)}
 		if err := addDocuments(index.NewJSONBuilder(segment.JSONOptions{}), d); !errors.Is(err, want) {
 			t.Errorf("%d rows: got %v, want %v", rows, err, want)
+		}
+	}
+}
+
+func TestRepeatedStringsThatDoNotFitKeepTheirDictionary(t *testing.T) {
+	const rows, width = 1000, 10_000
+	v := column.New(schema.Text, 1)
+	v.AppendString(strings.Repeat("x", width))
+	table := &schema.Table{
+		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text, Missing: column.EncodeMissing(v.Value(0))}}},
+		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{NoDictionary: []string{"s"}}},
+	}
+	src := &fakeSegment{meta: segment.Metadata{NumDocs: rows}}
+	footprint, err := Measure(ctx, src, table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for size, fits := range map[int64]bool{rows * width: false, 100 * rows * width: true} {
+		pool := resource.NewPool(size)
+		res, err := Segment(ctx, vfs.OS, t.TempDir()+"/s", src, Config{Table: table, Memory: pool})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if encoding, err := res.Metadata.Columns[0].Encoding, footprint.Check(pool); (encoding == segment.EncodingDict) == fits || (err == nil) != fits {
+			t.Errorf("a pool of %d bytes: got the encoding %v, and Check returns %v", size, encoding, err)
 		}
 	}
 }

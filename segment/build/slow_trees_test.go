@@ -60,7 +60,7 @@ func TestSlowStarTreesAreOmitted(t *testing.T) {
 func TestStarTreesThatDoNotFitAreOmitted(t *testing.T) {
 	for size, want := range map[int64]Config{4000: {OmitStarTrees: true}, 1 << 20: {StarTrees: treetest.Compiler{}}} {
 		pool := resource.NewPool(size)
-		got := buildWithTree(t, Config{StarTrees: treetest.Compiler{}, TreeMemory: pool})
+		got := buildWithTree(t, Config{StarTrees: treetest.Compiler{}, Memory: pool})
 		if got.CRC != buildWithTree(t, want).CRC || (got.WhyNoStarTrees != nil) != want.OmitStarTrees || pool.Used() != 0 {
 			t.Errorf("a pool of %d bytes: got %+v, and %d bytes stay in use", size, got, pool.Used())
 		}

@@ -160,8 +160,8 @@ func (b *builder) starTrees() error {
 	outer := b.ctx
 	defer func() { b.ctx = outer }()
 	return b.cfg.TreeBudgets.Run(outer, treeBudgetKey(b.cfg.Table), time.Duration(b.rows)*treeAllowancePerRow, func(ctx context.Context) error {
-		if b.ctx = ctx; b.cfg.TreeMemory != nil {
-			scope, cancel := b.cfg.TreeMemory.WithScope(ctx, "")
+		if b.ctx = ctx; b.cfg.Memory != nil {
+			scope, cancel := b.cfg.Memory.WithScope(ctx, "")
 			defer cancel()
 			b.ctx = scope
 		}

@@ -9,12 +9,13 @@ import (
 )
 
 // text writes the text index of a column. The index is omitted if the column is constant or the
-// index would exceed the format's limits; queries then scan.
+// index would exceed the format's limits or plan.maxBytes; queries then scan.
 func (e *encodedColumn) text(d *data, p *plan) error {
 	if !p.text || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil
 	}
 	b := index.NewTextBuilder()
+	b.MaxBytes = p.maxBytes
 	nulls := d.nullBits()
 	var words [][]uint32
 	if d.dict != nil {

@@ -16,8 +16,29 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// ErrIndexTooLarge is returned when an index would exceed the limits of its format, or be far larger than its column.
+// ErrIndexTooLarge is returned when an index would exceed the limits of its format or of its builder, or be
+// far larger than its column.
 var ErrIndexTooLarge = errors.New("the index exceeds the size limit of the segment format")
+
+// These constants estimate the peak memory of a JSON or text index that is being built, in bytes. A term
+// and a path also count with twice their length.
+const (
+	termBytes, pathBytes = 128, 256
+	postingBytes         = 24
+	// recordBytes is for each record of a flattened document that has not been added yet.
+	recordBytes = 64
+)
+
+// builderMemory tracks the estimated memory of an index builder.
+type builderMemory struct {
+	// MaxBytes, if positive, is the memory above which the index is abandoned with ErrIndexTooLarge.
+	MaxBytes int64
+	bytes    int64
+}
+
+func (m *builderMemory) add(n int) { m.bytes += int64(n) }
+
+func (m *builderMemory) exceeded() bool { return m.MaxBytes > 0 && m.bytes > m.MaxBytes }
 
 // maxJSONDepth is the maximum nesting depth that is indexed.
 const maxJSONDepth = 128
@@ -48,6 +69,7 @@ func isUnder(key, root string) bool {
 
 // JSONBuilder builds a JSON index. Documents must be added in order.
 type JSONBuilder struct {
+	builderMemory
 	options segment.JSONOptions
 	root    *jsonNode
 	nodes   []*jsonNode // all JSON paths seen so far, indexed by jsonNode.id
@@ -57,10 +79,14 @@ type JSONBuilder struct {
 	// records is parallel to postTo: record records[i] contains term postTo[i]. Record numbers
 	// ascend.
 	records []uint32
+	// flattened is the part of the memory that the results of Flatten take.
+	flattened int
 	// allowance is the number of bytes that paths and copied terms may still take. Once it is negative, the
 	// index is abandoned.
 	allowance int
 }
+
+func (b *JSONBuilder) abandoned() bool { return b.allowance < 0 || b.exceeded() }
 
 // Flattening repeats a key for each of its descendants, and a scalar for each element of an array beside it,
 // so its size can be quadratic. These constants keep the index proportional to the documents.
@@ -96,6 +122,7 @@ func (b *JSONBuilder) node(key []byte, depth int, skip bool) *jsonNode {
 	}
 	b.nodes = append(b.nodes, n)
 	b.allowance -= len(key)
+	b.add(pathBytes + 2*len(key))
 	return n
 }
 
@@ -134,10 +161,30 @@ func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
 	return records
 }
 
+// Add adds the next document, which must not be NULL.
+func (b *JSONBuilder) Add(doc []byte) error {
+	before := b.flattened
+	err := b.AddRecords(b.Flatten(doc))
+	if err == nil {
+		b.add(before - b.flattened) // the records are garbage now
+		b.flattened = before
+	}
+	return err
+}
+
+// addFlattened counts memory that the result of Flatten takes.
+func (b *JSONBuilder) addFlattened(n int) {
+	b.flattened += n
+	b.add(n)
+}
+
 // AddRecords adds the next document, given the result of Flatten, or nil for NULL.
 func (b *JSONBuilder) AddRecords(records [][]uint32) error {
+	for _, terms := range records {
+		b.add(postingBytes * len(terms))
+	}
 	next := b.starts[len(b.starts)-1]
-	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts || b.allowance < 0 {
+	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts || b.abandoned() {
 		return ErrIndexTooLarge
 	}
 	for i, terms := range records {
@@ -153,7 +200,7 @@ func (b *JSONBuilder) AddRecords(records [][]uint32) error {
 // flatten returns the records of a value, or nil if it contains no indexed scalar.
 func (b *JSONBuilder) flatten(n *jsonNode, value []byte) [][]uint32 {
 	i := jsontext.SkipSpace(value, 0)
-	if n.skip || i >= len(value) || b.allowance < 0 {
+	if n.skip || i >= len(value) || b.abandoned() {
 		return nil
 	}
 	switch value[i] {
@@ -166,6 +213,7 @@ func (b *JSONBuilder) flatten(n *jsonNode, value []byte) [][]uint32 {
 	if !ok || n.partial {
 		return nil
 	}
+	b.addFlattened(recordBytes)
 	return [][]uint32{{b.term(n, text)}}
 }
 
@@ -175,6 +223,7 @@ func (b *JSONBuilder) term(n *jsonNode, text []byte) uint32 {
 		t = uint32(b.terms)
 		n.values[string(text)] = t
 		b.terms++
+		b.add(termBytes + 2*len(text))
 	}
 	return t
 }
@@ -186,7 +235,7 @@ func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 	var single []uint32
 	var many [][]uint32
 	eachLastMember(value, func(key, v []byte) {
-		if b.allowance < 0 {
+		if b.abandoned() {
 			return
 		}
 		switch records := b.flatten(b.member(n, key), v); len(records) {
@@ -203,7 +252,9 @@ func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 		}
 		return [][]uint32{single}
 	}
-	if b.allowance -= 4 * len(many) * len(single); b.allowance < 0 {
+	copied := 4 * len(many) * len(single)
+	b.addFlattened(copied)
+	if b.allowance -= copied; b.abandoned() {
 		return nil
 	}
 	for i := range many {
@@ -240,10 +291,11 @@ func (b *JSONBuilder) flattenArray(n *jsonNode, value []byte) [][]uint32 {
 			for i := range records {
 				records[i] = append(records[i], at)
 			}
+			b.addFlattened(4 * len(records))
 			out = append(out, records...)
 		}
 		k++
-		return !e.skip
+		return !e.skip && !b.abandoned()
 	})
 	return out
 }

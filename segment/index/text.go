@@ -301,6 +301,7 @@ func union(a, b *roaring.Bitmap) *roaring.Bitmap {
 
 // TextBuilder builds a text index.
 type TextBuilder struct {
+	builderMemory
 	words  map[string]uint32
 	postTo []uint32
 	// docs is parallel to postTo: document docs[i] contains word postTo[i]. Document numbers
@@ -322,9 +323,10 @@ func (b *TextBuilder) Words(text []byte) []uint32 {
 		if !ok {
 			id = uint32(len(b.words))
 			b.words[string(w)] = id
+			b.add(termBytes + 2*len(w))
 		}
 		out = append(out, id)
-		return true
+		return !b.exceeded()
 	})
 	slices.Sort(out)
 	return slices.Compact(out)
@@ -332,6 +334,9 @@ func (b *TextBuilder) Words(text []byte) []uint32 {
 
 // Add adds a document with the result of Words. Documents must be added in ascending order.
 func (b *TextBuilder) Add(doc uint32, words []uint32) {
+	if b.add(postingBytes * len(words)); b.exceeded() {
+		return
+	}
 	b.valid.Add(doc)
 	for _, w := range words {
 		b.postTo = append(b.postTo, w)
@@ -339,9 +344,10 @@ func (b *TextBuilder) Add(doc uint32, words []uint32) {
 	}
 }
 
-// Append appends the finished index. It returns ErrIndexTooLarge if there are too many words.
+// Append appends the finished index. It returns ErrIndexTooLarge if there are too many words, or if
+// the builder has exceeded MaxBytes.
 func (b *TextBuilder) Append(dst []byte) ([]byte, error) {
-	if len(b.words) > maxJSONParts {
+	if len(b.words) > maxJSONParts || b.exceeded() {
 		return nil, ErrIndexTooLarge
 	}
 	var buf bytes.Buffer

@@ -66,7 +66,11 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 	for _, p := range seg.QueriedPaths {
 		cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: p.ColumnId, Keys: p.Keys})
 	}
-	if err := s.writeFile(ctx, path, src, cfg); err != nil {
+	footprint, err := build.Measure(ctx, src, table)
+	if err != nil {
+		return err
+	}
+	if err := s.writeFile(ctx, path, src, footprint, cfg); err != nil {
 		return err
 	}
 	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
@@ -92,13 +96,9 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 }
 
 // writeFile builds a file from src with memory from the process's pool.
-func (s *Service) writeFile(ctx context.Context, path string, src segment.Segment, cfg build.Config) error {
-	footprint, err := build.Measure(ctx, src, cfg.Table)
-	if err != nil {
-		return err
-	}
+func (s *Service) writeFile(ctx context.Context, path string, src segment.Segment, footprint build.Footprint, cfg build.Config) error {
 	defer s.env.Memory.Hold(ctx.Done(), footprint.Bytes())()
-	cfg.TreeBudgets, cfg.TreeMemory = &s.treeTime, s.env.Memory
+	cfg.TreeBudgets, cfg.Memory = &s.treeTime, s.env.Memory
 	res, err := build.Segment(ctx, s.env.FS, path, src, cfg)
 	if err == nil && res.WhyNoStarTrees != nil {
 		s.env.Log.Warn("segment built without its star-trees and live views; queries scan its rows instead",

@@ -136,7 +136,14 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		}
 	}
 	defer src.Release()
-	if err := s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: trees}); err != nil {
+	footprint, err := build.Measure(ctx, src, def)
+	if err == nil {
+		err = footprint.Check(s.env.Memory)
+	}
+	if err == nil {
+		err = s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, footprint, build.Config{Table: def, StarTrees: trees})
+	}
+	if err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {
 			s.quarantine(seg.Name, err)
 		}

@@ -40,6 +40,9 @@ func (w *Work) measure(ctx context.Context, input segment.Segment, version uint3
 // process's pool. Callers release it before they upload the result, because the deep store may hang.
 // release may be called more than once.
 func (w *Work) reserve(ctx context.Context, size build.Footprint) (release func(), err error) {
+	if err := size.Check(w.m.cfg.Memory); err != nil {
+		return nil, err
+	}
 	share := min(size.Bytes(), mergeLimit())
 	if err := w.m.merging.Acquire(ctx, share); err != nil {
 		return nil, err

@@ -213,7 +213,7 @@ func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, err
 		return build.Config{}, err
 	}
 	meta.Table, meta.TableID = def.Name, def.ID
-	return build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}, TreeBudgets: &w.m.treeTime, TreeMemory: w.m.cfg.Memory}, nil
+	return build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}, TreeBudgets: &w.m.treeTime, Memory: w.m.cfg.Memory}, nil
 }
 
 // Add uploads a built segment and deletes the local file. The segment becomes visible together with

@@ -3,9 +3,13 @@ package consume
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
@@ -19,11 +23,30 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	if !m.OverHardLimit() || c.records == 0 && m.Pending.Load() == 0 {
 		return false
 	}
+	c.pauseForMemory(ctx)
+	return true
+}
+
+// waitForRoom is like waitForMemory, for a large block of written rows that has been fetched. Any number of
+// idle consumers can have passed waitForMemory before the commit that gives each of them a block. An empty
+// segment waits too, as long as a seal can free memory.
+func (c *Consumer) waitForRoom(ctx context.Context, b *ingest.RawBatch) bool {
+	m := &c.svc.segments.Memory
+	if !schema.IsWritePartition(c.seg.Partition) || !m.OverHardLimit() || len(b.Records) == 0 || len(b.Records[0].Value) < writelog.LargeBlockBytes {
+		return false
+	}
+	if m.Pending.Load() == 0 && !slices.ContainsFunc(c.svc.All(), func(other *Consumer) bool { return other.live.Rows() > 0 }) {
+		return false
+	}
+	c.pauseForMemory(ctx)
+	return true
+}
+
+func (c *Consumer) pauseForMemory(ctx context.Context) {
 	c.progress.SetState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()
 	c.env.RequestReconcile()
 	c.reader.Sleep(ctx, 50*time.Millisecond)
-	return true
 }
 
 // SealLargest seals the largest consuming segment early if the total memory of consuming segments

@@ -93,6 +93,9 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		// these records.
 		c.reader.Unread(b)
 		return 0, nil
+	} else if c.waitForRoom(ctx, b) {
+		c.reader.Unread(b)
+		return 0, nil
 	} else if ok, err := c.keysAreInPlace(ctx, b); !ok {
 		c.reader.Unread(b)
 		return 0, err
@@ -119,6 +122,9 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 	c.progress.Record(&summary)
 	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, time.Now())
 	c.rt.AddUnknownColumns(c.table.Schema, &c.out)
+	if schema.IsWritePartition(c.seg.Partition) {
+		c.out.Runs = nil // a block's values are not reused, and an idle consumer must not keep them
+	}
 	c.markHealthy(ctx)
 	return len(b.Records), nil
 }

@@ -42,6 +42,10 @@ type Sink interface {
 	Interrupted() bool
 }
 
+// batchHolder is an ingest.Reader that holds shared memory for its last batch. The memory is released as soon
+// as the sink has the batch, because the sink can wait long before the next fetch.
+type batchHolder interface{ ReleaseBatch() }
+
 // ErrDone is returned by a Sink that needs no more records.
 var ErrDone = errors.New("the sink needs no more records")
 
@@ -112,6 +116,9 @@ func (r *Reader) step(ctx context.Context) error {
 		return r.recover(ctx, err)
 	}
 	records, err := r.sink.Append(ctx, b)
+	if holder, ok := r.open.(batchHolder); ok && len(r.unread) == 0 {
+		holder.ReleaseBatch()
+	}
 	if err == nil {
 		r.backoff.Reset()
 		r.limiter.Add(time.Now(), records, r.sink.RateLimit())

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
@@ -60,7 +61,7 @@ func (w *writeSource) Bounds(_ context.Context, partition uint32) (earliest, end
 
 // Open implements ingest.Source.
 func (w *writeSource) Open(_ context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
-	r := &writeReader{w: w, partition: partition, next: clusterstate.ParseWriteOffset(string(at.Offset))}
+	r := &writeReader{w: w, partition: partition, next: clusterstate.ParseWriteOffset(string(at.Offset)), memory: resource.Decoding().NewLease()}
 	r.changed, r.cancel = w.store.env.View.Subscribe()
 	return r, nil
 }
@@ -95,7 +96,18 @@ type writeReader struct {
 	next      uint64
 	changed   <-chan struct{}
 	cancel    func()
+	// memory covers the block that is being downloaded or appended. One commit can give a block to any number
+	// of partitions, which must not all load theirs at once. A fetch that times out keeps the lease, because
+	// its download continues.
+	memory *resource.Lease
 }
+
+// LargeBlockBytes is the size from which a block waits for memory. Smaller blocks never do, so that small
+// writes stay visible while large ones queue.
+const LargeBlockBytes = 256 << 10
+
+// ReleaseBatch frees the memory of the last batch, which the caller must no longer use.
+func (r *writeReader) ReleaseBatch() { r.memory.Release() }
 
 // LastResponse implements ingest.Reader.
 func (r *writeReader) LastResponse() time.Time { return time.Now() }
@@ -114,6 +126,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if bucket.NextSeq() > r.next {
 			return nil, r.outOfRange(bucket.NextSeq())
 		}
+		r.ReleaseBatch()
 		select {
 		case <-r.changed:
 		case <-ctx.Done():
@@ -133,6 +146,12 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 	written := t.BucketOf(r.partition).NextSeq()
 	if b.FirstSeq != r.next {
 		return nil, r.outOfRange(b.FirstSeq)
+	}
+	if b.Bytes >= LargeBlockBytes {
+		const copies = 3 // as stored, decrypted and decoded
+		if err := r.memory.Grow(ctx, copies*int64(b.Bytes)); err != nil {
+			return nil, err
+		}
 	}
 	if b.Location != nil {
 		r.w.store.Prefetch(t.BucketOf(r.partition).Blocks(r.next))
@@ -160,6 +179,7 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 // Close implements ingest.Reader.
 func (r *writeReader) Close() error {
 	r.cancel()
+	r.ReleaseBatch()
 	return nil
 }
 

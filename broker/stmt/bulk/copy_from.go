@@ -173,7 +173,8 @@ func (c *CopyIn) begin() {
 }
 
 // Write parses the next chunk of input. It does not retain data.
-func (c *CopyIn) Write(data []byte) error {
+func (c *CopyIn) Write(data []byte) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	if err := context.Cause(c.ex.Ctx); err != nil {
 		return c.ex.ClientError(err)
 	}
@@ -216,7 +217,8 @@ func (c *CopyIn) parseRows(data []byte, last bool) (int, error) {
 }
 
 // Finish is called at the end of the input. It writes all rows atomically.
-func (c *CopyIn) Finish() error {
+func (c *CopyIn) Finish() (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	if _, err := c.parseRows(c.rest, true); err != nil {
 		return err
 	}

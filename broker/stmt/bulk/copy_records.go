@@ -120,6 +120,7 @@ func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 }
 
 func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	input := c.inputSchema()
 	var defaulted []int // the input columns in which the loader replaces missing values
 	for i := range input.Fields {

@@ -108,6 +108,10 @@ func emptyRows(t *schema.Table) *column.Batch {
 // contain all of the table's columns.
 func (w *tableWriter) add(b *column.Batch) error {
 	if isOversized(b) {
+		// Constants can make one batch as large as thousands of blocks.
+		if err := context.Cause(w.ctx); err != nil {
+			return err
+		}
 		if err := w.add(b.Slice(0, b.N/2)); err != nil {
 			return err
 		}
@@ -192,14 +196,21 @@ func (w *tableWriter) reserveRows(b *column.Batch) error {
 	return w.buffers.Cover(w.memory, blockCopies*size)
 }
 
-// isOversized reports whether b has so many columns or such large constants that it is copied in parts.
+// isOversized reports whether b has so many columns or such large values that it is copied in parts.
 func isOversized(b *column.Batch) bool {
-	return b.N > 1 && b.N*(16*len(b.Cols)+fn.ConstantBytes(b.Cols)) > txn.BlockBytes
+	return b.N > 1 && b.N*16*len(b.Cols) > txn.BlockBytes || exceedsBlock(b)
 }
 
-// flatSize estimates the memory of a copy of b, in which constants are repeated for each row.
-func flatSize(b *column.Batch) int64 {
-	return txn.BatchSize(b) + int64(fn.ConstantBytes(b.Cols))*int64(b.N)
+// exceedsBlock reports whether b is far too large for one block, which a server must decode as a whole.
+func exceedsBlock(b *column.Batch) bool { return b.N > 1 && flatSize(b) > 2*txn.BlockBytes }
+
+// flatSize estimates the memory of a copy of b, in which constants are repeated for each row. b may be a
+// slice of a larger batch.
+func flatSize(b *column.Batch) (n int64) {
+	for _, v := range b.Cols {
+		n += int64(8*b.N + fn.TextBytes(v, 0, b.N))
+	}
+	return n
 }
 
 // tempBlockBytes is the size at which a block of a temporary table ends. Blocks are small because each
@@ -280,7 +291,7 @@ func (w *tableWriter) addOwned(b *column.Batch) error {
 
 // addBorrowed is like add for immutable rows. It stages a large batch without copying it.
 func (w *tableWriter) addBorrowed(b *column.Batch) error {
-	if b.N < txn.MaxBufferedRows || w.temp != nil || w.rows != nil || w.keys != nil || w.refs != nil || w.retained != nil || w.read != nil {
+	if b.N < txn.MaxBufferedRows || w.temp != nil || w.rows != nil || w.keys != nil || w.refs != nil || w.retained != nil || w.read != nil || exceedsBlock(b) {
 		return w.add(b)
 	}
 	b, err := w.applyPrivacy(b)

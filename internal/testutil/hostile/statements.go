@@ -199,6 +199,8 @@ var ExecutionShapes = []Shape{
 	repeated("row of wide numerics", 800, "SELECT %s FROM (SELECT 9e131000 + i x FROM generate_series(1, 1) i OFFSET 0) s", "x", ","),
 	sized("long error", 30_000_000, "SELECT repeat('a', # + i)::int FROM generate_series(1, 1) i"),
 	sized("colliding bitmaps", 2_000_000, "SELECT count(DISTINCT i / 8 * 139583862445 * 256 + i % 8) FROM generate_series(1, #) i"),
+	sized("shrinking minimums", 100_000,
+		"SELECT count(m) FROM (SELECT min(CASE WHEN i % 2 = 0 THEN repeat('z', 100000) ELSE 'a' END) m FROM generate_series(0, #) i GROUP BY i / 2) s"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

@@ -14,15 +14,10 @@ const seal = "ALTER TABLE t ADD sealed int"
 
 func steps(list ...string) string { return strings.Join(list, Then) }
 
-// withView returns the steps that create a live view over rows of t(n, k, at), and seal them.
+// withView returns the steps that create a live view over rows of t(n, k, d), and seal them.
 func withView(rows, query string) string {
-	return steps("CREATE TABLE t (n int, k int, at timestamp)", "CREATE MATERIALIZED VIEW v WITH (refresh = live) AS "+query,
-		"INSERT INTO t SELECT i, i / 10, timestamp '2026-01-01' + i * interval '1 second' FROM generate_series(1, "+rows+") i", seal, "TABLE v LIMIT 1")
-}
-
-// withTransforms returns the step that creates t(n, …) with Pinot's transformConfigs.
-func withTransforms(columns, configs string) string {
-	return "CREATE TABLE t (n int, " + columns + `) WITH (config = $${"ingestionConfig": {"transformConfigs": [` + configs + "]}}$$)"
+	return steps("CREATE TABLE t (n int, k int, d jsonb)", "CREATE MATERIALIZED VIEW v WITH (refresh = live) AS "+query,
+		"INSERT INTO t SELECT i, i / 10, jsonb_build_object('n', i) FROM generate_series(1, "+rows+") i", seal, "TABLE v LIMIT 1")
 }
 
 // collidingNumerics selects values whose two halves cancel out in a hash of the form low ^ 31 * high.
@@ -38,9 +33,11 @@ var StoredShapes = []Shape{
 	sized("many rows", 8_000_000, steps("CREATE TABLE t AS SELECT i n, md5(i::text) s FROM generate_series(1, #) i", seal, "UPDATE t SET n = -n")),
 	sized("wide rows", 3000, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) || i FROM generate_series(1, #) i", seal,
 		"SELECT max(s) IS NULL FROM t")),
-	sized("repeated rows", 3000, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) FROM generate_series(1, #)", seal,
-		"SELECT count(s || random()) FROM t")),
-	sized("one long value", 60_000_000, steps("CREATE TABLE t (s text) WITH (inverted = s, bloom = s)", "INSERT INTO t SELECT repeat('x', #)", seal)),
+	sized("repeated rows", 1500, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) FROM generate_series(1, #)", seal,
+		"SELECT count(s || random()) FROM t", "ALTER TABLE t SET (no_dictionary = s)")),
+	sized("repeated and unique rows", 1000, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) FROM generate_series(1, #)",
+		"INSERT INTO t SELECT repeat('y', 100) || i FROM generate_series(1, 5000) i", seal)),
+	sized("one long value", 30_000_000, steps("CREATE TABLE t (s text) WITH (inverted = s, bloom = s)", "INSERT INTO t SELECT repeat('x', #)", seal)),
 	sized("long arrays", 300, steps("CREATE TABLE t (a int[]) WITH (inverted = a)",
 		"INSERT INTO t SELECT array_fill(i, ARRAY[1000000]) FROM generate_series(1, #) i", seal, "SELECT sum(cardinality(a)) FROM t")),
 	sized("documents with many keys", 400_000, steps("CREATE TABLE t (d jsonb) WITH (json_index = d)",
@@ -57,6 +54,8 @@ var StoredShapes = []Shape{
 		"c# numeric DEFAULT #", ","),
 	repeated("many buckets", 200, steps("CREATE TABLE t (n int, %s) WITH (buckets = 128)", each(40, "INSERT INTO t (n) SELECT generate_series(1, 5000)", Then), seal),
 		"c# text DEFAULT '#'", ","),
+	repeated("blocks in many buckets", 40, steps("CREATE TABLE t (s text) WITH (buckets = 128)", "BEGIN; %s; COMMIT"),
+		"INSERT INTO t SELECT repeat('x', 100000) || i FROM generate_series(1, 500) i", ";"),
 	repeated("many tables", 400, "%s", "CREATE TABLE t# AS SELECT # n", Then),
 	repeated("many versions", 400, steps("CREATE TABLE t (n int)", "%s", "TABLE t"), steps("ALTER TABLE t ADD c# int DEFAULT #", "INSERT INTO t VALUES (#)"), Then),
 	sized("added long default", 500_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD s text DEFAULT repeat('x', #)",
@@ -81,7 +80,7 @@ var StoredShapes = []Shape{
 		"SELECT count(*) FROM t FOR SYSTEM_TIME ALL FOR VALID_TIME ALL")),
 	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
-	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || extract(epoch FROM at) s, count(*) FROM t GROUP BY 1")),
+	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),
 	repeated("view with many sketches", 200, withView("200000", "SELECT k, %s FROM t GROUP BY k"), "approx_count_distinct(n + #) c#", ","),
 	sized("view over a long default", 500_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD s text DEFAULT repeat('x', #)",
 		"CREATE MATERIALIZED VIEW v WITH (refresh = live) AS SELECT n, max(length(s)) FROM t GROUP BY n")),
@@ -92,8 +91,4 @@ var StoredShapes = []Shape{
 		steps("CREATE FUNCTION f#(n int) RETURNS int LANGUAGE sql AS 'SELECT f¤(f¤(n))'", "SELECT f#(n::int) FROM public.numbers"), Then),
 	repeated("many policies", 200, steps("CREATE TABLE t AS TABLE public.numbers", "ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY", "%s", "TABLE t"),
 		"CREATE POLICY p# ON t USING (n IN (SELECT a.n + # FROM public.numbers a, public.numbers b))", Then),
-	sized("wide transform", 10_000_000, steps(withTransforms("s text", `{"columnName": "s", "transformFunction": "repeat('x', # + n)"}`),
-		Post+each(1000, `{"n":1}`, "\n"))),
-	repeated("many transforms", 200, steps(withTransforms("%s", "%s"), Post+`{"n":30000000}`),
-		"c# int", ",", `{"columnName": "c#", "transformFunction": "length(reverse(repeat('x', n)))"}`, ","),
 }

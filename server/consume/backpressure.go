@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
@@ -27,19 +28,29 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	return true
 }
 
-// waitForRoom is like waitForMemory, for a large block of written rows that has been fetched. Any number of
-// idle consumers can have passed waitForMemory before the commit that gives each of them a block. An empty
-// segment waits too, as long as a seal can free memory.
-func (c *Consumer) waitForRoom(ctx context.Context, b *ingest.RawBatch) bool {
-	m := &c.svc.segments.Memory
-	if !schema.IsWritePartition(c.seg.Partition) || !m.OverHardLimit() || len(b.Records) == 0 || len(b.Records[0].Value) < writelog.LargeBlockBytes {
-		return false
+// appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if a block of written
+// rows must wait. waitForMemory is not enough for those: any number of idle consumers can have passed it
+// before the commit that gives each of them a block.
+func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
+	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 && !c.completion.catchingUp() {
+		if writelog.MayBeLarge(b) {
+			release, err := instance.AcquireSlot(ctx, c.svc.blockSlots)
+			if err != nil {
+				return nil, err
+			}
+			defer release()
+		}
+		if c.svc.segments.Memory.OverHardLimit() && c.svc.canFreeMemory() {
+			return b, errMemory
+		}
 	}
-	if m.Pending.Load() == 0 && !slices.ContainsFunc(c.svc.All(), func(other *Consumer) bool { return other.live.Rows() > 0 }) {
-		return false
-	}
-	c.pauseForMemory(ctx)
-	return true
+	defer func() { c.h.Account(c.live.Bytes()) }()
+	return c.appendPrefix(ctx, b)
+}
+
+// canFreeMemory reports whether a build is pending or a segment could be sealed.
+func (s *Service) canFreeMemory() bool {
+	return s.segments.Memory.Pending.Load() > 0 || slices.ContainsFunc(s.All(), func(c *Consumer) bool { return c.live.Rows() > 0 })
 }
 
 func (c *Consumer) pauseForMemory(ctx context.Context) {

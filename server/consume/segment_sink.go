@@ -93,21 +93,23 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		// these records.
 		c.reader.Unread(b)
 		return 0, nil
-	} else if c.waitForRoom(ctx, b) {
-		c.reader.Unread(b)
-		return 0, nil
 	} else if ok, err := c.keysAreInPlace(ctx, b); !ok {
 		c.reader.Unread(b)
 		return 0, err
 	}
-	if err := c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendPrefix(ctx, b); return err }); err != nil {
+	err = c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendWithinLimit(ctx, b); return err })
+	if errors.Is(err, errMemory) {
+		c.reader.Unread(b)
+		c.pauseForMemory(ctx)
+		return 0, nil
+	}
+	if err != nil {
 		return 0, err
 	}
 	if c.firstRecordMicros.Load() == 0 && len(b.Records) > 0 {
 		c.firstRecordMicros.Store(min(b.Records[0].Timestamp, time.Now().UnixMicro()))
 	}
 	c.keys.TryAdvance(c.live)
-	c.h.Account(c.live.Bytes())
 	c.checkWatermark(b)
 	if c.refilled() {
 		c.endRefill()

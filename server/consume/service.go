@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/feed"
@@ -58,6 +59,8 @@ type Service struct {
 	writes   *writelog.Store
 	feeds    *feed.Service
 	copied   sync.Map // time of the last attempt to copy a journal, by segment name
+	// blockSlots limits the large blocks that are being appended, and so by how much they can exceed the memory limit.
+	blockSlots chan struct{}
 
 	mu        sync.Mutex
 	tables    map[uint32]*tableRuntime
@@ -70,6 +73,7 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Se
 	return &Service{
 		CatchUpTime: catchUpTime, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
 		tables: map[uint32]*tableRuntime{}, consumers: map[string]*Consumer{}, byTable: map[uint32][]*Consumer{},
+		blockSlots: make(chan struct{}, resource.Cores()),
 	}
 }
 

@@ -102,9 +102,16 @@ type writeReader struct {
 	memory *resource.Lease
 }
 
-// LargeBlockBytes is the size from which a block waits for memory. Smaller blocks never do, so that small
+// largeBlockBytes is the size from which a block waits for memory. Smaller blocks never do, so that small
 // writes stay visible while large ones queue.
-const LargeBlockBytes = 256 << 10
+const largeBlockBytes = 256 << 10
+
+// MayBeLarge reports whether the rows of a fetched block could take much memory. A block stores a repeated
+// value once, so each row can be as large as the whole block.
+func MayBeLarge(b *ingest.RawBatch) bool {
+	rows := clusterstate.ParseWriteOffset(string(b.Next)) - clusterstate.ParseWriteOffset(string(b.Offset(0)))
+	return rows*uint64(len(b.Records[0].Value)) >= largeBlockBytes
+}
 
 // ReleaseBatch frees the memory of the last batch, which the caller must no longer use.
 func (r *writeReader) ReleaseBatch() { r.memory.Release() }
@@ -147,7 +154,7 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 	if b.FirstSeq != r.next {
 		return nil, r.outOfRange(b.FirstSeq)
 	}
-	if b.Bytes >= LargeBlockBytes {
+	if b.Bytes >= largeBlockBytes {
 		const copies = 3 // as stored, decrypted and decoded
 		if err := r.memory.Grow(ctx, copies*int64(b.Bytes)); err != nil {
 			return nil, err

@@ -56,6 +56,8 @@ var StoredShapes = []Shape{
 		"c# text DEFAULT '#'", ","),
 	repeated("blocks in many buckets", 40, steps("CREATE TABLE t (s text) WITH (buckets = 128)", "BEGIN; %s; COMMIT"),
 		"INSERT INTO t SELECT repeat('x', 100000) || i FROM generate_series(1, 500) i", ";"),
+	repeated("expanding blocks", 60, steps("CREATE TABLE t (s text) WITH (buckets = 128, no_dictionary = s)", "BEGIN; %s; COMMIT"),
+		"INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 60000)", ";"),
 	repeated("many tables", 400, "%s", "CREATE TABLE t# AS SELECT # n", Then),
 	repeated("many versions", 400, steps("CREATE TABLE t (n int)", "%s", "TABLE t"), steps("ALTER TABLE t ADD c# int DEFAULT #", "INSERT INTO t VALUES (#)"), Then),
 	sized("added long default", 500_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD s text DEFAULT repeat('x', #)",

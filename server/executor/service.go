@@ -117,7 +117,8 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	defer memory.Close()
 	reportStart(f, positions, watermarks)
 	if len(f.UncommittedBlocks) > 0 {
-		own, err := s.uncommitted.Segments(ctx, f)
+		own, done, err := s.uncommitted.Segments(ctx, end, f)
+		defer done()
 		if err != nil {
 			segstore.ReleaseAll(segs)
 			return stats.Leaf{}, err

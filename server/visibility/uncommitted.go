@@ -1,6 +1,7 @@
 package visibility
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -29,8 +32,8 @@ const uncommittedTTL = time.Minute
 const uncommittedSeq = schema.FirstUncommittedSeq
 
 // Uncommitted caches the writes of open transactions as segments that only the writing transaction
-// reads. An entry is keyed by the ID of its first block, and later blocks are appended to it. It is
-// safe for concurrent use.
+// reads. An entry is keyed by the ID of its first block, and later blocks are appended to it. Its
+// memory counts toward its user's part of the pool, which can evict it. It is safe for concurrent use.
 type Uncommitted struct {
 	env    *instance.Env
 	writes *writelog.Store
@@ -41,7 +44,7 @@ type Uncommitted struct {
 
 // NewUncommitted returns an empty cache that reads staged blocks from writes.
 func NewUncommitted(env *instance.Env, writes *writelog.Store) *Uncommitted {
-	return &Uncommitted{env: env, writes: writes}
+	return &Uncommitted{env: env, writes: writes, m: map[string]*uncommittedRows{}}
 }
 
 type uncommittedRows struct {
@@ -51,29 +54,70 @@ type uncommittedRows struct {
 	live *mutable.Segment
 	// fields describes the columns of the in-memory segment (live).
 	fields []schema.Field
-	used   time.Time // time of the last use, for eviction; guarded by the mutex of Uncommitted
+	memory resource.Reservation
+
+	// The mutex of Uncommitted guards the remaining fields.
+	readers map[*uncommittedReader]struct{}
+	expiry  *time.Timer // runs while there are no readers
+	evicted bool        // the account is closed when the last reader leaves
 }
 
-// find returns the entry that starts with a block, creating it if necessary, and evicts expired
-// entries.
-func (u *Uncommitted) find(first string, now time.Time) *uncommittedRows {
+// uncommittedReader is a fragment that uses entries of the cache.
+type uncommittedReader struct {
+	user    string
+	cancel  func(error)
+	entries map[string]*uncommittedRows
+}
+
+// acquire returns the entry that starts with a block, creating it if necessary.
+func (u *Uncommitted) acquire(first string, reader *uncommittedReader) *uncommittedRows {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for id, r := range u.m {
-		if now.Sub(r.used) > uncommittedTTL {
-			delete(u.m, id)
-		}
-	}
 	r := u.m[first]
 	if r == nil {
-		r = &uncommittedRows{}
-		if u.m == nil {
-			u.m = map[string]*uncommittedRows{}
-		}
+		r = &uncommittedRows{readers: map[*uncommittedReader]struct{}{}}
+		r.memory.Account = u.env.Memory.OpenFor(reader.user, nil, 0, func(why error) { u.evict(first, r, why) })
+		r.expiry = time.AfterFunc(uncommittedTTL, func() { u.evict(first, r, nil) })
 		u.m[first] = r
 	}
-	r.used = now
+	r.expiry.Stop()
+	r.readers[reader], reader.entries[first] = struct{}{}, r
 	return r
+}
+
+// release undoes all calls of acquire for a reader.
+func (u *Uncommitted) release(reader *uncommittedReader) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, r := range reader.entries {
+		switch delete(r.readers, reader); {
+		case len(r.readers) > 0:
+		case r.evicted:
+			r.memory.Account.Close()
+		default:
+			r.expiry.Reset(uncommittedTTL)
+		}
+	}
+}
+
+// evict removes an entry from the cache. If why is not nil, it also cancels the entry's readers, so that they
+// free its memory.
+func (u *Uncommitted) evict(first string, r *uncommittedRows, why error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !r.evicted {
+		r.evicted = true
+		r.expiry.Stop()
+		delete(u.m, first)
+	}
+	if len(r.readers) == 0 {
+		r.memory.Account.Close()
+	}
+	for reader := range r.readers {
+		if why != nil {
+			reader.cancel(why)
+		}
+	}
 }
 
 // isUncommitted reports whether a segment holds uncommitted rows of the query's own transaction.
@@ -82,7 +126,11 @@ func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >=
 // Segments returns the rows that a fragment's transaction has written to the table, as one segment
 // for each schema version and, in a temporal or upsert table, for each bucket. Sequence numbers continue
 // from one schema version to the next, because they order the versions of a key and make ctid unique.
-func (u *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
+//
+// cancel must end the fragment. Even after an error, the caller must call done once it no longer uses the segments.
+func (u *Uncommitted) Segments(ctx context.Context, cancel func(error), f *plan.Fragment) (out []segment.Segment, done func(), err error) {
+	reader := &uncommittedReader{user: f.User, cancel: cancel, entries: map[string]*uncommittedRows{}}
+	done = func() { u.release(reader) }
 	layout := u.env.View.State().Tables[f.Leaf.Table.ID].LayoutAsOf(f.Fence.Index)
 	for b, list := range u.blocksByBucket(f) {
 		bucket := schema.Bucket(b)
@@ -91,16 +139,16 @@ func (u *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []seg
 			for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
 				n++
 			}
-			seg, err := u.buildSegment(ctx, f.Leaf.Table.ID, bucket.Partition(layout), firstSeq, list[:n], f.UncommittedDeletes)
+			seg, err := u.buildSegment(ctx, reader, f.Leaf.Table.ID, bucket.Partition(layout), firstSeq, list[:n], f.UncommittedDeletes)
 			if err != nil {
 				segstore.ReleaseAll(out)
-				return nil, err
+				return nil, done, err
 			}
 			out, list = append(out, seg), list[n:]
 			firstSeq += uint64(seg.NumDocs())
 		}
 	}
-	return out, nil
+	return out, done, nil
 }
 
 // blocksByBucket groups the uncommitted blocks of a fragment's transaction by bucket. Only versioned
@@ -118,10 +166,10 @@ func (u *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.UncommittedBlock
 }
 
 func (u *Uncommitted) buildSegment(
-	ctx context.Context, table, partition uint32, firstSeq uint64,
+	ctx context.Context, reader *uncommittedReader, table, partition uint32, firstSeq uint64,
 	blocks []plan.UncommittedBlock, deleted []plan.DeletedRows,
 ) (segment.Segment, error) {
-	r := u.find(blocks[0].ID, time.Now())
+	r := u.acquire(blocks[0].ID, reader)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := len(r.ids) <= len(blocks) &&
@@ -148,9 +196,20 @@ func (u *Uncommitted) buildSegment(
 		}
 		r.fields = def.Schema.Fields
 	}
+	// reserve covers the rows so far and n more bytes. Rows that do not fit are of no use to the next statement.
+	reserve := func(n int64) error {
+		err := r.memory.Set(r.live.Bytes() + n)
+		if err != nil {
+			u.evict(blocks[0].ID, r, nil)
+		}
+		return err
+	}
 	dec := writelog.Decoder{Fields: r.fields}
 	missing := writeBlocks(blocks[len(r.ids):])
 	for i, b := range missing {
+		if err := cmp.Or(context.Cause(ctx), reserve(2*int64(b.Bytes))); err != nil {
+			return nil, err
+		}
 		u.writes.Prefetch(slices.Values(missing[i:]))
 		data, err := u.writes.Read(ctx, b)
 		if err != nil {
@@ -158,6 +217,9 @@ func (u *Uncommitted) buildSegment(
 		}
 		runs, n, err := dec.DecodeBlock(data[:max(len(data)-int(b.RejectedBytes), 0)])
 		if err != nil {
+			return nil, err
+		}
+		if err := reserve(2*int64(b.Bytes) + 2*plainBytes(runs)); err != nil {
 			return nil, err
 		}
 		if err := r.live.AppendRuns(n, runs); err != nil {
@@ -168,7 +230,20 @@ func (u *Uncommitted) buildSegment(
 		}
 		r.ids, r.ends = append(r.ids, b.Id), append(r.ends, r.live.Rows())
 	}
+	if err := reserve(0); err != nil {
+		return nil, err
+	}
 	return r.withoutDeleted(deleted)
+}
+
+// plainBytes estimates the size of a block's values without their dictionaries.
+func plainBytes(runs []column.Encoded) (n int64) {
+	for i := range runs {
+		if n += 8 * int64(runs[i].N); runs[i].Values.Kind() == schema.KindBytes {
+			n += int64(runs[i].Bytes())
+		}
+	}
+	return n
 }
 
 // writeBlocks converts a fragment's blocks to the form in which they are read.

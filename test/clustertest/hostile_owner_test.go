@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -17,6 +18,9 @@ import (
 // liveSchemas is the number of stored shapes whose objects exist at a time. Their segments are built and
 // merged while later shapes run.
 const liveSchemas = 6
+
+// maxShapeTime is the time after which a stored shape starts no further step. Some have hundreds.
+const maxShapeTime = 45 * time.Second
 
 // runStoredShapes runs random shapes as a user who may create objects, each in a new schema.
 func (a *attack) runStoredShapes(ctx context.Context, rng *rand.Rand) {
@@ -38,7 +42,11 @@ func (a *attack) runStoredShape(ctx context.Context, schema, text string) error 
 	}
 	defer conn.Close(ctx)
 	recreateSchema(ctx, conn, schema)
+	start := time.Now()
 	for step := range strings.SplitSeq(text, hostile.Then) {
+		if time.Since(start) > maxShapeTime {
+			break
+		}
 		if body, ok := strings.CutPrefix(step, hostile.Post); ok {
 			err = a.send(ctx, "owner", http.MethodPost, "http://"+a.addr("broker")+"/v1/tables/"+schema+".t/rows", "application/x-ndjson", body)
 		} else {

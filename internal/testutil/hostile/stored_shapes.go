@@ -58,6 +58,8 @@ var StoredShapes = []Shape{
 		"INSERT INTO t SELECT repeat('x', 100000) || i FROM generate_series(1, 500) i", ";"),
 	repeated("expanding blocks", 60, steps("CREATE TABLE t (s text) WITH (buckets = 128, no_dictionary = s)", "BEGIN; %s; COMMIT"),
 		"INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 60000)", ";"),
+	repeated("uncommitted rows", 50, steps("CREATE TABLE t (s text) WITH (no_dictionary = s)", "BEGIN; %s; SELECT count(s) FROM t; ROLLBACK"),
+		"INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 60000)", ";"),
 	repeated("many tables", 400, "%s", "CREATE TABLE t# AS SELECT # n", Then),
 	repeated("many versions", 400, steps("CREATE TABLE t (n int)", "%s", "TABLE t"), steps("ALTER TABLE t ADD c# int DEFAULT #", "INSERT INTO t VALUES (#)"), Then),
 	sized("added long default", 500_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD s text DEFAULT repeat('x', #)",

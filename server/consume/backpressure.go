@@ -21,7 +21,7 @@ var errMemory = errors.New("ingestion is paused because the memory limit for con
 // pending, because waiting would free nothing.
 func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	m := &c.svc.segments.Memory
-	if !m.OverHardLimit() || c.records == 0 && m.Pending.Load() == 0 {
+	if !m.MustPause(c.owner) || c.records == 0 && m.Pending.Load() == 0 {
 		return false
 	}
 	c.pauseForMemory(ctx)
@@ -40,7 +40,7 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 			}
 			defer release()
 		}
-		if c.svc.segments.Memory.OverHardLimit() && c.svc.canFreeMemory() {
+		if c.svc.segments.Memory.MustPause(c.owner) && c.svc.canFreeMemory() {
 			return b, errMemory
 		}
 	}

@@ -29,6 +29,7 @@ import (
 // EndSegment is lost, the consumer continues and later truncates at whichever proposal won.
 type Consumer struct {
 	appender
+	owner   string // the table's owner when the consumer started
 	svc     *Service
 	rt      *tableRuntime
 	h       *segstore.Handle
@@ -136,7 +137,8 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	c.h.Cold.Store(from.cold)
 	c.h.Saved.Store(from.saved)
 	c.restoreNote(rows)
-	c.h.Account(live.Bytes())
+	c.owner = s.env.OwnerOf(seg.TableId)
+	c.h.AccountTo(c.owner, live.Bytes())
 	c.initWatermark(rows)
 	if from.cold || from.refilling {
 		c.beginRefill(t, rows)

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
@@ -98,3 +99,13 @@ func (e *Env) RequestReconcile() {
 // defaultWait is how long a fragment waits for this server to catch up with the broker's cluster
 // state.
 const defaultWait = time.Second
+
+// OwnerOf returns the owner of a table, or "" if administrators own it.
+func (e *Env) OwnerOf(table uint32) string {
+	o := e.View.State().Objects[access.ACLID(table)]
+	if o == nil {
+		return ""
+	}
+	acl, _ := access.ReadACL(o) // the controllers accept no unreadable ACL
+	return acl.Owner
+}

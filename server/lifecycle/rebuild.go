@@ -72,7 +72,7 @@ func (s *Service) replay(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	h := s.newHandle(t, seg, segstore.StateBuilding)
 	h.Durable.Store(false) // the deep store does not have the file that will be built
 	h.Journal = j
-	h.Account(live.Bytes())
+	h.AccountTo(s.env.OwnerOf(seg.TableId), live.Bytes())
 	h.Seal(live.Snapshot(), "")
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepRebuild).Observe(time.Since(start).Seconds())
 	s.env.Log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))

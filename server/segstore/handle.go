@@ -80,6 +80,7 @@ type Handle struct {
 	stored  storedForm
 	class   string // known storage class of the object
 	bytes   int64  // bytes currently charged to the memory budget
+	owner   string // to whom bytes are charged
 	state   string
 	err     error
 	dropped bool
@@ -123,11 +124,20 @@ func (h *Handle) Account(bytes int64) {
 	h.setBytes(bytes)
 }
 
+// AccountTo is like Account, and also sets the owner of the segment's table (see Memory.MustPause).
+func (h *Handle) AccountTo(owner string, bytes int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.setBytes(0)
+	h.owner = owner
+	h.setBytes(bytes)
+}
+
 func (h *Handle) setBytes(bytes int64) {
 	if h.dropped || h.stored.local {
 		bytes = 0
 	}
-	h.set.Memory.Held.Add(bytes - h.bytes)
+	h.set.Memory.add(h.owner, bytes-h.bytes)
 	if h.view != nil {
 		h.set.Memory.Pending.Add(bytes - h.bytes)
 	}

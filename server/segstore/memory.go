@@ -1,6 +1,7 @@
 package segstore
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -19,6 +20,24 @@ type Memory struct {
 	Pending atomic.Int64 // bytes used by ended segments that wait for their build
 	Keys    atomic.Int64 // bytes used by primary-key indexes
 
+	mu      sync.Mutex
+	byOwner map[string]int64 // Held by the owner of the tables; "" stands for the administrators
+}
+
+// add changes the bytes that the segments of an owner's tables hold.
+func (m *Memory) add(owner string, n int64) {
+	if n == 0 {
+		return
+	}
+	m.Held.Add(n)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.byOwner == nil {
+		m.byOwner = map[string]int64{}
+	}
+	if m.byOwner[owner] += n; m.byOwner[owner] == 0 {
+		delete(m.byOwner, owner)
+	}
 }
 
 // Budget returns the bytes available to segments.
@@ -34,5 +53,17 @@ func (m *Memory) ShouldSeal() bool {
 	return held > m.Budget() && m.Pending.Load() <= held/2
 }
 
-// OverHardLimit reports whether consumers must pause.
+// OverHardLimit reports whether the segments hold so much that consumers pause.
 func (m *Memory) OverHardLimit() bool { return m.Held.Load() > m.hardLimit() }
+
+// MustPause reports whether the consumers of an owner's tables must pause. An owner who holds little may
+// exceed the hard limit, so that another owner's backlog does not keep small writes from becoming visible.
+func (m *Memory) MustPause(owner string) bool {
+	const lightOwnerShare, maxOverdraft = 8, 2
+	if !m.OverHardLimit() {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byOwner[owner] > m.hardLimit()/lightOwnerShare || m.Held.Load() > maxOverdraft*m.hardLimit()
+}

@@ -26,3 +26,16 @@ func TestMemoryThresholds(t *testing.T) {
 	f(250, 0, false, false)
 	f(251, 0, true, false)
 }
+
+func TestLightOwnersDoNotPause(t *testing.T) {
+	var m Memory
+	m.Limit.Store(800)
+	m.add("light", 100)
+	m.add("heavy", 1000)
+	if m.MustPause("light") || !m.MustPause("heavy") {
+		t.Errorf("the light owner pauses: %v; the heavy one: %v", m.MustPause("light"), m.MustPause("heavy"))
+	}
+	if m.add("heavy", 1000); !m.MustPause("light") {
+		t.Error("the overdraft has no limit")
+	}
+}

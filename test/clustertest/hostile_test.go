@@ -60,6 +60,7 @@ func TestHostileUser(t *testing.T) {
 		"CREATE TABLE numbers (n bigint)", "INSERT INTO numbers SELECT generate_series(1, 10000)", "GRANT SELECT ON numbers TO PUBLIC",
 		"CREATE USER guest PASSWORD '" + Password + "'", "CREATE USER customer PASSWORD '" + Password + "'",
 		"ALTER ROLE guest SET statement_timeout = '1s'", "GRANT DASHBOARD ON DATABASE alluvium TO guest",
+		"CREATE TABLE orders (n bigint)", "GRANT SELECT, INSERT ON orders TO customer",
 		// The owner has more time, because its statements must succeed to have an effect.
 		"CREATE USER owner PASSWORD '" + Password + "'", "ALTER ROLE owner SET statement_timeout = '20s'", "GRANT CREATE ON DATABASE alluvium TO owner",
 	} {
@@ -156,7 +157,8 @@ func (a *attack) watchMemory(ctx context.Context) {
 	}
 }
 
-// runSmallQueries logs in again for every hundredth query.
+// runSmallQueries logs in again for every hundredth query. Every fiftieth time, it also inserts a row and
+// reads the table, which must wait for that row.
 func (a *attack) runSmallQueries(ctx context.Context) {
 	var conn *pgconn.PgConn
 	for ; retry.Sleep(ctx, 20*time.Millisecond); a.queries++ {
@@ -167,6 +169,11 @@ func (a *attack) runSmallQueries(ctx context.Context) {
 		}
 		if err == nil {
 			err = execWithin(ctx, conn, fmt.Sprintf("SELECT n %% 10, count(*) FROM numbers WHERE n > %d GROUP BY 1 ORDER BY 1", a.queries%5000))
+		}
+		if err == nil && a.queries%50 == 25 {
+			if err = execWithin(ctx, conn, "INSERT INTO orders VALUES (1)"); err == nil {
+				err = execWithin(ctx, conn, "SELECT sum(n) FROM orders")
+			}
 		}
 		used := a.cpuTime() - before
 		if err != nil || used > stallTime*time.Duration(runtime.NumCPU()) {

@@ -100,7 +100,7 @@ var rules = []rule{
 	{"segment/", []string{
 		"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext",
 		"internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column",
-		"internal/simd", "internal/vfs", "internal/invariants", "internal/timetext",
+		"internal/simd", "internal/vfs", "internal/invariants", "internal/timetext", "internal/resource",
 	}},
 
 	{"internal/hive", nil},

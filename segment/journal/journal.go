@@ -96,6 +96,20 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return &scratch{out: bufio.NewWriterSize(nil, 64<<10)} }}
 
+// release returns s to the pool. Checkpoints are too frequent for the pool ever to drop s, so a large copy of
+// rows is dropped here.
+func (s *scratch) release() {
+	const maxKeptBytes = 16 << 20
+	var size int64
+	for _, c := range s.rows.Cols {
+		size += c.Values.MemoryBytes()
+	}
+	if size > maxKeptBytes {
+		*s = scratch{out: s.out}
+	}
+	scratches.Put(s)
+}
+
 // Checkpoint writes newly closed blocks, the new rows of the open block, the stream position and an
 // opaque note. It returns the newly mapped blocks by number, for mutable.Segment.Adopt. After an
 // error, earlier checkpoints remain valid and the next call retries.
@@ -113,7 +127,7 @@ func (j *Journal) checkpoint(v *mutable.View, note string) (map[int]*mutable.Blo
 		return nil, nil
 	}
 	s := scratches.Get().(*scratch)
-	defer scratches.Put(s)
+	defer s.release()
 	blocks, err := j.writeBlocks(v, s)
 	if err != nil {
 		return blocks, err

@@ -26,12 +26,36 @@ func (l *listValues) run(row int) int {
 }
 
 func (l *listValues) read(from, n int, dst *column.Vector) {
-	for k := l.run(from); n > 0; k++ {
+	if n == 0 {
+		return
+	}
+	k := l.run(from)
+	if at := from - l.runs[k].first; at+n <= l.runs[k].vec.N {
+		appendLists(dst, l.runs[k].vec, at, n)
+		return
+	}
+	var parts []*column.Vector
+	for ; n > 0; k++ {
 		r := &l.runs[k]
 		at := from - r.first
 		m := min(n, r.vec.N-at)
-		appendLists(dst, r.vec, at, m)
+		parts = append(parts, r.vec.Slice(at, at+m))
 		from, n = from+m, n-m
+	}
+	concatLists(dst, parts)
+}
+
+// concatLists appends all lists of parts to dst. It allocates once, because growing by appends would leave
+// several times the size of a large block as garbage.
+func concatLists(dst *column.Vector, parts []*column.Vector) {
+	elements, bytes := 0, 0
+	for _, v := range parts {
+		elems := v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[v.N]))
+		elements, bytes = elements+elems.N, bytes+elems.DataBytes()
+	}
+	dst.Elems.Grow(elements, bytes)
+	for _, v := range parts {
+		appendLists(dst, v, 0, v.N)
 	}
 }
 
@@ -97,7 +121,8 @@ func appendRows(dst, src *column.Vector, from, n int) {
 
 // listWriter buffers the open block of a list column as immutable chunks of rows (runs). Each
 // append creates a chunk and merges into it the preceding chunks that are no larger. That limits
-// both the number of chunks and how often a row is copied.
+// both the number of chunks and how often a row is copied. A large chunk is not merged again, because its copy
+// would not count toward the memory limit.
 type listWriter struct {
 	typ   schema.Type
 	runs  []listRun
@@ -106,19 +131,21 @@ type listWriter struct {
 }
 
 func (w *listWriter) append(v *column.Vector, from, n int) {
+	const largeRun = 4 << 20
 	keep, total := len(w.runs), n
-	for keep > 0 && w.runs[keep-1].vec.N <= total {
+	for keep > 0 && w.runs[keep-1].vec.N <= total && w.runs[keep-1].vec.MemoryBytes() < largeRun {
 		keep--
 		total += w.runs[keep].vec.N
 	}
 	vec := column.New(w.typ, total)
 	first := w.rows
+	var parts []*column.Vector
 	for _, r := range w.runs[keep:] {
 		first = min(first, r.first)
 		w.bytes -= r.vec.MemoryBytes()
-		appendLists(vec, r.vec, 0, r.vec.N)
+		parts = append(parts, r.vec)
 	}
-	appendLists(vec, v, from, n)
+	concatLists(vec, append(parts, v.Slice(from, from+n)))
 	w.bytes += vec.MemoryBytes()
 	// Copy the slice instead of overwriting it, because existing views still read it.
 	w.runs = append(append(make([]listRun, 0, keep+1), w.runs[:keep]...), listRun{first: first, vec: vec})
@@ -131,9 +158,7 @@ func (w *listWriter) close() (values, int64) {
 	vec := w.runs[0].vec
 	if len(w.runs) > 1 {
 		vec = column.New(w.typ, w.rows)
-		for _, r := range w.runs {
-			appendLists(vec, r.vec, 0, r.vec.N)
-		}
+		(&listValues{runs: w.runs}).read(0, w.rows, vec)
 	}
 	w.runs, w.rows, w.bytes = nil, 0, 0
 	return &listValues{runs: []listRun{{vec: vec}}}, vec.MemoryBytes()

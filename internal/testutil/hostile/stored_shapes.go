@@ -40,6 +40,8 @@ var StoredShapes = []Shape{
 	sized("one long value", 30_000_000, steps("CREATE TABLE t (s text) WITH (inverted = s, bloom = s)", "INSERT INTO t SELECT repeat('x', #)", seal)),
 	sized("long arrays", 300, steps("CREATE TABLE t (a int[]) WITH (inverted = a)",
 		"INSERT INTO t SELECT array_fill(i, ARRAY[1000000]) FROM generate_series(1, #) i", seal, "SELECT sum(cardinality(a)) FROM t")),
+	repeated("many long arrays", 30, steps("CREATE TABLE t (a bigint[])", "%s", seal),
+		"INSERT INTO t SELECT array_fill(0::bigint, ARRAY[100000]) FROM generate_series(1, 40)", Then),
 	sized("documents with many keys", 400_000, steps("CREATE TABLE t (d jsonb) WITH (json_index = d)",
 		"INSERT INTO t SELECT jsonb_object_agg('k' || i, i) FROM generate_series(1, #) i GROUP BY i % 20", seal, "SELECT count(d -> 'k1') FROM t")),
 	sized("documents with long arrays", 4_000_000, steps("CREATE TABLE t (d json) WITH (json_index = d)",

@@ -3,11 +3,15 @@ package consume
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/writelog"
@@ -32,7 +36,7 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 // rows must wait. waitForMemory is not enough for those: any number of idle consumers can have passed it
 // before the commit that gives each of them a block.
 func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
-	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 && !c.completion.catchingUp() {
+	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
 		if writelog.MayBeLarge(b) {
 			release, err := instance.AcquireSlot(ctx, c.svc.blockSlots)
 			if err != nil {
@@ -40,7 +44,7 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 			}
 			defer release()
 		}
-		if c.svc.segments.Memory.MustPause(c.owner) && c.svc.canFreeMemory() {
+		if c.svc.segments.Memory.MustPause(c.owner) && c.canWaitForMemory() {
 			return b, errMemory
 		}
 	}
@@ -48,9 +52,35 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 	return c.appendPrefix(ctx, b)
 }
 
-// canFreeMemory reports whether a build is pending or a segment could be sealed.
-func (s *Service) canFreeMemory() bool {
-	return s.segments.Memory.Pending.Load() > 0 || slices.ContainsFunc(s.All(), func(c *Consumer) bool { return c.live.Rows() > 0 })
+// canWaitForMemory reports whether a build or a seal can free memory while c waits. A segment that the controller
+// has ended ahead of its consumer is built only once it has all its rows, so one such consumer at a time continues.
+func (c *Consumer) canWaitForMemory() bool {
+	s := c.svc
+	if s.segments.Memory.Pending.Load() > 0 {
+		return true
+	}
+	if !c.completion.catchingUp() {
+		return slices.ContainsFunc(s.All(), func(other *Consumer) bool { return other.live.Rows() > 0 })
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.consumers[s.finishing] == nil {
+		s.finishing = c.Name()
+	}
+	return s.finishing != c.Name()
+}
+
+// checkFits returns an error if a segment of written rows must not grow any further toward its end. A consumer
+// ends its segment long before that, but the controller ends it at the last committed row, however far behind the
+// consumer is. Such a segment would end the process again after each restart.
+func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
+	pool := s.env.Memory.Size()
+	if pool == 0 || !schema.IsWritePartition(seg.Partition) ||
+		live.LargestColumnBytes() <= pool/4 && live.Bytes() <= max(pool/2, 2*s.segments.Memory.Limit.Load()) {
+		return nil
+	}
+	return fmt.Errorf("segment %s is too large for this server: %d of its rows already take %s; its rows are safe in the deep store, "+
+		"and a server with more memory can load them", seg.Name, live.Rows(), resource.Bytes(max(live.Bytes(), live.LargestColumnBytes())))
 }
 
 func (c *Consumer) pauseForMemory(ctx context.Context) {

@@ -83,7 +83,7 @@ func (s *Service) replay(ctx context.Context, rt *tableRuntime, t *clusterview.T
 		}
 		defer r.privateIndex.Close()
 	}
-	if err := r.readToEnd(ctx, rt); err != nil {
+	if err := r.readToEnd(ctx, s, rt); err != nil {
 		return nil, nil, err
 	}
 	if seg.Rereads == "" && uint64(live.Rows()) != seg.Rows {
@@ -96,7 +96,7 @@ func (s *Service) replay(ctx context.Context, rt *tableRuntime, t *clusterview.T
 }
 
 // readToEnd reads from the current offset to the segment's end offset.
-func (r *replayer) readToEnd(ctx context.Context, rt *tableRuntime) error {
+func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) error {
 	end := ingest.Offset(r.seg.EndOffset)
 	if r.next >= end {
 		return nil
@@ -113,6 +113,9 @@ func (r *replayer) readToEnd(ctx context.Context, rt *tableRuntime) error {
 		return r.replayError(err)
 	}
 	for r.next < end {
+		if err := s.checkFits(r.seg, r.live); err != nil {
+			return err
+		}
 		b, err := r.fetch(ctx)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
 			return nil // the end offset is past the last record of a closed partition

@@ -46,6 +46,10 @@ func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err er
 		return 0, nil
 	}
 	if c.completion.catchingUp() {
+		if err := c.svc.checkFits(c.seg, c.live); err != nil {
+			c.abandon(c.completion.goal, err)
+			return 0, streams.ErrDone
+		}
 		return c.pollTimeout(), nil
 	}
 	if c.completion.hasResponse() && c.awaitEndResponse(ctx, instance.ProposeTimeout) {

@@ -179,6 +179,7 @@ func appendValues(dst *column.Vector, ch *chunk, lo, hi int) error {
 	if base+uint64(stop-start) > math.MaxUint32 {
 		return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
 	}
+	dst.Grow(hi-lo, int(stop-start))
 	dst.Data = append(dst.Data, ch.data[start:stop]...)
 	shift := uint32(base) - start
 	for _, o := range ch.offsets[lo+1 : hi+1] {

@@ -114,6 +114,7 @@ func decodeBytes(values *column.Vector, ids []uint32, dst *column.Vector) error 
 	if size > math.MaxUint32 {
 		return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
 	}
+	dst.Grow(len(ids), int(size)-len(dst.Data))
 	for _, id := range ids {
 		dst.Data = append(dst.Data, values.Data[values.Offsets[id]:values.Offsets[id+1]]...)
 		dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))

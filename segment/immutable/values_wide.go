@@ -190,6 +190,7 @@ func (x *listValues) read(from uint32, n int, dst *column.Vector) error {
 		end = part[len(part)-1]
 	}
 	dst.N = n
+	dst.Elems.Grow(int(end-first[0]), 0)
 	return x.child.Read(uint32(first[0]), int(end-first[0]), dst.Elems)
 }
 

@@ -12,6 +12,7 @@ type bytesValues struct {
 }
 
 func (b *bytesValues) read(from, n int, dst *column.Vector) {
+	dst.Grow(n, int(b.offsets[from+n]-b.offsets[from]))
 	appendOffsets(dst, b.offsets[from:from+n+1])
 	dst.Data = append(dst.Data, b.data[b.offsets[from]:b.offsets[from+n]]...)
 }

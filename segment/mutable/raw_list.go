@@ -76,6 +76,7 @@ func (l *listValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool 
 func appendLists(dst, src *column.Vector, from, n int) {
 	first, last := src.Offsets[from], src.Offsets[from+n]
 	shift := uint32(dst.Elems.N) - first
+	dst.Elems.Grow(int(last-first), 0)
 	appendRows(dst.Elems, src.Elems, int(first), int(last-first))
 	for _, end := range src.Offsets[from+1 : from+n+1] {
 		dst.Offsets = append(dst.Offsets, end+shift)

@@ -74,6 +74,7 @@ func (p *pagedValues) appendData(dst []byte, from, to uint32, b *pageBuffer) []b
 func (p *pagedValues) read(from, n int, dst *column.Vector) {
 	b := newPageBuffer()
 	defer pageBuffers.Put(b)
+	dst.Grow(n, int(p.offsets[from+n]-p.offsets[from]))
 	appendOffsets(dst, p.offsets[from:from+n+1])
 	dst.Data = p.appendData(dst.Data, p.offsets[from], p.offsets[from+n], b)
 }
@@ -82,6 +83,7 @@ func (p *pagedValues) gather(docs []uint32, base uint32, dst *column.Vector) {
 	b := newPageBuffer()
 	defer pageBuffers.Put(b)
 	for _, doc := range docs {
+		dst.Grow(1, int(p.offsets[doc-base+1]-p.offsets[doc-base]))
 		dst.Data = p.appendData(dst.Data, p.offsets[doc-base], p.offsets[doc-base+1], b)
 		dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))
 	}

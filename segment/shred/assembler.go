@@ -89,9 +89,14 @@ func (a *assembler) Gather(docs []uint32, dst *column.Vector) error {
 func (a *assembler) assemble(asm *assembly, docs []uint32, sequential bool, dst *column.Vector) error {
 	resetOutput(dst, len(docs))
 	for batch := range slices.Chunk(docs, batchRows) {
-		if err := a.load(asm, batch, sequential); err != nil {
+		if err := a.load(asm, batch, sequential, dst); err != nil {
 			return err
 		}
+		size := 0
+		for _, op := range asm.used {
+			size += asm.inputs[op].values.DataBytes()
+		}
+		dst.Grow(0, size) // charges the query for most of what print appends
 		for _, span := range asm.spans {
 			out, ok := a.print(asm, dst.Data, span)
 			if !ok {
@@ -112,8 +117,9 @@ func (a *assembler) assemble(asm *assembly, docs []uint32, sequential bool, dst 
 }
 
 // load reads everything needed to print docs: their shapes (encoded member lists) into asm.spans,
-// and the sub-column values that the shapes refer to into asm.inputs.
-func (a *assembler) load(asm *assembly, docs []uint32, sequential bool) error {
+// and the sub-column values that the shapes refer to into asm.inputs. It charges those values to the
+// statement of dst.
+func (a *assembler) load(asm *assembly, docs []uint32, sequential bool, dst *column.Vector) error {
 	for _, op := range asm.used {
 		asm.inputs[op].docs = asm.inputs[op].docs[:0]
 	}
@@ -136,6 +142,8 @@ func (a *assembler) load(asm *assembly, docs []uint32, sequential bool) error {
 		asm.spans = append(asm.spans, span)
 	}
 	for _, op := range asm.used {
+		asm.inputs[op].values.Detach() // from the assembly's previous statement
+		asm.inputs[op].values.Inherit(dst)
 		id := a.dir.Remainder
 		if path, t := splitOp(op); t == segment.JSONNumber && a.dir.Paths[path].OmitsText() {
 			if err := asm.loadNumbers(asm.inputs[op], a.seg, &a.dir.Paths[path], sequential); err != nil {

@@ -116,6 +116,7 @@ func protocolFloods() []flood {
 		copyFlood("COPY of slow values", "numeric", strings.Repeat("9e131000\n", 10_000)),
 		copyFlood("COPY of arrays", "numeric[]", strings.Repeat("{9e131000}\n", 10_000)),
 		copyFlood("COPY of empty fields", "text", strings.Repeat("\t", maxFloodText)+"\n"),
+		messages("scans of wide rows", 3, &pgproto3.Query{String: "SELECT count(*) FROM wide WHERE s || a::text || d::text > ''"}),
 		messages("short statements", 5000, &pgproto3.Query{String: "SELECT 1"}),
 		messages("password changes", 20, &pgproto3.Query{String: "ALTER ROLE guest PASSWORD '" + Password + "'"}),
 	}

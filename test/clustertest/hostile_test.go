@@ -60,6 +60,9 @@ func TestHostileUser(t *testing.T) {
 		"CREATE TABLE numbers (n bigint)", "INSERT INTO numbers SELECT generate_series(1, 10000)", "GRANT SELECT ON numbers TO PUBLIC",
 		"CREATE USER guest PASSWORD '" + Password + "'", "CREATE USER customer PASSWORD '" + Password + "'",
 		"ALTER ROLE guest SET statement_timeout = '1s'", "GRANT DASHBOARD ON DATABASE alluvium TO guest",
+		"CREATE TABLE wide WITH (no_dictionary = s) AS SELECT repeat('x', 20000) || i s, array_fill(i::bigint, ARRAY[2500]) a, " +
+			"jsonb_build_object('a', repeat('y', 20000) || i) d FROM generate_series(1, 1500) i",
+		"ALTER TABLE wide ADD sealed int", "GRANT SELECT ON wide TO guest",
 		"CREATE TABLE orders (n bigint)", "GRANT SELECT, INSERT ON orders TO customer",
 		// The owner has more time, because its statements must succeed to have an effect.
 		"CREATE USER owner PASSWORD '" + Password + "'", "ALTER ROLE owner SET statement_timeout = '20s'", "GRANT CREATE ON DATABASE alluvium TO owner",

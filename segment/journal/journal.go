@@ -27,7 +27,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/frame"
@@ -91,11 +90,25 @@ func keyOf(c *mutable.Config) string {
 // scratch holds the reusable buffers of a checkpoint.
 type scratch struct {
 	frame frame.Writer
-	rows  column.Batch
+	rows  mutable.Rows
 	out   *bufio.Writer
 }
 
 var scratches = sync.Pool{New: func() any { return &scratch{out: bufio.NewWriterSize(nil, 64<<10)} }}
+
+// release returns s to the pool. Checkpoints are too frequent for the pool ever to drop s, so a large copy of
+// rows is dropped here.
+func (s *scratch) release() {
+	const maxKeptBytes = 16 << 20
+	var size int64
+	for _, c := range s.rows.Cols {
+		size += c.Values.MemoryBytes()
+	}
+	if size > maxKeptBytes {
+		*s = scratch{out: s.out}
+	}
+	scratches.Put(s)
+}
 
 // Checkpoint writes newly closed blocks, the new rows of the open block, the stream position and an
 // opaque note. It returns the newly mapped blocks by number, for mutable.Segment.Adopt. After an
@@ -114,7 +127,7 @@ func (j *Journal) checkpoint(v *mutable.View, note string) (map[int]*mutable.Blo
 		return nil, nil
 	}
 	s := scratches.Get().(*scratch)
-	defer scratches.Put(s)
+	defer s.release()
 	blocks, err := j.writeBlocks(v, s)
 	if err != nil {
 		return blocks, err

@@ -3,9 +3,18 @@ package consume
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
@@ -16,14 +25,69 @@ var errMemory = errors.New("ingestion is paused because the memory limit for con
 // pending, because waiting would free nothing.
 func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	m := &c.svc.segments.Memory
-	if !m.OverHardLimit() || c.records == 0 && m.Pending.Load() == 0 {
+	if !m.MustPause(c.owner) || c.records == 0 && m.Pending.Load() == 0 {
 		return false
 	}
+	c.pauseForMemory(ctx)
+	return true
+}
+
+// appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if a block of written
+// rows must wait. waitForMemory is not enough for those: any number of idle consumers can have passed it
+// before the commit that gives each of them a block.
+func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
+	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
+		if writelog.MayBeLarge(b) {
+			release, err := instance.AcquireSlot(ctx, c.svc.blockSlots)
+			if err != nil {
+				return nil, err
+			}
+			defer release()
+		}
+		if c.svc.segments.Memory.MustPause(c.owner) && c.canWaitForMemory() {
+			return b, errMemory
+		}
+	}
+	defer func() { c.h.Account(c.live.Bytes()) }()
+	return c.appendPrefix(ctx, b)
+}
+
+// canWaitForMemory reports whether a build or a seal can free memory while c waits. A segment that the controller
+// has ended ahead of its consumer is built only once it has all its rows, so one such consumer at a time continues.
+func (c *Consumer) canWaitForMemory() bool {
+	s := c.svc
+	if s.segments.Memory.Pending.Load() > 0 {
+		return true
+	}
+	if !c.completion.catchingUp() {
+		return slices.ContainsFunc(s.All(), func(other *Consumer) bool { return other.live.Rows() > 0 })
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.consumers[s.finishing] == nil {
+		s.finishing = c.Name()
+	}
+	return s.finishing != c.Name()
+}
+
+// checkFits returns an error if a segment of written rows must not grow any further toward its end. A consumer
+// ends its segment long before that, but the controller ends it at the last committed row, however far behind the
+// consumer is. Such a segment would end the process again after each restart.
+func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
+	pool := s.env.Memory.Size()
+	if pool == 0 || !schema.IsWritePartition(seg.Partition) ||
+		live.LargestColumnBytes() <= pool/4 && live.Bytes() <= max(pool/2, 2*s.segments.Memory.Limit.Load()) {
+		return nil
+	}
+	return fmt.Errorf("segment %s is too large for this server: %d of its rows already take %s; its rows are safe in the deep store, "+
+		"and a server with more memory can load them", seg.Name, live.Rows(), resource.Bytes(max(live.Bytes(), live.LargestColumnBytes())))
+}
+
+func (c *Consumer) pauseForMemory(ctx context.Context) {
 	c.progress.SetState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()
 	c.env.RequestReconcile()
 	c.reader.Sleep(ctx, 50*time.Millisecond)
-	return true
 }
 
 // SealLargest seals the largest consuming segment early if the total memory of consuming segments

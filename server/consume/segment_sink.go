@@ -46,6 +46,10 @@ func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err er
 		return 0, nil
 	}
 	if c.completion.catchingUp() {
+		if err := c.svc.checkFits(c.seg, c.live); err != nil {
+			c.abandon(c.completion.goal, err)
+			return 0, streams.ErrDone
+		}
 		return c.pollTimeout(), nil
 	}
 	if c.completion.hasResponse() && c.awaitEndResponse(ctx, instance.ProposeTimeout) {
@@ -97,14 +101,19 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		c.reader.Unread(b)
 		return 0, err
 	}
-	if err := c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendPrefix(ctx, b); return err }); err != nil {
+	err = c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendWithinLimit(ctx, b); return err })
+	if errors.Is(err, errMemory) {
+		c.reader.Unread(b)
+		c.pauseForMemory(ctx)
+		return 0, nil
+	}
+	if err != nil {
 		return 0, err
 	}
 	if c.firstRecordMicros.Load() == 0 && len(b.Records) > 0 {
 		c.firstRecordMicros.Store(min(b.Records[0].Timestamp, time.Now().UnixMicro()))
 	}
 	c.keys.TryAdvance(c.live)
-	c.h.Account(c.live.Bytes())
 	c.checkWatermark(b)
 	if c.refilled() {
 		c.endRefill()
@@ -119,6 +128,9 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 	c.progress.Record(&summary)
 	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, time.Now())
 	c.rt.AddUnknownColumns(c.table.Schema, &c.out)
+	if schema.IsWritePartition(c.seg.Partition) {
+		c.out.Runs = nil // a block's values are not reused, and an idle consumer must not keep them
+	}
 	c.markHealthy(ctx)
 	return len(b.Records), nil
 }

@@ -112,6 +112,8 @@ func lateralQuery(r *rand.Rand) *Syntax {
 		test := func() *Syntax {
 			return oneOf(r, seq("EXISTS (SELECT", from, ")"), seq("(SELECT ", oneOf(r, "count(*)", "max(i.v)"), from, ") > o.k"),
 				seq("(SELECT i.v", from, " ORDER BY i.k, 1 LIMIT 1) = o.v"), seq("CASE WHEN o.k > 99 THEN (SELECT max(1 / (i.k - i.k))", from, ") > 0 END"),
+				seq("CASE WHEN o.k > 99 THEN (SELECT count(*) FROM tb i JOIN ", oneOf(r, "generate_series(1, 2, 0) x", "(SELECT ntile(0) OVER () x FROM ta) z"),
+					" ON x = i.v WHERE i.s = o.s OR i.k = o.v) > 0 END"),
 				seq("o.v ", oneOf(r, "IN", "NOT IN", "< ANY", ">= ALL"), " (SELECT ", oneOf(r, "i.v", "max(i.v)"), from, ")"))
 		}
 		outer := " FROM " + anyRows(r) + " o"

@@ -208,6 +208,15 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 	f("select count(*) filter (where exists (select"+later+" and o_shippriority <> c_nationkey)) from customer where c_custkey < 2500", "Gather", "outer values")
 	// A join would evaluate the addition, which can fail, for customers that do not need it.
 	f("select case when c_acctbal > 0 then (select sum(o_totalprice)"+later+" + 1) end from customer", "SubPlan per row")
+	// The same holds for the errors of an aggregate, a function in FROM and a window function.
+	guarded := func(value, from string) string {
+		return "select case when c_acctbal > 0 then (select " + value + " from orders" + from +
+			" where o_custkey = c_custkey and o_orderkey > c_nationkey) end from customer"
+	}
+	f(guarded("count(*)", ""), "outer values")
+	f(guarded("jsonb_object_agg(o_comment, o_orderkey)", ""), "SubPlan per row")
+	f(guarded("count(*)", " join generate_series(1, 2, 0) g on g = o_shippriority"), "SubPlan per row")
+	f(guarded("count(*)", " join (select ntile(0) over () g from nation) n on g = o_shippriority"), "SubPlan per row")
 }
 
 func TestSubqueriesStayOnTheBrokerIfDataIsHidden(t *testing.T) {

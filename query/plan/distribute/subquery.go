@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // withJoinedSubquery returns the placements of a filter or projection in which a join replaces a subquery
@@ -114,6 +115,26 @@ func canFail(n plan.Node, running map[*plan.CTE]*sharedCTE) bool {
 	if s, ok := n.(*plan.CTEScan); ok {
 		return running[s.CTE.Identity()] == nil
 	}
-	return slices.ContainsFunc(plan.NodeExprs(n), plan.CanFail) ||
+	return slices.ContainsFunc(plan.NodeExprs(n), plan.CanFail) || rejectsArguments(n) ||
 		slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return canFail(in, running) })
+}
+
+// rejectsArguments reports whether the operator n may raise an error although all its expressions have values, as
+// ntile(0) and generate_series(1, 2, 0) do.
+func rejectsArguments(n plan.Node) bool {
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return slices.ContainsFunc(n.Aggs, norm.AggregateCanFail)
+	case *plan.Aggregate:
+		return slices.ContainsFunc(n.Aggs, norm.AggregateCanFail)
+	case *plan.Window:
+		return slices.ContainsFunc(n.Calls, func(c plan.WindowCall) bool {
+			return len(c.Args) > 0 || c.Frame.Start.Offset != nil || c.Frame.End.Offset != nil || c.Agg != nil && norm.AggregateCanFail(*c.Agg)
+		})
+	case *plan.FunctionScan:
+		return n.Call.Fn.Name != "unnest"
+	case *plan.GapFill:
+		return true
+	}
+	return false
 }

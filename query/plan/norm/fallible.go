@@ -2,8 +2,11 @@ package norm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
@@ -21,6 +24,19 @@ func CanFail(e plan.Expr) bool {
 		return !found && !plan.CatchesErrors(x)
 	})
 	return found
+}
+
+// AggregateCanFail reports whether an aggregate can reject an argument that was computed successfully:
+// a NULL key of a JSON object, arrays of different lengths, or an invalid sketch, geometry or fraction.
+// Such an error cannot be deferred.
+func AggregateCanFail(c plan.AggCall) bool {
+	name := c.Spec.Name
+	if name == "stunion" || strings.HasSuffix(name, agg.PerGroupSuffix) {
+		return true
+	}
+	return strings.Contains(name, "object_agg") || slices.ContainsFunc(c.Args, func(e plan.Expr) bool {
+		return name == "array_agg" && e.Type().List || strings.Contains(name, "sketch") && e.Type() == schema.Bytea
+	})
 }
 
 func queryCanFail(q *logical.Query) (found bool) {

@@ -2,11 +2,9 @@ package rewrite
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -35,18 +33,7 @@ func (c *correlation) canDeferErrors() bool {
 	return !slices.ContainsFunc(c.own, func(e plan.Expr) bool { return norm.CanFail(e) && !norm.CanCatch(e) })
 }
 
-// aggregateCanFail reports whether an aggregate can reject an argument that was computed successfully:
-// a NULL key of a JSON object, arrays of different lengths, or an invalid sketch, geometry or fraction.
-// Such an error cannot be deferred.
-func aggregateCanFail(a *logical.AggExpr) bool {
-	name := a.Call.Spec.Name
-	if name == "stunion" || strings.HasSuffix(name, agg.PerGroupSuffix) {
-		return true
-	}
-	return strings.Contains(name, "object_agg") || slices.ContainsFunc(a.Call.Args, func(e plan.Expr) bool {
-		return name == "array_agg" && e.Type().List || strings.Contains(name, "sketch") && e.Type() == schema.Bytea
-	})
-}
+func aggregateCanFail(a *logical.AggExpr) bool { return norm.AggregateCanFail(a.Call) }
 
 // rowErrors lists the fallible expressions that a derived table evaluates for each row.
 type rowErrors []plan.Expr

@@ -58,6 +58,7 @@ func rowFunctionQuery(r *rand.Rand) *Syntax {
 		seq("SELECT 1 k, count(DISTINCT z) x", from, " JOIN (SELECT random() z FROM generate_series(1, 2)) g ON z < k + 1"),
 		seq("SELECT a.k, b.v x FROM (SELECT k, random() z", from, ") a JOIN tb b ON a.k = b.k AND z + random() < 2"),
 		seq("SELECT k, row_number() OVER (", oneOf(r, "ORDER BY k,", "PARTITION BY k ORDER BY"), " random()) x", from),
+		seq("SELECT k, row_number() OVER w - rank() OVER w x", from, " WINDOW w AS (", oneOf(r, "", "PARTITION BY k"), " ORDER BY random())"),
 		seq("SELECT k, sum(v + (SELECT min(k) FROM tb)) OVER (PARTITION BY v > ALL (SELECT k FROM tc)) x", from),
 		seq("SELECT generate_series(1, k) k, unnest(ARRAY[v, 7]) x", from),
 		seq("SELECT count(*) k, generate_series(1, max(v)) x", from, oneOf(r, "", " GROUP BY s")),

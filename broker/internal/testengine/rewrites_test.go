@@ -121,6 +121,12 @@ func TestRewrites(t *testing.T) {
 	}
 	f("SELECT count(*) FROM (SELECT (SELECT random() WHERE id > 0) AS r FROM sales) x WHERE r <> r", "0")
 	f("SELECT count(DISTINCT (SELECT random())) FROM numbers", "1")
+	// Window calls share a volatile key that has the same syntax.
+	const calls = "SELECT bool_and(same) FROM (SELECT %s AS same FROM generate_series(1, 200) g WINDOW w AS (%s)) x"
+	f(fmt.Sprintf(calls, "row_number() OVER w = rank() OVER w", "ORDER BY random()"), "t")
+	f(fmt.Sprintf(calls, "row_number() OVER w + rank() OVER (ORDER BY random() DESC) = 201", "ORDER BY random()"), "t")
+	f(fmt.Sprintf(calls, "row_number() OVER w = rank() OVER w", "ORDER BY (g % 2, random())"), "t")
+	f(fmt.Sprintf(calls, "min(g) OVER w = first_value(g) OVER (w ORDER BY g)", "PARTITION BY "+coin), "t")
 	f("WITH w AS (SELECT random() AS r) SELECT count(DISTINCT (SELECT r FROM w WHERE id > 0)) FROM sales", "1")
 	f("SELECT max(r) < 0.5 FROM (SELECT random() AS r FROM generate_series(1, 200) QUALIFY r < 0.5 AND count(*) OVER () > 0) x", "t")
 	f("SELECT count(DISTINCT k), count(*) FROM (SELECT floor(random() * 20) AS k FROM generate_series(1, 2000) GROUP BY floor(random() * 20)) x", "20,20")

@@ -22,6 +22,10 @@ func (p *planner) windows(n plan.Node, l *layout, b *logical.SelectBody) (plan.N
 	if len(calls) == 0 {
 		return n, l, nil
 	}
+	n, l, err := p.appendColumns(n, l, volatileKeys(calls, l))
+	if err != nil {
+		return nil, nil, err
+	}
 	w := &plan.Window{Input: n, Out: slices.Clone(n.Columns())}
 	exprs := slices.Clone(l.exprs)
 	for _, c := range calls {
@@ -44,6 +48,25 @@ func (p *planner) windows(n plan.Node, l *layout, b *logical.SelectBody) (plan.N
 	return w, newLayout(exprs, l.outer), nil
 }
 
+// volatileKeys returns the distinct volatile keys of calls that are not columns of l. Each must be evaluated once
+// per row, because several calls may share it.
+func volatileKeys(calls []*logical.WindowExpr, l *layout) (keys []plan.Expr) {
+	add := func(e plan.Expr) {
+		if logical.HasVolatile(e) && l.find(e) < 0 && !slices.ContainsFunc(keys, func(k plan.Expr) bool { return plan.SameExpr(k, e) }) {
+			keys = append(keys, e)
+		}
+	}
+	for _, c := range calls {
+		for _, e := range c.PartitionBy {
+			add(e)
+		}
+		for _, k := range c.OrderBy {
+			add(k.Expr)
+		}
+	}
+	return keys
+}
+
 // computeQualified precomputes, as extra columns, the volatile expressions that QUALIFY shares with
 // the select list or the sort keys. For example, SELECT random() AS r … QUALIFY r < 0.5 must filter
 // and return the same value. It is called before and after the window operator, and skips
@@ -60,7 +83,12 @@ func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody
 			exprs = append(exprs, e)
 		}
 	})
-	added, err := p.lowerAll(exprs[len(l.exprs):], l)
+	return p.appendColumns(n, l, exprs[len(l.exprs):])
+}
+
+// appendColumns adds a column to n for each of exprs.
+func (p *planner) appendColumns(n plan.Node, l *layout, exprs []plan.Expr) (plan.Node, *layout, error) {
+	added, err := p.lowerAll(exprs, l)
 	if err != nil || len(added) == 0 {
 		return n, l, err
 	}
@@ -68,5 +96,5 @@ func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody
 	for _, e := range added {
 		out.Out = append(out.Out, plan.OutCol{Type: e.Type()})
 	}
-	return out, newLayout(exprs, l.outer), nil
+	return out, newLayout(slices.Concat(l.exprs, exprs), l.outer), nil
 }

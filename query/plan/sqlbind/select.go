@@ -67,6 +67,7 @@ type selectBinder struct {
 	groupTargets map[int]int
 
 	sharedKeys []sharedKey
+	windowKeys []sharedKey // the volatile keys of windows; see windowKey
 
 	fills []fillCall // locf and interpolate calls whose windows are not set yet
 	// subqueryClause is set while a subquery of this SELECT is being bound. It is the binder of the

@@ -1,6 +1,8 @@
 package sqlbind
 
 import (
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -130,16 +132,16 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 }
 
 // over binds a window definition.
-func (x *exprBinder) over(w *plan.WindowCall, d *windowDef) error {
-	parts, err := x.exprs(d.Partition)
-	if err != nil {
-		return err
-	}
-	for _, e := range parts {
+func (x *exprBinder) over(w *plan.WindowCall, d *windowDef) (err error) {
+	for _, n := range d.Partition {
+		e, err := x.windowKey(n)
+		if err != nil {
+			return err
+		}
 		w.PartitionBy = append(w.PartitionBy, logical.RecordFields(e)...)
 	}
 	for _, n := range d.Order {
-		keys, err := x.SortKeys(n.GetSortBy(), x.expr)
+		keys, err := x.SortKeys(n.GetSortBy(), x.windowKey)
 		if err != nil {
 			return err
 		}
@@ -150,6 +152,21 @@ func (x *exprBinder) over(w *plan.WindowCall, d *windowDef) error {
 		w.Frame, err = x.Frame(w.OrderBy, d.Frame, x.frameOffset)
 	}
 	return err
+}
+
+// windowKey binds an item of a window's PARTITION BY or ORDER BY. As in PostgreSQL, the volatile keys of a SELECT
+// that have the same syntax are one expression, so that all calls over ORDER BY random() see the same order.
+func (x *exprBinder) windowKey(n *pg.Node) (plan.Expr, error) {
+	for _, key := range x.sel.windowKeys {
+		if x.source().SameExpr(key.syntax, n) {
+			return key.expr, nil
+		}
+	}
+	e, err := x.expr(n)
+	if err == nil && slices.ContainsFunc(logical.RecordFields(e), logical.HasVolatile) {
+		x.sel.windowKeys = append(x.sel.windowKeys, sharedKey{syntax: n, expr: e})
+	}
+	return e, err
 }
 
 // frameOffset binds the n of "n PRECEDING" or "n FOLLOWING", which must not reference the query's

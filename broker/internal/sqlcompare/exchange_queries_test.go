@@ -119,6 +119,8 @@ func lateralQuery(r *rand.Rand) *Syntax {
 		}
 		outer := " FROM " + anyRows(r) + " o"
 		return oneOf(r, seq("SELECT o.k, ", test(), ", ", test(), outer), seq("SELECT o.k, o.s", outer, " WHERE o.v = 1 OR ", test()),
+			seq("SELECT o.k, o.v > 1 AND ", test(), ", CASE WHEN o.v = 1 THEN true WHEN o.k < 2 THEN ", test(), " ELSE o.s = 'a' OR ", test(), " END", outer),
+			seq("SELECT o.s, bool_or(", test(), ") FILTER (WHERE o.v > 1)", outer, " GROUP BY 1"),
 			seq("SELECT o.s, count(*) FILTER (WHERE ", test(), ")", outer, " GROUP BY 1"))
 	}
 	sub := oneOf(r,
@@ -129,6 +131,6 @@ func lateralQuery(r *rand.Rand) *Syntax {
 		seq("SELECT i.v, sum(i.w)", from, " GROUP BY 1 ORDER BY 2, 1 LIMIT 2"),
 		seq("SELECT max(c), count(*) FROM (SELECT count(*) c", from, " GROUP BY i.s) g"),
 		seq("SELECT coalesce(i.v, o.v), i.k", from))
-	join := seq(" FROM ", anyRows(r), " o", oneOf(r, "", " LEFT"), " JOIN LATERAL (", sub, ") l (x, y) ON ", oneOf(r, "true", "true", "x = o.v", "y > o.k"))
+	join := seq(" FROM ", anyRows(r), " o", oneOf(r, "", " LEFT"), " JOIN LATERAL (", sub, ") l (x, y) ON ", oneOf(r, "true", "true", "x = o.v", "y > o.k", "o.v > 1 AND y > 0"))
 	return oneOf(r, seq("SELECT o.k, o.s, x, y", join), seq("SELECT o.s, count(*), sum(x)", join, " GROUP BY 1"))
 }

@@ -31,7 +31,11 @@ func (d *distributor) withLateralJoins(n plan.Node) []*placement {
 	input, results := n.Inputs()[0], map[*plan.Subquery]plan.Expr{}
 	for _, q := range subqueries {
 		join := asLateralJoin(q, input, isAlwaysEvaluated(n, q))
-		if join == nil || len(d.onServers(join)) == 0 {
+		if join == nil {
+			return nil
+		}
+		// Without its guards, the join would compute q for all rows, however few need it.
+		if join.Residual = d.guardOf(n, q); plan.CanFail(join.Residual) || len(d.onServers(join)) == 0 {
 			return nil
 		}
 		input, results[q] = join, cast(plan.ColumnRef(join, len(join.Out)-1), q.Typ)
@@ -134,4 +138,67 @@ func isAlwaysEvaluated(n plan.Node, q *plan.Subquery) (found bool) {
 		})
 	})
 	return found
+}
+
+// guardOf returns a condition on the input of the operator n, or nil. n needs its subquery q only for the rows that satisfy
+// it. The condition leaves out the guards that start scans themselves.
+func (d *distributor) guardOf(n plan.Node, q *plan.Subquery) plan.Expr {
+	var common []plan.Expr // the guards of all occurrences of q
+	seen := false
+	visit := func(e plan.Expr, guards []plan.Expr) {
+		switch {
+		case e != q:
+		case seen:
+			common = slices.DeleteFunc(common, func(g plan.Expr) bool { return !slices.Contains(guards, g) })
+		default:
+			common, seen = slices.Clone(guards), true
+		}
+	}
+	switch n := n.(type) {
+	case *plan.Filter, *plan.Project:
+		plan.EachExpr(n, func(e plan.Expr) { walkGuarded(e, nil, visit) })
+	case *plan.Aggregate:
+		withoutArgs := plan.CopyNode(n).(*plan.Aggregate)
+		for i, c := range n.Aggs {
+			for _, arg := range c.Args {
+				walkGuarded(arg, plan.Conjuncts(c.Filter), visit)
+			}
+			withoutArgs.Aggs[i].Args = nil
+		}
+		plan.EachExpr(withoutArgs, func(e plan.Expr) { walkGuarded(e, nil, visit) })
+	}
+	startsScans := func(e plan.Expr) bool { s, ok := e.(*plan.Subquery); return ok && d.rescanCost(s.Plan) > 0 }
+	return plan.Conjoin(slices.DeleteFunc(common, func(g plan.Expr) bool { return plan.Contains(g, startsScans) }))
+}
+
+// walkGuarded calls f for each node of e, with the conditions under which CASE, AND and OR need its value. guards
+// are those of e. f must not retain them.
+func walkGuarded(e plan.Expr, guards []plan.Expr, f func(e plan.Expr, guards []plan.Expr)) {
+	f(e, guards)
+	orNull := func(cond, operand plan.Expr) plan.Expr {
+		return &plan.Or{Args: []plan.Expr{cond, &plan.IsNull{Arg: operand}}}
+	}
+	switch e := e.(type) {
+	case *plan.And:
+		for _, arg := range e.Args {
+			walkGuarded(arg, guards, f)
+			guards = append(guards, orNull(arg, arg))
+		}
+	case *plan.Or:
+		for _, arg := range e.Args {
+			walkGuarded(arg, guards, f)
+			guards = append(guards, orNull(&plan.Not{Arg: arg}, arg))
+		}
+	case *plan.Case:
+		for _, w := range e.Whens {
+			walkGuarded(w.Cond, guards, f)
+			walkGuarded(w.Then, append(guards, w.Cond), f)
+			guards = append(guards, orNull(&plan.Not{Arg: w.Cond}, w.Cond))
+		}
+		if e.Else != nil {
+			walkGuarded(e.Else, guards, f)
+		}
+	default:
+		plan.EachChild(e, func(child plan.Expr) { walkGuarded(child, guards, f) })
+	}
 }

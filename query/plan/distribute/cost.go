@@ -135,6 +135,9 @@ func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work floa
 			if columns := outerColumns(q.Plan); len(columns) > 0 && slices.Max(columns) < len(outer) {
 				runs = costmodel.GroupCount(d.est.Cardinality(in[0].node), pick(outer, columns))
 			}
+			if guard := d.guardOf(p.node, q); guard != nil {
+				runs = min(runs, in[0].rows*d.est.Selectivity(d.est.Cardinality(in[0].node), guard))
+			}
 			p.cost += runs * d.rescanCost(q.Plan)
 		case q.Arg != nil && runsOnce(q):
 			rows := d.placements(q.Plan)[0]

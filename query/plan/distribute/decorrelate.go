@@ -32,7 +32,7 @@ func (d *distributor) decorrelate(n *plan.Join) (out []*placement) {
 		return nil
 	}
 	outer, outerCost := d.asCTE("outer rows", left[0])
-	distinct := d.onServers(&plan.Distinct{Input: project(outer, keys)})
+	distinct := d.onServers(&plan.Distinct{Input: project(mayMatch(outer, n.Residual), keys)})
 	if len(distinct) == 0 {
 		return nil
 	}
@@ -51,6 +51,16 @@ func (d *distributor) decorrelate(n *plan.Join) (out []*placement) {
 		out = append(out, &whole)
 	}
 	return out
+}
+
+// mayMatch returns the rows of outer that can satisfy the condition cond of a join, which may be nil.
+func mayMatch(outer plan.Node, cond plan.Expr) plan.Node {
+	readsRight := func(e plan.Expr) bool { c, ok := e.(*plan.ColRef); return ok && c.Index >= len(outer.Columns()) }
+	early := slices.DeleteFunc(slices.Clone(plan.Conjuncts(cond)), func(c plan.Expr) bool { return plan.CanFail(c) || plan.Contains(c, readsRight) })
+	if len(early) == 0 {
+		return outer
+	}
+	return &plan.Filter{Input: outer, Cond: plan.Conjoin(early)}
 }
 
 func isInnerOrLeft(n *plan.Join) bool {

@@ -213,10 +213,15 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 		return "select case when c_acctbal > 0 then (select " + value + " from orders" + from +
 			" where o_custkey = c_custkey and o_orderkey > c_nationkey) end from customer"
 	}
-	f(guarded("count(*)", ""), "outer values")
+	f(guarded("count(*)", ""), "CTE outer values", "Filter: ((c_acctbal)")
 	f(guarded("jsonb_object_agg(o_comment, o_orderkey)", ""), "SubPlan per row")
 	f(guarded("count(*)", " join generate_series(1, 2, 0) g on g = o_shippriority"), "SubPlan per row")
 	f(guarded("count(*)", " join (select ntile(0) over () g from nation) n on g = o_shippriority"), "SubPlan per row")
+	// Few rows need these subqueries, or a join cannot tell which.
+	const count = "(select count(*)" + later + ")"
+	f("select max(case when c_custkey = 5 then "+count+" end) from customer", "SubPlan per row")
+	f("select max("+count+") filter (where c_custkey = 5) from customer", "SubPlan per row")
+	f("select count(*) from customer where random() > 0.001 or "+count+" > 1", "SubPlan per row")
 }
 
 func TestSubqueriesStayOnTheBrokerIfDataIsHidden(t *testing.T) {

@@ -121,6 +121,7 @@ func TestRewrites(t *testing.T) {
 	}
 	f("SELECT count(*) FROM (SELECT (SELECT random() WHERE id > 0) AS r FROM sales) x WHERE r <> r", "0")
 	f("SELECT count(DISTINCT (SELECT random())) FROM numbers", "1")
+	f("SELECT count(DISTINCT r) FROM generate_series(1, 20) g, LATERAL (SELECT random() AS r, g) x", "20")
 	// Window calls share a volatile key that has the same syntax.
 	const calls = "SELECT bool_and(same) FROM (SELECT %s AS same FROM generate_series(1, 200) g WINDOW w AS (%s)) x"
 	f(fmt.Sprintf(calls, "row_number() OVER w = rank() OVER w", "ORDER BY random()"), "t")

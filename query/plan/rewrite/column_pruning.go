@@ -78,8 +78,13 @@ func pruneOutputs(q *logical.Query, unused func(int) bool) {
 			pruneOutputs(b.Right, unsorted)
 		}
 	case *logical.SelectBody:
+		// A reference to the outer row makes a volatile query run again for each row, even if its value is unused.
+		volatile := logical.IsVolatile(q)
+		matters := func(e plan.Expr) bool {
+			return plan.Contains(e, plan.IsSetCall) || volatile && (logical.HasVolatile(e) || !logical.DefinedIn(q).Covers(e))
+		}
 		for i, t := range b.Targets {
-			if unused(i) && q.Cols[i].Record == nil && !plan.Contains(t.Expr, plan.IsSetCall) && !logical.HasVolatile(t.Expr) {
+			if unused(i) && q.Cols[i].Record == nil && !matters(t.Expr) {
 				b.Targets[i].Expr = &plan.Const{Value: column.NullValue(q.Cols[i].Typ)}
 			}
 		}

@@ -58,6 +58,7 @@ func rowFunctionQuery(r *rand.Rand) *Syntax {
 		seq("SELECT 1 k, count(DISTINCT z) x", from, " JOIN (SELECT random() z FROM generate_series(1, 2)) g ON z < k + 1"),
 		seq("SELECT a.k, b.v x FROM (SELECT k, random() z", from, ") a JOIN tb b ON a.k = b.k AND z + random() < 2"),
 		seq("SELECT k, row_number() OVER (", oneOf(r, "ORDER BY k,", "PARTITION BY k ORDER BY"), " random()) x", from),
+		seq("SELECT k, row_number() OVER w - rank() OVER w x", from, " WINDOW w AS (", oneOf(r, "", "PARTITION BY k"), " ORDER BY random())"),
 		seq("SELECT k, sum(v + (SELECT min(k) FROM tb)) OVER (PARTITION BY v > ALL (SELECT k FROM tc)) x", from),
 		seq("SELECT generate_series(1, k) k, unnest(ARRAY[v, 7]) x", from),
 		seq("SELECT count(*) k, generate_series(1, max(v)) x", from, oneOf(r, "", " GROUP BY s")),
@@ -112,10 +113,14 @@ func lateralQuery(r *rand.Rand) *Syntax {
 		test := func() *Syntax {
 			return oneOf(r, seq("EXISTS (SELECT", from, ")"), seq("(SELECT ", oneOf(r, "count(*)", "max(i.v)"), from, ") > o.k"),
 				seq("(SELECT i.v", from, " ORDER BY i.k, 1 LIMIT 1) = o.v"), seq("CASE WHEN o.k > 99 THEN (SELECT max(1 / (i.k - i.k))", from, ") > 0 END"),
+				seq("CASE WHEN o.k > 99 THEN (SELECT count(*) FROM tb i JOIN ", oneOf(r, "generate_series(1, 2, 0) x", "(SELECT ntile(0) OVER () x FROM ta) z"),
+					" ON x = i.v WHERE i.s = o.s OR i.k = o.v) > 0 END"),
 				seq("o.v ", oneOf(r, "IN", "NOT IN", "< ANY", ">= ALL"), " (SELECT ", oneOf(r, "i.v", "max(i.v)"), from, ")"))
 		}
 		outer := " FROM " + anyRows(r) + " o"
 		return oneOf(r, seq("SELECT o.k, ", test(), ", ", test(), outer), seq("SELECT o.k, o.s", outer, " WHERE o.v = 1 OR ", test()),
+			seq("SELECT o.k, o.v > 1 AND ", test(), ", CASE WHEN o.v = 1 THEN true WHEN o.k < 2 THEN ", test(), " ELSE o.s = 'a' OR ", test(), " END", outer),
+			seq("SELECT o.s, bool_or(", test(), ") FILTER (WHERE o.v > 1)", outer, " GROUP BY 1"),
 			seq("SELECT o.s, count(*) FILTER (WHERE ", test(), ")", outer, " GROUP BY 1"))
 	}
 	sub := oneOf(r,
@@ -126,6 +131,6 @@ func lateralQuery(r *rand.Rand) *Syntax {
 		seq("SELECT i.v, sum(i.w)", from, " GROUP BY 1 ORDER BY 2, 1 LIMIT 2"),
 		seq("SELECT max(c), count(*) FROM (SELECT count(*) c", from, " GROUP BY i.s) g"),
 		seq("SELECT coalesce(i.v, o.v), i.k", from))
-	join := seq(" FROM ", anyRows(r), " o", oneOf(r, "", " LEFT"), " JOIN LATERAL (", sub, ") l (x, y) ON ", oneOf(r, "true", "true", "x = o.v", "y > o.k"))
+	join := seq(" FROM ", anyRows(r), " o", oneOf(r, "", " LEFT"), " JOIN LATERAL (", sub, ") l (x, y) ON ", oneOf(r, "true", "true", "x = o.v", "y > o.k", "o.v > 1 AND y > 0"))
 	return oneOf(r, seq("SELECT o.k, o.s, x, y", join), seq("SELECT o.s, count(*), sum(x)", join, " GROUP BY 1"))
 }

@@ -178,8 +178,28 @@ func TestFailingConditionsHideTheirRows(t *testing.T) {
 		f.want(ann, "SELECT count(*) FROM "+from+" WHERE id = 2", "0")
 		f.want(ann, "SELECT id FROM "+from, "1")
 	}
+	for _, cond := range []string{"pg_has_role(level, 'member')", "level::regclass IS NULL", "level::jsonpath IS NULL", "current_setting(level) = ''"} {
+		run(t, f.admin, "ALTER POLICY p ON docs USING ("+cond+")")
+		f.want(ann, "SELECT count(*) FROM docs WHERE id = 2", "0")
+	}
 	run(t, f.admin, "ALTER POLICY p ON docs USING (level::int < current_user::text::int)")
 	f.want(ann, "TABLE docs", "ERROR 22P02")
+	run(t, f.admin, "ALTER POLICY p ON docs USING (level::int < current_setting('app.level')::int)")
+	f.want(ann, "TABLE docs", "ERROR 42704")
+}
+
+// The size of the database does not include a table with hidden rows, whose growth would confirm a guess.
+func TestDatabaseSizeRevealsNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pins (shop text, code text)", "GRANT SELECT ON pins TO ann")
+	ann := login(t, f.node, "ann")
+	const size = "SELECT pg_database_size(current_database())"
+	before := answer(ann, size)
+	run(t, f.admin, "INSERT INTO pins VALUES ('bob', '73')")
+	f.post("/tables/pins/forceCommit")
+	awaitAnswer(t, ann, size+" > "+before, "t")
+	run(t, f.admin, "ALTER TABLE pins ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pins USING (shop = current_user)")
+	f.want(ann, size, before)
 }
 
 // The dictionary of a consuming segment has values in the order of their first row, hidden or not.

@@ -283,7 +283,7 @@ func (s fakeSession) Description(oid uint32, sub int32) (string, bool) {
 }
 func (s fakeSession) IsUpdatable(oid uint32) bool    { return s.c.IsUpdatable(oid) }
 func (s fakeSession) RelationBytes(oid uint32) int64 { return s.c.RelationBytes(oid) }
-func (s fakeSession) DatabaseBytes() int64           { return s.c.DatabaseBytes() }
+func (s fakeSession) DatabaseBytes() int64           { return s.c.DatabaseBytes(nil) }
 
 // query runs a statement over the catalog and returns its rows as strings, with | between the
 // values.

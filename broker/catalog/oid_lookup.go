@@ -1,11 +1,13 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // LookupRegclass finds the OID of a relation by its SQL name, which may
@@ -293,10 +295,15 @@ func (c *Catalog) RelationBytes(oid uint32) int64 {
 	return c.storedBytes(e.parts())
 }
 
-// DatabaseBytes returns the stored size of all tables.
-func (c *Catalog) DatabaseBytes() int64 {
+// DatabaseBytes returns the stored size of all tables whose size the user may see (CanViewSize). The growth of any
+// other table would reveal whether an inserted value was already in a hidden row.
+func (c *Catalog) DatabaseBytes(privileges *access.EffectivePrivileges) int64 {
 	tables, _ := c.src.Tables()
-	return c.storedBytes(tables)
+	return c.storedBytes(slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool {
+		s := c.snapshot()
+		e := cmp.Or(s.entryByID(t.ID), s.byStoreID[t.ID])
+		return privileges != nil && (e == nil || !c.CanViewSize(privileges, e.oid))
+	}))
 }
 
 func (c *Catalog) storedBytes(tables []*schema.Table) (n int64) {

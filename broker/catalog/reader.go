@@ -50,6 +50,7 @@ type PrivilegeReader interface {
 	ProtectedIn(space string, kind access.Kind) []access.Object
 	Allowed(*access.EffectivePrivileges, fn.PrivilegeCheck) (allowed, known bool)
 	CanViewSize(privileges *access.EffectivePrivileges, oid uint32) bool
+	DatabaseBytes(*access.EffectivePrivileges) int64
 	MaterializedSources(oid uint32) ([]access.Object, *plan.Relation, error)
 	RefreshSources(oid uint32) []access.Object
 	FirstEncrypted(ids []uint32) *schema.Table

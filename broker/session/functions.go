@@ -190,7 +190,9 @@ func (f sessionFuncs) RelationBytes(oid uint32) int64 {
 	return f.s.txn.Catalog().RelationBytes(oid)
 }
 
-func (f sessionFuncs) DatabaseBytes() int64 { return f.s.txn.Catalog().DatabaseBytes() }
+func (f sessionFuncs) DatabaseBytes() int64 {
+	return f.s.txn.Catalog().DatabaseBytes(f.s.authz.Privileges())
+}
 
 // Privileges implements catalog.Viewer.
 func (f sessionFuncs) Privileges() *access.EffectivePrivileges { return f.s.authz.Privileges() }

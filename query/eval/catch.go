@@ -61,7 +61,7 @@ func (x *catch) attempt(fr *frame) (*column.Vector, error) {
 		return v, nil
 	}
 	switch failure, ok := plan.DeferError(err); {
-	case !ok:
+	case !ok && (x.fallback == nil || !plan.IsNameError(err)):
 		return nil, err
 	case fr.n > 1:
 		return nil, fr.ctx.Canceled()

@@ -70,7 +70,8 @@ func (q *query) globalCodes(segs []*filter.Filter, i int, minRepeats float64) (*
 // dictionary codes, and stores their dictionaries there. out holds the expression of each output
 // column.
 func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
-	if q.opt.Codes == nil || q.Leaf.Limit >= 0 {
+	// Under a row policy, codes would carry the positions of hidden values into the operators above the scan.
+	if q.opt.Codes == nil || q.Leaf.Limit >= 0 || q.Leaf.HasPolicy {
 		return nil
 	}
 	q.coded = map[int]segmentCodes{}

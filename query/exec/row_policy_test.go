@@ -110,3 +110,41 @@ func TestGuardedWorkIsIndependentOfHiddenValues(t *testing.T) {
 		}
 	}
 }
+
+// The order of the groups is the same wherever a hidden value lies in the dictionary.
+func TestGroupOrderIsIndependentOfHiddenValues(t *testing.T) {
+	e := New(Config{Workers: 1})
+	e.partitionThreshold = 100
+	order := func(hidden string) (groups []string) {
+		const rows = 3000
+		shown, who, id := column.New(schema.Bool, rows), column.New(schema.Text, rows), column.New(schema.Int64, rows)
+		for i := range rows {
+			value := fmt.Sprint("own ", i%1000)
+			if i == 0 {
+				value = hidden
+			}
+			shown.Append(column.BoolValue(i > 0))
+			who.Append(column.BytesValue(schema.Text, []byte(value)))
+			id.Append(column.IntValue(schema.Int64, int64(i)*7919%3001<<32))
+		}
+		seg := testseg.New("s", rows, testseg.Col{ID: 1, Vec: shown}, testseg.Col{ID: 2, Vec: who, Dict: true}, testseg.Col{ID: 3, Vec: id})
+		leaf := guardedLeaf(shownRef)
+		leaf.Cols = append(leaf.Cols, plan.LeafCol{ID: 3, Type: schema.Int64, Protected: true})
+		leaf.Filter, leaf.Output, leaf.Aggregate = shownRef, nil, true
+		leaf.GroupBy, leaf.Aggs = []plan.Expr{whoRef, &plan.ColRef{Index: 2, Typ: schema.Int64}}, []plan.AggCall{aggOf(t, "count")}
+		all := plan.AllGroups()
+		batches, _, err := runLeaf(t, e, leaf, []segment.Segment{seg}, Options{Pushdown: &all})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, b := range batches {
+			for i := range b.N {
+				groups = append(groups, string(b.Cols[0].Value(i).B))
+			}
+		}
+		return groups
+	}
+	if first, last := order("a secret"), order("the secret"); len(first) == 0 || !slices.Equal(first, last) {
+		t.Errorf("the order of %d groups depends on the hidden value", len(first))
+	}
+}

@@ -58,6 +58,8 @@ type Session interface {
 	ExportSnapshot(ctx *Context) (string, error)
 	AdvisoryLocker
 	Describer
+	// DatabaseBytes returns the stored size of all relations whose size the user may see.
+	DatabaseBytes() int64
 	HistoryInfo
 	Notifier
 	ObjectNames
@@ -179,8 +181,6 @@ type Describer interface {
 	IsUpdatable(oid uint32) bool
 	// RelationBytes returns the stored size of a relation.
 	RelationBytes(oid uint32) int64
-	// DatabaseBytes returns the stored size of all relations.
-	DatabaseBytes() int64
 }
 
 // FunctionPart selects a part of a function's definition.

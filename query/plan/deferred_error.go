@@ -23,7 +23,7 @@ const (
 const sqlStateLength = 5
 
 // OnError returns an expression that yields e, or fallback for the rows in which e raises a data
-// error. e must not be volatile or contain a subquery, because it may be evaluated repeatedly.
+// error or a name error (IsNameError). e must not be volatile or contain a subquery, because it may be evaluated repeatedly.
 func OnError(e Expr, fallback column.Value) Expr {
 	return &Call{Fn: onErrorFunc(e.Type()), Args: []Expr{e, &Const{Value: fallback}}, Typ: e.Type()}
 }
@@ -64,6 +64,16 @@ func DeferError(err error) (_ column.Value, ok bool) {
 		return column.Value{}, false
 	}
 	return column.Value{Type: schema.Text, B: []byte(e.Code + e.Message)}, true
+}
+
+// IsNameError reports whether err says that a value is not the name of an object, or has the wrong syntax. A cast to regclass
+// or jsonpath raises such an error for some rows only, although it is not a data error.
+func IsNameError(err error) bool {
+	var e *sqlerr.Error
+	if !errors.As(err, &e) || e.Code == sqlerr.InsufficientPrivilege {
+		return false
+	}
+	return strings.HasPrefix(e.Code, "42") || e.Code == sqlerr.InvalidSchemaName || e.Code == sqlerr.InvalidCatalogName
 }
 
 // deferredErrorIntrinsic instantiates one of this file's intrinsics, or returns nil.

@@ -220,11 +220,14 @@ func (inp *input) bounds(i int) (lo, hi int64, ok bool) {
 			continue
 		}
 		ep := flt.Exprs[i]
-		if ep.Mode != scan.ModeColumn || flt.Cols[ep.Col].Source == nil || flt.Cols[ep.Col].Cast || !flt.Cols[ep.Col].Meta.HasRange {
+		if ep.Mode != scan.ModeColumn {
 			return lo, hi, false
 		}
-		m := flt.Cols[ep.Col].Meta
-		lo, hi = min(lo, m.Min.I), max(hi, m.Max.I)
+		c := flt.Cols[ep.Col]
+		if c.Source == nil || c.Cast || c.Protected || !c.Meta.HasRange {
+			return lo, hi, false
+		}
+		lo, hi = min(lo, c.Meta.Min.I), max(hi, c.Meta.Max.I)
 	}
 	return lo, hi, lo <= hi
 }

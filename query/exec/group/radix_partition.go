@@ -79,7 +79,12 @@ type partition struct {
 
 // canPartition reports whether partitioning is possible and may pay off: keys are hashed, the input
 // is large, and no aggregate collects distinct IDs or depends on row order.
-func (op *Operator) canPartition() bool { return op.canSplit(maxRowsPerGroup * op.partitionThreshold) }
+//
+// Groups leave one partition at a time, and the hash of their codes chooses the partition. Under a row policy, that
+// order would reveal the codes, and so where hidden values lie in the dictionary.
+func (op *Operator) canPartition() bool {
+	return !op.inp.Leaf.HasPolicy && op.canSplit(maxRowsPerGroup*op.partitionThreshold)
+}
 
 // canSplit checks the same conditions as canPartition, with a custom minimum number of input rows.
 func (op *Operator) canSplit(minRows int) bool {

@@ -221,8 +221,8 @@ func registerSizes(r *fn.Registry) {
 	r.Row("pg_indexes_size(regclass) int8 session", func(c *fn.Call, i int) error { return c.PutInt64(0) })
 	r.Row("pg_tablespace_size(oid) int8 session", func(c *fn.Call, i int) error { return c.PutInt64(0) })
 	database := func(c *fn.Call, i int) error {
-		if d, ok := describer(c); ok {
-			return c.PutInt64(d.DatabaseBytes())
+		if _, ok := describer(c); ok {
+			return c.PutInt64(c.Ctx.Session.DatabaseBytes())
 		}
 		return c.PutInt64(0)
 	}

@@ -32,6 +32,16 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	return true
 }
 
+// waitToRefetch pauses the consumer briefly if its next block would be refused again, and reports whether it did.
+// Otherwise the consumer would download that block over and over.
+func (c *Consumer) waitToRefetch(ctx context.Context) bool {
+	if !c.blockRefused || !c.svc.segments.Memory.MustPause(c.owner) || !c.canWaitForMemory() {
+		return false
+	}
+	c.pauseForMemory(ctx)
+	return true
+}
+
 // appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if a block of written
 // rows must wait. waitForMemory is not enough for those: any number of idle consumers can have passed it
 // before the commit that gives each of them a block.
@@ -44,7 +54,7 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 			}
 			defer release()
 		}
-		if c.svc.segments.Memory.MustPause(c.owner) && c.canWaitForMemory() {
+		if c.blockRefused = c.svc.segments.Memory.MustPause(c.owner) && c.canWaitForMemory(); c.blockRefused {
 			return b, errMemory
 		}
 	}
@@ -83,7 +93,9 @@ func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
 		"and a server with more memory can load them", seg.Name, live.Rows(), resource.Bytes(max(live.Bytes(), live.LargestColumnBytes())))
 }
 
+// pauseForMemory sleeps without a lease of the decoding budget, because the consumer that can free memory may need one.
 func (c *Consumer) pauseForMemory(ctx context.Context) {
+	c.reader.ReleaseMemory()
 	c.progress.SetState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()
 	c.env.RequestReconcile()

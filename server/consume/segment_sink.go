@@ -50,6 +50,9 @@ func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err er
 			c.abandon(c.completion.goal, err)
 			return 0, streams.ErrDone
 		}
+		if c.waitToRefetch(ctx) {
+			return 0, nil
+		}
 		return c.pollTimeout(), nil
 	}
 	if c.completion.hasResponse() && c.awaitEndResponse(ctx, instance.ProposeTimeout) {
@@ -65,7 +68,7 @@ func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err er
 		c.waitPaused(ctx)
 		return 0, nil
 	}
-	if c.waitIfOutdated(ctx) || c.waitForMemory(ctx) || c.waitForKeyIndex(ctx) || c.completion.hasResponse() {
+	if c.waitIfOutdated(ctx) || c.waitForMemory(ctx) || c.waitToRefetch(ctx) || c.waitForKeyIndex(ctx) || c.completion.hasResponse() {
 		return 0, nil
 	}
 	return c.pollTimeout(), nil

@@ -276,6 +276,19 @@ func isIdle(ctx context.Context, err error) bool { return err != nil && errors.I
 // Unread makes b the result of the next Fetch. It must be the last batch or a suffix of it.
 func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 
+// ReleaseMemory gives up the memory that the reader shares with other readers. If an unread batch holds it, the
+// reader closes, and fetches the batch again later.
+func (r *Reader) ReleaseMemory() {
+	holder, ok := r.open.(batchHolder)
+	switch {
+	case !ok:
+	case len(r.unread) > 0:
+		r.Close()
+	default:
+		holder.ReleaseBatch()
+	}
+}
+
 // FormatOffset returns the readable form of an offset. The reader must have connected.
 func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffset(o) }
 

@@ -1,0 +1,58 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// startBacklog commits 2 MB of rows to table t while its consumer has no memory for them. resume frees that
+// memory and checks that the rows arrive. Its callers do not run in parallel, because the decoding budget is global.
+func startBacklog(t *testing.T) (conn *pgx.Conn, resume func()) {
+	const rows = 2000
+	t.Cleanup(func() { time.Sleep(testutil.Timeout) }) // lets sleeping goroutines exit
+	c := newController(t, 1)
+	c.start()
+	conn = connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+	exec := func(statement string) {
+		t.Helper()
+		if _, err := conn.Exec(t.Context(), statement); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pendingBuild := func(bytes int64) {
+		c.srv.segments.Memory.Held.Add(bytes)
+		c.srv.segments.Memory.Pending.Add(bytes)
+	}
+	exec("CREATE TABLE t (s text)")
+	time.Sleep(5100 * time.Millisecond) // the consumer is now in the middle of a fetch
+	pendingBuild(1 << 50)
+	exec(fmt.Sprintf("INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(1, %d) i", rows))
+	time.Sleep(5 * time.Second)
+	return conn, func() {
+		t.Helper()
+		pendingBuild(-1 << 50)
+		var got int
+		if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&got); err != nil || got != rows {
+			t.Fatalf("got %d rows, %v; want %d", got, err, rows)
+		}
+	}
+}
+
+// The consumer whose segment would free the memory may need the whole budget.
+func TestWaitingConsumerHoldsNoDecodingMemory(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		_, resume := startBacklog(t)
+		lease := resource.Decoding().NewLease()
+		if !lease.TryGrow(resource.Process().Decoding) {
+			t.Error("a part of the decoding budget is in use")
+		}
+		lease.Release()
+		resume()
+	})
+}

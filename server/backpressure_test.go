@@ -1,13 +1,16 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -54,5 +57,20 @@ func TestWaitingConsumerHoldsNoDecodingMemory(t *testing.T) {
 		}
 		lease.Release()
 		resume()
+	})
+}
+
+func TestSchemaChangeWaitsForBacklog(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		conn, resume := startBacklog(t)
+		const alter = "SET statement_timeout = '20s'; ALTER TABLE t ADD c int"
+		_, err := conn.Exec(t.Context(), alter)
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != sqlerr.QueryCanceled {
+			t.Fatalf("got %v, want a statement timeout", err)
+		}
+		resume()
+		if _, err := conn.Exec(t.Context(), alter); err != nil {
+			t.Fatal(err)
+		}
 	})
 }

@@ -61,6 +61,16 @@ func (f Footprint) Check(pool *resource.Pool) error {
 	return nil
 }
 
+// WithoutIndexes returns the footprint without text and JSON indexes.
+func (f Footprint) WithoutIndexes() Footprint {
+	out := Footprint{rows: f.rows, columns: map[uint32]columnFootprint{}}
+	for id, c := range f.columns {
+		c.words, c.terms = 0, 0
+		out.columns[id] = c
+	}
+	return out
+}
+
 // These weights come from TestBuildMemory, which compares them with the heap.
 const (
 	// rowBytes covers a row's checksum, position, sequence number and dictionary IDs.

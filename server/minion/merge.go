@@ -39,8 +39,14 @@ func (w *Work) measure(ctx context.Context, input segment.Segment, version uint3
 // reserve waits until a build fits in memory beside other merges, and takes that memory from the
 // process's pool. Callers release it before they upload the result, because the deep store may hang.
 // release may be called more than once.
-func (w *Work) reserve(ctx context.Context, size build.Footprint) (release func(), err error) {
-	if err := size.Check(w.m.cfg.Memory); err != nil {
+//
+// A purge must be able to rewrite what a seal has built, so an index, which the build limits, never prevents it.
+func (w *Work) reserve(ctx context.Context, size build.Footprint, purging bool) (release func(), err error) {
+	required := size
+	if purging {
+		required = size.WithoutIndexes()
+	}
+	if err := required.Check(w.m.cfg.Memory); err != nil {
 		return nil, err
 	}
 	share := min(size.Bytes(), mergeLimit())
@@ -120,7 +126,7 @@ func mergeableInputs(inputs []build.Footprint, limit int64) (n int, total build.
 
 // mergeInto merges consecutive inputs, whose values have the given sizes, into one segment.
 func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build.MergeInput, sizes build.Footprint, how mergeSettings) error {
-	free, err := w.reserve(ctx, sizes)
+	free, err := w.reserve(ctx, sizes, false)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,12 @@
 package minion
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -34,11 +37,18 @@ func TestMergeKeepsRereadOfLastInput(t *testing.T) {
 func footprintOf(t *testing.T, sizes [2]int) build.Footprint {
 	t.Helper()
 	def := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.Text}, {ID: 2, Name: "b", Type: schema.Text}}}}
-	row, fs := &column.Batch{N: 1}, vfs.NewMem()
+	row := &column.Batch{N: 1}
 	for _, size := range sizes {
 		row.Cols = append(row.Cols, column.NewConst(column.TextValue(strings.Repeat("x", 1000*size)), 1))
 	}
-	if _, err := build.FromBatches(t.Context(), fs, "/s", []*column.Batch{row}, build.Config{Table: def}); err != nil {
+	return measureRows(t, def, row)
+}
+
+// measureRows measures a segment with the given rows.
+func measureRows(t *testing.T, def *schema.Table, rows *column.Batch) build.Footprint {
+	t.Helper()
+	fs := vfs.NewMem()
+	if _, err := build.FromBatches(t.Context(), fs, "/s", []*column.Batch{rows}, build.Config{Table: def}); err != nil {
 		t.Fatal(err)
 	}
 	seg, err := immutable.Open(fs, "/s", immutable.Options{})
@@ -51,6 +61,29 @@ func footprintOf(t *testing.T, sizes [2]int) build.Footprint {
 		t.Fatal(err)
 	}
 	return f
+}
+
+func TestLargeIndexDoesNotPreventPurge(t *testing.T) {
+	def := &schema.Table{
+		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}},
+		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{Text: []string{"s"}}},
+	}
+	words := column.New(schema.Text, 1000)
+	for i := range 1000 {
+		words.AppendString(fmt.Sprintf("a%d b%d c%d d%d", i, i, i, i))
+	}
+	size := measureRows(t, def, &column.Batch{N: words.N, Cols: []*column.Vector{words}})
+	pool := resource.NewPool(size.WithoutIndexes().Bytes())
+	w := &Work{m: &Minion{cfg: Config{Memory: pool}, merging: semaphore.NewWeighted(mergeLimit())}}
+	for _, purging := range []bool{false, true} {
+		release, err := w.reserve(t.Context(), size, purging)
+		if (err == nil) != purging {
+			t.Errorf("purging is %t: got %v", purging, err)
+		}
+		if err == nil {
+			release()
+		}
+	}
 }
 
 func TestMergeableInputs(t *testing.T) {

@@ -126,7 +126,7 @@ func (m *mover) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	free, err := w.reserve(ctx, m.sizes)
+	free, err := w.reserve(ctx, m.sizes, false)
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
-	free, err := w.reserve(ctx, sizes)
+	free, err := w.reserve(ctx, sizes, purging)
 	if err != nil {
 		return err
 	}

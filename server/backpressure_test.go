@@ -33,9 +33,10 @@ func startBacklog(t *testing.T) (conn *pgx.Conn, resume func()) {
 		c.srv.segments.Memory.Pending.Add(bytes)
 	}
 	exec("CREATE TABLE t (s text)")
+	exec("INSERT INTO t VALUES ('starts the consumer')")
 	time.Sleep(5100 * time.Millisecond) // the consumer is now in the middle of a fetch
 	pendingBuild(1 << 50)
-	exec(fmt.Sprintf("INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(1, %d) i", rows))
+	exec(fmt.Sprintf("INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(2, %d) i", rows))
 	time.Sleep(5 * time.Second)
 	return conn, func() {
 		t.Helper()

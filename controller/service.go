@@ -121,7 +121,7 @@ func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentReq
 		return nil, err
 	}
 	if s := out.Segment; s.Crc != r.Crc || s.Bytes != r.Bytes {
-		if !clusterstate.DiffersByStarTrees(s, r) {
+		if !clusterstate.DiffersByOptionalParts(s, r) {
 			c.metrics.conflicts.Inc()
 			c.log.Error("replica built a segment file that differs from the committed file", "segment", s.Name, "replica", r.InstanceId,
 				"crc", r.Crc, "committed", s.Crc, "bytes", r.Bytes, "committedBytes", s.Bytes)

@@ -14,12 +14,11 @@
 package pb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2639,11 +2638,11 @@ type Segment struct {
 	EndOffsetText   string                 `protobuf:"bytes,26,opt,name=end_offset_text,json=endOffsetText,proto3" json:"end_offset_text,omitempty"`
 	// Why the segment ended: an EndSegmentRequest.reason, or a reason that the controller sets: load,
 	// task, reread, manifest, schema, truncate or the result of clusterstate.RecoveryEndReason.
-	EndReason    string   `protobuf:"bytes,27,opt,name=end_reason,json=endReason,proto3" json:"end_reason,omitempty"`
-	Conflicts    []string `protobuf:"bytes,28,rep,name=conflicts,proto3" json:"conflicts,omitempty"`                              // describes each replica that built a different file
-	HasStarTrees bool     `protobuf:"varint,57,opt,name=has_star_trees,json=hasStarTrees,proto3" json:"has_star_trees,omitempty"` // whether the file that a replica committed has any; unset for other files
-	Load         uint64   `protobuf:"varint,29,opt,name=load,proto3" json:"load,omitempty"`                                       // ID of the Load that added the segment; 0 for none
-	Staged       bool     `protobuf:"varint,30,opt,name=staged,proto3" json:"staged,omitempty"`                                   // loaded on servers, but invisible until its load commits
+	EndReason     string   `protobuf:"bytes,27,opt,name=end_reason,json=endReason,proto3" json:"end_reason,omitempty"`
+	Conflicts     []string `protobuf:"bytes,28,rep,name=conflicts,proto3" json:"conflicts,omitempty"`                               // describes each replica that built a different file
+	OptionalParts uint32   `protobuf:"varint,57,opt,name=optional_parts,json=optionalParts,proto3" json:"optional_parts,omitempty"` // from the PublishSegmentRequest of the replica that committed the file; 0 for other files
+	Load          uint64   `protobuf:"varint,29,opt,name=load,proto3" json:"load,omitempty"`                                        // ID of the Load that added the segment; 0 for none
+	Staged        bool     `protobuf:"varint,30,opt,name=staged,proto3" json:"staged,omitempty"`                                    // loaded on servers, but invisible until its load commits
 	// A merge found that the segment's values take more than half of the memory that a merge may use.
 	// Automatic merges skip the segment.
 	Full bool `protobuf:"varint,540,opt,name=full,proto3" json:"full,omitempty"`
@@ -2933,11 +2932,11 @@ func (x *Segment) GetConflicts() []string {
 	return nil
 }
 
-func (x *Segment) GetHasStarTrees() bool {
+func (x *Segment) GetOptionalParts() uint32 {
 	if x != nil {
-		return x.HasStarTrees
+		return x.OptionalParts
 	}
-	return false
+	return 0
 }
 
 func (x *Segment) GetLoad() uint64 {
@@ -9780,8 +9779,9 @@ type PublishSegmentRequest struct {
 	Rejected uint64 `protobuf:"varint,14,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	// Set if the file was rebuilt because no copy of the committed file was found: the checksum of
 	// the file to replace.
-	LostCrc       *uint32 `protobuf:"varint,45,opt,name=lost_crc,json=lostCrc,proto3,oneof" json:"lost_crc,omitempty"`
-	HasStarTrees  bool    `protobuf:"varint,46,opt,name=has_star_trees,json=hasStarTrees,proto3" json:"has_star_trees,omitempty"`
+	LostCrc *uint32 `protobuf:"varint,45,opt,name=lost_crc,json=lostCrc,proto3,oneof" json:"lost_crc,omitempty"`
+	// A checksum of the list of parts that the file has, among those that a build omits if it lacks time or memory.
+	OptionalParts uint32 `protobuf:"varint,46,opt,name=optional_parts,json=optionalParts,proto3" json:"optional_parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9921,11 +9921,11 @@ func (x *PublishSegmentRequest) GetLostCrc() uint32 {
 	return 0
 }
 
-func (x *PublishSegmentRequest) GetHasStarTrees() bool {
+func (x *PublishSegmentRequest) GetOptionalParts() uint32 {
 	if x != nil {
-		return x.HasStarTrees
+		return x.OptionalParts
 	}
-	return false
+	return 0
 }
 
 type DurableSegmentRequest struct {
@@ -19678,7 +19678,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\tR\x06change\x124\n" +
 	"\x06schema\x18\xa4\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\xe1\x0e\n" +
+	"configJson\"\xe2\x0e\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -19710,8 +19710,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0fend_offset_text\x18\x1a \x01(\tR\rendOffsetText\x12\x1d\n" +
 	"\n" +
 	"end_reason\x18\x1b \x01(\tR\tendReason\x12\x1c\n" +
-	"\tconflicts\x18\x1c \x03(\tR\tconflicts\x12$\n" +
-	"\x0ehas_star_trees\x189 \x01(\bR\fhasStarTrees\x12\x12\n" +
+	"\tconflicts\x18\x1c \x03(\tR\tconflicts\x12%\n" +
+	"\x0eoptional_parts\x189 \x01(\rR\roptionalParts\x12\x12\n" +
 	"\x04load\x18\x1d \x01(\x04R\x04load\x12\x16\n" +
 	"\x06staged\x18\x1e \x01(\bR\x06staged\x12\x13\n" +
 	"\x04full\x18\x9c\x04 \x01(\bR\x04full\x12%\n" +
@@ -20396,7 +20396,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\"z\n" +
 	"\x12EndSegmentResponse\x122\n" +
 	"\x05ended\x18\x01 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x05ended\x120\n" +
-	"\x04next\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\"\xf0\x03\n" +
+	"\x04next\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\"\xf1\x03\n" +
 	"\x15PublishSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -20415,8 +20415,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04rows\x18\f \x01(\x04R\x04rows\x12\x18\n" +
 	"\arecords\x18\r \x01(\x04R\arecords\x12\x1a\n" +
 	"\brejected\x18\x0e \x01(\x04R\brejected\x12\x1e\n" +
-	"\blost_crc\x18- \x01(\rH\x00R\alostCrc\x88\x01\x01\x12$\n" +
-	"\x0ehas_star_trees\x18. \x01(\bR\fhasStarTreesB\v\n" +
+	"\blost_crc\x18- \x01(\rH\x00R\alostCrc\x88\x01\x01\x12%\n" +
+	"\x0eoptional_parts\x18. \x01(\rR\roptionalPartsB\v\n" +
 	"\t_lost_crc\"\x8d\x02\n" +
 	"\x15DurableSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +

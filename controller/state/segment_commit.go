@@ -148,7 +148,7 @@ func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) 
 	if r.LostCrc != nil && *r.LostCrc == seg.Crc {
 		return &pb.SegmentResponse{Segment: t.replaceFile(seg, r)}, nil
 	}
-	if clusterstate.DiffersByStarTrees(seg, r) {
+	if clusterstate.DiffersByOptionalParts(seg, r) {
 		return &pb.SegmentResponse{Segment: seg}, nil
 	}
 	return &pb.SegmentResponse{Segment: t.recordConflict(seg, r)}, nil
@@ -177,7 +177,7 @@ func (t *tx) replaceFile(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segme
 func describeFile(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	seg.Crc, seg.Bytes, seg.RowSum = r.Crc, r.Bytes, r.RowSum
 	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime
-	seg.ColumnStats, seg.HasStarTrees = r.ColumnStats, r.HasStarTrees
+	seg.ColumnStats, seg.OptionalParts = r.ColumnStats, r.OptionalParts
 }
 
 // recordConflict records that a replica built a different file. The replica detects this from the

@@ -394,7 +394,7 @@ func TestPublishAndDurable(t *testing.T) {
 		t.Error("publishing again changes something")
 	}
 	withTrees := publish(seg, 2)
-	withTrees.GetPublishSegment().HasStarTrees = true
+	withTrees.GetPublishSegment().OptionalParts = 1
 	if res := m.must(withTrees); len(res.Changes) > 0 {
 		t.Error("a file that differs by its star-trees is a conflict")
 	}

@@ -116,7 +116,7 @@ func TestGroupOrderIsIndependentOfHiddenValues(t *testing.T) {
 	e := New(Config{Workers: 1})
 	e.partitionThreshold = 100
 	order := func(hidden string) (groups []string) {
-		const rows = 3000
+		const rows = 50_000
 		shown, who, id := column.New(schema.Bool, rows), column.New(schema.Text, rows), column.New(schema.Int64, rows)
 		for i := range rows {
 			value := fmt.Sprint("own ", i%1000)
@@ -125,9 +125,10 @@ func TestGroupOrderIsIndependentOfHiddenValues(t *testing.T) {
 			}
 			shown.Append(column.BoolValue(i > 0))
 			who.Append(column.BytesValue(schema.Text, []byte(value)))
-			id.Append(column.IntValue(schema.Int64, int64(i)*7919%3001<<32))
+			id.Append(column.IntValue(schema.Int64, int64(i)*7919%50_021<<32))
 		}
-		seg := testseg.New("s", rows, testseg.Col{ID: 1, Vec: shown}, testseg.Col{ID: 2, Vec: who, Dict: true}, testseg.Col{ID: 3, Vec: id})
+		seg := testseg.New("s", rows, testseg.Col{ID: 1, Vec: shown}, testseg.Col{ID: 2, Vec: who, Dict: true, Sorted: true},
+			testseg.Col{ID: 3, Vec: id})
 		leaf := guardedLeaf(shownRef)
 		leaf.Cols = append(leaf.Cols, plan.LeafCol{ID: 3, Type: schema.Int64, Protected: true})
 		leaf.Filter, leaf.Output, leaf.Aggregate = shownRef, nil, true

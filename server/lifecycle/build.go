@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"path/filepath"
 	"time"
@@ -133,7 +134,7 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 		ColumnStats: segment.EncodeStats(meta, s.partitions(t.Def, file)), TimeMicros: time.Now().UnixMicro(), LostCrc: lostCRC,
 	}
 	if built, ok := file.(*immutable.Segment); ok {
-		req.HasStarTrees = len(built.StarTrees()) > 0
+		req.OptionalParts = optionalParts(built)
 	}
 	if seg.Rereads != "" {
 		req.Rows, req.Records, req.Rejected = uint64(meta.NumDocs), meta.Records, meta.Rejected
@@ -147,13 +148,26 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	return instance.StepFailed(metrics.StepCommit, s.env.AwaitFile(ctx, seg, crc))
 }
 
+// optionalParts returns a checksum of the choices that a build makes by the time and memory that it has
+// (build.Config.Memory). Replicas that have made the same choices must have built the same bytes.
+func optionalParts(file *immutable.Segment) uint32 {
+	sum := crc32.NewIEEE()
+	fmt.Fprintln(sum, len(file.StarTrees()))
+	for _, c := range file.Metadata().Columns {
+		if c.Type.Elem().Kind() == schema.KindBytes {
+			fmt.Fprintln(sum, c.ID, c.Encoding, c.Indexes)
+		}
+	}
+	return sum.Sum32()
+}
+
 // handlePublishError quarantines a file that differs from the committed one, provided that the deep
 // store or another replica can supply the committed file. It returns err, unless the file is intact and
 // only has to make way for the committed one.
 func (s *Service) handlePublishError(seg *pb.Segment, req *pb.PublishSegmentRequest, err error) error {
 	now := s.env.View.State().Segment(seg.TableId, seg.Name)
 	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.ServedByPeer(now)) {
-		if clusterstate.DiffersByStarTrees(now, req) {
+		if clusterstate.DiffersByOptionalParts(now, req) {
 			defer s.env.RequestReconcile()
 			s.segments.Remove(seg.Name)
 			return s.env.FS.Remove(s.env.SegmentPath(seg.TableId, seg.Name))

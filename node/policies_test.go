@@ -222,7 +222,7 @@ func TestRollupOrderRevealsNoHiddenValues(t *testing.T) {
 	f.post("/tables/pay/forceCommit")
 	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'pay%'", "t")
 	ann := login(t, f.node, "ann")
-	// The estimates of these conditions lie on both sides of the point at which the star-tree becomes cheaper.
+	// The star-tree is estimated to be cheaper than a scan for some of these conditions, but not for all.
 	for _, cond := range []string{"kind <> size", "kind <> size AND kind <= size", "kind <> size AND kind <= size AND kind < size"} {
 		query := "SELECT who, kind, size FROM totals WHERE " + cond + " OR who = "
 		f.want(ann, query+"'secret'", answer(ann, query+"'unknown'"))

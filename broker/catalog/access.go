@@ -131,8 +131,13 @@ func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 // ProtectedStorage is like Protected, but returns the relation whose rows are stored in the table
 // with the given ID: that table, its hybrid table or a materialized view.
 func (c *Catalog) ProtectedStorage(table uint32) (access.Object, bool) {
+	return c.entryOfStorage(table).protected()
+}
+
+// entryOfStorage returns the relation whose rows are stored in the table with the given ID, or nil.
+func (c *Catalog) entryOfStorage(table uint32) *entry {
 	s := c.snapshot()
-	return cmp.Or(s.entryByID(table), s.byStoreID[table]).protected()
+	return cmp.Or(s.entryByID(table), s.byStoreID[table])
 }
 
 // ProtectedTable is like Protected, but looks up a table or view by its name in the cluster state.

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -300,8 +299,7 @@ func (c *Catalog) RelationBytes(oid uint32) int64 {
 func (c *Catalog) DatabaseBytes(privileges *access.EffectivePrivileges) int64 {
 	tables, _ := c.src.Tables()
 	return c.storedBytes(slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool {
-		s := c.snapshot()
-		e := cmp.Or(s.entryByID(t.ID), s.byStoreID[t.ID])
+		e := c.entryOfStorage(t.ID)
 		return privileges != nil && (e == nil || !c.CanViewSize(privileges, e.oid))
 	}))
 }

@@ -111,7 +111,7 @@ func TestGuardedWorkIsIndependentOfHiddenValues(t *testing.T) {
 	}
 }
 
-// The order of the groups is the same wherever a hidden value lies in the dictionary.
+// The order of the groups does not depend on the position of a hidden value in the dictionary.
 func TestGroupOrderIsIndependentOfHiddenValues(t *testing.T) {
 	e := New(Config{Workers: 1})
 	e.partitionThreshold = 100

@@ -156,19 +156,7 @@ func TestPinotExchangesMatchSingleServer(t *testing.T) {
 	}
 	c.PutParts(t, "m", schema.TableConfig{}, fields, parts...)
 	c.Spread(3, nil)
-	s, err := c.Engine(session.Config{}).Open(session.Options{User: "u", Database: Database})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Close)
-	ask := func(sql string) string {
-		t.Helper()
-		rows, err := run(s, sql)
-		if err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-		return strings.Join(rows, "\n")
-	}
+	ask := connectAs(t, c, "u")
 	ask("SET dialect = pinot")
 	const fill = "GAPFILL(t, '1:MILLISECONDS:EPOCH', '0', '14400000', '1:HOURS', FILL(v, 'FILL_PREVIOUS_VALUE'), TIMESERIESON(k))"
 	for sql, operator := range map[string]string{
@@ -231,5 +219,23 @@ func TestAdaptiveAggregationMatchesSingleServer(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// connectAs opens a session, and returns a function that runs a statement in it and returns one line per row.
+func connectAs(t *testing.T, c *Cluster, user string) func(sql string) string {
+	t.Helper()
+	s, err := c.Engine(session.Config{}).Open(session.Options{User: user, Database: Database})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	return func(sql string) string {
+		t.Helper()
+		rows, err := run(s, sql)
+		if err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+		return strings.Join(rows, "\n")
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/alluviumdb/alluvium/broker/session"
 )
 
 // TestResultCacheBySQL repeats queries over a sealed and a consuming segment, with the result cache
@@ -16,19 +14,7 @@ func TestResultCacheBySQL(t *testing.T) {
 	cfg.Indexing.StarTrees = nil
 	c.PutParts(t, "sales", cfg, fields, parts...)
 	c.Put(t, "plain", fields, append(parts[0], parts[1]...)...)
-	s, err := c.Engine(session.Config{}).Open(session.Options{User: "admin", Database: Database})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Close)
-	ask := func(sql string) string {
-		t.Helper()
-		rows, err := run(s, sql)
-		if err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-		return strings.Join(rows, "\n")
-	}
+	ask := connectAs(t, c, "admin")
 	f := func(keeps bool, sql string) {
 		t.Helper()
 		want := ask(strings.ReplaceAll(sql, "sales", "plain"))

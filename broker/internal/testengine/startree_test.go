@@ -43,19 +43,7 @@ func TestStarTreesBySQL(t *testing.T) {
 	fields, cfg, parts := salesTable(t)
 	c.PutParts(t, "sales", cfg, fields, parts...)
 	c.Put(t, "plain", fields, append(parts[0], parts[1]...)...)
-	s, err := c.Engine(session.Config{}).Open(session.Options{User: "admin", Database: Database})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Close)
-	ask := func(sql string) string {
-		t.Helper()
-		rows, err := run(s, sql)
-		if err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-		return strings.Join(rows, "\n")
-	}
+	ask := connectAs(t, c, "admin")
 	f := func(used bool, sql string) {
 		t.Helper()
 		want := ask(fmt.Sprintf(sql, "plain"))

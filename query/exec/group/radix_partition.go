@@ -81,7 +81,7 @@ type partition struct {
 // is large, and no aggregate collects distinct IDs or depends on row order.
 //
 // Groups leave one partition at a time, and the hash of their codes chooses the partition. Under a row policy, that
-// order would reveal the codes, and so where hidden values lie in the dictionary.
+// order would reveal the codes, and therefore the positions of hidden values in the dictionary.
 func (op *Operator) canPartition() bool {
 	return !op.inp.Leaf.HasPolicy && op.canSplit(maxRowsPerGroup*op.partitionThreshold)
 }

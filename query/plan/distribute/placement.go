@@ -132,7 +132,7 @@ func partitioningAbove(n plan.Node, by [][]plan.Expr) (out [][]plan.Expr) {
 			outputs[k] = n.GroupBy[k]
 		}
 	case *plan.GapFill:
-		// The added rows have other times, and NULL in all other columns but those of the series.
+		// A filled row copies only the series columns, so only partitioning by these columns is preserved.
 		outputs = make([]plan.Expr, len(n.Columns()))
 		for _, k := range n.Series {
 			outputs[k] = plan.ColumnRef(n, k)

@@ -70,3 +70,9 @@ func TestDatasetIsMadeOnce(t *testing.T) {
 		t.Fatalf("%v: %+v", err, again)
 	}
 }
+
+func TestTutorialHasTheBenchmarkedSQL(t *testing.T) {
+	if _, err := readUsageApp(); err != nil {
+		t.Fatal(err)
+	}
+}

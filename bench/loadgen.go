@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -26,6 +27,7 @@ const (
 	protoHTTP     = "HTTP"
 	protoSimple   = "PostgreSQL simple"
 	protoPrepared = "PostgreSQL prepared"
+	protoEndpoint = "endpoint"
 )
 
 // loadJob configures the load generator, which runs in its own process so that its CPU time is
@@ -45,6 +47,9 @@ type loadJob struct {
 	KeyFormat string
 	// Settings are applied once per session, or to each HTTP request.
 	Settings [][2]string
+	// With protoEndpoint, Endpoint replaces SQL, and each request uses the token whose number is the key.
+	Endpoint string
+	Tokens   []string
 }
 
 // loadResult holds the throughput and latencies of a loadJob.
@@ -77,6 +82,21 @@ func runLoadJob(ctx context.Context, j loadJob) (r loadResult, err error) {
 	return r, json.Unmarshal(out, &r)
 }
 
+// runLoadJobs runs jobs concurrently. It fails if any query fails.
+func runLoadJobs(ctx context.Context, jobs []loadJob) ([]loadResult, error) {
+	results, errs := make([]loadResult, len(jobs)), make([]error, len(jobs))
+	var wg sync.WaitGroup
+	for i, j := range jobs {
+		wg.Go(func() {
+			if results[i], errs[i] = runLoadJob(ctx, j); results[i].Errors > 0 {
+				errs[i] = errors.New(results[i].Error)
+			}
+		})
+	}
+	wg.Wait()
+	return results, errors.Join(errs...)
+}
+
 // ServeLoadJob reads a job as JSON, runs it and writes the result as JSON.
 func ServeLoadJob(ctx context.Context, r io.Reader, w io.Writer) error {
 	var j loadJob
@@ -97,8 +117,12 @@ type queryClient interface {
 }
 
 func (j *loadJob) connect(ctx context.Context) (queryClient, error) {
-	if j.Protocol == protoHTTP {
+	switch j.Protocol {
+	case protoHTTP:
 		return newHTTPClient(j)
+	case protoEndpoint:
+		c, err := newHTTPClient(j)
+		return endpointClient{c}, err
 	}
 	return newPGClient(ctx, j)
 }

@@ -223,3 +223,23 @@ func (c *httpClient) read(n int) error {
 }
 
 func (c *httpClient) close() { c.conn.Close() }
+
+// endpointClient calls a published endpoint with bearer tokens.
+type endpointClient struct{ *httpClient }
+
+func (c endpointClient) query(key string) error {
+	token, err := strconv.Atoi(key)
+	if err != nil {
+		return err
+	}
+	const request = "GET /v1/endpoints/%s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\n\r\n"
+	if _, err := fmt.Fprintf(c.conn, request, c.job.Endpoint, c.job.Addr, c.job.Tokens[token-1]); err != nil {
+		return err
+	}
+	status, err := c.readResponse()
+	// A policy that hid all rows would make the endpoint look fast.
+	if err == nil && (!strings.Contains(status, " 200 ") || !bytes.Contains(c.body, []byte(`"rows":[{`))) {
+		err = fmt.Errorf("%s: %.300s", status, c.body)
+	}
+	return err
+}

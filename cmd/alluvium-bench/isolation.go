@@ -44,3 +44,16 @@ func benchIdleTables() *cobra.Command {
 	cmd.Flags().StringVar(&kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	return cmd
 }
+
+func benchTenants() *cobra.Command {
+	var o bench.TenantsOptions
+	cmd := &cobra.Command{
+		Use: "tenants", Short: "Measure the rollup and the endpoints of the example usage-app, and one tenant's effect on the others", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Tenants(cmd.Context(), cmd.OutOrStdout(), o) },
+	}
+	cmd.Flags().IntVar(&o.Rows, "rows", 100_000_000, "events in 90 days")
+	cmd.Flags().IntVar(&o.StreamRows, "stream-rows", 5_000_000, "events for measuring ingestion from Kafka; 0 skips that measurement")
+	cmd.Flags().IntVar(&o.Tenants, "tenants", 1000, "number of tenants")
+	cmd.Flags().DurationVar(&o.Length, "length", 10*time.Second, "duration of each measurement of requests")
+	return cmd
+}

@@ -99,6 +99,7 @@ suite_peers() {
   bin/alluvium-bench ssb --joined --quick "${common[@]}"
   bin/alluvium-bench tpcds --quick --runs 1 --peer duckdb --maker "$(bench/scripts/tpcds.sh)" "${common[@]}"
   bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb "${common[@]}"
+  bin/alluvium-bench tenants --rows 200000 --stream-rows 20000 --tenants 20 --length 1s
   # Run the command that `make bench` uses, on the benchmark suites that are not covered above.
   cp docs/benchmarks.md "$work/benchmarks.md"
   bin/alluvium-bench all --quick --timeout 5m --suites ingest,freshness,qps --page "$work/benchmarks.md" "${common[@]}"

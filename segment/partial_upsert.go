@@ -1,7 +1,9 @@
 package segment
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -28,7 +30,7 @@ func MergeValues(how schema.Strategy, old, fresh column.Value) column.Value {
 			return old
 		}
 	case schema.Append, schema.Union:
-		return concatLists(old, fresh, how == schema.Union)
+		return MergeLists(how, old, fresh)
 	}
 	return fresh
 }
@@ -54,27 +56,58 @@ func saturatingAdd(a, b column.Value) column.Value {
 	return out
 }
 
-// concatLists concatenates two lists and removes duplicates if distinct is set.
-func concatLists(a, b column.Value, distinct bool) column.Value {
-	out := column.New(a.Type.Elem(), a.List.N+b.List.N)
-	for _, list := range []*column.Vector{a.List, b.List} {
-		for i := range list.N {
-			x := list.Value(i)
-			if !distinct || !containsValue(out, x) {
-				out.Append(x)
-			}
+// MergeLists returns the same as calling MergeValues with Append or Union for one list after another, but does not
+// take quadratic time. lists must not be empty.
+func MergeLists(how schema.Strategy, lists ...column.Value) column.Value {
+	present := slices.DeleteFunc(slices.Clone(lists), func(list column.Value) bool { return list.Null })
+	switch len(present) {
+	case 0:
+		return lists[0]
+	case 1:
+		return present[0]
+	}
+	total := 0
+	for _, list := range present {
+		total += list.List.N
+	}
+	out := column.New(lists[0].Type.Elem(), total)
+	for _, list := range present {
+		for i := range list.List.N {
+			out.Append(list.List.Value(i))
 		}
 	}
-	return column.Value{Type: a.Type, List: out}
+	if how == schema.Union {
+		out = withoutDuplicates(out)
+	}
+	return column.Value{Type: lists[0].Type, List: out}
 }
 
-func containsValue(v *column.Vector, x column.Value) bool {
-	for i := range v.N {
-		if y := v.Value(i); x.Null == y.Null && (x.Null || Compare(x, y) == 0) {
-			return true
+// withoutDuplicates returns the first occurrence of each value of v, including NULL, in the order of v.
+func withoutDuplicates(v *column.Vector) *column.Vector {
+	compare := func(a, b int32) int {
+		switch x, y := v.Value(int(a)), v.Value(int(b)); {
+		case x.Null && y.Null:
+			return 0
+		case x.Null:
+			return 1
+		case y.Null:
+			return -1
+		default:
+			return Compare(x, y)
 		}
 	}
-	return false
+	rows := make([]int32, v.N)
+	for i := range rows {
+		rows[i] = int32(i)
+	}
+	slices.SortFunc(rows, func(a, b int32) int { return cmp.Or(compare(a, b), cmp.Compare(a, b)) })
+	rows = slices.CompactFunc(rows, func(a, b int32) bool { return compare(a, b) == 0 })
+	slices.Sort(rows)
+	out := column.New(v.Type, len(rows))
+	for _, i := range rows {
+		out.AppendFrom(v, int(i))
+	}
+	return out
 }
 
 // Newer reports whether an incoming upsert row supersedes the current row of its key, given the

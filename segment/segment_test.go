@@ -243,3 +243,17 @@ func TestIncrementSaturatesSmallint(t *testing.T) {
 		}
 	}
 }
+
+// Comparing each element with all earlier ones would take minutes.
+func TestUnionOfLongLists(t *testing.T) {
+	const n = 100_000
+	list := column.Value{Type: schema.Int32.AsList(), List: column.New(schema.Int32, n+1)}
+	for i := range int64(n) {
+		list.List.Append(column.IntValue(schema.Int32, n-i))
+	}
+	list.List.AppendNull()
+	got := MergeLists(schema.Union, column.NullValue(list.Type), list, list).List
+	if got.N != n+1 || got.Value(0).I != n || got.Value(n-1).I != 1 || !got.IsNull(n) {
+		t.Errorf("got %d elements, of which the first is %v", got.N, got.Value(0))
+	}
+}

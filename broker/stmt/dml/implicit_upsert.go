@@ -127,6 +127,13 @@ func (u *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer [
 
 // mergeAll returns the value of column c after the incoming rows have been merged into old.
 func (u *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
+	if how := u.strategies[c]; how == schema.Append || how == schema.Union {
+		lists := []column.Value{old}
+		for _, i := range rows {
+			lists = append(lists, u.incoming.Cols[c].Value(i))
+		}
+		return segment.MergeLists(how, lists...)
+	}
 	for _, i := range rows {
 		old = u.merged(c, old, u.incoming.Cols[c].Value(i))
 	}

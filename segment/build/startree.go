@@ -47,6 +47,14 @@ type starTrees struct {
 	// memory covers the vectors of the current dimension or metric, which Footprint cannot predict. It has no
 	// limit of its own, so a failed reservation has canceled the trees.
 	memory resource.Reservation
+	// retainedBytes is the size of the IDs of all dimensions. They are retained before the trees have a scope, so they
+	// have a limit of their own, which is 0 if there is none.
+	retainedBytes, maxRetainedBytes int64
+}
+
+// retainsTooMuch reports whether dimensions have been dropped, so that no tree can be built.
+func (t *starTrees) retainsTooMuch() bool {
+	return t.maxRetainedBytes > 0 && t.retainedBytes > t.maxRetainedBytes
 }
 
 // reserve adds n bytes to the memory of the current dimension or metric.
@@ -68,6 +76,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 		return nil, segment.Unsupportedf("cannot build star-trees because no aggregation compiler is configured")
 	}
 	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, retained: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
+	t.maxRetainedBytes = maxColumnBytes(cfg.Memory) / 2
 	for i := range t.configs {
 		for _, n := range t.configs[i].Dimensions {
 			if id, ok := dimensionID(cfg.Table.Schema, n); ok {
@@ -119,7 +128,9 @@ func (t *starTrees) retain(f *schema.Field, d *data) {
 	} else {
 		k.ids, k.card = d.ids, d.dict.N
 	}
-	t.retained[f.ID] = k
+	if t.retainedBytes += int64(4*len(k.ids) + 8*len(k.nulls)); !t.retainsTooMuch() {
+		t.retained[f.ID] = k
+	}
 }
 
 // defaultTree implements enableDefaultStarTree: count(*) and the sum of each numeric metric over
@@ -210,6 +221,9 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 				return nil, err
 			}
 		}
+		if b.trees.retainsTooMuch() {
+			return nil, resource.ErrScopeEvicted
+		}
 		if b.trees.raw[id] {
 			return nil, nil
 		}
@@ -221,14 +235,15 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		dims = append(dims, startree.Dimension{IDs: k.ids, Nulls: k.nulls, Cardinality: k.card, NoStar: slices.Contains(c.SkipStar, n)})
 	}
 	maxLeaf := cmp.Or(c.MaxLeaf, schema.DefaultMaxLeaf)
-	shape := startree.New(dims, b.rows, maxLeaf)
+	held := resource.Reservation{Account: resource.OpenScoped(b.ctx, 0)}
+	defer held.Account.Close()
+	shape, err := startree.New(dims, b.rows, maxLeaf, func(bytes int64) error { return held.Set(b.trees.retainedBytes + bytes) })
 	if shape == nil {
-		return nil, nil
+		return nil, err
 	}
 	t := &format.StarTree{Meta: segment.StarTreeMeta{
 		MaxLeaf: uint32(maxLeaf), Base: uint32(shape.Base), Records: uint32(shape.Records()), Nodes: uint32(shape.Nodes()),
 	}}
-	var err error
 	if t.Nodes, err = b.file.buffer(pendingBuffer{role: format.RoleNodes, bytes: shape.AppendNodes(nil)}); err != nil {
 		return nil, err
 	}

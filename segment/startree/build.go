@@ -97,18 +97,22 @@ func (s *Shape) IDs(d int) (ids []uint32, nulls column.Bitmap) {
 
 // New builds a tree over rows rows, splitting nodes with more than maxLeaf records. It returns nil
 // if there are no rows or the combined key exceeds 128 bits. The result is deterministic.
-func New(dims []Dimension, rows, maxLeaf int) *Shape {
+//
+// New calls reserve with the total bytes that it needs before it allocates them, and fails with its error.
+func New(dims []Dimension, rows, maxLeaf int, reserve func(bytes int64) error) (*Shape, error) {
 	l, ok := newLayout(dims)
 	if !ok || rows == 0 {
-		return nil
+		return nil, nil
 	}
-	s := &Shape{dims: dims, layout: l, RowRecord: make([]uint32, rows)}
-	b := builder{Shape: s, maxLeaf: max(maxLeaf, 1)}
-	b.base(rows)
-	b.budget = 2*rows + minRecordBudget
-	b.nodes = []node{{start: 0, end: uint32(s.Base)}}
-	b.split(0, 0)
-	return s
+	b := builder{Shape: &Shape{dims: dims, layout: l}, maxLeaf: max(maxLeaf, 1), budget: 2*rows + minRecordBudget, reserve: reserve}
+	if b.base(rows); b.err == nil {
+		b.nodes = []node{{start: 0, end: uint32(b.Base)}}
+		b.split(0, 0)
+	}
+	if b.err != nil {
+		return nil, b.err
+	}
+	return b.Shape, nil
 }
 
 // minRecordBudget is the constant term of a tree's size limit (builder.budget), which is 2*rows +
@@ -123,12 +127,41 @@ type builder struct {
 	// read more records.
 	budget  int
 	scratch [2][]entry
+
+	reserve  func(bytes int64) error
+	reserved int64
+	err      error // from reserve; the tree is incomplete once it is set
+}
+
+// These constants estimate memory in bytes. A slice needs twice its size while it grows.
+const (
+	idBytes, sortBytes                = 4, 2 * 24 // for each row or record that is mapped or sorted
+	recordBytes, nodeBytes, stepBytes = 2 * 16, 2 * NodeBytes, 2 * 40
+)
+
+// makeRoom reserves the memory of the tree so far and extra bytes, and reports whether it succeeded.
+func (b *builder) makeRoom(extra int) bool {
+	need := int64(extra + idBytes*len(b.RowRecord) + recordBytes*len(b.keys) + nodeBytes*len(b.nodes) + stepBytes*len(b.Steps))
+	if b.err == nil && need > b.reserved {
+		b.reserved = need + need/8
+		b.err = b.reserve(b.reserved)
+	}
+	return b.err == nil
 }
 
 // base sorts the input rows by their dimension values and creates one base record for each distinct
 // combination of values.
 func (b *builder) base(rows int) {
-	if rows>>b.layout.bits > 0 {
+	dense := rows>>b.layout.bits > 0
+	need := rows * (idBytes + sortBytes + recordBytes)
+	if dense {
+		need = rows*idBytes + (idBytes+recordBytes)<<b.layout.bits
+	}
+	if !b.makeRoom(need) {
+		return
+	}
+	b.RowRecord = make([]uint32, rows)
+	if dense {
 		b.denseBase()
 		return
 	}
@@ -183,6 +216,9 @@ func (b *builder) split(n, depth int) {
 		b.nodes[n].total = b.total(start, end, depth)
 		return
 	}
+	if records := int(end - start); !b.makeRoom(records*(idBytes+sortBytes+recordBytes) + min(records, b.dims[depth].values())*nodeBytes) {
+		return
+	}
 	first := len(b.nodes)
 	b.children(start, end, depth)
 	kids := len(b.nodes) - first
@@ -193,7 +229,7 @@ func (b *builder) split(n, depth int) {
 	}
 	b.nodes[n].child, b.nodes[n].children = uint32(first), uint32(len(b.nodes)-first)
 	last := len(b.nodes) - 1
-	for c := first; c <= last; c++ {
+	for c := first; c <= last && b.makeRoom(0); c++ {
 		b.split(c, depth+1)
 	}
 	// A star child or an only child covers the same rows as this node, so reuse its aggregate

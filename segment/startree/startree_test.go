@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -172,7 +173,7 @@ func TestSelectMatchesRows(t *testing.T) {
 			rows *= 6
 		}
 		dims := randomDims(rng, rows)
-		s := New(dims, rows, []int{1, 3, 50, 10_000}[rng.IntN(4)])
+		s := newShape(dims, rows, []int{1, 3, 50, 10_000}[rng.IntN(4)])
 		if s == nil {
 			continue // the dimensions do not fit in a 128-bit key
 		}
@@ -202,7 +203,7 @@ func TestSelectLimit(t *testing.T) {
 	for i := range ids {
 		ids[i] = uint32(rng.IntN(1000))
 	}
-	s := New([]Dimension{{IDs: ids, Cardinality: 1000}}, len(ids), 1)
+	s := newShape([]Dimension{{IDs: ids, Cardinality: 1000}}, len(ids), 1)
 	nodes := openShape(t, s)
 	f := func(limit int, fits bool) {
 		t.Helper()
@@ -220,7 +221,7 @@ func TestSelectLimit(t *testing.T) {
 func TestNewIsDeterministic(t *testing.T) {
 	build := func() []byte {
 		rng := rand.New(rand.NewPCG(9, 9))
-		s := New(randomDims(rng, 3000), 3000, 10)
+		s := newShape(randomDims(rng, 3000), 3000, 10)
 		return s.AppendNodes(nil)
 	}
 	if !bytes.Equal(build(), build()) {
@@ -230,7 +231,7 @@ func TestNewIsDeterministic(t *testing.T) {
 
 func TestTooWideKeysGiveNoTree(t *testing.T) {
 	d := Dimension{IDs: []uint32{0}, Cardinality: 1 << 30}
-	if New([]Dimension{d, d, d, d, d}, 1, 1) != nil {
+	if newShape([]Dimension{d, d, d, d, d}, 1, 1) != nil {
 		t.Error("New accepted 150-bit keys")
 	}
 }
@@ -239,7 +240,7 @@ func TestTooWideKeysGiveNoTree(t *testing.T) {
 func TestTreeGolden(t *testing.T) {
 	country, day, null := []uint32{0, 0, 1, 1, 1, 2}, []uint32{3, 4, 3, 3, 4, 3}, column.NewBitmap(6)
 	null.Set(5)
-	s := New([]Dimension{{IDs: country, Cardinality: 3}, {IDs: day, Cardinality: 5, Nulls: null}}, 6, 1)
+	s := newShape([]Dimension{{IDs: country, Cardinality: 3}, {IDs: day, Cardinality: 5, Nulls: null}}, 6, 1)
 	var b strings.Builder
 	for i, n := range counts(s) {
 		fmt.Fprintf(&b, "record %d: %d %d, %d rows\n", i, s.layout.fields[0].get(s.keys[i]), s.layout.fields[1].get(s.keys[i]), n)
@@ -271,7 +272,7 @@ func sampleShape() *Shape {
 			dims[d].IDs = append(dims[d].IDs, uint32(rng.IntN(4)))
 		}
 	}
-	return New(dims, 60, 2)
+	return newShape(dims, 60, 2)
 }
 
 // FuzzOpenNodes checks that corrupt nodes are either rejected or select only existing records.
@@ -311,6 +312,37 @@ func TestEveryFlippedBitOfNodes(t *testing.T) {
 			_, _ = nodes.Select(&sel, nil)
 		} else if !errors.Is(err, segment.ErrCorrupt) {
 			t.Fatalf("bit %d: %v", bit, err)
+		}
+	}
+}
+
+// newShape builds a tree without a memory limit.
+func newShape(dims []Dimension, rows, maxLeaf int) *Shape {
+	s, _ := New(dims, rows, maxLeaf, func(int64) error { return nil })
+	return s
+}
+
+// Rows that differ only in the last dimension need a node in every dimension, so the nodes take far more memory than
+// the records.
+func TestNodesAreReserved(t *testing.T) {
+	const rows = 1000
+	dims := make([]Dimension, 32)
+	for d := range dims {
+		dims[d] = Dimension{IDs: make([]uint32, rows), Cardinality: 2}
+	}
+	dims[0].Cardinality = rows / 2
+	for i := range uint32(rows) {
+		dims[0].IDs[i], dims[31].IDs[i] = i/2, i%2
+	}
+	for maxLeaf, want := range map[int]error{1: io.EOF, 2: nil} {
+		_, err := New(dims, rows, maxLeaf, func(bytes int64) error {
+			if bytes > 300*rows {
+				return io.EOF
+			}
+			return nil
+		})
+		if !errors.Is(err, want) {
+			t.Errorf("leaves of %d records: got %v, want %v", maxLeaf, err, want)
 		}
 	}
 }

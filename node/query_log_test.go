@@ -39,6 +39,13 @@ func TestQueryLog(t *testing.T) {
 	awaitAnswer(t, asA, count+" AND tenant = 'a' AND rows = 2 AND cached", "1")
 	awaitAnswer(t, asA, count+" AND tenant = 'a' AND rows = 2 AND NOT cached AND values_read IS NULL AND duration_ms > 0", "1")
 
+	// The check of a key reads hidden rows, so its counts would show whether another tenant has the value.
+	run(t, admin, "CREATE TABLE emails (tenant text, email text, PRIMARY KEY (tenant, email))", "INSERT INTO emails VALUES ('b', 'x')",
+		"ALTER TABLE emails ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON emails USING (tenant = user_attribute('tenant'))",
+		"GRANT SELECT, INSERT ON emails TO PUBLIC")
+	run(t, asA, "BEGIN", "INSERT INTO emails VALUES ('a', 'x')", "COMMIT")
+	awaitAnswer(t, asA, "SELECT values_read, peak_bytes, cpu_ms FROM system.query_log WHERE query LIKE 'INSERT INTO emails%'", "NULL|NULL|NULL")
+
 	// Knowing another caller's ID does not help, whether or not SET accepts it.
 	_, _ = asB.Exec(t.Context(), "SET alluvium.caller_id = '"+one[string](t, asA, "SELECT min(caller_id) FROM system.query_log")+"'")
 	awaitAnswer(t, asB, count, "1")

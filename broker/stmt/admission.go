@@ -1,12 +1,12 @@
 package stmt
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/distribute"
 )
 
 // BindPlan binds the parameters of a query and adds exchange operators, which shuffle rows among
@@ -16,7 +16,7 @@ func (env *Env) BindPlan(ex *Execution, p *Prepared, params []column.Value) (pla
 	if err != nil || !env.mayExchange(p) {
 		return root, err
 	}
-	return env.addExchanges(ex, root), nil
+	return env.addExchanges(ex, root)
 }
 
 // bindParams binds the parameters of a query. If leaf_joins is off, it also moves joins from the
@@ -25,6 +25,7 @@ func (env *Env) bindParams(ex *Execution, p *Prepared, params []column.Value) (p
 	if err := env.watchPrivileges(ex, p.Query); err != nil {
 		return nil, err
 	}
+	ex.HasHiddenData = ex.HasHiddenData || env.bypassesRestrictions(p)
 	if len(p.Query.Repeated) > 0 {
 		ex.Runner.SetRepeatedTables(p.Query.Repeated)
 	}
@@ -35,7 +36,20 @@ func (env *Env) bindParams(ex *Execution, p *Prepared, params []column.Value) (p
 	if env.Settings.Parsed().LeafJoins {
 		return root, nil
 	}
-	return distribute.WithoutLeafJoins(root), nil
+	return withoutLeafJoins(ex, root)
+}
+
+// bypassesRestrictions reports whether p is an internal query, such as the check of a key, that reads rows or columns
+// which the user may not read. Its statistics then depend on hidden values.
+func (env *Env) bypassesRestrictions(p *Prepared) bool {
+	if p.Parsed == nil || !p.Parsed.Unguarded {
+		return false
+	}
+	privileges := env.Authz.Privileges()
+	return privileges.Key() != "" && slices.ContainsFunc(plan.TablesBelow(p.Query.Root), func(table uint32) bool {
+		o, ok := env.Catalog().ProtectedStorage(table)
+		return !ok || !privileges.ReadsAll(o)
+	})
 }
 
 // BindAndAdmit applies the cluster's workload rules, binds the parameters, and waits for an

@@ -16,16 +16,16 @@ func (env *Env) mayExchange(p *Prepared) bool {
 // addExchanges moves operators from the broker to the servers where that is faster. With
 // allow_partial they stay on the broker, because the broker tracks which segments are missing from
 // the result.
-func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
+func (env *Env) addExchanges(ex *Execution, root plan.Node) (plan.Node, error) {
 	p := env.Settings.Parsed()
 	e := ex.Runner
 	if p.Exchange == "off" || p.AllowPartial {
-		return root
+		return root, nil
 	}
 	always := p.Exchange == "on"
 	servers := e.Exchanging(plan.TablesBelow(root))
 	if servers == 0 {
-		return root
+		return root, nil
 	}
 	stats := env.Statistics
 	if ex.HasHiddenData {
@@ -34,7 +34,20 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 		stats = costmodel.WithoutValues(stats)
 	}
 	finished := func(l *plan.Leaf) bool { return e.Finished(ex.FnCtx, l) }
-	return distribute.AddExchanges(root, distribute.Options{
-		Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, HasHiddenData: ex.HasHiddenData, Finished: finished,
+	err := plan.Interruptible(ex.FnCtx, func() error {
+		root = distribute.AddExchanges(root, distribute.Options{
+			Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, HasHiddenData: ex.HasHiddenData, Finished: finished,
+		})
+		return nil
 	})
+	return root, err
+}
+
+// withoutLeafJoins moves the joins of root out of its leaves.
+func withoutLeafJoins(ex *Execution, root plan.Node) (plan.Node, error) {
+	err := plan.Interruptible(ex.FnCtx, func() error {
+		root = distribute.WithoutLeafJoins(root)
+		return nil
+	})
+	return root, err
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
-	"github.com/alluviumdb/alluvium/query/plan/distribute"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -54,10 +53,13 @@ func (r *replanner) nextPlan(cause error) (plan.Node, error) {
 	case errors.Is(cause, plan.ErrSideTooLarge) && !r.hoisted:
 		r.hoisted = true
 		root, err := r.prepared.Query.Bind(r.ex.FnCtx, r.params)
+		if err == nil {
+			root, err = withoutLeafJoins(r.ex, root)
+		}
 		if err != nil {
 			return nil, err
 		}
-		return r.env.addExchanges(r.ex, distribute.WithoutLeafJoins(root)), nil
+		return r.env.addExchanges(r.ex, root)
 	}
 	return nil, cause
 }

@@ -57,6 +57,10 @@ var PlanningShapes = []Shape{
 	repeated("join predicates", 20_000, "SELECT 1 FROM numbers a, numbers b WHERE a.n = b.n AND %s", "(a.n > #)", " AND "),
 	repeated("common conjuncts", 15_000, "SELECT 1 FROM numbers WHERE %[1]s OR %[1]s", "n <> #::int", " AND "),
 	repeated("chain of CTEs", 10_000, "WITH c0 AS (TABLE numbers), %s TABLE c1", "c# AS (SELECT max(a.n) n FROM c¤ a, c¤ b)", ","),
+	{"CTEs in subqueries", 320, func(n int) string {
+		const next = "c# AS MATERIALIZED (SELECT n FROM numbers WHERE n > (SELECT min(n) FROM c¤) AND n < (SELECT max(n) FROM c¤))"
+		return fmt.Sprintf("SET exchange = on; WITH c0 AS MATERIALIZED (TABLE numbers), %s SELECT count(*) FROM c%d", each(n, next, ","), n)
+	}},
 	{"inlined depth", 200, func(n int) string {
 		return fmt.Sprintf("WITH c0 AS (TABLE numbers), %s TABLE c%d", each(n, "c# AS (SELECT n"+strings.Repeat("+1", 500)+" n FROM c¤)", ","), n)
 	}},

@@ -109,11 +109,7 @@ func (d *distributor) repeatedCTEs(root plan.Node) map[*plan.CTE]bool {
 // eachCTEScan calls f for each scan of a CTE, including those in subqueries and other CTEs. It passes
 // the identity of the CTE, and the Gather that runs the scan, or nil if the broker does.
 func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
-	type run struct {
-		cte    *plan.CTE
-		gather *plan.Gather
-	}
-	seen := map[run]bool{}
+	places := map[*plan.CTE][]*plan.Gather{}
 	var visit func(n plan.Node, g *plan.Gather)
 	visit = func(n plan.Node, g *plan.Gather) {
 		switch n := n.(type) {
@@ -125,8 +121,9 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 			g = cmp.Or(g, &plan.Gather{Input: n}) // the stages that send its build sides form one exchange
 		case *plan.CTEScan:
 			f(n.CTE.Identity(), g)
-			if r := (run{n.CTE, g}); !seen[r] {
-				seen[r] = true
+			// Two places show that a CTE is repeated. A chain of CTEs can have exponentially many.
+			if seen := places[n.CTE]; len(seen) < 2 && !slices.Contains(seen, g) {
+				places[n.CTE] = append(seen, g)
 				visit(n.CTE, g)
 			}
 		}

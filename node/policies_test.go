@@ -202,6 +202,54 @@ func TestDatabaseSizeRevealsNoHiddenValues(t *testing.T) {
 	f.want(ann, size, before)
 }
 
+// The gaps between the positions of a user's rows would show between which of their values a hidden value sorts.
+func TestRowPositionsRevealNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	ann := login(t, f.node, "ann")
+	for sortedBy, want := range map[string]string{"shop": "1", "code": "ERROR 42501"} {
+		run(t, f.admin, "CREATE TABLE pins (shop text, code int) WITH (sorted_by = "+sortedBy+")", "INSERT INTO pins VALUES ('bob', 73), ('ann', 80)",
+			"ALTER TABLE pins ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pins USING (shop = current_user)", "GRANT ALL ON pins TO ann")
+		for _, sql := range []string{
+			"SELECT count(ctid) FROM pins", "SELECT count(*) FROM pins WHERE _row >= 0", "SELECT count(*) FROM pins TABLESAMPLE BERNOULLI (100)",
+			"UPDATE pins SET code = 1 WHERE ctid IS NOT NULL RETURNING code",
+		} {
+			f.want(ann, sql, want)
+		}
+		f.want(ann, "UPDATE pins SET code = 2 RETURNING code", "2")
+		f.want(ann, "SELECT code FROM pins FOR UPDATE", "2")
+		f.want(ann, "DELETE FROM pins RETURNING code", "2")
+		run(t, f.admin, "DROP TABLE pins")
+	}
+}
+
+// Whether an operand is evaluated does not depend on the JSON paths of hidden rows.
+func TestErrorsRevealNoHiddenPaths(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE docs (shop text, n int, doc jsonb)",
+		"INSERT INTO docs SELECT 'ann', i, jsonb_build_object('own', i) FROM generate_series(1, 2000) i",
+		"INSERT INTO docs SELECT 'bob', i, jsonb_build_object(CASE i WHEN 1 THEN 'rare' ELSE 'common' END, i) FROM generate_series(1, 2000) i",
+		"ALTER TABLE docs ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON docs USING (shop = current_user)", "GRANT SELECT ON docs TO ann")
+	ann := login(t, f.node, "ann")
+	check := func() {
+		t.Helper()
+		for _, cond := range []string{
+			"doc ->> 'PATH' = (1 / (n - n))::text", "(doc ->> 'PATH')::int + 1 / (n - n) > 0", "doc ->> 'PATH' ~ '('",
+			"(doc ? 'PATH')::text::int > 0", "(doc -> 'PATH' IS NULL)::text::int > 0", "(doc ->> 'PATH')::int > 0",
+		} {
+			for _, query := range []string{"SELECT count(*) FROM docs WHERE " + cond, "SELECT count(" + cond + ") FROM docs", "SELECT " + cond + " FROM docs WHERE n < 0"} {
+				for _, path := range []string{"rare", "common"} {
+					f.want(ann, strings.ReplaceAll(query, "PATH", path), answer(ann, strings.ReplaceAll(query, "PATH", "absent")))
+				}
+			}
+		}
+		f.want(ann, "SELECT sum((doc ->> 'own')::int + n) FROM docs WHERE (doc ->> 'own')::int * 2 = n + 7 OR doc @> '{\"own\": 1}'", "16")
+	}
+	check()
+	f.post("/tables/docs/forceCommit")
+	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'docs%'", "t")
+	check()
+}
+
 // The dictionary of a consuming segment has values in the order of their first row, hidden or not.
 func TestAnyValueRevealsNoHiddenValues(t *testing.T) {
 	f := newRollupFixture(t)

@@ -91,7 +91,7 @@ func (r *rewriter) pathOf(e plan.Expr) *path {
 		return nil
 	}
 	m := r.meta.Column(c.ID)
-	return &path{doc: ref, column: m, always: m.Nulls == 0}
+	return &path{doc: ref, column: m, always: m.Nulls == 0 && !r.ignoreContents}
 }
 
 // parentOf is like pathOf, for callers that only read members of e, as in e -> 'key'. It also
@@ -171,7 +171,7 @@ func (r *rewriter) types(p *path) typeSet {
 		return p.types
 	}
 	p.lookedUp, p.types = true, allTypes
-	if r.lookups++; r.err != nil || r.lookups > maxLookups {
+	if r.lookups++; r.err != nil || r.lookups > maxLookups || r.ignoreContents {
 		return p.types
 	}
 	found, ok, err := p.column.JSON.Lookup(r.Ctx, p.keys)

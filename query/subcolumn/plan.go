@@ -95,7 +95,7 @@ func (p *Planner) rewrite(seg segment.Segment, meta *segment.Metadata) (*Plan, e
 		return nil, nil
 	}
 	filter := r.condition(r.computed(p.Leaf.Filter))
-	exprs, changed := plan.RewriteList(p.Exprs, func(e plan.Expr) plan.Expr { return r.expr(r.computed(e)) })
+	exprs, changed := plan.RewriteList(p.Exprs, func(e plan.Expr) plan.Expr { return r.userExpr(r.computed(e), r.expr) })
 	if r.err != nil || !changed && filter == p.Leaf.Filter || r.assembled > maxAssembled {
 		return nil, r.err
 	}
@@ -176,6 +176,8 @@ type rewriter struct {
 	assembled int
 	lookups   int
 	err       error // first error from reading the segment
+	// ignoreContents treats every path as having any type and no sub-column; see userExpr.
+	ignoreContents bool
 }
 
 // pathsOf returns the paths of a leaf column, or nil if the column has no sub-columns.
@@ -225,7 +227,7 @@ func (r *rewriter) computed(e plan.Expr) plan.Expr {
 			in := Input{LeafCol: plan.LeafCol{ID: m.ID, Name: m.Name, Type: x.Type()}}
 			plan.Walk(x, func(operand plan.Expr) bool {
 				if ref, ok := operand.(*plan.ColRef); ok {
-					in.Parent = ref.Index
+					in.Parent, in.Protected = ref.Index, r.Leaf.Cols[ref.Index].Protected
 				}
 				return true
 			})
@@ -300,7 +302,7 @@ func (r *rewriter) condition(e plan.Expr) plan.Expr {
 		return plan.RewriteChildren(e, r.condition)
 	case *plan.Call:
 		if plan.IsGuard(x) {
-			return plan.RewriteChildren(e, r.condition)
+			return plan.RewriteChildren(e, func(c plan.Expr) plan.Expr { return r.userExpr(c, r.condition) })
 		}
 		if p, result := r.documentCall(x); result != nil {
 			if p.always || falseIfMissing[x.Fn.Name] {

@@ -193,7 +193,7 @@ func (r *rewriter) withPrefilter(cond plan.Expr) plan.Expr {
 		}
 	}
 	ref := strictInput(value)
-	if ref == nil || ref.Index < r.FirstInput {
+	if ref == nil || ref.Index < r.FirstInput || r.ignoreContents {
 		return cond
 	}
 	in := r.inputs[ref.Index-r.FirstInput]

@@ -75,6 +75,16 @@ var pseudoColumns = map[string]schema.Type{
 	"$loadedRow": schema.Int64,
 }
 
+// UsesPositions reports whether the client can see a value that depends on the position of a row in its segment.
+func (r *Relation) UsesPositions(uses UseCounts) bool {
+	for i, c := range r.Cols {
+		if (c.Pseudo == "_row" || c.Pseudo == "$loadedRow") && !c.Unmasked && uses.Count(r, i) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // SystemColumn returns one of PostgreSQL's system columns, or nil. The transaction columns are
 // constants that describe a frozen row.
 func (r *Relation) SystemColumn(name string, loc int) plan.Expr {

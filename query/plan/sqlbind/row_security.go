@@ -119,6 +119,9 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 		if err := ri.checkColumns(uses); err != nil {
 			return err
 		}
+		if err := ri.checkPositions(uses); err != nil {
+			return err
+		}
 		if ri.NoHistory && ri.item.Rel.AsOf != "" {
 			return ri.Denied
 		}
@@ -154,6 +157,36 @@ func (ri restrictedItem) checkColumns(uses logical.UseCounts) error {
 		}
 	}
 	return nil
+}
+
+// checkPositions rejects a statement that reads the positions of rows, if the gaps between these positions would show
+// how the hidden values of the sort column compare with the visible ones. A sample is a function of the positions.
+func (ri restrictedItem) checkPositions(uses logical.UseCounts) error {
+	rel := ri.item.Rel
+	if rel.Sample == nil && !rel.UsesPositions(uses) || !ri.hidesSortedValues() {
+		return nil
+	}
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the row positions of table %s", rel.Table.Qualifier()).
+		WithDetail("Under a row policy, ctid, _row, $docId and TABLESAMPLE would reveal hidden values of the column by which the table is sorted.")
+}
+
+// hidesSortedValues reports whether the table is sorted by one column, and a policy hides rows by another.
+func (ri restrictedItem) hidesSortedValues() bool {
+	stored := ri.item.Rel.Table
+	for _, t := range []*schema.Table{stored.Table, stored.Offline} {
+		if t == nil || t.Config == nil || t.Config.Indexing.SortedColumn == "" {
+			continue
+		}
+		sortedBy := t.Schema.Index(t.Config.Indexing.SortedColumn)
+		for _, rule := range slices.Concat(ri.Rows...) {
+			for id := range rule.Reads {
+				if t.Schema.IndexID(id) != sortedBy {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // hidesPeriod reports whether the user lacks the privilege to read the valid time of a temporal table.

@@ -99,3 +99,21 @@ func TestPoolEndsIdleSessions(t *testing.T) {
 		})
 	}
 }
+
+func TestWriteBuffersShareOneLimit(t *testing.T) {
+	const tables, rowBytes = 8, 4 << 20
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	for i := range tables {
+		mustAsk(t, s, fmt.Sprintf("CREATE TABLE t%d (s text)", i))
+	}
+	mustAsk(t, s, "BEGIN")
+	var peak int64
+	for i := range tables {
+		mustAsk(t, s, fmt.Sprintf("INSERT INTO t%d VALUES (repeat('x', %d))", i, rowBytes))
+		mustAsk(t, s, "SET a.b = c") // releases the plan of the INSERT
+		peak = max(peak, s.HeldBytes())
+	}
+	if peak < 3*rowBytes || peak > 6*rowBytes {
+		t.Errorf("the session held up to %d bytes", peak)
+	}
+}

@@ -18,6 +18,7 @@ import (
 type writeBuffer struct {
 	table *schema.Table
 	rows  *column.Batch
+	bytes int64 // estimated size of rows and keys
 	// keys holds the encoded unique key values of the buffered rows, to detect duplicates within
 	// the transaction. claims holds the key hashes that the commit sends to detect conflicts with
 	// other transactions.
@@ -30,13 +31,11 @@ type writeBuffer struct {
 // nil.
 func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Batch, eachKey func(func([]byte)), claim *pb.KeyWrites) error {
 	at := slices.IndexFunc(tx.buffers, func(l *writeBuffer) bool { return l.table == t })
-	if at >= 0 {
-		if l := tx.buffers[at]; l.rows.N+rows.N > MaxBufferedRows || BatchSize(l.rows) > BlockBytes {
-			if err := tx.FlushWrites(ctx); err != nil {
-				return err
-			}
-			at = -1
+	if at >= 0 && tx.buffers[at].rows.N+rows.N > MaxBufferedRows || tx.BufferedBytes() > BlockBytes {
+		if err := tx.FlushWrites(ctx); err != nil {
+			return err
 		}
+		at = -1
 	}
 	if at < 0 {
 		tx.buffers = append(tx.buffers, &writeBuffer{table: t, rows: rows})
@@ -45,6 +44,7 @@ func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Bat
 		tx.buffers[at].rows.Extend(rows)
 	}
 	l := tx.buffers[at]
+	l.bytes += BatchSize(rows)
 	// claim holds the hashes for conflict detection at commit. It is needed even if the table has
 	// no unique keys, because it also covers the rows' foreign key references.
 	if claim != nil {
@@ -55,6 +55,7 @@ func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Bat
 			l.keys = map[string]struct{}{}
 		}
 		l.keys[string(text)] = struct{}{}
+		l.bytes += int64(len(text))
 	})
 	return nil
 }
@@ -87,7 +88,7 @@ func (tx *Txn) FlushWrites(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		tx.buffers = tx.buffers[1:]
+		tx.buffers = slices.Delete(tx.buffers, 0, 1) // reslicing would keep the rows reachable
 		keys := MergeKeys(l.claims...)
 		for _, b := range blocks {
 			tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Block: b, Keys: keys})
@@ -95,6 +96,14 @@ func (tx *Txn) FlushWrites(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// BufferedBytes estimates the memory of the write buffers of all tables.
+func (tx *Txn) BufferedBytes() (n int64) {
+	for _, l := range tx.buffers {
+		n += l.bytes
+	}
+	return n
 }
 
 // HasBufferedRows reports whether the write buffer needs a flush.

@@ -2,7 +2,9 @@ package eval
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -14,6 +16,7 @@ type in struct {
 	// normalized bit pattern. Items of other types are in keys.
 	ints    map[int64]struct{}
 	keys    map[string]struct{}
+	charge  resource.Buffers // for ints and keys
 	hasNull bool
 	negated bool
 	buf     []byte
@@ -35,16 +38,28 @@ func compileIn(e *plan.In, h scope) (node, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &in{logic: logic{args: []node{arg}}, hasNull: e.HasNull, negated: e.Negated, list: e.List}
+	return &in{logic: logic{args: []node{arg}}, hasNull: e.HasNull, negated: e.Negated, list: e.List}, nil
+}
+
+// buildSet hashes the list at the first evaluation, when there is a statement to charge. A pushed-down list has a set in
+// each worker of each scan.
+func (x *in) buildSet(ctx *fn.Context) error {
+	const entryBytes = 32
+	if x.ints != nil {
+		return nil
+	}
+	if err := x.charge.Cover(ctx.Account(), int64(entryBytes*x.list.N+x.list.DataBytes())); err != nil {
+		return err
+	}
 	x.ints, x.keys = map[int64]struct{}{}, map[string]struct{}{}
-	for i := range e.List.N {
-		if k, ok := kernel.WordKey(e.List, i); ok {
+	for i := range x.list.N {
+		if k, ok := kernel.WordKey(x.list, i); ok {
 			x.ints[k] = struct{}{}
 		} else {
-			x.keys[string(kernel.AppendKey(nil, e.List, i))] = struct{}{}
+			x.keys[string(kernel.AppendKey(nil, x.list, i))] = struct{}{}
 		}
 	}
-	return x, nil
+	return nil
 }
 
 func (x *in) eval(fr *frame) (*column.Vector, error) { return x.vector(x, fr) }
@@ -52,6 +67,9 @@ func (x *in) eval(fr *frame) (*column.Vector, error) { return x.vector(x, fr) }
 func (x *in) truth(fr *frame, t, null column.Bitmap) error {
 	v, err := x.argument(fr)
 	if err != nil {
+		return err
+	}
+	if err := x.buildSet(fr.ctx); err != nil {
 		return err
 	}
 	clear(t)

@@ -26,8 +26,9 @@ type rawWriter interface {
 }
 
 // initialRows is the capacity of the first open block of a segment. It doubles
-// when it is full, so that small tables stay small.
-const initialRows = 1024
+// when it is full, so that small tables stay small. The limit on an owner's definitions
+// assumes that the first row takes about a kilobyte for each column of each bucket.
+const initialRows = 16
 
 // grow ensures capacity for n more elements, doubling from initialRows up to limit.
 func grow[T any](s []T, n, limit int) []T {

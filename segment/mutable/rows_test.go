@@ -36,3 +36,17 @@ func TestRepeatedStringsAreJournaledOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstRowTakesLittleMemory(t *testing.T) {
+	for _, typ := range []schema.Type{schema.Numeric, schema.Interval, schema.Float64, schema.Int64, schema.Text} {
+		table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "c", Type: typ}}}, Config: &schema.TableConfig{}}
+		s, err := New(Config{Table: table})
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustAppend(t, s, &column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(column.Value{Type: typ}, 1).Flatten()}})
+		if s.Bytes() > 1<<10 {
+			t.Errorf("one value of type %v takes %d bytes", typ, s.Bytes())
+		}
+	}
+}

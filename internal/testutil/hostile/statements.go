@@ -202,6 +202,11 @@ var ExecutionShapes = []Shape{
 		"n::text::bpchar < (SELECT # FROM generate_series(1, 1))::text::char(10000000)", " AND "),
 	repeated("row of wide numerics", 800, "SELECT %s FROM (SELECT 9e131000 + i x FROM generate_series(1, 1) i OFFSET 0) s", "x", ","),
 	sized("long error", 30_000_000, "SELECT repeat('a', # + i)::int FROM generate_series(1, 1) i"),
+	{"pushed IN list", 100_000, func(n int) string {
+		return "SELECT count(*) FROM (" + each(250, "SELECT n + # n FROM numbers", " UNION ALL ") + ") t WHERE n IN (" + each(n, "#", ",") + ")"
+	}},
+	repeated("many stages", 40, "SET exchange = on; %s",
+		"(SELECT DISTINCT * FROM ("+each(100, "SELECT DISTINCT n + # FROM numbers", " UNION ALL ")+") t)", " UNION ALL "),
 	sized("colliding bitmaps", 2_000_000, "SELECT count(DISTINCT i / 8 * 139583862445 * 256 + i % 8) FROM generate_series(1, #) i"),
 	sized("shrinking minimums", 100_000,
 		"SELECT count(m) FROM (SELECT min(CASE WHEN i % 2 = 0 THEN repeat('z', 100000) ELSE 'a' END) m FROM generate_series(0, #) i GROUP BY i / 2) s"),

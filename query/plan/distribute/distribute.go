@@ -30,9 +30,16 @@ type Options struct {
 // AddExchanges returns the cheapest equivalent plan, in which servers run the operators below Gather
 // nodes. root must be bound, and is not modified.
 func AddExchanges(root plan.Node, opt Options) plan.Node {
-	out, _ := newDistributor(opt).plan(root)
+	out, exchanges := newDistributor(opt).plan(root)
+	if exchanges > maxExchanges {
+		return root
+	}
 	return out
 }
+
+// maxExchanges limits the exchanges of a plan, because all their senders and receivers run at once on every server.
+// Without exchanges, the broker starts only a few scans at a time.
+const maxExchanges = 256
 
 // assumedServers is the cluster size for which NeedsExchanges plans. The more servers there are, the
 // more plans gain from an exchange.

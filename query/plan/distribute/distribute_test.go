@@ -303,3 +303,14 @@ func TestSharedSubplansGetSeparatePorts(t *testing.T) {
 		t.Errorf("the inputs do not have the ports 0 and 1:\n%s", plantest.ExplainText(root))
 	}
 }
+
+func TestNumberOfExchangesIsLimited(t *testing.T) {
+	const branch = "select distinct l_partkey from lineitem"
+	for branches, want := range map[int]bool{2: true, 60: false} {
+		union := "(select distinct * from (" + strings.Repeat(branch+" union all ", branches) + branch + ") u)"
+		explained := plantest.ExplainText(plantest.Distributed(t, strings.Repeat(union+" union all ", 4)+union, true))
+		if got := strings.Contains(explained, "Gather"); got != want {
+			t.Errorf("%d branches: the plan has exchanges: %t", branches, got)
+		}
+	}
+}

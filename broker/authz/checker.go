@@ -203,8 +203,8 @@ func (az *Checker) PrivilegesOf(user string) *access.EffectivePrivileges {
 }
 
 // TokenFilters returns the row filters that the session's login token imposes on a table. It fails
-// if any filter names an unknown table, because renaming a table would otherwise disable its
-// filter.
+// if any filter names an unknown or a replaced table, because renaming a table would otherwise
+// disable its filter.
 func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []string, err error) {
 	for name, cond := range az.Privileges().Filters() {
 		v := syntax.RangeVarOf(strings.SplitN(name, ".", 2))
@@ -214,6 +214,9 @@ func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []str
 			return nil, err
 		case rel == nil || rel.Table == nil:
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a row filter in the access token refers to %q, which is not a table", name)
+		case !az.Privileges().FilterWasFor(name, rel.ID):
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a row filter in the access token refers to %q, which is now another table", name).
+				WithHint("Create a new token.")
 		case rel.ID == o.ID:
 			out = append(out, cond)
 		}

@@ -34,7 +34,7 @@ type script struct {
 	types      []schema.Type
 	names      []string
 	// confined is true if the caller's token fixes a parameter. That parameter may be the only tenant
-	// filter, so errors must not quote row values.
+	// filter, so errors must not quote row values, and responses must not count rows.
 	// It is also true for the viewer of a dashboard link, who may see only the results of the panels.
 	confined bool
 	// slot, if not nil, receives a response of linesType.
@@ -106,7 +106,7 @@ func (sc *script) prepare(ctx context.Context, parsed *sql.Statement) (err error
 
 // start starts the current statement. The caller must close the result.
 func (sc *script) start(ctx context.Context) (*session.Result, error) {
-	res, err := sc.session.Execute(ctx, sc.current, sc.values, session.ExecuteOptions{})
+	res, err := sc.session.Execute(ctx, sc.current, sc.values, session.ExecuteOptions{HidesData: sc.confined})
 	if err == nil && res.CopyIn() != nil {
 		res.Close()
 		return nil, sqlerr.Unsupported("COPY FROM STDIN over HTTP").WithHint("Send the rows to POST /v1/tables/{table}/rows.")

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -146,11 +147,35 @@ func (m *treeMatch) needBy(cols []int, dimension func(c int) int) bool {
 
 func (m *treeMatch) needExpr(i int) bool {
 	x := m.q.Exprs[i]
+	if m.q.Leaf.HasPolicy && m.raw.Exprs[i].Mode != scan.ModeColumn && !rls.IsTimeBucket(x.Expr) && mayRevealBatches(x.Expr) {
+		return false
+	}
 	return !x.Volatile && m.needBy(m.raw.Reads(i), m.sourceDimension)
+}
+
+// mayRevealBatches reports whether a user's expression could show which records share a batch, through the error that it
+// raises first. Records are sorted by their values, so under a row policy the end of a batch reveals the values of hidden ones.
+func mayRevealBatches(e plan.Expr) bool { return !rls.Leakproof(e, isPlainLike) }
+
+// isPlainLike reports whether e matches a column with a constant pattern that has no escapes, and therefore cannot fail.
+func isPlainLike(e plan.Expr) bool {
+	call, ok := e.(*plan.Call)
+	if !ok || !slices.Contains([]string{"~~", "!~~", "~~*", "!~~*"}, call.Fn.Name) {
+		return false
+	}
+	const maxPatternBytes = 256 // far below the size at which a pattern is too complex
+	_, isColumn := call.Args[0].(*plan.ColRef)
+	pattern, isConst := call.Args[1].(*plan.Const)
+	return isColumn && isConst && len(pattern.Value.B) <= maxPatternBytes && !slices.Contains(pattern.Value.B, '\\')
 }
 
 // covers reports whether the tree has all required dimensions and metrics.
 func (m *treeMatch) covers() bool {
+	if m.q.Leaf.HasPolicy && plan.Contains(m.q.LeafFor(m.raw.Source).Filter, func(e plan.Expr) bool {
+		return plan.IsGuard(e) && slices.ContainsFunc(e.(*plan.Call).Args, mayRevealBatches)
+	}) {
+		return false
+	}
 	m.needed = make([]bool, len(m.raw.Cols))
 	for _, k := range m.op.Keys {
 		if !m.needExpr(k.Expr) {
@@ -271,7 +296,7 @@ func (w *worker) treeBlock(b scan.Block) error {
 	}
 	for _, r := range w.sp.tree.within(b) {
 		from, to := max(r.From, b.From), min(r.To, end)
-		if to-from < scan.ChunkRows/8 {
+		if to-from < scan.ChunkRows/8 || w.sp.Task.Leaf.HasPolicy { // a hidden record must not end a batch
 			for d := from; d < to; d++ {
 				w.docs = append(w.docs, d)
 			}

@@ -107,7 +107,8 @@ type Leaf struct {
 	// AsOf names the snapshot to read, or is "". The broker resolves the name; servers never see
 	// it.
 	AsOf string
-	// HasPolicy is true if Filter includes a row policy, so errors must not reveal the hidden rows.
+	// HasPolicy is true if Filter includes a row policy, or if the leaf reads a masked column. Neither errors nor the
+	// order of rows may then reveal hidden values.
 	HasPolicy bool
 	// Rules are the statement's optimizer rules, for normalizing Filter again at run time.
 	Rules    optrule.Config

@@ -28,12 +28,17 @@ type prefetcher struct {
 	err     error
 }
 
+// maxPrefetchers limits the inputs of a query that run concurrently. A UNION ALL can have thousands of branches, each of
+// which would take memory and threads on the servers.
+const maxPrefetchers = 32
+
 // prefetch builds n, wrapped in a prefetcher if n is independent of the rest of the plan. A stage
 // prefetches nothing, because it must read its ports in sequence.
 func (b *builder) prefetch(n plan.Node) (operator, error) {
-	if len(b.q.env.Ports) > 0 || !b.independent(n) {
+	if len(b.q.env.Ports) > 0 || b.q.prefetchers.Load() >= maxPrefetchers || !b.independent(n) {
 		return b.Build(n)
 	}
+	b.q.prefetchers.Add(1)
 	q := b.q.fork()
 	op, err := (&builder{q: q}).Build(n)
 	p := &prefetcher{q: q, op: op}
@@ -80,7 +85,7 @@ func isBlocking(n plan.Node) bool {
 func (q *query) fork() *query {
 	own := *q.Ctx
 	f := &query{queryRuntime: newQueryRuntime(&own, q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top, statesOnly: q.statesOnly}
-	q.forks = append(q.forks, f)
+	q.forks, f.prefetchers = append(q.forks, f), q.prefetchers
 	return f
 }
 

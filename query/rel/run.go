@@ -22,6 +22,8 @@ type query struct {
 	ctes map[*plan.CTE]*cteState
 	// received has the results of the subqueries that a stage reads from ports, which can be read only once.
 	received map[*plan.Redistribute]*subResult
+	// prefetchers counts those of the query and all its forks.
+	prefetchers *atomic.Int32
 	// forks are the copies of this query that prefetcher goroutines use. top is the context from
 	// which their contexts are derived.
 	forks []*query
@@ -51,7 +53,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		ctx = &own
 	}
 	q := &query{queryRuntime: newQueryRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
-	if q.statesOnly = new(atomic.Bool); len(env.Ports) > 0 {
+	if q.statesOnly, q.prefetchers = new(atomic.Bool), new(atomic.Int32); len(env.Ports) > 0 {
 		q.received = map[*plan.Redistribute]*subResult{}
 	}
 	if done := env.OnDone; done != nil {

@@ -31,11 +31,12 @@ type EffectivePrivileges struct {
 	login *EffectivePrivileges
 	// author holds the rights of the user who wrote the statements that the login runs (see
 	// LimitedTo). It is nil if the login runs its own statements.
-	author     *EffectivePrivileges
-	attributes map[string]string
-	filters    map[string]string
-	ownFilters bool
-	key        string
+	author         *EffectivePrivileges
+	attributes     map[string]string
+	filters        map[string]string
+	filteredTables map[string]uint32 // see auth.Principal.FilteredTables
+	ownFilters     bool
+	key            string
 }
 
 type privilegesKey struct {
@@ -73,9 +74,10 @@ func (m *Model) Of(p *auth.Principal) *EffectivePrivileges {
 	}
 	own := *e
 	own.attributes, own.filters, own.ownFilters = Attributes(p.Attributes), p.Filters, !p.AdminIssued()
+	own.filteredTables = p.FilteredTables
 	own.key += strconv.FormatBool(own.ownFilters)
 	for _, table := range slices.Sorted(maps.Keys(p.Filters)) {
-		own.key += strconv.Quote(table) + strconv.Quote(p.Filters[table])
+		own.key += strconv.Quote(table) + strconv.Quote(p.Filters[table]) + strconv.Itoa(int(p.FilteredTables[table]))
 	}
 	return &own
 }
@@ -167,6 +169,12 @@ func (e *EffectivePrivileges) OwnFilters() bool { return e.ownFilters }
 // Filters returns the token's row predicates by table name.
 func (e *EffectivePrivileges) Filters() map[string]string { return e.filters }
 
+// FilterWasFor reports whether the filter on a name was written for the table with the given ID, or for no table yet.
+func (e *EffectivePrivileges) FilterWasFor(name string, table uint32) bool {
+	was, existed := e.filteredTables[name]
+	return !existed || was == table
+}
+
 // IsTenant reports whether other logins with the same user name may see other rows. That is so for a token that
 // an application signed, that has row filters, or that has attributes but no stored role.
 func (e *EffectivePrivileges) IsTenant() bool {
@@ -257,6 +265,7 @@ func (e *EffectivePrivileges) As(role string) *EffectivePrivileges {
 		own.login = e
 	}
 	own.attributes, own.filters, own.ownFilters, own.key = e.attributes, e.filters, e.ownFilters, own.key+e.key
+	own.filteredTables = e.filteredTables
 	return &own
 }
 

@@ -34,6 +34,9 @@ type Principal struct {
 	// Filters are SQL predicates by table name. They apply in addition to policies, even to
 	// administrators.
 	Filters map[string]string `json:"filters,omitempty"`
+	// FilteredTables has the ID of each table in Filters that existed when the token was created. Grants and views
+	// follow a renamed table, so the token must not work once another table has taken the name.
+	FilteredTables map[string]uint32 `json:"filteredTables,omitempty"`
 }
 
 // AdminIssued reports whether p comes from a token whose roles and row filters an administrator
@@ -82,5 +85,6 @@ func (p *Principal) SigningRole() string {
 // Equal reports whether p and q match in every field except AccountID.
 func (p *Principal) Equal(q *Principal) bool {
 	return p.User == q.User && p.External == q.External && p.Trusted == q.Trusted && p.Token == q.Token && p.Unnamed == q.Unnamed &&
-		slices.Equal(p.Roles, q.Roles) && maps.Equal(p.Attributes, q.Attributes) && maps.Equal(p.Filters, q.Filters)
+		slices.Equal(p.Roles, q.Roles) && maps.Equal(p.Attributes, q.Attributes) && maps.Equal(p.Filters, q.Filters) &&
+		maps.Equal(p.FilteredTables, q.FilteredTables)
 }

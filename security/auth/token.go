@@ -35,6 +35,8 @@ type TokenRequest struct {
 	Roles      []string
 	Attributes map[string]string
 	Filters    map[string]string
+	// FilteredTables becomes Principal.FilteredTables.
+	FilteredTables map[string]uint32
 	// Only restricts the token to one resource (see Linked); "" means no restriction.
 	Only string
 	// Endpoints restricts the token to endpoints. It excludes Only.
@@ -76,7 +78,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 			Attributes: req.Attributes,
 		}
 	}
-	p.Token, p.Filters = true, req.Filters
+	p.Token, p.Filters, p.FilteredTables = true, req.Filters, req.FilteredTables
 	l.Principal, l.Endpoints = &p, req.Endpoints
 	use := useLogin
 	if req.Only != "" {

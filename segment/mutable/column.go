@@ -224,6 +224,35 @@ func (c *Column) Read(from uint32, n int, dst *column.Vector) error {
 	return nil
 }
 
+// rowsWithin returns how many of the n strings that start at row from, all in one block, fit in maxBytes when they are
+// decoded. It returns at least 1.
+func (c *Column) rowsWithin(from uint32, n, maxBytes int) int {
+	s := c.next(from, 0, n)
+	entries := make([]uint32, s.n) // the index of each row's string in offsets
+	for i := range entries {
+		entries[i] = uint32(s.from + i)
+	}
+	var offsets []uint32
+	switch vals := s.part.vals.(type) {
+	case *bytesValues:
+		offsets = vals.offsets
+	case *pagedValues:
+		offsets = vals.offsets
+	default:
+		offsets = c.st.dict.values.Offsets
+		s.part.ids.Read(uint32(s.from), entries)
+	}
+	for i, at := range entries {
+		if int(at)+1 >= len(offsets) { // a NULL row and an empty dictionary
+			continue
+		}
+		if maxBytes -= int(offsets[at+1] - offsets[at]); maxBytes < 0 {
+			return max(i, 1)
+		}
+	}
+	return s.n
+}
+
 // padNulls extends a non-empty null bitmap to cover all rows.
 func padNulls(v *column.Vector) {
 	for len(v.Nulls) > 0 && len(v.Nulls) < column.Words(v.N) {

@@ -21,6 +21,8 @@ const (
 	// extractRows is the number of JSON documents from which a path is extracted per batch. It must
 	// divide segment.BlockRows.
 	extractRows = 1024
+	// extractBytes limits such a batch too, because repeated or compressed documents take little of the segment's memory.
+	extractBytes = 4 << 20
 	// missing marks a row without a value in cachedPath.types.
 	missing = segment.NumJSONTypes
 )
@@ -201,7 +203,8 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := docs.Read(uint32(from), min(extractRows-from%extractRows, int(docs.rows)-from), &batch); err != nil {
+		n := docs.rowsWithin(uint32(from), min(extractRows-from%extractRows, int(docs.rows)-from), extractBytes)
+		if err := docs.Read(uint32(from), n, &batch); err != nil {
 			return err
 		}
 		// Set broken in advance, so that a panic cannot leave a half-updated path in use.

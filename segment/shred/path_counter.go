@@ -157,9 +157,13 @@ func TextStats(ctx context.Context, seg segment.Segment, id uint32, limit int) (
 func eachRow(ctx context.Context, seg segment.Segment, id uint32, f func([]byte) error) error {
 	col, err := openColumn(seg, id)
 	var v column.Vector
-	for from, n := uint32(0), seg.NumDocs(); from < n && err == nil; from += batchRows {
+	step := uint32(batchRows)
+	if err == nil && col.Dictionary() != nil {
+		step = 1 // a batch of repeated documents can be thousands of times as large as their column
+	}
+	for from, n := uint32(0), seg.NumDocs(); from < n && err == nil; from += step {
 		if err = ctx.Err(); err == nil {
-			err = col.Read(from, int(min(batchRows, n-from)), &v)
+			err = col.Read(from, int(min(step, n-from)), &v)
 		}
 		for i := 0; i < v.N && err == nil; i++ {
 			if !v.IsNull(i) {

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -51,6 +54,7 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 	}
 	req := auth.TokenRequest{Life: time.Duration(cmp.Or(doc.Seconds, defaultTokenSeconds)) * time.Second,
 		Subject: doc.Subject, Roles: doc.Roles, Attributes: access.Attributes(doc.Attributes), Filters: doc.Filters, Endpoints: doc.Endpoints}
+	req.FilteredTables = h.tableIDs(doc.Filters)
 	if doc.Dashboard != "" {
 		r.SetPathValue("dashboard", doc.Dashboard)
 		o, d, err := h.dashboardOf(r)
@@ -78,4 +82,16 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 	}
 	h.Log.Info("token created", "for", out.User, "until", out.Until, "by", auth.User(r.Context()))
 	return out, nil
+}
+
+// tableIDs returns the IDs of the existing tables that filters name.
+func (h *handlers) tableIDs(filters map[string]string) map[string]uint32 {
+	ids := map[string]uint32{}
+	for name := range filters {
+		raw, _ := schema.SplitTableName(strings.TrimPrefix(name, schema.PublicSchema+"."))
+		if table, ok := authz.ObjectOfTables(h.Cluster.State().TablesNamed(raw)); ok {
+			ids[name] = table.ID
+		}
+	}
+	return ids
 }

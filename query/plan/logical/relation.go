@@ -40,8 +40,8 @@ type Relation struct {
 	// Defaulted is true if NULLs are read as Pinot's default values.
 	Defaulted bool
 	// Restricted is true if access control (plan.Guard) restricts the relation. HasPolicy is true
-	// if a row-level security policy hides some of its rows. Target is true if the statement writes
-	// to the relation.
+	// if a row-level security policy hides some of its rows, or a mask reads one of its columns. Target
+	// is true if the statement writes to the relation.
 	Restricted, HasPolicy, Target bool
 	// RowType is the type of the relation's rows if that has a name, else the zero Type.
 	RowType schema.Type

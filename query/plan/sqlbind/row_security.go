@@ -212,6 +212,10 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 		if err != nil {
 			return err
 		}
+		// A mask that ran on the dictionary would return its groups in the order of the real values.
+		if _, plain := e.(*logical.ColumnVar); !plain && len(norm.RelationsOf(e)) > 0 {
+			inner.HasPolicy = true
+		}
 		c := inner.Cols[i]
 		if anchor == nil {
 			anchor = inner.Ref(i, -1)
@@ -266,7 +270,10 @@ func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return x.Coerce(e, c.Typ, true, -1)
+		if e, err = x.Coerce(e, c.Typ, true, -1); err == nil && norm.CanFail(e) && norm.CanCatch(e) {
+			e = plan.OnError(e, column.NullValue(e.Type())) // the error would quote the real value
+		}
+		return e, err
 	})
 }
 

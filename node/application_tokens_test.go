@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -101,6 +102,23 @@ func TestApplicationTokens(t *testing.T) {
 	expect(a, "GET /v1/endpoints/fails", "invalid input syntax")
 	expect(first("a", `,"endpoints":{"fails":{"above":1}}`), "GET /v1/endpoints/fails", `"error":"the query failed","sqlstate":"22P02"`)
 
+	// If a fixed parameter alone separates the tenants, scan counts would describe the rows of all of them.
+	run(t, admin, "CREATE TABLE open AS TABLE calls", "GRANT SELECT ON open TO customer",
+		`CREATE FUNCTION by_tenant(t text) RETURNS SETOF int LANGUAGE sql AS 'SELECT n FROM open WHERE tenant = t' SET endpoint.published = on`)
+	rowsClient := &http.Client{Transport: acceptingTransport{client.Transport, "application/vnd.alluvium.rows"}}
+	for token, want := range map[string]string{a: `"totalDocs":3`, first("a", `,"endpoints":{"by_tenant":{"t":"a"}}`): `"totalDocs":0`} {
+		awaitText(t, want, func() string {
+			return httpResponse(t, rowsClient, "GET", broker+"/v1/endpoints/by_tenant?t=a", "Bearer "+token, "")
+		})
+	}
+
+	// A filter must not move to another table with its name.
+	ac.call(t, asAdmin, "POST /v1/tokens", `{"filters":{".open":"true"}}`, "which is not a table")
+	filtered := ac.pgURL(auth.TokenUser, ac.token(t, asAdmin, `{"roles":["customer"],"filters":{"open":"tenant = 'a'"}}`).Token, "")
+	ac.awaitSQL(t, filtered, "SELECT 'sum ' || sum(n) FROM open", "sum 3")
+	run(t, admin, "ALTER TABLE open RENAME TO former", "CREATE TABLE open (LIKE former)")
+	ac.awaitSQL(t, filtered, "SELECT 'sum ' || sum(n) FROM former", "is now another table")
+
 	run(t, admin, "ALTER ROLE customer SET result_cache = off")
 	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, a, ""), "SELECT 'cache ' || current_setting('result_cache')", "cache off")
 
@@ -146,4 +164,16 @@ func TestApplicationTokens(t *testing.T) {
 	expect(renewed, cached, "its role defines it")
 	run(t, admin, "GRANT alluvium_admin TO customer")
 	expect(renewed, cached, "suspended")
+}
+
+// acceptingTransport asks for one media type.
+type acceptingTransport struct {
+	http.RoundTripper
+	mediaType string
+}
+
+func (a acceptingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Accept", a.mediaType)
+	return a.RoundTripper.RoundTrip(r)
 }

@@ -250,6 +250,48 @@ func TestErrorsRevealNoHiddenPaths(t *testing.T) {
 	check()
 }
 
+// The first error of a query shows which groups share a batch. That must not depend on a hidden group between them.
+func TestRollupBatchesRevealNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay (shop text, v int) WITH (sorted_by = shop)", "CREATE MATERIALIZED VIEW totals AS SELECT v, shop, count(*) FROM pay GROUP BY 1, 2",
+		"INSERT INTO pay SELECT 'ann', v FROM generate_series(1, 50) copy, generate_series(1, 2000) v ORDER BY copy, v", "INSERT INTO pay VALUES ('bob', 1000)",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shop = current_user)", "GRANT SELECT ON pay TO ann")
+	f.post("/tables/pay/forceCommit")
+	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'pay%'", "t")
+	ann := login(t, f.node, "ann")
+	const query = "SELECT 1 / (v - %d) + ln(abs(v - 990)), count(*) FROM pay GROUP BY 1"
+	f.want(ann, fmt.Sprintf(query, 1005), answer(ann, fmt.Sprintf(query, 995)))
+}
+
+// A range of keys would be a search for hidden keys, and any predicate on them could decide whether a rollup is used.
+func TestOnlyKeyLookupsPrecedeTheGuard(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay (id int PRIMARY KEY, shop text)", "CREATE MATERIALIZED VIEW totals AS SELECT shop, count(*) FROM pay GROUP BY 1",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shop = current_user)", "GRANT SELECT ON pay TO ann")
+	ann := login(t, f.node, "ann")
+	for query, guarded := range map[string]bool{
+		"* FROM pay WHERE id = 1": false, "* FROM pay WHERE id IN (1, 5)": false,
+		"* FROM pay WHERE id < 1": true, "* FROM pay WHERE id NOT IN (1, 5)": true, "count(*) FROM pay WHERE id = 1": true,
+	} {
+		if got := answer(ann, "EXPLAIN SELECT "+query); strings.Contains(got, "for visible rows") != guarded {
+			t.Errorf("%s:\n%s", query, got)
+		}
+	}
+}
+
+func TestMasksRevealNoValues(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE people (id int, name text, pin text) WITH (sorted_by = id)", "GRANT SELECT ON people TO ann",
+		"INSERT INTO people SELECT i, (ARRAY['c1', 'a2', 'b3'])[1 + i % 3], 'secret' FROM generate_series(0, 2999) i",
+		"CREATE MASK names ON people (name) AS (right(name, 1))", "CREATE MASK pins ON people (pin) AS ((pin::int % 10 + random())::text)")
+	f.post("/tables/people/forceCommit")
+	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'people%'", "t")
+	ann := login(t, f.node, "ann")
+	f.want(ann, "SELECT name, count(*) FROM people GROUP BY 1", "1|1000\n2|1000\n3|1000")
+	f.want(ann, "SELECT count(pin) FROM people", "0")
+	f.want(f.admin, "CREATE MASK ids ON people (id) AS NULL", "ERROR 0A000")
+}
+
 // The dictionary of a consuming segment has values in the order of their first row, hidden or not.
 func TestAnyValueRevealsNoHiddenValues(t *testing.T) {
 	f := newRollupFixture(t)

@@ -117,3 +117,17 @@ func TestWriteBuffersShareOneLimit(t *testing.T) {
 		t.Errorf("the session held up to %d bytes", peak)
 	}
 }
+
+func TestDeferredKeysAreCharged(t *testing.T) {
+	const keyBytes = 1 << 20
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	for _, text := range []string{
+		"CREATE TABLE p (s text PRIMARY KEY)", "CREATE TABLE c (s text REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
+		"BEGIN", fmt.Sprintf("INSERT INTO c VALUES (repeat('x', %d))", keyBytes), "SAVEPOINT empties_the_write_buffer",
+	} {
+		mustAsk(t, s, text)
+	}
+	if held := s.HeldBytes(); held < keyBytes/2 {
+		t.Errorf("the session holds %d bytes", held)
+	}
+}

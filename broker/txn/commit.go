@@ -80,8 +80,14 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 			info.HasHead, info.IfHead = true, c.Head
 		}
 	}
+	if n := len(info.Message) + len(info.Token); n > maxCommitTextBytes {
+		return nil, sqlerr.New("54000", "the commit's message and token have %d bytes, but the limit is %d", n, maxCommitTextBytes)
+	}
 	return info, nil
 }
+
+// maxCommitTextBytes is small because every process keeps the records of the last 20,000 commits in memory.
+const maxCommitTextBytes = 4 << 10
 
 // commit commits a write set atomically, or undoes it.
 func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {

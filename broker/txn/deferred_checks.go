@@ -14,6 +14,8 @@ type DeferredChecks struct {
 	// Pending lists the key values to check again. Its elements are immutable. DDL may since have
 	// renamed or dropped the tables and constraints in it.
 	Pending []PendingKeys
+	// bytes is the size of all keys that have been added, because a savepoint may still hold those that were removed.
+	bytes int64
 	// modes holds, by constraint name, what SET CONSTRAINTS has deferred or made immediate. The
 	// empty name stands for ALL. The map is replaced instead of modified.
 	modes map[string]bool
@@ -24,6 +26,15 @@ type PendingKeys struct {
 	catalog.Referrer
 	Keys *column.Batch // with the types of the referenced columns
 }
+
+// Add appends keys to Pending.
+func (d *DeferredChecks) Add(p PendingKeys) {
+	const overheadBytes = 512
+	d.Pending, d.bytes = append(d.Pending, p), d.bytes+overheadBytes+BatchSize(p.Keys)
+}
+
+// Bytes estimates the memory of the pending keys.
+func (d *DeferredChecks) Bytes() int64 { return d.bytes }
 
 // SetMode defers the named constraints or makes them immediate. An empty list means all of them.
 func (d *DeferredChecks) SetMode(deferred bool, names []string) {

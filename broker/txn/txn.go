@@ -275,7 +275,7 @@ func (tx *Txn) Atomically(ctx context.Context, f func() error) error {
 		err = tx.CommitWrites(ctx)
 	}
 	tx.Writes.rollbackTo(0, tx.Writer)
-	tx.buffers, tx.ReadSet, tx.Referenced, tx.Deferred.Pending, tx.inAtomic = nil, nil, nil, nil, false
+	tx.buffers, tx.ReadSet, tx.Referenced, tx.Deferred, tx.inAtomic = nil, nil, nil, DeferredChecks{}, false
 	return err
 }
 

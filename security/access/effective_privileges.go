@@ -169,10 +169,10 @@ func (e *EffectivePrivileges) OwnFilters() bool { return e.ownFilters }
 // Filters returns the token's row predicates by table name.
 func (e *EffectivePrivileges) Filters() map[string]string { return e.filters }
 
-// FilterWasFor reports whether the filter on a name was written for the table with the given ID, or for no table yet.
+// FilterWasFor reports whether the filter on a name was written for the table with the given ID, or for any table.
 func (e *EffectivePrivileges) FilterWasFor(name string, table uint32) bool {
-	was, existed := e.filteredTables[name]
-	return !existed || was == table
+	was, recorded := e.filteredTables[name]
+	return !recorded || was == table
 }
 
 // IsTenant reports whether other logins with the same user name may see other rows. That is so for a token that

@@ -34,7 +34,7 @@ type Principal struct {
 	// Filters are SQL predicates by table name. They apply in addition to policies, even to
 	// administrators.
 	Filters map[string]string `json:"filters,omitempty"`
-	// FilteredTables has the ID of each table in Filters that existed when the token was created. Grants and views
+	// FilteredTables has the ID that each table in Filters had when the token was created. Grants and views
 	// follow a renamed table, so the token must not work once another table has taken the name.
 	FilteredTables map[string]uint32 `json:"filteredTables,omitempty"`
 }

@@ -261,13 +261,10 @@ func (b brokenIndex) Count(uint32) uint32                      { return b.docs }
 // Read implements segment.Column.
 func (c *Column) Read(from uint32, n int, dst *column.Vector) error {
 	dst.Reset(c.meta.Type)
-	var err error
 	if c.dict != nil {
-		err = c.readDict(from, n, dst)
-	} else {
-		err = c.vals.read(from, n, dst)
+		return c.readDict(from, n, dst)
 	}
-	if err != nil {
+	if err := c.vals.read(from, n, dst); err != nil {
 		return err
 	}
 	encoding.SetNulls(c.nulls, from, n, dst, 0)
@@ -277,13 +274,10 @@ func (c *Column) Read(from uint32, n int, dst *column.Vector) error {
 // Gather implements segment.Column.
 func (c *Column) Gather(docs []uint32, dst *column.Vector) error {
 	dst.Reset(c.meta.Type)
-	var err error
 	if c.dict != nil {
-		err = c.gatherDict(docs, dst)
-	} else {
-		err = c.vals.gather(docs, dst)
+		return c.gatherDict(docs, dst)
 	}
-	if err != nil {
+	if err := c.vals.gather(docs, dst); err != nil {
 		return err
 	}
 	encoding.GatherNulls(c.nulls, docs, dst)

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
@@ -21,10 +22,11 @@ func (c *Column) readDict(from uint32, n int, dst *column.Vector) error {
 	ids := idPool.Get().(*[idStep]uint32)
 	defer idPool.Put(ids)
 	prepare(dst, n)
+	encoding.SetNulls(c.nulls, from, n, dst, 0)
 	for at := 0; at < n; at += idStep {
 		part := ids[:min(idStep, n-at)]
 		c.ids.Read(from+uint32(at), part)
-		if err := decodeIDs(c.dict, part, dst, at); err != nil {
+		if err := decodeRows(c.dict, part, dst, at); err != nil {
 			return err
 		}
 	}
@@ -36,22 +38,37 @@ func (c *Column) gatherDict(docs []uint32, dst *column.Vector) error {
 	ids := idPool.Get().(*[idStep]uint32)
 	defer idPool.Put(ids)
 	prepare(dst, len(docs))
+	encoding.GatherNulls(c.nulls, docs, dst)
 	for at := 0; at < len(docs); at += idStep {
 		part := ids[:min(idStep, len(docs)-at)]
 		c.ids.Gather(docs[at:at+len(part)], part)
-		if err := decodeIDs(c.dict, part, dst, at); err != nil {
+		if err := decodeRows(c.dict, part, dst, at); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// prepare resizes a fixed-width vector to n rows. It leaves variable-width vectors unchanged,
-// because decoding appends to them.
+// prepare gives dst n rows, so that its NULLs can be marked. It allocates only fixed-width values, because
+// decoding appends the others.
 func prepare(dst *column.Vector, n int) {
 	if k := dst.Kind(); k != schema.KindBytes && k != schema.KindList {
 		dst.Resize(n)
 	}
+	dst.N = n
+}
+
+// decodeRows is like decodeIDs, but leaves the strings of the NULLs of dst empty.
+func decodeRows(dict *index.Dictionary, ids []uint32, dst *column.Vector, at int) error {
+	if dst.Kind() != schema.KindBytes {
+		return decodeIDs(dict, ids, dst, at)
+	}
+	dst.N = at
+	if err := decodeIDs(dict, segment.SkipNulls(ids, dst.Nulls, at), dst, at); err != nil {
+		return err
+	}
+	segment.RestoreNulls(dst, at+len(ids))
+	return nil
 }
 
 // decodeIDs looks up ids in dict and writes the values to dst, starting at row index at. It may

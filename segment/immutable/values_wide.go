@@ -200,7 +200,8 @@ func (x *listValues) gather(docs []uint32, dst *column.Vector) error {
 	defer intPool.Put(starts)
 	defer intPool.Put(ends)
 	defer idPool.Put(buf)
-	var elems column.Vector
+	elems := column.Vector{Type: dst.Elems.Type}
+	elems.Inherit(dst)
 	for part := range slices.Chunk(docs, idStep) {
 		for i, doc := range part {
 			buf[i] = doc + 1

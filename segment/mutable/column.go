@@ -212,16 +212,31 @@ func (c *Column) Read(from uint32, n int, dst *column.Vector) error {
 		s := c.next(from, at, n)
 		if s.part.ids == nil {
 			s.part.vals.read(s.from, s.n, dst)
+			s.part.setNulls(s.from, s.n, dst, at)
 		} else {
 			s.n = min(s.n, len(ids))
 			s.part.ids.Read(uint32(s.from), ids[:s.n])
-			c.st.dict.appendValues(dst, ids[:s.n])
+			c.appendDecoded(dst, ids[:s.n], func() { s.part.setNulls(s.from, s.n, dst, at) })
 		}
-		s.part.setNulls(s.from, s.n, dst, at)
 		at += s.n
 	}
 	padNulls(dst)
 	return nil
+}
+
+// appendDecoded appends the dictionary values of ids to dst. markNulls marks the NULLs among these rows.
+func (c *Column) appendDecoded(dst *column.Vector, ids []uint32, markNulls func()) {
+	if dst.Kind() != schema.KindBytes {
+		c.st.dict.appendValues(dst, ids)
+		markNulls()
+		return
+	}
+	from, to := dst.N, dst.N+len(ids)
+	dst.N = to // SetNull needs the rows to exist
+	markNulls()
+	dst.N = from
+	c.st.dict.appendValues(dst, segment.SkipNulls(ids, dst.Nulls, from))
+	segment.RestoreNulls(dst, to)
 }
 
 // rowsWithin returns how many of the n strings that start at row from, all in one block, fit in maxBytes when they are
@@ -243,7 +258,7 @@ func (c *Column) rowsWithin(from uint32, n, maxBytes int) int {
 		s.part.ids.Read(uint32(s.from), entries)
 	}
 	for i, at := range entries {
-		if int(at)+1 >= len(offsets) { // a NULL row and an empty dictionary
+		if s.part.isNull(s.from + i) {
 			continue
 		}
 		if maxBytes -= int(offsets[at+1] - offsets[at]); maxBytes < 0 {
@@ -265,19 +280,19 @@ func (c *Column) Gather(docs []uint32, dst *column.Vector) error {
 	dst.Reset(c.st.typ)
 	var ids [gatherRows]uint32
 	c.gather(docs, func(p *part, rows []uint32, at int) {
+		markNulls := func() {
+			for i := 0; i < len(rows) && p.nulls != nil; i++ {
+				if p.isNull(int(rows[i])) {
+					dst.SetNull(at + i)
+				}
+			}
+		}
 		if p.ids == nil {
 			p.vals.gather(rows, 0, dst)
+			markNulls()
 		} else {
 			p.ids.Gather(rows, ids[:len(rows)])
-			c.st.dict.appendValues(dst, ids[:len(rows)])
-		}
-		if p.nulls == nil {
-			return
-		}
-		for i, row := range rows {
-			if p.isNull(int(row)) {
-				dst.SetNull(at + i)
-			}
+			c.appendDecoded(dst, ids[:len(rows)], markNulls)
 		}
 	})
 	padNulls(dst)

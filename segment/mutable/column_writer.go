@@ -413,8 +413,33 @@ func (w *columnWriter) chooseEncoding(last *part) {
 	if (fresh <= allowed || w.storage.lookedUp && !w.dictAscends(fresh)) && w.dict.packedBytes() <= maxDictBytes {
 		return
 	}
+	// A build decodes all rows of a column that has raw blocks, but packedSize counts each repeated string once.
+	if w.decodedStringBytes() > 2*w.dict.packedBytes()+maxExpansionBytes {
+		w.storage.dictionary = true
+		return
+	}
 	w.raw = w.newRaw()
 	w.ids16, w.ids32 = nil, nil
+}
+
+// maxExpansionBytes limits how much the repeated strings of a column may grow if it switches to raw encoding.
+const maxExpansionBytes = 32 << 20
+
+// decodedStringBytes returns the total length of the rows of the closed blocks, or 0 if they are not strings.
+func (w *columnWriter) decodedStringBytes() (n int64) {
+	if w.typ.Kind() != schema.KindBytes {
+		return 0
+	}
+	offsets, ids := w.dict.view().values.Offsets, make([]uint32, segment.BlockRows)
+	for _, p := range w.closed {
+		p.ids.Read(0, ids)
+		for row, id := range ids {
+			if !p.isNull(row) {
+				n += int64(offsets[id+1] - offsets[id])
+			}
+		}
+	}
+	return n
 }
 
 // dictAscends reports whether the last n values of the dictionary are integers in ascending order.

@@ -1,11 +1,13 @@
 package mutable
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 func TestRepeatedStringsAreJournaledOnce(t *testing.T) {
@@ -47,6 +49,28 @@ func TestFirstRowTakesLittleMemory(t *testing.T) {
 		mustAppend(t, s, &column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(column.Value{Type: typ}, 1).Flatten()}})
 		if s.Bytes() > 1<<10 {
 			t.Errorf("one value of type %v takes %d bytes", typ, s.Bytes())
+		}
+	}
+}
+
+func TestRepeatedLongStringsKeepTheirDictionary(t *testing.T) {
+	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}}, Config: &schema.TableConfig{}}
+	for repeats, want := range map[int]bool{1: false, 100: true} {
+		rows := column.Encoded{N: segment.BlockRows, Values: column.New(schema.Text, 0), IDs: make([]uint32, repeats)}
+		rows.Values.AppendString(strings.Repeat("x", 1<<20))
+		for len(rows.IDs) < rows.N {
+			rows.IDs = append(rows.IDs, uint32(rows.Values.N))
+			rows.Values.AppendString(strconv.Itoa(len(rows.IDs)))
+		}
+		s, err := New(Config{Table: table})
+		if err == nil {
+			err = s.AppendRuns(rows.N, []column.Encoded{rows})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.cols[0].raw == nil; got != want {
+			t.Errorf("%d repeats: the column keeps its dictionary: %t", repeats, got)
 		}
 	}
 }

@@ -18,8 +18,7 @@ import (
 // Defer records keys that violate a deferred foreign key. When the statement ends or the transaction
 // commits, each of them must exist or no longer be referenced.
 func Defer(env *stmt.Env, ref catalog.Referrer, keys *KeyRows) {
-	d := &env.Txn.Deferred
-	d.Pending = append(d.Pending, txn.PendingKeys{Referrer: ref, Keys: &column.Batch{N: keys.N, Cols: keys.Cols}})
+	env.Txn.Deferred.Add(txn.PendingKeys{Referrer: ref, Keys: &column.Batch{N: keys.N, Cols: keys.Cols}})
 }
 
 // SetConstraints is the statement SET CONSTRAINTS.

@@ -54,7 +54,9 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 	}
 	req := auth.TokenRequest{Life: time.Duration(cmp.Or(doc.Seconds, defaultTokenSeconds)) * time.Second,
 		Subject: doc.Subject, Roles: doc.Roles, Attributes: access.Attributes(doc.Attributes), Filters: doc.Filters, Endpoints: doc.Endpoints}
-	req.FilteredTables = h.tableIDs(doc.Filters)
+	if req.FilteredTables, err = h.tableIDs(doc.Filters); err != nil {
+		return nil, err
+	}
 	if doc.Dashboard != "" {
 		r.SetPathValue("dashboard", doc.Dashboard)
 		o, d, err := h.dashboardOf(r)
@@ -84,14 +86,16 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// tableIDs returns the IDs of the existing tables that filters name.
-func (h *handlers) tableIDs(filters map[string]string) map[string]uint32 {
+// tableIDs returns the IDs of the tables that filters name.
+func (h *handlers) tableIDs(filters map[string]string) (map[string]uint32, error) {
 	ids := map[string]uint32{}
 	for name := range filters {
 		raw, _ := schema.SplitTableName(strings.TrimPrefix(name, schema.PublicSchema+"."))
-		if table, ok := authz.ObjectOfTables(h.Cluster.State().TablesNamed(raw)); ok {
-			ids[name] = table.ID
+		table, ok := authz.ObjectOfTables(h.Cluster.State().TablesNamed(raw))
+		if !ok {
+			return nil, apierr.Invalid("a row filter refers to %q, which is not a table", name)
 		}
+		ids[name] = table.ID
 	}
-	return ids
+	return ids, nil
 }

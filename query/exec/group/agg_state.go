@@ -407,7 +407,10 @@ func (f *idFolder) flush() error {
 // true, the caller guarantees that no (group, value) pair repeats, so a DISTINCT accumulator can
 // skip deduplication.
 func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) error {
-	growth := accum.Growth(a.acc, 0, 0, v.N)
+	if err := a.inp.Ctx.Canceled(); err != nil {
+		return err
+	}
+	growth := accum.Growth(a.acc, 0, 0, v.N) + int64(v.DataBytes()) // the accumulator may copy every value
 	isInteger := v.Kind() == schema.KindInt32 || v.Kind() == schema.KindInt64
 	if fresh && !a.folded && a.call.Call.Spec.CountsDistinct() && (isInteger || kernel.IsBytewise(v.Type)) {
 		growth = min(growth, a.acc.Bytes()+2*v.MemoryBytes()) // these values are only appended, and need no hash table
@@ -423,6 +426,7 @@ func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) err
 
 // gather decodes the buffered IDs in f.pos into f.buf.
 func (f *idFolder) gather() {
+	f.buf.ChargeTo(f.a.inp.Ctx.Account()) // every group can have the same long value
 	if f.dict == nil {
 		scan.Gather(f.vals, f.pos, &f.buf)
 		return

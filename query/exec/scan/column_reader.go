@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
@@ -29,6 +30,7 @@ type ColumnReader struct {
 	nullIDs                 []uint32
 	nullIDGen               uint64
 	lengths                 *lengthReader
+	presentIDs              []uint32 // the IDs of the strings that are not NULL
 }
 
 // open makes r read column c.
@@ -172,10 +174,18 @@ func (r *ColumnReader) readDict(c *Chunk) {
 		r.buf.N, r.buf.Const = c.N, true
 		return
 	}
+	nulls := r.ReadNulls(c)
+	if nulls != nil && r.c.Type.Kind() == schema.KindBytes {
+		r.presentIDs = segment.SkipNulls(append(r.presentIDs[:0], ids...), nulls, 0)
+		ids = r.presentIDs
+	}
 	Gather(r.c.Values, ids, &r.buf)
 	r.buf.Type = r.c.Type
-	if nulls := r.ReadNulls(c); nulls != nil {
+	if nulls != nil {
 		r.buf.Nulls = append(r.buf.Nulls[:0], nulls...)
+	}
+	if len(ids) < c.N {
+		segment.RestoreNulls(&r.buf, c.N)
 	}
 }
 

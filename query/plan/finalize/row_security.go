@@ -20,7 +20,7 @@ import (
 // INVARIANT: the user's predicates on a protected column (plan.LeafCol.Protected) are evaluated only for the
 // rows that the policy shows. Times and keys are not protected, because no query on a large table could do
 // without pruning by them. Comparisons with them raise no error for a hidden row, so they reveal something only
-// through timing.
+// through timing or, for times, through the choice of a star-tree.
 
 // computeAhead evaluates constants and returns the first error.
 func (f *finalizer) computeAhead(list []plan.Expr) error {
@@ -58,7 +58,7 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 	l.Cols = slices.Clone(l.Cols)
 	for i := range l.Cols {
 		c := &l.Cols[i]
-		c.Protected = c.ID != 0 && !isTime(l.Table, c) && !isKey(l.Table, c)
+		c.Protected = c.ID != 0 && !isTime(l.Table, c) && (!isKey(l.Table, c) || mayUseStarTree(l))
 	}
 	open := byRank[ranks[0]]
 	var guarded, searches []plan.Expr
@@ -106,7 +106,7 @@ func isKey(t *schema.Table, c *plan.LeafCol) bool {
 }
 
 // isOpen reports whether the predicate e may be evaluated for hidden rows. It may only compare columns that
-// are not protected with constants. A string may only be looked up, because a range would allow a search
+// are not protected with constants. A key or a string may only be looked up, because a range would allow a search
 // for any value.
 func (f *finalizer) isOpen(l *plan.Leaf, e plan.Expr) bool {
 	switch e := e.(type) {
@@ -119,15 +119,32 @@ func (f *finalizer) isOpen(l *plan.Leaf, e plan.Expr) bool {
 	case *plan.IsNull:
 		return f.isOpenOperand(l, e.Arg)
 	case *plan.In:
-		return f.isOpenOperand(l, e.Arg)
+		return !e.Negated && f.isOpenOperand(l, e.Arg)
 	case *plan.Call:
 		isLookup := e.Fn.Name == "=" || e.Fn.Name == plan.AnyPrefix+"="
-		if len(e.Args) != 2 || !isLookup && (!plan.IsComparison(e.Fn.Name) || e.Args[0].Type().Kind() == schema.KindBytes) {
+		if len(e.Args) != 2 || !isLookup && (!plan.IsComparison(e.Fn.Name) || e.Args[0].Type().Kind() == schema.KindBytes || readsKey(l, e)) {
 			return false
 		}
 		return f.isOpenOperand(l, e.Args[0]) && isFixed(e.Args[1]) || f.isOpenOperand(l, e.Args[1]) && isFixed(e.Args[0])
 	}
 	return false
+}
+
+// readsKey reports whether e reads a key column that is not a time.
+func readsKey(l *plan.Leaf, e plan.Expr) bool {
+	return plan.Contains(e, func(x plan.Expr) bool {
+		ref, ok := x.(*plan.ColRef)
+		return ok && isKey(l.Table, &l.Cols[ref.Index]) && !isTime(l.Table, &l.Cols[ref.Index])
+	})
+}
+
+// mayUseStarTree reports whether servers choose between a star-tree and the rows for l. The order of the groups shows
+// that choice, so not even the lookup of a key may influence it.
+func mayUseStarTree(l *plan.Leaf) bool {
+	hasTrees := func(t *schema.Table) bool {
+		return t != nil && t.Config != nil && (len(t.Config.Indexing.StarTrees) > 0 || t.Config.Indexing.DefaultStarTree)
+	}
+	return l.Aggregate && (hasTrees(l.Table) || hasTrees(l.Offline))
 }
 
 // isOpenOperand reports whether e is a column that is not protected, possibly rounded or converted without

@@ -270,11 +270,23 @@ func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		if e, err = x.Coerce(e, c.Typ, true, -1); err == nil && norm.CanFail(e) && norm.CanCatch(e) {
-			e = plan.OnError(e, column.NullValue(e.Type())) // the error would quote the real value
+		if e, err = x.Coerce(e, c.Typ, true, -1); err != nil {
+			return nil, err
 		}
-		return e, err
+		return nullOnError(e), nil
 	})
+}
+
+// nullOnError makes the largest parts of a mask that are not volatile yield NULL instead of an error, which would quote the
+// real value.
+func nullOnError(e plan.Expr) plan.Expr {
+	if !norm.CanFail(e) {
+		return e
+	}
+	if norm.CanCatch(e) {
+		return plan.OnError(e, column.NullValue(e.Type()))
+	}
+	return plan.RewriteChildren(e, nullOnError)
 }
 
 // addPolicies adds the predicates that select the visible rows of a restricted relation to from. It reports

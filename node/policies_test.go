@@ -279,6 +279,21 @@ func TestOnlyKeyLookupsPrecedeTheGuard(t *testing.T) {
 	}
 }
 
+// A predicate that all rows satisfy must not make a rollup usable, or the order of the groups would confirm a guess.
+func TestRollupChoiceRevealsNoHiddenTimes(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay (shop text, who text, seen timestamp) WITH (inverted = seen)",
+		"CREATE MATERIALIZED VIEW totals AS SELECT shop, who, count(*) FROM pay GROUP BY 1, 2",
+		"INSERT INTO pay SELECT 'ann', md5((i % 7)::text), NULL FROM generate_series(1, 20000) i",
+		"INSERT INTO pay VALUES ('bob', 'x', '2026-01-01'), ('bob', 'x', '2026-01-05'), ('bob', 'x', '2026-01-09')",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shop = current_user)", "GRANT SELECT ON pay TO ann")
+	f.post("/tables/pay/forceCommit")
+	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'pay%'", "t")
+	ann := login(t, f.node, "ann")
+	const query = "SELECT who, count(*) FROM pay WHERE seen IS NULL OR seen <> '%s' GROUP BY 1"
+	f.want(ann, fmt.Sprintf(query, "2026-01-05"), answer(ann, fmt.Sprintf(query, "2026-01-06")))
+}
+
 func TestMasksRevealNoValues(t *testing.T) {
 	f := newRollupFixture(t)
 	run(t, f.admin, "CREATE TABLE people (id int, name text, pin text) WITH (sorted_by = id)", "GRANT SELECT ON people TO ann",
@@ -289,6 +304,8 @@ func TestMasksRevealNoValues(t *testing.T) {
 	ann := login(t, f.node, "ann")
 	f.want(ann, "SELECT name, count(*) FROM people GROUP BY 1", "1|1000\n2|1000\n3|1000")
 	f.want(ann, "SELECT count(pin) FROM people", "0")
+	run(t, f.admin, "DROP MASK pins ON people", "CREATE MASK pins ON people (pin) AS (CASE WHEN name::int > 0 THEN random()::text ELSE pin END)")
+	f.want(ann, "SELECT max(pin) FROM people", "ERROR 22P02")
 	f.want(f.admin, "CREATE MASK ids ON people (id) AS NULL", "ERROR 0A000")
 }
 

@@ -118,7 +118,7 @@ func (g *flightGroup) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options
 
 // runShared computes the leaf or waits for an identical one in flight.
 func (r *cachedRun) runShared(emit func(*column.Batch) error) (stats.Leaf, error) {
-	key := string(r.key) + string(r.pushdownKey) + r.opt.Settings["star_tree"]
+	key := string(r.key) + string(r.pushdownKey)
 	if r.uncached {
 		// This query has the result cache disabled, so it must not share the execution of a query
 		// that may use the cache.

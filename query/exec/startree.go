@@ -52,7 +52,7 @@ func (q *query) computedDimensions(segs []segment.Segment) map[plan.Expr]string 
 }
 
 // starTree returns a star-tree plan if one covers the leaf and is estimated to be cheaper than a
-// scan, or nil.
+// scan, or nil. If the query hides data, it takes the smallest tree that covers the leaf, without any estimate.
 func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 	op, ok := q.op.(*group.Operator)
 	if !ok || raw.None || q.joins != nil || q.opt.Settings["star_tree"] == starTreeOff {
@@ -63,13 +63,13 @@ func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 		return nil, nil
 	}
 	var best *segPlan
-	budget := raw.work()
-	if q.e.forceTrees {
+	budget, hides, fewest := raw.work(), q.opt.hidesData(q.Leaf), uint32(math.MaxUint32)
+	if q.e.forceTrees || hides {
 		budget = math.Inf(1)
 	}
 	for i, t := range seg.StarTrees() {
 		m := treeMatch{q: q, op: op, raw: raw, meta: t.Meta()}
-		if budget < costTreeStart || !m.covers() {
+		if budget < costTreeStart || m.meta.Records >= fewest || !m.covers() {
 			continue
 		}
 		recs, err := t.Records()
@@ -80,7 +80,11 @@ func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 		if err != nil {
 			return nil, err
 		}
-		if sp != nil {
+		switch {
+		case sp == nil:
+		case hides:
+			best, fewest = sp, m.meta.Records
+		default:
 			best, budget = sp, float64(sp.tree.rows)*m.recordCost()
 		}
 	}
@@ -153,30 +157,12 @@ func (m *treeMatch) needExpr(i int) bool {
 	return !x.Volatile && m.needBy(m.raw.Reads(i), m.sourceDimension)
 }
 
-// mayRevealBatches reports whether a user's expression could show which records share a batch, through the error that it
-// raises first. Records are sorted by their values, so under a row policy the end of a batch reveals the values of hidden ones.
-func mayRevealBatches(e plan.Expr) bool { return !rls.Leakproof(e, isPlainLike) }
-
-// isPlainLike reports whether e matches a column with a constant pattern that has no escapes, and therefore cannot fail.
-func isPlainLike(e plan.Expr) bool {
-	call, ok := e.(*plan.Call)
-	if !ok || !slices.Contains([]string{"~~", "!~~", "~~*", "!~~*"}, call.Fn.Name) {
-		return false
-	}
-	const maxPatternBytes = 256 // far below the size at which a pattern is too complex
-	_, isColumn := call.Args[0].(*plan.ColRef)
-	pattern, isConst := call.Args[1].(*plan.Const)
-	return isColumn && isConst && len(pattern.Value.B) <= maxPatternBytes && !slices.Contains(pattern.Value.B, '\\')
-}
-
 // covers reports whether the tree has all required dimensions and metrics.
 func (m *treeMatch) covers() bool {
-	if m.q.Leaf.HasPolicy && plan.Contains(m.q.LeafFor(m.raw.Source).Filter, func(e plan.Expr) bool {
-		return plan.IsGuard(e) && slices.ContainsFunc(e.(*plan.Call).Args, mayRevealBatches)
-	}) {
+	m.needed = make([]bool, len(m.raw.Cols))
+	if m.q.opt.hidesData(m.q.Leaf) && !m.coversWrittenFilter() {
 		return false
 	}
-	m.needed = make([]bool, len(m.raw.Cols))
 	for _, k := range m.op.Keys {
 		if !m.needExpr(k.Expr) {
 			return false

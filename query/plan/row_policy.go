@@ -88,3 +88,13 @@ func conjunctionFunc(name string, args []schema.Type, n int) *fn.Func {
 		},
 	}
 }
+
+// SettingHidesData is the key in Fragment.Settings that is set if the client may see only the query's result, although no
+// policy restricts the query. That is so for a token with a fixed parameter.
+const SettingHidesData = "hides_data"
+
+// IsTime reports whether c, a column of l, is a timestamp or the table's time column. Queries may skip segments by
+// such a column even under a row policy.
+func (l *Leaf) IsTime(c *LeafCol) bool {
+	return c.Type == schema.Timestamp || c.Type == schema.TimestampTZ || l.Table.Config != nil && c.Name == l.Table.Config.TimeColumn
+}

@@ -196,6 +196,9 @@ func (g *grouping) finish() (*column.Batch, error) {
 		}
 		if g.a.partial {
 			states := statesOf(g.a.calls[i].spec, g.n)
+			for _, v := range states {
+				v.SetAccount(g.a.rt.Ctx.Memory) // each group's state can repeat a value that the accumulator holds once
+			}
 			if err := acc.State(0, g.n, states); err != nil {
 				return nil, err
 			}

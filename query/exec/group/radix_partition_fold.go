@@ -120,6 +120,9 @@ func (pt *partitioner) takeGroups() error {
 		states := make([][]*column.Vector, len(s.aggs))
 		for i, a := range s.aggs {
 			states[i] = a.call.Call.Spec.NewStates()
+			for _, v := range states[i] {
+				v.SetAccount(s.op.inp.Ctx.Account())
+			}
 			if err := a.acc.State(from, from+n, states[i]); err != nil {
 				return err
 			}

@@ -58,7 +58,7 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 	l.Cols = slices.Clone(l.Cols)
 	for i := range l.Cols {
 		c := &l.Cols[i]
-		c.Protected = c.ID != 0 && !isTime(l.Table, c) && (!isKey(l.Table, c) || mayUseStarTree(l))
+		c.Protected = c.ID != 0 && !l.IsTime(c) && (!isKey(l.Table, c) || mayUseStarTree(l))
 	}
 	open := byRank[ranks[0]]
 	var guarded, searches []plan.Expr
@@ -92,11 +92,6 @@ func withoutMarks(cond plan.Expr) plan.Expr {
 		return cond
 	}
 	return plan.FoldLogic(conjuncts, false)
-}
-
-// isTime reports whether c is a timestamp or the table's time column.
-func isTime(t *schema.Table, c *plan.LeafCol) bool {
-	return c.Type == schema.Timestamp || c.Type == schema.TimestampTZ || t.Config != nil && c.Name == t.Config.TimeColumn
 }
 
 // isKey reports whether c is part of a key that identifies a row or its versions.
@@ -134,7 +129,7 @@ func (f *finalizer) isOpen(l *plan.Leaf, e plan.Expr) bool {
 func readsKey(l *plan.Leaf, e plan.Expr) bool {
 	return plan.Contains(e, func(x plan.Expr) bool {
 		ref, ok := x.(*plan.ColRef)
-		return ok && isKey(l.Table, &l.Cols[ref.Index]) && !isTime(l.Table, &l.Cols[ref.Index])
+		return ok && isKey(l.Table, &l.Cols[ref.Index]) && !l.IsTime(&l.Cols[ref.Index])
 	})
 }
 

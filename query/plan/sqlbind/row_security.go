@@ -277,8 +277,8 @@ func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
 	})
 }
 
-// nullOnError makes the largest parts of a mask that are not volatile yield NULL instead of an error, which would quote the
-// real value.
+// nullOnError makes a mask yield NULL instead of an error, which would quote the real value. A volatile expression
+// cannot be retried for each row, so only the errors of its operands are caught.
 func nullOnError(e plan.Expr) plan.Expr {
 	if !norm.CanFail(e) {
 		return e
@@ -286,7 +286,12 @@ func nullOnError(e plan.Expr) plan.Expr {
 	if norm.CanCatch(e) {
 		return plan.OnError(e, column.NullValue(e.Type()))
 	}
-	return plan.RewriteChildren(e, nullOnError)
+	// The NULL must become the result. In the condition of a CASE, it could select the real value.
+	call, isCall := e.(*plan.Call)
+	if _, isCast := e.(*plan.Cast); isCast || isCall && !call.Fn.NullCall {
+		return plan.RewriteChildren(e, nullOnError)
+	}
+	return e
 }
 
 // addPolicies adds the predicates that select the visible rows of a restricted relation to from. It reports

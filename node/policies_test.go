@@ -280,11 +280,12 @@ func TestOnlyKeyLookupsPrecedeTheGuard(t *testing.T) {
 }
 
 // A predicate that all rows satisfy must not make a rollup usable, or the order of the groups would confirm a guess.
-func TestRollupChoiceRevealsNoHiddenTimes(t *testing.T) {
+func TestRollupChoiceRevealsNoHiddenValues(t *testing.T) {
 	f := newRollupFixture(t)
-	run(t, f.admin, "CREATE TABLE pay (shop text, who text, seen timestamp) WITH (inverted = seen)",
+	run(t, f.admin, "CREATE TABLE pay (shop text, who text, seen timestamp, doc jsonb) WITH (inverted = seen)",
 		"CREATE MATERIALIZED VIEW totals AS SELECT shop, who, count(*) FROM pay GROUP BY 1, 2",
-		"INSERT INTO pay SELECT 'ann', md5((i % 7)::text), NULL FROM generate_series(1, 20000) i",
+		"INSERT INTO pay SELECT 'ann', md5((i % 7)::text), NULL, jsonb_build_object('own', i) FROM generate_series(1, 20000) i",
+		"INSERT INTO pay SELECT 'bob', 'x', NULL, jsonb_build_object('secret', i) FROM generate_series(1, 2000) i",
 		"INSERT INTO pay VALUES ('bob', 'x', '2026-01-01'), ('bob', 'x', '2026-01-05'), ('bob', 'x', '2026-01-09')",
 		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shop = current_user)", "GRANT SELECT ON pay TO ann")
 	f.post("/tables/pay/forceCommit")
@@ -292,6 +293,8 @@ func TestRollupChoiceRevealsNoHiddenTimes(t *testing.T) {
 	ann := login(t, f.node, "ann")
 	const query = "SELECT who, count(*) FROM pay WHERE seen IS NULL OR seen <> '%s' GROUP BY 1"
 	f.want(ann, fmt.Sprintf(query, "2026-01-05"), answer(ann, fmt.Sprintf(query, "2026-01-06")))
+	const byPath = "SELECT who, count(*) FROM pay WHERE doc -> '%s' IS NULL GROUP BY 1"
+	f.want(ann, fmt.Sprintf(byPath, "secret"), answer(ann, fmt.Sprintf(byPath, "unknown")))
 }
 
 func TestMasksRevealNoValues(t *testing.T) {

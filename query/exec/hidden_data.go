@@ -14,9 +14,11 @@ import (
 // INVARIANT: if a query hides data, that choice depends on the filter's constants only through whether a range of times
 // covers a whole segment. Neither a rollup nor the cache could serve a chart of recent days without that.
 
-// hidesData reports whether the client may not see some of the rows or values that l reads.
-func (o *Options) hidesData(l *plan.Leaf) bool {
-	return l.HasPolicy || o.Settings[plan.SettingHidesData] != ""
+// asIfUnderPolicy returns a copy of l that is executed with the precautions of a row policy (see plan.SettingHidesData).
+func asIfUnderPolicy(l *plan.Leaf) *plan.Leaf {
+	out := *l
+	out.HasPolicy = true
+	return &out
 }
 
 // isTimeBound reports whether cond compares a time column of l, or its time bucket, with a constant, and selects one range.
@@ -40,6 +42,9 @@ func isTimeBound(l *plan.Leaf, cond plan.Expr) bool {
 // coversWrittenFilter reports whether the tree can evaluate the filter as it was written. The segment's own filter lacks
 // the predicates that all rows satisfy, including the hidden ones.
 func (m *treeMatch) coversWrittenFilter() bool {
+	if m.raw.SubColumns.ReadsPaths(m.q.Leaf.Filter) {
+		return false
+	}
 	l := m.q.LeafFor(m.raw.Source)
 	for _, cond := range plan.Conjuncts(l.Filter) {
 		if plan.IsGuard(cond) && slices.ContainsFunc(cond.(*plan.Call).Args, mayRevealBatches) {
@@ -50,6 +55,12 @@ func (m *treeMatch) coversWrittenFilter() bool {
 		}
 	}
 	return true
+}
+
+// mayEvaluate reports whether expression i of the leaf reveals nothing if it is evaluated on the tree's records.
+func (m *treeMatch) mayEvaluate(i int) bool {
+	e := m.q.Exprs[i].Expr
+	return !m.raw.SubColumns.ReadsPaths(e) && (m.raw.Exprs[i].Mode == scan.ModeColumn || rls.IsTimeBucket(e) || !mayRevealBatches(e))
 }
 
 // mayRevealBatches reports whether a user's expression could show which records share a batch, through the error that it

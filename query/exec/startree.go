@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/rls"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -63,7 +62,7 @@ func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 		return nil, nil
 	}
 	var best *segPlan
-	budget, hides, fewest := raw.work(), q.opt.hidesData(q.Leaf), uint32(math.MaxUint32)
+	budget, hides, fewest := raw.work(), q.Leaf.HasPolicy, uint32(math.MaxUint32)
 	if q.e.forceTrees || hides {
 		budget = math.Inf(1)
 	}
@@ -151,7 +150,7 @@ func (m *treeMatch) needBy(cols []int, dimension func(c int) int) bool {
 
 func (m *treeMatch) needExpr(i int) bool {
 	x := m.q.Exprs[i]
-	if m.q.Leaf.HasPolicy && m.raw.Exprs[i].Mode != scan.ModeColumn && !rls.IsTimeBucket(x.Expr) && mayRevealBatches(x.Expr) {
+	if m.q.Leaf.HasPolicy && !m.mayEvaluate(i) {
 		return false
 	}
 	return !x.Volatile && m.needBy(m.raw.Reads(i), m.sourceDimension)
@@ -160,7 +159,7 @@ func (m *treeMatch) needExpr(i int) bool {
 // covers reports whether the tree has all required dimensions and metrics.
 func (m *treeMatch) covers() bool {
 	m.needed = make([]bool, len(m.raw.Cols))
-	if m.q.opt.hidesData(m.q.Leaf) && !m.coversWrittenFilter() {
+	if m.q.Leaf.HasPolicy && !m.coversWrittenFilter() {
 		return false
 	}
 	for _, k := range m.op.Keys {

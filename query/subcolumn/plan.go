@@ -61,7 +61,13 @@ type Plan struct {
 	Unread []int
 	// whole names the JSON columns that have sub-columns but must still be read as whole documents.
 	whole []string
+	// withPaths lists the original expressions for which ReadsPaths is true.
+	withPaths []plan.Expr
 }
+
+// ReadsPaths reports whether e, the leaf's filter or one of Planner.Exprs, reads a JSON path other than through a
+// computed dimension. That includes a path that the segment lacks, for which the rewritten form reads nothing. p may be nil.
+func (p *Plan) ReadsPaths(e plan.Expr) bool { return p != nil && slices.Contains(p.withPaths, e) }
 
 // Planner rewrites the expressions of one table scan (plan.Leaf) to read JSON sub-columns,
 // producing one Plan per segment. It is safe for concurrent use.
@@ -94,12 +100,23 @@ func (p *Planner) rewrite(seg segment.Segment, meta *segment.Metadata) (*Plan, e
 	if len(p.Computed) == 0 && !slices.ContainsFunc(p.Leaf.Cols, func(c plan.LeafCol) bool { return r.pathsOf(&c) != nil }) {
 		return nil, nil
 	}
-	filter := r.condition(r.computed(p.Leaf.Filter))
-	exprs, changed := plan.RewriteList(p.Exprs, func(e plan.Expr) plan.Expr { return r.userExpr(r.computed(e), r.expr) })
+	var withPaths []plan.Expr
+	rewrite := func(e plan.Expr, paths func(plan.Expr) plan.Expr) plan.Expr {
+		computed := r.computed(e)
+		out := paths(computed)
+		if out != computed {
+			withPaths = append(withPaths, e)
+		}
+		return out
+	}
+	value := func(e plan.Expr) plan.Expr { return r.userExpr(e, r.expr) }
+	filter := rewrite(p.Leaf.Filter, r.condition)
+	exprs, changed := plan.RewriteList(p.Exprs, func(e plan.Expr) plan.Expr { return rewrite(e, value) })
 	if r.err != nil || !changed && filter == p.Leaf.Filter || r.assembled > maxAssembled {
 		return nil, r.err
 	}
 	out := &Plan{Leaf: &plan.Leaf{Table: p.Leaf.Table, Cols: make([]plan.LeafCol, p.FirstInput), Filter: filter}, Meta: r.meta, Exprs: exprs, Inputs: r.inputs}
+	out.withPaths = withPaths
 	copy(out.Leaf.Cols, p.Leaf.Cols)
 	for _, in := range r.inputs {
 		out.Leaf.Cols = append(out.Leaf.Cols, in.LeafCol)

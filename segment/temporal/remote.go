@@ -38,6 +38,9 @@ func (r *resolver) extend(x *index, seg segment.Segment, n uint32) error {
 	c := &r.t.cols
 	columns := append([]uint32{c.From, c.To}, c.Key...)
 	for from := x.len(); from < n; from = x.len() {
+		if err := r.canceled(); err != nil {
+			return err
+		}
 		to := from + min(n-from, fetchRows)
 		if err := withFetched(seg, columns, from, to, func() error { return x.extend(seg, c, r.t.keys, to, r.reserveIndex) }); err != nil {
 			return err

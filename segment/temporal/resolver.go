@@ -119,7 +119,14 @@ const pollEvents = 64
 
 // poll is called for each event. It fails if the query has been canceled.
 func (r *resolver) poll() error {
-	if r.polls++; r.polls%pollEvents != 0 || r.q.Canceled == nil {
+	if r.polls++; r.polls%pollEvents != 0 {
+		return nil
+	}
+	return r.canceled()
+}
+
+func (r *resolver) canceled() error {
+	if r.q.Canceled == nil {
 		return nil
 	}
 	return r.q.Canceled()

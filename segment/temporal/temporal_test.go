@@ -818,6 +818,10 @@ func TestCancelWithinOneKey(t *testing.T) {
 		h.Events = append(h.Events, temporaltest.Event{From: 2 * i, To: 2*i + 1, Commit: 1})
 	}
 	h.flush(t, true)
+	// Indexing checks for cancellation too, so a first query builds the index.
+	if _, err := h.table.Resolve(h.segs, &Query{Seen: []Rows{{0, events}}, Valid: Always, Keys: []uint32{0}}); err != nil {
+		t.Fatal(err)
+	}
 	for _, keys := range [][]uint32{nil, {0}} { // a scan and a replay
 		q := &Query{Seen: []Rows{{0, events}}, Valid: Always, Keys: keys, Canceled: func() error { return io.EOF }}
 		if _, err := h.table.Resolve(h.segs, q); !errors.Is(err, io.EOF) {

@@ -170,14 +170,7 @@ func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRe
 	r := &temporalRead{Scan: in, st: f.env.View.State(), def: table.Def, cols: temporal.ColumnsOf(in.Leaf.Table)}
 	asked, out := in.Leaf.Temporal, *in.Leaf
 	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq,
-		Canceled: in.Eval.Err, UnderPressure: in.Eval.Memory.UnderPressure}
-	// Indexing the keys reserves memory for each block, and has no other point at which it could stop.
-	q.Reserve = func(bytes int64) error {
-		if err := in.Eval.Err(); err != nil && bytes > 0 {
-			return err
-		}
-		return in.Eval.Memory.Reserve(bytes)
-	}
+		Canceled: in.Eval.Err, Reserve: in.Eval.Memory.Reserve, UnderPressure: in.Eval.Memory.UnderPressure}
 	out.Temporal, out.Cols = nil, r.bindColumns(&q, in.Leaf.Cols)
 	byBucket := make([][]segment.Segment, r.def.Buckets())
 	for _, seg := range in.Segments {

@@ -263,14 +263,14 @@ func TestRollupBatchesRevealNoHiddenValues(t *testing.T) {
 	f.want(ann, fmt.Sprintf(query, 1005), answer(ann, fmt.Sprintf(query, 995)))
 }
 
-// A range of keys would be a search for hidden keys, and any predicate on them could decide whether a rollup is used.
+// A range or a list of keys would be a search for hidden keys, and any predicate on them could decide whether a rollup is used.
 func TestOnlyKeyLookupsPrecedeTheGuard(t *testing.T) {
 	f := newRollupFixture(t)
 	run(t, f.admin, "CREATE TABLE pay (id int PRIMARY KEY, shop text)", "CREATE MATERIALIZED VIEW totals AS SELECT shop, count(*) FROM pay GROUP BY 1",
 		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (shop = current_user)", "GRANT SELECT ON pay TO ann")
 	ann := login(t, f.node, "ann")
 	for query, guarded := range map[string]bool{
-		"* FROM pay WHERE id = 1": false, "* FROM pay WHERE id IN (1, 5)": false,
+		"* FROM pay WHERE id = 1": false, "* FROM pay WHERE id IN (1, 5)": true,
 		"* FROM pay WHERE id < 1": true, "* FROM pay WHERE id NOT IN (1, 5)": true, "count(*) FROM pay WHERE id = 1": true,
 	} {
 		if got := answer(ann, "EXPLAIN SELECT "+query); strings.Contains(got, "for visible rows") != guarded {

@@ -67,7 +67,7 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 			switch {
 			case isValidSimilarity(c): // servers search only among the rows that pass all other predicates
 				searches = append(searches, c)
-			case f.isOpen(l, c) && (i == 0 || !plan.CanFail(c)): // a fallible conjunct follows only the lowest rank
+			case f.isOpen(l, c) && !searchesKeys(l, c) && (i == 0 || !plan.CanFail(c)): // a fallible conjunct follows only the lowest rank
 				open = append(open, c)
 			default:
 				guarded = append(guarded, c)
@@ -101,7 +101,7 @@ func isKey(t *schema.Table, c *plan.LeafCol) bool {
 }
 
 // isOpen reports whether the predicate e may be evaluated for hidden rows. It may only compare columns that
-// are not protected with constants. A key or a string may only be looked up, because a range would allow a search
+// are not protected with constants. A string may only be looked up, because a range would allow a search
 // for any value.
 func (f *finalizer) isOpen(l *plan.Leaf, e plan.Expr) bool {
 	switch e := e.(type) {
@@ -114,10 +114,10 @@ func (f *finalizer) isOpen(l *plan.Leaf, e plan.Expr) bool {
 	case *plan.IsNull:
 		return f.isOpenOperand(l, e.Arg)
 	case *plan.In:
-		return !e.Negated && f.isOpenOperand(l, e.Arg)
+		return f.isOpenOperand(l, e.Arg)
 	case *plan.Call:
 		isLookup := e.Fn.Name == "=" || e.Fn.Name == plan.AnyPrefix+"="
-		if len(e.Args) != 2 || !isLookup && (!plan.IsComparison(e.Fn.Name) || e.Args[0].Type().Kind() == schema.KindBytes || readsKey(l, e)) {
+		if len(e.Args) != 2 || !isLookup && (!plan.IsComparison(e.Fn.Name) || e.Args[0].Type().Kind() == schema.KindBytes) {
 			return false
 		}
 		return f.isOpenOperand(l, e.Args[0]) && isFixed(e.Args[1]) || f.isOpenOperand(l, e.Args[1]) && isFixed(e.Args[0])
@@ -125,8 +125,13 @@ func (f *finalizer) isOpen(l *plan.Leaf, e plan.Expr) bool {
 	return false
 }
 
-// readsKey reports whether e reads a key column that is not a time.
-func readsKey(l *plan.Leaf, e plan.Expr) bool {
+// searchesKeys reports whether the conjunct e does more with a key column than look up one value. A range or a list can
+// select the user's own rows together with a guess. The guess then decides which segments and servers take part,
+// which shows in the order of those rows.
+func searchesKeys(l *plan.Leaf, e plan.Expr) bool {
+	if call, ok := e.(*plan.Call); ok && call.Fn.Name == "=" {
+		return false
+	}
 	return plan.Contains(e, func(x plan.Expr) bool {
 		ref, ok := x.(*plan.ColRef)
 		return ok && isKey(l.Table, &l.Cols[ref.Index]) && !l.IsTime(&l.Cols[ref.Index])

@@ -47,7 +47,8 @@ type loadJob struct {
 	KeyFormat string
 	// Settings are applied once per session, or to each HTTP request.
 	Settings [][2]string
-	// With protoEndpoint, Endpoint replaces SQL, and each request uses the token whose number is the key.
+	// Endpoint is the query endpoint that a protoEndpoint job calls instead of running SQL.
+	// Keys start at 1, and a request for key k authenticates with Tokens[k-1].
 	Endpoint string
 	Tokens   []string
 }

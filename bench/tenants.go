@@ -101,7 +101,7 @@ func (app *usageApp) measureIngestion(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-// produce writes the same events to Kafka as load inserts first.
+// produce writes events to a Kafka topic. They are the first events of the data set that the load method inserts.
 func (app *usageApp) produce(ctx context.Context, broker string) error {
 	const topic, batchRecords = "api_calls", 10_000
 	if err := createTopic(ctx, broker, topic, 1); err != nil {

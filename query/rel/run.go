@@ -22,7 +22,7 @@ type query struct {
 	ctes map[*plan.CTE]*cteState
 	// received has the results of the subqueries that a stage reads from ports, which can be read only once.
 	received map[*plan.Redistribute]*subResult
-	// prefetchers counts those of the query and all its forks.
+	// prefetchers is the number of prefetchers that the query and all its forks have created.
 	prefetchers *atomic.Int32
 	// forks are the copies of this query that prefetcher goroutines use. top is the context from
 	// which their contexts are derived.

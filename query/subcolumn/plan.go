@@ -193,7 +193,8 @@ type rewriter struct {
 	assembled int
 	lookups   int
 	err       error // first error from reading the segment
-	// ignoreContents treats every path as having any type and no sub-column; see userExpr.
+	// ignoreContents makes the rewriter ignore which JSON paths and types the segment contains. userExpr sets it under
+	// a row policy, where a rewrite that depends on them could reveal the contents of hidden rows.
 	ignoreContents bool
 }
 

@@ -58,7 +58,9 @@ func prepare(dst *column.Vector, n int) {
 	dst.N = n
 }
 
-// decodeRows is like decodeIDs, but leaves the strings of the NULLs of dst empty.
+// decodeRows looks up ids in dict and writes the values to dst, starting at row index at. It may overwrite ids.
+// In a string column, a row that dst already marks as NULL gets an empty string, because its placeholder ID can
+// refer to a long value.
 func decodeRows(dict *index.Dictionary, ids []uint32, dst *column.Vector, at int) error {
 	if dst.Kind() != schema.KindBytes {
 		return decodeIDs(dict, ids, dst, at)

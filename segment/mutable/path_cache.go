@@ -21,7 +21,8 @@ const (
 	// extractRows is the number of JSON documents from which a path is extracted per batch. It must
 	// divide segment.BlockRows.
 	extractRows = 1024
-	// extractBytes limits such a batch too, because repeated or compressed documents take little of the segment's memory.
+	// extractBytes limits the decoded size of the documents in one batch. A row limit is not enough, because
+	// repeated or compressed documents are much larger when decoded than they are in the segment.
 	extractBytes = 4 << 20
 	// missing marks a row without a value in cachedPath.types.
 	missing = segment.NumJSONTypes

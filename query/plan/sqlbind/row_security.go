@@ -277,8 +277,9 @@ func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
 	})
 }
 
-// nullOnError makes a mask yield NULL instead of an error, which would quote the real value. A volatile expression
-// cannot be retried for each row, so only the errors of its operands are caught.
+// nullOnError makes a mask yield NULL instead of an error, which would quote the real value. To catch an error, the
+// engine evaluates the failed batch again row by row, which a volatile expression does not allow. In a volatile mask,
+// nullOnError therefore wraps only operands, and the rest of the mask can still fail.
 func nullOnError(e plan.Expr) plan.Expr {
 	if !norm.CanFail(e) {
 		return e

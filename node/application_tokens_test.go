@@ -112,6 +112,13 @@ func TestApplicationTokens(t *testing.T) {
 		})
 	}
 
+	// Nor may the caller's pattern be matched with the rows of others, where its error would show that they exist.
+	run(t, admin, `CREATE FUNCTION search(t text, v int, pattern text) RETURNS SETOF int LANGUAGE sql SET endpoint.published = on
+		AS 'SELECT n FROM open WHERE n = v AND tenant LIKE pattern AND lower(tenant) = t'`)
+	searcher := first("a", `,"endpoints":{"search":{"t":"a"}}`)
+	expect(searcher, "GET /v1/endpoints/search?v=2&pattern=a", `"rowCount":1`)
+	expect(searcher, "GET /v1/endpoints/search?v=40&pattern=b%5C", `"rowCount":0`)
+
 	// A filter must not move to another table with its name.
 	ac.call(t, asAdmin, "POST /v1/tokens", `{"filters":{".open":"true"}}`, "which is not a table")
 	filtered := ac.pgURL(auth.TokenUser, ac.token(t, asAdmin, `{"roles":["customer"],"filters":{"open":"tenant = 'a'"}}`).Token, "")

@@ -15,7 +15,6 @@ func TestNullsBesideALongString(t *testing.T) {
 		}
 	}
 	check()
-	f.post("/tables/notes/forceCommit")
-	awaitAnswer(t, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE 'notes%'", "t")
+	f.seal("notes")
 	check()
 }

@@ -41,6 +41,13 @@ func (f *rollupFixture) post(path string) {
 	}
 }
 
+// seal seals a table's consuming segments, and waits until the table has a durable one.
+func (f *rollupFixture) seal(table string) {
+	f.Helper()
+	f.post("/tables/" + table + "/forceCommit")
+	awaitAnswer(f.T, f.admin, "SELECT bool_or(state = 'DURABLE') FROM system.segments WHERE table_name LIKE '"+table+"%'", "t")
+}
+
 // expireUntil seals the table and runs retention until a query returns true.
 func (f *rollupFixture) expireUntil(sql string) {
 	f.Helper()

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -55,13 +56,19 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	if l := auth.LoginOf(r.Context()); l != nil {
 		fixed = l.Endpoints[EndpointOf(r)]
 	}
-	sc.confined = len(fixed) > 0
 	given, err := endpointArguments(r, fixed)
 	if err != nil {
 		return err
 	}
 	if err := bindEndpoint(sc, e, given); err != nil {
 		return err
+	}
+	if len(fixed) > 0 {
+		isFixed := make([]bool, len(sc.names))
+		for i, name := range sc.names {
+			isFixed[i] = fixed.Has(name)
+		}
+		sc.confinement = plan.NewConfinement(isFixed)
 	}
 	if err := sc.advance(r.Context()); err != nil {
 		return err

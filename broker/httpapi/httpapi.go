@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/security/certs"
 )
 
@@ -234,7 +235,9 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	}
 	sc := &script{options: defaultOptions(r), sql: req.SQL, parameters: req.Parameters, pinot: true}
 	if f != nil && !wantsCursor(r) {
-		sc.confined = f.hideSQL
+		if f.hideSQL {
+			sc.confinement = plan.NewConfinement(make([]bool, len(req.Parameters)))
+		}
 		if err := h.streamPinot(w, r, req, sc, f); err != nil {
 			h.logInternal(r, req.SQL, err)
 			err = sc.redact(err)

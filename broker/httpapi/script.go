@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -33,10 +34,9 @@ type script struct {
 	parameters []json.RawMessage
 	types      []schema.Type
 	names      []string
-	// confined is true if the caller's token fixes a parameter. That parameter may be the only tenant
-	// filter, so errors must not quote row values, and responses must not count rows.
-	// It is also true for the viewer of a dashboard link, who may see only the results of the panels.
-	confined bool
+	// confinement is enabled if the caller's token fixes a parameter, and for the viewer of a dashboard link.
+	// Errors must then not quote row values, and responses must not count rows.
+	confinement plan.Confinement
 	// slot, if not nil, receives a response of linesType.
 	slot *session.ResponseSlot
 
@@ -51,6 +51,7 @@ type script struct {
 // and commit.
 func (sc *script) advance(ctx context.Context) (err error) {
 	sc.started = time.Now()
+	sc.session.Confine(sc.confinement)
 	if sc.statements, err = sc.session.Parse(sc.sql); err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (sc *script) prepare(ctx context.Context, parsed *sql.Statement) (err error
 
 // start starts the current statement. The caller must close the result.
 func (sc *script) start(ctx context.Context) (*session.Result, error) {
-	res, err := sc.session.Execute(ctx, sc.current, sc.values, session.ExecuteOptions{HidesData: sc.confined})
+	res, err := sc.session.Execute(ctx, sc.current, sc.values, session.ExecuteOptions{})
 	if err == nil && res.CopyIn() != nil {
 		res.Close()
 		return nil, sqlerr.Unsupported("COPY FROM STDIN over HTTP").WithHint("Send the rows to POST /v1/tables/{table}/rows.")
@@ -138,7 +139,7 @@ func (sc *script) commit(ctx context.Context, res *session.Result) error {
 // redact returns what the caller may see of an error from executing the script. An expression can fail on
 // a row that a later filter would have removed, and its error can quote that row.
 func (sc *script) redact(err error) error {
-	if err == nil || !sc.confined {
+	if err == nil || !sc.confinement.Enabled {
 		return err
 	}
 	code := sqlStateOf(err)

@@ -28,16 +28,13 @@ type ExecuteOptions struct {
 	Paused bool
 	// Pipeline, if not nil, lets the statement run together with its next executions.
 	Pipeline *stmt.Pipeline
-	// HidesData is true if the client may see only the result, although the session can read more. As under a row
-	// policy, the statistics then omit all counts.
-	HidesData bool
 }
 
 // Execute starts a prepared statement. A command completes before Execute returns; the rows of a
 // query are read from the Result. The caller must close the Result.
 func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
 	r := s.newResult(p)
-	r.exec.Paused, r.exec.Pipeline, r.exec.HasHiddenData = opt.Paused, opt.Pipeline, opt.HidesData
+	r.exec.Paused, r.exec.Pipeline = opt.Paused, opt.Pipeline
 	if p.Parsed == nil {
 		r.empty = true
 		return r, nil

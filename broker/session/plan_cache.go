@@ -29,9 +29,10 @@ type planKey struct {
 	catalog    uint64
 	// privileges identifies the user's privileges, and is "" for unrestricted access. explaining
 	// keeps plans for EXPLAIN separate, because they omit details that the user may not see.
-	privileges string
-	explaining authz.ExplainMode
-	readsOnly  bool // such a session may not run dropped objects
+	privileges  string
+	explaining  authz.ExplainMode
+	readsOnly   bool // such a session may not run dropped objects
+	confinement plan.Confinement
 	// keepSubqueries is true for a plan that was built without decorrelation.
 	keepSubqueries bool
 	disabledRules  optrule.Set

@@ -65,6 +65,9 @@ func (s *Session) parseCached(text string) ([]sql.Statement, error) {
 	return stmts, err
 }
 
+// Confine applies c to the queries that the session prepares from now on.
+func (s *Session) Confine(c plan.Confinement) { s.env.Confinement = c }
+
 // Prepare analyzes and plans a statement. types are the parameter types that the client declared;
 // missing or invalid ones are inferred.
 func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
@@ -250,7 +253,7 @@ func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
 	return planKey{
 		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: p.Dialect, searchPath: p.SearchPath, zone: p.Zone, styles: p.Styles,
 		limit: s.env.DefaultLimit(), catalog: version, privileges: privileges, explaining: s.authz.Explaining, keepSubqueries: p.KeepSubqueries,
-		past: p.SystemTimeText, pinot: s.env.Pinot, disabledRules: p.DisabledRules, readsOnly: s.authz.ReadsOnly,
+		past: p.SystemTimeText, pinot: s.env.Pinot, disabledRules: p.DisabledRules, readsOnly: s.authz.ReadsOnly, confinement: s.env.Confinement,
 	}
 }
 

@@ -51,6 +51,8 @@ type Env struct {
 	// limit.
 	LoginLimit int64
 	Pinot      plan.PinotRules // Pinot's options for the current statement
+	// Confinement applies to the queries that the client sends.
+	Confinement plan.Confinement
 	// Present, if not 0, is the commit that queries on temporal tables treat as the latest. REPEAT
 	// AUDIT sets it to rerun a past query.
 	Present uint64

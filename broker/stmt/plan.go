@@ -37,12 +37,15 @@ func (env *Env) planWith(
 	ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool,
 	names plan.Catalog, stats plan.StatisticsOf,
 ) (*compiler.Query, error) {
-	start := env.Now()
+	start, confinement := env.Now(), env.Confinement
+	if parsed.Built {
+		confinement = plan.Confinement{}
+	}
 	q, err := env.compileWithTags(ctx, parsed, plan.Options{
 		Catalog: names, Dialect: env.Settings.Dialect(), SearchPath: env.Settings.SearchPath(),
 		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: stats, KeepSubqueries: keepSubqueries,
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
-		DisabledRules: env.Settings.Parsed().DisabledRules, TableAtSnapshot: env.tableAtSnapshotFunc(parsed),
+		DisabledRules: env.Settings.Parsed().DisabledRules, TableAtSnapshot: env.tableAtSnapshotFunc(parsed), Confinement: confinement,
 	})
 	env.PlanSeconds.Observe(env.Now().Sub(start).Seconds())
 	return q, err

@@ -3,7 +3,6 @@ package stmt
 import (
 	"cmp"
 	"context"
-	"maps"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -212,11 +211,6 @@ func (env *Env) OpenRunner(ex *Execution, trace bool) leaf.Runner {
 // the latest data.
 func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
 	p, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
-	forServers := p.Servers
-	if ex.HasHiddenData {
-		forServers = map[string]string{plan.SettingHidesData: "on"}
-		maps.Copy(forServers, p.Servers)
-	}
 	return env.NewRunner(leaf.Options{
 		QueryID:        ex.Running.ID,
 		User:           env.Authz.User,
@@ -225,7 +219,7 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 		MemoryLimit:    ex.MemoryLimit(p.MemoryLimit),
 		Spill:          env.Spill.For(env.Authz.User),
 		Trace:          trace,
-		Settings:       forServers,
+		Settings:       p.Servers,
 		Writes:         writes,
 		CheckConflicts: env.Txn.ConflictCheck(writes),
 		Snapshot:       name,

@@ -170,6 +170,13 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	if err != nil {
 		return nil, err
 	}
+	if opt.Confinement.Enabled {
+		ahead, err := finalize.Confine(root, opt.Confinement)
+		if err != nil {
+			return nil, err
+		}
+		b.Ahead = append(b.Ahead, ahead...)
+	}
 	exchanges, consulted := distribute.NeedsExchanges(root, opt)
 	maps.Copy(p.Sizes, consulted)
 	maps.Copy(p.Sizes, trials.Sizes)

@@ -157,9 +157,6 @@ func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(
 //
 // ctx is checked once per block. Cancellation and timeouts fail with SQLSTATE 57014.
 func (e *Engine) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, opt Options, emit func(*column.Batch) error) (stats.Leaf, error) {
-	if opt.Settings[plan.SettingHidesData] != "" {
-		leaf = asIfUnderPolicy(leaf)
-	}
 	if leaf.Sample != nil {
 		segs = sampleSegments(leaf.Sample, segs)
 	}

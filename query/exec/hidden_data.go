@@ -14,13 +14,6 @@ import (
 // INVARIANT: if a query hides data, that choice depends on the filter's constants only through whether a range of times
 // covers a whole segment. Neither a rollup nor the cache could serve a chart of recent days without that.
 
-// asIfUnderPolicy returns a copy of l that is executed with the precautions of a row policy (see plan.SettingHidesData).
-func asIfUnderPolicy(l *plan.Leaf) *plan.Leaf {
-	out := *l
-	out.HasPolicy = true
-	return &out
-}
-
 // isTimeBound reports whether cond compares a time column of l, or its time bucket, with a constant, and selects one range.
 func isTimeBound(l *plan.Leaf, cond plan.Expr) bool {
 	call, ok := cond.(*plan.Call)

@@ -23,7 +23,7 @@ const (
 const sqlStateLength = 5
 
 // OnError returns an expression that yields e, or fallback for the rows in which e raises a data
-// error or a name error (IsNameError). e must not be volatile or contain a subquery, because it may be evaluated repeatedly.
+// error or a name error (IsNameError). e may be evaluated repeatedly for a row, and must not contain a subquery.
 func OnError(e Expr, fallback column.Value) Expr {
 	return &Call{Fn: onErrorFunc(e.Type()), Args: []Expr{e, &Const{Value: fallback}}, Typ: e.Type()}
 }

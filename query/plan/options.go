@@ -33,6 +33,8 @@ type Options struct {
 	ParamTypes []schema.Type
 	// Guard enforces privileges and row-level security. Nil allows everything.
 	Guard Guard
+	// Confinement protects the rows that the statement's own predicates hide from its caller.
+	Confinement Confinement
 	// DefaultLimit is the LIMIT of a query without one; 0 means none.
 	DefaultLimit int64
 	// Pinot holds the query options of Pinot's dialect.

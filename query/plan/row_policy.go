@@ -29,6 +29,8 @@ const (
 	RankOwnFilter
 	// RankView is the rank of the WHERE clause of the innermost view that hides rows. Enclosing views have higher ranks.
 	RankView
+	// RankAuthor is the rank of the predicates in a confined statement that do not depend on its caller (see Confinement).
+	RankAuthor HidingRank = 1 << 30
 )
 
 // Hiding returns cond with a mark. The result selects the same rows as cond. If cond reads no column, anchor
@@ -47,6 +49,12 @@ func AsHiding(e Expr) (cond Expr, rank HidingRank, ok bool) {
 	}
 	n, _ := ConstInt(c.Args[1])
 	return c.Args[0], HidingRank(n), true
+}
+
+// IsHiding reports whether e was built by Hiding.
+func IsHiding(e Expr) bool {
+	_, _, ok := AsHiding(e)
+	return ok
 }
 
 // Guarded returns a conjunct for the filter of a leaf that selects the rows that pass all of conds. A server
@@ -88,10 +96,6 @@ func conjunctionFunc(name string, args []schema.Type, n int) *fn.Func {
 		},
 	}
 }
-
-// SettingHidesData is the key in Fragment.Settings that is set if the client may see only the query's result, although no
-// policy restricts the query. That is so for a token with a fixed parameter.
-const SettingHidesData = "hides_data"
 
 // IsTime reports whether c, a column of l, is a timestamp or the table's time column. Queries may skip segments by
 // such a column even under a row policy.

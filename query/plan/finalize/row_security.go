@@ -45,7 +45,7 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 		if !marked {
 			rank = userRank
 		}
-		if cond = f.z.OnlyTrueOrNil(cond); cond != nil {
+		if cond = f.z.OnlyTrueOrNil(cond); cond != nil || rank == plan.RankAuthor {
 			byRank[rank] = append(byRank[rank], plan.Conjuncts(cond)...)
 		}
 	}

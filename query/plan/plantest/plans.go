@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/distribute"
 	"github.com/alluviumdb/alluvium/query/plan/planprint"
@@ -73,14 +74,14 @@ func EachNode(n plan.Node, f func(plan.Node)) {
 }
 
 // Describe plans and binds a statement without parameters, and returns its EXPLAIN output or its error.
-func Describe(t testing.TB, text string, opt plan.Options) string {
+func Describe(t testing.TB, text string, opt plan.Options, params ...column.Value) string {
 	t.Helper()
 	q, err := PrepareSQL(t, text, opt)
 	var root plan.Node
 	if err == nil {
 		ctx := NewContext()
 		ctx.Dialect = opt.Dialect
-		root, err = q.Bind(ctx, nil)
+		root, err = q.Bind(ctx, params)
 	}
 	if err != nil {
 		return "error: " + err.Error()

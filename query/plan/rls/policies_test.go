@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
@@ -33,5 +35,13 @@ func TestPolicies(t *testing.T) {
 	plantest.RunGolden(t, "testdata/policies.txt", func(input string) string {
 		policy, text, _ := strings.Cut(input, "\n")
 		return plantest.Describe(t, text, plan.Options{Guard: policyGuard{policy: policy}})
+	})
+}
+
+// TestConfinement plans queries in which a token fixes $1 and the caller chooses $2.
+func TestConfinement(t *testing.T) {
+	opt := plan.Options{Confinement: plan.NewConfinement([]bool{true, false}), ParamTypes: []schema.Type{schema.Text, schema.Text}}
+	plantest.RunGolden(t, "testdata/confinement.txt", func(text string) string {
+		return plantest.Describe(t, text, opt, column.Value{Type: schema.Text, B: []byte("fixed")}, column.Value{Type: schema.Text, B: []byte("free%")})
 	})
 }

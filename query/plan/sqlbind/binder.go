@@ -132,6 +132,9 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 	if b.asOf != "" && !b.readsSnapshot {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT requires a statement that reads a table").At(stmt.Offset)
 	}
+	if opt.Confinement.Enabled {
+		b.confine(q)
+	}
 	if err := b.applyRestrictions(q); err != nil {
 		return nil, err
 	}

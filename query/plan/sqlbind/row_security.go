@@ -106,6 +106,20 @@ func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
 	}
 }
 
+// confine gives the tables of a confined statement the precautions of a row policy. finalize.Confine later orders
+// the predicates of each scan.
+func (b *binder) confine(q *logical.Query) {
+	b.hides = true
+	expectPolicies(q)
+}
+
+// expectPolicies sets HasPolicy for all stored tables in q.
+func expectPolicies(q *logical.Query) {
+	eachRelation(q, func(rel *logical.Relation) {
+		rel.HasPolicy = rel.HasPolicy || rel.Table != nil && rel.Table.Table != nil
+	})
+}
+
 // applyRestrictions checks column privileges, and applies policies, masks and security barriers.
 func (b *binder) applyRestrictions(q *logical.Query) error {
 	if len(b.restricted)+len(b.barriers) == 0 {
@@ -278,13 +292,13 @@ func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
 }
 
 // nullOnError makes a mask yield NULL instead of an error, which would quote the real value. To catch an error, the
-// engine evaluates the failed batch again row by row, which a volatile expression does not allow. In a volatile mask,
-// nullOnError therefore wraps only operands, and the rest of the mask can still fail.
+// engine evaluates the failed batch again row by row. A mask may draw its random numbers again, but the errors of a
+// subquery cannot be caught, so nullOnError wraps only the other operands of such a mask.
 func nullOnError(e plan.Expr) plan.Expr {
 	if !norm.CanFail(e) {
 		return e
 	}
-	if norm.CanCatch(e) {
+	if !logical.HasSubquery(e) {
 		return plan.OnError(e, column.NullValue(e.Type()))
 	}
 	// The NULL must become the result. In the condition of a CASE, it could select the real value.

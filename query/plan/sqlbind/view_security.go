@@ -84,7 +84,7 @@ func (b *binder) markViewFilters(v *plan.View, q *logical.Query) {
 	rank, hides := plan.RankView+plan.HidingRank(len(b.barriers)), v.Barrier
 	eachQuery(q, func(part *logical.Query) {
 		body, ok := part.Body.(*logical.SelectBody)
-		if !ok || slices.ContainsFunc(body.From.Where, isHiding) {
+		if !ok || slices.ContainsFunc(body.From.Where, plan.IsHiding) {
 			return
 		}
 		for i, c := range body.From.Where {
@@ -96,14 +96,9 @@ func (b *binder) markViewFilters(v *plan.View, q *logical.Query) {
 		}
 		hides = rls.MarkHiding(b.Dialect, rank, body.From.Where, logical.RelsOf(body.From), nil) || hides
 	})
-	eachRelation(q, func(rel *logical.Relation) {
-		rel.HasPolicy = rel.HasPolicy || hides && rel.Table != nil && rel.Table.Table != nil
-	})
-}
-
-func isHiding(e plan.Expr) bool {
-	_, _, ok := plan.AsHiding(e)
-	return ok
+	if hides {
+		expectPolicies(q)
+	}
 }
 
 func viewDenied(v *plan.View, reason string) *sqlerr.Error {

@@ -306,6 +306,8 @@ func TestMasksRevealNoValues(t *testing.T) {
 	run(t, f.admin, "DROP MASK pins ON people", "CREATE MASK pins ON people (pin) AS (CASE WHEN name::int > 0 THEN random()::text ELSE pin END)")
 	f.want(ann, "SELECT count(pin) FROM people", "0")
 	f.want(f.admin, "CREATE MASK ids ON people (id) AS NULL", "ERROR 0A000")
+	run(t, f.admin, "ALTER TABLE people SET (sorted_by = name)")
+	f.want(ann, "SELECT id FROM people", "ERROR 42501")
 }
 
 // The dictionary of a consuming segment has values in the order of their first row, hidden or not.

@@ -112,12 +112,13 @@ func TestApplicationTokens(t *testing.T) {
 		})
 	}
 
-	// Nor may the caller's pattern be matched with the rows of others, where its error would show that they exist.
+	// Nor may the error of an invalid pattern show whether another tenant's row has reached it.
 	run(t, admin, `CREATE FUNCTION search(t text, v int, pattern text) RETURNS SETOF int LANGUAGE sql SET endpoint.published = on
 		AS 'SELECT n FROM open WHERE n = v AND tenant LIKE pattern AND lower(tenant) = t'`)
 	searcher := first("a", `,"endpoints":{"search":{"t":"a"}}`)
 	expect(searcher, "GET /v1/endpoints/search?v=2&pattern=a", `"rowCount":1`)
-	expect(searcher, "GET /v1/endpoints/search?v=40&pattern=b%5C", `"rowCount":0`)
+	expect(searcher, "GET /v1/endpoints/search?v=40&pattern=b%5C", "22025")
+	expect(searcher, "GET /v1/endpoints/search?v=41&pattern=b%5C", "22025")
 
 	// A filter must not move to another table with its name.
 	ac.call(t, asAdmin, "POST /v1/tokens", `{"filters":{".open":"true"}}`, "which is not a table")

@@ -81,6 +81,7 @@ type Query struct {
 	// hidden rows.
 	ahead    []plan.Expr
 	dynamic  bool     // true if Bind must substitute parameters or fold expressions
+	confined bool     // see plan.Confinement
 	joins    []uint32 // IDs of the tables whose scans have pushed-down joins
 	sizes    costmodel.TableSizes
 	missing  costmodel.MissingSamples
@@ -129,7 +130,11 @@ func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err e
 	if !q.dynamic {
 		return q.Root, nil
 	}
-	return finalize.ForExecution(ctx, q.Root, params, q.ahead, q.rules)
+	root, err := finalize.ForExecution(ctx, q.Root, params, q.ahead, q.rules)
+	if err == nil && q.confined {
+		err = finalize.CheckConstants(ctx, root)
+	}
+	return root, err
 }
 
 func enabledRules(o *plan.Options) optrule.Config {
@@ -171,11 +176,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		return nil, err
 	}
 	if opt.Confinement.Enabled {
-		ahead, err := finalize.Confine(root, opt.Confinement)
-		if err != nil {
-			return nil, err
-		}
-		b.Ahead = append(b.Ahead, ahead...)
+		finalize.Confine(root, opt.Confinement)
 	}
 	exchanges, consulted := distribute.NeedsExchanges(root, opt)
 	maps.Copy(p.Sizes, consulted)
@@ -190,6 +191,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		NoHistory:     b.NoHistory,
 		Unchecked:     b.Unchecked,
 		ahead:         b.Ahead,
+		confined:      opt.Confinement.Enabled,
 		dynamic:       b.Hides || isDynamic(root, map[*plan.CTE]bool{}),
 		sizes:         p.Sizes,
 		missing:       sampling.Missing,

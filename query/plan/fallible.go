@@ -26,6 +26,27 @@ var (
 	failByFirstArg  = setOf(`date_trunc date_part extract`)
 )
 
+// These functions reject an invalid pattern, divisor, width or zone, but can also fail for some rows only.
+var (
+	checkLaterArgs = setOf(`/ % mod regexp_like regexp_replace regexp_match regexp_count regexp_instr regexp_substr regexp_split_to_array`)
+	checkOtherArgs = setOf(`time_bucket date_bin timezone`)
+)
+
+// SubjectOf returns the position of the argument to which c applies a pattern, a length, a divisor, a unit or a zone.
+// ok is false if c has no such arguments.
+func SubjectOf(c *Call) (position int, ok bool) {
+	name := operatorOf(c)
+	if failByFirstArg[name] || checkOtherArgs[name] {
+		return 1, len(c.Args) > 1
+	}
+	return 0, failByLaterArgs[name] || checkLaterArgs[name]
+}
+
+// operatorOf returns the name of c's function without ANY or ALL.
+func operatorOf(c *Call) string {
+	return strings.TrimPrefix(strings.TrimPrefix(c.Fn.Name, AnyPrefix), AllPrefix)
+}
+
 func setOf(words string) map[string]bool {
 	set := map[string]bool{}
 	for _, w := range strings.Fields(words) {
@@ -60,7 +81,7 @@ func NodeCanFail(e Expr) bool {
 }
 
 func callCanFail(c *Call) bool {
-	name := strings.TrimPrefix(strings.TrimPrefix(c.Fn.Name, AnyPrefix), AllPrefix)
+	name := operatorOf(c)
 	switch {
 	case CatchesErrors(c), IsSimilarity(c), name == HidingName:
 		return false

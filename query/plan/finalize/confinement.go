@@ -1,91 +1,124 @@
 package finalize
 
 import (
+	"errors"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
-	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
+
+// The planner cannot know which predicate or join of a confined statement hides rows from the caller. It therefore
+// guards every scan, and raises the errors of invalid arguments before any row is read.
 
 // Confine makes the author's predicates in a confined statement serve as row policies, so that each execution
 // puts the caller's predicates behind a guard. It modifies root, which must come from ForCache: by then, the optimizer
 // has moved predicates through views and join keys to the scans that they filter.
-//
-// It returns more constants for the argument ahead of ForExecution. It fails with SQLSTATE 42501 if the errors of a
-// predicate could reveal rows that only a later operator removes.
-func Confine(root plan.Node, c plan.Confinement) (ahead []plan.Expr, err error) {
-	var unfiltered []*plan.Leaf // neither a policy nor a fixed parameter filters these
-	reliesOnParameter, seen := false, map[*plan.Leaf]bool{}
-	plan.EachLeaf(root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
-		if !l.HasPolicy || l.Filter == nil || seen[l] {
-			return
-		}
-		seen[l] = true
-		hadPolicy := slices.ContainsFunc(plan.Conjuncts(l.Filter), plan.IsHiding)
-		switch isFiltered := markAuthorsConjuncts(l, c); {
-		case hadPolicy:
-		case isFiltered:
-			reliesOnParameter = true
-		default:
-			unfiltered = append(unfiltered, l)
-		}
-	})
-	if !reliesOnParameter && !containsNode(root, map[*plan.CTE]bool{}, func(n plan.Node) bool { return filtersLater(n, c) }) {
-		return nil, nil
-	}
-	revealsNothing := func(e plan.Expr) bool {
-		if norm.FoldsAtBind(e) {
-			ahead = append(ahead, e)
-			return true
-		}
-		return !containsDeep(e, c.IsFree)
-	}
-	for _, l := range unfiltered {
-		if !rls.Leakproof(l.Filter, revealsNothing) {
-			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the query searches a table that the token's fixed parameters do not filter").
-				WithDetail("The search can raise an error, which could reveal a row that the query would not return.").
-				WithHint("Filter that table by a fixed parameter too, search it only with comparisons and starts_with, or use a row policy.")
-		}
-		// A mark that hides nothing still makes protectPolicy add the guard.
-		if len(l.Cols) > 0 {
-			always, anchor := &plan.Const{Value: column.BoolValue(true)}, &plan.ColRef{Typ: l.Cols[0].Type}
-			l.Filter = plan.Conjoin(append(plan.Conjuncts(l.Filter), plan.Hiding(plan.RankAuthor, always, anchor)))
-		}
-	}
-	return ahead, nil
-}
-
-// markAuthorsConjuncts gives the mark of plan.Hiding to the conjuncts of l's filter that the caller cannot influence.
-// It reports whether one of them has a fixed parameter.
-func markAuthorsConjuncts(l *plan.Leaf, c plan.Confinement) (hasFixed bool) {
+func Confine(root plan.Node, c plan.Confinement) {
 	fromCaller := func(e plan.Expr) bool {
 		_, isOuter := e.(*plan.OuterRef) // the outer row can hold a parameter's value
 		return isOuter || c.IsFree(e)
 	}
-	conjuncts := plan.Conjuncts(l.Filter)
-	for i, cond := range conjuncts {
-		switch isFixed := containsDeep(cond, c.IsFixed); {
-		case plan.IsHiding(cond), containsDeep(cond, fromCaller), plan.Contains(cond, plan.IsSimilarity):
-		case !isFixed && plan.CanFail(cond): // one of the caller's predicates may prevent its error
-		default:
-			conjuncts[i], hasFixed = plan.Hiding(plan.RankAuthor, cond), hasFixed || isFixed
+	plan.EachLeaf(root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+		if !l.HasPolicy || l.Filter == nil || len(l.Cols) == 0 {
+			return
 		}
-	}
-	l.Filter = plan.Conjoin(conjuncts)
-	return hasFixed
+		// A mark that hides nothing makes protectPolicy add the guard even if the author has no predicate here.
+		always, anchor := &plan.Const{Value: column.BoolValue(true)}, &plan.ColRef{Typ: l.Cols[0].Type}
+		conjuncts := []plan.Expr{plan.Hiding(plan.RankAuthor, always, anchor)}
+		for _, cond := range plan.Conjuncts(l.Filter) {
+			switch {
+			case plan.IsHiding(cond), containsDeep(cond, fromCaller), plan.Contains(cond, plan.IsSimilarity):
+			case !norm.CanFail(withoutSubqueries(cond)):
+				cond = plan.Hiding(plan.RankAuthor, cond)
+			case norm.CanCatch(cond) && !plan.Contains(cond, isSubquery) && !plan.Contains(cond, plan.IsElement):
+				// One of the caller's predicates may prevent the error, so cond itself must still follow them.
+				conjuncts = append(conjuncts, plan.Hiding(plan.RankAuthor, norm.Prefilter(cond)))
+			}
+			conjuncts = append(conjuncts, cond)
+		}
+		l.Filter = plan.Conjoin(conjuncts)
+	})
 }
 
-// filtersLater reports whether n uses a fixed parameter to remove rows after their scan.
-func filtersLater(n plan.Node, c plan.Confinement) bool {
-	isFixed := func(e plan.Expr) bool { return containsDeep(e, c.IsFixed) }
-	switch n := n.(type) {
-	case *plan.Filter, *plan.Join:
-		return slices.ContainsFunc(plan.NodeExprs(n), isFixed)
-	case *plan.Leaf:
-		return isFixed(n.After) || slices.ContainsFunc(n.Joins, func(j plan.LeafJoin) bool { return isFixed(j.Residual) })
+func isSubquery(e plan.Expr) bool {
+	_, ok := e.(*plan.Subquery)
+	return ok
+}
+
+// withoutSubqueries returns the shape of a leaf's predicate after the broker has replaced its subqueries with their values.
+func withoutSubqueries(cond plan.Expr) plan.Expr {
+	return plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
+		if isSubquery(e) {
+			return &plan.Const{Value: column.NullValue(e.Type())}
+		}
+		return e
+	})
+}
+
+// CheckConstants returns the error that an invalid constant in root would cause for any row, such as that of a malformed
+// pattern. Raised later, the error would tell the caller that a row has passed the preceding predicates. root must
+// come from ForExecution, which has removed the branches that the parameters rule out.
+func CheckConstants(ctx *fn.Context, root plan.Node) (err error) {
+	fails := func(e plan.Expr) bool {
+		if _, err = norm.Evaluate(ctx, e, true); errors.Is(err, norm.ErrNotConstant) {
+			err = nil
+		}
+		return err != nil
+	}
+	check := func(e plan.Expr) (descend bool) {
+		if err != nil || plan.CatchesErrors(e) {
+			return false
+		}
+		if norm.FoldsAtBind(e) {
+			fails(e)
+			return false
+		}
+		return !anyTrial(e, fails)
+	}
+	containsNode(root, map[*plan.CTE]bool{}, func(n plan.Node) bool {
+		plan.EachExpr(n, func(e plan.Expr) { plan.Walk(e, check) })
+		return err != nil
+	})
+	return err
+}
+
+// anyTrial builds calls that apply the pattern, unit, zone or divisor of e to a valid sample value instead of a row's,
+// and reports whether one of them fails. It returns false for other kinds of expressions.
+func anyTrial(e plan.Expr, fails func(plan.Expr) bool) bool {
+	call, ok := e.(*plan.Call)
+	if !ok {
+		return false
+	}
+	at, ok := plan.SubjectOf(call)
+	if !ok {
+		return false
+	}
+	trial := plan.Call{Fn: call.Fn, Args: slices.Clone(call.Args), Typ: call.Typ}
+	switch t := call.Args[at].Type(); {
+	case t.List:
+		return false
+	case t.IsText(), t.ID == schema.TypeJSON, t.ID == schema.TypeJSONB:
+		trial.Args[at] = &plan.Const{Value: column.Value{Type: t, B: []byte("1")}}
+	default:
+		trial.Args[at] = &plan.Const{Value: column.Value{Type: t}}
+	}
+	list, isConst := trial.Args[len(trial.Args)-1].(*plan.Const)
+	isQuantified := strings.HasPrefix(call.Fn.Name, plan.AnyPrefix) || strings.HasPrefix(call.Fn.Name, plan.AllPrefix)
+	if !isQuantified || !isConst || list.Value.List == nil {
+		return fails(&trial)
+	}
+	// ANY and ALL stop at the first pattern that decides their result.
+	for i := range list.Value.List.N {
+		plan.Poll()
+		trial.Args[1] = &plan.Const{Value: column.Value{Type: list.Value.Type, List: list.Value.List.Slice(i, i+1)}}
+		if fails(&trial) {
+			return true
+		}
 	}
 	return false
 }

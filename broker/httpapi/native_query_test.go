@@ -55,6 +55,7 @@ func TestNativeQuery(t *testing.T) {
 	c := newClient(t, session.Config{})
 	c.query("SELECT 7 / $1 AS n", 200, `{"columns":[{"name":"n","type":"integer"}],"rows":[{"n":3}],"rowCount":1,"command":"SELECT 1"}`, 2)
 	c.query("SELECT $1::jsonb AS doc, $2::int[] AS list", 200, `[{"doc":{"a": [1]},"list":[1,null]}]`, sqlBody{"a": []int{1}}, []any{1, nil})
+	c.query("SET timezone = 'UTC'; SELECT 7 / $1 AS n", 200, `{"n":3}`, 2)
 	c.query("SELECT n FROM numbers LIMIT 100", 200, `"rowCount":100`)
 	c.query("SELECT n FROM numbers", 400, "more than 100 rows")
 	c.query("SELECT 'ü', missing", 400, `"sqlstate":"42703","position":13`)

@@ -96,8 +96,12 @@ func (sc *script) prepare(ctx context.Context, parsed *sql.Statement) (err error
 	if sc.pinot {
 		s.ApplyPinotOptions(parsed, sc.options.rules)
 	}
-	if sc.current, err = s.Prepare(ctx, parsed, sc.types); err != nil || len(sc.parameters)+len(sc.current.ParamTypes) == 0 {
+	if sc.current, err = s.Prepare(ctx, parsed, sc.types); err != nil {
 		return err
+	}
+	// The parameters are not meant for a SET that precedes the query.
+	if sc.values = nil; len(sc.current.ParamTypes) == 0 && (len(sc.parameters) == 0 || parsed != &sc.statements[len(sc.statements)-1]) {
+		return nil
 	}
 	decoding, done := s.ParameterContext(ctx)
 	defer done()

@@ -28,9 +28,14 @@ func NewConfinement(fixed []bool) Confinement {
 	return Confinement{Enabled: true, origins: string(origins)}
 }
 
-// IsFree reports whether e is a parameter that the caller chooses. It is false for a parameter that stands for a
-// literal of the statement.
-func (c Confinement) IsFree(e Expr) bool {
+// IsFixed reports whether e is a parameter that the caller's token fixes.
+func (c Confinement) IsFixed(e Expr) bool { return c.hasOrigin(e, fromToken) }
+
+// IsFree reports whether e is a parameter that the caller chooses. A parameter that stands for a literal of the
+// statement is neither fixed nor free.
+func (c Confinement) IsFree(e Expr) bool { return c.hasOrigin(e, fromCaller) }
+
+func (c Confinement) hasOrigin(e Expr, origin byte) bool {
 	p, ok := e.(*Param)
-	return ok && p.N <= len(c.origins) && c.origins[p.N-1] == fromCaller
+	return ok && p.N <= len(c.origins) && c.origins[p.N-1] == origin
 }

@@ -26,13 +26,13 @@ var (
 	failByFirstArg  = setOf(`date_trunc date_part extract`)
 )
 
-// These functions reject an invalid pattern, divisor, width or zone, but can also fail for some rows only.
+// These functions reject an invalid pattern, width or zone, but can also fail for some rows only.
 var (
-	checkLaterArgs = setOf(`/ % mod regexp_like regexp_replace regexp_match regexp_count regexp_instr regexp_substr regexp_split_to_array`)
+	checkLaterArgs = setOf(`regexp_like regexp_replace regexp_match regexp_count regexp_instr regexp_substr regexp_split_to_array`)
 	checkOtherArgs = setOf(`time_bucket date_bin timezone`)
 )
 
-// SubjectOf returns the position of the argument to which c applies a pattern, a length, a divisor, a unit or a zone.
+// SubjectOf returns the position of the argument to which c applies a pattern, a length, a unit or a zone.
 // ok is false if c has no such arguments.
 func SubjectOf(c *Call) (position int, ok bool) {
 	name := operatorOf(c)

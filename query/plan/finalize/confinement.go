@@ -33,7 +33,7 @@ func Confine(root plan.Node, c plan.Confinement) {
 		for _, cond := range plan.Conjuncts(l.Filter) {
 			switch {
 			case plan.IsHiding(cond), containsDeep(cond, fromCaller), plan.Contains(cond, plan.IsSimilarity):
-			case !norm.CanFail(withoutSubqueries(cond)):
+			case containsDeep(cond, c.IsFixed), !norm.CanFail(withoutSubqueries(cond)):
 				cond = plan.Hiding(plan.RankAuthor, cond)
 			case norm.CanCatch(cond) && !plan.Contains(cond, isSubquery) && !plan.Contains(cond, plan.IsElement):
 				// One of the caller's predicates may prevent the error, so cond itself must still follow them.
@@ -87,7 +87,7 @@ func CheckConstants(ctx *fn.Context, root plan.Node) (err error) {
 	return err
 }
 
-// anyTrial builds calls that apply the pattern, unit, zone or divisor of e to a valid sample value instead of a row's,
+// anyTrial builds calls that apply the pattern, unit or zone of e to a valid sample value instead of a row's,
 // and reports whether one of them fails. It returns false for other kinds of expressions.
 func anyTrial(e plan.Expr, fails func(plan.Expr) bool) bool {
 	call, ok := e.(*plan.Call)

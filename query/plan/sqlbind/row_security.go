@@ -106,13 +106,6 @@ func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
 	}
 }
 
-// confine gives the tables of a confined statement the precautions of a row policy. finalize.Confine later orders
-// the predicates of each scan.
-func (b *binder) confine(q *logical.Query) {
-	b.hides = true
-	expectPolicies(q)
-}
-
 // expectPolicies sets HasPolicy for all stored tables in q.
 func expectPolicies(q *logical.Query) {
 	eachRelation(q, func(rel *logical.Relation) {

@@ -1,8 +1,10 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"math/bits"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -13,12 +15,15 @@ const (
 	guardInterval, idleGuardInterval = 10 * time.Millisecond, 100 * time.Millisecond
 	// minSuspectTime is how long a user's statements must have run in total before the guard cancels them.
 	minSuspectTime = 500 * time.Millisecond
+	// minActivity is the number of recent checks at which a user's statements must have been active. With fewer,
+	// they count as waiting.
+	minActivity = 5
 )
 
 // GuardHeap is the backstop for memory that statements allocate without charging it, which checkHeap never
 // sees. While the heap grows close to Go's memory limit, GuardHeap cancels the statements of one user after
-// another. It cannot tell who has allocated the memory, so it begins with the user whose statements have run
-// for the longest time in total. It returns when ctx is done.
+// another. It cannot tell who has allocated the memory, so it begins with the user whose statements have recently
+// been most active. It returns when ctx is done.
 //
 // A single large allocation is too fast for the guard, and so is code that ignores cancellation.
 func (p *Pool) GuardHeap(ctx context.Context, log *slog.Logger) {
@@ -41,6 +46,7 @@ type heapGuard struct {
 }
 
 func (g *heapGuard) check(heap heapState) {
+	g.pool.sampleActivity()
 	// Garbage counts only beyond the limit, where it shows that the collector cannot keep up.
 	size := heap.live
 	if heap.objects > heap.limit {
@@ -52,12 +58,13 @@ func (g *heapGuard) check(heap heapState) {
 	if size <= max(heap.limit/16*15, g.canceledAt+heap.limit/64) {
 		return
 	}
-	user, statements := g.pool.busiestUser()
-	if len(statements) == 0 {
+	user, busiest := g.pool.busiestUser()
+	// Waiting statements do not make the heap grow. They may hold memory, so they are the last resort.
+	if len(busiest.statements) == 0 || busiest.activity < minActivity && size <= heap.limit {
 		return
 	}
 	g.canceledAt = size
-	for _, a := range statements {
+	for _, a := range busiest.statements {
 		if !a.ended.Swap(true) {
 			a.end(heapFullError())
 		}
@@ -65,21 +72,40 @@ func (g *heapGuard) check(heap heapState) {
 	g.log.Warn("canceled a user's statements because the process is about to run out of memory", "user", user, "heap", Bytes(int64(size)))
 }
 
-// busiestUser returns the user whose running statements are oldest in total, and the accounts of these
-// statements. It returns no accounts if no user has reached minSuspectTime.
-func (p *Pool) busiestUser() (user string, statements []*Account) {
+func (p *Pool) sampleActivity() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now, longest := uptime(), minSuspectTime
-	running, times := map[string][]*Account{}, map[string]time.Duration{}
+	for a := range p.accounts {
+		if a.activity <<= 1; a.active.Swap(false) {
+			a.activity |= 1
+		}
+	}
+}
+
+// userLoad sums up the running statements of one user.
+type userLoad struct {
+	statements []*Account
+	activity   int
+	age        time.Duration
+}
+
+// busiestUser returns the user whose running statements are most active, or else oldest. It returns no
+// statements if no user has reached minSuspectTime.
+func (p *Pool) busiestUser() (user string, busiest userLoad) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now, loads := uptime(), map[string]userLoad{}
 	for a := range p.accounts {
 		if a.user == "" || a.done == nil || a.ended.Load() { // only a statement's account has done
 			continue
 		}
-		running[a.user] = append(running[a.user], a)
-		if times[a.user] += now - a.opened; times[a.user] >= longest {
-			user, longest = a.user, times[a.user]
+		l := loads[a.user]
+		loads[a.user] = userLoad{append(l.statements, a), l.activity + bits.OnesCount64(a.activity), l.age + now - a.opened}
+	}
+	for name, l := range loads {
+		if l.age >= minSuspectTime && cmp.Or(cmp.Compare(l.activity, busiest.activity), cmp.Compare(l.age, busiest.age)) > 0 {
+			user, busiest = name, l
 		}
 	}
-	return user, running[user]
+	return user, busiest
 }

@@ -10,18 +10,29 @@ import (
 func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 	pool := NewPool(1 << 20)
 	var canceled []string
+	var computing []*Account
 	open := func(user string, done <-chan struct{}, age time.Duration) {
-		pool.OpenFor(user, done, 0, func(error) { canceled = append(canceled, user) }).opened -= age
+		a := pool.OpenFor(user, done, 0, func(error) { canceled = append(canceled, user) })
+		if a.opened -= age; user != "waiting" {
+			computing = append(computing, a)
+		}
 	}
 	running := make(chan struct{})
 	open("many", running, 2*time.Hour)
 	open("many", running, 2*time.Hour)
 	open("long", running, 3*time.Hour)
+	open("waiting", running, 8*time.Hour)
 	open("brief", running, -time.Hour)
 	open("session", nil, 9*time.Hour)
 	open("", running, 9*time.Hour)
 
 	guard := heapGuard{pool: pool, log: slog.New(slog.DiscardHandler)}
+	for range minActivity {
+		for _, a := range computing {
+			a.Canceled()
+		}
+		guard.check(heapState{limit: 1000})
+	}
 	for i, step := range []struct {
 		live, objects uint64
 		want          []string
@@ -30,6 +41,9 @@ func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 		{940, 960, []string{"many", "many"}},
 		{945, 990, nil}, // no growth
 		{945, 1010, []string{"long"}},
+		{800, 800, nil},
+		{990, 990, nil}, // a waiting user is spared up to the limit
+		{1050, 1050, []string{"waiting"}},
 		{1100, 1100, nil}, // no suspect is left
 	} {
 		canceled = nil

@@ -28,6 +28,10 @@ type Account struct {
 	opened  time.Duration // as returned by uptime
 	scoped  bool          // see OpenScoped
 	charges chargeList
+
+	active atomic.Bool // MarkActive was called since the heap guard's last check
+	// activity has one bit with the value of active for each of the last 64 checks. pool.mu guards it.
+	activity uint64
 }
 
 // NewAccount returns an account without a pool. A limit of 0 means unlimited.
@@ -74,6 +78,7 @@ func (a *Account) Reserve(n int64) error {
 
 // take adds n bytes to the account and its pool, or none if it fails.
 func (a *Account) take(n int64) error {
+	a.MarkActive()
 	now := a.used.Add(n)
 	if a.limit > 0 && now > a.limit && a.exceedsLimit() {
 		a.used.Add(-n)
@@ -102,11 +107,20 @@ func (a *Account) refuse(err error) error {
 	return err
 }
 
+// MarkActive tells the heap guard that the statement is computing and not waiting. Reservations and checks for
+// cancellation call it.
+func (a *Account) MarkActive() {
+	if a != nil && !a.active.Load() { // an unconditional store would make the statement's workers contend
+		a.active.Store(true)
+	}
+}
+
 // Canceled reports whether the account's statement has been canceled but has not ended yet.
 func (a *Account) Canceled() bool {
 	if a == nil {
 		return false
 	}
+	a.MarkActive()
 	select {
 	case <-a.done:
 		return !a.closing.Load()

@@ -94,6 +94,7 @@ func (ctx *Context) Canceled() error {
 	if ctx == nil || ctx.Context == nil {
 		return nil
 	}
+	ctx.Memory.MarkActive()
 	ctx.Throttle.Yield(ctx.Context)
 	err := ctx.Err()
 	if err == nil {

@@ -74,6 +74,7 @@ func (rt *queryRuntime) CloseFiles() {
 // Check returns an error if the query was canceled or timed out. It is also a preemption point, at
 // which a long query may pause for short ones.
 func (rt *queryRuntime) Check() error {
+	rt.Ctx.Memory.MarkActive()
 	rt.pacer.Yield()
 	rt.Ctx.Throttle.Yield(rt.Ctx.Context)
 	err := rt.Ctx.Err()

@@ -25,6 +25,8 @@ type allocator struct {
 const (
 	// minChargedBytes is the size from which an array is charged.
 	minChargedBytes = 64 << 10
+	// minCheckedBytes is the size from which an array without an account must fit in the process's heap.
+	minCheckedBytes = 4 << 20
 	// copyStepBytes is how much of a growing array is copied at a time. The Go runtime cannot preempt
 	// a copy, so a garbage collection that starts during a long one stalls every query.
 	copyStepBytes = 256 << 10
@@ -179,14 +181,18 @@ func ensure[T any](v *Vector, array *[]T, more int) {
 func reallocate[T any](mem *allocator, old []T, more int) []T {
 	size := int64(unsafe.Sizeof(*new(T)))
 	need := int64(len(old)) + int64(more)
+	capacity := max(need, int64(cap(old))+int64(cap(old))/4+192)
 	if mem.account == nil || need*size < minChargedBytes {
+		if need*size >= minCheckedBytes {
+			resource.CheckUncharged(uint64(capacity * size))
+		}
 		return slices.Grow(old, more)
 	}
 	if need > math.MaxUint32 { // Offsets would wrap around
 		sqlerr.Abort(sqlerr.New(sqlerr.OutOfMemory, "out of memory: a column of an intermediate result exceeds 4 GB").
 			WithHint("Reduce the size or the number of the values that the query holds in memory."))
 	}
-	capacity := min(max(need, int64(cap(old))+int64(cap(old))/4+192), math.MaxUint32)
+	capacity = min(capacity, math.MaxUint32)
 	if err := mem.add((capacity-int64(cap(old)))*size, int64(len(old))*size); err != nil {
 		sqlerr.Abort(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -101,7 +102,7 @@ func (p *prefetcher) Open() error {
 		defer p.mu.Unlock()
 		p.changed.Broadcast()
 	})
-	safego.Go(&p.wg, p.run, func(err error) {
+	safego.Go(&p.wg, func() error { return resource.Abortable(p.run) }, func(err error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.done, p.err = true, err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -71,7 +71,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		op = &restartable{operator: op, builder: &b, next: env.Replan, isRoot: true}
 	}
 	if err == nil {
-		err = open(op)
+		err = resource.Abortable(op.Open)
 	}
 	if err != nil {
 		if op != nil {
@@ -86,11 +86,6 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	return &rows{q: q, op: op, cols: root.Columns()}, nil
 }
 
-func open(op operator) (err error) {
-	defer sqlerr.RecoverAbort(&err)
-	return op.Open()
-}
-
 // rows is the result of a plan.
 type rows struct {
 	q    *query
@@ -103,13 +98,13 @@ func (r *rows) Columns() []plan.OutCol { return r.cols }
 
 // Next implements Rows. The batches belong to no statement, so that an abort cannot interrupt a
 // consumer such as a transaction while it copies them.
-func (r *rows) Next() (_ *column.Batch, err error) {
-	defer sqlerr.RecoverAbort(&err)
+func (r *rows) Next() (*column.Batch, error) {
 	for !r.done {
 		if err := r.q.Check(); err != nil {
 			return nil, err
 		}
-		b, err := r.op.Next()
+		var b *column.Batch
+		err := resource.Abortable(func() (err error) { b, err = r.op.Next(); return err })
 		if err != nil || b != nil && b.N > 0 {
 			return b.Detached(), err
 		}

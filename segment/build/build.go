@@ -186,7 +186,7 @@ func (b *builder) run() (*segment.Metadata, error) {
 	b.sums = segment.NewRowSummer(b.rows)
 	meta := initialMetadata(b.cfg, b.rows)
 	b.footer.Meta = meta
-	if err := b.sortRows(); err != nil {
+	if err := resource.Abortable(b.sortRows); err != nil {
 		return nil, err
 	}
 	if err := b.writeColumns(); err != nil {

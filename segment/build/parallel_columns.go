@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -33,7 +34,7 @@ func (w Workers) run(ctx context.Context, f func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return f()
+	return resource.Abortable(f)
 }
 
 // maxPendingColumns limits the columns of a build that have been started but not yet written,

@@ -2,12 +2,14 @@ package build
 
 import (
 	"errors"
+	"runtime/debug"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/index"
@@ -61,5 +63,20 @@ func TestRepeatedStringsThatDoNotFitKeepTheirDictionary(t *testing.T) {
 		if encoding, err := res.Metadata.Columns[0].Encoding, footprint.Check(pool); (encoding == segment.EncodingDict) == fits || (err == nil) != fits {
 			t.Errorf("a pool of %d bytes: got the encoding %v, and Check returns %v", size, encoding, err)
 		}
+	}
+}
+
+func TestBuildFailsIfAColumnExceedsTheHeap(t *testing.T) {
+	v := column.New(schema.Text, 1)
+	v.AppendString(strings.Repeat("x", 8<<20))
+	table := &schema.Table{
+		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text, Missing: column.EncodeMissing(v.Value(0))}}},
+		Config: &schema.TableConfig{},
+	}
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1))
+	dir := t.TempDir()
+	_, err := Segment(ctx, vfs.OS, dir+"/s", &fakeSegment{meta: segment.Metadata{NumDocs: 2}}, Config{Table: table})
+	if files, _ := vfs.OS.List(dir); sqlerr.Code(err) != sqlerr.OutOfMemory || len(files) > 0 {
+		t.Errorf("got the error %v and the files %v", err, files)
 	}
 }

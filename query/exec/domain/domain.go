@@ -109,6 +109,12 @@ func (c *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*D
 	d := c.domain(key)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	defer func() {
+		if p := recover(); p != nil { // such as a refusal of memory, which can leave a value half added
+			d.clear()
+			panic(p)
+		}
+	}()
 	d.shares++
 	if !d.covers(dicts) {
 		if !build || estimatedBytes(dicts) > c.maxDomainBytes() || d.tooLarge > 0 && total >= d.tooLarge {

@@ -2,12 +2,15 @@ package domain
 
 import (
 	"fmt"
+	"runtime/debug"
 	"sync"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -208,4 +211,18 @@ func TestMappingsOfReopenedSegmentsAreBounded(t *testing.T) {
 			t.Fatalf("%d mappings are cached", n)
 		}
 	}
+}
+
+func TestDomainAfterRefusedMemory(t *testing.T) {
+	c, key, values := New(cache.New(1<<30)), Key{Type: schema.Text}, wordsOf(0, 10)
+	values.AppendBytes(make([]byte, 8<<20))
+	dicts := []Source{{Identity: new(segment.Identity), Values: segment.ValuesOf(values)}}
+	limit := debug.SetMemoryLimit(1)
+	err := pool.Guard(func() error { c.Share(key, dicts, true, never); return nil })
+	debug.SetMemoryLimit(limit)
+	if kept := c.domain(key).dict.Values.N; sqlerr.Code(err) != sqlerr.OutOfMemory || kept > 0 {
+		t.Fatalf("got the error %v, and the dictionary keeps %d values", err, kept)
+	}
+	dict, tables := c.Share(key, dicts, true, never)
+	checkCodes(t, dict, tables[0], dicts[0].Values)
 }

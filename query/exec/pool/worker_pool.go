@@ -134,7 +134,7 @@ func Guard(f func() error) (err error) {
 			err = sqlerr.Panic(r)
 		}
 	}()
-	return f()
+	return resource.Abortable(f)
 }
 
 // Canceled returns an error if the context is done, and nil otherwise.

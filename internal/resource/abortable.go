@@ -1,0 +1,46 @@
+package resource
+
+import (
+	"reflect"
+	"runtime"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Abortable runs f, and returns its error or that of a sqlerr.Abort. While f runs, CheckUncharged may refuse
+// memory to the calling goroutine. f must therefore leave shared state valid wherever a vector grows, and must
+// not mistake a refusal for bad data. Code that applies or rejects rows does not qualify.
+func Abortable(f func() error) (err error) {
+	defer sqlerr.RecoverAbort(&err)
+	return f()
+}
+
+// CheckUncharged is called before a large allocation of n bytes that no account pays for. Inside Abortable, it
+// aborts if they do not fit within Go's memory limit even after a garbage collection.
+//
+// Unlike checkHeap, it allows the last eighth of the limit, because a seal needs memory in order to free more.
+func CheckUncharged(n uint64) {
+	if heap := readHeapState(); heap.objects+n <= heap.limit && !heap.overshoots(n) || !insideAbortable() {
+		return
+	}
+	runtime.GC()
+	if heap := readHeapState(); heap.live+n > heap.limit {
+		sqlerr.Abort(heapFullError())
+	}
+	releaseFreePages(n)
+}
+
+// insideAbortable searches the stack, because Go has no goroutine-local storage. Abortable thus costs nothing
+// until memory is short.
+func insideAbortable() bool {
+	name := runtime.FuncForPC(reflect.ValueOf(Abortable).Pointer()).Name()
+	callers := make([]uintptr, 64)
+	for runtime.Callers(0, callers) == len(callers) {
+		callers = make([]uintptr, 2*len(callers))
+	}
+	for frames := runtime.CallersFrames(callers); ; {
+		if frame, more := frames.Next(); frame.Function == name || !more {
+			return frame.Function == name
+		}
+	}
+}

@@ -52,13 +52,13 @@ func (s *Session) reserve(n int64) error {
 		request += unnamed.Bytes()
 	}
 	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + s.txn.CatalogBytes() + s.block.bytes() + s.env.LookupBytes +
-		s.txn.BufferedBytes() + s.txn.Deferred.Bytes() + entryBytes*int64(len(s.channels)+s.txn.Locks.Load().Count()) +
+		s.txn.BufferedBytes() + s.txn.ReadBytes() + s.txn.Deferred.Bytes() + entryBytes*int64(len(s.channels)+s.txn.Locks.Load().Count()) +
 		settingsCopies*max(s.settings.Bytes(), s.block.before.Bytes(), s.block.onCommit.Bytes())
 	need := max(request-freeBytes, 0) + max(state-freeBytes, 0)
 	err := m.reservation.Set(need)
 	if limit := m.reservation.Account.Limit(); err != nil && need > limit {
 		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the session needs %s, but its limit is %s", resource.Bytes(need), resource.Bytes(limit)).
-			WithDetail("The limit covers the current request, prepared statements, cursors, settings, notifications, buffered writes and temporary objects.").
+			WithDetail("The limit covers the current request, prepared statements, cursors, settings, notifications, read sets, buffered writes and temporary objects.").
 			WithHint("Send shorter statements, or free memory with DEALLOCATE, CLOSE or DISCARD.")
 	}
 	return err

@@ -131,3 +131,18 @@ func TestDeferredKeysAreCharged(t *testing.T) {
 		t.Errorf("the session holds %d bytes", held)
 	}
 }
+
+func TestReadSetIsCharged(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE p (n int PRIMARY KEY)")
+	mustAsk(t, s, "CREATE TABLE c (n int REFERENCES p)")
+	for i := range 200 { // one segment each
+		mustAsk(t, s, fmt.Sprintf("INSERT INTO p VALUES (%d)", i))
+	}
+	mustAsk(t, s, "BEGIN")
+	mustAsk(t, s, "INSERT INTO c TABLE p")
+	held := s.HeldBytes()
+	if mustAsk(t, s, "ROLLBACK"); held < s.HeldBytes()+32<<10 {
+		t.Errorf("the session held %d bytes, and %d after the rollback", held, s.HeldBytes())
+	}
+}

@@ -22,6 +22,8 @@ type RowSet struct {
 	// last and rows cache the most recently used entry of BySegment, to save a map lookup per row.
 	last string
 	rows *roaring.Bitmap
+	// mergedBytes estimates the memory that ReadSet.Merge has added.
+	mergedBytes int64
 }
 
 // Add adds the rows whose segment and row number are the first two columns of b, and counts them in
@@ -133,25 +135,51 @@ func (s *ReadSet) Add(table uint32, segments, rows *column.Vector) {
 }
 
 // AddRow adds one row.
-func (s *ReadSet) AddRow(table uint32, segment []byte, row int64) {
+func (s *ReadSet) AddRow(table uint32, segment []byte, row int64) { s.of(table).AddRow(segment, row) }
+
+func (s *ReadSet) of(table uint32) *RowSet {
 	if *s == nil {
 		*s = ReadSet{}
 	}
 	if (*s)[table] == nil {
 		(*s)[table] = &RowSet{}
 	}
-	(*s)[table].AddRow(segment, row)
+	return (*s)[table]
 }
 
 // Merge adds the rows of others.
 func (s *ReadSet) Merge(others ReadSet) {
 	for table, rows := range others {
 		for segment, list := range rows.BySegment {
+			own := s.of(table)
+			before := own.segmentBytes(segment)
 			for _, row := range list.ToArray() {
-				s.AddRow(table, []byte(segment), int64(row))
+				own.AddRow([]byte(segment), int64(row))
 			}
+			own.mergedBytes += own.segmentBytes(segment) - before
 		}
 	}
+}
+
+// readEntryBytes is the estimated memory of an empty bitmap or vector in a read set.
+const readEntryBytes = 384
+
+func (s *RowSet) segmentBytes(segment string) int64 {
+	if rows := s.BySegment[segment]; rows != nil {
+		return readEntryBytes + int64(rows.GetSizeInBytes())
+	}
+	return 0
+}
+
+// ReadBytes estimates the memory of the transaction's read sets. Its cost does not depend on their rows or segments.
+func (tx *Txn) ReadBytes() int64 {
+	n := min(tx.readKeyBytes, maxReadKeyBytes) + readEntryBytes*tx.readKeyVectors
+	for _, set := range []ReadSet{tx.ReadSet, tx.Referenced} {
+		for _, rows := range set {
+			n += rows.mergedBytes
+		}
+	}
+	return n
 }
 
 // Changes returns one Change per table, which makes the commit fail if another transaction has

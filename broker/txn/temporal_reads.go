@@ -63,6 +63,7 @@ func (tx *Txn) NewTemporalRead(t *schema.Table) *TemporalRead {
 	r := &TemporalRead{table: t, base: tx.BaseCommit(), keys: &column.Batch{}, bytes: new(int64)}
 	if tx.open {
 		r.bytes = &tx.readKeyBytes
+		tx.readKeyVectors += int64(len(t.Temporal().Key))
 	}
 	for _, name := range t.Temporal().Key {
 		r.keys.Cols = append(r.keys.Cols, column.New(t.Schema.Fields[t.Schema.Index(name)].Type, 0))

@@ -69,12 +69,14 @@ type current struct {
 	// Buffered rows are newer than all changes in Writes.
 	buffers []*writeBuffer
 	// ReadSet holds the rows that were read FOR UPDATE, and Referenced those that new rows reference.
+	// Add to them only with Merge, which records their size.
 	ReadSet, Referenced ReadSet
 	// Deferred holds the foreign key checks that must run before the commit.
 	Deferred DeferredChecks
 	// TemporalReads are the keys of temporal tables that were read FOR UPDATE.
-	TemporalReads []*TemporalRead
-	readKeyBytes  int64 // total size of the recorded temporal keys, limited by maxReadKeyBytes
+	TemporalReads  []*TemporalRead
+	readKeyBytes   int64 // total size of the recorded temporal keys, limited by maxReadKeyBytes
+	readKeyVectors int64 // number of vectors that hold those keys
 	// inAtomic is true while Atomically runs outside a transaction.
 	inAtomic bool
 	// Snapshot is the snapshot that all statements of a REPEATABLE READ or SERIALIZABLE transaction

@@ -132,11 +132,13 @@ func checkPending(env *stmt.Env, ex *stmt.Execution, p txn.PendingKeys) error {
 	}
 	found := make([]bool, values.N)
 	markPendingKeys(env, to, p.Key.Keys, values, found, nil)
+	var held txn.ReadSet
 	err = env.LookUpKeys(ex, to, p.Key.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
 		found[place] = true
-		env.Txn.Referenced.AddRow(to.ID, segment, row)
+		held.AddRow(to.ID, segment, row)
 		return nil
 	})
+	env.Txn.Referenced.Merge(held)
 	missing := values.Where(func(i int) bool { return !found[i] })
 	if err != nil || missing.N == 0 {
 		return err

@@ -121,7 +121,6 @@ func compile(ctx fn.Context, opt plan.Options, bind func(*fn.Context) (*sqlbind.
 // depend only on the statement time or the session. params must hold one value per parameter, with
 // the types in ParamTypes.
 func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err error) {
-	defer plan.Recover(&err)
 	if len(params) != len(q.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
 			len(params), len(q.ParamTypes))
@@ -129,7 +128,11 @@ func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err e
 	if !q.dynamic {
 		return q.Root, nil
 	}
-	return finalize.ForExecution(ctx, q.Root, params, q.ahead, q.rules)
+	err = plan.Interruptible(ctx, func() (err error) {
+		n, err = finalize.ForExecution(ctx, q.Root, params, q.ahead, q.rules)
+		return err
+	})
+	return n, err
 }
 
 func enabledRules(o *plan.Options) optrule.Config {

@@ -1,6 +1,8 @@
 package compiler_test
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"testing"
 
@@ -37,6 +39,28 @@ func TestBindIsConcurrent(t *testing.T) {
 	if plantest.ExplainText(q.Root) != before {
 		t.Error("Bind changed the query")
 	}
+}
+
+func TestBindIsInterruptible(t *testing.T) {
+	q, err := plantest.PrepareSQL(t, "select count(*) from events where id > $1", plan.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx := plantest.NewContext()
+	ctx.Context = canceledInPlanner{ctx.Context}
+	if _, err := q.Bind(ctx, []column.Value{column.IntValue(schema.Int64, 1)}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want a cancellation", err)
+	}
+}
+
+// canceledInPlanner is canceled only where plan.Poll can find it.
+type canceledInPlanner struct{ context.Context }
+
+func (canceledInPlanner) Err() error {
+	if plan.Current() != nil {
+		return context.Canceled
+	}
+	return nil
 }
 
 func BenchmarkPrepare(b *testing.B) {

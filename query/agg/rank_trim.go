@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -133,4 +134,22 @@ func (t *Trimmer) Trim(dst *column.Vector, state []byte) error {
 		// The last value below a lower bound is kept too, so that the rows before it stay below that bound.
 		return len(bounds) > 0 && compare(r.words[min(i+1, len(r.words)-1)], bounds[0][0]) >= 0
 	})
+}
+
+// DecodedBytes estimates the working memory of Summarize, Trim or SplitSet for a state.
+func (s *Spec) DecodedBytes(state []byte) int64 {
+	// A percentile's value and frequency can be encoded in two bytes. They are decoded into growing arrays
+	// of words, and wide values also into a hash table.
+	const copies, valueBytes, wideValueBytes = 3, 32, 128
+	n := copies * int64(len(state))
+	if !s.CanTrim() {
+		return n
+	}
+	a := s.oneGroup()
+	rest, _ := accum.ReadHeader(state, a.cfg.ID) // decoding reports a corrupt state
+	values := int64((&accum.Decoder{Rest: rest}).Length())
+	if a.wide != nil {
+		return n + wideValueBytes*values
+	}
+	return n + valueBytes*values
 }

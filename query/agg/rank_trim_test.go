@@ -77,3 +77,12 @@ func TestTrimmedStatesGiveExactPercentiles(t *testing.T) {
 	})
 	f("strings", "percentile_disc", func(int) column.Value { return column.Value{Type: schema.Text, B: fmt.Append(nil, r.IntN(1e5))} })
 }
+
+func TestDecodedBytesCoversDenseValues(t *testing.T) {
+	s, next := withParams(t, resolve(t, "percentile_disc", false, fn.Postgres, schema.Int64), f64(0.5)), int64(0)
+	state := stateOfValues(t, s, 10_000, func() column.Value { next++; return column.IntValue(schema.Int64, next) })
+	r, err := s.oneGroup().load(state)
+	if got, want := s.DecodedBytes(state), 8*int64(cap(r.words)+cap(r.counts)); err != nil || got < want {
+		t.Errorf("estimated %d bytes, but decoded %d (error: %v)", got, want, err)
+	}
+}

@@ -112,16 +112,15 @@ func (d *divideStates) start() error {
 	})
 }
 
-// decodedStateFactor estimates the size of a decoded state relative to its encoding.
-const decodedStateFactor = 3
-
 // convert sets d.out to the output for one row of states.
 func (d *divideStates) convert(row *column.Batch) error {
 	out := d.rt.newOutput(typesOf(d.node.Columns()))
 	others := slices.Clone(row.Cols) // the states that pass unchanged
+	decoded := resource.Reservation{Account: d.rt.Ctx.Memory}
+	defer decoded.Set(0)
 	for i, c := range d.calls {
 		state := row.Cols[c.column].Value(0).B
-		err := cmp.Or(d.rt.Check(), d.rt.Mem.Check(decodedStateFactor*int64(len(state))))
+		err := cmp.Or(d.rt.Check(), decoded.Set(c.spec.DecodedBytes(state)))
 		switch {
 		case err != nil:
 		case d.node.Step == plan.SummarizePercentiles:

@@ -18,6 +18,8 @@ type hooks struct {
 	subs map[*plan.Subquery]*subquery
 	// filterConstants is the charge for the largest filter that resolveLeaf has returned.
 	filterConstants resource.Buffers
+	// values keeps the charges for the subquery results that were last copied into a leaf or into stages.
+	values []*column.Vector
 }
 
 var _ eval.Hooks = (*hooks)(nil)
@@ -88,6 +90,7 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	if !leafNeedsBroker(n) {
 		return n, nil
 	}
+	h.values = nil
 	var failed error
 	inFilter := false
 	settle := func(e plan.Expr) plan.Expr {
@@ -147,6 +150,7 @@ func (h *hooks) constant(e plan.Expr) (column.Value, bool, error) {
 		if err != nil {
 			return column.Value{}, false, err
 		}
+		h.values = append(h.values, v)
 		return v.Value(0), true, nil
 	}
 	return column.Value{}, false, nil

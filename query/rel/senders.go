@@ -60,6 +60,7 @@ func (s *senders) resolve() (out plan.Resolved, err error) {
 			return out, err
 		}
 	}
+	s.h.values = nil
 	for root := range s.stages {
 		if out.Stages[root], err = s.resolveStage(root); err != nil {
 			return out, err

@@ -9,8 +9,10 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 var allWideQueries = flag.Bool("wide-all", false, "run every query of TestWideValueInManyRows instead of a sample")
@@ -154,5 +156,21 @@ func TestGarbageIsNotCharged(t *testing.T) {
 	const text = "select count(*), min(length(v)) from (select repeat('a', 100000) as v, generate_series(1, 5) from generate_series(1, 100)) x"
 	if got := result(limited(16<<20), text, Env{}); got != "500 100000" {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestCopiesOfASubqueryValueStayCharged(t *testing.T) {
+	ctx := limited(16 << 20)
+	root, err := bind(ctx, "select repeat('a', 1000000)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := hooks{q: &query{queryRuntime: newQueryRuntime(ctx, nil)}}
+	value := &plan.Subquery{Kind: plan.SubqueryScalar, Typ: schema.Text, Plan: root}
+	for i := 0; i < 100 && err == nil; i++ {
+		err = resource.Abortable(func() error { _, err := h.resolveExpr(value, false); return err })
+	}
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want an out-of-memory error", err)
 	}
 }

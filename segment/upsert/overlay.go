@@ -131,7 +131,7 @@ func readVersions(find Find, rows []uint64, fields []schema.Field) (values *colu
 	purged := make([]bool, len(rows))
 	values = &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(fields))}
 	for i, f := range fields {
-		if values.Cols[i], err = readField(find, rows, f, purged); err != nil {
+		if values.Cols[i], err = readField(nil, find, rows, f, purged); err != nil {
 			return nil, nil, err
 		}
 	}

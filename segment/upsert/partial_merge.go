@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -12,10 +13,12 @@ import (
 // Merger merges incoming rows with their previous versions before they are appended. It implements
 // partial upserts and multiple comparison columns. It is not safe for concurrent use.
 type Merger struct {
+	// Memory pays for the previous and the merged values. It may be nil.
+	Memory *resource.Account
+
 	fields     []schema.Field
 	strategies []schema.Strategy // merge strategy per field; "" keeps the incoming value
 	at         struct{ keys, compare, deleted []int }
-	out        []*column.Vector
 	keys       hasher
 	values     []int64
 	before     []priorRow
@@ -80,7 +83,8 @@ func (m *Merger) Erased(field int, is func(column.Value) bool) {
 }
 
 // Merge merges rows with their previous versions. x must have indexed all earlier rows, so that the
-// batch starts at x.Next(). The result is valid until the next call.
+// batch starts at x.Next(). Every row can inherit a long value, so Merge calls sqlerr.Abort if
+// m.Memory is exhausted. It does not change x, and the caller may retry with fewer rows.
 func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -104,18 +108,14 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 		if err != nil {
 			return rows, err
 		}
-		out.Cols[i] = m.column(i, how, rows.Cols[i], was)
+		out.Cols[i] = m.column(how, rows.Cols[i], was)
 	}
 	return out, nil
 }
 
 // column merges one column.
-func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *column.Vector {
-	for len(m.out) < len(m.fields) {
-		m.out = append(m.out, &column.Vector{})
-	}
-	out := m.out[i]
-	out.Reset(fresh.Type)
+func (m *Merger) column(how schema.Strategy, fresh, was *column.Vector) *column.Vector {
+	out := column.NewCharged(m.Memory, fresh.Type, fresh.N)
 	for k := range fresh.N {
 		r := &m.before[k]
 		switch x := fresh.Value(k); {
@@ -259,14 +259,15 @@ func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 // read returns the values of column f for the rows with the sequence numbers in old. It flags purged
 // rows in m.void, so that they are not merged.
 func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, error) {
-	return readField(x.find, old, f, m.void)
+	return readField(m.Memory, x.find, old, f, m.void)
 }
 
 // readField returns the values of column f for the rows with the ascending sequence numbers in old. A
 // row that has been purged from its segment reads as NULL and is flagged in purged.
-func readField(find Find, old []uint64, f schema.Field, purged []bool) (*column.Vector, error) {
-	out := column.New(f.Type, len(old))
+func readField(memory *resource.Account, find Find, old []uint64, f schema.Field, purged []bool) (*column.Vector, error) {
+	out := column.NewCharged(memory, f.Type, len(old))
 	var part column.Vector
+	part.ChargeTo(memory)
 	for out.N < len(old) {
 		rows := old[out.N:]
 		seg := find(rows[0])
@@ -274,7 +275,6 @@ func readField(find Find, old []uint64, f schema.Field, purged []bool) (*column.
 			return nil, fmt.Errorf("could not read the previous version of an upserted row: row %d is not in any segment", rows[0])
 		}
 		n, err := gather(seg, rows, f, &part)
-		seg.Release()
 		if err != nil {
 			return nil, err
 		}
@@ -290,8 +290,9 @@ func readField(find Find, old []uint64, f schema.Field, purged []bool) (*column.
 }
 
 // gather reads field f of the given rows from seg into dst. It stops at the first row that seg does
-// not contain, and returns the number of rows read.
+// not contain, and returns the number of rows read. It releases seg, also if it aborts.
 func gather(seg segment.Segment, rows []uint64, f schema.Field, dst *column.Vector) (n int, err error) {
+	defer seg.Release()
 	r, err := newReader(seg, &Rule{})
 	if err != nil {
 		return 0, err

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -69,7 +70,7 @@ func (a *appender) position() ingest.Position {
 	return ingest.Position{Stream: a.seg.Stream, Offset: a.next, Mark: a.mark}
 }
 
-// appendPrefix appends as much of a batch as can be decoded at once, and returns that part. The
+// appendPrefix appends as much of a batch as can be decoded and merged at once, and returns that part. The
 // rest is queued as separate batches, so the segment can end between them.
 func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	start := time.Now()
@@ -77,15 +78,20 @@ func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*inges
 	if err != nil {
 		return nil, err
 	}
+	switch err := a.mergeRows(ctx, b); {
+	case sqlerr.Code(err) == sqlerr.OutOfMemory && len(b.Records) > 1:
+		first, rest := b.SplitAt(len(b.Records) / 2)
+		a.reader.Unread(rest)
+		return a.appendPrefix(ctx, first)
+	case err != nil:
+		return b, fmt.Errorf("segment %s: could not merge upserts: %w", a.seg.Name, err)
+	}
 	return b, a.append(b, start)
 }
 
 // append appends the rows of a batch whose decoding began at start.
 func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
 	m := a.env.Metrics
-	if err := a.mergeRows(); err != nil {
-		return fmt.Errorf("segment %s: %w", a.seg.Name, err)
-	}
 	decoded := time.Now()
 	m.Steps.WithLabelValues(metrics.StepDecode).Observe(decoded.Sub(start).Seconds())
 	marks := a.marks(b)

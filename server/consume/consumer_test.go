@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -33,8 +35,13 @@ import (
 // Server "a" is reachable at addr. It must run in virtual time.
 func startReplica(t *testing.T, id, addr string, n int) *Consumer {
 	t.Helper()
-	stream := servertest.NewStream(1)
-	stream.Add(0, slices.Repeat([]string{`{"n":1}`}, n)...)
+	return startReplicaOf(t, id, addr, instancetest.Table(""), slices.Repeat([]string{`{"n":1}`}, n))
+}
+
+func startReplicaOf(t *testing.T, id, addr string, def *pb.Change, records []string) *Consumer {
+	t.Helper()
+	stream, n := servertest.NewStream(1), len(records)
+	stream.Add(0, records...)
 	start, err := stream.ParseOffset("0")
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +50,7 @@ func startReplica(t *testing.T, id, addr string, n int) *Consumer {
 		Name: "s", TableId: instancetest.TableID, SchemaVersion: 1, Status: pb.SegmentStatus_SEGMENT_CONSUMING,
 		StartOffset: []byte(start), Replicas: []string{"a", "b"}, CreatedMicros: time.Now().UnixMicro(),
 	}
-	env := instancetest.NewEnv(t, id, instancetest.Table(""),
+	env := instancetest.NewEnv(t, id, def,
 		&pb.Change{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: seg.TableId, Stream: "known", Opened: true}}},
 		&pb.Change{Entity: &pb.Change_Segment{Segment: seg}},
 		&pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "a", Role: pb.Role_ROLE_SERVER, GrpcAddr: addr}}})
@@ -148,6 +155,20 @@ func TestSegmentEndsBeforeItsBuildOutgrowsMemory(t *testing.T) {
 			if got := c.flushReason(); got != want {
 				t.Errorf("with memory for %d columns, the reason is %q, want %q", columns, got, want)
 			}
+		}
+	})
+}
+
+func TestBatchThatInheritsALongValueIsSplit(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		def := instancetest.Table(`,"upsertConfig":{"mode":"PARTIAL"}`)
+		def.GetTable().Schema = clusterstate.MustParseSchema(`{"schemaName":"t","primaryKeyColumns":["n"],
+			"dimensionFieldSpecs":[{"name":"n","dataType":"LONG"},{"name":"s","dataType":"STRING","maxLength":2000000}]}`)
+		records := slices.Repeat([]string{`{"n":1}`}, 100)
+		records[0] = `{"n":1,"s":"` + strings.Repeat("x", 2_000_000) + `"}`
+		c := startReplicaOf(t, "a", "", def, records)
+		if last := c.out.Rows.Cols[1]; len(last.Data) > 64<<20 || len(last.Bytes(last.N-1)) != 2_000_000 {
+			t.Errorf("the last batch has %d bytes in %d rows", len(last.Data), last.N)
 		}
 	})
 }

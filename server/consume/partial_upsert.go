@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -26,8 +29,11 @@ func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
 	return true
 }
 
-// mergeRows merges the decoded rows with the previous versions of their keys.
-func (a *appender) mergeRows() error {
+// maxMergeBytes limits the memory for merging a batch that can be split.
+const maxMergeBytes = 64 << 20
+
+// mergeRows merges the decoded rows of b with the previous versions of their keys.
+func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch) (err error) {
 	if a.merger == nil || a.out.Rows.N == 0 {
 		return nil
 	}
@@ -56,7 +62,15 @@ func (a *appender) mergeRows() error {
 		}
 		a.out.Runs = nil
 	}
-	rows, err := a.merger.Merge(x, a.out.Rows)
-	a.out.Rows = rows
+	var limit int64
+	if len(b.Records) > 1 {
+		limit = maxMergeBytes
+	}
+	ctx, cancel := a.env.Memory.WithScope(ctx, "")
+	defer cancel()
+	a.merger.Memory = resource.OpenScoped(ctx, limit)
+	defer a.merger.Memory.Close() // a closed account cannot abort the append
+	defer sqlerr.RecoverAbort(&err)
+	a.out.Rows, err = a.merger.Merge(x, a.out.Rows)
 	return err
 }

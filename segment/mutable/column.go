@@ -243,29 +243,37 @@ func (c *Column) appendDecoded(dst *column.Vector, ids []uint32, markNulls func(
 // decoded. It returns at least 1.
 func (c *Column) rowsWithin(from uint32, n, maxBytes int) int {
 	s := c.next(from, 0, n)
-	entries := make([]uint32, s.n) // the index of each row's string in offsets
+	for i, length := range s.part.stringLengths(c.st.dict, s.from, s.n) {
+		if maxBytes -= int(length); maxBytes < 0 {
+			return max(i, 1)
+		}
+	}
+	return s.n
+}
+
+// stringLengths returns the decoded lengths of the n strings that start at row from. A NULL has length 0.
+func (p *part) stringLengths(dict *dictView, from, n int) []uint32 {
+	entries := make([]uint32, n) // the index of each row's string in offsets
 	for i := range entries {
-		entries[i] = uint32(s.from + i)
+		entries[i] = uint32(from + i)
 	}
 	var offsets []uint32
-	switch vals := s.part.vals.(type) {
+	switch vals := p.vals.(type) {
 	case *bytesValues:
 		offsets = vals.offsets
 	case *pagedValues:
 		offsets = vals.offsets
 	default:
-		offsets = c.st.dict.values.Offsets
-		s.part.ids.Read(uint32(s.from), entries)
+		offsets = dict.values.Offsets
+		p.ids.Read(uint32(from), entries)
 	}
+	lengths := make([]uint32, n)
 	for i, at := range entries {
-		if s.part.isNull(s.from + i) {
-			continue
-		}
-		if maxBytes -= int(offsets[at+1] - offsets[at]); maxBytes < 0 {
-			return max(i, 1)
+		if !p.isNull(from + i) {
+			lengths[i] = offsets[at+1] - offsets[at]
 		}
 	}
-	return s.n
+	return lengths
 }
 
 // padNulls extends a non-empty null bitmap to cover all rows.

@@ -23,6 +23,9 @@ type columnWriter struct {
 	dict               dictWriter // nil if the column was never dictionary-encoded
 	raw                rawWriter  // non-nil if the open block is raw
 	blockStartDictSize int        // dictionary size at the start of the block
+	// decodedBytes is the total length of the strings in the first decodedBlocks blocks.
+	decodedBytes  int64
+	decodedBlocks int
 
 	ids16 []uint16 // IDs of the open block; only one of ids16 and ids32 is in use
 	ids32 []uint32
@@ -414,8 +417,8 @@ func (w *columnWriter) chooseEncoding(last *part) {
 		return
 	}
 	// A build decodes all rows of a column that has raw blocks, but packedSize counts each repeated string once.
+	// Until the switch is safe, only the segment's size thresholds limit the dictionary.
 	if w.decodedStringBytes() > 2*w.dict.packedBytes()+maxExpansionBytes {
-		w.storage.dictionary = true
 		return
 	}
 	w.raw = w.newRaw()
@@ -426,20 +429,17 @@ func (w *columnWriter) chooseEncoding(last *part) {
 const maxExpansionBytes = 32 << 20
 
 // decodedStringBytes returns the total length of the rows of the closed blocks, or 0 if they are not strings.
-func (w *columnWriter) decodedStringBytes() (n int64) {
+func (w *columnWriter) decodedStringBytes() int64 {
 	if w.typ.Kind() != schema.KindBytes {
 		return 0
 	}
-	offsets, ids := w.dict.view().values.Offsets, make([]uint32, segment.BlockRows)
-	for _, p := range w.closed {
-		p.ids.Read(0, ids)
-		for row, id := range ids {
-			if !p.isNull(row) {
-				n += int64(offsets[id+1] - offsets[id])
-			}
+	for _, p := range w.closed[w.decodedBlocks:] {
+		for _, length := range p.stringLengths(w.dict.view(), 0, segment.BlockRows) {
+			w.decodedBytes += int64(length)
 		}
 	}
-	return n
+	w.decodedBlocks = len(w.closed)
+	return w.decodedBytes
 }
 
 // dictAscends reports whether the last n values of the dictionary are integers in ascending order.

@@ -55,7 +55,7 @@ func TestFirstRowTakesLittleMemory(t *testing.T) {
 
 func TestRepeatedLongStringsKeepTheirDictionary(t *testing.T) {
 	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}}, Config: &schema.TableConfig{}}
-	for repeats, want := range map[int]bool{1: false, 100: true} {
+	for repeats, want := range map[int]bool{1: false, 40: true} {
 		rows := column.Encoded{N: segment.BlockRows, Values: column.New(schema.Text, 0), IDs: make([]uint32, repeats)}
 		rows.Values.AppendString(strings.Repeat("x", 1<<20))
 		for len(rows.IDs) < rows.N {
@@ -71,6 +71,13 @@ func TestRepeatedLongStringsKeepTheirDictionary(t *testing.T) {
 		}
 		if got := s.cols[0].raw == nil; got != want {
 			t.Errorf("%d repeats: the column keeps its dictionary: %t", repeats, got)
+		}
+		unique := column.New(schema.Text, 0)
+		for i := range segment.BlockRows {
+			unique.AppendString(strings.Repeat("y", 200) + strconv.Itoa(i))
+		}
+		if err := s.Append(&column.Batch{N: unique.N, Cols: []*column.Vector{unique}}); err != nil || s.cols[0].raw == nil {
+			t.Errorf("%d repeats: the column keeps its dictionary although unique values outweigh the repeats (error: %v)", repeats, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
@@ -321,11 +322,16 @@ func (s *Spec) StateTypes() []schema.Type {
 }
 
 // NewStates returns empty vectors for the states of the aggregation.
-func (s *Spec) NewStates() []*column.Vector {
+func (s *Spec) NewStates() []*column.Vector { return s.NewStatesFor(nil, 0) }
+
+// NewStatesFor is like NewStates, with room for that many groups. The vectors belong to the statement of a,
+// because each group's state can repeat a value that the accumulator holds once.
+func (s *Spec) NewStatesFor(a *resource.Account, groups int) []*column.Vector {
 	types := s.StateTypes()
 	out := make([]*column.Vector, len(types))
 	for i, t := range types {
-		out[i] = column.New(t, 0)
+		out[i] = column.New(t, groups)
+		out[i].SetAccount(a)
 	}
 	return out
 }

@@ -195,10 +195,7 @@ func (g *grouping) finish() (*column.Batch, error) {
 			continue
 		}
 		if g.a.partial {
-			states := statesOf(g.a.calls[i].spec, g.n)
-			for _, v := range states {
-				v.SetAccount(g.a.rt.Ctx.Memory) // each group's state can repeat a value that the accumulator holds once
-			}
+			states := g.a.calls[i].spec.NewStatesFor(g.a.rt.Ctx.Memory, g.n)
 			if err := acc.State(0, g.n, states); err != nil {
 				return nil, err
 			}
@@ -212,15 +209,6 @@ func (g *grouping) finish() (*column.Batch, error) {
 		out.Cols = append(out.Cols, v)
 	}
 	return out, nil
-}
-
-// statesOf returns vectors for the states of n groups.
-func statesOf(s *agg.Spec, n int) []*column.Vector {
-	var out []*column.Vector
-	for _, t := range s.StateTypes() {
-		out = append(out, column.New(t, n))
-	}
-	return out
 }
 
 // replay returns the results of aggregate i, which has an ORDER BY.

@@ -534,11 +534,7 @@ func (s *Sink) emit(emit func(*column.Batch) error) error {
 			b.Cols = append(b.Cols, v)
 		}
 		for _, a := range s.aggs {
-			states := a.call.Call.Spec.NewStates()
-			for _, v := range states {
-				v.Grow(b.N, 0)
-				v.SetAccount(s.op.inp.Ctx.Account()) // each group's state repeats a value that the accumulator holds once
-			}
+			states := a.call.Call.Spec.NewStatesFor(s.op.inp.Ctx.Account(), b.N)
 			if err := a.acc.State(from, to, states); err != nil {
 				return err
 			}

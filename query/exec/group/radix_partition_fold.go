@@ -119,10 +119,7 @@ func (pt *partitioner) takeGroups() error {
 		n := min(scan.ChunkRows, t.n-from)
 		states := make([][]*column.Vector, len(s.aggs))
 		for i, a := range s.aggs {
-			states[i] = a.call.Call.Spec.NewStates()
-			for _, v := range states[i] {
-				v.SetAccount(s.op.inp.Ctx.Account())
-			}
+			states[i] = a.call.Call.Spec.NewStatesFor(s.op.inp.Ctx.Account(), n)
 			if err := a.acc.State(from, from+n, states[i]); err != nil {
 				return err
 			}

@@ -122,7 +122,6 @@ func compile(ctx fn.Context, opt plan.Options, bind func(*fn.Context) (*sqlbind.
 // depend only on the statement time or the session. params must hold one value per parameter, with
 // the types in ParamTypes.
 func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err error) {
-	defer plan.Recover(&err)
 	if len(params) != len(q.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
 			len(params), len(q.ParamTypes))
@@ -130,11 +129,30 @@ func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err e
 	if !q.dynamic {
 		return q.Root, nil
 	}
-	root, err := finalize.ForExecution(ctx, q.Root, params, q.ahead, q.rules)
-	if err == nil && q.confined {
-		err = finalize.CheckConstants(ctx, root)
+	bind := func() (err error) {
+		defer plan.Recover(&err)
+		if n, err = finalize.ForExecution(ctx, q.Root, params, q.ahead, q.rules); err == nil && q.confined {
+			err = finalize.CheckConstants(ctx, n)
+		}
+		return err
 	}
-	return root, err
+	if q.isSmall(params) {
+		err = bind()
+	} else {
+		err = plan.Interruptible(ctx, bind)
+	}
+	return n, err
+}
+
+// isSmall reports whether Bind has too few expressions to walk for plan.Interruptible to be of use. That function
+// takes a stack trace, which costs more than binding a typical query.
+func (q *Query) isSmall(params []column.Value) bool {
+	const maxBytes = 256 * plan.NodeBytes
+	size := q.Bytes
+	for _, v := range params {
+		size += int64(fn.ValueBytes(v))
+	}
+	return q.Bytes > 0 && size <= maxBytes
 }
 
 func enabledRules(o *plan.Options) optrule.Config {

@@ -1,6 +1,7 @@
 package finalize
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -68,6 +69,7 @@ func CheckConstants(ctx *fn.Context, root plan.Node) (err error) {
 		if _, err = norm.Evaluate(ctx, e, true); errors.Is(err, norm.ErrNotConstant) {
 			err = nil
 		}
+		err = cmp.Or(err, ctx.Canceled())
 		return err != nil
 	}
 	check := func(e plan.Expr) (descend bool) {
@@ -114,7 +116,6 @@ func anyTrial(e plan.Expr, fails func(plan.Expr) bool) bool {
 	}
 	// ANY and ALL stop at the first pattern that decides their result.
 	for i := range list.Value.List.N {
-		plan.Poll()
 		trial.Args[1] = &plan.Const{Value: column.Value{Type: list.Value.Type, List: list.Value.List.Slice(i, i+1)}}
 		if fails(&trial) {
 			return true

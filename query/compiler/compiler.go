@@ -195,6 +195,11 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	}
 	if opt.Confinement.Enabled {
 		finalize.Confine(root, opt.Confinement)
+		if !b.HasRowPolicy {
+			if err := finalize.CheckFixedFilters(root, opt.Confinement); err != nil {
+				return nil, err
+			}
+		}
 	}
 	exchanges, consulted := distribute.NeedsExchanges(root, opt)
 	maps.Copy(p.Sizes, consulted)

@@ -1,5 +1,7 @@
 package plan
 
+import "strings"
+
 // Confinement describes a statement whose caller did not write it and may see only its result, although the session
 // can read more. Examples are an endpoint whose token fixes a parameter, and a panel behind a dashboard link. The
 // statement's own predicates may then be all that hides other rows.
@@ -26,6 +28,19 @@ func NewConfinement(fixed []bool) Confinement {
 		}
 	}
 	return Confinement{Enabled: true, origins: string(origins)}
+}
+
+// HasFree reports whether the caller chooses any parameter.
+func (c Confinement) HasFree() bool { return strings.ContainsRune(c.origins, fromCaller) }
+
+// Fixed returns the numbers of the parameters that the caller's token fixes.
+func (c Confinement) Fixed() (numbers []int) {
+	for i, origin := range c.origins {
+		if origin == fromToken {
+			numbers = append(numbers, i+1)
+		}
+	}
+	return numbers
 }
 
 // IsFixed reports whether e is a parameter that the caller's token fixes.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -44,6 +45,52 @@ func Confine(root plan.Node, c plan.Confinement) {
 		}
 		l.Filter = plan.Conjoin(conjuncts)
 	})
+}
+
+// CheckFixedFilters fails with SQLSTATE 42501 unless each fixed parameter that selects rows does so in every scan, ahead
+// of the guard. root must have passed through Confine. Only a guard keeps the caller from making an expression fail for a
+// chosen hidden row: a join or a later filter comes too late, and almost any expression can overflow or run out of memory.
+func CheckFixedFilters(root plan.Node, c plan.Confinement) error {
+	if !c.HasFree() {
+		return nil
+	}
+	for _, number := range c.Fixed() {
+		isParameter := func(e plan.Expr) bool {
+			p, ok := e.(*plan.Param)
+			return ok && p.N == number
+		}
+		reads := func(e plan.Expr) bool { return containsDeep(e, isParameter) }
+		selectsRows := func(n plan.Node) bool { return slices.ContainsFunc(selectingExprs(n), reads) }
+		isUnfiltered := func(n plan.Node) bool {
+			l, ok := n.(*plan.Leaf)
+			return ok && !slices.ContainsFunc(plan.Conjuncts(l.Filter), func(e plan.Expr) bool { return plan.IsHiding(e) && reads(e) })
+		}
+		if containsNode(root, map[*plan.CTE]bool{}, selectsRows) && containsNode(root, map[*plan.CTE]bool{}, isUnfiltered) {
+			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a parameter that the token fixes does not filter every table of the query").
+				WithDetail("The other parameters could reveal rows that the query reads but does not return.").
+				WithHint("Compare a column of each table with the fixed parameter in a condition of its own, or use a row policy.")
+		}
+	}
+	return nil
+}
+
+// selectingExprs returns the expressions of n that remove rows, or that can supply a value to one that does.
+func selectingExprs(n plan.Node) []plan.Expr {
+	switch n := n.(type) {
+	case *plan.Leaf:
+		list := []plan.Expr{n.Filter, n.After}
+		for _, j := range n.Joins {
+			list = append(list, j.Residual)
+		}
+		return list
+	case *plan.Filter, *plan.Join, *plan.Values, *plan.FunctionScan:
+		return plan.NodeExprs(n)
+	case *plan.Project:
+		if len(plan.TablesBelow(n)) == 0 {
+			return plan.NodeExprs(n)
+		}
+	}
+	return nil
 }
 
 func isSubquery(e plan.Expr) bool {

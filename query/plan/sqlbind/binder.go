@@ -88,12 +88,14 @@ type Result struct {
 	Unchecked                                      []plan.SideEffect
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
 	NoHistory                                      bool
+	// HasRowPolicy is true if a row policy or a token's filter applies to a table of the statement.
+	HasRowPolicy bool
 }
 
 func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
 		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
-		Hides: b.hides, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
+		Hides: b.hides, HasRowPolicy: b.hasRowPolicy, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }
 
@@ -133,7 +135,8 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT requires a statement that reads a table").At(stmt.Offset)
 	}
 	if opt.Confinement.Enabled {
-		b.confine(q)
+		b.hides = true
+		expectPolicies(q) // finalize.Confine supplies them
 	}
 	if err := b.applyRestrictions(q); err != nil {
 		return nil, err

@@ -146,3 +146,25 @@ func TestReadSetIsCharged(t *testing.T) {
 		t.Errorf("the session held %d bytes, and %d after the rollback", held, s.HeldBytes())
 	}
 }
+
+func TestRowsThatAWriteKeepsAreCharged(t *testing.T) {
+	const wide, series = "repeat('x', 100000)", " FROM generate_series(1, 2000) i"
+	copies := ""
+	for i := range 200 {
+		copies += fmt.Sprintf(", g%d text GENERATED ALWAYS AS (s) STORED", i)
+	}
+	for name, c := range map[string]struct{ table, write string }{
+		"rows for RETURNING":  {"(n int, s text)", "INSERT INTO t SELECT i, " + wide + series + " RETURNING n"},
+		"result of RETURNING": {"(n int)", "WITH w AS (INSERT INTO t SELECT i" + series + " RETURNING " + wide + ") SELECT 1"},
+		"generated columns":   {"(s text CHECK (s = '')" + copies + ")", "INSERT INTO t VALUES (repeat('x', 1000000))"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)}), session.Options{})
+			mustAsk(t, s, "CREATE TABLE t "+c.table)
+			mustAsk(t, s, "SET memory_limit = '128MB'")
+			if _, err := ask(s, c.write); sqlerr.Code(err) != sqlerr.OutOfMemory {
+				t.Errorf("got %v, want an out-of-memory error", err)
+			}
+		})
+	}
+}

@@ -55,10 +55,11 @@ func CheckAssignable(f *schema.Field, from schema.Type, loc int) error {
 func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector) (*column.Vector, error) {
 	if to := UnboundedType(f.Type); v.Type != to {
 		out := &column.Vector{}
+		out.ChargeTo(ctx.Account())
 		if err := castfn.Cast(ctx, v, to, nil, out); err != nil {
 			return nil, InColumn(err, f)
 		}
-		v = out
+		v = out.Detached()
 	}
 	if f.NotNull || t.Config != nil && t.Config.TimeColumn == f.Name {
 		if v.HasNulls() && v.N > 0 {

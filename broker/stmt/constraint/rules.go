@@ -214,9 +214,9 @@ func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) e
 		if err == nil && slices.Contains(rows.Cols, v) {
 			// The expression is a bare column reference. Copy the vector, because two columns that
 			// share one would each append to it.
-			own := column.New(v.Type, v.N)
+			own := column.NewCharged(ctx.Memory, v.Type, v.N)
 			own.Extend(v)
-			v = own
+			v = own.Detached()
 		}
 		if err == nil {
 			rows.Cols[i], err = Coerce(ctx, t, &t.Schema.Fields[i], v)

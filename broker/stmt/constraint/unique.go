@@ -107,7 +107,7 @@ const keyBytes = 100
 func (k *KeyChecker) Add(b *column.Batch) error {
 	n := keyBytes * int64(b.N*len(k.Keys))
 	for _, c := range k.cols {
-		n += 2 * int64(len(b.Cols[c].Data))
+		n += 2 * int64(fn.TextBytes(b.Cols[c], 0, b.N))
 	}
 	if err := k.Reserve(n); err != nil {
 		return err

@@ -262,7 +262,7 @@ func (ins *insertPlan) run(env *stmt.Env, ex *stmt.Execution, executions ...[]co
 	w, params := newTableWriter(ex.Ctx, ex.Memory, env, ins.table), executions[0]
 	defer w.close()
 	if w.batched = len(executions) > 1; ins.returning != nil {
-		w.retained = emptyRows(ins.table)
+		w.retained = w.emptyRows()
 	}
 	ins.conflict.begin(ex, w)
 	var err error

@@ -279,7 +279,7 @@ func (c *ctePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value)
 		if p.name != "" && p.Columns != nil {
 			p.rows = &column.Batch{}
 			for _, c := range p.Columns {
-				p.rows.Cols = append(p.rows.Cols, column.New(c.Type, 0))
+				p.rows.Cols = append(p.rows.Cols, column.NewCharged(ex.Memory, c.Type, 0))
 			}
 			for _, b := range ex.Batches {
 				p.rows.Extend(b)
@@ -307,7 +307,7 @@ func (p *ctePart) run(env *stmt.Env, ex *stmt.Execution, params []column.Value) 
 		if err := ex.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil {
 			return err
 		}
-		ex.Batches = append(ex.Batches, b.CloneFlat())
+		ex.Batches = append(ex.Batches, chargedCopy(ex, b))
 		return nil
 	})
 }

@@ -302,7 +302,7 @@ func (c *onConflict) replace(env *stmt.Env, ex *stmt.Execution, w *tableWriter, 
 	if err := c.checkVisible(env, ex, w.table); err != nil {
 		return err
 	}
-	frees := c.update.newFreed(env)
+	frees := c.update.newFreed(env, ex)
 	if frees != nil {
 		// The update may change keys that foreign keys reference, so take a new snapshot. newFreed
 		// has just recorded the committed row count of each referencing table. The commit checks

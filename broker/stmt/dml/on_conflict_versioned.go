@@ -237,7 +237,7 @@ func (s versionedStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p
 func (vc *versionedConflict) begin(ex *stmt.Execution, w *tableWriter) {
 	w.setBase()
 	if vc.action == rejectOverlaps {
-		w.retained = emptyRows(w.table)
+		w.retained = w.emptyRows()
 		w.collectKeys(ex, nil)
 	} else {
 		// Buffer all rows until the conflict action runs. The KeyCollector checks no keys here; it

@@ -86,7 +86,7 @@ func (up *updatePlan) checkMergeable(env *stmt.Env) error {
 }
 
 // newFreed returns a collector for one execution, or nil if no foreign key is affected.
-func (up *updatePlan) newFreed(env *stmt.Env) *freedKeys {
+func (up *updatePlan) newFreed(env *stmt.Env, ex *stmt.Execution) *freedKeys {
 	if len(up.frees) == 0 {
 		return nil
 	}
@@ -94,11 +94,11 @@ func (up *updatePlan) newFreed(env *stmt.Env) *freedKeys {
 	for _, key := range up.frees {
 		rows := &column.Batch{}
 		for _, c := range key.Key.Keys {
-			rows.Cols = append(rows.Cols, column.New(up.table.Schema.Fields[up.table.Schema.Index(c)].Type, 0))
+			rows.Cols = append(rows.Cols, column.NewCharged(ex.Memory, up.table.Schema.Fields[up.table.Schema.Index(c)].Type, 0))
 		}
 		next := &column.Batch{}
 		for _, v := range rows.Cols {
-			next.Cols = append(next.Cols, column.New(v.Type, 0))
+			next.Cols = append(next.Cols, column.NewCharged(ex.Memory, v.Type, 0))
 		}
 		f.next = append(f.next, next)
 		f.rows, f.written = append(f.rows, rows), append(f.written, env.Txn.Writer.Written(key.Table.ID))

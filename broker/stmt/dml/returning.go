@@ -103,7 +103,7 @@ func (ret *returning) compute(env *stmt.Env, ex *stmt.Execution, w *tableWriter,
 	defer func() { ret.rows = nil }()
 	var all []*column.Batch
 	err := env.ForEachBatch(ex, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
-		all = append(all, b.CloneFlat())
+		all = append(all, chargedCopy(ex, b))
 		return nil
 	})
 	return all, err

@@ -95,13 +95,25 @@ func newTableWriter(ctx context.Context, memory *resource.Account, env *stmt.Env
 	return w
 }
 
-// emptyRows returns a batch with the columns of a table.
-func emptyRows(t *schema.Table) *column.Batch {
-	b := &column.Batch{Cols: make([]*column.Vector, len(t.Schema.Fields))}
-	for i := range t.Schema.Fields {
-		b.Cols[i] = column.New(t.Schema.Fields[i].Type, 0)
+// emptyRows returns a batch with the columns of the table, in which the statement can collect rows at its own expense.
+func (w *tableWriter) emptyRows() *column.Batch {
+	fields := w.table.Schema.Fields
+	b := &column.Batch{Cols: make([]*column.Vector, len(fields))}
+	for i := range fields {
+		b.Cols[i] = column.NewCharged(w.memory, fields[i].Type, 0)
 	}
 	return b
+}
+
+// chargedCopy returns a copy of b without constants, for which the statement pays as long as it keeps it.
+func chargedCopy(ex *stmt.Execution, b *column.Batch) *column.Batch {
+	out := &column.Batch{N: b.N, Cols: make([]*column.Vector, len(b.Cols))}
+	for i, v := range b.Cols {
+		own := column.NewCharged(ex.Memory, v.Type, b.N)
+		own.Extend(v)
+		out.Cols[i] = own.Detached() // nothing may abort once the statement has committed
+	}
+	return out
 }
 
 // add copies the rows of b into the current block, and sends the block when it is full. b must
@@ -131,6 +143,7 @@ func (w *tableWriter) add(b *column.Batch) error {
 		}
 		w.spare = nil
 	}
+	b = b.Detached() // the block outlives the statement, so it must not inherit its account
 	w.rows.Extend(b)
 	w.read.AddRows(b)
 	// If the keys are needed only for conflict detection and not for a uniqueness check, stop
@@ -146,9 +159,7 @@ func (w *tableWriter) add(b *column.Batch) error {
 		}
 	}
 	if w.bufferOnly {
-		// Reserve twice the size: once for the buffered rows, and once for the copies that ON
-		// CONFLICT makes.
-		return w.keys.Reserve(2 * txn.BatchSize(b))
+		return nil
 	}
 	if w.retained != nil {
 		w.retained.Extend(b)
@@ -178,7 +189,9 @@ func (w *tableWriter) growBlock(size int64) bool {
 func (w *tableWriter) reserveRows(b *column.Batch) error {
 	switch {
 	case w.bufferOnly:
-		return nil
+		// Reserve twice the size: once for the buffered rows, and once for the copies that ON
+		// CONFLICT makes.
+		return w.keys.Reserve(2 * flatSize(b))
 	case w.temp != nil:
 		return w.reserveTempRows(b)
 	}

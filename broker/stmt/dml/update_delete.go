@@ -256,10 +256,10 @@ func (up *updatePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Va
 	a := strategyOf(up.table).newApplier(ex, w)
 	defer a.close()
 	if up.returning != nil {
-		w.retained = emptyRows(up.table)
+		w.retained = w.emptyRows()
 	}
 	a.begin(up.verb, up.set)
-	frees := up.newFreed(env)
+	frees := up.newFreed(env, ex)
 	n, err := up.collect(ex, a, w, params, frees)
 	if err == nil {
 		err = a.validate()

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -23,13 +22,13 @@ func (up *updatePlan) movedColumn() string {
 // does not supersede the old row, so the old row is explicitly retracted. All retractions precede
 // all new rows, because a row can move into the period that another row leaves.
 func (up *updatePlan) collectMoved(ex *stmt.Execution, w *tableWriter, params []column.Value) (int64, error) {
-	before, after, reserved := emptyRows(up.table), emptyRows(up.table), int64(0)
+	before, after, reserved := w.emptyRows(), w.emptyRows(), int64(0)
 	defer func() { ex.FnCtx.Memory.Release(reserved) }()
 	returned := w.retained
 	w.op, w.retained = schema.OpDelete, nil
 	err := up.forEachTarget(w.env, ex, up.query, up.moved, params, func(b *column.Batch) error {
 		const indexBytes = 256 // estimated memory per row for the overlap check in checkMoved
-		size := 2*txn.BatchSize(b) + indexBytes*int64(b.N)
+		size := indexBytes * int64(b.N)
 		if err := ex.FnCtx.Memory.Reserve(size); err != nil {
 			return err
 		}

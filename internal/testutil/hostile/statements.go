@@ -155,6 +155,10 @@ var ExecutionShapes = []Shape{
 	repeated("wide grouping sets", 1600, "SELECT %s FROM generate_series(1, 10) i GROUP BY CUBE ("+each(12, "i + #", ",")+")", "sum(i + #)", ","),
 	repeated("wide temporary rows", 1600, "CREATE TEMP TABLE wide (%s); INSERT INTO wide (c1) SELECT generate_series(1, 60000)", "c# numeric", ","),
 	sized("long default", 1_000_000, "CREATE TEMP TABLE filled (n bigint, c text DEFAULT repeat('x', #)); INSERT INTO filled TABLE numbers"),
+	sized("rows for RETURNING", 3000, "CREATE TEMP TABLE kept (n int, s text); "+
+		"INSERT INTO kept SELECT i, repeat('x', 100000) FROM generate_series(1, #) i RETURNING n"),
+	repeated("generated copies", 300, "CREATE TEMP TABLE copies (s text, %s); INSERT INTO copies VALUES (repeat('x', 8000000))",
+		"g# text GENERATED ALWAYS AS (s) STORED", ","),
 	sized("added default", 1_000_000, "CREATE TEMP TABLE grown AS TABLE numbers; ALTER TABLE grown ADD c text DEFAULT repeat('x', #)"),
 	sized("cursors over spilled rows", 60_000, "CREATE TEMP TABLE spilled AS SELECT repeat('x', 1000) || i FROM generate_series(1, #) i; BEGIN; "+
 		each(200, "DECLARE c# NO SCROLL CURSOR FOR TABLE spilled; MOVE 20000 c#", ";")),

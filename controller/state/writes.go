@@ -208,11 +208,16 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 	return nil
 }
 
+// maxPaddedValues limits a block with an older schema, including the columns that were added since. A server decodes a
+// block as a whole, so a small block could otherwise take gigabytes. A full block has fewer values.
+const maxPaddedValues = 8 << 20
+
 // checkBlock rejects a block that cannot be committed. It enforces the durability rule: the block's
 // rows are in this log entry, or in an object that cannot have been deleted.
 func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock) error {
 	switch {
-	case b.SchemaVersion > tab.SchemaVersion || b.SchemaVersion+tab.WritableOldVersions < tab.SchemaVersion:
+	case b.SchemaVersion > tab.SchemaVersion || b.SchemaVersion+tab.WritableOldVersions < tab.SchemaVersion,
+		b.SchemaVersion < tab.SchemaVersion && b.Rows*uint64(len(tab.Schema.GetColumns())) > maxPaddedValues:
 		return columnsModified(tab)
 	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, clusterstate.BucketPartition(tab, schema.Bucket(b.Bucket))).GetOpened():
 		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)

@@ -19,6 +19,13 @@ func TestVectorWithoutAccountMustFitInTheHeap(t *testing.T) {
 		t.Errorf("got %v, want an out-of-memory error", err)
 	}
 	New(schema.Text, 0).Grow(1, limit) // must not panic outside Abortable
+	err := resource.Abortable(func() error {
+		resource.Unabortable(func() { New(schema.Text, 0).Grow(1, limit) })
+		return nil
+	})
+	if err != nil {
+		t.Errorf("aborted inside Unabortable: %v", err)
+	}
 	if err := grow(limit / 2); err != nil {
 		t.Errorf("the heap is full of garbage: %v", err)
 	}

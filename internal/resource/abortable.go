@@ -15,6 +15,10 @@ func Abortable(f func() error) (err error) {
 	return f()
 }
 
+// Unabortable runs f as if no Abortable enclosed it. It is for code that an abortable caller can reach, but that does not
+// qualify itself. f may call Abortable again.
+func Unabortable(f func()) { f() }
+
 // CheckUncharged is called before a large allocation of n bytes that no account pays for. Inside Abortable, it
 // aborts if they do not fit within Go's memory limit even after a garbage collection.
 //
@@ -33,13 +37,14 @@ func CheckUncharged(n uint64) {
 // insideAbortable searches the stack, because Go has no goroutine-local storage. Abortable thus costs nothing
 // until memory is short.
 func insideAbortable() bool {
-	name := runtime.FuncForPC(reflect.ValueOf(Abortable).Pointer()).Name()
+	nameOf := func(f any) string { return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name() }
+	name, barrier := nameOf(Abortable), nameOf(Unabortable)
 	callers := make([]uintptr, 64)
 	for runtime.Callers(0, callers) == len(callers) {
 		callers = make([]uintptr, 2*len(callers))
 	}
 	for frames := runtime.CallersFrames(callers); ; {
-		if frame, more := frames.Next(); frame.Function == name || !more {
+		if frame, more := frames.Next(); frame.Function == name || frame.Function == barrier || !more {
 			return frame.Function == name
 		}
 	}

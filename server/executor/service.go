@@ -72,7 +72,7 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, writes *writelog
 
 // Execute runs a fragment and passes its result batches to emit, which takes ownership of them. If
 // any segment is unavailable, it emits nothing and returns a *segstore.MissingError.
-func (s *Service) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (s *Service) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {
 	if limit := time.Duration(f.TimeoutMicros) * time.Microsecond; limit > 0 && !endsWithin(ctx, limit) {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, limit)
@@ -81,7 +81,9 @@ func (s *Service) Execute(ctx context.Context, queryID string, f *plan.Fragment,
 	ctx, running := s.queries.begin(ctx, queryID)
 	defer s.queries.done(running)
 	start := time.Now()
-	st, err := s.runFragment(ctx, running.end, f, emit)
+	// A broker in this process calls from an abortable operator. An abort would leak references to segments, and could
+	// leave half a block in the cache of uncommitted rows.
+	resource.Unabortable(func() { st, err = s.runFragment(ctx, running.end, f, emit) })
 	s.env.Metrics.QueryTime.Observe(time.Since(start).Seconds())
 	if err == nil {
 		s.env.Metrics.QueriesOK.Inc()

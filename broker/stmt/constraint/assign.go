@@ -59,6 +59,9 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 		if err := castfn.Cast(ctx, v, to, nil, out); err != nil {
 			return nil, InColumn(err, f)
 		}
+		if err := cmp.Or(out.Settle(), ctx.Canceled()); err != nil {
+			return nil, err
+		}
 		v = out.Detached()
 	}
 	if f.NotNull || t.Config != nil && t.Config.TimeColumn == f.Name {

@@ -47,9 +47,11 @@ func Confine(root plan.Node, c plan.Confinement) {
 	})
 }
 
-// CheckFixedFilters fails with SQLSTATE 42501 unless each fixed parameter that selects rows does so in every scan, ahead
-// of the guard. root must have passed through Confine. Only a guard keeps the caller from making an expression fail for a
-// chosen hidden row: a join or a later filter comes too late, and almost any expression can overflow or run out of memory.
+// CheckFixedFilters fails with SQLSTATE 42501 unless every scan looks up each fixed parameter ahead of its guard. A
+// parameter that only limits the number of rows is exempt. root must have passed through Confine.
+//
+// Only a guard keeps the caller from making an expression fail for a chosen hidden row. A join or a later filter comes
+// too late, because almost any expression can overflow or run out of memory.
 func CheckFixedFilters(root plan.Node, c plan.Confinement) error {
 	if !c.HasFree() {
 		return nil
@@ -60,37 +62,36 @@ func CheckFixedFilters(root plan.Node, c plan.Confinement) error {
 			return ok && p.N == number
 		}
 		reads := func(e plan.Expr) bool { return containsDeep(e, isParameter) }
-		selectsRows := func(n plan.Node) bool { return slices.ContainsFunc(selectingExprs(n), reads) }
+		maySelectRows := func(n plan.Node) bool {
+			_, isLimit := n.(*plan.Limit)
+			return !isLimit && slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, isParameter) })
+		}
 		isUnfiltered := func(n plan.Node) bool {
 			l, ok := n.(*plan.Leaf)
-			return ok && !slices.ContainsFunc(plan.Conjuncts(l.Filter), func(e plan.Expr) bool { return plan.IsHiding(e) && reads(e) })
+			return ok && !slices.ContainsFunc(plan.Conjuncts(l.Filter), func(e plan.Expr) bool { return isHidingLookup(e, reads) })
 		}
-		if containsNode(root, map[*plan.CTE]bool{}, selectsRows) && containsNode(root, map[*plan.CTE]bool{}, isUnfiltered) {
+		if containsNode(root, map[*plan.CTE]bool{}, maySelectRows) && containsNode(root, map[*plan.CTE]bool{}, isUnfiltered) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a parameter that the token fixes does not filter every table of the query").
 				WithDetail("The other parameters could reveal rows that the query reads but does not return.").
-				WithHint("Compare a column of each table with the fixed parameter in a condition of its own, or use a row policy.")
+				WithHint("Filter each table with a condition of the form column = parameter, or use a row policy.")
 		}
 	}
 	return nil
 }
 
-// selectingExprs returns the expressions of n that remove rows, or that can supply a value to one that does.
-func selectingExprs(n plan.Node) []plan.Expr {
-	switch n := n.(type) {
-	case *plan.Leaf:
-		list := []plan.Expr{n.Filter, n.After}
-		for _, j := range n.Joins {
-			list = append(list, j.Residual)
-		}
-		return list
-	case *plan.Filter, *plan.Join, *plan.Values, *plan.FunctionScan:
-		return plan.NodeExprs(n)
-	case *plan.Project:
-		if len(plan.TablesBelow(n)) == 0 {
-			return plan.NodeExprs(n)
-		}
+// isHidingLookup reports whether conjunct has the mark of plan.Hiding, and requires a value of the row to equal a
+// value that isKey accepts, or one of its elements.
+func isHidingLookup(conjunct plan.Expr, isKey func(plan.Expr) bool) bool {
+	cond, _, marked := plan.AsHiding(conjunct)
+	call, ok := cond.(*plan.Call)
+	if !marked || !ok || call.Fn.Name != "=" && call.Fn.Name != plan.AnyPrefix+"=" {
+		return false
 	}
-	return nil
+	readsRow := func(e plan.Expr) bool {
+		return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*plan.ColRef); return ok })
+	}
+	looksUp := func(value, key plan.Expr) bool { return readsRow(value) && !readsRow(key) && isKey(key) }
+	return looksUp(call.Args[0], call.Args[1]) || looksUp(call.Args[1], call.Args[0])
 }
 
 func isSubquery(e plan.Expr) bool {

@@ -321,6 +321,11 @@ func ownWrites(t *testing.T, conn, other *pgx.Conn, cl *kgo.Client, with string)
 	step("COMMIT", "1|x12|107, 2|z|101, 3|NULL|3")
 	scripted(t, conn, "BEGIN\nALTER TABLE own ADD b int\nUPDATE own SET b = 1\nSELECT FROM own -- 0A000\nROLLBACK")
 
+	// Each of a transaction's rows can inherit a long value, for which its queries must pay.
+	script(t, conn, "INSERT INTO own VALUES (4, repeat('x', 1000000), 0, 0)")
+	script(t, conn, "BEGIN; SET LOCAL memory_limit = '16MB'; INSERT INTO own (k, n, at) SELECT 4, 1, i FROM generate_series(1, 100) i")
+	scripted(t, conn, "SELECT count(*) FROM own -- 53200\nROLLBACK")
+
 	table = "clocks"
 	script(t, conn, "CREATE TABLE clocks (k int PRIMARY KEY, a text, n int, m int) WITH ("+with+
 		`, stream.topic = idle, mode = upsert, config = '{"upsertConfig":{"comparisonColumns":["n","m"]}}')`)

@@ -168,3 +168,15 @@ func TestRowsThatAWriteKeepsAreCharged(t *testing.T) {
 		})
 	}
 }
+
+func TestKeyHashesAreCharged(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	for _, text := range []string{
+		"CREATE TABLE t (n int PRIMARY KEY)", "BEGIN", "INSERT INTO t SELECT generate_series(1, 100000)", "SAVEPOINT empties_the_write_buffer",
+	} {
+		mustAsk(t, s, text)
+	}
+	if held := s.HeldBytes(); held < 700_000 {
+		t.Errorf("the session holds %d bytes", held)
+	}
+}

@@ -41,8 +41,25 @@ func (s *WriteSet) add(index uint64, changes ...Change) {
 			c.checked.deleteIndex.Store(index)
 			c.checked.written.Store(c.Keys.GetWritten())
 		}
+		c.totalBytes = s.Bytes() + int64(changeBytes+8*countKeys(c.Keys))
+		for _, d := range c.Deletes {
+			c.totalBytes += int64(changeBytes + len(d.Rows))
+		}
 		s.changes = append(s.changes, c)
 	}
+}
+
+// changeBytes is the estimated memory of a change without its keys and rows.
+const changeBytes = 256
+
+// Bytes estimates the memory of the key hashes and delete bitmaps in the write set.
+func (s *WriteSet) Bytes() int64 {
+	for i := len(s.changes) - 1; i >= 0; i-- {
+		if n := s.changes[i].totalBytes; n > 0 {
+			return n
+		}
+	}
+	return 0
 }
 
 // checkConflicts fails with 40001 if the transaction's writes to a table conflict with a version of

@@ -49,6 +49,9 @@ type Change struct {
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
 
+	// totalBytes is the value of WriteSet.Bytes up to this change. Only WriteSet.add sets it.
+	totalBytes int64
+
 	// checked is the table version up to which this change's deletes (Deletes) and key hashes
 	// (Keys) are known not to conflict with other transactions' commits.
 	checked *checkedVersion

@@ -209,11 +209,11 @@ func (x *Index) read(b *batch, open []valueRead) (n int, err error) {
 	if r.compare == nil || len(docs) == 0 {
 		return n, nil
 	}
-	b.vec.Reset(r.compare.Meta().Type)
-	if err := r.compare.Gather(docs, &b.vec); err != nil {
+	b.prevVec.Reset(r.compare.Meta().Type)
+	if err := r.compare.Gather(docs, &b.prevVec); err != nil {
 		return 0, err
 	}
-	for k, value := range ordered(&b.vec, nil) {
+	for k, value := range ordered(&b.prevVec, nil) {
 		b.prevValues[there[k]] = value
 	}
 	return n, nil

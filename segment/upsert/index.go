@@ -27,6 +27,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -305,6 +306,8 @@ type batch struct {
 	deleted    []bool  // whether each row is a tombstone; empty if the table has no delete column
 	prevValues []int64 // comparison value of each row's previous version
 	vec        column.Vector
+	memory     *resource.Account // limits vec
+	prevVec    column.Vector     // scratch for prevValues
 
 	first    uint64          // first sequence number of the segment
 	rejected *roaring.Bitmap // rows known to have lost to an earlier row; see IndexRowsExcept

@@ -7,6 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -21,8 +22,11 @@ import (
 //
 // Overlay copies the stored version of each pending key into a scratch partition, and ingests the
 // pending rows there. The transaction therefore sees what its commit would produce, at a cost that
-// depends only on the number of its own rows.
-func (x *Index) Overlay(t *schema.Table, m *Merger, end uint64, stored, pending []segment.Segment) ([]segment.Segment, error) {
+// depends only on the number of its own rows. The scratch partition stays charged to memory until that
+// account is closed. Overlay calls sqlerr.Abort if memory is exhausted.
+func (x *Index) Overlay(
+	memory *resource.Account, t *schema.Table, m *Merger, end uint64, stored, pending []segment.Segment,
+) ([]segment.Segment, error) {
 	versions, watermark, err := x.versionsBefore(end, pending)
 	if err != nil {
 		return nil, err
@@ -30,6 +34,8 @@ func (x *Index) Overlay(t *schema.Table, m *Merger, end uint64, stored, pending 
 	fields := t.Schema.Fields
 	if m == nil {
 		fields = slices.DeleteFunc(slices.Clone(fields), func(f schema.Field) bool { return !x.rule.reads(f.ID) })
+	} else {
+		m.Memory = memory
 	}
 	// Prefer the reader's segments. Those of a snapshot can have rows that compaction has since removed.
 	find := func(row uint64) segment.Segment {
@@ -38,13 +44,13 @@ func (x *Index) Overlay(t *schema.Table, m *Merger, end uint64, stored, pending 
 		}
 		return x.find(row)
 	}
-	copies, versions, err := readVersions(find, versions, fields)
+	copies, versions, err := readVersions(memory, find, versions, fields)
 	if err != nil {
 		return nil, err
 	}
 
 	first := pending[0].Metadata().FirstSeq - uint64(copies.N)
-	s := &scratchPartition{}
+	s := &scratchPartition{memory: memory}
 	s.index = New(x.rule, first, s.find, nil)
 	defer s.index.Close()
 	if err := s.seed(fields, copies, watermark); err != nil {
@@ -127,11 +133,11 @@ func (x *Index) appendVersions(rows []uint64, b *batch, end uint64) ([]uint64, e
 
 // readVersions reads some fields of rows, which must be in ascending order. found omits the rows that
 // have been purged.
-func readVersions(find Find, rows []uint64, fields []schema.Field) (values *column.Batch, found []uint64, err error) {
+func readVersions(memory *resource.Account, find Find, rows []uint64, fields []schema.Field) (values *column.Batch, found []uint64, err error) {
 	purged := make([]bool, len(rows))
 	values = &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(fields))}
 	for i, f := range fields {
-		if values.Cols[i], err = readField(nil, find, rows, f, purged); err != nil {
+		if values.Cols[i], err = readField(memory, find, rows, f, purged); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -173,6 +179,7 @@ func hideRows(seg segment.Segment, rows []uint64) (segment.Segment, error) {
 
 // scratchPartition is a short-lived partition in memory. Its first segment holds copies of stored rows.
 type scratchPartition struct {
+	memory   *resource.Account
 	index    *Index
 	segments []segment.Segment
 }
@@ -214,7 +221,7 @@ func (s *scratchPartition) ingest(t *schema.Table, m *Merger, seg segment.Segmen
 		for i := range seqs {
 			seqs[i] = next + uint64(i)
 		}
-		rows, _, err := readVersions(source, seqs, t.Schema.Fields)
+		rows, _, err := readVersions(s.memory, source, seqs, t.Schema.Fields)
 		if err != nil {
 			return err
 		}
@@ -231,7 +238,11 @@ func (s *scratchPartition) ingest(t *schema.Table, m *Merger, seg segment.Segmen
 
 // append adds rows to live, which becomes the last segment, and indexes them.
 func (s *scratchPartition) append(live *mutable.Segment, rows *column.Batch) error {
+	before := live.Bytes()
 	if err := live.Append(rows); err != nil {
+		return err
+	}
+	if err := s.memory.Reserve(live.Bytes() - before); err != nil {
 		return err
 	}
 	if err := live.Commit(mutable.Commit{}); err != nil {

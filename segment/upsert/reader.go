@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -16,11 +17,12 @@ type reader struct {
 	compare, deleted segment.Column
 	seqs             segment.Column // stored sequence numbers; nil if they count up from first
 	first, end       uint64         // rows [first, end)
+	maxRows          uint32         // of a batch
 }
 
 func newReader(seg segment.Segment, rule *Rule) (*reader, error) {
 	m := seg.Metadata()
-	r := &reader{seg: seg, first: m.FirstSeq, end: m.FirstSeq + uint64(seg.NumDocs()), keys: make([]segment.Column, len(rule.Key))}
+	r := &reader{seg: seg, first: m.FirstSeq, end: m.FirstSeq + uint64(seg.NumDocs()), keys: make([]segment.Column, len(rule.Key)), maxRows: batchRows}
 	var err error
 	open := func(id uint32) (c segment.Column) {
 		if err == nil && id != 0 {
@@ -87,13 +89,32 @@ func (r *reader) locate(row uint64) (doc uint32, there bool, err error) {
 	return doc, seq == row, err
 }
 
-// read fills b starting at sequence number from, which must be less than r.end.
-func (r *reader) read(from uint64, b *batch) error {
+// maxBatchBytes limits the decoded values of one column of a batch. A segment stores a repeated key only once.
+const maxBatchBytes = 32 << 20
+
+// read fills b starting at sequence number from, which must be less than r.end. It reads fewer rows if their keys are long.
+func (r *reader) read(from uint64, b *batch) (err error) {
+	if b.memory == nil {
+		b.memory = resource.NewAccount(maxBatchBytes)
+	}
+	for ; r.maxRows > 1; r.maxRows /= 2 {
+		b.vec.SetAccount(b.memory)
+		if refusal := resource.Abortable(func() error { err = r.readRows(from, b); return nil }); refusal == nil {
+			return err
+		}
+		b.vec, b.memory = column.Vector{}, resource.NewAccount(maxBatchBytes)
+	}
+	b.vec.Detach()
+	return r.readRows(from, b)
+}
+
+// readRows is like read, for up to r.maxRows rows.
+func (r *reader) readRows(from uint64, b *batch) error {
 	doc, err := r.docOf(from)
 	if err != nil {
 		return err
 	}
-	if b.seqs, err = r.numbers(doc, int(min(batchRows, r.seg.NumDocs()-doc)), b); err != nil {
+	if b.seqs, err = r.numbers(doc, int(min(r.maxRows, r.seg.NumDocs()-doc)), b); err != nil {
 		return err
 	}
 	n := len(b.seqs)

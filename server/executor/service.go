@@ -198,7 +198,7 @@ func (s *Service) runLeaf(
 		return stats.Leaf{}, err
 	}
 	early, late := s.cfg.Filters.For(leaf)
-	scan, err := early.Apply(ctx, visibility.Scan{Fragment: f, Leaf: leaf, Segments: segs})
+	scan, err := early.Apply(ctx, visibility.Scan{Fragment: f, Leaf: leaf, Segments: segs, Memory: memory})
 	if err != nil {
 		return stats.Leaf{}, err
 	}

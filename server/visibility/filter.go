@@ -8,6 +8,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -23,6 +24,8 @@ type Scan struct {
 	// Leaf is the fragment's leaf with this server's table definition.
 	Leaf     *plan.Leaf
 	Segments []segment.Segment
+	// Memory is the fragment's account. It may be nil.
+	Memory *resource.Account
 	// Eval evaluates expressions and accounts for memory. It is set only for the filters that run
 	// after the join hash tables are built (see Filters.For).
 	Eval *fn.Context

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -25,7 +26,7 @@ type supersededFilter struct {
 }
 
 func (s *supersededFilter) Apply(ctx context.Context, in Scan) (_ Scan, err error) {
-	in.Segments, err = s.maskSuperseded(ctx, in.Fragment, in.Segments)
+	in.Segments, err = s.maskSuperseded(ctx, in.Memory, in.Fragment, in.Segments)
 	return in, err
 }
 
@@ -35,7 +36,7 @@ func (s *supersededFilter) Apply(ctx context.Context, in Scan) (_ Scan, err erro
 //
 // If the primary-key index lags slightly, the query catches it up. Otherwise the result is a
 // *segstore.MissingError, and the broker retries on another replica.
-func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+func (s *supersededFilter) maskSuperseded(ctx context.Context, memory *resource.Account, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	t := s.env.View.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def == nil {
 		return segs, nil
@@ -75,7 +76,7 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 		}
 	}
 	for partition := range pending {
-		if err := s.applyUncommitted(f, t.Def, partition, ends[partition], out); err != nil {
+		if err := s.applyUncommitted(memory, f, t.Def, partition, ends[partition], out); err != nil {
 			return nil, err
 		}
 	}
@@ -85,7 +86,10 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 // applyUncommitted resolves the rows that the fragment's transaction has written to a partition against
 // the committed rows before end. It replaces the partition's elements of segs, in which the uncommitted
 // segments must follow the others.
-func (s *supersededFilter) applyUncommitted(f *plan.Fragment, t *schema.Table, partition uint32, end uint64, segs []segment.Segment) error {
+func (s *supersededFilter) applyUncommitted(
+	memory *resource.Account, f *plan.Fragment, t *schema.Table, partition uint32, end uint64, segs []segment.Segment,
+) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	merger := pkindex.NewMerger(t)
 	if merger != nil && slices.ContainsFunc(f.UncommittedBlocks, func(b plan.UncommittedBlock) bool { return b.SchemaVersion > t.Schema.Version }) {
 		// A fragment does not carry the transaction's table config, which has the merge strategies.
@@ -107,7 +111,7 @@ func (s *supersededFilter) applyUncommitted(f *plan.Fragment, t *schema.Table, p
 		places = append(places, i)
 	}
 	part := s.keys.ForPartition(t, partition)
-	resolved, err := part.Index().Overlay(t, merger, end, stored, pending)
+	resolved, err := part.Index().Overlay(memory, t, merger, end, stored, pending)
 	for i, seg := range resolved {
 		segs[places[i]] = seg
 	}

@@ -195,10 +195,8 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	}
 	if opt.Confinement.Enabled {
 		finalize.Confine(root, opt.Confinement)
-		if !b.HasRowPolicy {
-			if err := finalize.CheckFixedFilters(root, opt.Confinement); err != nil {
-				return nil, err
-			}
+		if err := finalize.CheckFixedFilters(root, opt.Confinement, b.PolicyTables); err != nil {
+			return nil, err
 		}
 	}
 	exchanges, consulted := distribute.NeedsExchanges(root, opt)

@@ -47,12 +47,17 @@ func Confine(root plan.Node, c plan.Confinement) {
 	})
 }
 
-// CheckFixedFilters fails with SQLSTATE 42501 unless every scan looks up each fixed parameter ahead of its guard. A
-// parameter that only limits the number of rows is exempt. root must have passed through Confine.
+// CheckFixedFilters fails with SQLSTATE 42501 unless every scan has a row policy, or looks up each fixed parameter ahead
+// of its guard. A parameter is exempt if only LIMIT, OFFSET and scans with a policy use it. policyTables lists the tables
+// that have a policy. root must have passed through Confine.
 //
 // Only a guard keeps the caller from making an expression fail for a chosen hidden row. A join or a later filter comes
 // too late, because almost any expression can overflow or run out of memory.
-func CheckFixedFilters(root plan.Node, c plan.Confinement) error {
+func CheckFixedFilters(root plan.Node, c plan.Confinement, policyTables []uint32) error {
+	hasPolicy := func(n plan.Node) bool {
+		l, ok := n.(*plan.Leaf)
+		return ok && slices.Contains(policyTables, l.Table.ID)
+	}
 	if !c.HasFree() {
 		return nil
 	}
@@ -61,26 +66,26 @@ func CheckFixedFilters(root plan.Node, c plan.Confinement) error {
 			p, ok := e.(*plan.Param)
 			return ok && p.N == number
 		}
-		reads := func(e plan.Expr) bool { return containsDeep(e, isParameter) }
 		maySelectRows := func(n plan.Node) bool {
 			_, isLimit := n.(*plan.Limit)
-			return !isLimit && slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, isParameter) })
+			return !isLimit && !hasPolicy(n) && slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, isParameter) })
 		}
 		isUnfiltered := func(n plan.Node) bool {
 			l, ok := n.(*plan.Leaf)
-			return ok && !slices.ContainsFunc(plan.Conjuncts(l.Filter), func(e plan.Expr) bool { return isHidingLookup(e, reads) })
+			return ok && !hasPolicy(l) && !slices.ContainsFunc(plan.Conjuncts(l.Filter), func(e plan.Expr) bool { return isHidingLookup(e, isParameter) })
 		}
 		if containsNode(root, map[*plan.CTE]bool{}, maySelectRows) && containsNode(root, map[*plan.CTE]bool{}, isUnfiltered) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a parameter that the token fixes does not filter every table of the query").
 				WithDetail("The other parameters could reveal rows that the query reads but does not return.").
-				WithHint("Filter each table with a condition of the form column = parameter, or use a row policy.")
+				WithHint("Filter each table with a condition of the form column = parameter, or give it a row policy.")
 		}
 	}
 	return nil
 }
 
 // isHidingLookup reports whether conjunct has the mark of plan.Hiding, and requires a value of the row to equal a
-// value that isKey accepts, or one of its elements.
+// value that isKey accepts, or one of its elements. Only casts may apply to that value: anything else that is derived from a
+// customer's key, such as a region, can be the same for several customers.
 func isHidingLookup(conjunct plan.Expr, isKey func(plan.Expr) bool) bool {
 	cond, _, marked := plan.AsHiding(conjunct)
 	call, ok := cond.(*plan.Call)
@@ -90,7 +95,12 @@ func isHidingLookup(conjunct plan.Expr, isKey func(plan.Expr) bool) bool {
 	readsRow := func(e plan.Expr) bool {
 		return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*plan.ColRef); return ok })
 	}
-	looksUp := func(value, key plan.Expr) bool { return readsRow(value) && !readsRow(key) && isKey(key) }
+	looksUp := func(value, key plan.Expr) bool {
+		for cast, ok := key.(*plan.Cast); ok; cast, ok = key.(*plan.Cast) {
+			key = cast.Arg
+		}
+		return readsRow(value) && isKey(key)
+	}
 	return looksUp(call.Args[0], call.Args[1]) || looksUp(call.Args[1], call.Args[0])
 }
 

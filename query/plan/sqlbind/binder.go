@@ -88,14 +88,14 @@ type Result struct {
 	Unchecked                                      []plan.SideEffect
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
 	NoHistory                                      bool
-	// HasRowPolicy is true if a row policy or a token's filter applies to a table of the statement.
-	HasRowPolicy bool
+	// PolicyTables has the IDs of the tables to which a row policy or a token's filter applies.
+	PolicyTables []uint32
 }
 
 func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
 		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
-		Hides: b.hides, HasRowPolicy: b.hasRowPolicy, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
+		Hides: b.hides, PolicyTables: b.policyTables, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }
 

@@ -49,8 +49,8 @@ type securityState struct {
 	// hides is true if a row policy or column mask applies to the statement. policyReads is true if
 	// the expression of a policy or mask reads a stored table.
 	hides, policyReads bool
-	hasRowPolicy       bool // see Result.HasRowPolicy
-	noHistory          bool // see compiler.Query.NoHistory
+	policyTables       []uint32 // see Result.PolicyTables
+	noHistory          bool     // see compiler.Query.NoHistory
 }
 
 // allow checks the user's privileges on a relation. It returns the relation to read, and the row
@@ -235,7 +235,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 		return ri.Denied
 	}
 	if len(ri.Rows) > 0 {
-		b.hasRowPolicy = true
+		b.policyTables = append(b.policyTables, inner.Table.Definition().ID)
 		plain, err := b.addPolicies(body.From, ri, anchor)
 		if err != nil {
 			return err

@@ -121,15 +121,18 @@ func TestApplicationTokens(t *testing.T) {
 	expect(searcher, "GET /v1/endpoints/search?v=41&pattern=b%5C", "22025")
 
 	// Only a direct filter or a policy hides rows from the caller's expressions.
+	functions := 0
 	for from, want := range map[string]string{
-		"open WHERE tenant = ANY (t)":                                                   `"rowCount":1`,
-		"open WHERE n IN (SELECT n FROM open WHERE tenant = ANY (t))":                   "does not filter every table",
-		"calls WHERE n IN (SELECT n FROM open WHERE tenant = ANY (t))":                  `"rowCount":1`,
-		"open WHERE EXISTS (TABLE calls) AND (tenant = ANY (t) OR n = v)":               "does not filter every table",
-		"calls WHERE EXISTS (TABLE open) AND tenant >= t[1]":                            `"rowCount":1`,
-		"(WITH unused AS (TABLE calls) TABLE open) o WHERE (tenant = ANY (t) OR n = v)": "does not filter every table",
+		"open WHERE tenant = ANY (t)":                                                       `"rowCount":1`,
+		"open WHERE n IN (SELECT n FROM open WHERE tenant = ANY (t))":                       "does not filter every table",
+		"calls WHERE n IN (SELECT n FROM open WHERE tenant = ANY (t))":                      `"rowCount":1`,
+		"open WHERE EXISTS (TABLE calls) AND (tenant = ANY (t) OR n = v)":                   "does not filter every table",
+		"calls WHERE EXISTS (TABLE open) AND tenant >= t[1]":                                `"rowCount":1`,
+		"calls c LEFT JOIN open o USING (n) WHERE (o.tenant = ANY (t) OR c.tenant IS NULL)": "does not filter every table",
+		"(WITH unused AS (TABLE calls) TABLE open) o WHERE (tenant = ANY (t) OR n = v)":     "does not filter every table",
 	} {
-		name := fmt.Sprint("find", len(from))
+		functions++
+		name := fmt.Sprint("find", functions)
 		run(t, admin, "CREATE FUNCTION "+name+"(t text[], v int) RETURNS SETOF int LANGUAGE sql SET endpoint.published = on AS 'SELECT n FROM "+from+" AND n > v'")
 		expect(first("a", `,"endpoints":{"`+name+`":{"t":["a"]}}`), "GET /v1/endpoints/"+name+"?v=1", want)
 	}

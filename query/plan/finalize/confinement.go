@@ -67,8 +67,17 @@ func CheckFixedFilters(root plan.Node, c plan.Confinement, policyTables []uint32
 			return ok && p.N == number
 		}
 		maySelectRows := func(n plan.Node) bool {
-			_, isLimit := n.(*plan.Limit)
-			return !isLimit && !hasPolicy(n) && slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, isParameter) })
+			exprs := plan.NodeExprs(n)
+			switch n := n.(type) {
+			case *plan.Limit:
+				return false
+			case *plan.Leaf:
+				// A policy protects the scanned table, but not the tables that the leaf joins with it.
+				if hasPolicy(n) {
+					exprs = slices.DeleteFunc(exprs, func(e plan.Expr) bool { return len(n.Joins) == 0 || e == n.Filter })
+				}
+			}
+			return slices.ContainsFunc(exprs, func(e plan.Expr) bool { return plan.Contains(e, isParameter) })
 		}
 		isUnfiltered := func(n plan.Node) bool {
 			l, ok := n.(*plan.Leaf)
@@ -193,7 +202,8 @@ func containsDeep(e plan.Expr, match func(plan.Expr) bool) bool {
 	})
 }
 
-// containsNode reports whether match accepts a node of the plan n, of its subqueries, or of its CTEs that are not in seen.
+// containsNode reports whether match is true for any operator of the plan n, including those in its subqueries and CTEs.
+// seen records the visited CTEs, so that the search visits each one only once.
 func containsNode(n plan.Node, seen map[*plan.CTE]bool, match func(plan.Node) bool) bool {
 	inPlan := func(n plan.Node) bool { return containsNode(n, seen, match) }
 	inSubqueries := func(e plan.Expr) bool {

@@ -237,22 +237,25 @@ func TestLargeDefaultConflictsWithOlderRows(t *testing.T) {
 	n := startSecuredNode(t, nil)
 	writer, owner := connect(t, n), connect(t, n)
 	run(t, owner, "CREATE TABLE filled (n int)")
-	commitAcross := func(column string) error {
-		run(t, writer, "BEGIN", "INSERT INTO filled (n) SELECT generate_series(1, 60000)", "SELECT count(*) FROM filled")
+	commitAcross := func(rows int, column string) error {
+		run(t, writer, "BEGIN", fmt.Sprintf("INSERT INTO filled (n) SELECT generate_series(1, %d)", rows), "SELECT count(*) FROM filled")
 		run(t, owner, "ALTER TABLE filled ADD "+column)
 		_, err := writer.Exec(t.Context(), "COMMIT")
 		return err
 	}
-	if err := commitAcross("small int[] DEFAULT '{1,2}'"); err != nil {
+	if err := commitAcross(5000, "small int[] DEFAULT '{1,2}'"); err != nil {
 		t.Error(err)
 	}
+	if err := commitAcross(5000, "big int[] DEFAULT array_fill(1, ARRAY[1000])"); err == nil || !strings.Contains(err.Error(), "40001") {
+		t.Errorf("got %v, want a serialization failure", err)
+	}
+
+	run(t, owner, "DROP TABLE filled", "CREATE TABLE filled (n int)")
 	many := "c0 numeric"
 	for i := range 200 {
 		many += fmt.Sprintf(", ADD c%d numeric", i+1)
 	}
-	for _, columns := range []string{many, "big int[] DEFAULT array_fill(1, ARRAY[1000])"} {
-		if err := commitAcross(columns); err == nil || !strings.Contains(err.Error(), "40001") {
-			t.Errorf("%.20s: got %v, want a serialization failure", columns, err)
-		}
+	if err := commitAcross(60_000, many); err == nil || !strings.Contains(err.Error(), "40001") {
+		t.Errorf("many columns: got %v, want a serialization failure", err)
 	}
 }

@@ -49,7 +49,7 @@ type Change struct {
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
 
-	// totalBytes is the value of WriteSet.Bytes up to this change. Only WriteSet.add sets it.
+	// totalBytes estimates the memory of this change and all earlier ones. It is 0 unless WriteSet.add added the change.
 	totalBytes int64
 
 	// checked is the table version up to which this change's deletes (Deletes) and key hashes

@@ -208,8 +208,8 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 	return nil
 }
 
-// maxPaddedValues limits a block with an older schema, including the columns that were added since. A server decodes a
-// block as a whole, so a small block could otherwise take gigabytes. A full block has fewer values.
+// maxPaddedValues limits rows times current columns for a block that was written before columns were added. A server
+// fills in the added columns for the whole block at once, which could otherwise take gigabytes.
 const maxPaddedValues = 8 << 20
 
 // checkBlock rejects a block that cannot be committed. It enforces the durability rule: the block's

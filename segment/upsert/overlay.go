@@ -22,8 +22,8 @@ import (
 //
 // Overlay copies the stored version of each pending key into a scratch partition, and ingests the
 // pending rows there. The transaction therefore sees what its commit would produce, at a cost that
-// depends only on the number of its own rows. The scratch partition stays charged to memory until that
-// account is closed. Overlay calls sqlerr.Abort if memory is exhausted.
+// depends only on the number of its own rows. Overlay charges the scratch partition to the given memory account,
+// until the caller closes the account. It calls sqlerr.Abort if the account is exhausted.
 func (x *Index) Overlay(
 	memory *resource.Account, t *schema.Table, m *Merger, end uint64, stored, pending []segment.Segment,
 ) ([]segment.Segment, error) {

@@ -73,7 +73,7 @@ func EachNode(n plan.Node, f func(plan.Node)) {
 	visit(n)
 }
 
-// Describe plans and binds a statement without parameters, and returns its EXPLAIN output or its error.
+// Describe plans and binds a statement with the given parameters, and returns its EXPLAIN output or its error.
 func Describe(t testing.TB, text string, opt plan.Options, params ...column.Value) string {
 	t.Helper()
 	q, err := PrepareSQL(t, text, opt)

@@ -134,6 +134,9 @@ type RawBatch struct {
 	Mark string
 	// Origin is the file that the records come from, if any.
 	Origin string
+	// SkippedRows is for sources whose offsets count rows, and whose batches hold one block of rows. It is
+	// the number of the block's rows that precede Offset(0).
+	SkippedRows int
 }
 
 // SplitAt divides a batch before record n, which must not be the first. The results share memory with b.

@@ -3,9 +3,12 @@ package server
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -65,5 +68,42 @@ func TestForcedCommitIncludesAcknowledgedWrites(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+// The rows of one small block inherit more values than a server has memory. Each server has a pool of another size, so
+// the replicas and the replay all divide the block differently. They must still build the same files.
+func TestBlockWhoseMergedRowsExceedMemory(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, func(t *testing.T) {
+		pools := []int64{12 << 20, 24 << 20, 48 << 20, 36 << 20}
+		f := startFeedCluster(t, 1, func(s *Server) { s.env.Memory, pools = resource.NewPool(pools[0]), pools[1:] })
+		f.exec(`CREATE TABLE fed (id int PRIMARY KEY, n int, tag text, body text) WITH (replication = 3, buckets = 1, mode = partial_upsert,
+			config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}',
+			stream = kafka, stream.brokers = 'none:1', stream.topic = 'fed', stream.writable = true, stream.flush_rows = 50)`)
+		f.exec("INSERT INTO fed SELECT i, 0, 'none', repeat(i::text, 100000) FROM generate_series(0, 2) i")
+		time.Sleep(time.Second)
+		f.first.deep.down.Store(true) // keeps the blocks for the replay
+		f.exec("INSERT INTO fed (id, n, tag) SELECT i % 3, i, 'tag' || nullif(i % 3, 0) FROM generate_series(1, 400) i")
+		const query = "SELECT sum(n), string_agg(tag, ',' ORDER BY id), sum(length(body)) FROM fed"
+		want := fmt.Sprintln(400*401/2, "none,tag1,tag2", 300000)
+		awaitResult(t, f.conn, query, want)
+		time.Sleep(10 * time.Second)
+
+		for _, c := range f.servers {
+			f.stop(c)
+		}
+		mustRemove(t, f.first.data)
+		before := f.first.segments(pb.SegmentStatus_SEGMENT_COMMITTED)
+		if len(before) < 3 {
+			t.Fatalf("the block ended %d segments, want several", len(before))
+		}
+		f.start(f.first)
+		awaitResult(t, f.conn, query, want)
+		for _, seg := range before {
+			if err := f.first.srv.sealed.CheckFile(seg); err != nil || len(seg.Conflicts) > 0 {
+				t.Errorf("%s: %v, conflicts %v", seg.Name, err, seg.Conflicts)
+			}
+		}
 	})
 }

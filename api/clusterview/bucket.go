@@ -93,6 +93,22 @@ func (b Bucket) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
 	}
 }
 
+// BlockOf returns the write block that holds the row with the given sequence number, or nil.
+func (b Bucket) BlockOf(row uint64) *pb.WriteBlock {
+	if b.table == nil || row >= b.NextSeq() {
+		return nil
+	}
+	if block, ok := treemap.Get(b.table.blocks.m, seq(row)); ok {
+		return block
+	}
+	for block := range b.Blocks(0) { // readers rarely start inside a block
+		if block.FirstSeq <= row && row < block.FirstSeq+block.Rows {
+			return block
+		}
+	}
+	return nil
+}
+
 var noCommits commitHistory
 
 func (b Bucket) past() *commitHistory {

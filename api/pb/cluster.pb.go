@@ -5647,9 +5647,12 @@ type WriteBlock struct {
 	RejectedBytes uint32 `protobuf:"varint,14,opt,name=rejected_bytes,json=rejectedBytes,proto3" json:"rejected_bytes,omitempty"`
 	// The distinct hashes of a temporal table's keys, ascending; empty if the block has too many rows.
 	// The commit moves them to CommitKeys.
-	KeyHashes     []uint32 `protobuf:"fixed32,60,rep,packed,name=key_hashes,json=keyHashes,proto3" json:"key_hashes,omitempty"`
-	Bucket        uint32   `protobuf:"varint,61,opt,name=bucket,proto3" json:"bucket,omitempty"` // the bucket to which all rows of the block belong; see schema.Bucket
-	Layout        uint32   `protobuf:"varint,62,opt,name=layout,proto3" json:"layout,omitempty"` // ID of the bucket's layout
+	KeyHashes []uint32 `protobuf:"fixed32,60,rep,packed,name=key_hashes,json=keyHashes,proto3" json:"key_hashes,omitempty"`
+	Bucket    uint32   `protobuf:"varint,61,opt,name=bucket,proto3" json:"bucket,omitempty"` // the bucket to which all rows of the block belong; see schema.Bucket
+	Layout    uint32   `protobuf:"varint,62,opt,name=layout,proto3" json:"layout,omitempty"` // ID of the bucket's layout
+	// The number of stored rows before first_seq. If a segment ends inside a block, the controller splits
+	// the block into two that share their data. first_seq and rows then describe a part of that data.
+	SkippedRows   uint64 `protobuf:"varint,63,opt,name=skipped_rows,json=skippedRows,proto3" json:"skipped_rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5785,6 +5788,13 @@ func (x *WriteBlock) GetBucket() uint32 {
 func (x *WriteBlock) GetLayout() uint32 {
 	if x != nil {
 		return x.Layout
+	}
+	return 0
+}
+
+func (x *WriteBlock) GetSkippedRows() uint64 {
+	if x != nil {
+		return x.SkippedRows
 	}
 	return 0
 }
@@ -19982,7 +19992,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x10\n" +
-	"\x03crc\x18\x04 \x01(\aR\x03crc\"\xc0\x03\n" +
+	"\x03crc\x18\x04 \x01(\aR\x03crc\"\xe3\x03\n" +
 	"\n" +
 	"WriteBlock\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -20002,7 +20012,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"key_hashes\x18< \x03(\aR\tkeyHashes\x12\x16\n" +
 	"\x06bucket\x18= \x01(\rR\x06bucket\x12\x16\n" +
-	"\x06layout\x18> \x01(\rR\x06layout\"\xa2\x01\n" +
+	"\x06layout\x18> \x01(\rR\x06layout\x12!\n" +
+	"\fskipped_rows\x18? \x01(\x04R\vskippedRows\"\xa2\x01\n" +
 	"\x0fRejectedRecords\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12=\n" +
 	"\arecords\x18\x02 \x03(\v2#.alluvium.cluster.v1.RejectedRecordR\arecords\x12\x14\n" +

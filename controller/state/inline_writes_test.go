@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -81,6 +82,40 @@ func TestInlineWrites(t *testing.T) {
 	m.must(deleteForGood("t"))
 	if m.st.blocks.Len() != 0 || m.st.Partition(tab, clusterstate.WritePartition) != nil {
 		t.Error("blocks or the write partition remain after the drop")
+	}
+}
+
+// The rows of a block survive until each segment that has some of them is durable.
+func TestSegmentEndsInsideBlock(t *testing.T) {
+	m, tab := writable(t)
+	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 2, Data: []byte("x")}, {Id: "2", Rows: 10, Data: []byte("x")}}}))
+	endAt := func(row uint64) string {
+		seg := m.st.writeSegment(tab, 0)
+		m.must(end(seg.Name, string(clusterstate.WriteOffset(row)), row-seg.FirstSeq, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
+		m.must(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: seg.Name, InstanceId: "a", Crc: 1}}})
+		return seg.Name
+	}
+	check := func(want string) {
+		t.Helper()
+		var blocks []string
+		for b := range m.st.TableBlocks(tab) {
+			blocks = append(blocks, fmt.Sprintf("%d=%s[%d:%d]", b.FirstSeq, b.Id, b.SkippedRows, b.SkippedRows+b.Rows))
+		}
+		if got, inline := strings.Join(blocks, " "), m.st.InlineBytes(m.st.Table(tab)); got != want || inline != uint64(len(blocks)) {
+			t.Errorf("got %s with %d inline bytes, want %s", got, inline, want)
+		}
+	}
+	first, second := endAt(5), endAt(9)
+	check("0=1[0:2] 2=2[0:3] 5=2[3:7] 9=2[7:10]")
+	m.must(durable(second, "second"))
+	check("0=1[0:2] 2=2[0:3] 9=2[7:10]")
+	m.must(durable(first, "first"))
+	check("9=2[7:10]")
+
+	last := m.st.writeSegment(tab, 0).Name
+	m.must(m.writes(tab, &pb.TableWrites{Truncate: true}))
+	if seg := m.st.Segment(last); seg.Rows != 3 || seg.Records != 0 {
+		t.Errorf("the last segment has %d rows and %d records, want 3 and 0", seg.Rows, seg.Records)
 	}
 }
 

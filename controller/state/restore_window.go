@@ -143,7 +143,7 @@ func (t *tx) limitWindow() {
 				t.window.Edit(e.Gap.TableId).ChangedMicros = now
 			}
 		case *pb.Change_WriteBlock:
-			if !c.Deleted && t.cmd.GetMoveInlineBlocks() == nil {
+			if !c.Deleted && t.cmd.GetMoveInlineBlocks() == nil && t.cmd.GetEndSegment() == nil {
 				t.window.Edit(e.WriteBlock.TableId).WrittenMicros = now
 			}
 		}

@@ -39,6 +39,7 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, r.Reason
 	ended.QueriedPaths = r.QueriedPaths
 	t.setSegment(ended)
+	t.splitBlock(ended)
 	t.clearStop(ended)
 	taken := t.stageReplacements(tab, ended)
 	res := &pb.EndSegmentResponse{Ended: ended}

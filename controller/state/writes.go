@@ -229,6 +229,37 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock) error {
 	return t.CheckUpload(tab.Id, b.Location.Object)
 }
 
+// splitBlock splits the block inside which a segment has ended, if there is one. Every block thus belongs to one
+// segment, and can be released with it.
+func (t *tx) splitBlock(ended *pb.Segment) {
+	if !schema.IsWritePartition(ended.Partition) {
+		return
+	}
+	end := ended.FirstSeq + ended.Rows
+	var last *pb.WriteBlock
+	for b := range t.BucketBlocks(ended.TableId, ended.FirstSeq) {
+		if b.FirstSeq >= end {
+			break
+		}
+		last = b
+	}
+	if last == nil || last.FirstSeq+last.Rows <= end {
+		return
+	}
+	head, tail := clone(last), clone(last)
+	head.Rows = end - last.FirstSeq
+	tail.FirstSeq, tail.Rows, tail.SkippedRows = end, last.Rows-head.Rows, last.SkippedRows+head.Rows
+	for _, b := range []*pb.WriteBlock{tail, head} { // in this order, a watcher has a block for every row after each change
+		t.blocks.Set(blockKey(b.TableId, b.FirstSeq), b)
+		t.changed(blockChange(b))
+	}
+	if len(tail.Data) > 0 {
+		p := clone(t.Partition(ended.TableId, ended.Partition))
+		p.InlineBytes += uint64(len(tail.Data))
+		t.setPartition(p)
+	}
+}
+
 // releaseBlocks removes the write blocks that hold a segment's rows. They are no longer needed once
 // the segment is in the deep store or has been deleted.
 func (t *tx) releaseBlocks(seg *pb.Segment) {
@@ -335,8 +366,10 @@ func (t *tx) endAtLastRow(tab *pb.Table, seg *pb.Segment, reason string) *pb.Seg
 	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
 	ended.EndOffset, ended.EndOffsetText = clusterstate.WriteOffset(written), clusterstate.WriteOffsetText(written)
 	ended.Rows = written - seg.FirstSeq
-	for range t.BucketBlocks(tab.Id, seg.FirstSeq) {
-		ended.Records++
+	for b := range t.BucketBlocks(tab.Id, seg.FirstSeq) {
+		if b.SkippedRows == 0 { // a split block is a record of the segment in which it starts
+			ended.Records++
+		}
 	}
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, reason
 	t.setSegment(ended)

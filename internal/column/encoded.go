@@ -29,6 +29,14 @@ func (e *Encoded) Flatten(from, to int) *Vector {
 	return v
 }
 
+// Slice returns rows [from, to). The result shares memory with e.
+func (e *Encoded) Slice(from, to int) Encoded {
+	if e.IDs == nil {
+		return Encoded{N: to - from, Values: e.Values.Slice(from, to)}
+	}
+	return Encoded{N: to - from, Values: e.Values, IDs: e.IDs[from:to], Nulls: sliceBits(e.Nulls, from, to)}
+}
+
 // AppendTo appends all rows to a vector of the same kind.
 func (e *Encoded) AppendTo(v *Vector) {
 	if e.IDs == nil {

@@ -66,6 +66,10 @@ func newAppender(env *instance.Env, table *schema.Table, seg *pb.Segment, live *
 // nextSeq returns the sequence number of the next row.
 func (a *appender) nextSeq() uint64 { return a.seg.FirstSeq + uint64(a.live.Rows()) }
 
+// isEmpty reports whether the segment has consumed nothing. It can have rows but no records, if it starts
+// inside a block.
+func (a *appender) isEmpty() bool { return a.records == 0 && a.live.Rows() == 0 }
+
 func (a *appender) position() ingest.Position {
 	return ingest.Position{Stream: a.seg.Stream, Offset: a.next, Mark: a.mark}
 }
@@ -78,9 +82,14 @@ func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*inges
 	if err != nil {
 		return nil, err
 	}
-	switch err := a.mergeRows(ctx, b); {
-	case sqlerr.Code(err) == sqlerr.OutOfMemory && len(b.Records) > 1:
-		first, rest := b.SplitAt(len(b.Records) / 2)
+	size, splitAt := len(b.Records), (*ingest.RawBatch).SplitAt
+	if blocks, ok := a.dec.(*writelog.Decoder); ok && size > 0 {
+		blocks.Trim(b, &a.out)
+		size, splitAt = a.out.Rows.N, writelog.SplitAt
+	}
+	switch err := a.mergeRows(ctx, size > 1); {
+	case sqlerr.Code(err) == sqlerr.OutOfMemory && size > 1:
+		first, rest := splitAt(b, size/2)
 		a.reader.Unread(rest)
 		return a.appendPrefix(ctx, first)
 	case err != nil:
@@ -108,7 +117,7 @@ func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
 	rejected := a.blockRejections()
 	rejected.Add(a.rejections)
 	commit := mutable.Commit{
-		NextOffset: string(b.Next), Records: uint64(len(b.Records)), Rejected: uint64(rejected.Count),
+		NextOffset: string(b.Next), Records: uint64(countNewRecords(b)), Rejected: uint64(rejected.Count),
 		Mark: b.Mark, Errors: rejected.List, Marks: marks, MaxArrivalMicros: streams.NewestArrival(b),
 	}
 	if err := a.live.Commit(commit); err != nil {
@@ -123,6 +132,15 @@ func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
 	a.records += commit.Records
 	a.rejected += commit.Rejected
 	return nil
+}
+
+// countNewRecords returns the number of records that start in b. Replicas may divide a block differently, so
+// only its first part affects a segment's record count and sequence marks.
+func countNewRecords(b *ingest.RawBatch) int {
+	if b.SkippedRows > 0 {
+		return 0
+	}
+	return len(b.Records)
 }
 
 func (a *appender) appendRows() error {
@@ -144,7 +162,7 @@ func (a *appender) blockRejections() writelog.RejectedRecords {
 // meterBatch records an appended batch as usage of the table.
 func (a *appender) meterBatch(b *ingest.RawBatch, took time.Duration) {
 	bytes := 0
-	for i := range b.Records {
+	for i := range countNewRecords(b) {
 		bytes += len(b.Records[i].Value)
 	}
 	a.env.Meter.Add(a.table, &pb.UsageCounts{IngestedRows: uint64(a.out.Rows.N), IngestedBytes: uint64(bytes), IngestSeconds: took.Seconds()})

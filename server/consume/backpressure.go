@@ -25,7 +25,7 @@ var errMemory = errors.New("ingestion is paused because the memory limit for con
 // pending, because waiting would free nothing.
 func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	m := &c.svc.segments.Memory
-	if !m.MustPause(c.owner) || c.records == 0 && m.Pending.Load() == 0 {
+	if !m.MustPause(c.owner) || c.isEmpty() && m.Pending.Load() == 0 {
 		return false
 	}
 	c.pauseForMemory(ctx)
@@ -47,7 +47,7 @@ func (c *Consumer) waitToRefetch(ctx context.Context) bool {
 // before the commit that gives each of them a block.
 func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
-		if writelog.MayBeLarge(b) {
+		if writelog.MayBeLarge(b) || c.merger != nil { // merged rows can inherit values of any size
 			release, err := instance.AcquireSlot(ctx, c.svc.blockSlots)
 			if err != nil {
 				return nil, err

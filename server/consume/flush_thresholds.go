@@ -44,7 +44,7 @@ func (c *Consumer) flushReason() string {
 		return "schema"
 	case c.commitRequested() && c.hasRowsBeforeRequest():
 		return "force"
-	case c.records == 0:
+	case c.isEmpty():
 		return ""
 	case c.paused():
 		return "pause"

@@ -72,7 +72,7 @@ func (c *Consumer) skipTo() ingest.Offset {
 
 // pausedAndEmpty reports whether the table is paused and the segment has no pending work.
 func (c *Consumer) pausedAndEmpty() bool {
-	return c.paused() && c.records == 0 && !c.commitRequested() && c.skipTo() == ""
+	return c.paused() && c.isEmpty() && !c.commitRequested() && c.skipTo() == ""
 }
 
 // waitPaused closes the reader, reports the PAUSED state, and sleeps for one poll interval.

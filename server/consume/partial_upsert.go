@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -32,8 +31,8 @@ func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
 // maxMergeBytes limits the memory for merging a batch that can be split.
 const maxMergeBytes = 64 << 20
 
-// mergeRows merges the decoded rows of b with the previous versions of their keys.
-func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch) (err error) {
+// mergeRows merges the decoded rows with the previous versions of their keys.
+func (a *appender) mergeRows(ctx context.Context, canSplit bool) (err error) {
 	if a.merger == nil || a.out.Rows.N == 0 {
 		return nil
 	}
@@ -53,17 +52,8 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch) (err error
 	if x.Next() != next {
 		return fmt.Errorf("%w: indexed up to row %d of %d", pkindex.ErrBehind, x.Next(), next)
 	}
-	if a.out.Runs != nil {
-		// Rows decoded from a block of committed writes are still in column.Encoded form. Expand
-		// them, because the upsert merger needs one plain value per row.
-		a.out.Rows.Cols = make([]*column.Vector, len(a.out.Runs))
-		for i := range a.out.Runs {
-			a.out.Rows.Cols[i] = a.out.Runs[i].Flatten(0, a.out.Rows.N)
-		}
-		a.out.Runs = nil
-	}
 	var limit int64
-	if len(b.Records) > 1 {
+	if canSplit {
 		limit = maxMergeBytes
 	}
 	ctx, cancel := a.env.Memory.WithScope(ctx, "")
@@ -71,6 +61,25 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch) (err error
 	a.merger.Memory = resource.OpenScoped(ctx, limit)
 	defer a.merger.Memory.Close() // a closed account cannot abort the append
 	defer sqlerr.RecoverAbort(&err)
+	a.expandRuns(a.merger.Memory)
 	a.out.Rows, err = a.merger.Merge(x, a.out.Rows)
 	return err
+}
+
+// expandRuns converts the dictionary-encoded columns of a decoded block to one plain value per row, which the
+// merger needs. It calls sqlerr.Abort if memory is exhausted.
+func (a *appender) expandRuns(memory *resource.Account) {
+	if a.out.Runs == nil {
+		return
+	}
+	a.out.Rows.Cols = make([]*column.Vector, len(a.out.Runs))
+	for i, run := range a.out.Runs {
+		v := run.Values
+		if run.IDs != nil {
+			v = column.NewCharged(memory, v.Type, run.N)
+			run.AppendTo(v)
+		}
+		a.out.Rows.Cols[i] = v.Slice(0, run.N)
+	}
+	a.out.Runs = nil
 }

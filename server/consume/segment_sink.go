@@ -83,7 +83,7 @@ func (c *Consumer) pollTimeout() time.Duration {
 		period *= instance.PollMultiplier(c.env.View.State())
 	}
 	wait := c.reader.PollTimeout(period)
-	if c.records > 0 && !c.completion.catchingUp() {
+	if !c.isEmpty() && !c.completion.catchingUp() {
 		wait = min(wait, max(time.Until(c.flushDeadline()), 10*time.Millisecond))
 	}
 	return wait

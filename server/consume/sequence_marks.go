@@ -20,7 +20,7 @@ func (a *appender) marksOf(b *ingest.RawBatch, first, last uint64) (out []segmen
 	if seq+uint64(a.out.Rows.N) < due {
 		return nil
 	}
-	for i := range b.Records {
+	for i := range countNewRecords(b) {
 		if seq >= due {
 			out = append(out, segment.SeqMark{Offset: string(b.Offset(i)), Seq: seq})
 			due = mutable.MarkDue(first, seq)

@@ -49,6 +49,22 @@ func (d *Decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	out.RecordRows = append(out.RecordRows, uint32(out.Rows.N))
 }
 
+// Trim reduces out, the result of decoding the block of b, to the rows that b selects. The block's
+// rejected records belong to the batch that has its first row.
+func (d *Decoder) Trim(b *ingest.RawBatch, out *ingest.Decoded) {
+	if b.SkippedRows > 0 {
+		d.Rejected, out.Rejected = RejectedRecords{}, out.Rejected[:0]
+	}
+	from, to := min(b.SkippedRows, out.Rows.N), min(b.SkippedRows+CountRows(b), out.Rows.N)
+	if to-from == out.Rows.N {
+		return
+	}
+	for i := range out.Runs {
+		out.Runs[i] = out.Runs[i].Slice(from, to)
+	}
+	out.Rows.N, out.RecordRows[0] = to-from, uint32(to-from)
+}
+
 // DecodeBlock returns the columns and row count of a block. It fails unless the column types match
 // d.Fields. The fields that were appended after the block was written get their missing values.
 func (d *Decoder) DecodeBlock(data []byte) ([]column.Encoded, int, error) {

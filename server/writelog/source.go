@@ -106,13 +106,6 @@ type writeReader struct {
 // writes stay visible while large ones queue.
 const largeBlockBytes = 256 << 10
 
-// MayBeLarge reports whether the rows of a fetched block could take much memory. A block stores a repeated
-// value once, so each row can be as large as the whole block.
-func MayBeLarge(b *ingest.RawBatch) bool {
-	rows := clusterstate.ParseWriteOffset(string(b.Next)) - clusterstate.ParseWriteOffset(string(b.Offset(0)))
-	return rows*uint64(len(b.Records[0].Value)) >= largeBlockBytes
-}
-
 // ReleaseBatch frees the memory of the last batch, which the caller must no longer use.
 func (r *writeReader) ReleaseBatch() { r.memory.Release() }
 
@@ -127,8 +120,11 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 			return nil, instance.ErrNoTable
 		}
 		bucket := t.BucketOf(r.partition)
-		for b := range bucket.Blocks(r.next) {
+		if b := bucket.BlockOf(r.next); b != nil {
 			return r.read(ctx, t, b)
+		}
+		for b := range bucket.Blocks(r.next) {
+			return nil, r.outOfRange(b.FirstSeq)
 		}
 		if bucket.NextSeq() > r.next {
 			return nil, r.outOfRange(bucket.NextSeq())
@@ -149,11 +145,9 @@ func (r *writeReader) outOfRange(from uint64) *ingest.OutOfRangeError {
 		Latest: ingest.Offset(clusterstate.WriteOffset(from)), Missing: int64(from - r.next)}
 }
 
+// read returns the rows of b from the reader's position on.
 func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) (*ingest.RawBatch, error) {
 	written := t.BucketOf(r.partition).NextSeq()
-	if b.FirstSeq != r.next {
-		return nil, r.outOfRange(b.FirstSeq)
-	}
 	if b.Bytes >= largeBlockBytes {
 		const copies = 3 // as stored, decrypted and decoded
 		if err := r.memory.Grow(ctx, copies*int64(b.Bytes)); err != nil {
@@ -161,7 +155,7 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 		}
 	}
 	if b.Location != nil {
-		r.w.store.Prefetch(t.BucketOf(r.partition).Blocks(r.next))
+		r.w.store.Prefetch(t.BucketOf(r.partition).Blocks(b.FirstSeq))
 	}
 	data, err := r.w.store.Read(ctx, b)
 	switch {
@@ -170,16 +164,17 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 	case err != nil:
 		return nil, fmt.Errorf("could not read rows %d to %d of a committed write: %w", b.FirstSeq, b.FirstSeq+b.Rows, err)
 	}
+	at, skipped := ingest.Offset(clusterstate.WriteOffset(r.next)), b.SkippedRows+r.next-b.FirstSeq
 	r.next = b.FirstSeq + b.Rows
 	lag := int64(0)
 	if r.next < written {
 		lag = 1
 	}
-	at := ingest.Offset(clusterstate.WriteOffset(b.FirstSeq))
 	rows := max(len(data)-int(b.RejectedBytes), 0)
 	return &ingest.RawBatch{
 		Records: []ingest.Record{{Key: data[rows:], Value: data[:rows], Timestamp: b.TimeMicros}}, Offset: func(int) ingest.Offset { return at },
 		Next: ingest.Offset(clusterstate.WriteOffset(r.next)), HighWatermark: ingest.Offset(clusterstate.WriteOffset(written)), Lag: lag,
+		SkippedRows: int(skipped),
 	}, nil
 }
 

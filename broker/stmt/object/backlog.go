@@ -41,10 +41,14 @@ func awaitBacklogs(env *stmt.Env, ex *stmt.Execution, cmds []*pb.Command) error 
 // minBacklogRows is the number of unsealed rows from which a schema change waits. Brokers do not know their size.
 const minBacklogRows = 1000
 
-// mayHaveBacklog reports whether a bucket of t has many unsealed rows. t may be nil.
+// mayHaveBacklog reports whether the unsealed rows of a bucket of t could take much memory. t may be nil.
 func mayHaveBacklog(t *clusterview.Table) bool {
+	rows := uint64(minBacklogRows)
+	if t != nil && t.Def != nil && t.Def.MergesRows() {
+		rows = 1 // each row can inherit long values
+	}
 	for bucket := range t.Buckets() {
-		if seg := bucket.Segment(); seg != nil && bucket.NextSeq() >= seg.FirstSeq+minBacklogRows {
+		if seg := bucket.Segment(); seg != nil && bucket.NextSeq() >= seg.FirstSeq+rows {
 			return true
 		}
 	}

@@ -127,7 +127,10 @@ func TestApplicationTokens(t *testing.T) {
 		"open WHERE n IN (SELECT n FROM open WHERE tenant = ANY (t))":                       "does not filter every table",
 		"calls WHERE n IN (SELECT n FROM open WHERE tenant = ANY (t))":                      `"rowCount":1`,
 		"open WHERE EXISTS (TABLE calls) AND (tenant = ANY (t) OR n = v)":                   "does not filter every table",
-		"calls WHERE EXISTS (TABLE open) AND tenant >= t[1]":                                `"rowCount":1`,
+		"calls WHERE EXISTS (TABLE open) AND tenant >= t[1]":                                "does not filter every table",
+		"calls WHERE tenant >= t[1]":                                                        `"rowCount":1`,
+		"open JOIN calls c USING (n) WHERE c.tenant = ANY (t)":                              "does not filter every table",
+		"open WHERE coalesce(tenant, t[1]) = ANY (t)":                                       "does not filter every table",
 		"calls c LEFT JOIN open o USING (n) WHERE (o.tenant = ANY (t) OR c.tenant IS NULL)": "does not filter every table",
 		"(WITH unused AS (TABLE calls) TABLE open) o WHERE (tenant = ANY (t) OR n = v)":     "does not filter every table",
 	} {

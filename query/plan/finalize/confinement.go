@@ -48,8 +48,9 @@ func Confine(root plan.Node, c plan.Confinement) {
 }
 
 // CheckFixedFilters fails with SQLSTATE 42501 unless every scan has a row policy, or looks up each fixed parameter ahead
-// of its guard. A parameter is exempt if only LIMIT, OFFSET and scans with a policy use it. policyTables lists the tables
-// that have a policy. root must have passed through Confine.
+// of its guard. A parameter is exempt if only LIMIT and OFFSET use it. One that filters only a table with a policy is not, because
+// a join can use that table to select the rows of another. policyTables lists the tables that have a policy.
+// root must have passed through Confine.
 //
 // Only a guard keeps the caller from making an expression fail for a chosen hidden row. A join or a later filter comes
 // too late, because almost any expression can overflow or run out of memory.
@@ -67,17 +68,8 @@ func CheckFixedFilters(root plan.Node, c plan.Confinement, policyTables []uint32
 			return ok && p.N == number
 		}
 		maySelectRows := func(n plan.Node) bool {
-			exprs := plan.NodeExprs(n)
-			switch n := n.(type) {
-			case *plan.Limit:
-				return false
-			case *plan.Leaf:
-				// A policy protects the scanned table, but not the tables that the leaf joins with it.
-				if hasPolicy(n) {
-					exprs = slices.DeleteFunc(exprs, func(e plan.Expr) bool { return len(n.Joins) == 0 || e == n.Filter })
-				}
-			}
-			return slices.ContainsFunc(exprs, func(e plan.Expr) bool { return plan.Contains(e, isParameter) })
+			_, isLimit := n.(*plan.Limit)
+			return !isLimit && slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, isParameter) })
 		}
 		isUnfiltered := func(n plan.Node) bool {
 			l, ok := n.(*plan.Leaf)
@@ -108,7 +100,7 @@ func isHidingLookup(conjunct plan.Expr, isKey func(plan.Expr) bool) bool {
 		for cast, ok := key.(*plan.Cast); ok; cast, ok = key.(*plan.Cast) {
 			key = cast.Arg
 		}
-		return readsRow(value) && isKey(key)
+		return readsRow(value) && isKey(key) && !containsDeep(value, isKey) // coalesce(column, key) = key is an OR
 	}
 	return looksUp(call.Args[0], call.Args[1]) || looksUp(call.Args[1], call.Args[0])
 }

@@ -13,8 +13,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/segment"
@@ -197,14 +199,13 @@ func (d *digester) commit(ctx context.Context, from, to uint64) (stay, leave []b
 		}
 		d.gather(from, min(from+readRows, to))
 		for i, rows := range [][]row{d.retained, d.removed} {
-			if len(rows) == 0 {
-				continue
-			}
-			b, err := d.read(rows)
+			err := d.readInParts(d.def.Schema.Fields, rows, func(b *column.Batch, part []row) error {
+				sums[i].Add(b, func(j int) uint64 { return part[j].seq })
+				return ctx.Err()
+			})
 			if err != nil {
 				return nil, nil, err
 			}
-			sums[i].Add(b, func(j int) uint64 { return rows[j].seq })
 		}
 	}
 	return sums[0].Sum(), sums[1].Sum(), nil
@@ -231,18 +232,52 @@ func (d *digester) gather(from, to uint64) {
 	}
 }
 
-// read fetches rows using the schema of their commit.
+// maxReadBytes limits the memory of a batch from readInParts that has several rows.
+const maxReadBytes = 32 << 20
+
+// readInParts reads any number of rows, and calls f with consecutive parts of them and their values.
+func (d *digester) readInParts(fields []schema.Field, rows []row, f func(*column.Batch, []row) error) error {
+	for n := len(rows); len(rows) > 0; n = min(n, len(rows)) {
+		var limit int64
+		if n > 1 {
+			limit = maxReadBytes
+		}
+		memory := resource.NewAccount(limit)
+		b, err := d.readFields(memory, fields, rows[:n])
+		memory.Close() // a closed account cannot abort f
+		if sqlerr.Code(err) == sqlerr.OutOfMemory && n > 1 {
+			n /= 2
+			continue
+		}
+		if err == nil {
+			err = f(b, rows[:n])
+		}
+		if err != nil {
+			return err
+		}
+		rows = rows[n:]
+	}
+	return nil
+}
+
+// read fetches rows of one block, which bounds their size, using the schema of their commit.
 func (d *digester) read(rows []row) (*column.Batch, error) {
+	return d.readFields(nil, d.def.Schema.Fields, rows)
+}
+
+// readFields fetches some fields of rows. It charges them to memory, which may be nil.
+func (d *digester) readFields(memory *resource.Account, fields []schema.Field, rows []row) (_ *column.Batch, err error) {
+	defer sqlerr.RecoverAbort(&err)
 	out := &column.Batch{N: len(rows)}
 	rows, order := inStorageOrder(rows)
-	for i := range d.def.Schema.Fields {
-		v, err := d.readColumn(&d.def.Schema.Fields[i], rows)
+	for i := range fields {
+		v, err := d.readColumn(memory, &fields[i], rows)
 		if err != nil {
 			return nil, err
 		}
 		if order != nil {
 			stored := v
-			v = column.New(stored.Type, len(order))
+			v = column.NewCharged(memory, stored.Type, len(order))
 			for _, at := range order {
 				v.AppendFrom(stored, at)
 			}
@@ -266,8 +301,8 @@ func inStorageOrder(rows []row) (sorted []row, order []int) {
 	return sorted, order
 }
 
-func (d *digester) readColumn(f *schema.Field, rows []row) (*column.Vector, error) {
-	v := column.New(f.Type, len(rows))
+func (d *digester) readColumn(memory *resource.Account, f *schema.Field, rows []row) (*column.Vector, error) {
+	v := column.NewCharged(memory, f.Type, len(rows))
 	// Read one run at a time. A run is a sequence of ascending document IDs in the same segment.
 	for rest := rows; len(rest) > 0; {
 		n := 1
@@ -299,10 +334,11 @@ func (d *digester) extend(v *column.Vector, f *schema.Field, rows []row) error {
 		if f.ID == schema.OpColumnID {
 			missing = column.IntValue(f.Type, int64(schema.OpPut))
 		}
-		v.Extend(column.NewConst(missing, len(rows)).Flatten())
+		v.Extend(column.NewConst(missing, len(rows)))
 		return nil
 	}
 	docs, part := make([]uint32, len(rows)), &column.Vector{}
+	part.Inherit(v)
 	for i, r := range rows {
 		docs[i] = r.doc
 	}
@@ -314,7 +350,7 @@ func (d *digester) extend(v *column.Vector, f *schema.Field, rows []row) error {
 			return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, f.Name, errColumnType)
 		}
 	}
-	v.Extend(part.Flatten())
+	v.Extend(part)
 	return nil
 }
 

@@ -139,10 +139,11 @@ func ReadSegment(seg segment.Segment, def *schema.Table, deleted *roaring.Bitmap
 				rows, seqs = append(rows, r), append(seqs, r.seq)
 			}
 		}
-		batch, err := d.read(rows)
-		if err == nil {
-			err = f(batch, seqs)
-		}
+		err := d.readInParts(def.Schema.Fields, rows, func(b *column.Batch, _ []row) error {
+			part := seqs[:b.N]
+			seqs = seqs[b.N:]
+			return f(b, part)
+		})
 		if err != nil {
 			return err
 		}

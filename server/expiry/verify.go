@@ -226,6 +226,10 @@ type addedColumn struct {
 	fills []column.Value
 }
 
+func (c addedColumn) isFill(x column.Value) bool {
+	return slices.ContainsFunc(c.fills, func(fill column.Value) bool { return x.Null == fill.Null && (x.Null || segment.Compare(x, fill) == 0) })
+}
+
 // columnsAddedAfter returns the columns that were added after a schema version, by ID.
 func (v *RowVerifier) columnsAddedAfter(written uint32) (map[uint32]addedColumn, error) {
 	if err := v.useSchema(written); err != nil {
@@ -262,15 +266,18 @@ func (v *RowVerifier) checkAddedColumns(commit uint64, version uint32, from, end
 	for ; from < end && len(added) > 0; from += readRows {
 		v.rows.gather(from, min(from+readRows, end))
 		for _, c := range added {
-			values, err := v.rows.readColumn(c.field, v.rows.retained)
+			filled := true
+			err := v.rows.readInParts([]schema.Field{*c.field}, v.rows.retained, func(b *column.Batch, _ []row) error {
+				for i := 0; i < b.N && filled; i++ {
+					filled = c.isFill(b.Cols[0].Value(i))
+				}
+				return nil
+			})
 			if err != nil {
 				return fmt.Errorf("commit %d: %w", commit, err)
 			}
-			for i := range values.N {
-				x := values.Value(i)
-				if !slices.ContainsFunc(c.fills, func(fill column.Value) bool { return x.Null == fill.Null && (x.Null || segment.Compare(x, fill) == 0) }) {
-					return v.mismatch(commit, commit, fmt.Sprintf("have a value in column %q, which did not exist when they were committed", c.field.Name))
-				}
+			if !filled {
+				return v.mismatch(commit, commit, fmt.Sprintf("have a value in column %q, which did not exist when they were committed", c.field.Name))
 			}
 		}
 	}

@@ -85,7 +85,7 @@ type PruningMethod struct {
 // IndexOptionReader reads the JSON object that configures one column's index. Its methods return 0
 // for an absent key. An invalid value, or a key that is never read, is reported to the user.
 type IndexOptionReader interface {
-	// Fraction reads a number in (0, 1).
+	// Fraction reads a number in [1e-9, 1).
 	Fraction(key string) float64
 	// Integer reads a non-negative integer.
 	Integer(key string) int

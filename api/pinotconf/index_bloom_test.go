@@ -33,6 +33,7 @@ func TestParseBloom(t *testing.T) {
 	f(``, `{"name":"a","indexTypes":["BLOOM"]},{"name":"b","indexes":{"bloom":{"fpp":"0.2"}}},{"name":"c","indexes":{"bloom":{"disabled":true}}}`,
 		schema.IndexOptions{"a": bloom.Options{}, "b": bloom.Options{FPP: 0.2}}, "", "")
 	f(`"bloomFilterConfigs":{"a":{"fpp":1}}`, ``, nil, "", "bloomFilterConfigs.a.fpp: must be a number between 0 and 1")
+	f(`"bloomFilterConfigs":{"a":{"fpp":1e-60}}`, ``, nil, "", "bloomFilterConfigs.a.fpp: must be at least 1e-09")
 	f(`"bloomFilterConfigs":{"a":{"maxSizeInBytes":-1}}`, ``, nil, "", "must be an integer")
 }
 

@@ -81,8 +81,15 @@ func (r *tableReader) readJSONIndex(o *object, column string) {
 		c.MaxLevels = max(n, 0)
 	}
 	c.ExcludeArrays = o.boolean("excludeArray", false)
-	c.IncludePaths, c.ExcludePaths = o.names("includePaths"), o.names("excludePaths")
-	c.ExcludeFields = o.names("excludeFields")
+	names := func(key string) []string {
+		const limit = 256 // a build compares every distinct path of the documents with each entry
+		list := o.names(key)
+		if len(list) > limit {
+			o.fail(key, "has %d entries, but the limit is %d", len(list), limit)
+		}
+		return list
+	}
+	c.IncludePaths, c.ExcludePaths, c.ExcludeFields = names("includePaths"), names("excludePaths"), names("excludeFields")
 	if len(c.IncludePaths) > 0 && len(c.ExcludePaths) > 0 {
 		o.fail("excludePaths", "cannot be combined with includePaths")
 	}

@@ -68,6 +68,12 @@ func (r optionReader) Fraction(key string) float64 {
 		r.o.fail(key, "must be a number between 0 and 1, not %q", s)
 		return 0
 	}
+	// An index grows without bound as its error rate approaches zero. At this rate, a Bloom filter takes 13 bytes per value.
+	const smallest = 1e-9
+	if f < smallest {
+		r.o.fail(key, "must be at least %g, not %q", smallest, s)
+		return 0
+	}
 	return f
 }
 

@@ -106,6 +106,11 @@ func TestJSONIndexConfigs(t *testing.T) {
 	f("", `{"name":"doc","indexes":{"json":{"maxLevels":-1,"excludeFields":["x"]}}}`, &schema.JSONIndexConfig{ExcludeFields: []string{"x"}}, "")
 	f("", `{"name":"doc","indexes":{"json":{"disabled":true}}}`, nil, "")
 	f(`"jsonIndexConfigs":{"doc":{"includePaths":["$.a"],"excludePaths":["$.b"]}}`, "", nil, "cannot be combined with includePaths")
+	paths := `"$.a"`
+	for i := range 256 {
+		paths += `,"$.b` + strings.Repeat("b", i) + `"`
+	}
+	f(`"jsonIndexConfigs":{"doc":{"includePaths":[`+paths+`]}}`, "", nil, "has 257 entries")
 	f(`"jsonIndexConfigs":{"doc":{"maxValueLength":5}}`, "", nil, "values are always indexed in full")
 	f(`"jsonIndexColumns":["n"]`, "", nil, `"n"`)
 }

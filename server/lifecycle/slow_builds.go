@@ -28,7 +28,7 @@ const (
 )
 
 // errBuildInterrupted is not a failure. The next reconcile pass restarts the build if it is still needed.
-var errBuildInterrupted = errors.New("the build was interrupted because its star-trees are slow or have changed")
+var errBuildInterrupted = errors.New("the build was interrupted because its segment was deleted, or its star-trees are slow or have changed")
 
 // slowTables remembers the tables whose last build exceeded the time limit. It is safe for concurrent use.
 type slowTables struct {
@@ -103,11 +103,11 @@ func (s *Service) runBuild(ctx context.Context, slots chan struct{}, t *clusterv
 	slow := s.slow.contains(t)
 	if slow {
 		slots = s.slowSlots
-		safego.Daemon(&s.env.WG, func() {
-			s.awaitObsoleteBuild(ctx, t, seg)
-			cancel(errBuildInterrupted)
-		})
 	}
+	safego.Daemon(&s.env.WG, func() {
+		s.awaitObsoleteBuild(ctx, t, seg)
+		cancel(errBuildInterrupted)
+	})
 	release, err := instance.AcquireSlot(ctx, slots)
 	if err != nil {
 		return err

@@ -13,7 +13,9 @@ type verifier struct {
 	// left is the number of FlatBuffers tables that may still be visited. It bounds the work on
 	// malicious input that references the same table many times.
 	left int
-	bad  bool
+	// textLeft is the number of bytes that strings may still take. The library copies a string for each reference to it.
+	textLeft int
+	bad      bool
 }
 
 // Message headers and field slots of Arrow's flatbuffers.
@@ -34,7 +36,10 @@ const (
 	fieldChildren   = 5
 	fieldMetadata   = 6
 
-	typeUnion = 14
+	typeTimestamp = 10
+	typeUnion     = 14
+
+	timestampZone = 1
 
 	batchNodes       = 1
 	batchBuffers     = 2
@@ -45,9 +50,15 @@ const (
 // maxDepth bounds the nesting of fields: one for each array dimension, and one for the elements.
 const maxDepth = maxExtraDimensions + 2
 
+// Limits on the metadata of a message. A field takes at least two tables, and about 300 bytes in the library.
+const (
+	maxTables    = 20_000
+	maxTextBytes = 2 << 20
+)
+
 // verify checks the metadata of one message.
 func verify(meta []byte) error {
-	v := &verifier{b: meta, left: len(meta)/8 + 1}
+	v := &verifier{b: meta, left: min(len(meta)/8+1, maxTables), textLeft: maxTextBytes}
 	root := v.table(v.ref(0))
 	kind := v.u8(v.slot(root, messageHeaderType, 1))
 	header := v.child(root, messageHeader)
@@ -58,6 +69,9 @@ func verify(meta []byte) error {
 		v.batch(header)
 	default:
 		v.bad = true
+	}
+	if v.left < 0 || v.textLeft < 0 {
+		return fmt.Errorf("%w: the schema has too many fields, or more than %d bytes of names and metadata", ErrMalformed, maxTextBytes)
 	}
 	if v.bad {
 		return fmt.Errorf("%w: invalid metadata", ErrMalformed)
@@ -80,7 +94,9 @@ func (v *verifier) field(t, depth int) {
 		return
 	}
 	v.text(t, fieldName)
-	v.child(t, fieldType)
+	if typ := v.child(t, fieldType); v.u8(v.slot(t, fieldTypeKind, 1)) == typeTimestamp {
+		v.text(typ, timestampZone)
+	}
 	v.metadata(t, fieldMetadata)
 	for _, c := range v.tables(t, fieldChildren) {
 		v.field(c, depth-1)
@@ -192,7 +208,12 @@ func (v *verifier) vector(t, i, n int) (p, count int) {
 	return p + 4, count
 }
 
-func (v *verifier) text(t, i int) { v.vector(t, i, 1) }
+func (v *verifier) text(t, i int) {
+	_, n := v.vector(t, i, 1)
+	if v.textLeft -= n; v.textLeft < 0 {
+		v.bad = true
+	}
+}
 
 // tables checks a vector of tables and returns their positions.
 func (v *verifier) tables(t, i int) []int {

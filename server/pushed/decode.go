@@ -146,6 +146,7 @@ type batcher struct {
 	records []ingest.Record
 	lines   []int32
 	size    int // bytes in records
+	pinned  int // bytes in the decompressed texts that records point into
 	total   int // bytes in the records that have been flushed
 	out     ingest.Decoded
 
@@ -210,10 +211,12 @@ func (b *batcher) addRecord(r ingest.Record, line int32) error {
 }
 
 func (b *batcher) flush() error {
+	b.pinned = 0
 	if len(b.records) == 0 {
 		return nil
 	}
 	err := b.decode(b.records, b.lines)
+	clear(b.records) // the spare capacity must not keep their texts in memory
 	b.records, b.lines, b.size, b.total = b.records[:0], b.lines[:0], 0, b.total+b.size
 	return err
 }

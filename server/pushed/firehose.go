@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // maxFirehoseText limits the total size of a delivery's records after decompression.
@@ -16,20 +17,43 @@ const maxFirehoseText = 1 << 30
 // addFirehose adds the records of an Amazon Data Firehose delivery, a valid JSON array of objects such
 // as {"data": "e30="}. The data of each is read like a JSON body.
 func (b *batcher) addFirehose(records []byte) (err error) {
-	unwrapper := payload.NewUnwrapper(maxRecordBytes)
+	unwrapper, buffers := payload.NewUnwrapper(maxRecordBytes), resource.Reservation{Account: b.held.Account}
+	defer func() { buffers.Account.Release(buffers.Held()) }()
 	jsontext.EachItem(records, func(record []byte) bool {
-		switch text, invalid := firehoseText(unwrapper, record); {
-		case unwrapper.Produced > maxFirehoseText:
-			err = invalidBody("the Firehose records exceed the limit of %d bytes when decompressed; reduce the buffer size", maxFirehoseText)
-		case invalid != nil:
-			b.position++
-			err = b.addRecord(ingest.Record{Value: record, RejectReason: invalid.Error()}, b.position)
-		default:
-			err = b.addJSON(text)
-		}
+		err = b.addFirehoseRecord(unwrapper, &buffers, record)
 		return err == nil
 	})
 	return err
+}
+
+// addFirehoseRecord adds one record. buffers covers the largest record so far, because the unwrapper keeps its memory.
+func (b *batcher) addFirehoseRecord(unwrapper *payload.Unwrapper, buffers *resource.Reservation, record []byte) error {
+	var text []byte
+	var invalid error
+	before := unwrapper.Produced
+	// The size is known only afterwards, so the slots bound the memory until then.
+	if err := decodeSlots.Run(b.ctx, buffers.Account.User(), func() { text, invalid = firehoseText(unwrapper, record) }); err != nil {
+		return err
+	}
+	const copies = 3 // the text, and a buffer that has doubled to hold it
+	if err := buffers.Set(max(buffers.Held(), copies*int64(unwrapper.Produced-before))); err != nil {
+		return err
+	}
+	switch {
+	case unwrapper.Produced > maxFirehoseText:
+		return invalidBody("the Firehose records exceed the limit of %d bytes when decompressed; reduce the buffer size", maxFirehoseText)
+	case invalid != nil:
+		b.position++
+		return b.addRecord(ingest.Record{Value: record, RejectReason: invalid.Error()}, b.position)
+	}
+	if err := b.addJSON(text); err != nil {
+		return err
+	}
+	// Even a short value keeps its whole text in memory until the batch is flushed.
+	if b.pinned += len(text); b.pinned >= batchBytes {
+		return b.flush()
+	}
+	return nil
 }
 
 func firehoseText(unwrapper *payload.Unwrapper, record []byte) ([]byte, error) {

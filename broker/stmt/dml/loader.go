@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/access"
 )
@@ -60,7 +61,8 @@ func (l *Loader) Constant(field int) column.Value { return l.ins.fixed[field] }
 // FillDefaults returns the input values v of a column, with each NULL replaced by the column's
 // default. The optional Boolean vector explicit marks the NULLs that the input spelled out, which
 // are kept.
-func (l *Loader) FillDefaults(ctx *fn.Context, field int, v, explicit *column.Vector) (*column.Vector, error) {
+func (l *Loader) FillDefaults(ctx *fn.Context, field int, v, explicit *column.Vector) (_ *column.Vector, err error) {
+	defer sqlerr.RecoverAbort(&err)
 	missing := func(i int) bool { return v.IsNull(i) && (explicit == nil || explicit.IsNull(i) || !explicit.Bools[i]) }
 	count := 0
 	for i := range v.N {
@@ -78,7 +80,7 @@ func (l *Loader) FillDefaults(ctx *fn.Context, field int, v, explicit *column.Ve
 	if err != nil {
 		return nil, err
 	}
-	out, next := column.New(v.Type, v.N), 0
+	out, next := column.NewCharged(ctx.Memory, v.Type, v.N), 0
 	for i := range v.N {
 		if missing(i) {
 			out.Append(defaults.Value(next))

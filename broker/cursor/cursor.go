@@ -64,6 +64,11 @@ type Cursor struct {
 	// notices and stats come from the query, stats once it has finished. The next fetch reports them.
 	notices []stmt.Notice
 	stats   *leaf.Stats
+
+	// memory pays for large spooled rows during a fetch, which has no account of its own. reserve opens its account
+	// with openAccount, and Suspend closes it.
+	memory      resource.Reservation
+	openAccount func() *resource.Account
 }
 
 // Bits of pg.DeclareCursorStmt.Options.
@@ -79,6 +84,7 @@ func (c *Cursor) Is(option int32) bool { return c.options&option != 0 }
 
 func (c *Cursor) close() {
 	c.generation++
+	c.releaseMemory()
 	c.spool.close()
 	if c.query != nil {
 		c.query.Close()
@@ -150,9 +156,23 @@ func (c *Cursor) Resume() {
 
 // Suspend suspends the cursor's query between fetches.
 func (c *Cursor) Suspend() {
+	c.releaseMemory()
 	if c.query != nil {
 		c.query.Suspend()
 	}
+}
+
+// reserve makes the current fetch hold at least the given bytes.
+func (c *Cursor) reserve(bytes int64) error {
+	if c.memory.Account == nil {
+		c.memory.Account = c.openAccount()
+	}
+	return c.memory.Set(max(bytes, c.memory.Held()))
+}
+
+func (c *Cursor) releaseMemory() {
+	c.memory.Account.Close()
+	c.memory = resource.Reservation{}
 }
 
 func (c *Cursor) unusable() error {
@@ -208,7 +228,7 @@ func (c *Cursor) at(n int64) (*column.Batch, int, error) {
 	}
 	switch {
 	case c.spool != nil && len(c.spool.blocks) > 0 && n >= c.spool.blocks[0].first:
-		return c.spool.at(n)
+		return c.spool.at(n, c.reserve)
 	case c.spool == nil && n >= c.first:
 		return c.batch, int(n - c.first), nil
 	}

@@ -2,6 +2,7 @@ package cursor_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,13 +11,17 @@ import (
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 // counter is a Source of the numbers 1 to 5, one per batch.
 type counter struct {
-	n      int64
-	closed bool
+	n       int64
+	closed  bool
+	padding int // the length of a string in the second column
 }
 
 func (c *counter) Next() (*column.Batch, error) {
@@ -25,7 +30,9 @@ func (c *counter) Next() (*column.Batch, error) {
 	}
 	v := column.New(schema.Int64, 1)
 	v.Append(column.IntValue(schema.Int64, c.n))
-	return &column.Batch{N: 1, Cols: []*column.Vector{v}}, nil
+	padding := column.New(schema.Text, 1)
+	padding.AppendString(strings.Repeat("x", c.padding))
+	return &column.Batch{N: 1, Cols: []*column.Vector{v, padding}}, nil
 }
 
 func (c *counter) Finish() error          { return nil }
@@ -36,7 +43,7 @@ func (c *counter) Resume()                {}
 func (c *counter) Close()                 { c.closed = true }
 
 func TestCursorLifetimes(t *testing.T) {
-	s := cursor.NewSet(nil, time.Now)
+	s := cursor.NewSet(nil, time.Now, nil)
 	declare := func(name string, savepoints int, options int32) *counter {
 		c := &counter{}
 		spec := cursor.Spec{Name: name, Savepoints: savepoints, Start: func() (cursor.Source, *authz.Watch, error) { return c, nil, nil }}
@@ -67,12 +74,47 @@ func TestStoredResultPages(t *testing.T) {
 	defer r.Close()
 	for skip, want := range [][]int64{{1, 2}, {2, 3}, {3, 4}, {4, 5}, {5}, nil} {
 		var got []int64
-		err := r.Page(int64(skip), 2, func(b *column.Batch) error {
+		err := r.Page(nil, int64(skip), 2, func(b *column.Batch) error {
 			got = append(got, b.Cols[0].Value(0).I)
 			return nil
 		})
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("skip %d: got %v, %v; want %v", skip, got, err, want)
 		}
+	}
+}
+
+func TestSpooledRowsAreCharged(t *testing.T) {
+	const width = 1 << 20
+	spill, err := resource.OpenSpill(vfs.NewMem(), "/spill", 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for limit, fits := range map[int64]bool{2 * width: false, 8 * width: true} {
+		memory := resource.NewAccount(limit)
+		check := func(what string, err error) {
+			t.Helper()
+			if fits && err != nil || !fits && sqlerr.Code(err) != sqlerr.OutOfMemory || memory.Used() != 0 {
+				t.Errorf("%s with a limit of %d bytes: got %v, and %d bytes remain charged", what, limit, err, memory.Used())
+			}
+		}
+		r, err := cursor.StoreResult(nil, "id", nil, &counter{padding: width}, nil, spill)
+		if err != nil {
+			t.Fatal(err)
+		}
+		check("a page", r.Page(memory, 0, 5, func(*column.Batch) error { return nil }))
+		r.Close()
+
+		s := cursor.NewSet(spill, time.Now, func() *resource.Account { return memory })
+		start := func() (cursor.Source, *authz.Watch, error) { return &counter{padding: width}, nil, nil }
+		if err := s.Declare(cursor.Spec{Name: "c", Start: start}, cursor.OptionHold, false); err != nil {
+			t.Fatal(err)
+		}
+		var ex stmt.Execution
+		s.Find("c").FetchRest(&ex)
+		_, err = ex.Rows.Next()
+		ex.Rows.Close()
+		check("a fetch", err)
+		s.Remove("c")
 	}
 }

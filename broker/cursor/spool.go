@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sort"
 
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -32,6 +33,8 @@ type spoolBlock struct {
 	data  []byte // encoded rows; nil if they were spilled to the file
 	at    int64  // offset in the file
 	size  int
+	// readBytes is the memory for decoding the block and encoding it for the client, or 0 if it is small.
+	readBytes int64
 }
 
 // SpoolMemoryBytes bounds the rows that one cursor keeps in memory, apart from its current batch.
@@ -50,6 +53,9 @@ func (s *spool) add(b *column.Batch, first int64) error {
 		return err
 	}
 	block := spoolBlock{first: first, rows: b.N, size: len(data)}
+	if output := stmt.EncodingBytes(b, 0); output > 0 { // a query returns such a row as a batch of its own
+		block.readBytes = 2*int64(len(data)) + output
+	}
 	if s.file == nil && s.memoryBytes+len(data) <= SpoolMemoryBytes {
 		block.data = data
 		s.memoryBytes += len(data)
@@ -77,10 +83,16 @@ func (s *spool) write(data []byte) (at int64, err error) {
 	return at, err
 }
 
-// at returns the batch that contains row n, which must exist, and the row's index in it.
-func (s *spool) at(n int64) (*column.Batch, int, error) {
+// at returns the batch that contains row n, which must exist, and the row's index in it. If the batch is
+// large, at first calls reserve with the bytes that the caller must hold while it uses the batch.
+func (s *spool) at(n int64, reserve func(int64) error) (*column.Batch, int, error) {
 	i := sort.Search(len(s.blocks), func(i int) bool { return s.blocks[i].first > n }) - 1
 	b := &s.blocks[i]
+	if b.readBytes > 0 {
+		if err := reserve(b.readBytes); err != nil {
+			return nil, 0, err
+		}
+	}
 	if s.batch == nil || s.latest != i {
 		data := b.data
 		if data == nil {

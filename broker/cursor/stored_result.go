@@ -59,15 +59,17 @@ func (r *StoredResult) Stats() leaf.Stats {
 }
 
 // Page skips the first skip rows and passes up to n of the following rows to f. Each batch is valid
-// only during the call.
-func (r *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
+// only during the call. Large rows are charged to memory, which may be nil.
+func (r *StoredResult) Page(memory *resource.Account, skip, n int64, f func(*column.Batch) error) error {
 	if err := r.cursor.watch.Check(); err != nil {
 		return err
 	}
 	// The result is not charged to any session, so it must not keep a batch of wide rows between pages.
 	defer func() { r.cursor.spool.batch = nil }()
+	held := resource.Reservation{Account: memory}
+	defer func() { memory.Release(held.Held()) }()
 	for n > 0 && skip < r.Count() {
-		b, i, err := r.cursor.spool.at(skip + 1)
+		b, i, err := r.cursor.spool.at(skip+1, held.Set)
 		if err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -114,7 +115,7 @@ func (h *Handler) storeResult(
 		BrokerHost: h.cfg.Host, BrokerPort: h.cfg.Port, SubmissionTimeMs: start.UnixMilli(), ExpirationTimeMs: start.Add(storedResultTTL).UnixMilli(),
 		CursorResultWriteTimeMs: time.Since(start).Milliseconds(), BytesWritten: answer.Bytes(),
 	}
-	resp, err := sr.page(0, rows, h.cfg.MaxRows, newRowBlocks(ctx, s.MemoryLimit()))
+	resp, err := sr.page(ctx, 0, rows, h.cfg.MaxRows, newRowBlocks(ctx, s.MemoryLimit()))
 	if err == nil {
 		err = h.store.add(sr)
 	}
@@ -143,7 +144,7 @@ func (h *Handler) chargeStored(sr *storedResponse, bytes int64) error {
 }
 
 // page returns a response with up to n rows, starting at offset skip.
-func (sr *storedResponse) page(skip, n, most int64, rows rowBlocks) (*response, error) {
+func (sr *storedResponse) page(ctx context.Context, skip, n, most int64, rows rowBlocks) (*response, error) {
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	switch {
@@ -158,7 +159,7 @@ func (sr *storedResponse) page(skip, n, most int64, rows rowBlocks) (*response, 
 	start := time.Now()
 	resp, at := sr.resp, *sr.resp.cursorPage
 	resp.table = &resultTable{schema: describe(sr.result.Columns()), rows: rows}
-	err := sr.result.Page(skip, n, func(b *column.Batch) error {
+	err := sr.result.Page(httpmemory.Of(ctx).Account(), skip, n, func(b *column.Batch) error {
 		at.NumRows += int64(b.N)
 		return resp.table.rows.add(sr.result.FnContext(), b)
 	})
@@ -279,7 +280,7 @@ func (h *Handler) getStoredPage(w http.ResponseWriter, r *http.Request, sr *stor
 	skip, rows, err := pageParams(r)
 	var resp *response
 	if err == nil {
-		resp, err = sr.page(skip, rows, h.cfg.MaxRows, newRowBlocks(r.Context(), 0))
+		resp, err = sr.page(r.Context(), skip, rows, h.cfg.MaxRows, newRowBlocks(r.Context(), 0))
 	}
 	if err != nil {
 		httpError(w, statusOf(err), errorText(err))

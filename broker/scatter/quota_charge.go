@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -21,6 +22,7 @@ import (
 // fails or its rows are discarded.
 func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {
 	defer func() { err = explainOutOfMemory(f, err) }()
+	defer sqlerr.RecoverAbort(&err) // the caller must record the end of the request
 	if far, ok := srv.(*remote); ok {
 		srv = &remote{c: far.c, inst: far.inst, memory: ctx.Memory}
 	}

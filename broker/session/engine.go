@@ -173,9 +173,10 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	rand.Read(b[:]) // never fails (crypto/rand)
 	s := &Session{
 		eng: e, opt: o, secret: binary.BigEndian.Uint32(b[:]), opened: e.now(),
-		settings: settings.New(), stored: map[string]*stmt.Prepared{}, cursors: cursor.NewSet(e.cfg.Spill.For(o.User), e.now), changed: map[string]bool{},
+		settings: settings.New(), stored: map[string]*stmt.Prepared{}, changed: map[string]bool{},
 		channels: map[string]struct{}{}, throttle: resource.Throttle{User: o.User},
 	}
+	s.cursors = cursor.NewSet(e.cfg.Spill.For(o.User), e.now, func() *resource.Account { return e.cfg.Memory.OpenFor(o.User, nil, 0, s.abort) })
 	s.assemble()
 	recorder := e.cfg.Audit
 	if o.internal {
@@ -256,6 +257,9 @@ func (e *Engine) isRunning(q *stmt.Running) bool {
 	return ok
 }
 
+// maxListedBytes limits the text of a statement in Engine.Running, whose callers copy the texts of all statements.
+const maxListedBytes = 4096
+
 // Running lists the statements in execution, oldest first.
 func (e *Engine) Running() []RunningQuery {
 	e.mu.Lock()
@@ -265,7 +269,7 @@ func (e *Engine) Running() []RunningQuery {
 	for _, q := range queries {
 		out = append(out, RunningQuery{
 			ID: q.ID, PID: q.session.pid, User: q.session.opt.User, Owner: q.session.owner(), Database: q.session.opt.Database,
-			Remote: q.session.opt.Remote, App: q.App, SQL: q.Text, Start: q.Start,
+			Remote: q.session.opt.Remote, App: q.App, SQL: syntax.ClipTo(q.Text, maxListedBytes), Start: q.Start,
 		})
 	}
 	sortRunning(out)

@@ -103,7 +103,11 @@ type Notice struct{ Severity, Code, Message string }
 func (ex *Execution) Next() (*column.Batch, error) {
 	if len(ex.Batches) > 0 {
 		b := ex.Batches[0]
-		ex.Batches = ex.Batches[1:]
+		if end := outputEnd(b, 0); end < b.N {
+			b, ex.Batches[0] = b.Slice(0, end), b.Slice(end, b.N)
+		} else {
+			ex.Batches = ex.Batches[1:]
+		}
 		ex.RowCount += int64(b.N)
 		return b, nil
 	}

@@ -3,6 +3,7 @@ package stmt
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
@@ -27,7 +28,7 @@ func (o *outputRows) Next() (*column.Batch, error) {
 	_ = o.memory.Set(0) // releasing cannot fail
 	if o.batch == nil {
 		b, err := o.Rows.Next()
-		if b == nil || err != nil || batchTextBytes(b, 0, b.N) <= OutputBatchBytes {
+		if b == nil || err != nil || maxTextBytes(b, 0, b.N) <= OutputBatchBytes {
 			return b, err
 		}
 		o.batch, o.next = b, 0
@@ -35,33 +36,83 @@ func (o *outputRows) Next() (*column.Batch, error) {
 	if err := o.ctx.Canceled(); err != nil {
 		return nil, err
 	}
-	b, from, to := o.batch, o.next, o.next+1
-	size := batchTextBytes(b, from, to)
-	if size > OutputBatchBytes {
-		// Reserve twice the row's size, because the encoder's old and new buffers coexist while the
-		// buffer grows.
-		if err := o.memory.Set(2 * int64(size+fn.EscapeBytes(b.Cols, from))); err != nil {
-			return nil, err
+	b, from := o.batch, o.next
+	if err := o.memory.Set(EncodingBytes(b, from)); err != nil {
+		return nil, err
+	}
+	if o.next = outputEnd(b, from); o.next == b.N {
+		o.batch = nil
+	}
+	return b.Slice(from, o.next), nil
+}
+
+// ReserveOutput charges the statement for encoding the largest row of batches, which are meant for ex.Batches. A write
+// calls it before its commit, after which it must not fail.
+func (ex *Execution) ReserveOutput(batches []*column.Batch) error {
+	var most int64
+	for _, b := range batches {
+		for row := 0; row < b.N; row = outputEnd(b, row) {
+			most = max(most, EncodingBytes(b, row))
 		}
 	}
-	// Extend the output range by doubling it, which is cheaper than estimating the size of each row
-	// separately.
-	for to < b.N {
+	return ex.Memory.Reserve(most)
+}
+
+// EncodingBytes returns the memory to charge for the output batch that starts with the given row of b.
+func EncodingBytes(b *column.Batch, row int) int64 {
+	if maxTextBytes(b, row, row+1) <= OutputBatchBytes {
+		return 0
+	}
+	return 2 * int64(rowTextBytes(b, row)) // the encoder's old and new buffers coexist while the buffer grows
+}
+
+// outputEnd returns the end of the output batch that starts with row from of b.
+func outputEnd(b *column.Batch, from int) int {
+	to := min(from+1, b.N)
+	// Doubling the range is cheaper than estimating the size of each row separately.
+	for size := maxTextBytes(b, from, to); to < b.N; {
 		end := min(2*to-from, b.N)
-		if size += batchTextBytes(b, to, end); size > OutputBatchBytes {
+		if size += maxTextBytes(b, to, end); size > OutputBatchBytes {
 			break
 		}
 		to = end
 	}
-	if o.next = to; to == b.N {
-		o.batch = nil
-	}
-	return b.Slice(from, to), nil
+	return to
 }
 
-func batchTextBytes(b *column.Batch, from, to int) (n int) {
+// maxTextBytes bounds the text of some rows without reading their strings, in which each byte may need an escape.
+func maxTextBytes(b *column.Batch, from, to int) (n int) {
 	for _, v := range b.Cols {
-		n += fn.TextBytes(v, from, to)
+		factor := textFactor(v)
+		if v.Type.Elem().Kind() == schema.KindBytes {
+			factor = len(`\u0001`)
+		}
+		n += fn.MulSize(fn.TextBytes(v, from, to), factor)
 	}
 	return n
+}
+
+// rowTextBytes is like maxTextBytes for one row, but counts the escapes.
+func rowTextBytes(b *column.Batch, row int) int {
+	n := fn.EscapeBytes(b.Cols, row)
+	for _, v := range b.Cols {
+		n += fn.MulSize(fn.TextBytes(v, row, row+1), textFactor(v))
+	}
+	return n
+}
+
+// textFactor returns how many times longer than fn.TextBytes the text of v can be, without escapes. That function
+// counts eight bytes for every fixed-width value.
+func textFactor(v *column.Vector) int {
+	switch elem := v.Type.Elem(); {
+	case elem.Kind() == schema.KindInterval:
+		return 11
+	case elem.Kind() == schema.KindDecimal, elem.ID == schema.TypeTimestamp, elem.ID == schema.TypeTimestampTZ:
+		return 6
+	case elem.Kind() == schema.KindInt64, elem.Kind() == schema.KindFloat64:
+		return 3
+	case elem.Kind() == schema.KindBytes && elem.ID != schema.TypeBytea:
+		return 1
+	}
+	return 2
 }

@@ -7,9 +7,12 @@ import (
 )
 
 // Clip truncates a string to 500 bytes and marks the truncation.
-func Clip(s string) string {
-	if len(s) > 500 {
-		return strings.ToValidUTF8(s[:500], "") + "…"
+func Clip(s string) string { return ClipTo(s, 500) }
+
+// ClipTo is like Clip with another limit in bytes.
+func ClipTo(s string, limit int) string {
+	if len(s) > limit {
+		return strings.ToValidUTF8(s[:limit], "") + "…"
 	}
 	return s
 }

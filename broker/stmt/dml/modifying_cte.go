@@ -302,7 +302,7 @@ func (p *ctePart) run(env *stmt.Env, ex *stmt.Execution, params []column.Value) 
 		return p.Statement.(mutation).once(env, ex, params)
 	}
 	ex.Tag = "SELECT"
-	return env.ForEachBatch(ex, p.Prepared, params, func(b *column.Batch) error {
+	err := env.ForEachBatch(ex, p.Prepared, params, func(b *column.Batch) error {
 		// The memory stays reserved until the statement's result is closed.
 		if err := ex.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil {
 			return err
@@ -310,4 +310,8 @@ func (p *ctePart) run(env *stmt.Env, ex *stmt.Execution, params []column.Value) 
 		ex.Batches = append(ex.Batches, chargedCopy(ex, b))
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return ex.ReserveOutput(ex.Batches)
 }

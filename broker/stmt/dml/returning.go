@@ -106,5 +106,8 @@ func (ret *returning) compute(env *stmt.Env, ex *stmt.Execution, w *tableWriter,
 		all = append(all, chargedCopy(ex, b))
 		return nil
 	})
-	return all, err
+	if err != nil {
+		return nil, err
+	}
+	return all, ex.ReserveOutput(all)
 }

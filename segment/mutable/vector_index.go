@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -22,7 +23,13 @@ const (
 	vectorLag = 32
 	// vectorStep is the number of rows inserted per acquisition of the write lock.
 	vectorStep = 8
+	// vectorHeadroom is about the most that package hnsw allocates beyond a multiple of the vectors' size.
+	vectorHeadroom = 128 << 20
 )
+
+// allVectorBytes is the memory of all growing indexes in the process, plus vectorHeadroom for each that is being
+// extended. One query can extend the indexes of any number of columns and segments, faster than seals free them.
+var allVectorBytes atomic.Int64
 
 // growingVectors is the lazily built vector index of a consuming column. Indexing a row is about a
 // thousand times slower than appending it, so the writer does not do it. Instead, a query that
@@ -33,7 +40,7 @@ type growingVectors struct {
 
 	busy  atomic.Bool // true while background indexing runs, and after it fails
 	docs  atomic.Uint32
-	bytes atomic.Int64
+	bytes *atomic.Int64 // outlives the index, for its cleanup
 
 	mu    sync.RWMutex
 	graph *hnsw.Builder // the HNSW index; nil until the first rows are indexed
@@ -42,7 +49,9 @@ type growingVectors struct {
 func newGrowingVectors(s *Segment, f *schema.Field) *growingVectors {
 	if cfg := s.cfg.Table.Config; cfg != nil && schema.CheckVectorIndex(f.Type) == nil {
 		if c, ok := cfg.Indexing.Vector[f.Name]; ok {
-			return &growingVectors{seg: s, config: c}
+			x := &growingVectors{seg: s, config: c, bytes: new(atomic.Int64)}
+			runtime.AddCleanup(x, func(bytes *atomic.Int64) { allVectorBytes.Add(-bytes.Load()) }, x.bytes)
+			return x
 		}
 	}
 	return nil
@@ -82,6 +91,11 @@ func (x *growingVectors) Nearest(s *segment.VectorSearch) (segment.VectorMatches
 // after maxTime. The next search resumes it, so the work ends soon after the table is dropped.
 func (x *growingVectors) extend(c *Column) error {
 	defer runtime.KeepAlive(c) // keep memory-mapped blocks from being unmapped
+	used, limit := allVectorBytes.Add(vectorHeadroom)-vectorHeadroom, resource.Process().Consuming
+	defer allVectorBytes.Add(-vectorHeadroom)
+	if limit > 0 && used >= limit {
+		return nil // a later search tries again
+	}
 	const maxTime = 10 * time.Second
 	start := time.Now()
 	var rows column.Vector
@@ -109,6 +123,7 @@ func (x *growingVectors) add(rows *column.Vector) error {
 	}
 	err := x.graph.Add(context.Background(), rows)
 	x.docs.Store(x.graph.Docs())
-	x.bytes.Store(x.graph.Bytes())
+	bytes := x.graph.Bytes()
+	allVectorBytes.Add(bytes - x.bytes.Swap(bytes))
 	return err
 }

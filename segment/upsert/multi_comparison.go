@@ -24,10 +24,8 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 	values, gone := make([][]column.Value, rows.N), make([]bool, rows.N)
 	m.late = false
 	for i := range rows.N {
+		m.dropVoidPrior(i)
 		r := &m.before[i]
-		if r.kind == inSegment && m.void[r.old] {
-			*r = priorRow{}
-		}
 		var prior []column.Value
 		dead := false
 		switch r.kind {
@@ -52,6 +50,7 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 			// delete.
 			*r, values[i] = priorRow{}, own
 		}
+		m.mergeErasedFields(rows, i)
 	}
 	return old, nil
 }

@@ -36,6 +36,8 @@ type Merger struct {
 type erasureFilter struct {
 	field int
 	is    func(column.Value) bool
+	// The field's values in the previous versions that were read from segments, and in the batch's rows so far.
+	was, merged *column.Vector
 }
 
 // priorRow locates the previous version of an incoming row, in the same batch or in a segment.
@@ -79,7 +81,7 @@ func NewMerger(t *schema.Table) *Merger {
 // inherit values from such rows. Erased data thus cannot propagate, and replicas agree whether or
 // not they have already purged the rows.
 func (m *Merger) Erased(field int, is func(column.Value) bool) {
-	m.erased = append(m.erased, erasureFilter{field, is})
+	m.erased = append(m.erased, erasureFilter{field: field, is: is})
 }
 
 // Merge merges rows with their previous versions. x must have indexed all earlier rows, so that the
@@ -95,6 +97,11 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	if m.multiComparison {
 		find = m.findMultiComparison
 	}
+	defer func() { // an idle merger must not keep long values
+		for k := range m.erased {
+			m.erased[k].was, m.erased[k].merged = nil, nil
+		}
+	}()
 	old, err := find(x, &rows)
 	if err != nil || !slices.ContainsFunc(m.before, func(r priorRow) bool { return r.kind != noPrior }) {
 		return rows, err
@@ -117,17 +124,38 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 func (m *Merger) column(how schema.Strategy, fresh, was *column.Vector) *column.Vector {
 	out := column.NewCharged(m.Memory, fresh.Type, fresh.N)
 	for k := range fresh.N {
-		r := &m.before[k]
-		switch x := fresh.Value(k); {
-		case r.kind == noPrior, r.kind == inSegment && m.void[r.old]:
-			out.Append(x)
-		case r.kind == inBatch:
-			out.Append(r.merged(how, out.Value(int(r.row)), x))
-		default:
-			out.Append(r.merged(how, was.Value(r.old), x))
-		}
+		m.appendMerged(out, how, fresh.Value(k), was)
 	}
 	return out
+}
+
+// appendMerged appends the merged value of the batch's next row to out, which holds those of the earlier rows.
+func (m *Merger) appendMerged(out *column.Vector, how schema.Strategy, fresh column.Value, was *column.Vector) {
+	switch r := &m.before[out.N]; {
+	case r.kind == noPrior, r.kind == inSegment && m.void[r.old]:
+		out.Append(fresh)
+	case r.kind == inBatch:
+		out.Append(r.merged(how, out.Value(int(r.row)), fresh))
+	default:
+		out.Append(r.merged(how, was.Value(r.old), fresh))
+	}
+}
+
+// dropVoidPrior makes row i inherit nothing if its previous version is erased or purged. That includes a version in
+// the same batch, or the result would depend on where batches end. mergeErasedFields must have seen all earlier rows.
+func (m *Merger) dropVoidPrior(i int) {
+	r := &m.before[i]
+	isErased := func(e erasureFilter) bool { return e.is(e.merged.Value(int(r.row))) }
+	if r.kind == inSegment && m.void[r.old] || r.kind == inBatch && slices.ContainsFunc(m.erased, isErased) {
+		*r = priorRow{}
+	}
+}
+
+// mergeErasedFields merges the fields of row i that identify erased rows, once its previous version is final.
+func (m *Merger) mergeErasedFields(rows *column.Batch, i int) {
+	for _, e := range m.erased {
+		m.appendMerged(e.merged, m.strategies[e.field], rows.Cols[e.field].Value(i), e.was)
+	}
 }
 
 func (r *priorRow) merged(how schema.Strategy, old, fresh column.Value) column.Value {
@@ -202,7 +230,14 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		}
 		m.before = append(m.before, prior)
 	}
-	return m.prepareFetch(x, old)
+	if old, err = m.prepareFetch(x, old); err != nil || len(m.erased) == 0 {
+		return old, err
+	}
+	for i := range rows.N {
+		m.dropVoidPrior(i)
+		m.mergeErasedFields(rows, i)
+	}
+	return old, nil
 }
 
 func at(values []int64, i int) int64 {
@@ -244,11 +279,13 @@ func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 		}
 	}
 	m.void = append(m.void[:0], make([]bool, len(old))...)
-	for _, e := range m.erased {
+	for k := range m.erased {
+		e := &m.erased[k]
 		was, err := m.read(x, old, m.fields[e.field])
 		if err != nil {
 			return nil, err
 		}
+		e.was, e.merged = was, column.NewCharged(m.Memory, was.Type, len(m.before))
 		for i := range old {
 			m.void[i] = m.void[i] || e.is(was.Value(i))
 		}

@@ -102,12 +102,20 @@ func TestMergeSkipsErasedRows(t *testing.T) {
 			{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "at", Type: schema.Int64}, {ID: 3, Name: "other", Type: schema.Int64},
 			{ID: 4, Name: "who", Type: schema.Text}, {ID: 5, Name: "phone", Type: schema.Text},
 		}}}
-		add, shows := merging(t, def, func(m *Merger) {
-			m.Erased(3, func(v column.Value) bool { return string(v.B) == "ann" })
-		})
+		eraseAnn := func(m *Merger) { m.Erased(3, func(v column.Value) bool { return string(v.B) == "ann" }) }
+		add, shows := merging(t, def, eraseAnn)
 		add("1 1 - ann 555", "2 1 - bob 777")
 		add("1 2 - - -", "2 2 - - -", "1 3 - eve -")
 		shows("2 2 - bob 777", "1 3 - eve -")
+
+		// The result must not depend on where a batch ends.
+		rows := []string{"1 1 - ann 555", "1 2 - - -", "2 1 - bob 777", "2 2 - ann -", "2 3 - - 888", "2 4 - eve -"}
+		for end := 1; end < len(rows); end++ {
+			add, shows := merging(t, def, eraseAnn)
+			add(rows[:end]...)
+			add(rows[end:]...)
+			shows("1 2 - - -", "2 4 - eve 888")
+		}
 	}
 
 	p := newPartition(t, rand.New(rand.NewPCG(1, 1)))

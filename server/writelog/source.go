@@ -88,8 +88,8 @@ func (w *writeSource) RetentionMillis(context.Context) (int64, error) { return -
 // Close implements ingest.Source.
 func (w *writeSource) Close() error { return nil }
 
-// writeReader returns one committed block per batch, so the segment is published at every commit
-// boundary.
+// writeReader returns the unread rows of one committed block per batch, so the segment is published at
+// every commit boundary.
 type writeReader struct {
 	w         *writeSource
 	partition uint32

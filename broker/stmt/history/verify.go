@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -275,11 +276,15 @@ func (v *verification) read(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog
 		v.advanceTo(math.MaxUint64)
 		return nil
 	}
-	q, err := v.query(ex.Ctx, env, log)
+	q, fields, err := v.query(ex.Ctx, env, log)
 	if err != nil {
 		return err
 	}
 	err = env.ForEachBatch(ex, q, nil, func(b *column.Batch) error {
+		b, err := asStored(ex.FnCtx, b, fields)
+		if err != nil {
+			return err
+		}
 		for from := 0; from < b.N; {
 			from += v.take(b, from)
 		}
@@ -292,15 +297,16 @@ func (v *verification) read(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog
 	return nil
 }
 
-// query selects the rows of the commits with their original columns, followed by _op and _seq.
-func (v *verification) query(ctx context.Context, env *stmt.Env, log txn.CommitLog) (*stmt.Prepared, error) {
+// query selects the rows of the commits with their original columns, followed by _op and _seq. It also
+// returns those columns.
+func (v *verification) query(ctx context.Context, env *stmt.Env, log txn.CommitLog) (*stmt.Prepared, []schema.Field, error) {
 	table := log.Log().State.Tables[v.table.ID]
 	if table == nil {
-		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q was concurrently dropped", v.table.Name)
+		return nil, nil, sqlerr.New(sqlerr.UndefinedTable, "table %q was concurrently dropped", v.table.Name)
 	}
 	then, err := table.DefAtVersion(v.todo[0].SchemaVersion)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var b sql.Builder
 	events := sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: sql.Version(v.todo[0].number)}}
@@ -328,9 +334,23 @@ func (v *verification) query(ctx context.Context, env *stmt.Env, log txn.CommitL
 		TableAt: func(*fn.Context, *schema.Table, plan.TimePoint) (*schema.Table, error) { return then.Visible(), nil },
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return &stmt.Prepared{Parsed: parsed, Query: planned, Columns: planned.Columns}, nil
+	return &stmt.Prepared{Parsed: parsed, Query: planned, Columns: planned.Columns}, then.Visible().Schema.Fields, nil
+}
+
+// asStored converts the multidimensional arrays of b back to their stored form, which the digests cover.
+func asStored(ctx *fn.Context, b *column.Batch, fields []schema.Field) (*column.Batch, error) {
+	out := &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}
+	for i := range fields {
+		if t := fields[i].Type; t.ID == schema.TypeNested {
+			out.Cols[i] = column.NewCharged(ctx.Memory, t, 0)
+			if err := castfn.Cast(ctx, b.Cols[i], t, nil, out.Cols[i]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return out, nil
 }
 
 // advanceTo finishes verifying all blocks and commits that end at or before sequence number seq.

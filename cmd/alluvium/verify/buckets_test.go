@@ -195,3 +195,12 @@ func testRemovalFromBuckets(t *testing.T, buckets int) {
 		}
 	}
 }
+
+func TestVerifyMultidimensionalArrays(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	startCluster(t).run(`CREATE TABLE t (id int, n int[][], at timestamptz[][], KEY (id)) WITH SYSTEM VERSIONING
+		PUT INTO t VALUES (1, '{{1,2},{3,NULL}}', '{{2024-01-01}}'), (2, NULL, '{}')
+		SET TimeZone = 'Asia/Tokyo'
+		VERIFY t => 1 2 ok`)
+}

@@ -36,10 +36,12 @@ func startBacklog(t *testing.T) (conn *pgx.Conn, resume func()) {
 	exec("INSERT INTO t VALUES ('starts the consumer')")
 	time.Sleep(5100 * time.Millisecond) // the consumer is now in the middle of a fetch
 	pendingBuild(1 << 50)
+	limit := c.srv.segments.Memory.Limit.Swap(1) // the first row now exceeds the share that every owner may hold
 	exec(fmt.Sprintf("INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(2, %d) i", rows))
 	time.Sleep(5 * time.Second)
 	return conn, func() {
 		t.Helper()
+		c.srv.segments.Memory.Limit.Store(limit)
 		pendingBuild(-1 << 50)
 		var got int
 		if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&got); err != nil || got != rows {

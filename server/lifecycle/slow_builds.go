@@ -17,10 +17,12 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// A star-tree evaluates a user's expressions, which can take any time. A build whose trees exceed their
-// time limit starts over in a separate slot, so that other tables do not wait for it. There, the much
-// larger limit of build.Config.TreeBudgets applies.
+// A star-tree evaluates a user's expressions, which can take any time, and so can enough costly indexes. A build
+// that exceeds a time limit starts over in a separate slot, so that other tables do not wait for it. There, only
+// the much larger limit of build.Config.TreeBudgets applies.
 const (
+	// The time limit of a whole build is minBuildTime, plus buildTimePerRow for each row.
+	minBuildTime, buildTimePerRow = 30 * time.Second, 20 * time.Microsecond
 	// The time limit of a segment's star-trees is minTreeTime, plus treeTimePerRow for each row.
 	minTreeTime, treeTimePerRow = time.Second, 5 * time.Microsecond
 	// stepSlowBuild names the task queue of slow tables, which must not take the workers of other queues.
@@ -28,7 +30,7 @@ const (
 )
 
 // errBuildInterrupted is not a failure. The next reconcile pass restarts the build if it is still needed.
-var errBuildInterrupted = errors.New("the build was interrupted because its segment was deleted, or its star-trees are slow or have changed")
+var errBuildInterrupted = errors.New("the build was interrupted because it is slow or obsolete")
 
 // slowTables remembers the tables whose last build exceeded the time limit. It is safe for concurrent use.
 type slowTables struct {
@@ -116,14 +118,17 @@ func (s *Service) runBuild(ctx context.Context, slots chan struct{}, t *clusterv
 	if !slow && s.slow.contains(t) {
 		return errBuildInterrupted // another segment of the table has exceeded the limit meanwhile
 	}
-	trees := &timedCompiler{limit: minTreeTime + time.Duration(seg.Rows)*treeTimePerRow, exceeded: func() {
+	exceeded := func() {
 		if s.slow.defs.Store(t.Def.ID, t.Def); !slow {
-			s.env.Log.Warn("star-trees are slow; restarting the build in the queue of slow tables", "table", t.Name, "segment", seg.Name)
+			s.env.Log.Warn("segment build is slow; restarting it in the queue of slow tables", "table", t.Name, "segment", seg.Name)
 			cancel(errBuildInterrupted)
 		}
-	}}
+	}
+	trees := &timedCompiler{limit: minTreeTime + time.Duration(seg.Rows)*treeTimePerRow, exceeded: exceeded}
+	whole := time.AfterFunc(minBuildTime+time.Duration(seg.Rows)*buildTimePerRow, exceeded)
 	err = write(ctx, trees)
-	if trees.stop() && err == nil {
+	fastTrees := trees.stop() || len(t.Def.Config.Indexing.StarTrees) == 0
+	if whole.Stop() && fastTrees && err == nil {
 		s.slow.defs.Delete(t.Def.ID)
 	}
 	return err

@@ -59,11 +59,14 @@ func (m *Memory) OverHardLimit() bool { return m.Held.Load() > m.hardLimit() }
 // MustPause reports whether the consumers of an owner's tables must pause. An owner who holds little may
 // exceed the hard limit, so that another owner's backlog does not keep small writes from becoming visible.
 func (m *Memory) MustPause(owner string) bool {
-	const lightOwnerShare, maxOverdraft = 8, 2
+	const lightOwnerShare, guaranteedShare, maxOverdraft = 8, 128, 2
 	if !m.OverHardLimit() {
 		return false
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.byOwner[owner] < m.hardLimit()/guaranteedShare { // others can use up the overdraft
+		return false
+	}
 	return m.byOwner[owner] > m.hardLimit()/lightOwnerShare || m.Held.Load() > maxOverdraft*m.hardLimit()
 }

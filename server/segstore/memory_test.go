@@ -38,4 +38,7 @@ func TestLightOwnersDoNotPause(t *testing.T) {
 	if m.add("heavy", 1000); !m.MustPause("light") {
 		t.Error("the overdraft has no limit")
 	}
+	if m.add("tiny", 1); m.MustPause("tiny") {
+		t.Error("an owner who holds almost nothing pauses")
+	}
 }

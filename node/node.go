@@ -330,6 +330,7 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 		},
 		ReadHeaderTimeout: auth.PreAuthTimeout, IdleTimeout: 6 * time.Minute, MaxHeaderBytes: auth.MaxHeaderBytes,
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)}
+	auth.LimitHeaderLines(srv)
 	l = auth.NewPreAuthLimiter(0).Listener(n.tls.HTTP(l))
 	n.onClose(func(ctx context.Context) {
 		if srv.Shutdown(ctx) != nil {

@@ -158,6 +158,7 @@ type pendingConn struct {
 	net.Conn
 	slot             *Slot
 	active, admitted atomic.Bool
+	header           headerCounter
 }
 
 // Read implements net.Conn.
@@ -165,6 +166,9 @@ func (pc *pendingConn) Read(p []byte) (int, error) {
 	n, err := pc.Conn.Read(p)
 	if n > 0 && !pc.active.Swap(true) {
 		pc.slot.MarkActive()
+	}
+	if !pc.header.add(p[:n]) {
+		return 0, errTooManyHeaders
 	}
 	return n, err
 }

@@ -84,7 +84,7 @@ func outputEnd(b *column.Batch, from int) int {
 func maxTextBytes(b *column.Batch, from, to int) (n int) {
 	for _, v := range b.Cols {
 		factor := textFactor(v)
-		if v.Type.Elem().Kind() == schema.KindBytes {
+		if v.Type.Base().Kind() == schema.KindBytes {
 			factor = len(`\u0001`)
 		}
 		n += fn.MulSize(fn.TextBytes(v, from, to), factor)
@@ -101,18 +101,13 @@ func rowTextBytes(b *column.Batch, row int) int {
 	return n
 }
 
-// textFactor returns how many times longer than fn.TextBytes the text of v can be, without escapes. That function
-// counts eight bytes for every fixed-width value.
+// textFactor returns how many times longer than fn.TextBytes the text of v can be, without escapes.
 func textFactor(v *column.Vector) int {
-	switch elem := v.Type.Elem(); {
-	case elem.Kind() == schema.KindInterval:
-		return 11
-	case elem.Kind() == schema.KindDecimal, elem.ID == schema.TypeTimestamp, elem.ID == schema.TypeTimestampTZ:
-		return 6
-	case elem.Kind() == schema.KindInt64, elem.Kind() == schema.KindFloat64:
-		return 3
-	case elem.Kind() == schema.KindBytes && elem.ID != schema.TypeBytea:
-		return 1
+	switch base := v.Type.Base(); {
+	case base.Kind() != schema.KindBytes, base.ID == schema.TypeRecord:
+		return fn.MaxTextFactor
+	case base.ID == schema.TypeBytea:
+		return 2
 	}
-	return 2
+	return 1
 }

@@ -219,7 +219,7 @@ func TextBytes(v *column.Vector, from, to int) int {
 	if v.Const {
 		repeat, from, to = to-from, 0, 1
 	}
-	n := 8 * (to - from)
+	n := textWidth(v.Type) * (to - from)
 	switch {
 	case v.Wide():
 		for i := from; i < to; i++ {
@@ -239,6 +239,21 @@ func TextBytes(v *column.Vector, from, to int) int {
 	}
 	return MulSize(n, repeat)
 }
+
+// textWidth returns what TextBytes counts for each value of type t, apart from variable-length data. The text of a
+// fixed-width value is at most MaxTextFactor times as long.
+func textWidth(t schema.Type) int {
+	switch kind := t.Kind(); {
+	case kind == schema.KindInterval:
+		return 64
+	case kind == schema.KindDecimal, t.ID == schema.TypeTimestamp, t.ID == schema.TypeTimestampTZ:
+		return 16
+	}
+	return 8
+}
+
+// MaxTextFactor is how many times longer than TextBytes the text of a fixed-width value can be.
+const MaxTextFactor = 3
 
 // ParsedBytes estimates the memory that a JSON text or an array literal needs once parsed, including the
 // stack of a recursive walk over it.
@@ -322,7 +337,6 @@ func (g *GrowingVector) Release() { g.Ctx.Account().Release(g.held) }
 func (c *Call) Reserved() int64 { return c.reserved }
 
 // TextSize estimates the length of a value's text and the number of quotes and backslashes in it.
-// Values of a fixed width count as empty, since they do not grow with nesting.
 func TextSize(v column.Value) (size, quotes int) {
 	add := func(part column.Value) {
 		s, q := TextSize(part)
@@ -341,6 +355,8 @@ func TextSize(v column.Value) (size, quotes int) {
 		}
 	case v.Type.Kind() == schema.KindDecimal && len(v.B) > 0:
 		return column.NewConst(v, 1).WideDigits(0), 0
+	case v.Type.Kind() != schema.KindBytes:
+		return textWidth(v.Type), 0
 	default:
 		return len(v.B), bytes.Count(v.B, []byte(`"`)) + bytes.Count(v.B, []byte(`\`))
 	}

@@ -175,6 +175,8 @@ var ExecutionShapes = []Shape{
 	repeated("cast default", 100_000, "CREATE TEMP TABLE t (c numeric[] DEFAULT '{%s}'::text[])", "1e-16000", ","),
 	repeated("long intervals", 100, "SET IntervalStyle = postgres_verbose; SELECT %s FROM "+
 		"array_fill('-170000000 years -11 mons +2000000000 days -2000000000:59:59.123456'::interval, ARRAY[150000]) s", "s", ", "),
+	repeated("concatenated intervals", 90, "SET IntervalStyle = postgres_verbose; SELECT length(concat(%s)) FROM "+
+		"array_fill('-170000000 years -11 mons +2000000000 days -2000000000:59:59.123456'::interval, ARRAY[75000]) s", "s", ", "),
 	repeated("long zone", 29_000, "SET TimeZone = '%s1'; SET DateStyle = SQL; SELECT array_fill(now(), ARRAY[60000])", "a", ""),
 	sized("decomposition", 13_000_000, "SELECT length(normalize(repeat(chr(65018), #), NFKD))"),
 	sized("JSON tree", 12_000_000, "SELECT json_strip_nulls(concat('[', repeat('1,', #), '1]')::json) IS NULL"),

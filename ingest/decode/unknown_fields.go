@@ -35,5 +35,9 @@ func (d *jsonDecoder) storeUnknown(l *level) bool {
 	if v := l.unknownColumn.vec; l.row > l.mark && len(v.Data)-int(v.Offsets[l.mark]) > maxTextBytes {
 		return d.reject(l.unknownColumn, errLongText.Error()) >= 0
 	}
+	// The names can also come from a header or a schema, which the size of the batch's records does not include.
+	if d.growth.batch += len(l.unknown); !d.growth.charge(len(l.unknown)) {
+		return d.reject(l.unknownColumn, reasonGrowth) >= 0
+	}
 	return d.field(l.unknown, 0, l.unknownColumn, 0) >= 0
 }

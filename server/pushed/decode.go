@@ -44,6 +44,11 @@ func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, inpu
 	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
 	reject func(line int32, reason string, record []byte)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	fixed := decoderBytes(input, format, body)
+	if err := memory.Reserve(fixed); err != nil {
+		return nil, err
+	}
+	defer memory.Release(fixed)
 	spec := decoderSpec{table: t, input: input, probed: probed, format: format}
 	ctx, cancel := memory.Pool().WithScope(ctx, memory.User())
 	defer cancel()
@@ -82,6 +87,24 @@ func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, inpu
 		b.decoder.release()
 	}
 	return b.out.Unmatched, err
+}
+
+// decoderBytes estimates the memory that decoding body takes before its first record, for the columns and for the fields that
+// the body declares. Hundreds of small requests can each need megabytes.
+func decoderBytes(input *schema.Schema, format string, body []byte) int64 {
+	const columnBytes, csvFieldBytes, arrowFactor, maxArrowBytes = 4 << 10, 256, 128, 12 << 20
+	n := columnBytes * len(input.Fields)
+	switch format {
+	case "csv":
+		start := body[:min(len(body), maxHeaderBytes)]
+		if line := start[:lineLength(start)]; bytes.IndexByte(line, '"') < 0 { // quotes can extend the header
+			start = line
+		}
+		n += csvFieldBytes * bytes.Count(start, []byte(","))
+	case "arrow":
+		n += min(arrowFactor*len(body), maxArrowBytes)
+	}
+	return int64(n)
 }
 
 func invalidBody(format string, args ...any) error {
@@ -157,11 +180,13 @@ type batcher struct {
 	refused error
 }
 
+// batchCopies is how often a batch counts, because its vectors are copied as they grow, and again by the writer.
+const batchCopies = 3
+
 // reserve adds bytes to the current batch, and reports whether they fit.
 func (b *batcher) reserve(bytes int) bool {
-	const copies = 3 // vectors are copied as they grow, and again by the writer
-	if b.needed += copies * bytes; b.refused == nil && int64(b.needed) > b.held.Held() {
-		b.refused = b.held.Set(int64(b.needed))
+	if b.needed += batchCopies * bytes; b.refused == nil && int64(b.needed) > b.held.Held() {
+		b.refused = cmp.Or(context.Cause(b.ctx), b.held.Set(int64(b.needed)))
 	}
 	return b.refused == nil
 }
@@ -223,14 +248,16 @@ func (b *batcher) flush() error {
 
 // decodeSlots limits each user's concurrent decoding to the number of CPUs. Decoding a record can take ten
 // times its size in scratch memory, which is not charged to any memory budget. Users do not share the
-// slots, because a table's transforms can hold one for any time.
-var decodeSlots resource.UserSlots
+// slots, because a table's transforms can hold one for any time. Small batches have slots of their own, so that they do
+// not wait behind large ones.
+var decodeSlots, smallDecodeSlots resource.UserSlots
 
 func (b *batcher) runDecoder(records []ingest.Record) (err error) {
-	if b.size <= maxPooledBody { // Small requests do not wait behind large ones.
-		return b.decodeBatch(records)
+	slots := &decodeSlots
+	if b.size <= maxPooledBody {
+		slots = &smallDecodeSlots
 	}
-	canceled := decodeSlots.Run(b.ctx, b.held.Account.User(), func() { err = b.decodeBatch(records) })
+	canceled := slots.Run(b.ctx, b.held.Account.User(), func() { err = b.decodeBatch(records) })
 	return cmp.Or(canceled, err)
 }
 
@@ -241,6 +268,12 @@ func (b *batcher) decodeBatch(records []ingest.Record) error {
 	err := transform.Decode(b.ctx, b.decoder.Decoder, records, &b.out)
 	if err == nil && !b.out.TooLarge {
 		b.reserve(transform.ComputedBytes(b.decoder.Decoder))
+		// The estimates miss some growth, such as that of a jsonb number with a large exponent.
+		decoded := 0
+		for _, v := range b.out.Rows.Cols {
+			decoded += len(v.Data)
+		}
+		b.reserve(max(decoded-b.needed/batchCopies, 0))
 	}
 	return cmp.Or(b.refused, err)
 }

@@ -1,6 +1,7 @@
 package pushed
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -29,14 +30,15 @@ func (b *batcher) addFirehose(records []byte) (err error) {
 // addFirehoseRecord adds one record. buffers covers the largest record so far, because the unwrapper keeps its memory.
 func (b *batcher) addFirehoseRecord(unwrapper *payload.Unwrapper, buffers *resource.Reservation, record []byte) error {
 	var text []byte
-	var invalid error
-	before := unwrapper.Produced
-	// The size is known only afterwards, so the slots bound the memory until then.
-	if err := decodeSlots.Run(b.ctx, buffers.Account.User(), func() { text, invalid = firehoseText(unwrapper, record) }); err != nil {
-		return err
-	}
-	const copies = 3 // the text, and a buffer that has doubled to hold it
-	if err := buffers.Set(max(buffers.Held(), copies*int64(unwrapper.Produced-before))); err != nil {
+	var invalid, refused error
+	// The size is known only afterwards, so the slots bound the memory until it has been reserved.
+	canceled := decodeSlots.Run(b.ctx, buffers.Account.User(), func() {
+		const copies = 3 // the text, and a buffer that has doubled to hold it
+		before := unwrapper.Produced
+		text, invalid = firehoseText(unwrapper, record)
+		refused = buffers.Set(max(buffers.Held(), copies*int64(unwrapper.Produced-before)))
+	})
+	if err := cmp.Or(canceled, refused); err != nil {
 		return err
 	}
 	switch {

@@ -76,7 +76,8 @@ func TestJSONColumnKeepsItsText(t *testing.T) {
 func TestDecodingIsCharged(t *testing.T) {
 	for body, typ := range map[string]schema.Type{
 		`{"a":"x"}`: {ID: schema.TypeChar, Length: 1 << 20},
-		`{"a":[` + strings.Repeat("1,", 50_000) + `1]}`: schema.Numeric.AsList(),
+		`{"a":[` + strings.Repeat("1,", 50_000) + `1]}`:   schema.Numeric.AsList(),
+		`{"a":[` + strings.Repeat("1e999,", 2000) + `1]}`: schema.JSONB,
 	} {
 		s, memory := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: typ}}}, resource.NewAccount(1<<20)
 		_, err := Decode(t.Context(), memory, &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, "ndjson", []byte(body),
@@ -84,6 +85,23 @@ func TestDecodingIsCharged(t *testing.T) {
 			func(_ int32, reason string, _ []byte) { t.Error(reason) })
 		if sqlerr.Code(err) != sqlerr.OutOfMemory || memory.Used() != 0 {
 			t.Errorf("%v: got %v, and %d bytes are still reserved", typ, err, memory.Used())
+		}
+	}
+}
+
+func TestCSVHeaderIsCharged(t *testing.T) {
+	s := &schema.Schema{Fields: []schema.Field{
+		{ID: 1, Name: "n", Type: schema.Int32}, {ID: 2, Name: "rest", Type: schema.JSONB, Path: schema.UnknownFieldsPath},
+	}}
+	for name, body := range map[string]string{
+		"a long name in every row": "n," + strings.Repeat("x", 10_000) + strings.Repeat("\n1,1", 1000),
+		"many fields":              "n" + strings.Repeat(",", 60_000) + "\n",
+	} {
+		_, err := Decode(t.Context(), resource.NewAccount(1<<20), &schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, "csv", []byte(body),
+			func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error { return nil },
+			func(_ int32, reason string, _ []byte) { t.Error(reason) })
+		if sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("%s: got %v, want SQLSTATE 53200", name, err)
 		}
 	}
 }

@@ -84,9 +84,9 @@ func TestBlockWhoseMergedRowsExceedMemory(t *testing.T) {
 		f.exec("INSERT INTO fed SELECT i, 0, 'none', repeat(i::text, 100000) FROM generate_series(0, 2) i")
 		time.Sleep(time.Second)
 		f.first.deep.down.Store(true) // keeps the blocks for the replay
-		f.exec("INSERT INTO fed (id, n, tag) SELECT i % 3, i, 'tag' || nullif(i % 3, 0) FROM generate_series(1, 400) i")
+		f.exec("INSERT INTO fed (id, n, tag) SELECT i % 3, i, 'tag' || nullif(i % 3, 0) FROM generate_series(1, 600) i")
 		const query = "SELECT sum(n), string_agg(tag, ',' ORDER BY id), sum(length(body)) FROM fed"
-		want := fmt.Sprintln(400*401/2, "none,tag1,tag2", 300000)
+		want := fmt.Sprintln(600*601/2, "none,tag1,tag2", 300000)
 		awaitResult(t, f.conn, query, want)
 		time.Sleep(10 * time.Second)
 
@@ -95,8 +95,8 @@ func TestBlockWhoseMergedRowsExceedMemory(t *testing.T) {
 		}
 		mustRemove(t, f.first.data)
 		before := f.first.segments(pb.SegmentStatus_SEGMENT_COMMITTED)
-		if len(before) < 3 {
-			t.Fatalf("the block ended %d segments, want several", len(before))
+		if len(before) == 0 || before[0].Rows <= 3 || before[0].Rows >= 603 {
+			t.Fatalf("no segment ends inside the block: %v", before)
 		}
 		f.start(f.first)
 		awaitResult(t, f.conn, query, want)

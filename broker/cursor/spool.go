@@ -53,8 +53,9 @@ func (s *spool) add(b *column.Batch, first int64) error {
 		return err
 	}
 	block := spoolBlock{first: first, rows: b.N, size: len(data)}
-	if output := stmt.EncodingBytes(b, 0); output > 0 { // a query returns such a row as a batch of its own
-		block.readBytes = 2*int64(len(data)) + output
+	if text := stmt.MaxTextBytes(b, 0, b.N); text > SpoolMemoryBytes {
+		// A batch above OutputBatchBytes has only one row, for which EncodingBytes is more accurate.
+		block.readBytes = 2*int64(len(data)) + max(int64(min(text, stmt.OutputBatchBytes)), stmt.EncodingBytes(b, 0))
 	}
 	if s.file == nil && s.memoryBytes+len(data) <= SpoolMemoryBytes {
 		block.data = data

@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -102,5 +103,16 @@ func TestWideStatementsAreChargedEarly(t *testing.T) {
 		if allocated := testutil.AllocatedBytes() - before; sqlerr.Code(err) != sqlerr.OutOfMemory || allocated > 100<<20 && !testutil.RaceEnabled {
 			t.Errorf("%s: allocated %s, error %v", name, resource.Bytes(allocated), err)
 		}
+	}
+}
+
+func TestDeclaredParametersAreCharged(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)}), session.Options{})
+	parsed, err := s.Parse("SELECT 1")
+	for i := 0; i < 40 && err == nil; i++ {
+		err = s.Store(t.Context(), fmt.Sprint("s", i), &parsed[0], slices.Repeat([]schema.Type{schema.Int32}, 65535))
+	}
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
 }

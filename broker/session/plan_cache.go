@@ -67,7 +67,9 @@ func putPlan(c *planCache, k planKey, q *compiler.Query, sharedBytes int64) {
 		return
 	}
 	k.text = strings.Clone(k.text) // copy the substring, so that the cache does not retain the whole script
-	c.put(k, q, q.Bytes+sharedBytes+int64(len(k.text)+len(k.types)+len(k.searchPath)+len(k.zone)+len(k.past)+len(k.privileges)))
+	const typeBytes = 16
+	keyBytes := len(k.text) + len(k.types) + len(k.searchPath) + len(k.zone) + len(k.past) + len(k.privileges)
+	c.put(k, q, q.Bytes+sharedBytes+int64(keyBytes+typeBytes*len(q.ParamTypes)))
 }
 
 // textKey is everything that parsing depends on.

@@ -28,7 +28,7 @@ func (o *outputRows) Next() (*column.Batch, error) {
 	_ = o.memory.Set(0) // releasing cannot fail
 	if o.batch == nil {
 		b, err := o.Rows.Next()
-		if b == nil || err != nil || maxTextBytes(b, 0, b.N) <= OutputBatchBytes {
+		if b == nil || err != nil || MaxTextBytes(b, 0, b.N) <= OutputBatchBytes {
 			return b, err
 		}
 		o.batch, o.next = b, 0
@@ -60,7 +60,7 @@ func (ex *Execution) ReserveOutput(batches []*column.Batch) error {
 
 // EncodingBytes returns the memory to charge for the output batch that starts with the given row of b.
 func EncodingBytes(b *column.Batch, row int) int64 {
-	if maxTextBytes(b, row, row+1) <= OutputBatchBytes {
+	if MaxTextBytes(b, row, row+1) <= OutputBatchBytes {
 		return 0
 	}
 	return 2 * int64(rowTextBytes(b, row)) // the encoder's old and new buffers coexist while the buffer grows
@@ -70,9 +70,9 @@ func EncodingBytes(b *column.Batch, row int) int64 {
 func outputEnd(b *column.Batch, from int) int {
 	to := min(from+1, b.N)
 	// Doubling the range is cheaper than estimating the size of each row separately.
-	for size := maxTextBytes(b, from, to); to < b.N; {
+	for size := MaxTextBytes(b, from, to); to < b.N; {
 		end := min(2*to-from, b.N)
-		if size += maxTextBytes(b, to, end); size > OutputBatchBytes {
+		if size += MaxTextBytes(b, to, end); size > OutputBatchBytes {
 			break
 		}
 		to = end
@@ -80,8 +80,8 @@ func outputEnd(b *column.Batch, from int) int {
 	return to
 }
 
-// maxTextBytes bounds the text of some rows without reading their strings, in which each byte may need an escape.
-func maxTextBytes(b *column.Batch, from, to int) (n int) {
+// MaxTextBytes bounds the text of some rows without reading their strings, in which each byte may need an escape.
+func MaxTextBytes(b *column.Batch, from, to int) (n int) {
 	for _, v := range b.Cols {
 		factor := textFactor(v)
 		if v.Type.Base().Kind() == schema.KindBytes {
@@ -92,7 +92,7 @@ func maxTextBytes(b *column.Batch, from, to int) (n int) {
 	return n
 }
 
-// rowTextBytes is like maxTextBytes for one row, but counts the escapes.
+// rowTextBytes is like MaxTextBytes for one row, but counts the escapes.
 func rowTextBytes(b *column.Batch, row int) int {
 	n := fn.EscapeBytes(b.Cols, row)
 	for _, v := range b.Cols {

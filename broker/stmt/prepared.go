@@ -87,10 +87,13 @@ type Prepared struct {
 
 // Bytes estimates the memory of a stored statement.
 func (p *Prepared) Bytes() int64 {
+	// A client can declare thousands of parameters that the text does not use. The plan and its cache key copy their types.
+	const parameterBytes = 32
+	n := p.TreeBytes + parameterBytes*int64(len(p.DeclaredTypes)+len(p.ParamTypes))
 	if p.Inner != nil { // the inner statement can be planned again on its own
-		return p.TreeBytes + max(p.PlanBytes, p.Inner.PlanBytes)
+		return n + max(p.PlanBytes, p.Inner.PlanBytes)
 	}
-	return p.TreeBytes + p.PlanBytes
+	return n + p.PlanBytes
 }
 
 // SameShape reports whether two statements have the same parameter types and result columns.

@@ -181,10 +181,11 @@ func TestUnitsAreBalanced(t *testing.T) {
 			least, most = min(least, u.rows), max(most, u.rows)
 		}
 		if got != total || most > int64(limit) || len(p.units) != want || least < most/2 {
-			t.Fatalf("%d of %d rows in %d units of %d to %d", got, total, len(p.units), least, most)
+			t.Errorf("%d of %d rows in %d units of %d to %d", got, total, len(p.units), least, most)
 		}
 	}
-	f(3_000_000, slices.Repeat([]int64{122_880}, 97), 5)
+	f(3_000_000, slices.Repeat([]int64{122_880}, 97), 4)
+	f(7_500_000, slices.Repeat(append(slices.Repeat([]int64{122_880}, 122), 8640), 4), 8)
 	f(3_000_000, slices.Repeat([]int64{122_880}, 24), 1)
 	f(3_000_000, []int64{12_000_000}, 4)
 	f(100, []int64{7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7}, 2)

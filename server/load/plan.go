@@ -137,19 +137,19 @@ func (p *planner) groups(ctx context.Context, from, to int) ([][]int64, error) {
 // balance splits the row groups into the fewest evenly sized units that respect RowsPerSegment.
 func (p *planner) balance(all []rowGroupSlice, total int64) {
 	limit, before := int64(p.opt.RowsPerSegment), len(p.units)
-	for n := (total + limit - 1) / limit; ; n++ {
-		p.splitIntoUnits(all, total, n)
-		if int64(len(p.units)-before) <= n {
-			return
-		}
+	n := (total + limit - 1) / limit
+	// Small row groups stay whole if possible, because each unit decodes the row groups that it shares.
+	p.splitIntoUnits(all, total, n, limit/8)
+	if int64(len(p.units)-before) > n {
+		// An extra segment costs more: with one segment per server, it doubles the work of one server.
 		p.units = p.units[:before]
+		p.splitIntoUnits(all, total, n, 0)
 	}
 }
 
-// splitIntoUnits divides the row groups into about n work units of equal size. Unit k ends at the row group
-// boundary nearest to k/n of the rows. Row groups larger than an eighth of a segment may be split
-// between units.
-func (p *planner) splitIntoUnits(all []rowGroupSlice, total, n int64) {
+// splitIntoUnits divides the row groups into about n work units of equal size. Unit k ends as near as
+// possible to k/n of the rows. Row groups of up to maxWhole rows are not split, which can add units.
+func (p *planner) splitIntoUnits(all []rowGroupSlice, total, n, maxWhole int64) {
 	limit := int64(p.opt.RowsPerSegment)
 	u, done, k := unit{}, int64(0), int64(1)
 	flush := func() {
@@ -171,7 +171,7 @@ func (p *planner) splitIntoUnits(all []rowGroupSlice, total, n int64) {
 		if rows == 0 {
 			continue
 		}
-		if rows <= limit/8 {
+		if rows <= maxWhole {
 			if u.rows+rows > limit || done+rows/2 > end() {
 				flush()
 			}

@@ -91,13 +91,9 @@ func measureDistributed(ctx context.Context, w io.Writer, o *AllOptions) error {
 			}
 			sets = append(sets, d)
 		}
-		costs, answers := [][]queryCost{}, map[string]answer.Rows{}
-		for _, servers := range slices.Concat([]int{0}, o.Distributed.Servers) {
-			c, err := measureCluster(ctx, s, sets, servers, memoryLimit, answers, o)
-			if err != nil {
-				return fmt.Errorf("%s on %d servers: %w", workload, servers, err)
-			}
-			costs = append(costs, c)
+		costs, err := measureClusters(ctx, s, sets, memoryLimit, o)
+		if err != nil {
+			return fmt.Errorf("%s: %w", workload, err)
 		}
 		if err := report.WriteAll(w, distributedTables(s, o.Distributed.Servers, costs)); err != nil {
 			return err
@@ -130,26 +126,52 @@ func distributedSuite(ctx context.Context, o AllOptions, name string, factor int
 	return s, opts.Rows, nil
 }
 
-// measureCluster returns the cost of each query on a cluster, or on a standalone process if servers
-// is 0. It compares the results with answers, and adds the results that answers lacks.
-func measureCluster(
-	ctx context.Context, s *suite, sets []*dataset, servers int, memoryLimit string, answers map[string]answer.Rows, o *AllOptions,
-) (_ []queryCost, err error) {
-	var dir string
+// measureClusters returns the cost of each query on a standalone process, and then on each cluster. Only
+// the standalone process loads the datasets, and the clusters copy its segments.
+func measureClusters(ctx context.Context, s *suite, sets []*dataset, memoryLimit string, o *AllOptions) (costs [][]queryCost, err error) {
+	var root string
 	if o.Distributed.Keep {
-		rows := 0
-		for _, d := range sets {
-			rows += d.Rows
-		}
-		if dir, err = filepath.Abs(filepath.Join(o.Cache, "clusters", fmt.Sprintf("%s-%d-rows-v%d-%d", s.Name, rows, datasetVersion, servers))); err != nil {
-			return nil, err
-		}
+		root, err = filepath.Abs(filepath.Join(o.Cache, "clusters"))
+	} else {
+		root, err = os.MkdirTemp("", "alluvium-bench-")
+		defer os.RemoveAll(root)
 	}
-	f, err := startLoadedFleet(ctx, dir, servers, sets)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
+	rows := 0
+	for _, d := range sets {
+		rows += d.Rows
+	}
+	dir := func(servers int) string {
+		return filepath.Join(root, fmt.Sprintf("%s-%d-rows-v%d-%d", s.Name, rows, datasetVersion, servers))
+	}
+	answers := map[string]answer.Rows{}
+	for _, servers := range slices.Concat([]int{0}, o.Distributed.Servers) {
+		f, err := startLoadedFleet(ctx, dir(servers), servers, func(f *fleet) error {
+			if servers == 0 {
+				return f.loadDatasets(ctx, sets)
+			}
+			return f.copyDatasets(ctx, dir(0), sets)
+		})
+		if err != nil {
+			return nil, fmt.Errorf("loading %d servers: %w", servers, err)
+		}
+		f.keep = o.Distributed.Keep || servers == 0
+		c, err := f.measureSuite(ctx, s, sets, memoryLimit, answers, o)
+		if err := errors.Join(err, f.close()); err != nil {
+			return nil, fmt.Errorf("on %d servers: %w", servers, err)
+		}
+		costs = append(costs, c)
+	}
+	return costs, nil
+}
+
+// measureSuite returns the cost of each query. It compares the results with answers, and adds the results
+// that answers lacks.
+func (f *fleet) measureSuite(
+	ctx context.Context, s *suite, sets []*dataset, memoryLimit string, answers map[string]answer.Rows, o *AllOptions,
+) ([]queryCost, error) {
 	conn, err := f.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -190,34 +212,61 @@ func measureCluster(
 	return costs, nil
 }
 
-// startLoadedFleet starts a fleet that has the datasets. Unless dir is empty, the fleet keeps its
-// data there, and loads the datasets only once.
-func startLoadedFleet(ctx context.Context, dir string, servers int, sets []*dataset) (*fleet, error) {
+// startLoadedFleet starts a fleet in dir, and calls load unless an earlier run has loaded that fleet.
+func startLoadedFleet(ctx context.Context, dir string, servers int, load func(*fleet) error) (*fleet, error) {
 	const marker = "loaded"
-	if dir != "" {
-		if _, err := os.Stat(filepath.Join(dir, marker)); !errors.Is(err, fs.ErrNotExist) {
-			return startFleetIn(ctx, dir, servers, 0)
-		}
-		if err := os.RemoveAll(dir); err != nil { // an interrupted load
-			return nil, err
-		}
+	if _, err := os.Stat(filepath.Join(dir, marker)); !errors.Is(err, fs.ErrNotExist) {
+		return startFleetIn(ctx, dir, servers, 0)
+	}
+	if err := os.RemoveAll(dir); err != nil { // an interrupted load
+		return nil, err
 	}
 	f, err := startFleetIn(ctx, dir, servers, 0)
 	if err != nil {
 		return nil, err
 	}
-	for _, d := range sets {
-		if d.Rows >= minSplitRows {
-			d.Segments = splitSegments
-		}
-		if _, err := f.loadDataset(ctx, d, d.Config); err != nil {
-			return nil, errors.Join(err, f.close())
-		}
+	if err := load(f); err != nil {
+		return nil, errors.Join(err, f.close())
 	}
 	if err := os.WriteFile(filepath.Join(f.dir, marker), nil, 0o644); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	return f, nil
+}
+
+// loadDatasets loads the datasets, and checks that the segments of the large ones divide evenly among servers.
+func (f *fleet) loadDatasets(ctx context.Context, sets []*dataset) error {
+	for _, d := range sets {
+		if d.Rows >= minSplitRows {
+			d.Segments = splitSegments
+		}
+		if _, err := f.loadDataset(ctx, d, d.Config); err != nil {
+			return err
+		}
+		n, _, err := f.countSegments(ctx, d.Schema.Name)
+		if err != nil {
+			return err
+		}
+		if d.Rows >= minSplitRows && n != splitSegments {
+			return fmt.Errorf("table %s has %d segments instead of %d", d.Schema.Name, n, splitSegments)
+		}
+	}
+	return nil
+}
+
+// copyDatasets restarts the standalone process in dir, and copies its tables.
+func (f *fleet) copyDatasets(ctx context.Context, dir string, sets []*dataset) (err error) {
+	source, err := startFleetIn(ctx, dir, 0, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, source.close()) }()
+	for _, d := range sets {
+		if err := f.copyTable(ctx, &source.store, d.Schema.Name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // measureCost runs q once to warm up, and then up to o.Runs times. If the first run exceeds the budget, it

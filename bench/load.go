@@ -78,6 +78,35 @@ func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (ls 
 	return ls, err
 }
 
+// copyTable creates an OFFLINE table of source in s, and uploads its segments. It uploads the oldest first,
+// so that the controller places them as it would in a load.
+func (s *store) copyTable(ctx context.Context, source *store, table string) error {
+	var config json.RawMessage
+	if err := source.get(ctx, "/tableConfigs/"+table, &config); err != nil {
+		return err
+	}
+	if err := s.post(ctx, "/tableConfigs", config); err != nil {
+		return err
+	}
+	var list struct{ Segments []struct{ Name string } }
+	if err := source.get(ctx, "/v1/tables/"+table+"/segments?limit=0&sort=created", &list); err != nil {
+		return err
+	}
+	for _, seg := range list.Segments {
+		file, err := source.request(ctx, "GET", "/segments/"+table+"/"+seg.Name, "", nil)
+		if err != nil {
+			return err
+		}
+		res, err := s.request(ctx, "POST", "/v2/segments?tableName="+table, "application/octet-stream", file)
+		file.Close()
+		if err != nil {
+			return err
+		}
+		res.Close()
+	}
+	return nil
+}
+
 // streamTable converts an OFFLINE table config to a REALTIME config for a Kafka topic.
 func streamTable(offline []byte, broker, topic string, flushRows int, flushTime string) ([]byte, error) {
 	var doc map[string]any

@@ -159,25 +159,36 @@ func (s *store) post(ctx context.Context, path string, body []byte) error {
 
 // send calls the controller, and decodes the response into out unless out is nil.
 func (s *store) send(ctx context.Context, method, path string, body []byte, out any) error {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+s.http+path, bytes.NewReader(body))
+	res, err := s.request(ctx, method, path, "application/json", bytes.NewReader(body))
 	if err != nil {
 		return err
+	}
+	defer res.Close()
+	raw, err := io.ReadAll(res)
+	if err != nil || out == nil {
+		return err
+	}
+	return json.Unmarshal(raw, out)
+}
+
+// request calls the controller, and returns the body of a successful response.
+func (s *store) request(ctx context.Context, method, path, contentType string, body io.Reader) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+s.http+path, body)
+	if err != nil {
+		return nil, err
 	}
 	req.SetBasicAuth("admin", loadPassword)
-	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Type", contentType)
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer res.Body.Close()
-	raw, _ := io.ReadAll(res.Body)
-	switch {
-	case res.StatusCode >= 300:
-		return fmt.Errorf("%s %s: %d %s", method, path, res.StatusCode, raw)
-	case out != nil:
-		return json.Unmarshal(raw, out)
+	if res.StatusCode >= 300 {
+		defer res.Body.Close()
+		raw, _ := io.ReadAll(res.Body)
+		return nil, fmt.Errorf("%s %s: %d %s", method, path, res.StatusCode, raw)
 	}
-	return nil
+	return res.Body, nil
 }
 
 func (s *store) get(ctx context.Context, path string, out any) error {

@@ -87,25 +87,36 @@ func (a *distinct) UpdateFresh(groups []uint32, n int, args []*column.Vector) er
 		}
 		return nil
 	case a.usesWordSet() && k == schema.KindInt32:
-		for i, x := range v.Int32s[:n] {
-			binary.LittleEndian.PutUint32(a.freshWord(accum.Group(groups, i), 4), uint32(x))
-		}
+		addFreshWords(a, groups, v.Int32s[:n], 4)
 		return nil
 	case a.usesWordSet() && k == schema.KindInt64:
-		for i, x := range v.Int64s[:n] {
-			binary.LittleEndian.PutUint64(a.freshWord(accum.Group(groups, i), 8), uint64(x))
-		}
+		addFreshWords(a, groups, v.Int64s[:n], 8)
 		return nil
 	}
 	return a.Update(groups, n, args)
 }
 
-// freshWord adds a value to the unhashed word set of group g, and returns the bytes to store it in.
-func (a *distinct) freshWord(g uint32, width int) []byte {
-	if a.n[g]++; a.n[g] == 1 {
-		a.unhashed.extend(g, 0, 1)[0] = distinctWords
+// addFreshWords appends values of width bytes to the unhashed word sets of their groups. A scan usually passes
+// one group after another, so each set grows once for a run of values.
+func addFreshWords[T int32 | int64](a *distinct, groups []uint32, vals []T, width int) {
+	for from, to := 0, 0; from < len(vals); from = to {
+		g := accum.Group(groups, from)
+		for to < len(vals) && accum.Group(groups, to) == g {
+			to++
+		}
+		if a.n[g] == 0 {
+			a.unhashed.extend(g, 0, 1)[0] = distinctWords
+		}
+		a.n[g] += uint32(to - from)
+		dst := a.unhashed.extend(g, to-from, (to-from)*width)
+		for i, x := range vals[from:to] {
+			if width == 4 {
+				binary.LittleEndian.PutUint32(dst[4*i:], uint32(x))
+			} else {
+				binary.LittleEndian.PutUint64(dst[8*i:], uint64(x))
+			}
+		}
 	}
-	return a.unhashed.extend(g, 1, width)
 }
 
 // mergeSet adds a word set or a set of strings to group g. set is the state after its count, n.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -32,7 +33,7 @@ func TestUnhashedSets(t *testing.T) {
 		}
 		// fill adds random values to some of the groups of a. If seen is not nil, it uses UpdateFresh.
 		fill := func(a *distinct, seen map[groupValue]bool) {
-			v, ids, first, step := column.New(typ, 0), []uint32{}, r.IntN(groups), int64(1+r.IntN(2)*1000)
+			v, ids, first, step := column.New(typ, 0), []uint32{}, r.IntN(groups), []int64{1, 150, 1001}[r.IntN(3)]
 			for range r.IntN(150) {
 				x := step * (r.Int64N(100) - 50)
 				value := column.Value{Type: typ, I: x, B: fmt.Appendf(nil, "%0*d", int(x&3)*50, x)}
@@ -142,6 +143,40 @@ func TestScannedSetsAreUnited(t *testing.T) {
 		}
 		if int(merger.n[0]) != len(want) || merger.pairs.Len() > 0 {
 			t.Fatalf("round %d: counted %d values and hashed %d, want %d and 0", round, merger.n[0], merger.pairs.Len(), len(want))
+		}
+	}
+}
+
+// Sets that are too sparse to be sent as bitmaps are united without a hash table too, also at the ends of a type.
+func TestSparseIntegersAreUnited(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	for round := range 60 {
+		typ, limit := schema.Int64, int64(math.MaxInt64)
+		if round%2 == 0 {
+			typ, limit = schema.Int32, math.MaxInt32
+		}
+		step := []int64{1, 3, 17, 101, 151}[round%5]
+		first := []int64{-limit - 1, -100 * step, limit - 199*step}[round%3]
+		s, want, got := resolve(t, "count", true, fn.Postgres, typ), map[int64]bool{}, map[int64]bool{}
+		merger := s.New().(*distinct)
+		merger.Grow(1)
+		for range 8 {
+			v := column.New(typ, 0)
+			for _, i := range r.Perm(200)[:100] {
+				x := first + int64(i)*step
+				v.Append(column.IntValue(typ, x))
+				want[x] = true
+			}
+			scan := s.New().(*distinct)
+			scan.Grow(1)
+			if err := scan.UpdateFresh(nil, v.N, []*column.Vector{v}); err != nil {
+				t.Fatal(err)
+			}
+			mergeInto(t, s, merger, scan, 1)
+		}
+		merger.each(0, 1, func(_ uint32, w uint64) { got[int64(w)] = true })
+		if !maps.Equal(got, want) || merger.Entries() != len(want) || merger.pairs.Len() > 0 || merger.unhashed.bytes > int64(32*len(want)) {
+			t.Errorf("%s: %d of %d values in %d bytes, %d hashed", typ, len(got), len(want), merger.unhashed.bytes, merger.pairs.Len())
 		}
 	}
 }

@@ -4,16 +4,18 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
-
-	"github.com/alluviumdb/alluvium/internal/column"
 )
 
 // maxUnionRatio limits the size of a set relative to one that is added to it without hashing. A union
 // copies both sets, so adding many small sets would take quadratic time.
 const maxUnionRatio = 16
 
-// unite adds a valid set of n values to the unhashed set of group g, if both are sorted strings or dense
-// integers. Otherwise it returns false.
+// maxBlocksPerValue limits the bitmap of a union to about the size of a hash table of its values. A state
+// needs denser values to become a bitmap, but the more servers share a group, the sparser their sets are.
+const maxBlocksPerValue = 4
+
+// unite adds a valid set of n values to the unhashed set of group g, if both are sorted strings or integers
+// in a narrow range. Otherwise it returns false.
 func (a *distinct) unite(g uint32, n int, set []byte) bool {
 	u, had := &a.unhashed, int(a.n[g])
 	var union []byte
@@ -46,38 +48,59 @@ func (s wordSet) bitmap() (least int64, blocks []byte) {
 	return int64(binary.LittleEndian.Uint64(s.data[1:])), s.data[9+size:]
 }
 
-// uniteIntegers returns the union of two sets as a bitmap, and its size. It returns nil if the bitmap
-// would be sparse.
+// uniteIntegers returns the union of two sets as a bitmap, and its size. It modifies own if that is a bitmap
+// with room for added. It returns nil if the bitmap would be too sparse.
 func (a *distinct) uniteIntegers(own, added wordSet) (union []byte, n int) {
-	le, lo, hi := binary.LittleEndian, int64(math.MaxInt64), int64(math.MinInt64)
-	for _, s := range [...]wordSet{own, added} {
-		if least, blocks := s.bitmap(); blocks == nil {
-			a.eachWord(s.data, s.n, func(w uint64) { lo, hi = min(lo, int64(w)), max(hi, int64(w)) })
-		} else if last := least + int64(8*len(blocks)-1); last < least {
-			return nil, 0 // the last block extends beyond the largest integer
-		} else {
-			lo, hi = min(lo, least), max(hi, last)
-		}
+	lo, hi := a.bounds(added)
+	ownLo, ownHi := a.bounds(own)
+	if own.data[0] == distinctBitmap && ownLo <= lo && hi <= ownHi {
+		return own.data, own.n + a.setBits(own, added)
 	}
+	lo, hi = min(lo, ownLo), max(hi, ownHi)
+	// Round the range outwards, so that the sets of the other servers are likely to fit.
+	mask := int64(1)<<bits.Len64((uint64(hi)-uint64(lo))/32) - 1
+	lo, hi = lo&^mask, hi|mask
 	size := (uint64(hi)-uint64(lo))/64 + 1
-	if size > uint64(min(own.n+added.n, maxUnionRatio*added.n)) {
+	if size > uint64(min(maxBlocksPerValue*(own.n+added.n), maxUnionRatio*added.n)) {
 		return nil, 0
 	}
-	set := make(column.Bitmap, size+1) // a shifted block spills into the next
-	for _, s := range [...]wordSet{own, added} {
-		least, blocks := s.bitmap()
-		if blocks == nil {
-			a.eachWord(s.data, s.n, func(w uint64) { set.Set(int(w - uint64(lo))) })
-		}
-		for at := uint64(least - lo); len(blocks) > 0; at, blocks = at+64, blocks[8:] {
-			set[at/64] |= le.Uint64(blocks) << (at % 64)
-			set[at/64+1] |= le.Uint64(blocks) >> (64 - at%64)
-		}
-	}
 	union = append(make([]byte, 0, 9+binary.MaxVarintLen64+8*size), distinctBitmap)
-	union = binary.AppendUvarint(le.AppendUint64(union, uint64(lo)), size)
-	for _, block := range set[:size] {
-		union, n = le.AppendUint64(union, block), n+bits.OnesCount64(block)
+	union = binary.AppendUvarint(binary.LittleEndian.AppendUint64(union, uint64(lo)), size)
+	grown := wordSet{data: union[:len(union)+8*int(size)]}
+	return grown.data, a.setBits(grown, own) + a.setBits(grown, added)
+}
+
+// bounds returns the range of a list of integers, or the range that a bitmap covers.
+func (a *distinct) bounds(s wordSet) (lo, hi int64) {
+	if least, blocks := s.bitmap(); blocks != nil {
+		if hi = least + int64(8*len(blocks)-1); hi < least {
+			hi = math.MaxInt64 // the last block extends beyond the largest integer
+		}
+		return least, hi
 	}
-	return union, n
+	lo, hi = math.MaxInt64, math.MinInt64
+	a.eachWord(s.data, s.n, func(w uint64) { lo, hi = min(lo, int64(w)), max(hi, int64(w)) })
+	return lo, hi
+}
+
+// setBits adds the values of src to the bitmap dst, which must cover them. It returns how many were new.
+func (a *distinct) setBits(dst, src wordSet) (n int) {
+	le := binary.LittleEndian
+	lo, set := dst.bitmap()
+	or := func(block, mask uint64) {
+		if mask != 0 { // otherwise the block may be outside dst
+			had := le.Uint64(set[8*block:])
+			le.PutUint64(set[8*block:], had|mask)
+			n += bits.OnesCount64(mask &^ had)
+		}
+	}
+	least, blocks := src.bitmap()
+	if blocks == nil {
+		a.eachWord(src.data, src.n, func(w uint64) { or((w-uint64(lo))/64, 1<<((w-uint64(lo))%64)) })
+	}
+	for at := uint64(least - lo); len(blocks) > 0; at, blocks = at+64, blocks[8:] {
+		or(at/64, le.Uint64(blocks)<<(at%64))
+		or(at/64+1, le.Uint64(blocks)>>(64-at%64))
+	}
+	return n
 }

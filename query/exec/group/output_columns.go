@@ -108,12 +108,7 @@ func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 	dst.SetAccount(kr.r.Ctx.Account())
 	switch {
 	case kr.k.kind <= keyLazy:
-		codes := make([]uint32, len(rows))
-		for i, g := range rows {
-			code, _ := t.code(k, int(g))
-			codes[i] = uint32(code)
-		}
-		kr.dict.Decode(codes, dst)
+		kr.dict.Decode(t.dictionaryCodes(k, rows), dst)
 	case kr.k.kind == keyNumber && dst.Kind() == schema.KindInt64:
 		appendIntegerKeys(t, k, rows, dst, &dst.Int64s)
 	case kr.k.kind == keyNumber && dst.Kind() == schema.KindInt32:
@@ -134,6 +129,26 @@ func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 		}
 	}
 	return dst
+}
+
+// dictionaryCodes returns the code of key k in each of the given groups.
+func (t *groupTable) dictionaryCodes(k int, groups []uint32) []uint32 {
+	codes := make([]uint32, len(groups))
+	// The slot of a single key is its code, which saves a division per group.
+	switch single := len(t.keys) == 1; {
+	case single && t.p.kind == tableSlots:
+		copy(codes, groups)
+	case single && t.p.kind == tableDense:
+		for i, g := range groups {
+			codes[i] = uint32(t.words[g])
+		}
+	default:
+		for i, g := range groups {
+			code, _ := t.code(k, int(g))
+			codes[i] = uint32(code)
+		}
+	}
+	return codes
 }
 
 // appendIntegerKeys appends key k, a keyNumber, of the given groups to dst, whose array is values.

@@ -127,7 +127,7 @@ func TestOracleCluster(t *testing.T) {
 func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 	if seed%3 == 2 {
 		r := rand.New(rand.NewPCG(seed, 71))
-		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery, lateralQuery, lateralQuery)(r)
+		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery, lateralQuery, lateralQuery, groupedSetQuery)(r)
 	}
 	if seed%16 == 4 {
 		return d.grammar(rand.New(rand.NewPCG(seed, 67)), 0).inSubqueryReport()
@@ -147,6 +147,16 @@ func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 		return d.equiJoinQuery(seed)
 	}
 	return d.Query(seed)
+}
+
+// groupedSetQuery generates a set operation whose inputs may need no final aggregation.
+func groupedSetQuery(r *rand.Rand) *Syntax {
+	keys := oneOf(r, "k", "s", "v % 3", "k, s")
+	input := func() *Syntax {
+		return seq("(SELECT ", keys, " FROM ", oneOf(r, "ta", "tb", "tc", "td"), oneOf(r, "", " WHERE v > 1"), " GROUP BY ",
+			oneOf(r, keys, keys, keys, "ROLLUP ("+keys+")"), oneOf(r, "", "", "", " HAVING count(*) > 1", " ORDER BY "+keys+" LIMIT 2"), ")")
+	}
+	return seq(input(), oneOf(r, " UNION ", " INTERSECT ", " EXCEPT "), oneOf(r, "", "", "ALL "), input())
 }
 
 // equiJoinQuery generates a join that can get a runtime filter, heavy keys, or a build side from a stage.

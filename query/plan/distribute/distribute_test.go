@@ -314,3 +314,19 @@ func TestNumberOfExchangesIsLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestSetOperationsReadPartialGroups(t *testing.T) {
+	f := func(op, suffix string, want int) {
+		t.Helper()
+		text := "select l_partkey from lineitem group by 1 " + op + " select o_custkey from orders group by 1" + suffix
+		explained := plantest.ExplainText(plantest.Distributed(t, text, true))
+		if got := strings.Count(explained, "Merge Aggregate"); got != want {
+			t.Errorf("%s: %d final aggregations, want %d:\n%s", text, got, want, explained)
+		}
+	}
+	f("except", "", 0)
+	f("intersect", "", 0)
+	f("except", " having count(*) > 1", 1)
+	f("except all", "", 2)
+	f("intersect all", "", 2)
+}

@@ -164,7 +164,7 @@ func shiftKeys(by [][]plan.Expr, leftCols, rightCols int) (out [][]plan.Expr) {
 func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
 	left, right := d.onServers(n.Left), d.onServers(n.Right)
 	if !isUnionAll(n) {
-		left, right = d.inAnyOrder(n.Left), d.inAnyOrder(n.Right)
+		left, right = d.setOperand(n, n.Left), d.setOperand(n, n.Right)
 	}
 	switch {
 	case isUnionAll(n) && (len(left) == 0 && mayBeSorted(n.Left) || len(right) == 0 && mayBeSorted(n.Right)):
@@ -196,6 +196,17 @@ func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
 		out = append(out, p)
 	})
 	return out
+}
+
+// setOperand returns the placements on the servers of an input of n. A set operation without ALL ignores
+// duplicates, so it reads the partial groups of an input that only removes them, and saves a hash table.
+func (d *distributor) setOperand(n *plan.SetOp, input plan.Node) []*placement {
+	if m, ok := input.(*plan.MergeAgg); ok && !n.All && len(m.Aggs) == 0 && m.GroupingSets == nil && plan.SameTypes(m.Input.Columns(), m.Out) {
+		if partial := d.onServers(m.Input); len(partial) > 0 {
+			return partial
+		}
+	}
+	return d.inAnyOrder(input)
 }
 
 func isUnionAll(n plan.Node) bool {

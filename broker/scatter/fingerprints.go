@@ -30,19 +30,31 @@ func (f fingerprint) compare(other fingerprint) int {
 }
 
 // rowHasher computes fingerprints. It reuses its buffer between rows.
-type rowHasher struct{ row []byte }
+type rowHasher struct {
+	row   []byte
+	kinds []schema.Kind // of the columns of the current batch
+}
+
+// begin prepares h for the rows of b.
+func (h *rowHasher) begin(b *column.Batch) {
+	h.kinds = h.kinds[:0]
+	for _, v := range b.Cols {
+		h.kinds = append(h.kinds, v.Kind())
+	}
+}
 
 func (h *rowHasher) of(b *column.Batch, i int) fingerprint {
-	h.row = h.row[:0]
-	for _, v := range b.Cols {
-		h.row = appendIdentity(h.row, v, i)
+	row := h.row[:0]
+	for k, v := range b.Cols {
+		row = appendIdentity(row, v, h.kinds[k], i)
 	}
+	h.row = row
 	return fingerprint{maphash.Bytes(fingerprintSeeds[0], h.row), maphash.Bytes(fingerprintSeeds[1], h.row)}
 }
 
 // appendIdentity appends a self-delimiting encoding of row i of v. Unlike a grouping key, it tells apart
 // values that are equal but print differently, such as 1.0 and 1.00.
-func appendIdentity(dst []byte, v *column.Vector, i int) []byte {
+func appendIdentity(dst []byte, v *column.Vector, kind schema.Kind, i int) []byte {
 	if v.Const {
 		i = 0
 	}
@@ -50,7 +62,7 @@ func appendIdentity(dst []byte, v *column.Vector, i int) []byte {
 		return append(dst, 0)
 	}
 	dst = append(dst, 1)
-	switch v.Kind() {
+	switch kind {
 	case schema.KindBool:
 		return strconv.AppendBool(dst, v.Bools[i])
 	case schema.KindInt32:
@@ -73,7 +85,7 @@ func appendIdentity(dst []byte, v *column.Vector, i int) []byte {
 	case schema.KindList:
 		dst = appendWords(dst, uint64(v.Offsets[i+1]-v.Offsets[i]))
 		for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
-			dst = appendIdentity(dst, v.Elems, int(k))
+			dst = appendIdentity(dst, v.Elems, v.Elems.Kind(), int(k))
 		}
 		return dst
 	}
@@ -97,6 +109,7 @@ type fingerprintLog struct {
 // add appends the fingerprints of b's rows.
 func (l *fingerprintLog) add(b *column.Batch) error {
 	l.log.tail = slices.Grow(l.log.tail, b.N*fingerprintBytes)
+	l.begin(b)
 	for i := range b.N {
 		f := l.of(b, i)
 		l.log.tail = appendWords(l.log.tail, f[0], f[1])
@@ -139,6 +152,7 @@ type fingerprintSet struct {
 
 // remove removes one fingerprint for each row of b, and returns the rows for which none was left.
 func (s *fingerprintSet) remove(b *column.Batch) *column.Batch {
+	s.begin(b)
 	return b.Where(func(i int) bool {
 		f := s.of(b, i)
 		at := sort.Search(len(s.sorted), func(k int) bool {

@@ -73,14 +73,19 @@ func TestResumer(t *testing.T) {
 	f(groups, "a", false, "a", "12")
 }
 
+func fingerprintOf(v *column.Vector, i int) fingerprint {
+	h, b := rowHasher{}, &column.Batch{N: v.N, Cols: []*column.Vector{v}}
+	h.begin(b)
+	return h.of(b, i)
+}
+
 func TestFingerprintsTellEqualValuesApart(t *testing.T) {
-	var h rowHasher
 	for _, v := range []*column.Vector{
 		{Type: schema.Float64, N: 2, Float64s: []float64{0, math.Copysign(0, -1)}},
 		{Type: schema.Interval, N: 2, Intervals: []column.Interval{{Months: 1}, {Days: 30}}},
 		{Type: schema.Numeric, N: 2, Decimals: []column.Decimal{{Scale: 1}, {Scale: 2}}},
 	} {
-		if b := (&column.Batch{N: 2, Cols: []*column.Vector{v}}); h.of(b, 0) == h.of(b, 1) {
+		if fingerprintOf(v, 0) == fingerprintOf(v, 1) {
 			t.Errorf("two values of type %v have the same fingerprint", v.Type)
 		}
 	}
@@ -148,4 +153,23 @@ func TestLargeResultSurvivesFailure(t *testing.T) {
 	}
 	f("rows", false, 80_000, 30)
 	f("partial aggregates", true, 100, 400<<10)
+}
+
+// Replicas may put a row into batches with other NULLs, or represent its values as constants.
+func TestFingerprintsIgnoreTheRestOfTheBatch(t *testing.T) {
+	for _, typ := range []schema.Type{schema.Int32, schema.Int64, schema.Text} {
+		x, zero := column.Value{Type: typ, I: -7, B: []byte("x")}, column.Value{Type: typ}
+		plain, nullable := column.New(typ, 0), column.New(typ, 0)
+		plain.Append(zero)
+		plain.Append(x)
+		nullable.AppendNull()
+		nullable.Append(x)
+		want := fingerprintOf(plain, 1)
+		if fingerprintOf(nullable, 1) != want || fingerprintOf(column.NewConst(x, 2), 1) != want {
+			t.Errorf("a value of type %v has several fingerprints", typ)
+		}
+		if f := fingerprintOf(plain, 0); f == want || f == fingerprintOf(nullable, 0) {
+			t.Errorf("two values of type %v have the same fingerprint", typ)
+		}
+	}
 }

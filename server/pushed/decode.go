@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"slices"
 	"strings"
 	"time"
@@ -96,13 +97,12 @@ func decoderBytes(input *schema.Schema, format string, body []byte) int64 {
 	n := columnBytes * len(input.Fields)
 	switch format {
 	case "csv":
-		start := body[:min(len(body), maxHeaderBytes)]
-		if line := start[:lineLength(start)]; bytes.IndexByte(line, '"') < 0 { // quotes can extend the header
-			start = line
-		}
-		n += csvFieldBytes * bytes.Count(start, []byte(","))
+		header := body[:min(csvRecordLength(len(body))(body), maxHeaderBytes)]
+		n += csvFieldBytes * bytes.Count(header, []byte(","))
 	case "arrow":
-		n += min(arrowFactor*len(body), maxArrowBytes)
+		if len(body) >= 8 { // a marker and the length of the schema
+			n += min(arrowFactor*int(binary.LittleEndian.Uint32(body[4:])), maxArrowBytes)
+		}
 	}
 	return int64(n)
 }

@@ -9,19 +9,22 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 // A star-tree evaluates a user's expressions, which can take any time, and so can enough costly indexes. A build
 // that exceeds a time limit starts over in a separate slot, so that other tables do not wait for it. There, only
 // the much larger limit of build.Config.TreeBudgets applies.
 const (
-	// The time limit of a whole build is minBuildTime, plus buildTimePerRow for each row.
+	// The time limit of a whole seal is minBuildTime, plus buildTimePerRow for each row. Ordinary seals can exceed
+	// it, so it applies only while consumers wait for memory.
 	minBuildTime, buildTimePerRow = 30 * time.Second, 20 * time.Microsecond
 	// The time limit of a segment's star-trees is minTreeTime, plus treeTimePerRow for each row.
 	minTreeTime, treeTimePerRow = time.Second, 5 * time.Microsecond
@@ -34,10 +37,14 @@ var errBuildInterrupted = errors.New("the build was interrupted because it is sl
 
 // slowTables remembers the tables whose last build exceeded the time limit. It is safe for concurrent use.
 type slowTables struct {
-	defs sync.Map // table ID -> the *schema.Table of that build
+	defs  sync.Map // table ID -> the *schema.Table of the build whose star-trees were slow
+	seals sync.Map // table ID -> the rows (uint64) of the seal that was slow as a whole
 }
 
-func (s *slowTables) contains(t *clusterview.Table) bool {
+func (s *slowTables) contains(t *clusterview.Table, isSeal bool) bool {
+	if _, ok := s.seals.Load(t.Def.ID); ok && isSeal { // the table's reindexes must not queue ahead of its seals
+		return true
+	}
 	def, ok := s.defs.Load(t.Def.ID)
 	return ok && hasStarTreesOf(t, def.(*schema.Table)) || hasSlowVectorIndex(t.Def)
 }
@@ -55,7 +62,7 @@ func hasSlowVectorIndex(def *schema.Table) bool {
 
 // queue returns the task queue for a step that builds a file of t.
 func (s *slowTables) queue(t *clusterview.Table, step string) string {
-	if s.contains(t) {
+	if s.contains(t, step == metrics.StepBuild) {
 		return stepSlowBuild
 	}
 	return step
@@ -63,9 +70,11 @@ func (s *slowTables) queue(t *clusterview.Table, step string) string {
 
 // sweep forgets the dropped tables.
 func (s *slowTables) sweep(st *clusterview.State) {
-	for id := range s.defs.Range {
-		if st.Tables[id.(uint32)] == nil {
-			s.defs.Delete(id)
+	for _, tables := range []*sync.Map{&s.defs, &s.seals} {
+		for id := range tables.Range {
+			if st.Tables[id.(uint32)] == nil {
+				tables.Delete(id)
+			}
 		}
 	}
 }
@@ -102,7 +111,8 @@ func (s *Service) runBuild(ctx context.Context, slots chan struct{}, t *clusterv
 		}
 		cancel(nil)
 	}()
-	slow := s.slow.contains(t)
+	isSeal := slots == s.buildSlots
+	slow := s.slow.contains(t, isSeal)
 	if slow {
 		slots = s.slowSlots
 	}
@@ -115,23 +125,46 @@ func (s *Service) runBuild(ctx context.Context, slots chan struct{}, t *clusterv
 		return err
 	}
 	defer release()
-	if !slow && s.slow.contains(t) {
+	if !slow && s.slow.contains(t, isSeal) {
 		return errBuildInterrupted // another segment of the table has exceeded the limit meanwhile
 	}
-	exceeded := func() {
-		if s.slow.defs.Store(t.Def.ID, t.Def); !slow {
-			s.env.Log.Warn("segment build is slow; restarting it in the queue of slow tables", "table", t.Name, "segment", seg.Name)
-			cancel(errBuildInterrupted)
-		}
+	restart := func() {
+		s.env.Log.Warn("segment build is slow; restarting it in the queue of slow tables", "table", t.Name, "segment", seg.Name)
+		cancel(errBuildInterrupted)
 	}
-	trees := &timedCompiler{limit: minTreeTime + time.Duration(seg.Rows)*treeTimePerRow, exceeded: exceeded}
-	whole := time.AfterFunc(minBuildTime+time.Duration(seg.Rows)*buildTimePerRow, exceeded)
+	trees := &timedCompiler{limit: minTreeTime + time.Duration(seg.Rows)*treeTimePerRow, exceeded: func() {
+		if s.slow.defs.Store(t.Def.ID, t.Def); !slow {
+			restart()
+		}
+	}}
+	start, limit := time.Now(), minBuildTime+time.Duration(seg.Rows)*buildTimePerRow
+	if isSeal && !slow {
+		safego.Daemon(&s.env.WG, func() {
+			if s.awaitPausedIngestion(ctx, limit) {
+				s.slow.seals.Store(t.Def.ID, seg.Rows)
+				restart()
+			}
+		})
+	}
 	err = write(ctx, trees)
-	fastTrees := trees.stop() || len(t.Def.Config.Indexing.StarTrees) == 0
-	if whole.Stop() && fastTrees && err == nil {
+	if trees.stop() && err == nil {
 		s.slow.defs.Delete(t.Def.ID)
 	}
+	// A small segment is fast with any indexes.
+	if rows, ok := s.slow.seals.Load(t.Def.ID); ok && isSeal && err == nil && time.Since(start) < limit && seg.Rows >= rows.(uint64)/2 {
+		s.slow.seals.Delete(t.Def.ID)
+	}
 	return err
+}
+
+// awaitPausedIngestion waits for delay, and then until consumers pause for memory. It returns false if ctx is done first.
+func (s *Service) awaitPausedIngestion(ctx context.Context, delay time.Duration) bool {
+	for ; retry.Sleep(ctx, delay); delay = time.Second {
+		if s.segments.Memory.OverHardLimit() {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitObsoleteBuild returns once seg is deleted, the star-trees of t change, or ctx is done.

@@ -71,8 +71,9 @@ func TestForcedCommitIncludesAcknowledgedWrites(t *testing.T) {
 	})
 }
 
-// The rows of one small block inherit more values than a server has memory. Each server has a pool of another size, so
-// the replicas and the replay all divide the block differently. They must still build the same files.
+// A partial upsert copies the omitted columns from the key's previous row, so one small write block can expand beyond a
+// server's memory. The servers have memory pools of different sizes, so the replicas and the replay all divide the
+// block differently. They must still build the same files.
 func TestBlockWhoseMergedRowsExceedMemory(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, func(t *testing.T) {

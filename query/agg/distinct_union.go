@@ -48,8 +48,8 @@ func (s wordSet) bitmap() (least int64, blocks []byte) {
 	return int64(binary.LittleEndian.Uint64(s.data[1:])), s.data[9+size:]
 }
 
-// uniteIntegers returns the union of two sets as a bitmap, and its size. It modifies own if that is a bitmap
-// with room for added. It returns nil if the bitmap would be too sparse.
+// uniteIntegers returns the union of two sets as a bitmap, and its number of values. If the first set is a bitmap whose
+// range covers the second, it is updated in place. The result is nil if the bitmap would be too sparse.
 func (a *distinct) uniteIntegers(own, added wordSet) (union []byte, n int) {
 	lo, hi := a.bounds(added)
 	ownLo, ownHi := a.bounds(own)

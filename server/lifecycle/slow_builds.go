@@ -24,7 +24,7 @@ import (
 // the much larger limit of build.Config.TreeBudgets applies.
 const (
 	// The time limit of a whole seal is minBuildTime, plus buildTimePerRow for each row. Ordinary seals can exceed
-	// it, so it applies only while consumers wait for memory.
+	// this limit, so the server enforces it only while ingestion is paused for lack of memory.
 	minBuildTime, buildTimePerRow = 30 * time.Second, 20 * time.Microsecond
 	// The time limit of a segment's star-trees is minTreeTime, plus treeTimePerRow for each row.
 	minTreeTime, treeTimePerRow = time.Second, 5 * time.Microsecond

@@ -141,7 +141,7 @@ func (p *planner) balance(all []rowGroupSlice, total int64) {
 	// Small row groups stay whole if possible, because each unit decodes the row groups that it shares.
 	p.splitIntoUnits(all, total, n, limit/8)
 	if int64(len(p.units)-before) > n {
-		// An extra segment costs more: with one segment per server, it doubles the work of one server.
+		// Split row groups rather than add a segment. With n+1 segments on n servers, one server would scan twice as much.
 		p.units = p.units[:before]
 		p.splitIntoUnits(all, total, n, 0)
 	}

@@ -198,8 +198,8 @@ func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
 	return out
 }
 
-// setOperand returns the placements on the servers of an input of n. A set operation without ALL ignores
-// duplicates, so it reads the partial groups of an input that only removes them, and saves a hash table.
+// setOperand returns the ways to compute an input of n on the servers. A set operation without ALL removes duplicates
+// itself. If the input is a DISTINCT or a GROUP BY without aggregates, its final aggregation is therefore skipped.
 func (d *distributor) setOperand(n *plan.SetOp, input plan.Node) []*placement {
 	if m, ok := input.(*plan.MergeAgg); ok && !n.All && len(m.Aggs) == 0 && m.GroupingSets == nil && plan.SameTypes(m.Input.Columns(), m.Out) {
 		if partial := d.onServers(m.Input); len(partial) > 0 {

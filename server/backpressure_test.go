@@ -77,3 +77,19 @@ func TestSchemaChangeWaitsForBacklog(t *testing.T) {
 		}
 	})
 }
+
+// The pending builds of another owner hold nearly all memory. Only a seal of the paused owner's own segment helps.
+func TestPausedOwnerDoesNotWaitForOtherOwners(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1, func(s *Server) { s.segments.Memory.Limit.Store(4 << 20) })
+		f.exec("CREATE TABLE t (s text)")
+		f.exec("INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(1, 500) i")
+		awaitResult(t, f.conn, "SELECT count(*) FROM t", "500\n")
+		for _, c := range f.servers {
+			c.srv.segments.Memory.Held.Add(1 << 30)
+			c.srv.segments.Memory.Pending.Add(1 << 30)
+		}
+		f.exec("INSERT INTO t VALUES ('late')")
+		awaitResult(t, f.conn, "SELECT count(*) FROM t", "501\n")
+	})
+}

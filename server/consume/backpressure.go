@@ -103,13 +103,32 @@ func (c *Consumer) pauseForMemory(ctx context.Context) {
 }
 
 // SealLargest seals the largest consuming segment early if the total memory of consuming segments
-// exceeds the limit.
+// exceeds the limit. If pending builds hold most of that memory, it applies the same rule to each paused owner,
+// who would otherwise wait for the builds of other owners.
 func (s *Service) SealLargest() {
-	if !s.segments.Memory.ShouldSeal() {
+	m := &s.segments.Memory
+	if m.ShouldSeal() {
+		s.sealLargestOf(s.All())
 		return
 	}
-	var largest *Consumer
+	if !m.OverHardLimit() {
+		return
+	}
+	consumers, bytes := map[string][]*Consumer{}, map[string]int64{}
 	for _, c := range s.All() {
+		consumers[c.owner] = append(consumers[c.owner], c)
+		bytes[c.owner] += c.live.Bytes()
+	}
+	for owner, consuming := range bytes {
+		if m.MustPause(owner) && consuming > m.HeldBy(owner)/2 {
+			s.sealLargestOf(consumers[owner])
+		}
+	}
+}
+
+func (s *Service) sealLargestOf(consumers []*Consumer) {
+	var largest *Consumer
+	for _, c := range consumers {
 		if c.live.Rows() > 0 && (largest == nil || c.live.Bytes() > largest.live.Bytes()) {
 			largest = c
 		}

@@ -65,7 +65,9 @@ func (t *TaskSet) dequeue(step string) func() {
 	defer t.mu.Unlock()
 	q := t.queues[step]
 	if len(q.waiting) == 0 {
-		q.workers, q.waiting = q.workers-1, nil
+		if q.workers, q.waiting = q.workers-1, nil; q.workers == 0 {
+			delete(t.queues, step) // some queues are named after users
+		}
 		return nil
 	}
 	run := q.waiting[0]

@@ -38,7 +38,7 @@ func (s *Service) buildAndPublish(ctx context.Context, t *clusterview.Table, seg
 }
 
 func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	return s.runBuild(ctx, s.buildSlots, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
+	return s.runBuild(ctx, s.seals, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
 		return s.buildFile(ctx, t, seg, h, trees)
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -59,20 +61,24 @@ func (s *Service) replay(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	if replay == nil {
 		return nil, fmt.Errorf("table %q has no stream source, so segment %s cannot be rebuilt", t.Name, seg.Name)
 	}
-	release, err := instance.AcquireSlot(ctx, s.rebuildSlots)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	start := time.Now()
-	live, j, err := replay(ctx, seg)
+	var (
+		start time.Time
+		live  *mutable.Segment
+		j     *journal.Journal
+	)
+	owner := s.env.OwnerOf(seg.TableId)
+	err := s.replays.run(ctx, owner, func() (err error) {
+		start = time.Now()
+		live, j, err = replay(ctx, seg)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	h := s.newHandle(t, seg, segstore.StateBuilding)
 	h.Durable.Store(false) // the deep store does not have the file that will be built
 	h.Journal = j
-	h.AccountTo(s.env.OwnerOf(seg.TableId), live.Bytes())
+	h.AccountTo(owner, live.Bytes())
 	h.Seal(live.Snapshot(), "")
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepRebuild).Observe(time.Since(start).Seconds())
 	s.env.Log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))

@@ -85,7 +85,7 @@ func (c *layoutCache) sweep(st *clusterview.State) {
 
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
 func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	err := s.runBuild(ctx, s.reindexSlots, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
+	err := s.runBuild(ctx, s.reindexes, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
 		return s.reindexFile(ctx, t, seg, h, trees)
 	})
 	if errors.Is(err, errBuildInterrupted) {

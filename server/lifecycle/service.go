@@ -67,10 +67,9 @@ type Service struct {
 	consumers Consumers
 	cache     *blockcache.Cache
 
-	// These semaphores limit background work, which leaves CPU for queries and consumers.
-	buildSlots, rebuildSlots, reindexSlots, uploadSlots chan struct{}
-	loadSlots, warmSlots, footerSlots, TierSlots        chan struct{}
-	slowSlots                                           chan struct{}
+	// These lanes and semaphores limit background work, which leaves CPU for queries and consumers.
+	seals, slowBuilds, reindexes, replays                     *lane
+	uploadSlots, loadSlots, warmSlots, footerSlots, TierSlots chan struct{}
 
 	reads     remoteReads
 	decrypted decryptedMemory
@@ -96,10 +95,12 @@ type Service struct {
 // New returns a service that reads remote segments through cache, which the caller owns.
 func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Set, consumers Consumers, cache *blockcache.Cache, cfg Config) *Service {
 	slots := func(n int) chan struct{} { return make(chan struct{}, n) }
+	background := slots(1)
 	return &Service{
 		UploadTurn: uploadTurn, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, consumers: consumers, cache: cache,
-		buildSlots: slots(1), rebuildSlots: slots(1), reindexSlots: slots(1), uploadSlots: slots(2),
-		loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2), slowSlots: slots(1),
+		seals: newLane("seal", slots(2)), replays: newLane("replay", slots(1)),
+		slowBuilds: newLane("slow build", background), reindexes: newLane("reindex", background),
+		uploadSlots: slots(2), loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2),
 	}
 }
 
@@ -125,9 +126,10 @@ func (s *Service) newHandle(t *clusterview.Table, seg *pb.Segment, state string)
 	return h
 }
 
-// NextStep returns the next task for an ended segment, or nil, with the step in whose queue it waits.
+// NextStep returns the next task for an ended segment, or nil, with the name of the queue in which it waits.
 // h is nil if the segment is not loaded on this server.
-func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (step string, work func(context.Context) error) {
+func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (queue string, work func(context.Context) error) {
+	queueOf := func(l *lane) string { return l.queue(s.env.OwnerOf(seg.TableId)) }
 	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	if h != nil && isReplaced(h, seg) {
 		return metrics.StepOpen, func(context.Context) error { s.closeReplaced(h); return nil }
@@ -144,11 +146,11 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	case h == nil && ended && s.awaitsPeerBuild(seg):
 		return "", nil // another replica is building the file
 	case h == nil && ended:
-		return metrics.StepRebuild, func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
+		return queueOf(s.replays), func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
 	case h == nil:
 		return s.loadStep(seg, metrics.StepLoad), func(ctx context.Context) error { return s.load(ctx, t, seg) }
 	case !h.HasFile():
-		return s.slow.queue(t, metrics.StepBuild), func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
+		return queueOf(s.laneFor(t, s.seals)), func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
 	case ended:
 		return metrics.StepCommit, func(ctx context.Context) error { return s.publish(ctx, t, seg, h, nil) }
 	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
@@ -156,7 +158,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	case s.needsKeyCheck(t, h):
 		return stepKeyCheck, func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
 	case s.layouts.isOutdated(t, h.Info().Summary):
-		return s.slow.queue(t, metrics.StepReindex), func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
+		return queueOf(s.laneFor(t, s.reindexes)), func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
 	}
 	return "", nil
 }

@@ -3,45 +3,94 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
-	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-func TestSlowBuildLeavesTheSharedSlot(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
-		seg := &pb.Segment{Name: "t__0__0__20260101T000000.000Z", TableId: instancetest.TableID, Rows: 1000}
-		env := instancetest.NewEnv(t, "a", instancetest.Table(""), &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
-		s := &Service{env: env, segments: &segstore.Set{}, buildSlots: make(chan struct{}, 1), slowSlots: make(chan struct{}, 1)}
-		check := func(seg *pb.Segment, takes time.Duration, wantSlow bool, want error) {
-			t.Helper()
-			var slow bool
-			err := s.runBuild(t.Context(), s.buildSlots, env.View.State().Tables[seg.TableId], seg, func(ctx context.Context, _ build.StarTreeCompiler) error {
-				slow = len(s.slowSlots) > 0
-				retry.Sleep(ctx, takes)
-				return ctx.Err()
-			})
-			if slow != wantSlow || !errors.Is(err, want) {
-				t.Errorf("a build of %v: got the slow slot: %t, and the error %v; want %t and %v", takes, slow, err, wantSlow, want)
+// newServiceWithTables returns a service with one table for each of owners, and an ended segment of each table.
+func newServiceWithTables(t *testing.T, owners ...string) (s *Service, segs []*pb.Segment) {
+	var state []*pb.Change
+	for i, owner := range owners {
+		id, table := uint32(i+1), instancetest.Table("")
+		table.GetTable().Id, table.GetTable().Name = id, fmt.Sprint("t", id)
+		seg := &pb.Segment{Name: fmt.Sprintf("t%d__0__0__20260101T000000.000Z", id), TableId: id, Rows: 1000, Status: pb.SegmentStatus_SEGMENT_ENDED}
+		acl := &pb.SQLObject{Id: access.ACLID(id), Kind: access.KindACL, Definition: fmt.Appendf(nil, `{"owner":%q}`, owner)}
+		state = append(state, table, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}}, &pb.Change{Entity: &pb.Change_Object{Object: acl}})
+		segs = append(segs, seg)
+	}
+	return New(instancetest.NewEnv(t, "a", state...), segstore.NewSet(), nil, nil, nil, nil, Config{}), segs
+}
+
+// queueSeal queues a seal as the reconcile loop does. The result receives its error.
+func queueSeal(s *Service, seg *pb.Segment, write func(context.Context, build.StarTreeCompiler) error) <-chan error {
+	done, table := make(chan error, 1), s.env.View.State().Tables[seg.TableId]
+	queue, _ := s.NextStep(table, seg, s.segments.NewHandle(table, seg, segstore.StateBuilding))
+	s.env.QueueTask(queue, seg.Name, func(ctx context.Context) error {
+		done <- s.runBuild(ctx, s.seals, table, seg, write)
+		return nil
+	})
+	synctest.Wait()
+	return done
+}
+
+func takes(d time.Duration) func(context.Context, build.StarTreeCompiler) error {
+	return func(ctx context.Context, _ build.StarTreeCompiler) error {
+		retry.Sleep(ctx, d)
+		return ctx.Err()
+	}
+}
+
+func TestOwnersTakeTurnsToSeal(t *testing.T) {
+	const tables = 300 // more than a task queue has workers
+	for busyOwners, wantWait := range map[int]time.Duration{1: 0, 2: time.Minute} {
+		testutil.Bubble(t, func(t *testing.T) {
+			owners := []string{"other"}
+			for i := range tables {
+				owners = append(owners, fmt.Sprint("busy", i%busyOwners))
 			}
+			s, segs := newServiceWithTables(t, owners...)
+			for _, seg := range segs[1:] {
+				queueSeal(s, seg, takes(time.Minute))
+			}
+			start := time.Now()
+			if err := <-queueSeal(s, segs[0], takes(0)); err != nil || time.Since(start) != wantWait {
+				t.Errorf("beside %d busy owners: got %v after %v, want a wait of %v", busyOwners, err, time.Since(start), wantWait)
+			}
+		})
+	}
+}
+
+func TestSlowStarTreesLeaveTheLaneOfSeals(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		s, segs := newServiceWithTables(t, "", "")
+		slowTrees := func(ctx context.Context, trees build.StarTreeCompiler) error {
+			_, release := trees.ForBuild(ctx)
+			defer release()
+			return takes(time.Hour)(ctx, trees)
 		}
-		check(seg, 2*minBuildTime, false, nil)
-		s.segments.Memory.Held.Store(1 << 30)
-		check(seg, 2*minBuildTime, false, errBuildInterrupted)
-		if queue := s.slow.queue(env.View.State().Tables[seg.TableId], metrics.StepReindex); queue != metrics.StepReindex {
-			t.Errorf("the table's reindexes use the queue %q", queue)
+		if err := <-queueSeal(s, segs[0], slowTrees); !errors.Is(err, errBuildInterrupted) {
+			t.Fatalf("the first attempt: got %v, want an interruption", err)
 		}
-		check(&pb.Segment{Name: seg.Name, TableId: seg.TableId, Rows: 1}, time.Second, true, nil)
-		check(seg, 2*minBuildTime, true, nil)
-		check(seg, time.Second, true, nil)
-		check(seg, time.Second, false, nil)
-		check(&pb.Segment{Name: "deleted", TableId: seg.TableId}, time.Second, false, errBuildInterrupted)
+		synctest.Wait()
+		start, second := time.Now(), queueSeal(s, segs[0], slowTrees)
+		if err := <-queueSeal(s, segs[1], takes(0)); err != nil || time.Since(start) > 0 {
+			t.Errorf("the owner's other table: got %v after %v", err, time.Since(start))
+		}
+		if err := <-second; err != nil {
+			t.Errorf("the second attempt: %v", err)
+		}
+		if err := <-queueSeal(s, &pb.Segment{Name: "deleted", TableId: segs[1].TableId}, takes(time.Second)); !errors.Is(err, errBuildInterrupted) {
+			t.Errorf("a deleted segment: got %v, want an interruption", err)
+		}
 	})
 }

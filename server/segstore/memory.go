@@ -56,6 +56,13 @@ func (m *Memory) ShouldSeal() bool {
 // OverHardLimit reports whether the segments hold so much that consumers pause.
 func (m *Memory) OverHardLimit() bool { return m.Held.Load() > m.hardLimit() }
 
+// HeldBy returns the bytes that the unbuilt segments of an owner's tables use.
+func (m *Memory) HeldBy(owner string) int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byOwner[owner]
+}
+
 // MustPause reports whether the consumers of an owner's tables must pause. An owner who holds little may
 // exceed the hard limit, so that another owner's backlog does not keep small writes from becoming visible.
 func (m *Memory) MustPause(owner string) bool {
@@ -63,10 +70,9 @@ func (m *Memory) MustPause(owner string) bool {
 	if !m.OverHardLimit() {
 		return false
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.byOwner[owner] < m.hardLimit()/guaranteedShare { // others can use up the overdraft
+	held := m.HeldBy(owner)
+	if held < m.hardLimit()/guaranteedShare { // others can use up the overdraft
 		return false
 	}
-	return m.byOwner[owner] > m.hardLimit()/lightOwnerShare || m.Held.Load() > maxOverdraft*m.hardLimit()
+	return held > m.hardLimit()/lightOwnerShare || m.Held.Load() > maxOverdraft*m.hardLimit()
 }

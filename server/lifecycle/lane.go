@@ -1,0 +1,36 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// lane schedules one kind of work fairly among the owners of tables. Only one task of each owner holds or awaits
+// a slot. Owners therefore take turns however many tables they have, and one owner cannot fill two slots.
+type lane struct {
+	name   string
+	owners resource.UserSlots
+	slots  chan struct{} // bounds the memory of the running tasks; lanes may share it
+}
+
+func newLane(name string, slots chan struct{}) *lane {
+	return &lane{name: name, owners: resource.UserSlots{PerUser: 1}, slots: slots}
+}
+
+// queue names the task queue of an owner. In a shared queue, one owner's waiting tasks could take all workers.
+func (l *lane) queue(owner string) string { return l.name + "/" + owner }
+
+// run calls work when it is the owner's turn, or fails once ctx is done.
+func (l *lane) run(ctx context.Context, owner string, work func() error) (err error) {
+	canceled := l.owners.Run(ctx, owner, func() {
+		var release func()
+		if release, err = instance.AcquireSlot(ctx, l.slots); err == nil {
+			defer release()
+			err = work()
+		}
+	})
+	return cmp.Or(canceled, err)
+}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -8,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // TestUpsertTable seals, merges and reloads the segments of an upsert table. Concurrent queries
@@ -247,4 +250,25 @@ func (s states) compare(t *testing.T, conn *pgx.Conn) {
 	if n != len(s) || !maps.Equal(got, s) {
 		t.Fatalf("%d rows %v, want %v", n, got, s)
 	}
+}
+
+// Without a stream, the broker merges the rows, so the statement can fail.
+func TestInsertFailsIfMergedArrayIsTooLarge(t *testing.T) {
+	t.Parallel()
+	conn := connect(t, startSecuredNode(t, nil))
+	insert := func(id int, column string, from, to int) string {
+		return fmt.Sprintf("INSERT INTO t (id, n, %s) SELECT %d, 1, ARRAY[repeat(i::text, %d)] FROM generate_series(%d, %d) i",
+			column, id, segment.MaxMergedArrayBytes/4, from, to) // three such elements fit in an array, and four do not
+	}
+	run(t, conn, `CREATE TABLE t (id int PRIMARY KEY, n int, a text[], u text[]) WITH (mode = partial_upsert,
+		config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT","a":"APPEND","u":"UNION"}}}')`,
+		insert(1, "a", 1, 3), insert(1, "u", 1, 3), insert(1, "u", 3, 3))
+	for _, sql := range []string{insert(1, "a", 3, 3), insert(1, "u", 4, 4), insert(2, "a", 1, 4)} {
+		_, err := conn.Exec(t.Context(), sql)
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "54000" {
+			t.Errorf("%s: got %v, want 54000", sql, err)
+		}
+	}
+	run(t, conn, "INSERT INTO t (id, n, a) VALUES (1, 1, '{short}')")
+	awaitAnswer(t, conn, "SELECT concat_ws(' ', n, cardinality(a), cardinality(u)) FROM t", "8 4 3")
 }

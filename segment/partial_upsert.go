@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // MergeValues combines an old and a new value using a partial-upsert strategy. If one value is
@@ -80,6 +81,41 @@ func MergeLists(how schema.Strategy, lists ...column.Value) column.Value {
 		out = withoutDuplicates(out)
 	}
 	return column.Value{Type: lists[0].Type, List: out}
+}
+
+// MaxMergedArrayBytes limits the size to which Append and Union grow an array, because every version of the row
+// stores the whole array. An element counts as 8 bytes plus the length of its string.
+const MaxMergedArrayBytes = 4 << 20
+
+// CheckMerged returns the error 54000 if merging has grown old, a value of f, beyond MaxMergedArrayBytes. The result
+// depends only on the values, so all replicas agree on it.
+func CheckMerged(f *schema.Field, how schema.Strategy, old, merged column.Value) error {
+	if how != schema.Append && how != schema.Union || old.Null {
+		return nil
+	}
+	if size := arrayBytes(merged); size <= MaxMergedArrayBytes || size <= arrayBytes(old) {
+		return nil
+	}
+	return sqlerr.New("54000", "the partial upsert strategy %s would grow the array in column %q beyond %d MiB",
+		how, f.Name, MaxMergedArrayBytes>>20)
+}
+
+// arrayBytes returns the size of an array as MaxMergedArrayBytes defines it.
+func arrayBytes(array column.Value) int {
+	if array.Null {
+		return 0
+	}
+	size := 8 * array.List.N
+	if kind := array.List.Kind(); kind == schema.KindBytes || kind == schema.KindList {
+		for i := range array.List.N {
+			if e := array.List.Value(i); kind == schema.KindList {
+				size += arrayBytes(e)
+			} else if !e.Null {
+				size += len(e.B)
+			}
+		}
+	}
+	return size
 }
 
 // withoutDuplicates returns the first occurrence of each value of v, including NULL, in the order of v.

@@ -1,7 +1,9 @@
 package upsert
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -46,6 +48,8 @@ type priorRow struct {
 	row  uint64 // the previous version's sequence number (inSegment) or batch index (inBatch)
 	old  int    // for inSegment, its index among the rows read from segments
 	late bool   // the incoming row is older than the previous version, whose values are kept
+	// overflow says why an array keeps its previous value, or is nil. It names the first such column.
+	overflow error
 }
 
 type priorKind uint8
@@ -115,30 +119,56 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 		if err != nil {
 			return rows, err
 		}
-		out.Cols[i] = m.column(how, rows.Cols[i], was)
+		out.Cols[i] = m.column(i, rows.Cols[i], was)
 	}
 	return out, nil
 }
 
+// Overflows lists, in ascending order, the rows of the last merged batch in which an array has kept its previous
+// value, because it would have exceeded segment.MaxMergedArrayBytes. Their other columns are merged as usual.
+// Dropping such a row is not possible, because a commit may have numbered it already.
+func (m *Merger) Overflows() iter.Seq2[int, error] {
+	return func(yield func(int, error) bool) {
+		for i := range m.before {
+			if err := m.before[i].overflow; err != nil && !yield(i, err) {
+				return
+			}
+		}
+	}
+}
+
 // column merges one column.
-func (m *Merger) column(how schema.Strategy, fresh, was *column.Vector) *column.Vector {
+func (m *Merger) column(field int, fresh, was *column.Vector) *column.Vector {
 	out := column.NewCharged(m.Memory, fresh.Type, fresh.N)
 	for k := range fresh.N {
-		m.appendMerged(out, how, fresh.Value(k), was)
+		if err := m.appendMerged(out, field, fresh.Value(k), was); err != nil {
+			m.before[k].overflow = cmp.Or(m.before[k].overflow, err)
+		}
 	}
 	return out
 }
 
 // appendMerged appends the merged value of the batch's next row to out, which holds those of the earlier rows.
-func (m *Merger) appendMerged(out *column.Vector, how schema.Strategy, fresh column.Value, was *column.Vector) {
-	switch r := &m.before[out.N]; {
+// If an array would grow too large, it appends the previous value and returns the reason.
+func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value, was *column.Vector) error {
+	var old column.Value
+	r, how := &m.before[out.N], m.strategies[field]
+	switch {
 	case r.kind == noPrior, r.kind == inSegment && m.void[r.old]:
 		out.Append(fresh)
+		return nil
 	case r.kind == inBatch:
-		out.Append(r.merged(how, out.Value(int(r.row)), fresh))
+		old = out.Value(int(r.row))
 	default:
-		out.Append(r.merged(how, was.Value(r.old), fresh))
+		old = was.Value(r.old)
 	}
+	merged := r.merged(how, old, fresh)
+	err := segment.CheckMerged(&m.fields[field], how, old, merged)
+	if err != nil {
+		merged = old
+	}
+	out.Append(merged)
+	return err
 }
 
 // dropVoidPrior makes row i inherit nothing if its previous version is erased or purged. That includes a version in
@@ -154,7 +184,7 @@ func (m *Merger) dropVoidPrior(i int) {
 // mergeErasedFields merges the fields of row i that identify erased rows, once its previous version is final.
 func (m *Merger) mergeErasedFields(rows *column.Batch, i int) {
 	for _, e := range m.erased {
-		m.appendMerged(e.merged, m.strategies[e.field], rows.Cols[e.field].Value(i), e.was)
+		_ = m.appendMerged(e.merged, e.field, rows.Cols[e.field].Value(i), e.was) // Merger.column reports it
 	}
 }
 

@@ -113,7 +113,7 @@ func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
 		return fmt.Errorf("segment %s: %w", a.seg.Name, err)
 	}
 	a.markProposals(b)
-	a.rejections = a.reader.Rejections(a.table, b, a.out.Rejected...)
+	a.rejections = a.listRejections(b)
 	rejected := a.blockRejections()
 	rejected.Add(a.rejections)
 	commit := mutable.Commit{

@@ -3,13 +3,19 @@ package consume
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 // A partial upsert merges each row with the previous version of its key before appending it. The
@@ -64,6 +70,34 @@ func (a *appender) mergeRows(ctx context.Context, canSplit bool) (err error) {
 	a.expandRuns(a.merger.Memory)
 	a.out.Rows, err = a.merger.Merge(x, a.out.Rows)
 	return err
+}
+
+// listRejections returns the errors of a decoded and merged batch: its rejected records, and its rows whose arrays
+// could not grow. The segment stores them, so neither they nor their order may depend on where batches end.
+func (a *appender) listRejections(b *ingest.RawBatch) writelog.RejectedRecords {
+	if a.merger == nil || a.out.Rows.N == 0 {
+		return a.reader.Rejections(a.table, b, a.out.Rejected...)
+	}
+	const outcome = "; the array keeps its previous value, and the other columns were stored"
+	if schema.IsWritePartition(a.seg.Partition) { // the only record is a whole block, so the error names the row
+		var out writelog.RejectedRecords
+		for row, err := range a.merger.Overflows() {
+			offset := a.reader.FormatOffset(ingest.Offset(clusterstate.WriteOffset(a.nextSeq() + uint64(row))))
+			out.Add(writelog.RejectedRecords{Count: 1, List: []segment.RowError{
+				{Partition: a.seg.Partition, Offset: offset, Time: b.Records[0].Timestamp, Reason: err.Error() + outcome},
+			}})
+		}
+		return out
+	}
+	rejected, record, end := slices.Clone(a.out.Rejected), -1, 0
+	for row, err := range a.merger.Overflows() {
+		for ; end <= row; end += int(a.out.RowsOf(record)) {
+			record++
+		}
+		rejected = append(rejected, ingest.Rejected{Record: record, Reason: err.Error() + outcome})
+	}
+	slices.SortStableFunc(rejected, func(x, y ingest.Rejected) int { return x.Record - y.Record })
+	return a.reader.Rejections(a.table, b, rejected...)
 }
 
 // expandRuns converts the dictionary-encoded columns of a decoded block to one plain value per row, which the

@@ -2,12 +2,14 @@ package dml
 
 import (
 	"context"
+	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -16,6 +18,7 @@ import (
 // stream. An INSERT without ON CONFLICT merges rows as stream ingestion would.
 type implicitUpsert struct {
 	strategies []schema.Strategy // how each column combines old and new values; "" overwrites
+	fields     []schema.Field
 	keys       []int
 	// compare lists the comparison columns, which decide which of two rows is newer. If there are
 	// none, the last row wins.
@@ -46,7 +49,7 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		return prepareConflict(ctx, env, p, t, to, clause, nil)
 	}
 	clause.Action = pg.OnConflictAction_ONCONFLICT_UPDATE
-	own := &implicitUpsert{strategies: t.MergedBy()}
+	own := &implicitUpsert{strategies: t.MergedBy(), fields: t.Schema.Fields}
 	for i := range own.strategies {
 		switch name := t.Schema.Fields[i].Name; {
 		case u.ComparedBy(name):
@@ -125,14 +128,21 @@ func (u *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer [
 	return newer
 }
 
-// mergeAll returns the value of column c after the incoming rows have been merged into old.
+// mergeAll returns the value of column c after the incoming rows have been merged into old. It calls
+// sqlerr.Abort if an array would grow too large.
 func (u *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
 	if how := u.strategies[c]; how == schema.Append || how == schema.Union {
 		lists := []column.Value{old}
 		for _, i := range rows {
 			lists = append(lists, u.incoming.Cols[c].Value(i))
 		}
-		return segment.MergeLists(how, lists...)
+		merged := segment.MergeLists(how, lists...)
+		if first := slices.IndexFunc(lists, func(list column.Value) bool { return !list.Null }); first >= 0 {
+			if err := segment.CheckMerged(&u.fields[c], how, lists[first], merged); err != nil {
+				sqlerr.Abort(err)
+			}
+		}
+		return merged
 	}
 	for _, i := range rows {
 		old = u.merged(c, old, u.incoming.Cols[c].Value(i))

@@ -43,7 +43,7 @@ func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (
 		return nil, &Error{Path: in.Path, Err: err}
 	}
 	p := &ParquetFile{in: in, blob: b, schema: s, opt: opt}
-	if p.file, err = openParquetFile(ctx, b, in.Bytes); err == nil && s != nil {
+	if p.file, err = openParquetFile(ctx, b, in.Bytes, opt.pool); err == nil && s != nil {
 		err = p.resolve()
 	}
 	if err != nil {
@@ -164,6 +164,9 @@ func (p *ParquetFile) ColumnBytes(group, field int) int64 {
 	}
 	return 0
 }
+
+// FooterBytes estimates the memory of the decoded footer. A caller that keeps many files open must charge it.
+func (p *ParquetFile) FooterBytes() int64 { return int64(p.file.bytes) }
 
 // Close releases the file.
 func (p *ParquetFile) Close() error { return p.blob.Close() }

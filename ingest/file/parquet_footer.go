@@ -8,6 +8,8 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // This file follows parquet.thrift of the Apache Parquet format. Numbers in case clauses are the
@@ -26,6 +28,7 @@ type parquetFile struct {
 	Groups []int64 // row count of each row group
 	Rows   int64
 
+	bytes  int // estimated memory
 	r      Content
 	chunks [][]columnChunk // indexed by row group, then by leaf column
 }
@@ -39,13 +42,37 @@ type columnChunk struct {
 }
 
 const (
-	maxFooterBytes    = 256 << 20
+	maxFooterBytes    = 128 << 20 // as stored and as decoded, together
 	maxSchemaElements = 1 << 17
 	maxGroupRows      = 1 << 40
 )
 
-// openParquetFile reads the footer of a file of size bytes. The caller keeps b open while it reads pages.
-func openParquetFile(ctx context.Context, b Content, size int64) (*parquetFile, error) {
+// The memory of a decoded column chunk or row group, and of a schema element with its node, including the
+// growth of their slices. Each can take as little as three bytes in the footer.
+const chunkEntryBytes, schemaElementBytes = 80, 512
+
+// footerReader reads a footer and charges its memory. Its errors are those of a thriftReader.
+type footerReader struct {
+	*thriftReader
+	memory *reservation
+	used   int
+}
+
+// charge accounts for n more bytes, and reports whether reading may continue.
+func (r *footerReader) charge(n int) bool {
+	if r.used += n; r.err == nil && r.used > maxFooterBytes {
+		r.err = tooLarge("the footer", maxFooterBytes)
+	} else if r.err == nil {
+		const step = 1 << 20 // spares the pool a call for each entry
+		r.err = r.memory.Reserve(useInput, (r.used/step+1)*step)
+	}
+	return r.err == nil
+}
+
+// openParquetFile reads the footer of a file of size bytes, with memory from pool. It returns that memory at
+// once, because a goroutine that holds a lease must not wait for another one to read pages. The caller keeps b
+// open while it reads pages.
+func openParquetFile(ctx context.Context, b Content, size int64, pool *resource.DecodePool) (*parquetFile, error) {
 	var tail [8]byte
 	if size <= int64(len(tail)) {
 		return nil, corruptf("file of %d bytes is too small to be a Parquet file", size)
@@ -62,20 +89,25 @@ func openParquetFile(ctx context.Context, b Content, size int64) (*parquetFile, 
 		return nil, corruptf("the file does not end with Parquet's magic bytes")
 	case length > size:
 		return nil, corruptf("footer length %d exceeds the file size of %d bytes", length, size)
-	case length > maxFooterBytes:
-		return nil, tooLarge("the footer", maxFooterBytes)
 	}
-	data := make([]byte, length)
-	if err := b.ReadAt(ctx, data, size-length); err != nil {
+	r := &footerReader{thriftReader: newThriftReader(nil), memory: newReservation(ctx, pool)}
+	defer r.memory.Release()
+	if !r.charge(int(length)) {
+		return nil, r.err
+	}
+	r.b = make([]byte, length)
+	if err := b.ReadAt(ctx, r.b, size-length); err != nil {
 		return nil, corrupt(err)
 	}
 	var elements []schemaElement // the schema tree in preorder
-	f, r, jsonKeys := &parquetFile{r: b}, newThriftReader(data), map[string]bool{}
+	f, jsonKeys := &parquetFile{r: b}, map[string]bool{}
 	r.readStruct(func(id int64) {
 		switch id {
 		case 2:
 			r.readList(func() {
-				if elements = append(elements, readSchemaElement(r)); len(elements) > maxSchemaElements {
+				e := readSchemaElement(r.thriftReader)
+				r.charge(schemaElementBytes + len(e.name))
+				if elements = append(elements, e); len(elements) > maxSchemaElements {
 					r.fail("schema has more than %d elements", maxSchemaElements)
 				}
 			})
@@ -84,8 +116,8 @@ func openParquetFile(ctx context.Context, b Content, size int64) (*parquetFile, 
 		case 5:
 			r.readList(func() {
 				var key, value []byte
-				readPair(r, func() { key = r.readBytes() }, func() { value = r.readBytes() })
-				if string(value) == "JSON" && len(jsonKeys) < maxSchemaElements {
+				readPair(r.thriftReader, func() { key = r.readBytes() }, func() { value = r.readBytes() })
+				if string(value) == "JSON" && len(jsonKeys) < maxSchemaElements && r.charge(chunkEntryBytes+len(key)) {
 					jsonKeys[string(key)] = true
 				}
 			})
@@ -98,7 +130,7 @@ func openParquetFile(ctx context.Context, b Content, size int64) (*parquetFile, 
 			r.fail("row group has %d columns, but the file has %d", len(chunks), leaves)
 		}
 	}
-	f.Root = root
+	f.Root, f.bytes = root, r.used-int(length)
 	return f, cmp.Or(r.err, err)
 }
 
@@ -116,14 +148,15 @@ func markJSON(elements []schemaElement, keys map[string]bool) {
 }
 
 // readRowGroup reads a RowGroup whose chunks must lie within the first size bytes of the file.
-func (f *parquetFile) readRowGroup(r *thriftReader, size int64) {
+func (f *parquetFile) readRowGroup(r *footerReader, size int64) {
 	var chunks []columnChunk
 	rows, total := int64(-1), int64(0)
 	r.readStruct(func(id int64) {
 		switch id {
 		case 1:
 			r.readList(func() {
-				c := readColumnChunk(r)
+				r.charge(chunkEntryBytes)
+				c := readColumnChunk(r.thriftReader)
 				// Also check the total size. Otherwise overlapping chunks could make the reader
 				// load many times the file's size into memory.
 				if c.start < 0 || c.size < 0 || c.size > size-c.start || c.size > size-total {
@@ -138,6 +171,7 @@ func (f *parquetFile) readRowGroup(r *thriftReader, size int64) {
 	if rows < 0 || rows > maxGroupRows-f.Rows {
 		r.fail("invalid row group size of %d rows", rows)
 	}
+	r.charge(chunkEntryBytes)
 	f.Rows, f.Groups, f.chunks = f.Rows+rows, append(f.Groups, rows), append(f.chunks, chunks)
 }
 

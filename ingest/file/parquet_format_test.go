@@ -2,6 +2,7 @@ package file
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -9,11 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -204,6 +207,44 @@ func TestOversizedParquetColumn(t *testing.T) {
 	if _, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "blob", Type: schema.Text}); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("with the column: %v", err)
 	}
+}
+
+// openEmptyGroups opens a file whose footer has that many row groups, of eight bytes each.
+func openEmptyGroups(ctx context.Context, groups int, pool *resource.DecodePool) error {
+	const group = "\x19\x1c\x83\x00\x00\x26\x00\x00" // one encrypted column chunk, and no rows
+	footer := encodeThrift(2, idElements, 4, slices.Repeat([]thriftValue{thriftValue(group)}, groups))
+	data := append(binary.LittleEndian.AppendUint32(append([]byte("PAR1"), footer...), uint32(len(footer))), "PAR1"...)
+	_, err := OpenParquet(ctx, Input{Path: "a.parquet", Bytes: int64(len(data))}, nil, Options{content: memoryBlob(data), pool: pool})
+	return err
+}
+
+func TestParquetFooterIsBounded(t *testing.T) {
+	if err := openEmptyGroups(t.Context(), 1<<20, nil); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("got %v, want ErrTooLarge", err)
+	}
+}
+
+func TestParquetFooterWaitsForMemory(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		const size = 64 << 20
+		pool := resource.NewDecodePool(size)
+		all, overdraft := pool.NewLease(), pool.NewLease()
+		if err := errors.Join(all.Grow(t.Context(), size), overdraft.Grow(t.Context(), 1)); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := openEmptyGroups(ctx, 100, pool); err != nil {
+			t.Errorf("a small footer: %v", err)
+		}
+		if err := openEmptyGroups(ctx, 100_000, pool); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a large footer without memory: got %v, want a timeout", err)
+		}
+		all.Release()
+		if err := openEmptyGroups(t.Context(), 100_000, pool); err != nil || !all.TryGrow(size) {
+			t.Errorf("a large footer: got %v, or its memory is still leased", err)
+		}
+	})
 }
 
 // DuckDB writes pages of up to 100 MiB, which can compress to almost nothing.

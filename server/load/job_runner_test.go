@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -37,6 +38,25 @@ func TestJobsChargeMemory(t *testing.T) {
 	f("", 1000, api.ErrUnavailable)
 	f("named", 1<<20, nil)
 	f("named", 1000, api.ErrUnavailable)
+}
+
+// A job keeps the files of a segment open together, so it must charge their footers.
+func TestJobsChargeFooters(t *testing.T) {
+	const files, minFooterBytes = 100, 4 << 10
+	peak := 0
+	opt := Options{Table: ssbTable(), Dir: t.TempDir(), Workers: 1, reserve: func(bytes int64) error {
+		peak = max(peak, int(bytes))
+		return nil
+	}}
+	inputs := slices.Repeat(mustFind(t, ssbFile(t, 1)), files)
+	for _, opt.buildMemory = range []int64{0, files * minFooterBytes} {
+		got, emit := collect()
+		peak = 0
+		_, err := Build(t.Context(), opt, inputs, emit)
+		if opensAll := peak > files*minFooterBytes; err != nil || rowsOf(got) != files || opensAll != (opt.buildMemory == 0) {
+			t.Errorf("a share of %d bytes: got %d rows, %v, and reserved %d bytes", opt.buildMemory, rowsOf(got), err, peak)
+		}
+	}
 }
 
 // The rows fit in one segment, but building it would exceed the pool.

@@ -126,14 +126,17 @@ func (l *loader) unit(ctx context.Context, i int) error {
 	defer l.opt.File.Stores.Prefetch(ctx, u.inputs(l.inputs))()
 	src := &parquetColumns{l: l, u: u, read: map[int]bool{}}
 	defer src.close()
-	if err := src.open(ctx); err != nil {
+	if err := src.open(ctx); errors.Is(err, errColumnTooLarge) {
+		src.close()
+		return l.retryByRows(ctx, i, u) // opens one file at a time
+	} else if err != nil {
 		return err
 	}
 	name := path.Join(l.opt.Dir, u.name)
 	cfg := l.config(u.name, u, l.parquetWorkers)
 	cfg.LargestColumn = src.largestColumn()
 	if l.opt.reserve != nil {
-		cfg.ColumnMemory = l.reserveColumn
+		cfg.ColumnMemory = src.reserveColumn
 	}
 	res, err := build.FromColumns(ctx, l.opt.FS, name, src, cfg)
 	if e := new(file.Error); errors.Is(err, errColumnTooLarge) || !l.opt.Strict && errors.Is(err, file.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
@@ -151,11 +154,11 @@ func (l *loader) unit(ctx context.Context, i int) error {
 var errColumnTooLarge = errors.New("the column does not fit in memory")
 
 // reserveColumn implements build.Config.ColumnMemory.
-func (l *loader) reserveColumn(bytes int64) error {
-	if l.opt.exceedsBuildMemory(bytes) {
+func (p *parquetColumns) reserveColumn(bytes int64) error {
+	if bytes += p.footerBytes; p.l.opt.exceedsBuildMemory(bytes) {
 		return errColumnTooLarge
 	}
-	return l.opt.reserve(bytes)
+	return p.l.opt.reserve(bytes)
 }
 
 // skip records a segment name and reports whether an earlier attempt built the segment.
@@ -218,6 +221,8 @@ type parquetColumns struct {
 	l     *loader
 	u     *unit
 	files map[int]*file.ParquetFile
+	// footerBytes is the memory of the open files.
+	footerBytes int64
 	// Progress reported so far for this unit.
 	reportedRows, reportedBytes int64
 	mu                          sync.Mutex   // serializes reportColumn
@@ -235,6 +240,11 @@ func (p *parquetColumns) open(ctx context.Context) error {
 			return err
 		}
 		p.files[c.input] = f
+		if p.footerBytes += f.FooterBytes(); p.l.opt.reserve != nil {
+			if err := p.reserveColumn(0); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -243,6 +253,7 @@ func (p *parquetColumns) close() {
 	for _, f := range p.files {
 		_ = f.Close() // read-only, so a close error loses no data
 	}
+	p.files = nil
 }
 
 // largestColumn returns the ID of the column that takes the most bytes in the files.

@@ -9,9 +9,11 @@ import (
 	"slices"
 	"sync"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // AppendCanonical appends the canonical form of a JSON document, even if the document fails Check.
@@ -29,7 +31,12 @@ func AppendCanonical(dst, s []byte) ([]byte, error) {
 
 // Parser converts new input to jsonb and enforces the rules of Check. All documents that one Parser
 // reads share MaxGrowth. The zero value is ready to use.
-type Parser struct{ growth int }
+type Parser struct {
+	// Memory pays for sorting the members of large objects. It may be nil.
+	Memory *resource.Account
+
+	growth int
+}
 
 // Expanded reports whether any document parsed so far grew because a number with an exponent was
 // written out in full, such as 1e6 as 1000000.
@@ -52,16 +59,20 @@ func (p *Parser) Append(dst, s []byte) ([]byte, error) {
 
 // AppendPrefix is the fast path of Append for the value at the start of s. It returns the position
 // after the value. It returns dst and -1 if the value is invalid or is nested too deeply, which is
-// always the case beyond maxDepth levels.
+// always the case beyond maxDepth levels, or if p.Memory is exhausted.
 func (p *Parser) AppendPrefix(dst, s []byte, maxDepth int) (out []byte, end int) {
 	c := canonicalizers.Get().(*canonicalizer)
 	c.src, c.out, c.members, c.keys, c.growth = s, dst, c.members[:0], c.keys[:0], p.growth
+	c.memory, c.reserved = p.Memory, 0
 	end = c.value(skipSpace(s, 0), min(maxDepth, maxFastDepth))
+	if c.reserved > 0 {
+		c.memory.Release(c.reserved)
+	}
 	small := len(c.out)-len(dst) <= maxPooledDocument && cap(c.unsorted) <= maxPooledDocument
 	if end >= 0 {
 		dst, p.growth = c.out, c.growth
 	}
-	if c.src, c.out = nil, nil; small {
+	if c.src, c.out, c.memory = nil, nil, nil; small {
 		canonicalizers.Put(c)
 	}
 	return dst, end
@@ -73,6 +84,8 @@ const (
 	// bounds its cost, because sorting keys can move a byte once per enclosing object. It is high
 	// enough for any stream record, so ingestion never takes the slow path that builds a tree.
 	maxFastDepth = 256
+	// manyMembers is the number of members from which their memory matters.
+	manyMembers = 1024
 )
 
 var canonicalizers = sync.Pool{New: func() any { return new(canonicalizer) }}
@@ -86,11 +99,15 @@ type canonicalizer struct {
 	keys     []byte       // the decoded form of keys that are escaped or not ASCII
 	unsorted []byte
 	growth   int
+	memory   *resource.Account
+	reserved int64 // bytes reserved for members
 }
 
 // memberSpan locates `"key": value` in the output. The decoded key has keyLen bytes and starts at
 // src[keyAt], or at keys[^keyAt] if keyAt is negative.
 type memberSpan struct{ start, end, keyAt, keyLen int }
+
+const spanBytes = int(unsafe.Sizeof(memberSpan{}))
 
 func skipSpace(s []byte, i int) int {
 	for i < len(s) && s[i] <= ' ' && (s[i] == ' ' || s[i] == '\n' || s[i] == '\t' || s[i] == '\r') {
@@ -274,7 +291,7 @@ func (c *canonicalizer) object(i, depth int) int {
 		return -1
 	}
 	c.out = append(c.out, '{')
-	base, sorted := len(c.members), true
+	base, start, sorted, compactAt := len(c.members), len(c.out), true, manyMembers
 	for i = skipSpace(c.src, i+1); c.peek(i) != '}'; i = skipSpace(c.src, i) {
 		first := len(c.members) == base
 		if !first {
@@ -292,13 +309,46 @@ func (c *canonicalizer) object(i, depth int) int {
 		}
 		m.end = len(c.out)
 		sorted = sorted && (first || c.compare(c.members[len(c.members)-1], m) < 0)
-		c.members = append(c.members, m)
+		if len(c.members) == cap(c.members) && !c.growMembers() {
+			return -1
+		}
+		if c.members = append(c.members, m); !sorted && len(c.members)-base >= compactAt {
+			compactAt = c.compactMembers(base)
+		}
 	}
 	if !sorted {
-		c.sortMembers(c.members[base:])
+		c.rewriteMembers(start, c.sortMembers(c.members[base:]))
 	}
 	c.members, c.out = c.members[:base], append(c.out, '}')
 	return i + 1
+}
+
+// growMembers doubles the capacity of c.members. It returns false if c.memory is exhausted.
+func (c *canonicalizer) growMembers() bool {
+	n := max(2*len(c.members), 16)
+	if bytes := int64(n * spanBytes); n > manyMembers {
+		if c.memory == nil {
+			resource.CheckUncharged(uint64(bytes))
+		}
+		if c.memory.Reserve(bytes) != nil {
+			return false
+		}
+		c.reserved += bytes
+	}
+	c.members = append(make([]memberSpan, 0, n), c.members...)
+	return true
+}
+
+// compactMembers forgets the overwritten members of the open object that starts at c.members[base], because a
+// span is six times as large as the shortest member. It returns the number of members at which to compact again,
+// which is high enough that sorting the same keys repeatedly does not take quadratic time.
+func (c *canonicalizer) compactMembers(base int) int {
+	unique, keyBytes := c.sortMembers(c.members[base:]), 0
+	for _, m := range unique {
+		keyBytes += m.keyLen
+	}
+	c.members = c.members[:base+len(unique)]
+	return 2*len(unique) + max(keyBytes/spanBytes, manyMembers)
 }
 
 // key copies the object key at src[i] to the output, and records in m where to find the unescaped
@@ -347,10 +397,8 @@ func (c *canonicalizer) sortSpans(members []memberSpan) {
 	}
 }
 
-// sortMembers sorts by key the object members at the end of the output. Of duplicate keys, it keeps
-// the last.
-func (c *canonicalizer) sortMembers(members []memberSpan) {
-	start := members[0].start
+// sortMembers sorts members by key in place. Of duplicate keys, it keeps the last.
+func (c *canonicalizer) sortMembers(members []memberSpan) []memberSpan {
 	c.sortSpans(members)
 	unique := members[:0]
 	for i, m := range members {
@@ -358,9 +406,14 @@ func (c *canonicalizer) sortMembers(members []memberSpan) {
 			unique = append(unique, m)
 		}
 	}
+	return unique
+}
+
+// rewriteMembers replaces the output from start on with the given members of it.
+func (c *canonicalizer) rewriteMembers(start int, members []memberSpan) {
 	c.unsorted = append(c.unsorted[:0], c.out[start:]...)
 	out := c.out[:start]
-	for i, m := range unique {
+	for i, m := range members {
 		if i > 0 {
 			out = append(out, ',', ' ')
 		}

@@ -3,9 +3,12 @@ package jsonb
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func randomText(rng *rand.Rand, depth int) string {
@@ -62,5 +65,39 @@ func TestCanonicalMatchesDecodedTree(t *testing.T) {
 		if got, err := new(Parser).Append([]byte("prefix"), doc); string(got) != string(want) || !errors.Is(err, wantErr) {
 			t.Fatalf("Parser: %q: got %q, %v; want %q, %v", doc, got, err, want, wantErr)
 		}
+	}
+}
+
+func TestLargeObjectsMatchDecodedTree(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	var object func(depth int) string
+	object = func(depth int) string {
+		parts, keys := make([]string, rng.IntN(5*manyMembers)), 1<<rng.IntN(14)
+		for i := range parts {
+			value := fmt.Sprint(i)
+			if depth > 0 && rng.IntN(len(parts)) < 2 {
+				value = object(depth - 1)
+			}
+			parts[i] = fmt.Sprintf(`"%s%d":%s`, []string{"a", `\u0061`}[rng.IntN(2)], rng.IntN(keys), value)
+		}
+		return "{" + strings.Join(parts, ",") + "}"
+	}
+	for range testutil.Scale(3, 20) {
+		doc := []byte(object(2))
+		tree, err := Decode(doc)
+		if got, end := new(Parser).AppendPrefix(nil, doc, maxFastDepth); err != nil || end != len(doc) || string(got) != string(Append(nil, tree)) {
+			t.Fatalf("%.200s: got %.200s, %v", doc, got, err)
+		}
+	}
+}
+
+func TestDuplicateKeysTakeLittleMemory(t *testing.T) {
+	const depth = 20
+	doc := []byte(strings.Repeat("{"+strings.Repeat(`"":0,`, 50_000)+`"":`, depth) + "1" + strings.Repeat("}", depth))
+	out := make([]byte, 0, 2*len(doc))
+	before := testutil.AllocatedBytes()
+	out, err := AppendCanonical(out, doc)
+	if allocated := testutil.AllocatedBytes() - before; err != nil || len(out) != 6*depth+1 || allocated > int64(len(doc)) {
+		t.Errorf("got %.200s, %v, and allocated %d bytes for a document of %d", out, err, allocated, len(doc))
 	}
 }

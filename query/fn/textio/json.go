@@ -38,7 +38,8 @@ func parseJSONBInput(ctx *fn.Context, s []byte) ([]byte, error) {
 	if ctx != nil && ctx.UncheckedJSONB {
 		return ParseJSONB(s)
 	}
-	doc, end := new(jsonb.Parser).AppendPrefix(make([]byte, 0, len(s)+len(s)/8), s, math.MaxInt)
+	parser := jsonb.Parser{Memory: ctx.Account()}
+	doc, end := parser.AppendPrefix(make([]byte, 0, len(s)+len(s)/8), s, math.MaxInt)
 	if end >= 0 && jsontext.SkipSpace(s, end) == len(s) {
 		return doc, nil
 	}

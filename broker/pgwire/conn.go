@@ -466,7 +466,8 @@ func (c *conn) statementError(err error, text string) {
 	}
 	c.session.Fail()
 	c.pipeline = stmt.Pipeline{}
-	if sqlerr.Code(err) == sqlerr.InternalError {
+	_, isNetwork := errors.AsType[net.Error](c.out.err)
+	if disconnected := isNetwork && errors.Is(err, c.out.err); sqlerr.Code(err) == sqlerr.InternalError && !disconnected {
 		c.srv.cfg.Logger.Error("internal error", "user", c.session.User(), "sql", c.srv.cfg.Engine.LoggedSQL(text), "err", err, "cause", sqlerr.Cause(err))
 	}
 	c.out.errorResponse("ERROR", err, text)

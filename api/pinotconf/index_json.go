@@ -68,6 +68,10 @@ func (r *tableReader) addJSON(column string, c schema.JSONIndexConfig) {
 	ix.JSON[column] = c
 }
 
+// maxJSONIndexPaths limits each list of paths or fields, because a build compares every distinct path of the
+// documents with each entry.
+const maxJSONIndexPaths = 256
+
 // readJSONIndex reads the object that configures one index.
 func (r *tableReader) readJSONIndex(o *object, column string) {
 	if o.boolean("disabled", false) {
@@ -82,10 +86,9 @@ func (r *tableReader) readJSONIndex(o *object, column string) {
 	}
 	c.ExcludeArrays = o.boolean("excludeArray", false)
 	names := func(key string) []string {
-		const limit = 256 // a build compares every distinct path of the documents with each entry
 		list := o.names(key)
-		if len(list) > limit {
-			o.fail(key, "has %d entries, but the limit is %d", len(list), limit)
+		if len(list) > maxJSONIndexPaths {
+			o.fail(key, "has %d entries, but the limit is %d", len(list), maxJSONIndexPaths)
 		}
 		return list
 	}

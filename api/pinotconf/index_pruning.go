@@ -55,6 +55,10 @@ func (r *tableReader) addPruningIndex(t *segment.IndexType, column string, optio
 	}
 }
 
+// maxLookupsPerError is the reciprocal of the lowest error rate. An index grows without bound as that rate approaches
+// zero. At this limit, a Bloom filter takes 13 bytes per value.
+const maxLookupsPerError = 1_000_000_000
+
 // optionReader implements segment.IndexOptionReader.
 type optionReader struct{ o *object }
 
@@ -68,8 +72,7 @@ func (r optionReader) Fraction(key string) float64 {
 		r.o.fail(key, "must be a number between 0 and 1, not %q", s)
 		return 0
 	}
-	// An index grows without bound as its error rate approaches zero. At this rate, a Bloom filter takes 13 bytes per value.
-	const smallest = 1e-9
+	const smallest = 1.0 / maxLookupsPerError
 	if f < smallest {
 		r.o.fail(key, "must be at least %g, not %q", smallest, s)
 		return 0

@@ -67,7 +67,7 @@ var rules = []rule{
 	{"security/identity", []string{"security/auth", "security/certs"}},
 	{"security/access", []string{"api/pb", "security/auth"}},
 	{"internal/column", []string{"internal/schema", "internal/resource", "internal/sqlerr"}},
-	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/json/jsontext"}},
+	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/resource", "internal/json/jsontext"}},
 	{"internal/json/ndjson", []string{"internal/json/jsonb", "internal/json/jsontext"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},

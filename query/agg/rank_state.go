@@ -110,8 +110,9 @@ func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err erro
 		return nil, nil, err
 	}
 	d := accum.Decoder{Rest: b}
-	total := uint64(0)
-	for k := range d.Length() {
+	n, total := d.Length(), uint64(0)
+	words, counts = make([]uint64, 0, n), make([]int64, 0, n)
+	for k := range n {
 		w := a.decodeWord(&d, words, k)
 		c := d.Uvarint()
 		total += c
@@ -151,16 +152,15 @@ func (a *valueCounts) decodeWord(d *accum.Decoder, words []uint64, k int) uint64
 
 // isWord reports whether w encodes a valid value of the argument type.
 func (a *valueCounts) isWord(w uint64) bool {
-	x := a.orderedValue(w)
-	switch a.cfg.Type.Kind() {
+	switch x := int64(w ^ accum.SignBit); a.cfg.Type.Kind() {
 	case schema.KindBool:
-		return x.I == 0 || x.I == 1
+		return x == 0 || x == 1
 	case schema.KindInt32:
-		return x.I == int64(int32(x.I))
+		return x == int64(int32(x))
 	case schema.KindFloat32:
-		return accum.OrderFloat(float64(float32(x.F))) == w
+		return accum.OrderFloat(float64(float32(orderedFloat(w)))) == w
 	case schema.KindFloat64:
-		return accum.OrderFloat(x.F) == w
+		return accum.OrderFloat(orderedFloat(w)) == w
 	}
 	return true
 }

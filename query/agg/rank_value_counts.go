@@ -206,10 +206,16 @@ func (a *valueCounts) orderedValue(w uint64) column.Value {
 		return a.wide.vals.Value(int(w))
 	case t.Kind() != schema.KindFloat32 && t.Kind() != schema.KindFloat64:
 		return column.IntValue(t, int64(w^accum.SignBit))
-	case w&accum.SignBit != 0:
-		return column.FloatValue(t, math.Float64frombits(w&^accum.SignBit))
 	}
-	return column.FloatValue(t, math.Float64frombits(^w))
+	return column.FloatValue(t, orderedFloat(w))
+}
+
+// orderedFloat is the inverse of accum.OrderFloat.
+func orderedFloat(w uint64) float64 {
+	if w&accum.SignBit != 0 {
+		return math.Float64frombits(w &^ accum.SignBit)
+	}
+	return math.Float64frombits(^w)
 }
 
 func (a *valueCounts) add(g uint32, w uint64) {
@@ -258,16 +264,20 @@ func (t *tally) size() int64 {
 // fold sorts the values buffered in t.pending and t.full, counts their duplicates, and merges the
 // counts into the frequency table.
 func (t *tally) fold() {
-	for _, part := range t.full {
-		t.pending = append(t.pending, part...)
+	if len(t.full) > 0 {
+		t.pending, t.full = slices.Concat(append(t.full, t.pending)...), nil
 	}
-	t.full = nil
 	if len(t.pending) == 0 {
 		return
 	}
-	slices.Sort(t.pending)
-	words := t.pending[:0]
-	var counts []int64
+	kernel.SortUint64(t.pending)
+	distinct := 1
+	for i, w := range t.pending[1:] {
+		if w != t.pending[i] {
+			distinct++
+		}
+	}
+	words, counts := t.pending[:0], make([]int64, 0, distinct)
 	for _, w := range t.pending {
 		if k := len(words); k > 0 && words[k-1] == w {
 			counts[k-1]++
@@ -325,7 +335,7 @@ func (a *valueCounts) rank(g int) ranking {
 		if len(t.pending) > maxSorted && !a.cfg.ManyRanks {
 			return a.selection(g)
 		}
-		slices.Sort(t.pending)
+		kernel.SortUint64(t.pending)
 		return ranking{value: a.orderedValue, words: t.pending, N: int64(len(t.pending))}
 	}
 	if t.uncounted {

@@ -59,7 +59,7 @@ func (c *wordCounter) fold(t *tally, limit int) bool {
 	}
 	t.pending = t.pending[:0]
 	if added := slices.Clone(c.words[len(t.words):]); len(added) > 0 {
-		slices.Sort(added)
+		kernel.SortUint64(added)
 		counts := make([]int64, len(added))
 		for i, w := range added {
 			counts[i] = int64(c.counts[c.index(w)])

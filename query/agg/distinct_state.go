@@ -12,11 +12,9 @@ import (
 
 // A word set is the DISTINCT state of a kind of at most 64 bits. It consists of the header, the
 // uvarint number of values, the form (u8), and:
-//   - form 0: the values in any order, encoded as by AppendValue;
+//   - form 0: the values, encoded as by AppendValue. Any order is valid, but sorted integers are united faster;
 //   - form 1, for dense integers: the minimum (u64), the uvarint number of blocks, and a bitmap of
 //     u64 blocks in which bit i represents minimum + i.
-//
-// Both forms are written and merged in linear time.
 const (
 	distinctWords  = 0
 	distinctBitmap = 1
@@ -34,12 +32,15 @@ func (a *distinct) wordWidth() int {
 }
 
 // appendWordSet appends the encoded state of one group's distinct values to dst. It uses a bitmap
-// for dense integers and fixed-width values otherwise.
+// for dense integers and fixed-width values otherwise. It may reorder words.
 func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
 	dst = accum.AppendHeader(dst, a.spec.ID)
 	dst = binary.AppendUvarint(dst, uint64(len(words)))
 	if least, blocks := wordSpan(words); blocks > 0 && !isFloat(a.spec.Args[0]) && blocks < len(words)*a.wordWidth()/8-2 {
 		return appendWordBitmap(append(dst, distinctBitmap), words, least, blocks)
+	}
+	if !isFloat(a.spec.Args[0]) {
+		sortIntegers(words)
 	}
 	dst = append(dst, distinctWords)
 	le, kind, width := binary.LittleEndian, a.spec.Args[0].Kind(), a.wordWidth()
@@ -56,6 +57,18 @@ func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
 		}
 	}
 	return dst
+}
+
+// sortIntegers sorts words as signed integers.
+func sortIntegers(words []uint64) {
+	flipSigns := func() {
+		for i := range words {
+			words[i] ^= accum.SignBit
+		}
+	}
+	flipSigns()
+	kernel.SortUint64(words)
+	flipSigns()
 }
 
 // wordSpan returns the minimum of integer words and the number of bitmap blocks that cover their

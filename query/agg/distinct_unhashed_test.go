@@ -180,3 +180,39 @@ func TestSparseIntegersAreUnited(t *testing.T) {
 		}
 	}
 }
+
+// Integers that are too sparse for any bitmap are united without a hash table too.
+func TestSortedListsAreUnited(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 8))
+	for round := range 40 {
+		typ, step := schema.Int64, int64(math.MaxInt64/100)
+		if round%2 == 0 {
+			typ, step = schema.Int32, math.MaxInt32/100
+		}
+		s, want, got := resolve(t, "count", true, fn.Postgres, typ), map[int64]bool{}, map[int64]bool{}
+		merger := s.New().(*distinct)
+		merger.Grow(1)
+		for range 4 {
+			v := column.New(typ, 0)
+			for _, i := range r.Perm(200)[:20+r.IntN(80)] {
+				v.Append(column.IntValue(typ, int64(i-100)*step))
+				want[int64(i-100)*step] = true
+			}
+			scan := s.New().(*distinct)
+			scan.Grow(1)
+			if err := scan.UpdateFresh(nil, v.N, []*column.Vector{v}); err != nil {
+				t.Fatal(err)
+			}
+			mergeInto(t, s, merger, scan, 1)
+		}
+		merger.each(0, 1, func(_ uint32, w uint64) { got[int64(w)] = true })
+		if !maps.Equal(got, want) || int(merger.n[0]) != len(want) || merger.pairs.Len() > 0 {
+			t.Errorf("round %d: counted %d of %d values, and hashed %d", round, merger.n[0], len(want), merger.pairs.Len())
+		}
+	}
+
+	sorted, unsorted := wordSet{[]byte{distinctWords, 1, 0, 0, 0}, 1}, wordSet{[]byte{distinctWords, 2, 0, 0, 0, 1, 0, 0, 0}, 2}
+	if union, n := uniteLists(sorted, unsorted, 4); union != nil {
+		t.Errorf("merged an unsorted list, and counted %d values", n)
+	}
+}

@@ -14,7 +14,7 @@ const maxUnionRatio = 16
 // needs denser values to become a bitmap, but the more servers share a group, the sparser their sets are.
 const maxBlocksPerValue = 4
 
-// unite adds a valid set of n values to the unhashed set of group g, if both are sorted strings or integers
+// unite adds a valid set of n values to the unhashed set of group g, if both are sorted, or integers
 // in a narrow range. Otherwise it returns false.
 func (a *distinct) unite(g uint32, n int, set []byte) bool {
 	u, had := &a.unhashed, int(a.n[g])
@@ -23,7 +23,10 @@ func (a *distinct) unite(g uint32, n int, set []byte) bool {
 	case a.strings && had <= maxUnionRatio*n:
 		union, n = uniteStrings(own, set)
 	case !a.strings && !isFloat(a.spec.Args[0]):
-		union, n = a.uniteIntegers(wordSet{own, had}, wordSet{set, n})
+		x, y := wordSet{own, had}, wordSet{set, n}
+		if union, n = a.uniteIntegers(x, y); union == nil && had <= maxUnionRatio*y.n {
+			union, n = uniteLists(x, y, a.wordWidth())
+		}
 	}
 	if union == nil {
 		return false
@@ -68,6 +71,37 @@ func (a *distinct) uniteIntegers(own, added wordSet) (union []byte, n int) {
 	union = binary.AppendUvarint(binary.LittleEndian.AppendUint64(union, uint64(lo)), size)
 	grown := wordSet{data: union[:len(union)+8*int(size)]}
 	return grown.data, a.setBits(grown, own) + a.setBits(grown, added)
+}
+
+// uniteLists merges two lists of integers of width bytes, and returns the union and its number of values. It
+// returns nil unless both are sorted.
+func uniteLists(x, y wordSet, width int) (union []byte, n int) {
+	if x.data[0] != distinctWords || y.data[0] != distinctWords || width < 4 { // booleans are not worth merging
+		return nil, 0
+	}
+	first := func(list []byte) int64 {
+		if width == 4 {
+			return int64(int32(binary.LittleEndian.Uint32(list)))
+		}
+		return int64(binary.LittleEndian.Uint64(list))
+	}
+	// Each value is written as 8 bytes, and the next one overwrites the excess.
+	union = make([]byte, 1+(x.n+y.n)*width+4)
+	union[0] = distinctWords
+	for a, b, last := x.data[1:], y.data[1:], int64(0); len(a) > 0 || len(b) > 0; {
+		if len(a) == 0 || len(b) > 0 && first(b) < first(a) {
+			a, b = b, a
+		}
+		least := first(a)
+		if a = a[width:]; n > 0 && least < last {
+			return nil, 0
+		}
+		if n == 0 || least > last {
+			binary.LittleEndian.PutUint64(union[1+n*width:], uint64(least))
+			last, n = least, n+1
+		}
+	}
+	return union[:1+n*width], n
 }
 
 // bounds returns the range of a list of integers, or the range that a bitmap covers.

@@ -294,6 +294,9 @@ func (a *aggState) fold(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 // it to the accumulator.
 func (a *aggState) collect(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	i := a.call.Args[0]
+	if a.codes.prefersSets() {
+		a.codes.switchToSets()
+	}
 	if a.codes.dict != nil {
 		a.codes.add(groups, r.IDs(i, c))
 		return nil

@@ -67,9 +67,11 @@ type codeCollector struct {
 	ids   column.Bitmap
 	table []uint32
 	// bits stores each (group, code) pair as bit group*size + code. pairs is used instead if the
-	// bitmap would be too large. Unlike bits, it never holds the code of NULL.
-	bits  column.Bitmap
-	pairs kernel.PairSet
+	// bitmap would be too large, until sets replaces it. Only bits holds the code of NULL.
+	bits   column.Bitmap
+	pairs  kernel.PairSet
+	sets   *codeSets
+	groups int // the capacity of the aggregate, in groups
 	// best holds each group's minimum (sign -1) or maximum (sign 1) code, or 0.
 	best []uint32
 	sign int
@@ -82,6 +84,7 @@ const (
 	collectSingle collectorMode = iota
 	collectBits
 	collectPairs
+	collectSets
 	collectBest
 )
 
@@ -103,7 +106,37 @@ func newCodeCollector(buf *pool.Buffers, space *codeSpace, call *Call, p *tableP
 }
 
 func (c *codeCollector) bytes() int64 {
+	if c.mode == collectSets {
+		return c.sets.bytes()
+	}
 	return int64(cap(c.bits)+cap(c.ids))*8 + int64(cap(c.best))*4 + c.pairs.Bytes()
+}
+
+// sparseCodes returns the number of codes in c.pairs or c.sets.
+func (c *codeCollector) sparseCodes() int {
+	if c.mode == collectSets {
+		return c.sets.n
+	}
+	return c.pairs.Len()
+}
+
+// maxCachedPairBytes is the size of a PairSet beyond which most insertions miss the CPU cache.
+const maxCachedPairBytes = 1 << 20
+
+// prefersSets reports whether c.sets should replace c.pairs. The pairs stay if they are smaller than lists would be,
+// because their codes are clustered or most groups have only one.
+func (c *codeCollector) prefersSets() bool {
+	return c.pairs.Bytes() > max(maxCachedPairBytes, int64(c.size)/8) && !c.isClustered() && c.pairs.Len() >= c.groups
+}
+
+// isClustered reports whether c.pairs takes less memory for a code than a list would.
+func (c *codeCollector) isClustered() bool { return c.pairs.Bytes() < 4*int64(c.pairs.Len()) }
+
+func (c *codeCollector) switchToSets() {
+	c.sets = newCodeSets(c.size)
+	c.sets.grow(c.groups)
+	c.pairs.Each(func(g uint32, code uint64) { c.sets.add(g, uint32(code)) })
+	c.mode, c.pairs = collectSets, kernel.PairSet{}
 }
 
 // open switches to another segment.
@@ -152,6 +185,12 @@ func (c *codeCollector) add(groups, ids []uint32) {
 		for i, id := range ids {
 			c.take(groups[i], c.table[id])
 		}
+	case collectSets:
+		for i, id := range ids {
+			if code := c.table[id]; code != 0 {
+				c.sets.add(groups[i], code)
+			}
+		}
 	default:
 		for i, id := range ids {
 			if code := c.table[id]; code != 0 {
@@ -164,7 +203,7 @@ func (c *codeCollector) add(groups, ids []uint32) {
 // addValues is like add for an integer argument without a global dictionary. It computes the codes
 // of the first n values of v from their offset from c.base.
 func (c *codeCollector) addValues(groups []uint32, n int, v *column.Vector) {
-	if v.HasNulls() || v.Const || c.mode == collectPairs {
+	if v.HasNulls() || v.Const || c.mode == collectPairs || c.mode == collectSets {
 		c.addValuesSlow(groups, n, v)
 		return
 	}
@@ -193,8 +232,8 @@ func setValueBits[T int32 | int64](b column.Bitmap, groups []uint32, width int, 
 	}
 }
 
-// addValuesSlow is the row-at-a-time fallback of addValues. It handles NULLs and the hash set
-// representation.
+// addValuesSlow is the row-at-a-time fallback of addValues. It handles NULLs and the sparse
+// representations.
 func (c *codeCollector) addValuesSlow(groups []uint32, n int, v *column.Vector) {
 	v = v.Flatten()
 	narrow := v.Kind() == schema.KindInt32
@@ -219,6 +258,9 @@ func (c *codeCollector) set(g, code uint32) {
 	case collectPairs:
 		c.pairs.Insert(g, uint64(code))
 		return
+	case collectSets:
+		c.sets.add(g, code)
+		return
 	case collectBest:
 		c.take(g, code)
 		return
@@ -229,8 +271,12 @@ func (c *codeCollector) set(g, code uint32) {
 
 // grow ensures capacity for n groups.
 func (c *codeCollector) grow(n int) {
-	if c.mode == collectBest && n > len(c.best) {
+	c.groups = max(c.groups, n)
+	switch {
+	case c.mode == collectBest && n > len(c.best):
 		c.best = append(c.best, make([]uint32, n-len(c.best))...)
+	case c.mode == collectSets:
+		c.sets.grow(n)
 	}
 }
 
@@ -252,6 +298,13 @@ func (c *codeCollector) absorb(o *codeCollector, groups []uint32) {
 		c.pairs.Merge(&o.pairs, groups)
 		return
 	}
+	if o.mode == collectSets && !c.isClustered() {
+		if c.mode == collectPairs {
+			c.switchToSets()
+		}
+		c.sets.absorb(o.sets, groups)
+		return
+	}
 	o.each(func(g, code uint32) { c.set(groups[g], code) })
 }
 
@@ -260,6 +313,9 @@ func (c *codeCollector) each(f func(g, code uint32)) {
 	switch c.mode {
 	case collectPairs:
 		c.pairs.Each(func(g uint32, code uint64) { f(g, uint32(code)) })
+		return
+	case collectSets:
+		c.sets.each(f)
 		return
 	case collectBest:
 		for g, code := range c.best {
@@ -292,6 +348,10 @@ func (c *codeCollector) counts(n int, dst *column.Vector) {
 	case collectBits:
 		for g := range counts {
 			counts[g] = int64(kernel.CountRange(c.bits, g*c.size+1, (g+1)*c.size))
+		}
+	case collectSets:
+		for g := range counts {
+			counts[g] = int64(c.sets.count(g))
 		}
 	default:
 		c.pairs.AddCounts(counts)

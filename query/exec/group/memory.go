@@ -44,6 +44,9 @@ func (s *Sink) groupGrowth(groups int) int64 {
 	n := int64(0)
 	for _, a := range s.aggs {
 		n += accum.Growth(a.acc, max(s.grown, a.retained), groups, 0)
+		if a.codes != nil && a.codes.mode == collectSets {
+			n += accum.ExtendGrowth(cap(a.codes.sets.sets), groups, sliceHeaderBytes)
+		}
 	}
 	return n
 }
@@ -61,17 +64,41 @@ func (a *aggState) growth(had, rows int) int64 {
 // mergeGrowth returns an upper bound on the bytes allocated by merging another worker's groups.
 func (a *aggState) mergeGrowth(o *aggState) int64 {
 	n := accum.MergeGrowth(a.acc, o.acc)
-	if a.codes != nil && a.codes.mode == collectPairs {
-		n += min(a.codes.pairs.Growth(o.codes.pairs.Len()), 3*o.codes.pairs.Bytes())
+	if a.codes != nil {
+		n += a.codes.mergeGrowth(o.codes)
 	}
 	return n
 }
 
-func (c *codeCollector) growth(rows int) int64 {
-	if c.mode != collectPairs {
-		return 0
+func (c *codeCollector) mergeGrowth(o *codeCollector) int64 {
+	switch {
+	case c.mode == collectSets:
+		return c.sets.growth(o.pairs.Len()) + 2*o.bytes()
+	case o.mode == collectSets && c.isClustered():
+		return c.pairs.Growth(o.sets.n)
+	case o.mode == collectSets:
+		return c.bytesAsSets(0) + 2*o.bytes()
+	case c.mode == collectPairs:
+		return min(c.pairs.Growth(o.pairs.Len()), 3*o.pairs.Bytes())
 	}
-	return c.pairs.Growth(rows)
+	return 0
+}
+
+// bytesAsSets bounds the size of the codeSets for c.pairs and the given number of further codes.
+func (c *codeCollector) bytesAsSets(codes int) int64 {
+	return int64(c.size)/7 + int64(c.groups)*sliceHeaderBytes + int64(c.pairs.Len()+codes)*4*firstListCodes
+}
+
+func (c *codeCollector) growth(rows int) int64 {
+	switch {
+	case c.mode == collectSets:
+		return c.sets.growth(rows)
+	case c.prefersSets():
+		return c.bytesAsSets(rows)
+	case c.mode == collectPairs:
+		return c.pairs.Growth(rows)
+	}
+	return 0
 }
 
 func (c *idCollector) growth(rows int) int64 {

@@ -94,8 +94,8 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 	}
 	need := held + s.table.growth(rows) + s.growth(rows)
 	for _, a := range s.aggs {
-		if a.codes != nil && a.codes.mode == collectPairs {
-			need += flushedPairBytes * int64(a.codes.pairs.Len()+rows)
+		if a.codes != nil && (a.codes.mode == collectPairs || a.codes.mode == collectSets) {
+			need += flushedPairBytes * int64(a.codes.sparseCodes()+rows)
 		}
 	}
 	groups := s.table.n + rows

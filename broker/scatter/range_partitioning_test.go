@@ -25,7 +25,7 @@ func TestSplitOf(t *testing.T) {
 			return
 		}
 		for x, owner := range want {
-			if got := s.Owner(x); got != owner {
+			if got := s.Owners[s.Range(x)]; got != owner {
 				t.Errorf("%s: %d goes to %d, want %d of %+v", name, x, got, owner, s)
 			}
 		}

@@ -216,6 +216,24 @@ func TestPartitionerByRange(t *testing.T) {
 	}
 }
 
+// Segments with the same minimum give equal bounds. The receiver of such a key must not depend on the previous row.
+func TestPartitionerWithEqualBounds(t *testing.T) {
+	empty, other := &counter{}, &counter{}
+	send := &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, Split: &plan.Split{Bounds: []int64{5, 5, 8}, Owners: []int{1, 0, 1, 1}}}
+	p, err := NewPartitioner(&fn.Context{Context: t.Context()}, send, []Outlet{empty, other})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for previous := range 10 {
+		if err := errors.Join(p.Add(numbers(previous, previous+1)), p.Add(numbers(5, 6))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := p.End(nil); err != nil || empty.rows > 0 || other.rows != 20 {
+		t.Errorf("%v; %+v, %+v", err, empty, other)
+	}
+}
+
 // counter is an Outlet that records row counts and the value range.
 type counter struct{ rows, nulls, least, most int64 }
 

@@ -212,12 +212,16 @@ func (p *Partitioner) bySplit(b *column.Batch) error {
 }
 
 func assignRanges[T int32 | int64](p *Partitioner, keys []T, nulls column.Bitmap) {
-	for i, x := range keys {
-		owner := p.send.Split.Owners[0]
-		if !nulls.Get(i) {
-			owner = p.send.Split.Owner(int64(x))
+	split, at := p.send.Split, 0
+	for i, key := range keys {
+		// Keys are usually clustered, so try the range of the previous row first.
+		if x := int64(key); nulls.Get(i) {
+			at = 0
+		} else if at > 0 && x < split.Bounds[at-1] || at < len(split.Bounds) && x >= split.Bounds[at] {
+			at = split.Range(x)
 		}
-		p.to[owner].pos = append(p.to[owner].pos, uint32(i))
+		r := &p.to[split.Owners[at]]
+		r.pos = append(r.pos, uint32(i))
 	}
 }
 

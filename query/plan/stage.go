@@ -1,7 +1,7 @@
 package plan
 
 import (
-	"slices"
+	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -46,17 +46,13 @@ type Send struct {
 // Owners[0] also receives NULLs.
 type Split struct {
 	Key    int
-	Bounds []int64 // key values that separate the ranges, in ascending order
+	Bounds []int64 // key values that separate the ranges, in ascending order; equal bounds make a range empty
 	Owners []int
 }
 
-// Owner returns the index of the receiver for key x.
-func (s *Split) Owner(x int64) int {
-	i, found := slices.BinarySearch(s.Bounds, x)
-	if found {
-		i++
-	}
-	return s.Owners[i]
+// Range returns the index in Owners of the range that contains x.
+func (s *Split) Range(x int64) int {
+	return sort.Search(len(s.Bounds), func(i int) bool { return s.Bounds[i] > x })
 }
 
 // Receiver is a server that runs a stage.

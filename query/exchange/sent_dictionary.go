@@ -14,6 +14,8 @@ import (
 // dictionaries. The codes of a compared column also speed up a sort or a window.
 const (
 	minDecodedRepeats, minComparedRepeats = 16, 0.5
+	// An aggregation only hashes its keys, so it gains less than a sort (see BenchmarkGroupKeys).
+	minGroupedRepeats = 4
 	// The longest values bound the size of a decoded batch.
 	maxDecodedValueBytes, maxComparedValueBytes = 128, 1 << 10
 	// Dictionaries cannot spill, so those of one port may take only these fractions of the memory limit.
@@ -37,7 +39,7 @@ type sentDictionary struct {
 
 // requestCodes returns the columns of l that Add accepts as codes.
 func (p *Partitioner) requestCodes(l *plan.Leaf) (requests []*plan.CodeRequest) {
-	if l.Aggregate || l.Temporal != nil || p.sampler != nil {
+	if l.Temporal != nil || p.sampler != nil {
 		return nil
 	}
 	_, isRemote := p.to[0].out.(Copier)
@@ -46,20 +48,24 @@ func (p *Partitioner) requestCodes(l *plan.Leaf) (requests []*plan.CodeRequest) 
 	if limit <= 0 {
 		limit = math.Inf(1)
 	}
-	for col, e := range l.Output {
+	columns, minRepeats := l.Output, float64(minComparedRepeats)
+	if l.Aggregate {
+		columns, minRepeats = l.GroupBy, minGroupedRepeats
+	}
+	for col, e := range columns {
 		compared := slices.Contains(p.send.Compared, col)
-		if !kernel.IsBytewise(e.Type()) || staysHere && !compared {
+		if !kernel.IsBytewise(e.Type()) || (staysHere || l.Aggregate) && !compared {
 			continue
 		}
 		d := p.newDictionary(col)
 		if d == nil {
 			continue
 		}
-		bytes := limit * decodedMemoryShare / float64(len(l.Output))
+		bytes := limit * decodedMemoryShare / float64(len(columns))
 		d.MinRepeats, d.MaxValueBytes = minDecodedRepeats, maxDecodedValueBytes
 		if compared {
 			bytes = limit * comparedMemoryShare / float64(len(p.send.Compared))
-			d.MinRepeats, d.MaxValueBytes = minComparedRepeats, maxComparedValueBytes
+			d.MinRepeats, d.MaxValueBytes = minRepeats, maxComparedValueBytes
 		}
 		if bytes = min(bytes, maxDictionaryBytes); !d.divided {
 			// Each receiver gets the whole dictionary of each server.

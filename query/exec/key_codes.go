@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // minCodedRows is the minimum estimated row count for which strings are replaced by global
@@ -66,18 +67,29 @@ func (q *query) globalCodes(segs []*filter.Filter, i int, minRepeats float64) (*
 	return dict, codes
 }
 
+// mayReturnCodes reports whether the leaf may answer Options.Codes. Under a row policy, codes would carry the
+// positions of hidden values into the operators above the scan. Remote segments are read in waves, each with
+// other dictionaries.
+func (q *query) mayReturnCodes() bool {
+	return q.opt.Codes != nil && !q.Leaf.HasPolicy && q.remote == nil
+}
+
+// returnsCodes reports whether a leaf has answered one of the requests.
+func returnsCodes(requests []*plan.CodeRequest) bool {
+	return slices.ContainsFunc(requests, func(r *plan.CodeRequest) bool { return r.Dictionary != nil })
+}
+
 // planOutputCodes decides which of the string columns requested in Options.Codes are returned as
 // dictionary codes, and stores their dictionaries there. out holds the expression of each output
 // column.
 func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
-	// Under a row policy, codes would carry the positions of hidden values into the operators above the scan.
-	if q.opt.Codes == nil || q.Leaf.Limit >= 0 || q.Leaf.HasPolicy {
+	if !q.mayReturnCodes() || q.Leaf.Limit >= 0 {
 		return nil
 	}
 	q.coded = map[int]segmentCodes{}
 	for _, req := range q.opt.Codes {
 		dict, codes := q.globalCodes(segs, out[req.Column], req.MinRepeats)
-		if dict == nil || dict.Values.MemoryBytes() > req.MaxBytes || int64(longestValue(dict.Values)) > req.MaxValueBytes {
+		if dict == nil || !req.Accepts(dict.Values) {
 			continue
 		}
 		values := dict.Values.Slice(0, dict.Values.N)
@@ -107,7 +119,7 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 // method returns the name of the operator's algorithm for the query trace, noting whether strings
 // are returned as dictionary codes.
 func (q *query) method() string {
-	if len(q.coded) > 0 {
+	if returnsCodes(q.opt.Codes) {
 		return q.op.Method() + " (dictionary codes)"
 	}
 	return q.op.Method()
@@ -117,13 +129,6 @@ func (q *query) method() string {
 // fails under memory pressure, or if n exceeds an eighth of the memory limit.
 func (q *query) reserveOptional(n int64) bool {
 	return (q.Mem.Limit <= 0 || n <= q.Mem.Limit/8) && !q.Mem.UnderPressure() && q.Mem.Reserve(n) == nil
-}
-
-func longestValue(v *column.Vector) (n uint32) {
-	for i := range v.N {
-		n = max(n, v.Offsets[i+1]-v.Offsets[i])
-	}
-	return n
 }
 
 // sortBytes estimates the memory needed to sort dict and to renumber c.

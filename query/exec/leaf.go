@@ -95,6 +95,9 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 			return q.aggregateInWaves(segs, parts, emit)
 		}
 	}
+	if op, ok := q.op.(*group.Operator); ok && q.mayReturnCodes() {
+		op.RequestCodes(q.opt.Codes)
+	}
 	err := q.read(segs, parts)
 	workers := slices.DeleteFunc(q.workers, func(w *worker) bool { return w == nil })
 	if err != nil {

@@ -357,7 +357,7 @@ func (q *query) readRows(segs []segment.Segment) error {
 // Options.Pushdown is set, and by the caller otherwise.
 func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, emit func(*column.Batch) error) error {
 	opt, take := q.opt, emit
-	opt.Pushdown = nil
+	opt.Pushdown, opt.Codes = nil, nil
 	var merger *reduce.Merger
 	mem := q.Mem.Share()
 	if q.opt.Pushdown != nil {

@@ -23,6 +23,9 @@ type cachedRun struct {
 	ctx  *fn.Context
 	leaf *plan.Leaf
 	opt  Options
+	// codes is the caller's Options.Codes, which is nil in opt. A cached result must have strings, because other
+	// queries could not decode its codes.
+	codes []*plan.CodeRequest
 	// partLeaf is the plan that forms the cache key of partial results, normally the same as leaf.
 	// If windowed is set, partLeaf omits the predicates that hold for every row of the sealed
 	// segments, so that the key stays the same while a time window slides. The field full then
@@ -51,10 +54,8 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 	if uncached && !shared || !cacheable(leaf, opt.Pushdown) {
 		return nil
 	}
-	// Return strings instead of dictionary codes, which other queries that reuse the result could
-	// not decode. The cache also retains the batches.
-	opt.Codes, opt.ReuseBatches = nil, false
-	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
+	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, codes: opt.Codes, uncached: uncached}
+	r.opt.Codes, r.opt.ReuseBatches = nil, false // the cache retains the batches
 	r.split(segs)
 	r.shared = shared && len(r.tail) == 0
 	// Mutable segments must be scanned on every run, and only an aggregation can merge such a scan
@@ -63,6 +64,13 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 		return nil
 	}
 	return r
+}
+
+// withCodes returns the options for an execution whose result is not kept.
+func (r *cachedRun) withCodes() Options {
+	opt := r.opt
+	opt.Codes = r.codes
+	return opt
 }
 
 // split separates immutable segments (sealed) from mutable ones (tail).

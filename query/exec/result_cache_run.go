@@ -30,7 +30,7 @@ func (r *cachedRun) run(emit func(*column.Batch) error) (stats.Leaf, error) {
 // compute executes a leaf that has no cached full result.
 func (r *cachedRun) compute(emit func(*column.Batch) error) (stats.Leaf, error) {
 	if r.uncached {
-		st, _, err := r.e.runLeaf(r.ctx, r.leaf, r.sealed, nil, r.opt, emit)
+		st, _, err := r.e.runLeaf(r.ctx, r.leaf, r.sealed, nil, r.withCodes(), emit)
 		return st, err
 	}
 	if !r.e.results.hasHistory(r) {
@@ -126,7 +126,7 @@ func (r *cachedRun) replay(e *cacheEntry, emit func(*column.Batch) error) (stats
 func (r *cachedRun) runUncached(emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	rows, start := 0, time.Now()
 	var inEmit time.Duration
-	st, cost, err := r.e.runLeaf(r.ctx, r.leaf, r.segments(r.sealed), nil, r.opt, func(b *column.Batch) error {
+	st, cost, err := r.e.runLeaf(r.ctx, r.leaf, r.segments(r.sealed), nil, r.withCodes(), func(b *column.Batch) error {
 		rows += b.N
 		at := time.Now()
 		defer func() { inEmit += time.Since(at) }()

@@ -39,7 +39,7 @@ func (r *cachedRun) window() *cachedRun {
 	if all == 0 {
 		return nil
 	}
-	w := &cachedRun{e: r.e, ctx: r.ctx, leaf: r.leaf, opt: r.opt, windowed: true, full: r.hash}
+	w := &cachedRun{e: r.e, ctx: r.ctx, leaf: r.leaf, opt: r.opt, codes: r.codes, windowed: true, full: r.hash}
 	w.partLeaf = withoutConditions(r.leaf, conds, all)
 	w.tail = append([]segment.Segment(nil), r.tail...)
 	for i, s := range r.sealed {

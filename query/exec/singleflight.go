@@ -52,8 +52,8 @@ type flight struct {
 type flightOutcome uint8
 
 const (
-	// flightFailed means that the leader failed or its result was too large to share. Each waiter
-	// then executes the leaf itself.
+	// flightFailed means that the leader failed or its result was too large to share or had
+	// dictionary codes. Each waiter then executes the leaf itself.
 	flightFailed flightOutcome = iota
 	// flightCanceled means the leader was canceled. A waiter takes over.
 	flightCanceled
@@ -175,7 +175,7 @@ func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) 
 			return emit(b)
 		}
 		f.batches = append(f.batches, b)
-		if held += column.MemoryBytes(b.Cols); held <= r.e.flights.bytes {
+		if held += column.MemoryBytes(b.Cols); held <= r.e.flights.bytes && !returnsCodes(r.codes) {
 			return nil
 		}
 		shared = false

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
@@ -133,6 +134,29 @@ func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 				t.Errorf("another: %v", err)
 			}
 		}
+	})
+}
+
+// Only the execution that has chosen the codes knows their dictionary.
+func TestCodesAreNotShared(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		const clients = 3
+		e, seg, leaf := sharedTable(t)
+		e.forceMerges = true
+		var wg sync.WaitGroup
+		for range clients {
+			wg.Go(func() {
+				req := &plan.CodeRequest{MaxValueBytes: 1 << 20, MaxBytes: 1 << 20}
+				opt := Options{Codes: []*plan.CodeRequest{req}, Settings: map[string]string{"result_cache": "off"}}
+				batches, _, err := runLeaf(t, e, leaf, []segment.Segment{seg}, opt)
+				if err != nil || req.Dictionary == nil || batches[0].Cols[0].Type != schema.Int32 {
+					t.Errorf("got the dictionary %v and the error %v, want codes", req.Dictionary, err)
+				}
+			})
+		}
+		waiting(t, e, clients-1)
+		close(seg.gate)
+		wg.Wait()
 	})
 }
 

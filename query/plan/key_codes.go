@@ -9,7 +9,7 @@ import (
 
 // CodeRequest allows one execution of a leaf to return a string column as dictionary codes.
 type CodeRequest struct {
-	Column int // index in Leaf.Output
+	Column int // index in Leaf.Output, or in Leaf.GroupBy if the leaf returns partial groups
 	// The execution encodes the column only if it expects at least MinRepeats rows for each value, no
 	// value is longer than MaxValueBytes, and the dictionary has at most MaxBytes.
 	MinRepeats              float64
@@ -20,11 +20,21 @@ type CodeRequest struct {
 	Dictionary *column.Vector
 }
 
+// Accepts reports whether the strings of a dictionary are within the size limits of r.
+func (r *CodeRequest) Accepts(values *column.Vector) bool {
+	for i := range values.N {
+		if int64(values.Offsets[i+1]-values.Offsets[i]) > r.MaxValueBytes {
+			return false
+		}
+	}
+	return values.MemoryBytes() <= r.MaxBytes
+}
+
 // maxUncodedLimit is the largest top-N that gains nothing from codes, because it rejects most rows at once.
 const maxUncodedLimit = 4096
 
-// ComparedStrings returns the string columns of its input that a Sort or a Window uses only as keys. The
-// operator can work on their order-preserving codes instead. The result is nil for other operators.
+// ComparedStrings returns the string columns of its input that a Sort, a Window or a MergeAgg uses only as keys.
+// The operator can work on their order-preserving codes instead. The result is nil for other operators.
 func ComparedStrings(n Node) []int {
 	var keys, others []Expr
 	addKeys := func(order []SortKey) {
@@ -36,6 +46,10 @@ func ComparedStrings(n Node) []int {
 	case *Sort:
 		if n.Limit < 0 || n.Limit > maxUncodedLimit {
 			addKeys(n.Keys)
+		}
+	case *MergeAgg:
+		if n.Groups > 1 && n.GroupingSets == nil { // a sender has each value of a single key only once
+			keys = ColumnRefs(n.Input)[:n.Groups]
 		}
 	case *Window:
 		for _, c := range n.Calls {

@@ -14,6 +14,7 @@ type mergeAgg struct {
 	input operator
 	node  *plan.MergeAgg
 	types []schema.Type
+	codes *keyCodes // nil in a nested operator, which returns codes as it gets them
 	held  int64
 	out   batchScan
 	ready bool
@@ -33,7 +34,8 @@ type mergeAgg struct {
 
 func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
 	input, err := b.Build(n.Input)
-	return b.withFallback(n, &mergeAgg{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns())}), err
+	m := &mergeAgg{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns()), codes: requestCodes(input, n)}
+	return b.withFallback(n, m), err
 }
 
 func (m *mergeAgg) Open() error {
@@ -71,8 +73,13 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 		m.ready = true
 	}
 	if b, err := m.nextDone(); b != nil || err != nil {
-		return b, err
+		return b, err // finalized groups arrive with strings
 	}
+	b, err := m.nextMerged()
+	return m.codes.decode(b, m.rt.Ctx.Memory), err
+}
+
+func (m *mergeAgg) nextMerged() (*column.Batch, error) {
 	for {
 		if b := m.out.Next(); b != nil {
 			return b, nil
@@ -104,6 +111,9 @@ func (m *mergeAgg) run() error {
 			return m.bufferFinalized(b)
 		}
 		if merger.add == nil {
+			if types := m.codes.retype(m.types); types != nil {
+				m.types = types
+			}
 			merger = m.merger()
 		}
 		return m.mergeOrSpill(&merger, b)

@@ -103,3 +103,38 @@ func TestDictionaryCodes(t *testing.T) {
 		}
 	}
 }
+
+// TestCodesInAggregations checks partial groups whose keys are codes, and distinct values that are collected
+// as codes. The reference has computed keys and no exchange.
+func TestCodesInAggregations(t *testing.T) {
+	testutil.SlowUnlessRace(t)
+	e, spill := openLarge(t, 210_000, true)
+	e.c.Spread(2, spill)
+	setup := "SET exchange = on;"
+	f := func(sql string, coded bool) {
+		t.Helper()
+		columns := strings.ReplaceAll(sql, "@", "")
+		e.wantSameRows(t, setup+columns, "RESET memory_limit; SET exchange = off;"+strings.ReplaceAll(sql, "@", " || substr(id::text, 99)"))
+		if !coded {
+			return
+		}
+		if plan := fmt.Sprint(e.query(setup + "SET result_cache = off; EXPLAIN ANALYZE " + columns).Rows); !strings.Contains(plan, "dictionary codes") {
+			t.Errorf("%s: want codes, got %s", sql, plan)
+		}
+		e.query("RESET result_cache")
+	}
+	groups := func(key, where string, coded bool) {
+		t.Helper()
+		f("SELECT a, count(*), sum(n * b), max(b), count(b) FROM (SELECT "+key+", v * 100 + id % 100, count(*) FROM t WHERE "+where+
+			" GROUP BY 1, 2) s(a, b, n) GROUP BY 1 ORDER BY 1", coded)
+	}
+	groups("l@", "true", true)
+	groups("l@", "true", false) // the result cache keeps a result that recurs, and must get strings
+	groups("reverse(left(k@, 11))", "true", true)
+	groups("l@", "id < 80000 OR id > 140000", true) // one server has too few groups
+	f("SELECT v / 10, count(DISTINCT k@), count(DISTINCT id), max(k) FROM t GROUP BY 1 ORDER BY 1", false)
+
+	setup += "SET memory_limit = '8MB';"
+	groups("upper(l@)", "true", false)
+	f("SELECT ts, count(DISTINCT k@) FROM t GROUP BY 1 ORDER BY 1", false)
+}

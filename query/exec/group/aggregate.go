@@ -59,6 +59,7 @@ type Operator struct {
 	// metadataStates holds the aggregate states that were computed from segment metadata without a scan, or
 	// nil.
 	metadataStates []accum.Accumulator
+	coded          outputCodes
 }
 
 // input holds the segments that the operator reads and its execution context.
@@ -70,7 +71,7 @@ type input struct {
 	pushdown *plan.GroupPushdown
 	domains  *domain.Cache
 	// force makes tests with little data take the paths meant for large inputs: global dictionaries
-	// for strings, and an array for single-key groups.
+	// for strings, codes as output, and an array for single-key groups.
 	force bool
 }
 
@@ -517,7 +518,10 @@ func (s *Sink) emit(emit func(*column.Batch) error) error {
 		}
 	}
 	step, need := s.statesPerBatch()
-	if err := s.reserve(need); err != nil {
+	if err := s.reserve(need); err != nil || s.table.n == 0 {
+		return err
+	}
+	if err := s.chooseCodes(); err != nil {
 		return err
 	}
 	for from := 0; from < s.table.n; from += step {
@@ -527,7 +531,7 @@ func (s *Sink) emit(emit func(*column.Batch) error) error {
 		to := min(from+step, s.table.n)
 		b := &column.Batch{N: to - from}
 		for k := range s.op.Outs {
-			v, err := s.keyVector(k, groupRange(from, to))
+			v, err := s.partialKey(k, groupRange(from, to))
 			if err != nil {
 				return err
 			}

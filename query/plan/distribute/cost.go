@@ -53,6 +53,9 @@ const codesWeight = 0.5
 
 // readsCodes reports whether the operator n of a stage is likely to gain from dictionary codes.
 func (d *distributor) readsCodes(n plan.Node) bool {
+	if _, merges := n.(*plan.MergeAgg); merges { // it gains too little to change the choice of a plan
+		return false
+	}
 	for _, col := range plan.ComparedStrings(n) {
 		port, ok := n.Inputs()[0].(*plan.Redistribute)
 		if !ok || !isLeaf(port.Input) {

@@ -147,11 +147,12 @@ func (d *distributor) asCTE(name string, p *placement) (scan plan.Node, cost flo
 	return shared.node, shared.cost
 }
 
-// readsStage reports whether n has a scan that asCTE has returned. No rows of n may pass through the broker, because
-// the CTE would then run once for each Gather.
+// readsStage reports whether n scans a CTE that must run on the servers, such as one that asCTE has returned. No
+// rows of n may pass through the broker, because the CTE would then run once for each Gather.
 func (d *distributor) readsStage(n plan.Node) bool {
 	if s, ok := n.(*plan.CTEScan); ok {
-		return d.ctes[s.CTE.Identity()] == nil
+		c := d.ctes[s.CTE.Identity()]
+		return c == nil || c.site == onServersOnly
 	}
 	return slices.ContainsFunc(n.Inputs(), d.readsStage)
 }

@@ -124,6 +124,9 @@ func TestDistributeByCost(t *testing.T) {
 	f("select n_name from nation order by 1", 0, 0)
 	f("select (select count(distinct o_comment) from orders)", 1, 1)
 	f("with c as ("+spent+") select count(*) from c a join c b on a.k = b.k + 1", 1, 3)
+	// The broker could merge the few averages more cheaply, but would then need a second run of the CTE.
+	f("with c as materialized (select l_returnflag k, l_tax x from lineitem) "+
+		"select count(*) from c join (select k, avg(x) mean from c group by 1) m using (k) where x > mean", 1, 5)
 	// The subquery needs the rows of the CTE on the broker, so servers must not compute them again.
 	f("with c as ("+spent+") select count(*), (select x from c where k = 1) from c a join c b on a.k = b.k + 1", 1, 1)
 	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem where l_returnflag = 'A'", 1, 1)

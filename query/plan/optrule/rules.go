@@ -210,6 +210,11 @@ const (
 	// Preconditions: all aggregates have DISTINCT, nothing is volatile, and equal input values are
 	// indistinguishable. Those of DistinctSetInputs apply too.
 	DistinctAggregateInput
+	// CountDistinctUncast removes a cast to text from the argument of count(DISTINCT …), so that the
+	// aggregate collects integers instead of strings.
+	//
+	// Preconditions: the cast is of an integer, so it cannot fail or make two values equal.
+	CountDistinctUncast
 	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL.
 	//
 	// Preconditions: the scan is uncorrelated and outputs only scalar columns whose values mostly
@@ -309,6 +314,7 @@ var ruleNames = map[Set]string{
 	PrecomputeSubquery:     "precompute_subquery",
 	ParameterizeScan:       "parameterize_scan",
 	DistinctAggregateInput: "distinct_aggregate_input",
+	CountDistinctUncast:    "count_distinct_uncast",
 	DistinctToGroup:        "distinct_to_group",
 	DistinctSetInputs:      "distinct_set_inputs",
 	ShareSums:              "share_sums",

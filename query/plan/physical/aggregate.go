@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -101,6 +102,9 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 		if calls[i], err = p.lowerAgg(&a.Call, l); err != nil {
 			return nil, nil, err
 		}
+		if p.rules.Enabled(optrule.CountDistinctUncast) {
+			p.removeCountedCast(&calls[i])
+		}
 		exprs = append(exprs, a)
 		out = append(out, plan.OutCol{Name: a.Call.Spec.Name, Type: a.Typ})
 	}
@@ -131,6 +135,21 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 		n = p.distinctScan(n, true) // grouping in vain costs far less than sorting all rows
 	}
 	return &plan.Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.GroupingSets, NumberSets: number, Out: out}, after, nil
+}
+
+// removeCountedCast applies optrule.CountDistinctUncast to c.
+func (p *planner) removeCountedCast(c *plan.AggCall) {
+	if !c.Spec.CountsDistinct() || len(c.OrderBy) > 0 {
+		return
+	}
+	cast, ok := c.Args[0].(*plan.Cast)
+	if !ok || cast.Typ != schema.Text || !slices.Contains([]schema.Type{schema.Int16, schema.Int32, schema.Int64}, cast.Arg.Type()) {
+		return
+	}
+	spec, _, err := agg.Resolve("count", []schema.Type{cast.Arg.Type()}, true, p.dialect)
+	if err == nil && spec.ResultType() == c.Spec.ResultType() {
+		c.Spec, c.Args = spec, []plan.Expr{cast.Arg}
+	}
 }
 
 // ignoreDuplicates reports whether an aggregation gives the same result without duplicate input rows.

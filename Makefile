@@ -47,7 +47,7 @@ TEST_ENV := -u GOGC -u GOMEMLIMIT
 # `make lint` runs vet, which on an empty cache would analyze every dependency.
 GO_TEST = $(TOOL_ENV) $(GO) test -exec 'env $(TEST_ENV)' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
-.PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all cover race lint fuzz-short fuzz bench integration sqllogic \
+.PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all test-slow cover race lint fuzz-short fuzz bench integration sqllogic \
 	simulation chaos vulncheck nightly docs reference release-ui release image deploy-check cluster-up cluster-down generate clean
 
 # Part of the standard library compiles while the Go modules and the console's packages download.
@@ -103,6 +103,12 @@ test: ui
 # The fast and the slow tests, and the type check and unit tests of the console.
 test-all: $(if $(PKGS),ui,ui-test)
 	$(GO_TEST) -timeout 20m $(or $(PKGS),./...)
+
+# What test-all adds to test: only the packages whose tests do more without -short.
+HAS_SLOW_TESTS := testing\.Short|testutil\.(Slow|Scale)|/testutil/hostile"|/simdtest"
+SLOW_PKGS = $$($(GO) list -f '{{.Dir}}' ./... | while read -r dir; do grep -qsE '$(HAS_SLOW_TESTS)' "$$dir"/*_test.go && echo ".$${dir\#"$$PWD"}"; done)
+test-slow: ui-test
+	$(GO_TEST) -timeout 20m $(SLOW_PKGS)
 
 # Statement coverage of the tests of test-all.
 cover: ui

@@ -177,14 +177,6 @@ type Cursor struct {
 // Done reports whether all n probe rows have been consumed.
 func (c *Cursor) Done(n int) bool { return c.probe >= n }
 
-// Skip advances to the first probe row, from the current one on, that is not set in matched.
-func (c *Cursor) Skip(matched column.Bitmap) {
-	for matched.Get(c.probe) {
-		c.probe++
-		c.row = 0
-	}
-}
-
 // Pairs fills probe and row with matching pairs, advances c, and returns the number of pairs. first
 // is the output of First. If outer is true, unmatched probe rows are paired with None.
 func (t *Table) Pairs(first []uint32, c *Cursor, outer bool, probe, row []uint32) int {

@@ -38,8 +38,8 @@ type matcher interface {
 	// match marks the left rows that have a match. Semi and anti joins without a residual predicate
 	// call it instead of next.
 	match(matched column.Bitmap)
-	// next fills left and right with the row indexes of the next candidate pairs, ordered by left
-	// row. It returns the number of pairs, which is 0 once the left batch is exhausted.
+	// next fills left and right with the row indexes of the next candidate pairs. Within one call, they
+	// are ordered by left row. It returns the number of pairs, which is 0 once the left batch is exhausted.
 	next(left, right []uint32) int
 	// skip discards the remaining candidates of the current left row if it has already matched.
 	skip(matched column.Bitmap)

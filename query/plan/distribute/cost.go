@@ -36,6 +36,8 @@ const (
 	// if it does not.
 	wordValueCost = 20
 	wideValueCost = 400
+	// sortedValueCost replaces wideValueCost for sets of strings that are sorted, and so are merged without hashing.
+	sortedValueCost = 80
 
 	cachedKeys   = 50_000
 	cachedValues = 1 << 20 // the values of aggregates are more compact than keys
@@ -212,13 +214,18 @@ func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, k
 	for i := range aggs {
 		if cost := valueCost(&aggs[i]); cost > 0 {
 			distinct := costmodel.GroupCount(in, aggs[i].Args)
-			if distinct <= cachedKeys && aggs[i].Spec.CountsDistinct() && aggs[i].Args[0].Type().Kind() == schema.KindBytes {
+			countsStrings := aggs[i].Spec.CountsDistinct() && aggs[i].Args[0].Type().Kind() == schema.KindBytes
+			if countsStrings && distinct <= cachedKeys {
 				// All groups share one small dictionary of the strings, and their sets hold its IDs.
 				cost = lookupCost(exprsWidth(aggs[i].Args), distinct) + wordValueCost
 			}
 			values := min(groups*distinct, in.Rows)
 			if values > cachedValues {
 				cost += cacheMissCost
+			}
+			// A column whose values repeat has a dictionary, and a leaf lists its values in that order.
+			if countsStrings && isScannedColumn(p.node, aggs[i].Args[0]) && 2*distinct < in.Rows {
+				cost = min(cost, sortedValueCost)
 			}
 			cost *= d.partialGroups(in.Rows, values)
 			if p.valuesCost += cost; aggs[i].Spec.CountsDistinct() && !costmodel.IsDenseInteger(in, aggs[i].Args[0]) {
@@ -227,6 +234,13 @@ func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, k
 		}
 	}
 	p.cost += p.valuesCost * p.share // encoding the values costs about as much as merging them
+}
+
+// isScannedColumn reports whether n is a leaf, and e a column of its table.
+func isScannedColumn(n plan.Node, e plan.Expr) bool {
+	l, _ := n.(*plan.Leaf)
+	c, _ := e.(*plan.ColRef)
+	return l != nil && c != nil && l.Cols[c.Index].Join == 0
 }
 
 // partialGroups returns the sum of the servers' group counts, if rows are spread over them at random.

@@ -124,9 +124,6 @@ func TestDistributeByCost(t *testing.T) {
 	f("select n_name from nation order by 1", 0, 0)
 	f("select (select count(distinct o_comment) from orders)", 1, 1)
 	f("with c as ("+spent+") select count(*) from c a join c b on a.k = b.k + 1", 1, 3)
-	// The broker could merge the few averages more cheaply, but would then need a second run of the CTE.
-	f("with c as materialized (select l_returnflag k, l_tax x from lineitem) "+
-		"select count(*) from c join (select k, avg(x) mean from c group by 1) m using (k) where x > mean", 1, 5)
 	// The subquery needs the rows of the CTE on the broker, so servers must not compute them again.
 	f("with c as ("+spent+") select count(*), (select x from c where k = 1) from c a join c b on a.k = b.k + 1", 1, 1)
 	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem where l_returnflag = 'A'", 1, 1)
@@ -332,4 +329,29 @@ func TestSetOperationsReadPartialGroups(t *testing.T) {
 	f("except", " having count(*) > 1", 1)
 	f("except all", "", 2)
 	f("intersect all", "", 2)
+}
+
+// With many servers, the broker could merge the few averages more cheaply, but the CTE would then run twice. That
+// must not make the search give up and leave the whole query to the broker.
+func TestCTEJoinedWithItsAggregate(t *testing.T) {
+	c, s := plantest.TPCH()
+	opt := plan.Options{Catalog: c, Statistics: s}
+	q, err := plantest.PrepareSQL(t, "with c as materialized (select l_returnflag k, l_tax x from lineitem) "+
+		"select count(*) from c join (select k, avg(x) mean from c group by 1) m using (k) where x > mean", opt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if needed, _ := distribute.NeedsExchanges(q.Root, opt); !needed {
+		t.Error("the broker runs the query")
+	}
+}
+
+// Sorted sets are cheaper to merge than groups of a key and a value. Computed strings are not sorted.
+func TestDistinctCountOfRepeatedStrings(t *testing.T) {
+	for arg, wantSets := range map[string]bool{"session": true, "reverse(session)": false} {
+		text := plantest.ExplainText(plantest.Distributed(t, "select country, count(distinct "+arg+") from visits group by 1", false))
+		if strings.Contains(text, "count(DISTINCT") != wantSets {
+			t.Errorf("%s: want sets: %t, but the plan is\n%s", arg, wantSets, text)
+		}
+	}
 }

@@ -64,7 +64,9 @@ func TPCH() (*Catalog, plan.StatisticsOf) {
 		"l_quantity numeric(15,2)", 50, "l_extendedprice numeric(15,2)", 930_000, "l_discount numeric(15,2)", 11, "l_tax numeric(15,2)", 9,
 		"l_returnflag text", 3, "l_linestatus text", 2, "l_shipdate date", 2_526, "l_commitdate date", 2_466, "l_receiptdate date", 2_554,
 		"l_shipinstruct text", 4, "l_shipmode text", 7, "l_comment text", 4_500_000)
-	add("documents", 1_000_000, "id integer", 1_000_000, "doc jsonb", 0) // not part of TPC-H
+	// These tables are not part of TPC-H.
+	add("documents", 1_000_000, "id integer", 1_000_000, "doc jsonb", 0)
+	add("visits", 10_000_000, "country text", 15, "session text", 200_000)
 	return c, func(table uint32) plan.Statistics {
 		if s := stats[table]; s != nil {
 			return s

@@ -5,6 +5,7 @@ package clustertest
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -19,6 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 )
+
+var floodName = flag.String("hostile-flood", "", "send only the floods whose names contain this text")
 
 // flood is data that the attacker sends on many connections at once, without reading the responses.
 type flood struct {
@@ -37,6 +40,9 @@ const (
 func (a *attack) runFloods(ctx context.Context, rng *rand.Rand) {
 	for ctx.Err() == nil {
 		f := randomFlood(rng)
+		if !strings.Contains(f.name, *floodName) {
+			continue
+		}
 		var conns []net.Conn
 		for range maxFloodConnections >> rng.IntN(4) {
 			conn, err := a.dial(ctx, f.listener)

@@ -4,9 +4,11 @@ package clustertest
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +16,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 )
+
+var storedShape = flag.String("hostile-shape", "", "run only the stored shapes whose names contain this text")
 
 // liveSchemas is the number of stored shapes whose objects exist at a time. Their segments are built and
 // merged while later shapes run.
@@ -24,11 +28,17 @@ const maxShapeTime = 45 * time.Second
 
 // runStoredShapes runs random shapes as a user who may create objects, each in a new schema.
 func (a *attack) runStoredShapes(ctx context.Context, rng *rand.Rand) {
+	shapes := slices.DeleteFunc(slices.Clone(hostile.StoredShapes), func(s hostile.Shape) bool { return !strings.Contains(s.Name, *storedShape) })
+	if len(shapes) == 0 {
+		a.fail(ctx, "no stored shape has %q in its name", *storedShape)
+		return
+	}
 	for n := 0; ctx.Err() == nil; n++ {
-		shape, schema := hostile.Pick(rng, hostile.StoredShapes), fmt.Sprint("s", n%liveSchemas)
+		shape, schema := hostile.Pick(rng, shapes), fmt.Sprint("s", n%liveSchemas)
 		text := shape.Random(rng)
 		a.begin(-3, shape.Name, text)
-		a.t.Logf("schema %s gets %s (%d bytes)", schema, shape.Name, len(text)) // a failure can come much later
+		// A failure can come much later.
+		a.t.Logf("%s: schema %s gets %s (%d bytes), peak so far %d MiB", time.Now().Format(time.TimeOnly), schema, shape.Name, len(text), a.peakBytes.Load()>>20)
 		if err := a.runStoredShape(ctx, schema, text); err != nil {
 			a.fail(ctx, "%s: %v", shape.Name, err)
 		}

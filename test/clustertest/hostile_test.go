@@ -3,7 +3,6 @@
 package clustertest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,8 +73,8 @@ func TestHostileUser(t *testing.T) {
 
 	seed := hostile.Seed()
 	t.Logf("replay with -hostile-seed %d", seed)
-	a := &attack{standalone: s, running: map[int]string{}}
-	work := []func(context.Context){a.watchMemory, a.runSmallQueries, a.runRequests(rand.New(rand.NewPCG(seed, math.MaxUint64)))}
+	a := &attack{standalone: s, cgroup: cgroup, running: map[int]string{}}
+	work := []func(context.Context){a.watchMemory, a.takeSnapshots, a.profileStalls, a.runSmallQueries, a.runRequests(rand.New(rand.NewPCG(seed, math.MaxUint64)))}
 	work = append(work, func(ctx context.Context) { a.runFloods(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-1))) })
 	work = append(work, func(ctx context.Context) { a.runStoredShapes(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-2))) })
 	for i := range 4 {
@@ -84,20 +84,33 @@ func TestHostileUser(t *testing.T) {
 	for start := time.Now(); time.Since(start) < hostile.Duration() && !t.Failed(); {
 		time.Sleep(100 * time.Millisecond)
 	}
+	a.ended = time.Now()
 	stop()
 	if s.launcher != nil && cgroup.kills() > 0 {
 		t.Error("the kernel has killed the process because it exceeded the memory limit")
 	}
-	t.Logf("%d attacks, %d small queries, at most %d MiB", a.attacks, a.queries, a.peakBytes>>20)
+	t.Logf("%d attacks, %d small queries, at most %d MiB", a.attacks, a.queries, a.peakBytes.Load()>>20)
 	t.Logf("the slowest small query took %v, and the most CPU time during one was %v", a.slowest, a.mostCPU)
+	s.kill()
+	if t.Failed() {
+		a.logStall()
+		a.logSnapshot("last", a.last)
+	}
+	a.logSnapshot("highest", a.highest)
 }
 
 // attack is the state of TestHostileUser.
 type attack struct {
 	*standalone
+	cgroup memoryCgroup // "" if there is none
 	// Each of these fields is written by one goroutine.
-	queries, peakBytes int
-	slowest, mostCPU   time.Duration
+	queries          int
+	peakBytes        atomic.Int64
+	slowest, mostCPU time.Duration
+	last, highest    memorySnapshot
+	queryStart       atomic.Int64 // the process's CPU time when the current small query began
+	stall            stallProfile
+	ended            time.Time
 
 	mu      sync.Mutex
 	running map[int]string // the shape that each attacker is running
@@ -144,22 +157,6 @@ func (a *attack) cpuTime() time.Duration {
 	return time.Duration(user+system) * tick
 }
 
-func (a *attack) watchMemory(ctx context.Context) {
-	for retry.Sleep(ctx, 20*time.Millisecond) {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.cmd.Process.Pid))
-		_, rest, alive := strings.Cut(string(status), "RssAnon:")
-		var kilobytes int
-		if _, scanErr := fmt.Sscan(rest, &kilobytes); !alive || scanErr != nil {
-			a.fail(ctx, "the process has ended: %v", cmp.Or(err, scanErr))
-			return
-		}
-		if a.peakBytes = max(a.peakBytes, kilobytes<<10); a.peakBytes > containerBytes {
-			a.fail(ctx, "the process uses %d MiB", a.peakBytes>>20)
-			return
-		}
-	}
-}
-
 // runSmallQueries logs in again for every hundredth query. Every fiftieth time, it also inserts a row and
 // reads the table, which must wait for that row.
 func (a *attack) runSmallQueries(ctx context.Context) {
@@ -167,6 +164,7 @@ func (a *attack) runSmallQueries(ctx context.Context) {
 	for ; retry.Sleep(ctx, 20*time.Millisecond); a.queries++ {
 		var err error
 		start, before := time.Now(), a.cpuTime()
+		a.queryStart.Store(int64(before))
 		if a.queries%100 == 0 {
 			conn, err = a.login(ctx, "customer")
 		}
@@ -180,7 +178,7 @@ func (a *attack) runSmallQueries(ctx context.Context) {
 		}
 		used := a.cpuTime() - before
 		if err != nil || used > stallTime*time.Duration(runtime.NumCPU()) {
-			a.fail(ctx, "another user's query ended after %v, and %v of the process's CPU time (error: %v)", time.Since(start), used, err)
+			a.fail(ctx, "another user's query %d ended after %v, and %v of the process's CPU time (error: %v)", a.queries, time.Since(start), used, err)
 			return
 		}
 		if a.slowest, a.mostCPU = max(a.slowest, time.Since(start)), max(a.mostCPU, used); a.queries%100 == 99 {

@@ -60,3 +60,25 @@ func (g memoryCgroup) kills() (n int) {
 	}
 	return n
 }
+
+// stat returns the group's usage and the entries of memory.stat that amount to at least a MiB.
+func (g memoryCgroup) stat() (out string) {
+	read := func(file string) string {
+		text, _ := os.ReadFile(filepath.Join(string(g), file)) // each version of cgroups has some of the files
+		return string(text)
+	}
+	text := read("memory.stat")
+	for _, file := range []string{"memory.current", "memory.usage_in_bytes", "memory.kmem.usage_in_bytes"} {
+		text += file + " " + read(file) + "\n"
+	}
+	for line := range strings.Lines(text) {
+		var name string
+		var bytes int64
+		fmt.Sscan(line, &name, &bytes)
+		isSize := !strings.HasPrefix(name, "pg") && !strings.HasPrefix(name, "workingset_")
+		if isSize && bytes >= 1<<20 && !strings.HasPrefix(name, "total_") && !strings.HasPrefix(name, "hierarchical_") {
+			out += fmt.Sprintf("%s=%dM ", name, bytes>>20)
+		}
+	}
+	return out
+}

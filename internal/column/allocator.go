@@ -25,8 +25,6 @@ type allocator struct {
 const (
 	// minChargedBytes is the size from which an array is charged.
 	minChargedBytes = 64 << 10
-	// minCheckedBytes is the size from which an array without an account must fit in the process's heap.
-	minCheckedBytes = 4 << 20
 	// copyStepBytes is how much of a growing array is copied at a time. The Go runtime cannot preempt
 	// a copy, so a garbage collection that starts during a long one stalls every query.
 	copyStepBytes = 256 << 10
@@ -183,9 +181,7 @@ func reallocate[T any](mem *allocator, old []T, more int) []T {
 	need := int64(len(old)) + int64(more)
 	capacity := max(need, int64(cap(old))+int64(cap(old))/4+192)
 	if mem.account == nil || need*size < minChargedBytes {
-		if need*size >= minCheckedBytes {
-			resource.CheckUncharged(uint64(capacity * size))
-		}
+		resource.CheckUncharged(uint64(capacity * size))
 		return slices.Grow(old, more)
 	}
 	if need > math.MaxUint32 { // Offsets would wrap around

@@ -3,6 +3,7 @@ package resource
 import (
 	"reflect"
 	"runtime"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -19,17 +20,35 @@ func Abortable(f func() error) (err error) {
 // qualify itself. f may call Abortable again.
 func Unabortable(f func()) { f() }
 
-// CheckUncharged is called before a large allocation of n bytes that no account pays for. Inside Abortable, it
-// aborts if they do not fit within Go's memory limit even after a garbage collection.
+// An array without an account must fit in the process's heap from minCheckedBytes. From minDelayedBytes, it waits for
+// a garbage collection while overLimitNow is true.
+const minCheckedBytes, minDelayedBytes = 4 << 20, 64 << 10
+
+// Make returns n zero values, for an array that can be large and that no account pays for. It calls CheckUncharged.
+func Make[T any](n int) []T {
+	CheckUncharged(uint64(n) * uint64(unsafe.Sizeof(*new(T))))
+	return make([]T, n)
+}
+
+// CheckUncharged is called before an allocation of n bytes that no account pays for. If a large one does not fit
+// within Go's memory limit, it waits for a garbage collection. Inside Abortable, it aborts if that frees too little.
 //
 // Unlike checkHeap, it allows the last eighth of the limit, because a seal needs memory in order to free more.
 func CheckUncharged(n uint64) {
-	if heap := readHeapState(); heap.objects+n <= heap.limit && !heap.overshoots(n) || !insideAbortable() {
+	if n >= minCheckedBytes || n >= minDelayedBytes && overLimitNow.Load() {
+		checkUncharged(n)
+	}
+}
+
+func checkUncharged(n uint64) {
+	heap := readHeapState()
+	if heap.objects+n <= heap.limit && !heap.overshoots(n) {
 		return
 	}
-	runtime.GC()
-	if heap := readHeapState(); heap.live+n > heap.limit {
-		sqlerr.Abort(heapFullError())
+	if mayFail := n >= minCheckedBytes && insideAbortable(); mayFail || heap.collectionIsDue(n) {
+		if heap = collect(); mayFail && heap.live+n > heap.limit {
+			sqlerr.Abort(heapFullError())
+		}
 	}
 	releaseFreePages(n)
 }

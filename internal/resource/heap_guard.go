@@ -28,10 +28,11 @@ const (
 // A single large allocation is too fast for the guard, and so is code that ignores cancellation.
 func (p *Pool) GuardHeap(ctx context.Context, log *slog.Logger) {
 	guard := heapGuard{pool: p, log: log}
+	defer overLimitNow.Store(false)
 	for interval := idleGuardInterval; retry.Sleep(ctx, interval); {
 		heap := readHeapState()
 		guard.check(heap)
-		if interval = guardInterval; heap.objects < heap.limit/2 {
+		if interval = guardInterval; heap.mapped < heap.limit/2 {
 			interval = idleGuardInterval
 		}
 	}
@@ -47,6 +48,7 @@ type heapGuard struct {
 
 func (g *heapGuard) check(heap heapState) {
 	g.pool.sampleActivity()
+	overLimitNow.Store(heap.objects > heap.limit || heap.overshoots(0))
 	// Garbage counts only beyond the limit, where it shows that the collector cannot keep up.
 	size := heap.live
 	if heap.objects > heap.limit {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
+	defer overLimitNow.Store(false)
 	pool := NewPool(1 << 20)
 	var canceled []string
 	var computing []*Account

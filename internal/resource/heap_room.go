@@ -17,8 +17,13 @@ import (
 // heapCheckBytes is how much memory a statement takes between two checks.
 const heapCheckBytes = 1 << 20
 
-// allocatedAtCollection is heapState.allocated at the last collection by checkHeap.
+// allocatedAtCollection is heapState.allocated at the last call of collect.
 var allocatedAtCollection atomic.Uint64
+
+// overLimitNow is true while the heap guard finds the process beyond Go's memory limit. The runtime stops slowing
+// allocations down once the collector takes half of the CPU time, and hundreds of statements can outrun the collector
+// without any of them taking heapCheckBytes. Small allocations are therefore checked too while overLimitNow is true.
+var overLimitNow atomic.Bool
 
 // heapState holds sizes in bytes. Goroutine stacks count as objects.
 type heapState struct {
@@ -53,6 +58,20 @@ func (h heapState) hasRoom(n uint64) bool { return h.live <= h.full() && h.live+
 // the collector takes half of the CPU time, which is just when memory is short.
 func (h heapState) overshoots(n uint64) bool { return h.mapped+n > h.limit+h.limit/32 }
 
+// collectionIsDue reports whether enough has been allocated since the last forced collection, including n more
+// bytes, to justify another.
+func (h heapState) collectionIsDue(n uint64) bool {
+	return h.allocated+n > allocatedAtCollection.Load()+h.full()/32
+}
+
+// collect forces a garbage collection, which concurrent callers share, and returns the state after it.
+func collect() heapState {
+	before := readHeapState()
+	runtime.GC()
+	allocatedAtCollection.Store(before.allocated)
+	return readHeapState()
+}
+
 func heapFullError() error {
 	return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the process is close to its memory limit").
 		WithHint("Retry when the load is lower, or give the process more memory.")
@@ -66,10 +85,8 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 		return nil
 	}
 	// Space the collections out, but never reject a statement because of an old one.
-	if heap.allocated+n > allocatedAtCollection.Load()+heap.full()/32 || mayFail && !heap.hasRoom(n) {
-		runtime.GC() // concurrent callers share one collection
-		allocatedAtCollection.Store(heap.allocated)
-		heap = readHeapState()
+	if heap.collectionIsDue(n) || mayFail && !heap.hasRoom(n) {
+		heap = collect()
 	}
 	if mayFail && !heap.hasRoom(n) {
 		return heapFullError()

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"math"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -45,4 +46,34 @@ func TestReservationMustFitBesideLiveObjects(t *testing.T) {
 		t.Error("the live objects and the reservation together exceed the limit")
 	}
 	runtime.KeepAlive(uncharged)
+}
+
+func TestUnabortableAllocationWaitsForGarbage(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	runtime.GC()
+	garbage := weak.Make(new([256 << 20]byte))
+	if CheckUncharged(300 << 20); garbage.Value() != nil {
+		t.Error("the garbage and the allocation together exceed the limit")
+	}
+}
+
+func TestSmallAllocationsWaitBeyondTheLimit(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	defer overLimitNow.Store(false)
+	pool := NewPool(256 << 20)
+	for name, allocate := range map[string]func(){
+		"charged":   func() { _ = pool.Open(nil, 0, nil).Reserve(1000) },
+		"uncharged": func() { CheckUncharged(100_000) },
+	} {
+		debug.SetMemoryLimit(math.MaxInt64)
+		runtime.GC()
+		garbage := weak.Make(new([256 << 20]byte))
+		debug.SetMemoryLimit(128 << 20)
+		(&heapGuard{pool: pool}).check(heapState{limit: 128 << 20, mapped: 256 << 20})
+		if allocate(); garbage.Value() != nil {
+			t.Errorf("%s: the allocation did not wait for a collection", name)
+		}
+	}
 }

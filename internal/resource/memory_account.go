@@ -88,7 +88,7 @@ func (a *Account) take(n int64) error {
 		a.used.Add(-n)
 		return a.refuse(err)
 	}
-	if taken := a.taken.Add(n); a.pool != nil && taken/heapCheckBytes != (taken-n)/heapCheckBytes {
+	if taken := a.taken.Add(n); a.pool != nil && (taken/heapCheckBytes != (taken-n)/heapCheckBytes || overLimitNow.Load()) {
 		if err := a.pool.checkHeap(a, uint64(n)); err != nil {
 			a.Release(n)
 			return a.refuse(err)

@@ -192,7 +192,7 @@ func (b *builder) run() (*segment.Metadata, error) {
 	if err := b.writeColumns(); err != nil {
 		return nil, err
 	}
-	if err := b.seqColumn(); err != nil {
+	if err := resource.Abortable(b.seqColumn); err != nil {
 		return nil, err
 	}
 	if err := b.starTrees(); err != nil {
@@ -353,7 +353,7 @@ func (b *builder) seqColumn() error {
 			// after sorting.
 			return nil
 		}
-		seqs = make([]int64, b.rows)
+		seqs = resource.Make[int64](b.rows)
 		for i := range seqs {
 			seqs[i] = int64(b.footer.Meta.FirstSeq) + int64(i)
 		}

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -60,7 +61,7 @@ func (s *denseSet) encode(d *data, limit int) bool {
 
 // rankIn returns the count members of s in ascending order, and the rank of each value of v, 0 for NULL.
 func rankIn[T int32 | int64](s *denseSet, count int, v []T, nulls column.Bitmap) (members []T, ranks []uint32) {
-	members, ranks = make([]T, 0, count), make([]uint32, len(v))
+	members, ranks = make([]T, 0, count), resource.Make[uint32](len(v))
 	before := make([]uint32, len(s.bits)) // the number of members in earlier words
 	for i, word := range s.bits {
 		before[i] = uint32(len(members))

@@ -7,6 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -56,7 +57,7 @@ func floatKey(f float64) uint64 {
 
 // sortedOrder returns the permutation that stably sorts v.
 func sortedOrder(v vector) []uint32 {
-	rows, tmp := make([]keyedRow, v.N), make([]keyedRow, v.N)
+	rows, tmp := resource.Make[keyedRow](v.N), resource.Make[keyedRow](v.N)
 	for i := range rows {
 		rows[i].row = uint32(i)
 	}
@@ -72,7 +73,7 @@ func sortedOrder(v vector) []uint32 {
 			slices.SortStableFunc(rows, func(a, b keyedRow) int { return compare(a.row, b.row) })
 		}
 	}
-	order := make([]uint32, v.N)
+	order := resource.Make[uint32](v.N)
 	for i, r := range rows {
 		order[i] = r.row
 	}
@@ -148,9 +149,9 @@ func (d *data) buildDictionary(p *plan, limit int) bool {
 			return true
 		}
 		e.reserve(count + count/16)
-		e.values.Data = slices.Grow(e.values.Data, bytes+bytes/16)
+		e.values.Data = withCapacity(e.values.Data, bytes+bytes/16)
 	}
-	ids := make([]uint32, 0, d.n)
+	ids := resource.Make[uint32](d.n)[:0]
 	nulls := d.nullBits()
 	const step = 4096
 	for from := 0; from < d.n; from += step {
@@ -166,7 +167,7 @@ func (d *data) buildDictionary(p *plan, limit int) bool {
 
 // useValuesAsDictionary gives each row that is not NULL a dictionary entry of its own.
 func (d *data) useValuesAsDictionary() {
-	d.dict, d.ids, d.values = d.values, make([]uint32, d.n), nil
+	d.dict, d.ids, d.values = d.values, resource.Make[uint32](d.n), nil
 	if d.nulls == nil {
 		for i := range d.ids {
 			d.ids[i] = uint32(i)

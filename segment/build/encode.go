@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
@@ -211,7 +212,7 @@ func fillNulls[T encoding.Number](v []T, nulls column.Bitmap) []T {
 	if nulls == nil {
 		return v
 	}
-	out := slices.Clone(v)
+	out := append(resource.Make[T](len(v))[:0], v...)
 	first := 0
 	for nulls.Get(first) {
 		first++ // terminates, because at least one row is not NULL
@@ -243,7 +244,7 @@ func (e *encodedColumn) decimals(d *data) {
 // scaledInts returns the coefficients if all decimals have one scale and fit int64.
 func scaledInts(d *data) (ints []int64, scale uint8, ok bool) {
 	nulls := d.nullBits()
-	ints, seen := make([]int64, d.n), false
+	ints, seen := resource.Make[int64](d.n), false
 	for i, x := range d.values.Decimals[:d.n] {
 		if nulls.Get(i) {
 			continue

@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -48,7 +49,8 @@ func (b *Builder) SetRejected(rows uint64, first []segment.RowError) {
 func (b *Builder) Rows() int { return b.n }
 
 // Add appends rows: batch.Cols are in the order of the schema's fields and are
-// copied. A nil column is all NULL. After an error the Builder is unusable.
+// copied. A nil column is all NULL. It fails with SQLSTATE 53200 if the process lacks
+// the memory. After an error the Builder is unusable.
 func (b *Builder) Add(batch *column.Batch) error {
 	if len(batch.Cols) != len(b.cols) {
 		return fmt.Errorf("build: batch has %d columns, but the schema has %d", len(batch.Cols), len(b.cols))
@@ -65,7 +67,7 @@ func (b *Builder) Add(batch *column.Batch) error {
 			return fmt.Errorf("build: column %q: got %d values of type %v, expected %d values of type %v",
 				f.Name, v.N, v.Kind(), batch.N, f.Type.Kind())
 		}
-		if err := b.cols[i].add(v.Flatten()); err != nil {
+		if err := resource.Abortable(func() error { return b.cols[i].add(v.Flatten()) }); err != nil {
 			return fmt.Errorf("column %q: %w", f.Name, err)
 		}
 	}

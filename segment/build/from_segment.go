@@ -6,6 +6,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -87,7 +88,7 @@ func (s segmentSource) loadColumn(c segment.Column) (*data, error) {
 		d.nulls.RemoveRange(uint64(n), 1<<32)
 	}
 	if dict := c.Dictionary(); dict != nil {
-		d.ids = make([]uint32, n)
+		d.ids = resource.Make[uint32](n)
 		for from := 0; from < n; from += segment.BlockRows {
 			c.ReadIDs(uint32(from), d.ids[from:min(n, from+segment.BlockRows)])
 		}
@@ -132,7 +133,7 @@ func reserveData(v *column.Vector, extra, rowsRead, totalRows int) {
 	const maxSlack = 256 << 20 // caps the estimate, in case the first rows are unusually long
 	if need := len(v.Data) + extra; need > cap(v.Data) {
 		guess := float64(need) * (1 + 1.05*float64(totalRows-rowsRead)/float64(rowsRead))
-		v.Data = append(make([]byte, 0, min(max(int(guess), need+len(v.Data)/4), 2*need+maxSlack)), v.Data...)
+		v.Data = withCapacity(v.Data, min(max(int(guess), need+len(v.Data)/4), 2*need+maxSlack))
 	}
 }
 

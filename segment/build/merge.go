@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -118,7 +119,7 @@ func (m *mergeSource) seqs() ([]int64, error) {
 	if !m.meta.Streamed {
 		return nil, nil
 	}
-	out := make([]int64, 0, m.n)
+	out := resource.Make[int64](m.n)[:0]
 	for i, p := range m.pieces {
 		seqs, err := segmentSource{seg: p}.seqs()
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -39,7 +40,7 @@ func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Merge
 		return Result{}, err
 	}
 	src := &rollupSource{all: all, how: how, fields: cfg.Table.Schema.Fields}
-	if err := src.group(ctx); err != nil {
+	if err := resource.Abortable(func() error { return src.group(ctx) }); err != nil {
 		return Result{}, err
 	}
 	cfg.inheritQueriedPaths(pieces...)

@@ -6,12 +6,13 @@ import (
 	"runtime"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
 func pick[T any](v []T, order []uint32) []T {
-	out := make([]T, len(order))
+	out := resource.Make[T](len(order))
 	for i, from := range order {
 		out[i] = v[from]
 	}
@@ -33,13 +34,13 @@ func withCapacity[T any](s []T, n int) []T {
 	if cap(s) >= n {
 		return s
 	}
-	return append(make([]T, 0, n), s...)
+	return append(resource.Make[T](n)[:0], s...)
 }
 
 // touched returns n zero values for a table that is read before it is written. Reading a fresh page
 // first would cost two page faults: one maps the kernel's zero page, and the other replaces it.
 func touched[T any](n int) []T {
-	s := make([]T, n)
+	s := resource.Make[T](n)
 	clear(s)
 	return s
 }
@@ -102,12 +103,12 @@ func gatherRows(v *column.Vector, order []uint32) *column.Vector {
 // gatherBytes sets out to the strings of v at rows order[0], order[1], and so on.
 func gatherBytes(out, v *column.Vector, order []uint32) {
 	size := uint32(0)
-	out.Offsets = make([]uint32, len(order)+1)
+	out.Offsets = resource.Make[uint32](len(order) + 1)
 	for i, from := range order {
 		size += v.Offsets[from+1] - v.Offsets[from]
 		out.Offsets[i+1] = size
 	}
-	out.Data = make([]byte, size)
+	out.Data = resource.Make[byte](int(size))
 	var starts [keyStep]uint32
 	var warm byte
 	for at := 0; at < len(order); at += keyStep {
@@ -152,13 +153,13 @@ func appendRows(dst, src *column.Vector) error {
 	case schema.KindInt64:
 		dst.Int64s = append(grow(dst.Int64s, n), src.Int64s[:n]...)
 	case schema.KindFloat32:
-		dst.Float32s = append(dst.Float32s, src.Float32s[:n]...)
+		dst.Float32s = append(grow(dst.Float32s, n), src.Float32s[:n]...)
 	case schema.KindFloat64:
 		dst.Float64s = append(grow(dst.Float64s, n), src.Float64s[:n]...)
 	case schema.KindDecimal:
 		dst.Decimals = append(grow(dst.Decimals, n), src.Decimals[:n]...)
 	case schema.KindInterval:
-		dst.Intervals = append(dst.Intervals, src.Intervals[:n]...)
+		dst.Intervals = append(grow(dst.Intervals, n), src.Intervals[:n]...)
 	case schema.KindBytes:
 		return appendByteRows(dst, src)
 	case schema.KindList:

@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -345,6 +346,7 @@ func AppendChunked(dst []byte, v *column.Vector, codec Codec, target int, yield 
 	table := Bytes(entries)
 	dst = append(dst, table...)
 	dst = append(dst, make([]byte, align64(len(table))-len(table))...)
+	resource.CheckUncharged(uint64(len(dst) + len(body)))
 	return append(dst, body...), nil
 }
 

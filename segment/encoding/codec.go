@@ -8,6 +8,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -94,7 +95,7 @@ func reserveBody(body []byte, size, done, total int) []byte {
 		return body
 	}
 	final := 1.1 * float64(len(body)) * float64(total) / float64(max(done, 1))
-	return append(make([]byte, 0, int(final)+need), body...)
+	return append(resource.Make[byte](int(final) + need)[:0], body...)
 }
 
 // decompress appends the decompressed src to dst. It reports corruption unless the result has

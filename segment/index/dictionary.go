@@ -12,6 +12,7 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
@@ -313,6 +314,7 @@ func appendStrings(dst []byte, v *column.Vector) []byte {
 	for i := range offsets {
 		offsets[i] = v.Offsets[i] - v.Offsets[0]
 	}
+	resource.CheckUncharged(uint64(4*len(offsets)) + uint64(offsets[v.N]))
 	dst = append(dst, encoding.Bytes(offsets)...)
 	return append(dst, v.Data[v.Offsets[0]:v.Offsets[v.N]]...)
 }

@@ -266,14 +266,17 @@ func (d *digester) read(rows []row) (*column.Batch, error) {
 }
 
 // readFields fetches some fields of rows. It charges them to memory, which may be nil.
-func (d *digester) readFields(memory *resource.Account, fields []schema.Field, rows []row) (_ *column.Batch, err error) {
-	defer sqlerr.RecoverAbort(&err)
+func (d *digester) readFields(memory *resource.Account, fields []schema.Field, rows []row) (*column.Batch, error) {
 	out := &column.Batch{N: len(rows)}
+	return out, resource.Abortable(func() error { return d.appendFields(out, memory, fields, rows) })
+}
+
+func (d *digester) appendFields(out *column.Batch, memory *resource.Account, fields []schema.Field, rows []row) error {
 	rows, order := inStorageOrder(rows)
 	for i := range fields {
 		v, err := d.readColumn(memory, &fields[i], rows)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if order != nil {
 			stored := v
@@ -284,7 +287,7 @@ func (d *digester) readFields(memory *resource.Account, fields []schema.Field, r
 		}
 		out.Cols = append(out.Cols, v)
 	}
-	return out, nil
+	return nil
 }
 
 // inStorageOrder sorts rows by segment and document, so that each segment is read in one call. order

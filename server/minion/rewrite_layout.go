@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -52,8 +53,8 @@ func rewriteLayout(ctx context.Context, w *Work) error {
 	}
 	out := w.bucketWriter(ctx, target, pieces)
 	out.Buckets = before.Buckets
-	if w.Attempt.Number == 0 { // later rounds are small, and writers may be waiting for them
-		defer holdAfterStatements(ctx, w.m.cfg.Memory, out.MaxBytes)()
+	if w.Attempt.Number == 0 { // later rounds buffer few rows
+		defer w.holdForRewrite(ctx, out.MaxBytes)()
 	}
 	if target.Temporal {
 		err = w.copyHistory(ctx, out, pieces, before.Commit)
@@ -68,6 +69,15 @@ func rewriteLayout(ctx context.Context, w *Work) error {
 		return err
 	}
 	return w.Result(clusterstate.RewriteProgress{Commit: round.Commit, Buckets: out.Buckets})
+}
+
+// holdForRewrite takes n bytes from the process's pool. Only the first round waits for statements, because writers
+// may be waiting for the later ones.
+func (w *Work) holdForRewrite(ctx context.Context, n int64) (release func()) {
+	if w.Attempt.Number > 0 {
+		return sync.OnceFunc(w.m.cfg.Memory.Hold(ctx.Done(), n))
+	}
+	return sync.OnceFunc(holdAfterStatements(ctx, w.m.cfg.Memory, n))
 }
 
 // bucketWriter returns a writer whose segments become the subtask's output.
@@ -90,11 +100,13 @@ func (w *Work) bucketWriter(ctx context.Context, target *pb.Table, inputs []buil
 		Store: func(rows *build.Builder, cfg build.Config, seg *pb.Segment) error {
 			done += uint64(rows.Rows())
 			w.Progress(done, total, "writing "+cfg.Meta.Name)
-			path := w.file()
+			path, free := w.file(), w.holdForRewrite(ctx, rows.PeakBytes()-rows.MemoryBytes())
+			defer free()
 			res, err := rows.Write(ctx, w.m.fs, path)
 			if err != nil {
 				return err
 			}
+			free() // the deep store may hang
 			return w.Add(ctx, path, res, cfg.Table, seg)
 		},
 	}

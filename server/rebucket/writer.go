@@ -24,7 +24,8 @@ const (
 type Writer struct {
 	// Table has the layout to write.
 	Table *pb.Table
-	// MaxBytes limits the decoded size of the rows that all buckets hold in memory.
+	// MaxBytes limits the decoded size of the rows that all buckets hold in memory. Building a segment takes several
+	// times the size of its largest column, so a segment also ends once its build would take more than twice MaxBytes.
 	MaxBytes int64
 	// Config returns the configuration of a new segment. It must name the segment in meta, and use meta.
 	Config func(seg *pb.Segment, meta *segment.Metadata) (build.Config, error)
@@ -129,6 +130,9 @@ func (w *Writer) add(b schema.Bucket, version uint32, rows *column.Batch, seqs [
 	}
 	size := column.MemoryBytes(rows.Cols) + 8*int64(len(seqs))
 	s.bytes, w.bytes, s.record.EndedMicros = s.bytes+size, w.bytes+size, max(s.record.EndedMicros, w.micros)
+	if s.rows.PeakBytes() > 2*w.MaxBytes {
+		return w.flush(b)
+	}
 	if w.bytes <= w.MaxBytes {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 func TestSessionBudget(t *testing.T) {
@@ -167,6 +168,20 @@ func TestRowsThatAWriteKeepsAreCharged(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEncodingOfATemporaryRowIsCharged(t *testing.T) {
+	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The session's budget of 64 MiB has room for the row, but not for its encoding as well.
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(128 << 20), Spill: spill}), session.Options{})
+	mustAsk(t, s, "CREATE TEMP TABLE t (a text, b text, c text, d text)")
+	if _, err := ask(s, "INSERT INTO t SELECT s, s, s, s FROM repeat('x', 10000000) s"); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want an out-of-memory error", err)
+	}
+	mustAsk(t, s, "INSERT INTO t SELECT s, s FROM repeat('x', 10000000) s")
 }
 
 func TestKeyHashesAreCharged(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow/go/v17/arrow"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -27,9 +28,34 @@ var encoders = sync.Pool{New: func() any { return new(encoder) }}
 // maxPooledBytes is the size of the largest encoder that is reused.
 const maxPooledBytes = 8 << 20
 
-// Encode returns the encoding of b. It does not retain b.
-func Encode(b *column.Batch) ([]byte, error) {
-	e := encoders.Get().(*encoder)
+// Encode returns the encoding of b. It does not retain b. It fails with SQLSTATE 53200 if the process lacks the memory.
+func Encode(b *column.Batch) (data []byte, err error) {
+	err = resource.Abortable(func() (err error) { data, err = encode(b); return err })
+	return data, err
+}
+
+// estimateSize returns about the size of the encoding of v, or more.
+func estimateSize(v *column.Vector) int {
+	const headerBytes, rowBytes = 64, 9
+	size := headerBytes + rowBytes*v.N
+	switch kind := v.Kind(); {
+	case v.Const || v.N == 0:
+	case kind == schema.KindBytes:
+		size += int(v.Offsets[v.N] - v.Offsets[0])
+	case kind == schema.KindList:
+		size += estimateSize(v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[v.N])))
+	}
+	return size
+}
+
+func encode(b *column.Batch) ([]byte, error) {
+	e, size := encoders.Get().(*encoder), padding
+	for _, v := range b.Cols {
+		size += estimateSize(v)
+	}
+	if size > 2*maxPooledBytes { // growing in steps would allocate five times as much
+		e.out = resource.Make[byte](size)
+	}
 	e.out = append(e.out[:0], version)
 	e.out = binary.AppendUvarint(binary.AppendUvarint(e.out, uint64(b.N)), uint64(len(b.Cols)))
 	for _, v := range b.Cols {

@@ -242,6 +242,9 @@ func (w *tableWriter) reserveTempRows(b *column.Batch) error {
 			return err
 		}
 	}
+	if size > tempBlockBytes {
+		size *= 2 // the block is encoded as a whole when it spills
+	}
 	return w.env.Txn.Reserve(size)
 }
 

@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"math"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -59,21 +58,21 @@ func TestUnabortableAllocationWaitsForGarbage(t *testing.T) {
 }
 
 func TestSmallAllocationsWaitBeyondTheLimit(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(128 << 20))
 	defer overLimitNow.Store(false)
 	pool := NewPool(256 << 20)
 	for name, allocate := range map[string]func(){
 		"charged":   func() { _ = pool.Open(nil, 0, nil).Reserve(1000) },
 		"uncharged": func() { CheckUncharged(100_000) },
 	} {
-		debug.SetMemoryLimit(math.MaxInt64)
-		runtime.GC()
-		garbage := weak.Make(new([256 << 20]byte))
-		debug.SetMemoryLimit(128 << 20)
-		(&heapGuard{pool: pool}).check(heapState{limit: 128 << 20, mapped: 256 << 20})
-		if allocate(); garbage.Value() != nil {
+		live := new([256 << 20]byte)
+		(&heapGuard{pool: pool}).check(readHeapState())
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		allocate()
+		if runtime.ReadMemStats(&after); after.NumForcedGC == before.NumForcedGC {
 			t.Errorf("%s: the allocation did not wait for a collection", name)
 		}
+		runtime.KeepAlive(live)
 	}
 }

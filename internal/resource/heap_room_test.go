@@ -46,3 +46,33 @@ func TestReservationMustFitBesideLiveObjects(t *testing.T) {
 	}
 	runtime.KeepAlive(uncharged)
 }
+
+func TestUnabortableAllocationWaitsForGarbage(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	runtime.GC()
+	garbage := weak.Make(new([256 << 20]byte))
+	if CheckUncharged(300 << 20); garbage.Value() != nil {
+		t.Error("the garbage and the allocation together exceed the limit")
+	}
+}
+
+func TestSmallAllocationsWaitBeyondTheLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(128 << 20))
+	defer overLimitNow.Store(false)
+	pool := NewPool(256 << 20)
+	for name, allocate := range map[string]func(){
+		"charged":   func() { _ = pool.Open(nil, 0, nil).Reserve(1000) },
+		"uncharged": func() { CheckUncharged(100_000) },
+	} {
+		live := new([256 << 20]byte)
+		(&heapGuard{pool: pool}).check(readHeapState())
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		allocate()
+		if runtime.ReadMemStats(&after); after.NumForcedGC == before.NumForcedGC {
+			t.Errorf("%s: the allocation did not wait for a collection", name)
+		}
+		runtime.KeepAlive(live)
+	}
+}

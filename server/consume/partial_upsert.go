@@ -91,7 +91,7 @@ func (a *appender) listRejections(b *ingest.RawBatch) writelog.RejectedRecords {
 	}
 	rejected, record, end := slices.Clone(a.out.Rejected), -1, 0
 	for row, err := range a.merger.Overflows() {
-		for ; end <= row; end += int(a.out.RowsOf(record)) {
+		for ; end <= row; end += a.out.RowsOf(record) {
 			record++
 		}
 		rejected = append(rejected, ingest.Rejected{Record: record, Reason: err.Error() + outcome})

@@ -215,7 +215,8 @@ const (
 	//
 	// Preconditions: the cast is of an integer, so it cannot fail or make two values equal.
 	CountDistinctUncast
-	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL.
+	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL, and in
+	// the subquery of ANY or ALL.
 	//
 	// Preconditions: the scan is uncorrelated and outputs only scalar columns whose values mostly
 	// repeat.

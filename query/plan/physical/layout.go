@@ -3,6 +3,7 @@ package physical
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -142,6 +143,10 @@ func (p *planner) subquery(s *logical.SubqueryExpr, l *layout) (plan.Expr, error
 		one := *leaf
 		one.Limit = 1
 		n = &one
+	}
+	// ANY and ALL ignore duplicates, and servers can evaluate them only if all values fit in a broadcast.
+	if s.Arg != nil && !s.PerCall && p.rules.Enabled(optrule.DistinctSetInputs) && !slices.ContainsFunc(n.Columns(), hasEqualVariants) {
+		n = p.distinctSetInput(n)
 	}
 	out := &plan.Subquery{Kind: s.Kind, Plan: n, Correlated: link.used || s.PerCall, PerCall: s.PerCall, Typ: s.Typ}
 	if s.Arg != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
-// distinctSetInput deduplicates an input of a set operation if most of its rows repeat. Servers
+// distinctSetInput deduplicates an input of a set operation, ANY or ALL if most of its rows repeat. Servers
 // group in parallel and on dictionary codes, whereas the set operator hashes every decoded row.
 func (p *planner) distinctSetInput(n plan.Node) plan.Node { return p.distinctScan(n, false) }
 

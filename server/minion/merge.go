@@ -53,7 +53,7 @@ func (w *Work) reserve(ctx context.Context, size build.Footprint, purging bool) 
 	if err := w.m.merging.Acquire(ctx, share); err != nil {
 		return nil, err
 	}
-	free := holdAfterStatements(ctx, w.m.cfg.Memory, size.Bytes())
+	free := holdAfterStatements(ctx, w.m.cfg.Memory, size.Bytes(), time.Now().Add(maxStatementWait))
 	return sync.OnceFunc(func() {
 		free()
 		w.m.merging.Release(share)
@@ -64,11 +64,12 @@ func (w *Work) reserve(ctx context.Context, size build.Footprint, purging bool) 
 // a limit, a steady load of statements would let small segments accumulate.
 const maxStatementWait = 5 * time.Minute
 
-// holdAfterStatements is like pool.Hold, but first lets statements finish instead of canceling one.
-func holdAfterStatements(ctx context.Context, pool *resource.Pool, n int64) (release func()) {
+// holdAfterStatements is like pool.Hold, but first lets statements finish instead of canceling one. It waits
+// for them at most until deadline.
+func holdAfterStatements(ctx context.Context, pool *resource.Pool, n int64, deadline time.Time) (release func()) {
 	// Hold always leaves a quarter of the pool to statements.
 	isFull := func() bool { return pool.Used() > max(pool.Size()-n, pool.Size()/4) }
-	for deadline := time.Now().Add(maxStatementWait); isFull() && time.Now().Before(deadline); {
+	for isFull() && time.Now().Before(deadline) {
 		if !retry.Sleep(ctx, 100*time.Millisecond) {
 			return func() {} // the merge fails with the error of ctx
 		}

@@ -119,7 +119,7 @@ func TestMergeWaitsForStatements(t *testing.T) {
 			}
 			defer time.AfterFunc(runTime, statement.Close).Stop()
 			began := time.Now()
-			defer holdAfterStatements(t.Context(), pool, 900)()
+			defer holdAfterStatements(t.Context(), pool, 900, began.Add(maxStatementWait))()
 			if waited := time.Since(began).Truncate(time.Second); waited != wantWait || canceled != wantCanceled || pool.Used() < 750 {
 				t.Errorf("a statement with %d bytes for %v: waited for %v, canceled %t, %d bytes used", statementBytes, runTime, waited, canceled, pool.Used())
 			}

@@ -51,10 +51,15 @@ func rewriteLayout(ctx context.Context, w *Work) error {
 	if err != nil {
 		return err
 	}
-	out := w.bucketWriter(ctx, target, pieces)
+	// Only the first round waits for statements, because writers may be waiting for the later ones.
+	deadline := time.Now()
+	if w.Attempt.Number == 0 {
+		deadline = deadline.Add(maxStatementWait)
+	}
+	out := w.bucketWriter(ctx, target, pieces, deadline)
 	out.Buckets = before.Buckets
 	if w.Attempt.Number == 0 { // later rounds buffer few rows
-		defer w.holdForRewrite(ctx, out.MaxBytes)()
+		defer holdAfterStatements(ctx, w.m.cfg.Memory, out.MaxBytes, deadline)()
 	}
 	if target.Temporal {
 		err = w.copyHistory(ctx, out, pieces, before.Commit)
@@ -71,17 +76,9 @@ func rewriteLayout(ctx context.Context, w *Work) error {
 	return w.Result(clusterstate.RewriteProgress{Commit: round.Commit, Buckets: out.Buckets})
 }
 
-// holdForRewrite takes n bytes from the process's pool. Only the first round waits for statements, because writers
-// may be waiting for the later ones.
-func (w *Work) holdForRewrite(ctx context.Context, n int64) (release func()) {
-	if w.Attempt.Number > 0 {
-		return sync.OnceFunc(w.m.cfg.Memory.Hold(ctx.Done(), n))
-	}
-	return sync.OnceFunc(holdAfterStatements(ctx, w.m.cfg.Memory, n))
-}
-
-// bucketWriter returns a writer whose segments become the subtask's output.
-func (w *Work) bucketWriter(ctx context.Context, target *pb.Table, inputs []build.MergeInput) *rebucket.Writer {
+// bucketWriter returns a writer whose segments become the subtask's output. Its builds wait for the memory of statements
+// until deadline.
+func (w *Work) bucketWriter(ctx context.Context, target *pb.Table, inputs []build.MergeInput, deadline time.Time) *rebucket.Writer {
 	var counts segment.Metadata // the first new segment takes over the records and rejections of the inputs
 	var done, total uint64
 	for _, in := range inputs {
@@ -100,7 +97,7 @@ func (w *Work) bucketWriter(ctx context.Context, target *pb.Table, inputs []buil
 		Store: func(rows *build.Builder, cfg build.Config, seg *pb.Segment) error {
 			done += uint64(rows.Rows())
 			w.Progress(done, total, "writing "+cfg.Meta.Name)
-			path, free := w.file(), w.holdForRewrite(ctx, rows.PeakBytes()-rows.MemoryBytes())
+			path, free := w.file(), sync.OnceFunc(holdAfterStatements(ctx, w.m.cfg.Memory, rows.PeakBytes()-rows.MemoryBytes(), deadline))
 			defer free()
 			res, err := rows.Write(ctx, w.m.fs, path)
 			if err != nil {

@@ -84,9 +84,10 @@ func (u *implicitUpsert) key(dst []byte, b *column.Batch, row int) []byte {
 
 // latest merges the incoming rows that have the same key into one row, which is inserted if the key
 // is new. It returns rows itself if u is nil or no key occurs twice.
-func (u *implicitUpsert) latest(rows *column.Batch) *column.Batch {
+func (u *implicitUpsert) latest(rows *column.Batch) (_ *column.Batch, err error) {
+	defer sqlerr.RecoverAbort(&err)
 	if u == nil {
-		return rows
+		return rows, nil
 	}
 	u.incoming, u.groups, u.groupOf = rows, nil, make(map[string]int, rows.N)
 	var buf []byte
@@ -99,7 +100,7 @@ func (u *implicitUpsert) latest(rows *column.Batch) *column.Batch {
 		}
 	}
 	if len(u.groups) == rows.N {
-		return rows
+		return rows, nil
 	}
 	newer := make([][]int, len(u.groups))
 	for g, group := range u.groups {
@@ -113,7 +114,7 @@ func (u *implicitUpsert) latest(rows *column.Batch) *column.Batch {
 		}
 		out.Cols = append(out.Cols, one)
 	}
-	return out
+	return out, nil
 }
 
 // withoutLate drops out-of-order rows. Starting from a row with the given comparison values, it

@@ -208,7 +208,11 @@ func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column
 	if err := keys.CheckNotNull(); err != nil {
 		return err
 	}
-	if one := c.implicit.latest(rows); one != rows {
+	one, err := c.implicit.latest(rows)
+	if err != nil {
+		return err
+	}
+	if one != rows {
 		if w.batched {
 			return errUpdatedTwice // each statement needs its own outcome
 		}

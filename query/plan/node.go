@@ -97,6 +97,9 @@ type Leaf struct {
 	GroupBy []Expr
 	Aggs    []AggCall
 	Out     []OutCol
+	// HasPolicy is true if Filter includes a row policy, or if the leaf reads a masked column. Neither errors nor the
+	// order of rows may then reveal hidden values.
+	HasPolicy bool
 
 	// The remaining fields are not part of the wire format, so servers must not depend on them.
 
@@ -107,9 +110,6 @@ type Leaf struct {
 	// AsOf names the snapshot to read, or is "". The broker resolves the name; servers never see
 	// it.
 	AsOf string
-	// HasPolicy is true if Filter includes a row policy, or if the leaf reads a masked column. Neither errors nor the
-	// order of rows may then reveal hidden values.
-	HasPolicy bool
 	// Rules are the statement's optimizer rules, for normalizing Filter again at run time.
 	Rules    optrule.Config
 	OutNames []string

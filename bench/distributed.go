@@ -281,23 +281,32 @@ func (f *fleet) measureCost(ctx context.Context, a *alluvium, q *query, o *Optio
 	return f.meanCost(ctx, a, q, runsWithin(o.Budget, report.Millis(took), o.Runs))
 }
 
+// meanCost finds the busiest server of each run. Servers take turns at work that only one of them does, so
+// their sums over several runs would make that work look divided.
 func (f *fleet) meanCost(ctx context.Context, a *alluvium, q *query, runs int) (c queryCost, err error) {
 	processes := append(slices.Clone(f.servers), f.cmd)
 	cpu, written := make([]time.Duration, len(processes)), make([]int64, len(processes))
 	for i, p := range processes {
 		cpu[i], written[i] = proc.CPUTime(p.Process.Pid), proc.BytesWritten(p.Process.Pid)
 	}
-	if _, err := a.run(ctx, q, runs); err != nil {
-		return c, err
+	for range runs {
+		if _, err := a.run(ctx, q, 1); err != nil {
+			return c, err
+		}
+		busiest := 0.0
+		for i, p := range processes {
+			before := cpu[i]
+			cpu[i] = proc.CPUTime(p.Process.Pid)
+			millis := report.Millis(cpu[i]-before) / float64(runs)
+			if c.total += millis; p == f.cmd {
+				c.broker += millis
+			} else {
+				busiest = max(busiest, millis)
+			}
+		}
+		c.busiest += busiest
 	}
 	for i, p := range processes {
-		millis := report.Millis(proc.CPUTime(p.Process.Pid)-cpu[i]) / float64(runs)
-		if p == f.cmd {
-			c.broker = millis
-		} else {
-			c.busiest = max(c.busiest, millis)
-		}
-		c.total += millis
 		c.bytes += float64(proc.BytesWritten(p.Process.Pid)-written[i]) / float64(runs)
 	}
 	return c, nil

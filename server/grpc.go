@@ -237,17 +237,29 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 		return err
 	}
 	in, err := g.s.fragments.Stages.Inlet(from.Context(), c.Stage, int(c.Port), "server "+c.From)
-	for err == nil {
-		if c, err = from.Recv(); err != nil || c.Last {
-			in.End(err)
-			break
-		}
-		if err = in.Put(exchange.Rows{Encoded: c.Batch, DictionaryOf: c.DictionaryOf}); err != nil {
-			in.End(nil) // err came from the receiving query stage, so do not report it back
-		}
+	if err == nil {
+		err = deliverChunks(in, c, from.Recv)
 	}
 	if err != nil && !errors.Is(err, exchange.ErrReceiverDone) {
 		return api.ToStatus(err)
 	}
 	return from.SendAndClose(&pb.ExchangeReply{})
+}
+
+// deliverChunks passes the rows of c and of the following chunks to in, and ends in.
+func deliverChunks(in *exchange.Inlet, c *pb.ExchangeChunk, next func() (*pb.ExchangeChunk, error)) (err error) {
+	for ; err == nil; c, err = next() {
+		if len(c.Batch) > 0 {
+			err = in.Put(exchange.Rows{Encoded: c.Batch, DictionaryOf: c.DictionaryOf})
+		}
+		if err != nil || c.Last {
+			break
+		}
+	}
+	if errors.Is(err, exchange.ErrReceiverDone) {
+		in.End(nil)
+	} else {
+		in.End(err) // the rows are incomplete, for example because the stream broke while Put was waiting
+	}
+	return err
 }

@@ -1499,8 +1499,8 @@ func (x *ReadBucketRequest) GetClusterId() string {
 	return ""
 }
 
-// ExchangeChunk carries rows between servers. The first chunk identifies the receiving operator,
-// and the last has no rows.
+// ExchangeChunk carries rows between servers. The first chunk also identifies the receiving
+// operator. Only the last chunk, which may be the first, can lack a batch.
 type ExchangeChunk struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`

@@ -19,8 +19,8 @@ type Outlet interface {
 	// Put sends r.Batch and takes ownership of it. It returns ErrReceiverDone if the receiver needs no
 	// more rows.
 	Put(r Rows) error
-	// End closes the stream, as failed if err is not nil, and waits until the receiver is notified.
-	// It must be called once.
+	// End closes the stream, and waits until the receiver has all rows. It must be called once. If err is
+	// not nil, the receiver may keep waiting, so the caller must report err to the broker.
 	End(err error) error
 }
 
@@ -28,6 +28,14 @@ type Outlet interface {
 type Copier interface {
 	Outlet
 	Copies()
+}
+
+// Finisher is an Outlet for which a message and the wait in End are expensive.
+type Finisher interface {
+	Outlet
+	// Finish is Put for the last batch, which may be nil. It also tells the receiver that no rows follow,
+	// so that a sender can wait for all its receivers at once.
+	Finish(b *column.Batch) error
 }
 
 // A receiver's buffer is flushed at either threshold, to bound message size.
@@ -306,6 +314,18 @@ func (p *Partitioner) flush(r *receiver, more bool) error {
 	return p.put(r, Rows{Batch: b})
 }
 
+// finish is flush for the last rows of r.
+func (p *Partitioner) finish(r *receiver) error {
+	out, ok := r.out.(Finisher)
+	switch {
+	case !ok || r.done:
+		return p.flush(r, false)
+	case r.waiting == nil || r.waiting.N == 0:
+		return out.Finish(nil)
+	}
+	return out.Finish(r.waiting)
+}
+
 func (p *Partitioner) put(r *receiver, rows Rows) error {
 	if r.done {
 		return nil
@@ -336,7 +356,7 @@ func (p *Partitioner) End(err error) error {
 	}
 	for i := range p.to {
 		if err == nil {
-			if err = p.flush(&p.to[i], false); errors.Is(err, ErrReceiverDone) {
+			if err = p.finish(&p.to[i]); errors.Is(err, ErrReceiverDone) {
 				err = nil
 			}
 		}

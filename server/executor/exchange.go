@@ -39,7 +39,7 @@ func (s *Service) runStage(ctx context.Context, end context.CancelCauseFunc, f *
 	return s.Stages.Run(fctx, f, s.cfg.Spill.For(f.User), s.senderFactory(fctx), emit)
 }
 
-// openSender connects to a stage on another server.
+// openSender returns an outlet to a stage on another server.
 func (s *Service) openSender(ctx context.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	me := s.env.Instance.Id
 	inst := s.env.View.State().Instances[to.Instance]
@@ -50,45 +50,61 @@ func (s *Service) openSender(ctx context.Context, to plan.Receiver, port int) (e
 	if err != nil {
 		return nil, err
 	}
-	own, stop := context.WithCancel(ctx)
-	stream, err := client.Exchange(own)
-	es := &exchangeSender{from: me, to: to.Instance, stream: stream, stop: stop}
-	if err == nil {
-		err = stream.Send(&pb.ExchangeChunk{ProtocolVersion: api.ProtocolVersion, Stage: to.Stage, Port: uint32(port), From: me})
-	}
-	// Send returns io.EOF if the receiver has ended the stream. Sending the first batch then
-	// reports the actual status.
-	if err != nil && !errors.Is(err, io.EOF) {
-		stop()
-		return nil, es.connectionError(err)
-	}
+	es := &exchangeSender{client: client, from: me, to: to, port: port}
+	es.ctx, es.stop = context.WithCancel(ctx)
 	return es, nil
 }
 
-// exchangeSender sends batches to a stage on another server.
+// exchangeSender sends batches to a stage on another server. An exchange among n servers has n² senders, most of
+// them with few rows. A sender therefore opens its stream only for its first batch, which may also be its last.
 type exchangeSender struct {
-	from, to string
-	stream   grpc.ClientStreamingClient[pb.ExchangeChunk, pb.ExchangeReply]
-	stop     context.CancelFunc
+	ctx    context.Context
+	stop   context.CancelFunc
+	client pb.ServerClient
+	from   string
+	to     plan.Receiver
+	port   int
+
+	stream   grpc.ClientStreamingClient[pb.ExchangeChunk, pb.ExchangeReply] // nil before the first chunk
+	sentLast bool
 	done     bool // the receiver needs no more rows, and the stream is closed
 }
 
+var _ exchange.Finisher = (*exchangeSender)(nil)
+
 func (es *exchangeSender) Put(r exchange.Rows) error {
-	raw, err := batchcodec.Encode(r.Batch)
-	if err != nil {
-		return err
-	}
-	return es.send(&pb.ExchangeChunk{Batch: raw, DictionaryOf: r.DictionaryOf})
+	return es.send(r.Batch, &pb.ExchangeChunk{DictionaryOf: r.DictionaryOf})
 }
 
 // Copies implements exchange.Copier.
 func (es *exchangeSender) Copies() {}
 
-func (es *exchangeSender) send(c *pb.ExchangeChunk) error {
+// Finish implements exchange.Finisher.
+func (es *exchangeSender) Finish(b *column.Batch) error {
+	if err := es.send(b, &pb.ExchangeChunk{Last: true}); err != nil {
+		return err
+	}
+	es.sentLast = true
+	return es.stream.CloseSend()
+}
+
+// send adds b, which may be nil, to c and sends it.
+func (es *exchangeSender) send(b *column.Batch, c *pb.ExchangeChunk) (err error) {
 	if es.done {
 		return exchange.ErrReceiverDone
 	}
-	err := es.stream.Send(c)
+	if b != nil {
+		if c.Batch, err = batchcodec.Encode(b); err != nil {
+			return err
+		}
+	}
+	if es.stream == nil {
+		if es.stream, err = es.client.Exchange(es.ctx); err != nil {
+			return es.connectionError(err)
+		}
+		c.ProtocolVersion, c.Stage, c.Port, c.From = api.ProtocolVersion, es.to.Stage, uint32(es.port), es.from
+	}
+	err = es.stream.Send(c)
 	if errors.Is(err, io.EOF) { // the receiver has already responded
 		if err = es.awaitResponse(); err == nil {
 			es.done = true
@@ -112,10 +128,12 @@ func (es *exchangeSender) awaitResponse() error {
 func (es *exchangeSender) End(err error) error {
 	defer es.stop()
 	if err != nil {
-		return nil // the receiver sees the stream canceled
+		return nil // the broker gets the error, and cancels the receiver
 	}
-	if err := es.send(&pb.ExchangeChunk{Last: true}); err != nil {
-		return err
+	if !es.sentLast {
+		if err := es.Finish(nil); err != nil {
+			return err
+		}
 	}
 	return es.awaitResponse()
 }
@@ -124,7 +142,7 @@ func (es *exchangeSender) End(err error) error {
 func (es *exchangeSender) connectionError(err error) error {
 	if s := status.Convert(err); s.Code() == codes.ResourceExhausted {
 		// A retry would fail too. After this SQLSTATE, the broker shuffles rows instead of large aggregate states.
-		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: a message from server %s to server %s is too large: %s", es.from, es.to, s.Message())
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: a message from server %s to server %s is too large: %s", es.from, es.to.Instance, s.Message())
 	}
-	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", es.from, es.to, api.Plain(err))
+	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", es.from, es.to.Instance, api.Plain(err))
 }

@@ -34,7 +34,7 @@ func (s *finishedStream) CloseAndRecv() (*pb.ExchangeReply, error) {
 
 func TestReceiverThatFinishesEarlyIsNoFailure(t *testing.T) {
 	es := &exchangeSender{stream: &finishedStream{}, stop: func() {}}
-	for _, err := range []error{es.send(&pb.ExchangeChunk{}), es.End(nil)} {
+	for _, err := range []error{es.send(nil, &pb.ExchangeChunk{}), es.End(nil)} {
 		if !errors.Is(err, exchange.ErrReceiverDone) {
 			t.Errorf("got %v, want ErrReceiverDone", err)
 		}

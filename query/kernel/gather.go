@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"math/bits"
 	"slices"
 	"unsafe"
 
@@ -12,7 +13,7 @@ import (
 // used both to decode dictionary IDs and to apply a selection.
 func Gather(src *column.Vector, pos []uint32, dst *column.Vector) {
 	GatherValues(src, pos, dst)
-	if !src.Const && src.HasNulls() {
+	if !src.Const {
 		gatherNulls(src.Nulls, pos, dst)
 	}
 }
@@ -93,7 +94,11 @@ func words64[T int64 | float64](v []T) []uint64 {
 func AppendRows(dst, src *column.Vector, pos []uint32) {
 	dst.Inherit(src)
 	dst.Grow(len(pos), 0)
-	if src.Const || src.Wide() {
+	if src.Const {
+		appendRepeated(dst, src, len(pos))
+		return
+	}
+	if src.Wide() {
 		for _, p := range pos {
 			dst.AppendFrom(src, int(p))
 		}
@@ -119,15 +124,19 @@ func AppendRows(dst, src *column.Vector, pos []uint32) {
 	default:
 		appendBytes(src, pos, dst)
 	}
-	at := dst.N
 	dst.N += len(pos)
-	if !src.HasNulls() {
-		return
-	}
-	for i, p := range pos {
-		if src.Nulls.Get(int(p)) {
-			dst.SetNull(at + i)
-		}
+	gatherNulls(src.Nulls, pos, dst)
+}
+
+// firstRow selects row 0 again and again.
+var firstRow [512]uint32
+
+// appendRepeated appends the value of the constant vector src n times.
+func appendRepeated(dst, src *column.Vector, n int) {
+	one := *src
+	one.N, one.Const = 1, false
+	for ; n > 0; n -= len(firstRow) {
+		AppendRows(dst, &one, firstRow[:min(n, len(firstRow))])
 	}
 }
 
@@ -233,11 +242,22 @@ func JoinStrings(dst, a, b *column.Vector, n, maxBytes int) bool {
 	return true
 }
 
+// gatherNulls sets the NULLs of the last len(pos) rows of dst to the bits of nulls at pos. It collects a word at a
+// time, because a branch for each row would often be mispredicted.
 func gatherNulls(nulls column.Bitmap, pos []uint32, dst *column.Vector) {
-	for i, p := range pos {
-		if nulls.Get(int(p)) {
-			dst.SetNull(i)
+	if len(nulls) <= len(pos) && !nulls.Any() { // searching a longer bitmap could cost more than gathering
+		return
+	}
+	for at := dst.N - len(pos); len(pos) > 0; {
+		n, set := min(len(pos), 64-at&63), uint64(0)
+		for i, p := range pos[:n] {
+			set |= word(nulls, int(p>>6)) >> (p & 63) & 1 << (i & 63)
 		}
+		if set != 0 {
+			dst.SetNull(at + bits.TrailingZeros64(set)) // extends the bitmap
+			dst.Nulls[at>>6] |= set << (at & 63)
+		}
+		at, pos = at+n, pos[n:]
 	}
 }
 
@@ -246,9 +266,7 @@ func Concat(dst, src *column.Vector) {
 	dst.Inherit(src)
 	dst.Grow(src.N, src.DataBytes())
 	if src.Const {
-		for i := range src.N {
-			dst.AppendFrom(src, i)
-		}
+		appendRepeated(dst, src, src.N)
 		return
 	}
 	at := dst.N

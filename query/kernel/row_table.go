@@ -20,6 +20,9 @@ type RowTable struct {
 	// slots holds a row's tag (see tagRows) plus its ID + 1, or 0 if empty. The tag determines the home
 	// slot, so the table grows in one sequential pass, and needs no other copy of the hashes.
 	slots []uint64
+	// pending lists the input rows that got the IDs from n on. They are copied to keys one column at a time,
+	// at the end of each chunk.
+	pending []uint32
 	// direct, if not nil, replaces slots. It holds ID + 1, or 0, for each key from base on.
 	direct     []uint32
 	base       int64
@@ -58,7 +61,7 @@ func (t *RowTable) Growth(rows int) int64 {
 		index = size * 8
 	}
 	if t.considersDirect(rows) {
-		index = max(index, (t.n+rows)*directSpread*4)
+		index = max(index, maxDirectSize(t.n+rows)*4)
 	}
 	n := int64(index)
 	for _, v := range t.keys {
@@ -131,11 +134,14 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 			if c == 0 && (insert || candidates[i] != 0) {
 				at := uint64(0)
 				if c, at = t.search(h[i], cols, from+i); c == 0 && insert {
-					c = t.insert(h[i], at, cols, from+i)
+					t.pending = append(t.pending, uint32(from+i))
+					c = uint32(t.n + len(t.pending))
+					t.slots[at] = h[i] | uint64(c)
 				}
 			}
 			part[i] = c - 1
 		}
+		t.storePending(cols)
 	}
 }
 
@@ -285,19 +291,25 @@ func (t *RowTable) search(tag uint64, cols []*column.Vector, i int) (n uint32, a
 	return 0, at
 }
 
-// insert stores a new row in slot at and returns its ID + 1.
-func (t *RowTable) insert(tag, at uint64, cols []*column.Vector, i int) uint32 {
-	for k, v := range cols {
-		appendRow(t.kinds[k], t.keys[k], v, i)
+// storePending copies the pending rows of cols to t.keys.
+func (t *RowTable) storePending(cols []*column.Vector) {
+	if len(t.pending) == 0 {
+		return
 	}
-	t.n++
-	t.slots[at] = tag | uint64(t.n)
-	return uint32(t.n)
+	for k, v := range cols {
+		AppendRows(t.keys[k], v, t.pending)
+	}
+	t.n, t.pending = t.n+len(t.pending), t.pending[:0]
 }
 
-func (t *RowTable) same(n int, cols []*column.Vector, i int) bool {
+// same reports whether the row with the given ID equals row i of cols.
+func (t *RowTable) same(id int, cols []*column.Vector, i int) bool {
+	keys, row := t.keys, id
+	if id >= t.n {
+		keys, row = cols, int(t.pending[id-t.n])
+	}
 	for k, v := range cols {
-		if !sameKey(t.kinds[k], t.keys[k], n, v, i) {
+		if !sameKey(t.kinds[k], keys[k], row, v, i) {
 			return false
 		}
 	}
@@ -305,13 +317,11 @@ func (t *RowTable) same(n int, cols []*column.Vector, i int) bool {
 }
 
 // AppendRow appends row i of src, which has the same kind, to dst.
-func AppendRow(dst, src *column.Vector, i int) { appendRow(src.Kind(), dst, src, i) }
-
-func appendRow(kind schema.Kind, dst, src *column.Vector, i int) {
+func AppendRow(dst, src *column.Vector, i int) {
 	if src.Const {
 		i = 0
 	}
-	switch {
+	switch kind := src.Kind(); {
 	case src.Nulls.Get(i):
 		dst.AppendNull()
 		return

@@ -13,9 +13,17 @@ const (
 	// directSpread is the largest number of array elements per row. The array is then no larger than a
 	// hash table that has just grown.
 	directSpread = 6
+	// An array of up to smallDirectSize elements may be sparser, because a shuffle leaves each of n servers only one
+	// key in n. Partial groups tend to arrive in the order of their keys, so the array is read sequentially.
+	smallDirectSpread, smallDirectSize = 24, 1 << 21
 	// minDirectRows is the number of rows at which a table first considers an array.
 	minDirectRows = 256
 )
+
+// maxDirectSize returns the number of elements that the array of a table with the given number of rows may have.
+func maxDirectSize(rows int) int {
+	return max(rows*directSpread, min(rows*smallDirectSpread, smallDirectSize))
+}
 
 // considersDirect reports whether adding the given number of rows may allocate an array, or abandon it.
 func (t *RowTable) considersDirect(rows int) bool {
@@ -58,15 +66,22 @@ func (t *RowTable) cover(r keyRange, n int) bool {
 	// Filling the array takes time proportional to the table, so leave room at both ends.
 	span := uint64(r.hi) - uint64(r.lo)
 	slack := span / 8
-	if span >= uint64(t.n+n)*directSpread*4/5 || r.lo-int64(slack) > r.lo {
+	if span >= uint64(maxDirectSize(t.n+n))*4/5 || r.lo-int64(slack) > r.lo {
 		return false
 	}
 	t.direct, t.base, t.slots = make([]uint32, span+1+2*slack), r.lo-int64(slack), nil
-	for id := range t.n {
-		x, _ := WordKey(t.keys[0], id)
-		t.direct[x-t.base] = uint32(id + 1)
+	if keys := t.keys[0]; t.kinds[0] == schema.KindInt32 {
+		fillDirect(t.direct, t.base, keys.Int32s)
+	} else {
+		fillDirect(t.direct, t.base, keys.Int64s)
 	}
 	return true
+}
+
+func fillDirect[T int32 | int64](direct []uint32, base int64, keys []T) {
+	for id, x := range keys {
+		direct[int64(x)-base] = uint32(id + 1)
+	}
 }
 
 type keyRange struct{ lo, hi int64 }

@@ -131,6 +131,31 @@ func TestGatherOuter(t *testing.T) {
 	}
 }
 
+// Appends start at any bit of the NULL bitmap, and their source may be constant.
+func TestAppendRowsWithNulls(t *testing.T) {
+	r := rand.New(rand.NewPCG(11, 9))
+	for _, typ := range []schema.Type{schema.Int64, schema.Bool, schema.Text, schema.Numeric, {ID: schema.TypeInt32, List: true}} {
+		got, want := column.New(typ, 0), column.New(typ, 0)
+		for range 60 {
+			src := keyVector(r, typ, 1+r.IntN(700), 40)
+			if r.IntN(2) == 0 {
+				src = column.NewConst(src.Value(0), src.N)
+			}
+			pos := make([]uint32, r.IntN(1<<r.IntN(11)))
+			for i := range pos {
+				pos[i] = r.Uint32N(uint32(src.N))
+				want.AppendFrom(src, int(pos[i]))
+			}
+			AppendRows(got, src, pos)
+		}
+		for i := range want.N {
+			if got.N != want.N || !SameKey(got, i, want, i) {
+				t.Fatalf("%v: row %d is %v, want %v", typ, i, got.Value(i), want.Value(i))
+			}
+		}
+	}
+}
+
 // BenchmarkRowTable compares RowTable with KeyTable on a two-column key.
 func BenchmarkRowTable(b *testing.B) {
 	r := rand.New(rand.NewPCG(1, 1))

@@ -122,10 +122,10 @@ func TestCountedStateBytes(t *testing.T) {
 			t.Errorf("%s: %s, want %s", v.Type, got, want)
 		}
 	}
-	f(vec(schema.Int32, nil), "12000100")
-	f(vec(schema.Int32, 3, 1, 3), "120001"+"02"+"8180808080808080800101"+"0202")
-	f(vec(schema.Text, "b", "a", "b"), "120001"+"02"+"016101"+"016202")
-	f(vec(schema.Float64, 0), "120001"+"01"+"80808080808080808001"+"01")
+	f(vec(schema.Int32, nil), "1200010000")
+	f(vec(schema.Int32, 3, 1, 3), "120001"+"02"+"8180808080808080800101"+"0202"+"00")
+	f(vec(schema.Text, "b", "a", "b"), "120001"+"02"+"016101"+"016202"+"00")
+	f(vec(schema.Float64, 0), "120001"+"01"+"80808080808080808001"+"01"+"00")
 }
 
 func TestCountedCorruptStates(t *testing.T) {
@@ -139,18 +139,20 @@ func TestCountedCorruptStates(t *testing.T) {
 	}
 	h := "\x12\x00\x01"
 	f(schema.Int32, h)
-	f(schema.Int32, "\x11\x00\x01\x00")
-	f(schema.Int32, h+"\x00\x00")
-	f(schema.Int32, h+"\x01\x01\x01") // value outside the int32 range
-	f(schema.Int64, h+"\x01\x01\x00") // zero count
-	f(schema.Int64, h+"\x02\x01\x01\x00\x01")
-	f(schema.Text, h+"\x02\x01a\x01\x01a\x01")
-	f(schema.Text, h+"\x01\x05a\x01")
+	f(schema.Int32, "\x11\x00\x01\x00\x00")
+	f(schema.Int32, h+"\x00")
+	f(schema.Int32, h+"\x00\x00\x00")
+	f(schema.Int32, h+"\x01\x01\x01\x00") // value outside the int32 range
+	f(schema.Int64, h+"\x01\x01\x00\x00") // zero count
+	f(schema.Int64, h+"\x02\x01\x01\x00\x01\x00")
+	f(schema.Text, h+"\x02\x01a\x01\x01a\x01\x00")
+	f(schema.Text, h+"\x01\x05a\x01\x00")
+	f(schema.Text, h+"\x00\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00") // an unsorted word is no valid string
 }
 
 func FuzzMergeCounted(f *testing.F) {
-	f.Add([]byte("\x12\x00\x01\x01\x81\x80\x80\x80\x80\x80\x80\x80\x80\x01\x01"), uint8(0))
-	f.Add([]byte("\x12\x00\x01\x02\x01a\x01\x01b\x02"), uint8(1))
+	f.Add([]byte("\x12\x00\x01\x01\x81\x80\x80\x80\x80\x80\x80\x80\x80\x01\x01\x00"), uint8(0))
+	f.Add([]byte("\x12\x00\x01\x02\x01a\x01\x01b\x02\x00"), uint8(1))
 	types := []schema.Type{schema.Int32, schema.Text, schema.Numeric, schema.Interval, schema.Float64, schema.Float32, schema.Bool}
 	f.Fuzz(func(t *testing.T, b []byte, which uint8) {
 		fuzzMerge(t, resolve(t, "mode", false, fn.Postgres, types[int(which)%len(types)]), b)

@@ -3,6 +3,9 @@ package agg
 import (
 	"cmp"
 	"encoding/binary"
+	"math"
+	"math/bits"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -13,8 +16,19 @@ import (
 
 func (a *valueCounts) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
+	size := 0
+	for _, t := range a.st[from:to] {
+		for _, part := range t.full {
+			size += 8 * len(part)
+		}
+	}
+	dst[0].Grow(to-from, size) // saves copying large states again and again
 	for g := from; g < to; g++ {
-		r := a.counts(g)
+		t := &a.st[g]
+		r := ranking{words: t.words, counts: t.counts}
+		if !a.staysUnsorted(t) {
+			r = a.counts(g)
+		}
 		buf = accum.AppendHeader(buf[:0], a.cfg.ID)
 		buf = binary.AppendUvarint(buf, uint64(len(r.words)))
 		prev := uint64(0)
@@ -27,9 +41,69 @@ func (a *valueCounts) State(from, to int, dst []*column.Vector) error {
 			buf = binary.AppendUvarint(buf, uint64(r.counts[i]))
 			prev = w
 		}
+		buf = t.appendUnsorted(buf)
 		dst[0].AppendBytes(buf)
 	}
 	return nil
+}
+
+// staysUnsorted reports whether the state of t lists its buffered values as they are. Its receiver selects ranks
+// in linear time, so sorting pays only if it finds many duplicates. An only group is sorted for the Trimmer.
+func (a *valueCounts) staysUnsorted(t *tally) bool {
+	return a.selects && len(a.st) > 1 && (t.uncounted || len(t.words) == 0)
+}
+
+// appendUnsorted appends the values of t that are not in its frequency table.
+func (t *tally) appendUnsorted(dst []byte) []byte {
+	parts := [][]uint64{t.pending}
+	parts = append(parts, t.full...)
+	lo, hi, n := uint64(math.MaxUint64), uint64(0), 0
+	for _, part := range parts {
+		for _, w := range part {
+			lo, hi = min(lo, w), max(hi, w)
+		}
+		n += len(part)
+	}
+	if dst = binary.AppendUvarint(dst, uint64(n)); n == 0 {
+		return dst
+	}
+	width := max(1, (bits.Len64(hi-lo)+7)/8)
+	dst = binary.LittleEndian.AppendUint64(append(dst, byte(width)), lo)
+	dst = slices.Grow(dst, n*width+8)
+	for _, part := range parts {
+		for _, w := range part {
+			dst = binary.LittleEndian.AppendUint64(dst, w-lo)[:len(dst)+width]
+		}
+	}
+	return dst
+}
+
+// unsortedHeaderBytes is the size of the width and the base of a state's unsorted values.
+const unsortedHeaderBytes = 9
+
+// addUnsorted adds n values that appendUnsorted has encoded to t, and reports whether they are valid. b starts at their width.
+func (a *valueCounts) addUnsorted(t *tally, n int, b []byte) bool {
+	if len(b) <= unsortedHeaderBytes || !a.selects || b[0] > 8 || len(b) != unsortedHeaderBytes+n*int(b[0]) {
+		return false
+	}
+	width, base, kind := int(b[0]), binary.LittleEndian.Uint64(b[1:]), a.cfg.Type.Kind()
+	if len(t.pending)+n < minPending { // saves growing in small steps
+		had := cap(t.pending)
+		t.pending = slices.Grow(t.pending, n)
+		a.bytes += 8 * int64(cap(t.pending)-had)
+	}
+	// Load the eight bytes that end with each value. The header precedes the first.
+	for end := unsortedHeaderBytes + width; end <= len(b); end += width {
+		w := base + binary.LittleEndian.Uint64(b[end-8:end])>>(64-8*width)
+		if !isWord(kind, w) {
+			return false
+		}
+		if len(t.pending) == cap(t.pending) {
+			a.growPending(t)
+		}
+		t.pending = append(t.pending, w)
+	}
+	return true
 }
 
 // Absorb implements Absorber.
@@ -87,33 +161,41 @@ func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) err
 		if states[0].IsNull(i) {
 			return accum.ErrCorruptState
 		}
-		words, counts, err := a.decode(states[0].Bytes(i))
-		if err != nil {
+		if err := a.mergeState(&a.st[accum.Group(groups, i)], states[0].Bytes(i)); err != nil {
 			return err
 		}
-		if len(words) == 0 {
-			continue
-		}
-		t := &a.st[accum.Group(groups, i)]
-		before := t.size()
-		t.fold()
-		t.mergeRuns(words, counts)
-		a.bytes += t.size() - before
 	}
 	return nil
 }
 
-// decode parses a state into sorted words and their counts.
-func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err error) {
-	b, err = accum.ReadHeader(b, a.cfg.ID)
+// mergeState adds the values of an encoded state to t.
+func (a *valueCounts) mergeState(t *tally, state []byte) error {
+	state, err := accum.ReadHeader(state, a.cfg.ID)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	d := accum.Decoder{Rest: b}
+	d := accum.Decoder{Rest: state}
+	words, counts, err := a.decodeCounts(&d)
+	if err != nil {
+		return err
+	}
+	if len(words) > 0 {
+		before := t.size()
+		t.mergeRuns(words, counts)
+		a.bytes += t.size() - before
+	}
+	if n := d.Length(); n > 0 || len(d.Rest) > 0 {
+		d.Failed = d.Failed || !a.addUnsorted(t, n, d.Rest)
+	}
+	return d.Err("unsorted values")
+}
+
+// decodeCounts parses the frequency table of a state into sorted words and their counts.
+func (a *valueCounts) decodeCounts(d *accum.Decoder) (words []uint64, counts []int64, err error) {
 	n, total := d.Length(), uint64(0)
 	words, counts = make([]uint64, 0, n), make([]int64, 0, n)
 	for k := range n {
-		w := a.decodeWord(&d, words, k)
+		w := a.decodeWord(d, words, k)
 		c := d.Uvarint()
 		total += c
 		if d.Failed = d.Failed || c == 0 || c > accum.MaxCount || total > accum.MaxCount; d.Failed {
@@ -121,7 +203,6 @@ func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err erro
 		}
 		words, counts = append(words, w), append(counts, int64(c))
 	}
-	d.Failed = d.Failed || len(d.Rest) > 0
 	if d.Failed || a.wide == nil {
 		return words, counts, d.Err("counted values")
 	}
@@ -146,13 +227,13 @@ func (a *valueCounts) decodeWord(d *accum.Decoder, words []uint64, k int) uint64
 		w += prev
 		d.Failed = d.Failed || w <= prev
 	}
-	d.Failed = d.Failed || !a.isWord(w)
+	d.Failed = d.Failed || !isWord(a.cfg.Type.Kind(), w)
 	return w
 }
 
-// isWord reports whether w encodes a valid value of the argument type.
-func (a *valueCounts) isWord(w uint64) bool {
-	switch x := int64(w ^ accum.SignBit); a.cfg.Type.Kind() {
+// isWord reports whether w encodes a valid value of the given kind.
+func isWord(kind schema.Kind, w uint64) bool {
+	switch x := int64(w ^ accum.SignBit); kind {
 	case schema.KindBool:
 		return x == 0 || x == 1
 	case schema.KindInt32:

@@ -23,6 +23,8 @@ import (
 // The state is one bytes column: the header, the uvarint number of values, and the values in
 // ascending order, each with its uvarint count. Values of up to 64 bits are encoded as
 // order-preserving uint64 words and written as uvarint deltas. Other values use AppendValue.
+// The uvarint number of unsorted words follows. If there are any, so do a width in bytes, an
+// eight-byte base, and each word minus the base in that width, all little-endian.
 type valueCounts struct {
 	cfg rankConfig
 	// finish appends a group's result; the values are in ascending order, or

@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -42,7 +44,7 @@ func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
 	if !isFloat(a.spec.Args[0]) {
 		sortIntegers(words)
 	}
-	dst = append(dst, distinctWords)
+	dst = slices.Grow(append(dst, distinctWords), len(words)*a.wordWidth())
 	le, kind, width := binary.LittleEndian, a.spec.Args[0].Kind(), a.wordWidth()
 	for _, w := range words {
 		switch {
@@ -57,6 +59,29 @@ func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
 		}
 	}
 	return dst
+}
+
+// CountsIntegers reports whether s is a distinct count whose argument is stored as an integer. A caller that has
+// removed the duplicates itself can encode its states with AppendIntegerSet and AppendBitmapSet.
+func (s *Spec) CountsIntegers() bool {
+	return s.CountsDistinct() && (s.Args[0].Kind() == schema.KindInt32 || s.Args[0].Kind() == schema.KindInt64)
+}
+
+// AppendIntegerSet appends the state of a group with the given distinct, sign-extended values, which it may reorder.
+func (s *Spec) AppendIntegerSet(dst []byte, values []uint64) []byte {
+	return (&distinct{spec: s}).appendWordSet(dst, values)
+}
+
+// AppendBitmapSet appends the state of a group that has the value least+i for each bit i of set. At least one bit must be set.
+func (s *Spec) AppendBitmapSet(dst []byte, least int64, set column.Bitmap) []byte {
+	for set[0] == 0 {
+		set, least = set[1:], least+64
+	}
+	for set[len(set)-1] == 0 {
+		set = set[:len(set)-1]
+	}
+	dst = binary.AppendUvarint(accum.AppendHeader(dst, s.ID), uint64(set.Count()))
+	return appendBlocks(append(dst, distinctBitmap), least, set)
 }
 
 // sortIntegers sorts words as signed integers.
@@ -94,8 +119,13 @@ func appendWordBitmap(dst []byte, words []uint64, least int64, blocks int) []byt
 		i := w - uint64(least)
 		set[i/64] |= 1 << (i % 64)
 	}
+	return appendBlocks(dst, least, set)
+}
+
+func appendBlocks(dst []byte, least int64, set []uint64) []byte {
 	le := binary.LittleEndian
-	dst = binary.AppendUvarint(le.AppendUint64(dst, uint64(least)), uint64(blocks))
+	dst = binary.AppendUvarint(le.AppendUint64(dst, uint64(least)), uint64(len(set)))
+	dst = slices.Grow(dst, 8*len(set))
 	for _, b := range set {
 		dst = le.AppendUint64(dst, b)
 	}

@@ -73,7 +73,7 @@ func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment, memoryLimit in
 	if min(docs/2, docs*int64(len(leaf.Output))/heapRowCost) > leaf.Limit {
 		return leaf
 	}
-	if usesTopBuffer(leaf) && leaf.Limit < docs/4 && leaf.Limit*bufferRowBytes*int64(resource.Cores()) < memoryLimit/2 {
+	if usesTopBuffer(leaf) && leaf.Limit < docs/2 && leaf.Limit*bufferRowBytes*int64(resource.Cores()) < memoryLimit/2 {
 		return leaf
 	}
 	all := *leaf

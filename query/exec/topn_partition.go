@@ -17,7 +17,7 @@ import (
 // late. Each worker emits its own candidates, and the broker makes the final selection.
 //
 // A worker with many candidates tries a cutoffFilter instead of heaps. It passes its remaining rows
-// through if it eliminates few of them, or if it exceeds its memory budget. Unlike the leaf, the
+// through if it eliminates few of them, or if its heaps exceed its memory budget. Unlike the leaf, the
 // operators above it can spill.
 type partitionTopN struct {
 	*topN
@@ -27,6 +27,7 @@ type partitionTopN struct {
 	// is nil unless there is a single partition key that has such a dictionary.
 	codes     segmentCodes
 	codeCount int
+	inputRows float64 // the estimated rows that pass the filter
 }
 
 func newPartitionTopN(q *query, emit func(*column.Batch) error) *partitionTopN {
@@ -51,6 +52,9 @@ func (op *partitionTopN) Prepare(segs []*filter.Filter) error {
 		if dict != nil && 4*int64(dict.Size()*resource.Cores()) <= op.budget()/4 {
 			op.codes, op.codeCount = codes, dict.Size()
 		}
+	}
+	for _, flt := range segs {
+		op.inputRows += flt.Rows()
 	}
 	return op.rows.Prepare(segs)
 }

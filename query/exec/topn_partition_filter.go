@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 const (
@@ -28,6 +29,7 @@ type cutoffFilter struct {
 	// better holds the N-1 best abbreviated sort keys of each partition, in ascending order. The
 	// Nth best key is the partition's entry in partitionTopSink.cutoffs.
 	better   []uint64
+	loaded   []uint64 // the cutoff of each row in pos
 	pos      []uint32
 	selected scan.Rows
 	chunk    scan.Chunk
@@ -96,7 +98,9 @@ func (s *partitionTopSink) filterChunk(c *scan.Chunk, ids []uint32, exact bool) 
 	}
 	pos := f.pos[:0]
 	for _, i := range s.withinCutoff(f.pos, ids) {
-		switch abbrev, cutoff := s.abbrevs[i], s.cutoffs[ids[i]]; {
+		switch abbrev, cutoff := s.abbrevs[i], s.cutoffOf(ids[i]); {
+		case ids[i] == kernel.NoRow:
+			pos = append(pos, i)
 		case abbrev < cutoff:
 			s.lowerCutoff(ids[i], abbrev)
 			pos = append(pos, i)
@@ -108,8 +112,10 @@ func (s *partitionTopSink) filterChunk(c *scan.Chunk, ids []uint32, exact bool) 
 	// rows out of the top N.
 	f.pos = s.withinCutoff(pos, ids)
 	f.emitted += len(f.pos)
-	s.passThrough = s.overBudget() || s.seen > filterTrialRows && f.emitted > s.seen-s.seen/minDropRatio
-	if f.emitted > maxFilterExcess*s.op.limit*len(s.cutoffs) {
+	// Without memory for more partitions, the known ones still filter their rows. They include the frequent keys.
+	s.ids.frozen = s.ids.frozen || s.overBudget()
+	s.passThrough = s.seen > filterTrialRows && f.dropsTooFew(s.seen, s.op.inputRows/float64(len(s.op.q.workers)))
+	if !s.ids.frozen && f.emitted > maxFilterExcess*s.op.limit*len(s.cutoffs) {
 		s.stopFilter()
 	}
 	if len(f.pos) == 0 {
@@ -123,12 +129,30 @@ func (s *partitionTopSink) filterChunk(c *scan.Chunk, ids []uint32, exact bool) 
 	return s.rest.Consume(&f.chunk)
 }
 
-// withinCutoff keeps the rows in pos that do not sort after their partition's cutoff. It has no
-// branches, so that its cache misses overlap.
+// dropsTooFew reports whether the filter, which has seen the first rows of total, will not pay off. The share of rows
+// that repeat a key grows about as fast as the rows do, so millions of keys look unique at first.
+func (f *cutoffFilter) dropsTooFew(seen int, total float64) bool {
+	return float64(seen-f.emitted)*max(total/float64(seen), 1) < float64(seen)/minDropRatio
+}
+
+// cutoffOf returns the cutoff of a partition, or noCutoff for kernel.NoRow.
+func (s *partitionTopSink) cutoffOf(id uint32) uint64 {
+	if int(id) < len(s.cutoffs) {
+		return s.cutoffs[id]
+	}
+	return noCutoff
+}
+
+// withinCutoff keeps the rows in pos that do not sort after their partition's cutoff. It loads the
+// cutoffs in a loop of their own, so that their cache misses overlap.
 func (s *partitionTopSink) withinCutoff(pos, ids []uint32) []uint32 {
-	abbrevs, cutoffs, n := s.abbrevs, s.cutoffs, uint64(0)
-	for _, i := range pos {
-		_, after := bits.Sub64(cutoffs[ids[i]], abbrevs[i], 0)
+	s.filter.loaded = slices.Grow(s.filter.loaded[:0], len(pos))[:len(pos)]
+	abbrevs, loaded, n := s.abbrevs, s.filter.loaded, uint64(0)
+	for k, i := range pos {
+		loaded[k] = s.cutoffOf(ids[i])
+	}
+	for k, i := range pos {
+		_, after := bits.Sub64(loaded[k], abbrevs[i], 0)
 		pos[n] = i
 		n += 1 - after
 	}

@@ -19,6 +19,8 @@ type partitionIDs struct {
 	r     *scan.Reader
 	exprs []int
 	table *kernel.RowTable
+	// frozen gives new keys the ID kernel.NoRow, so that memory stops growing.
+	frozen bool
 	// byCode caches partition IDs to avoid hash table lookups, with kernel.NoRow for a miss. It is
 	// indexed by a row's code, which is the sum of each key's dictionary ID in the current segment
 	// times that key's entry in strides. byCode is empty if the keys cannot be encoded this way or
@@ -157,11 +159,20 @@ func (p *partitionIDs) assign(c *scan.Chunk) ([]uint32, error) {
 		kernel.SetTable(ids, codes, p.byCode)
 	}
 	if len(codes) == 0 {
-		p.table.Number(p.vecs, ids)
+		p.number(ids)
 	} else {
 		p.assignUncached(ids, codes)
 	}
 	return ids, nil
+}
+
+// number sets ids to the partition IDs of p.vecs.
+func (p *partitionIDs) number(ids []uint32) {
+	if p.frozen {
+		p.table.Find(p.vecs, ids)
+	} else {
+		p.table.Number(p.vecs, ids)
+	}
 }
 
 // assignGlobal assigns partition IDs by global dictionary code, without reading any strings.
@@ -169,7 +180,7 @@ func (p *partitionIDs) assignGlobal(c *scan.Chunk) []uint32 {
 	ids, codes := p.ids[:c.N], p.codes[:c.N]
 	kernel.SetTable(codes, p.r.IDs(p.exprs[0], c), p.global[p.r.Segment])
 	for i, code := range codes {
-		if p.byCode[code] == kernel.NoRow {
+		if p.byCode[code] == kernel.NoRow && !p.frozen {
 			p.byCode[code] = uint32(p.assigned)
 			p.assigned++
 		}
@@ -195,7 +206,7 @@ func (p *partitionIDs) assignUncached(ids, codes []uint32) {
 		p.vecs[k] = &p.missedKeys[k]
 	}
 	p.found = append(p.found[:0], p.missed...)
-	p.table.Number(p.vecs, p.found)
+	p.number(p.found)
 	for k, i := range p.missed {
 		ids[i], p.byCode[codes[i]] = p.found[k], p.found[k]
 	}

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
@@ -246,19 +248,21 @@ func (a *aggState) applyFilter(r *scan.Reader, groups []uint32, c *scan.Chunk) e
 // passing finds the rows for which v, the result of the FILTER clause, is TRUE. It stores their
 // positions in a.pos and their group indexes in a.groups.
 func (a *aggState) passing(v *column.Vector, groups []uint32, n int) {
-	a.pos, a.groups = a.pos[:0], a.groups[:0]
-	for i := range n {
-		at := i
-		if v.Const {
-			at = 0
+	var words [scan.ChunkRows / 64]uint64
+	passes := column.Bitmap(words[:column.Words(n)])
+	switch {
+	case !v.Const:
+		kernel.PackBools(v.Bools[:n], passes)
+		for i, nulls := range v.Nulls[:min(len(v.Nulls), len(passes))] {
+			passes[i] &^= nulls
 		}
-		if !v.Bools[at] || v.Nulls.Get(at) {
-			continue
-		}
-		a.pos = append(a.pos, uint32(i))
-		if groups != nil {
-			a.groups = append(a.groups, groups[i])
-		}
+	case v.Bools[0] && !v.IsNull(0):
+		kernel.SetRange(passes, 0, n)
+	}
+	a.pos, a.groups = passes.Positions(0, a.pos[:0]), a.groups[:0]
+	if groups != nil {
+		a.groups = slices.Grow(a.groups, len(a.pos))[:len(a.pos)]
+		kernel.SetTable(a.groups, a.pos, groups)
 	}
 }
 

@@ -150,6 +150,7 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 		op.plan = planGrowingTable(op.Keys)
 	}
 	op.planGroupLimit()
+	op.planNumberSlots()
 	op.partitionable = op.canPartition()
 	// Slots are in the order of the dictionary, and chosen by an estimate. Both depend on the rows that a policy hides.
 	if op.plan.kind == tableSlots && (!inp.countable() || inp.Leaf.HasPolicy) {
@@ -512,8 +513,12 @@ const emitGroups = 1 << 16
 
 // emit emits the keys and partial states of all groups.
 func (s *Sink) emit(emit func(*column.Batch) error) error {
-	for _, a := range s.aggs {
-		if err := a.drainCodes(); err != nil {
+	encoders := make([]func(from, to int, dst []*column.Vector) error, len(s.aggs))
+	for i, a := range s.aggs {
+		if encoders[i] = a.acc.State; a.encodesSets() {
+			encoders[i] = (&setEncoder{c: a.codes, spec: a.call.Call.Spec}).State
+			defer func() { a.codes = nil }() // as drainCodes does
+		} else if err := a.drainCodes(); err != nil {
 			return err
 		}
 	}
@@ -537,9 +542,9 @@ func (s *Sink) emit(emit func(*column.Batch) error) error {
 			}
 			b.Cols = append(b.Cols, v)
 		}
-		for _, a := range s.aggs {
+		for i, a := range s.aggs {
 			states := a.call.Call.Spec.NewStatesFor(s.op.inp.Ctx.Account(), b.N)
-			if err := a.acc.State(from, to, states); err != nil {
+			if err := encoders[i](from, to, states); err != nil {
 				return err
 			}
 			b.Cols = append(b.Cols, states...)

@@ -2,6 +2,7 @@ package group
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -66,6 +67,7 @@ type codeCollector struct {
 	// table.
 	ids   column.Bitmap
 	table []uint32
+	codes []uint32 // the codes of the current chunk
 	// bits stores each (group, code) pair as bit group*size + code. pairs is used instead if the
 	// bitmap would be too large, until sets replaces it. Only bits holds the code of NULL.
 	bits   column.Bitmap
@@ -173,27 +175,29 @@ func (c *codeCollector) closeSegment() {
 // add records that group groups[i] contains the value with dictionary ID ids[i] in the current
 // segment. NULL rows have the highest ID, len(c.table)-1.
 func (c *codeCollector) add(groups, ids []uint32) {
-	switch c.mode {
-	case collectSingle:
+	if c.mode == collectSingle {
 		kernel.SetBits(c.ids, ids)
+		return
+	}
+	// In a loop of their own, the cache misses of the translation overlap.
+	c.codes = slices.Grow(c.codes[:0], len(ids))[:len(ids)]
+	kernel.SetTable(c.codes, ids, c.table)
+	switch c.mode {
 	case collectBits:
-		for i, id := range ids {
-			at := int(groups[i])*c.size + int(c.table[id])
-			c.bits[at>>6] |= 1 << (uint(at) & 63)
-		}
+		setValueBits(c.bits, groups, c.size, c.codes, 0)
 	case collectBest:
-		for i, id := range ids {
-			c.take(groups[i], c.table[id])
+		for i, code := range c.codes {
+			c.take(groups[i], code)
 		}
 	case collectSets:
-		for i, id := range ids {
-			if code := c.table[id]; code != 0 {
+		for i, code := range c.codes {
+			if code != 0 {
 				c.sets.add(groups[i], code)
 			}
 		}
 	default:
-		for i, id := range ids {
-			if code := c.table[id]; code != 0 {
+		for i, code := range c.codes {
+			if code != 0 {
 				c.pairs.Insert(groups[i], uint64(code))
 			}
 		}
@@ -218,7 +222,7 @@ func (c *codeCollector) addValues(groups []uint32, n int, v *column.Vector) {
 	}
 }
 
-func setValueBits[T int32 | int64](b column.Bitmap, groups []uint32, width int, vals []T, before T) {
+func setValueBits[T uint32 | int32 | int64](b column.Bitmap, groups []uint32, width int, vals []T, before T) {
 	if groups == nil {
 		for _, x := range vals {
 			at := uint(x - before)
@@ -342,23 +346,24 @@ func (c *codeCollector) each(f func(g, code uint32)) {
 // counts appends the number of distinct values of each of the groups 0..n-1 to dst.
 func (c *codeCollector) counts(n int, dst *column.Vector) {
 	counts := make([]int64, n)
-	switch c.mode {
-	case collectSingle:
-		counts[0] = int64(kernel.CountRange(c.bits, 1, c.size))
-	case collectBits:
-		for g := range counts {
-			counts[g] = int64(kernel.CountRange(c.bits, g*c.size+1, (g+1)*c.size))
-		}
-	case collectSets:
-		for g := range counts {
-			counts[g] = int64(c.sets.count(g))
-		}
-	default:
+	if c.mode == collectPairs {
 		c.pairs.AddCounts(counts)
+	} else {
+		for g := range counts {
+			counts[g] = int64(c.count(g))
+		}
 	}
 	for _, x := range counts {
 		dst.Append(column.IntValue(dst.Type, x))
 	}
+}
+
+// count returns the number of distinct values of group g, which must be in c.sets or c.bits.
+func (c *codeCollector) count(g int) int {
+	if c.mode == collectSets {
+		return c.sets.count(g)
+	}
+	return kernel.CountRange(c.bits, g*c.size+1, (g+1)*c.size)
 }
 
 // drain decodes the collected codes and adds the values to their groups in a.

@@ -12,8 +12,8 @@ import (
 // (group, code) pairs to stay in the CPU cache, and too sparse for one bitmap of all pairs.
 //
 // A set starts as a list, to which codes are appended without a lookup. The list loses its duplicates whenever it
-// is full, and becomes a bitmap once that is smaller. Sets are read in ascending order, so the server that
-// receives them can unite them without hashing.
+// is full, and becomes a bitmap once that is smaller. Sets are read in the order of their codes. With a sorted
+// dictionary, the server that receives the values can therefore unite them without hashing.
 type codeSets struct {
 	// sets has a list or a bitmap for each group.
 	//
@@ -96,6 +96,9 @@ func (s *codeSets) replaceList(set *[]uint32, bitmap []uint32) {
 // compact sorts a list and removes its duplicates.
 func (s *codeSets) compact(set *[]uint32) {
 	list := *set
+	if isAscending(list) {
+		return
+	}
 	s.n -= len(list)
 	if 8*len(list) < len(s.seenWords) { // reading seenWords would take longer than comparing the codes
 		slices.Sort(list)
@@ -104,6 +107,16 @@ func (s *codeSets) compact(set *[]uint32) {
 		list = s.sortByBitmap(list)
 	}
 	*set, s.n = list, s.n+len(list)
+}
+
+// isAscending reports whether a list is sorted and has no duplicates.
+func isAscending(list []uint32) bool {
+	for i := len(list) - 1; i > 0; i-- {
+		if list[i-1] >= list[i] {
+			return false
+		}
+	}
+	return true
 }
 
 // sortByBitmap overwrites list with its distinct codes, in ascending order.
@@ -148,19 +161,24 @@ func (s *codeSets) absorb(o *codeSets, groups []uint32) {
 
 // each calls f for the distinct codes of one group after another, in ascending order.
 func (s *codeSets) each(f func(g, code uint32)) {
-	for g, set := range s.sets {
-		if len(set) == s.bitmapWords {
-			for i, word := range set {
-				for ; word != 0; word &= word - 1 {
-					f(uint32(g), uint32(i<<5+bits.TrailingZeros32(word)))
-				}
+	for g := range s.sets {
+		s.eachOf(g, f)
+	}
+}
+
+// eachOf is each for group g only.
+func (s *codeSets) eachOf(g int, f func(g, code uint32)) {
+	if set := s.sets[g]; len(set) == s.bitmapWords {
+		for i, word := range set {
+			for ; word != 0; word &= word - 1 {
+				f(uint32(g), uint32(i<<5+bits.TrailingZeros32(word)))
 			}
-			continue
 		}
-		s.compact(&s.sets[g])
-		for _, code := range s.sets[g] {
-			f(uint32(g), code)
-		}
+		return
+	}
+	s.compact(&s.sets[g])
+	for _, code := range s.sets[g] {
+		f(uint32(g), code)
 	}
 }
 

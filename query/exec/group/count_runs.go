@@ -32,7 +32,7 @@ func (s *Sink) openRuns(seg *scan.Segment) *runCounter {
 		}
 	}
 	x := seg.Exprs[t.keys[0].k.Expr]
-	if x.Mode != scan.ModeColumn && x.Mode != scan.ModeDict {
+	if t.keys[0].k.kind != keyShared || x.Mode != scan.ModeColumn && x.Mode != scan.ModeDict {
 		return nil
 	}
 	c := seg.Cols[x.Col]

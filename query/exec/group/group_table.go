@@ -193,7 +193,7 @@ func (t *groupTable) bytes() int64 {
 func (t *groupTable) open(seg *scan.Segment) {
 	for i, k := range t.keys {
 		k.open(seg)
-		if t.steps != nil {
+		if t.steps != nil && k.k.kind == keyShared {
 			t.steps[i].open(k, uint32(t.p.strides[i]))
 		}
 	}
@@ -246,11 +246,11 @@ func (t *groupTable) groups(c *scan.Chunk) ([]uint32, error) {
 	case tableSingle:
 		return nil, nil
 	case tableSlots:
-		index := t.denseIndex(c)
-		if t.p.rowsFrom < 0 {
+		index, err := t.slotIndex(c)
+		if err == nil && t.p.rowsFrom < 0 {
 			kernel.CountRows(t.rows, index)
 		}
-		return index, nil
+		return index, err
 	case tableDense:
 		t.denseGroups(c)
 		return t.gids[:c.N], nil
@@ -262,6 +262,22 @@ func (t *groupTable) groups(c *scan.Chunk) ([]uint32, error) {
 	}
 	t.find(t.packKeys(c.N))
 	return t.gids[:c.N], nil
+}
+
+// slotIndex returns the slot of each row in a tableSlots. Its keys have dictionaries, unless the only key is a keyNumber.
+func (t *groupTable) slotIndex(c *scan.Chunk) ([]uint32, error) {
+	k := t.keys[0]
+	if k.k.kind != keyNumber {
+		return t.denseIndex(c), nil
+	}
+	if err := k.read(c); err != nil {
+		return nil, err
+	}
+	index := t.index[:c.N]
+	for i, code := range k.codes[:c.N] {
+		index[i] = uint32(code)
+	}
+	return index, nil
 }
 
 // denseIndex returns the mixed-radix slot of each row.

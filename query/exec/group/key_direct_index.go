@@ -50,6 +50,28 @@ func (op *Operator) planLargeDense() {
 	}
 }
 
+// planNumberSlots preallocates a group for every number in the range of a single integer key, if each worker has at
+// least a row for each. Serial IDs are dense, and millions of them have no global dictionary. Their slots take a tenth of the
+// memory of a hash table, so a partial aggregation need not flush them.
+func (op *Operator) planNumberSlots() {
+	hashed := op.plan
+	if hashed.kind != tablePacked && hashed.kind != tableDirect || len(op.Keys) != 1 || op.Keys[0].kind != keyNumber || op.groupLimit > 0 {
+		return
+	}
+	k := op.Keys[0]
+	lo, hi, isColumn := op.inp.bounds(k.Expr)
+	size := float64(uint64(hi)-uint64(lo)) + 2 // code 0 is NULL
+	// A sorted key can be streamed, which needs less memory still.
+	if !isColumn || size < minLargeSlots && !op.inp.force || size*float64(op.inp.maxWorkers()) > op.rows ||
+		!op.inp.countable() || op.inp.Leaf.HasPolicy || op.inp.sorted(k.Expr) {
+		return
+	}
+	op.plan = &tablePlan{kind: tableSlots, keys: op.Keys, size: int(size), strides: []uint64{1}, rowsFrom: -1, width: 1}
+	if op.denseExceedsQuota() {
+		op.plan = hashed
+	}
+}
+
 // maxDirectBits is the maximum width of a bit-packed group key that is used as an array index
 // instead of being hashed. It limits the array to 1 MiB.
 const maxDirectBits = 18

@@ -148,5 +148,8 @@ func (p *tablePlan) digit(k int, at uint64) uint64 {
 	if k+1 < len(p.strides) {
 		at %= p.strides[k+1]
 	}
+	if k == 0 { // its stride is 1
+		return at
+	}
 	return at / p.strides[k]
 }

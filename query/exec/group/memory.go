@@ -263,8 +263,12 @@ const stateBytes = 16 << 20
 // statesPerBatch returns the number of groups per state batch and the estimated bytes needed to
 // build one.
 func (s *Sink) statesPerBatch() (groups int, size int64) {
+	var fixed int64
 	for _, a := range s.aggs {
-		size += 2 * a.acc.Bytes()
+		if size += 2 * a.acc.Bytes(); a.encodesSets() {
+			states, buffers := a.codes.encodedBytes(s.table.n)
+			size, fixed = size+states, fixed+buffers
+		}
 	}
 	groups = emitGroups
 	most := int64(stateBytes)
@@ -274,5 +278,5 @@ func (s *Sink) statesPerBatch() (groups int, size int64) {
 	if size > most && s.table.n > 0 {
 		groups = max(1, min(groups, int(int64(s.table.n)*most/size)))
 	}
-	return groups, size / int64(max(s.table.n, 1)) * int64(min(groups, s.table.n))
+	return groups, fixed + size/int64(max(s.table.n, 1))*int64(min(groups, s.table.n))
 }

@@ -95,7 +95,11 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 	need := held + s.table.growth(rows) + s.growth(rows)
 	for _, a := range s.aggs {
 		if a.codes != nil && (a.codes.mode == collectPairs || a.codes.mode == collectSets) {
-			need += flushedPairBytes * int64(a.codes.sparseCodes()+rows)
+			decoded := a.codes.sparseCodes() + rows
+			if a.encodesSets() { // one group at a time
+				decoded = min(decoded, a.codes.size)
+			}
+			need += flushedPairBytes * int64(decoded)
 		}
 	}
 	groups := s.table.n + rows

@@ -161,10 +161,17 @@ func newPartitioner(s *Sink) *partitioner {
 			pt.cols = append(pt.cols, bufferedColumn{expr: k.Expr})
 		}
 	}
-	perRow := int64(s.table.p.width+len(pt.cols)) * 8
-	rows := min(int64(s.op.rows)/int64(s.op.inp.maxWorkers()), pt.budget/perRow)
-	pt.expected = int(rows)*9/8/numPartitions + 1
 	return pt
+}
+
+// sizeBuffers sets pt.expected from the first chunk, which has n rows.
+func (pt *partitioner) sizeBuffers(n int) {
+	size := int64(8 * n * pt.s.table.p.width)
+	for i := range pt.cols {
+		size += filledBytes(pt.cols[i].vec)
+	}
+	rows := min(int64(pt.s.op.rows)/int64(pt.s.op.inp.maxWorkers()), pt.budget*int64(n)/size)
+	pt.expected = int(rows)*9/8/numPartitions + 1
 }
 
 // bufferBudget returns the bytes available to each worker for buffered rows.
@@ -196,6 +203,9 @@ func (pt *partitioner) add(c *scan.Chunk) error {
 	if err != nil {
 		return err
 	}
+	if pt.expected == 0 && c.N > 0 {
+		pt.sizeBuffers(c.N)
+	}
 	pt.sort(words, c.N)
 	for i := range pt.parts {
 		if rows := pt.order[pt.starts[i]:pt.starts[i+1]]; len(rows) > 0 {
@@ -208,7 +218,7 @@ func (pt *partitioner) add(c *scan.Chunk) error {
 		return nil
 	}
 	pt.nextCheck = pt.buffered + memoryCheckRows
-	if pt.bufferedBytes() < pt.budget {
+	if pt.filledBytes() < pt.budget {
 		return nil
 	}
 	return pt.foldAll()

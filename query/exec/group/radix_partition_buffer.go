@@ -67,6 +67,27 @@ func (pt *partitioner) typeChanged(p *partition) bool {
 // clearBuffer empties the buffer and retains its capacity.
 func (p *partition) clearBuffer() { p.n, p.words = 0, p.words[:0] }
 
+// filledBytes returns the part of bufferedBytes that holds rows. The buffers are allocated for the whole budget at
+// once, so their capacity does not show when they are full.
+func (pt *partitioner) filledBytes() (n int64) {
+	for i := range pt.parts {
+		p := &pt.parts[i]
+		n += int64(len(p.words)) * 8
+		for k := 0; k < len(p.cols) && p.n > 0; k++ {
+			n += filledBytes(&p.cols[k])
+		}
+	}
+	return n
+}
+
+func filledBytes(v *column.Vector) (n int64) {
+	for ; v != nil; v = v.Elems {
+		n += kernel.ValueBytes(v.Type)*int64(v.N) + int64(len(v.Data))
+	}
+	return n
+}
+
+// bufferedBytes returns the capacity of the buffers.
 func (pt *partitioner) bufferedBytes() int64 {
 	n := int64(0)
 	for i := range pt.parts {

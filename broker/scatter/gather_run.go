@@ -90,6 +90,7 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 			return sqlerr.New(sqlerr.ConnectionFailure, "no server is available to run the query")
 		}
 	}
+	r.addIdleServers()
 	slices.Sort(r.servers)
 	for r.ordered && len(r.delivered) < len(r.servers) {
 		r.delivered = append(r.delivered, make(chan struct{}))
@@ -104,7 +105,7 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 		// A bucket goes to a single receiver, which rules out splitting its heavy keys.
 		splitsKeys := slices.ContainsFunc(plan.Ports(s.root), func(p *plan.Redistribute) bool { return p.Heavy != nil })
 		if splitsKeys || !r.partitionByBucket(s) {
-			s.split = r.split(s)
+			s.split = r.split(ctx, s)
 		}
 	}
 	for _, s := range r.scans {
@@ -131,6 +132,33 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 		return r.exchangeErr
 	}
 	return r.flushBuffered()
+}
+
+// addIdleServers adds servers that scan nothing, until the largest exchange has the receivers that it can use. They
+// are healthy servers of the same tables, so a query stays within its tenants. Queries take turns among them.
+func (r *gatherRun) addIdleServers() {
+	wanted := 0
+	for _, s := range r.stages {
+		for _, p := range plan.Ports(s.root) {
+			wanted = max(wanted, p.Receivers)
+		}
+	}
+	if wanted <= len(r.servers) {
+		return
+	}
+	var tables []uint32
+	for _, s := range r.scans {
+		if len(s.parts) > 0 {
+			tables = append(tables, s.run.leaf.Table.ID)
+		}
+	}
+	health := r.r.s.fleet.Health()
+	idle := slices.DeleteFunc(r.r.s.router.Servers(r.st, tables), func(id string) bool {
+		return slices.Contains(r.servers, id) || slices.Contains(r.avoid, id) || health.Of(r.st.Instances[id]) != routing.Good
+	})
+	for i := range min(wanted-len(r.servers), len(idle)) {
+		r.servers = append(r.servers, idle[(r.number+uint64(i))%uint64(len(idle))])
+	}
 }
 
 // mattersWithoutInput reports whether the stage may return a row or an error even without input. A grouping set

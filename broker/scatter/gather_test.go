@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -55,7 +56,7 @@ func (g *rig) exchangers() map[string]*exchange.Hub {
 }
 
 // gather runs a plan that shuffles the segment names between servers through two exchanges.
-func (g *rig) gather(ctx context.Context, o leaf.Options) (string, leaf.Stats, error) {
+func (g *rig) gather(ctx context.Context, o leaf.Options, change ...func(*plan.Redistribute)) (string, leaf.Stats, error) {
 	name := &plan.ColRef{Typ: schema.Text}
 	out := []plan.OutCol{{Name: "name", Type: schema.Text}}
 	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: out}
@@ -65,6 +66,9 @@ func (g *rig) gather(ctx context.Context, o leaf.Options) (string, leaf.Stats, e
 		Keys:  []plan.SortKey{{Expr: name}},
 		Limit: -1,
 	}}
+	for _, f := range change {
+		f(inner)
+	}
 	o.QueryID = "q"
 	r := g.sc.NewRunner(o)
 	var got []string
@@ -93,6 +97,29 @@ func TestGather(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A replica that scans nothing runs stages if the exchange is large enough. A server of other tables never does.
+func TestGatherAddsIdleServers(t *testing.T) {
+	for receivers, want := range map[int]int{0: 1, 2: 2, 4: 3} {
+		testutil.Bubble(t, func(t *testing.T) {
+			g := newRig(t, "a", "b", "c", "other")
+			g.place("s", "a", "b", "c")
+			g.exchangers()
+			used := make(chan string, len(g.servers))
+			for name, s := range g.servers {
+				run, record := s.execute, sync.OnceFunc(func() { used <- name })
+				s.execute = func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+					record()
+					return run(ctx, f, emit)
+				}
+			}
+			got, _, err := g.gather(t.Context(), leaf.Options{}, func(r *plan.Redistribute) { r.Receivers = receivers })
+			if err != nil || got != "s" || len(used) != want {
+				t.Errorf("%d receivers: got %q and %v from %d servers, want %d servers", receivers, got, err, len(used), want)
+			}
+		})
+	}
 }
 
 // If a server dies or hangs during an exchange, its replicas take over. Without replicas, the error

@@ -6,13 +6,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // split chooses range partitioning for a stage, or returns nil. It looks for the largest input
 // whose segments have nearly disjoint key ranges, as with a sorted column. Partitioning along those
 // ranges keeps most rows on the server that reads them.
-func (r *gatherRun) split(s *stage) *plan.Split {
+func (r *gatherRun) split(ctx *fn.Context, s *stage) *plan.Split {
 	ports := plan.Ports(s.root)
 	if ports[0].Mode == plan.Range { // such a stage has no other input
 		return evenSplit(ports[0].Ranges, len(r.servers))
@@ -24,7 +25,7 @@ func (r *gatherRun) split(s *stage) *plan.Split {
 			continue
 		}
 		for _, p := range ports {
-			if found := r.spans(p, k); rowsOf(found) > rowsOf(spans) {
+			if found := r.spans(ctx, p, k); rowsOf(found) > rowsOf(spans) {
 				spans, key = found, k
 			}
 		}
@@ -49,12 +50,12 @@ func isIntegerType(t schema.Type) bool {
 
 // spans returns the sorted min/max ranges of the column p.Keys[key] in the segments that feed the
 // exchange p. It returns nil unless the ranges are nearly disjoint.
-func (r *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
+func (r *gatherRun) spans(ctx *fn.Context, p *plan.Redistribute, key int) (out []routing.Span) {
 	for _, scan := range r.scans {
 		if scan.to == nil || scan.to.by != p || scan.run.sharedOnly != nil {
 			continue
 		}
-		col := scan.run.leaf.ColumnOf(p.Keys[key])
+		col := cmp.Or(scan.run.leaf.ColumnOf(p.Keys[key]), scan.finalizedTimeColumn(ctx, p.Keys[key]))
 		if col == nil {
 			return nil
 		}
@@ -65,6 +66,18 @@ func (r *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
 		return nil
 	}
 	return out
+}
+
+// finalizedTimeColumn returns the column that key, an expression over the output of s, truncates with date_trunc, if
+// servers finalize the groups of s. The column's bounds then keep most of these groups on their servers.
+func (s *scan) finalizedTimeColumn(ctx *fn.Context, key plan.Expr) *plan.LeafCol {
+	leaf := s.run.leaf
+	if out, ok := key.(*plan.ColRef); ok && s.pushdown != nil && out.Index < len(leaf.GroupBy) {
+		if ref, width := timeBucket(ctx, leaf.GroupBy[out.Index]); width > 0 && ref.Typ.ID == out.Typ.ID && leaf.Cols[ref.Index].ID != 0 {
+			return &leaf.Cols[ref.Index]
+		}
+	}
+	return nil
 }
 
 func rowsOf(spans []routing.Span) (n int64) {

@@ -18,11 +18,11 @@ const (
 )
 
 // timePartitioning is groupPartitioning for a key that truncates a timestamp, as in daily active users.
-// There are few such groups, so it pays only if their states are sets or lists of values.
+// There are few time buckets, so it pays only if other keys multiply them, or if the states are sets or lists of values.
 func (s *Scatter) timePartitioning(ctx *fn.Context, src *tableSource, leaf *plan.Leaf, parts []routing.Assignment, key plan.Expr) *groupPartitioning {
 	ref, width := timeBucket(ctx, key)
 	if width == 0 || leaf.Cols[ref.Index].ID == 0 ||
-		!s.eager && !slices.ContainsFunc(leaf.Aggs, func(c plan.AggCall) bool { return c.Spec.CollectsValues() }) {
+		!s.eager && !leaf.ManyGroups && !slices.ContainsFunc(leaf.Aggs, func(c plan.AggCall) bool { return c.Spec.CollectsValues() }) {
 		return nil
 	}
 	spans := src.router.Spans(src.st, leaf, &leaf.Cols[ref.Index], parts)

@@ -36,6 +36,9 @@ type Redistribute struct {
 	Heavy *HeavyKeys
 	// SampleKeys are the sort keys of a KeySample.
 	SampleKeys []SortKey
+	// Receivers is the number of servers among which it pays to divide the rows, even if fewer servers have them.
+	// It is 0 if that never pays. Only the broker knows it.
+	Receivers int
 	// Port is the zero-based index of this input in its stage.
 	Port int
 	// FinalPort, if not 0, is a second input for the groups that servers have already finalized. It is set

@@ -113,6 +113,8 @@ type Leaf struct {
 	// Rules are the statement's optimizer rules, for normalizing Filter again at run time.
 	Rules    optrule.Config
 	OutNames []string
+	// ManyGroups is true if the planner expects that merging the servers' groups costs more than another request.
+	ManyGroups bool
 	// Of is the planned leaf from which this one was derived at run time, or nil.
 	Of *Leaf
 	// Senders has the stages that send build sides to this leaf, and the stages and leaves below

@@ -247,8 +247,17 @@ func (d *distributor) unordered(n plan.Node) []*placement {
 		return d.placeEach(n, d.rows(n), slices.DeleteFunc(d.unordered(n.Inputs()[0]), func(p *placement) bool { return p.depth >= maxDepth }))
 	case *plan.Distinct:
 		if sort, ok := n.Input.(*plan.Sort); ok && n.On != nil && sort.Limit < 0 && d.serverSafe(sort) {
-			return d.placeEach(n, d.rows(n), d.placeEach(sort, d.rows(sort), d.partitioned(d.onServers(sort.Input), n.On)))
+			return d.firstOfEachKey(n, sort)
 		}
 	}
 	return nil
+}
+
+// firstOfEachKey places the DISTINCT ON n as a filter on row_number. Unlike its sort, a window need not order the
+// keys, and works on cache-sized parts of its input.
+func (d *distributor) firstOfEachKey(n *plan.Distinct, sort *plan.Sort) []*placement {
+	order := slices.DeleteFunc(slices.Clone(sort.Keys), func(k plan.SortKey) bool { return positions([]plan.Expr{k.Expr}, n.On) != nil })
+	first := topNPerPartition(sort.Input, n.On, order, 1)
+	numbered := d.placeEach(first.Input, d.rows(n), d.partitioned(d.onServers(sort.Input), n.On))
+	return d.placeEach(&plan.Project{Exprs: plan.ColumnRefs(n), Out: n.Columns()}, d.rows(n), d.placeEach(first, d.rows(n), numbered))
 }

@@ -14,7 +14,8 @@ func (d *distributor) buildSide(probe *plan.Leaf, n plan.Node) *placement {
 	}
 	relayed.cost += relayed.transferCost()*(d.servers+1) + relayed.rows*partitionCost*d.servers
 	if in := d.inAnyOrder(n); len(in) > 0 && !plan.IsCorrelated(probe) {
-		if sent := d.sendToLeaf(in[0]); sent != nil && (sent.cost < relayed.cost || d.opt.Always || d.readsStage(n)) {
+		tooLarge := d.servers > 1 && relayed.rows*rowWidth(n.Columns()) > maxBroadcastBytes
+		if sent := d.sendToLeaf(in[0]); sent != nil && (sent.cost < relayed.cost || tooLarge || d.opt.Always || d.readsStage(n)) {
 			return sent
 		}
 	}

@@ -38,6 +38,8 @@ const (
 	wideValueCost = 400
 	// sortedValueCost replaces wideValueCost for sets of strings that are sorted, and so are merged without hashing.
 	sortedValueCost = 80
+	// bitmapValueCost replaces wordValueCost for sets that have one in maxBitsPerValue of a dense column's values.
+	bitmapValueCost, maxBitsPerValue = 2, 4
 
 	cachedKeys   = 50_000
 	cachedValues = 1 << 20 // the values of aggregates are more compact than keys
@@ -99,6 +101,9 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 		}
 		return (first.rows + in[1].rows) * lookupCost(rowWidth(n.Out), rows)
 	case *plan.Sort:
+		if n.Limit >= 0 && rows > 0 && first.rows > rows {
+			rows *= 1 + math.Log(first.rows/rows) // the rows that are among the top N when they arrive
+		}
 		return first.rows*exprCost + rows*sortingCost(n.Keys)
 	case *plan.Window:
 		each := exprCost * float64(len(n.Calls))
@@ -227,8 +232,12 @@ func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, k
 			if countsStrings && isScannedColumn(p.node, aggs[i].Args[0]) && 2*distinct < in.Rows {
 				cost = min(cost, sortedValueCost)
 			}
+			isDense := costmodel.IsDenseInteger(in, aggs[i].Args[0])
+			if aggs[i].Spec.CountsDistinct() && isDense && groups*distinct <= maxBitsPerValue*values {
+				cost = bitmapValueCost
+			}
 			cost *= d.partialGroups(in.Rows, values)
-			if p.valuesCost += cost; aggs[i].Spec.CountsDistinct() && !costmodel.IsDenseInteger(in, aggs[i].Args[0]) {
+			if p.valuesCost += cost; aggs[i].Spec.CountsDistinct() && !isDense {
 				p.hasSparseSets = p.hasSparseSets || cost > exchangeCost
 			}
 		}

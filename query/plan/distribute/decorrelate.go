@@ -329,10 +329,7 @@ func (u *decorrelator) topN(s *plan.Sort, in plan.Node) plan.Node {
 	if l, ok := s.Input.(*plan.Leaf); s.Limit < 0 || ok && slices.ContainsFunc(l.Output, plan.CanFail) {
 		return nil
 	}
-	w := newWindow(in)
-	w.Top = &plan.WindowTop{Limit: s.Limit}
-	number := addCall(w, plan.WindowCall{Func: "row_number", PartitionBy: u.valuesIn(in), OrderBy: s.Keys, Frame: plan.DefaultFrame, Typ: schema.Int64})
-	return project(&plan.Filter{Input: w, Cond: mustCall("<=", number, bigint(s.Limit))}, plan.ColumnRefs(in))
+	return project(topNPerPartition(in, u.valuesIn(in), s.Keys, s.Limit), plan.ColumnRefs(in))
 }
 
 func project(in plan.Node, exprs []plan.Expr) *plan.Project {

@@ -17,6 +17,8 @@ type Options struct {
 	Dialect    fn.Dialect
 	// Servers is the number of servers that have the plan's tables.
 	Servers int
+	// MemoryLimit is the statement's limit in bytes, or 0 if it is unknown.
+	MemoryLimit int64
 	// Always moves as much work as possible to the servers, however little there is.
 	Always bool
 	// HasHiddenData is true if access control hides rows or values. IN subqueries then do not become joins.
@@ -67,7 +69,7 @@ func hasWorkToMove(n plan.Node) bool {
 	case *plan.Leaf:
 		return len(n.Joins) > 0
 	case *plan.Sort:
-		if n.Limit >= 0 && plan.ComparedStrings(n) == nil {
+		if n.Limit >= 0 && n.Limit < exchangeCost/sortCost && plan.ComparedStrings(n) == nil {
 			return hasWorkToMove(n.Input)
 		}
 	case *plan.Limit, *plan.Project:
@@ -299,6 +301,9 @@ func (d *distributor) scan(l *plan.Leaf) *placement {
 		build := d.buildSide(l, l.Joins[i].Build)
 		out.Joins[i].Build, p.cost = build.node, p.cost+build.cost
 	}
+	if !l.Aggregate && len(l.OrderBy) > 0 { // each server returns its own top N
+		p.rows = min(p.rows*d.servers, d.est.AfterJoins(l).Rows)
+	}
 	if top := l.First; top != nil {
 		p.rows = min(p.rows, d.partialGroups(p.rows, costmodel.GroupCount(d.est.AfterJoins(l), top.PartitionBy))*float64(top.Rows))
 	}
@@ -306,8 +311,9 @@ func (d *distributor) scan(l *plan.Leaf) *placement {
 		before := p.cost
 		d.estimatePartial(p, d.est.AfterJoins(l), l.GroupBy, l.Aggs)
 		// Finished routes the leaf, so ask only if the answer can matter.
+		out.ManyGroups = d.rows(l)*cacheMissCost > exchangeCost
 		large := p.rows*cacheMissCost+p.valuesCost > exchangeCost
-		if p.finished = large && !d.opt.Always && d.opt.Finished != nil && d.opt.Finished(l); p.finished {
+		if p.finished = large && !d.opt.Always && d.opt.Finished != nil && d.opt.Finished(out); p.finished {
 			p.rows, p.cost = d.rows(l), before
 		}
 		if len(l.Joins) > 0 { // if the joins move to a stage, that stage pays for the groups too

@@ -355,3 +355,58 @@ func TestDistinctCountOfRepeatedStrings(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeTopNIsSortedByRange(t *testing.T) {
+	checkPlan(t, "select l_orderkey, l_comment from lineitem order by l_comment limit 500000", "Limit", "Ordered Gather", "Range Partition", "Limit: 500000")
+	if text := plantest.ExplainText(plantest.Distributed(t, "select l_comment from lineitem order by 1 limit 1000", false)); strings.Contains(text, "Gather") {
+		t.Errorf("a small top-N has a stage:\n%s", text)
+	}
+}
+
+func TestDistinctOnNeedsNoSort(t *testing.T) {
+	checkPlan(t, "select max(l_tax) from (select distinct on (l_orderkey) l_tax from lineitem order by l_orderkey, l_shipdate desc) s",
+		"Gather", "row_number() OVER (PARTITION BY l_orderkey ORDER BY l_shipdate DESC)", "Rows Per Partition: 1")
+}
+
+// Servers that scan nothing help with large shuffles of rows, unless that could reveal hidden data.
+func TestReceivers(t *testing.T) {
+	c, s := plantest.TPCH()
+	f := func(text string, hidden bool, want int) {
+		t.Helper()
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := -1
+		plantest.EachNode(distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, HasHiddenData: hidden}), func(n plan.Node) {
+			if r, ok := n.(*plan.Redistribute); ok {
+				got = max(got, r.Receivers)
+			}
+		})
+		if got != want {
+			t.Errorf("%s: got %d receivers, want %d", text, got, want)
+		}
+	}
+	const lagged = "select max(x) from (select lag(l_tax) over (partition by l_partkey order by l_shipdate) x from lineitem) s"
+	f(lagged, false, 4)
+	f(lagged, true, 0)
+	f("select max(x) from (select lag(c_acctbal) over (partition by c_nationkey order by c_custkey) x from customer) s", false, 2)
+	f("select max(n) from (select count(*) n from lineitem group by l_partkey) s", false, 0)
+}
+
+// A stage streams a build side, so only memory limits its size.
+func TestLargeBuildSideOfAStage(t *testing.T) {
+	c, s := plantest.TPCH()
+	const text = `select count(*) from lineitem join (select o_orderkey k, max(o_comment) x, min(o_comment) y from orders group by 1) o on k = l_orderkey
+		where l_comment || l_shipinstruct || l_shipmode || l_returnflag || l_linestatus < x || y`
+	q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for limit, want := range map[int64]string{100 << 20: "Hash Join", 1 << 30: "Inner Join:"} {
+		root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 2, MemoryLimit: limit})
+		if text := plantest.ExplainText(root); !strings.Contains(text, want) {
+			t.Errorf("with %d bytes, the plan lacks %q:\n%s", limit, want, text)
+		}
+	}
+}

@@ -248,7 +248,20 @@ func (d *distributor) mustHoist(l *plan.Leaf, join int) bool {
 		return !slices.ContainsFunc(l.Joins[join:], func(j plan.LeafJoin) bool { return !fromTables(j.Build) })
 	}
 	build := l.Joins[join].Build
-	return d.servers > 1 && d.rows(build)*rowWidth(build.Columns()) > maxBroadcastBytes
+	return d.servers > 1 && d.rows(build)*rowWidth(build.Columns()) > maxBroadcastBytes && !d.canStreamBuild(build)
+}
+
+// hashTableRowBytes is the size of a row's entry in the hash table of a join.
+const hashTableRowBytes = 16
+
+// canStreamBuild reports whether a stage can send a build side that is too large for a message, and servers have ample memory for it.
+func (d *distributor) canStreamBuild(build plan.Node) bool {
+	const mostBytes = 256 << 20 // servers may have less memory than the broker assumes
+	if d.rows(build)*(rowWidth(build.Columns())+hashTableRowBytes) > float64(min(d.opt.MemoryLimit/4, mostBytes)) {
+		return false
+	}
+	in := d.onServers(build)
+	return len(in) > 0 && d.sendToLeaf(in[0]) != nil
 }
 
 // mayHoist reports whether a join could be cheaper in a stage, because the broker would have to compute

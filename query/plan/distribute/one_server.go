@@ -76,8 +76,8 @@ func (d *distributor) collect(n plan.Node) *placement {
 	if in := d.onServers(n); len(in) > 0 {
 		return d.sendToOneServer(in[0])
 	}
-	if l, ok := n.(*plan.Leaf); ok && len(l.Out) > 0 && !plan.IsCorrelated(l) { // a leaf with a limit
-		return d.sendToOneServer(d.scan(l))
+	if p := d.limitedScan(n); p != nil {
+		return d.sendToOneServer(p)
 	}
 	return d.onOneServer(n)
 }

@@ -185,7 +185,25 @@ func (d *distributor) shuffle(p *placement, keys []plan.Expr) *placement {
 	if d.servers > 1 { // a single server passes its batches on
 		out.cost += p.shuffleCost(out.share)
 	}
+	d.setReceivers(out)
 	return out
+}
+
+// rowsPerReceiver is the number of rows whose sorting or hashing pays for one more server in an exchange.
+const rowsPerReceiver = 2 * exchangeCost / sortCost
+
+// setReceivers lets the exchange p use servers that scan nothing, as when a filter selects only the latest segments.
+// Partial groups do not count, because a server that scans alone can finalize them.
+func (d *distributor) setReceivers(p *placement) {
+	for _, port := range plan.Ports(p.node) {
+		// The servers show in the order of the rows, so they must not depend on estimates that include hidden rows.
+		if l, ok := port.Input.(*plan.Leaf); (!ok || !l.Aggregate) && !d.opt.HasHiddenData {
+			port.Receivers = int(min(p.rows/rowsPerReceiver, d.servers))
+			if d.opt.Always {
+				port.Receivers = int(d.servers)
+			}
+		}
+	}
 }
 
 // broadcast returns the placement in which every server has all rows of n, whose placements on the servers are

@@ -6,20 +6,36 @@ import (
 )
 
 // sort divides a Sort among the servers. Its rows end on the broker, because an exchange would lose their order.
-func (d *distributor) sort(n *plan.Sort) []*placement {
-	in := d.onServers(n.Input)
-	switch {
-	case len(in) == 0:
-		return nil
-	case n.Limit >= 0:
-		return []*placement{d.place(n, d.rows(n), d.gather(d.partialTopN(n, in[0])))}
-	case len(n.Keys) == 0 || d.isSmall(in[0]) || d.hasFewKeys(in[0], n.Keys):
-		return nil
+func (d *distributor) sort(n *plan.Sort) (out []*placement) {
+	var in *placement
+	if list := d.onServers(n.Input); len(list) > 0 {
+		if in = list[0]; n.Limit >= 0 {
+			in = d.partialTopN(n, in)
+			out = append(out, d.place(n, d.rows(n), d.gather(in)))
+		}
+	} else {
+		in = d.limitedScan(n.Input)
+	}
+	if in == nil || len(n.Keys) == 0 || d.isSmall(in) || d.hasFewKeys(in, n.Keys) {
+		return out
 	}
 	withoutRange := &plan.Project{Exprs: plan.ColumnRefs(n), Out: n.Columns()}
-	out := d.gather(d.place(n, d.rows(n), d.place(withoutRange, d.rows(n), d.byRange(in[0], n.Keys))))
-	out.node.(*plan.Gather).Ordered = true
-	return []*placement{out}
+	sorted := d.place(n, in.rows, d.place(withoutRange, in.rows, d.byRange(in, n.Keys)))
+	sorted.rows = min(sorted.rows, d.rows(n)) // for a top-N, the broker reads only the first ranges
+	p := d.gather(sorted)
+	if p.node.(*plan.Gather).Ordered = true; n.Limit >= 0 {
+		p = d.place(&plan.Limit{Count: bigint(n.Limit)}, p.rows, p)
+	}
+	return append(out, p)
+}
+
+// limitedScan returns the placement of the rows of a leaf with a limit, of which each server returns that many. It
+// returns nil for other operators.
+func (d *distributor) limitedScan(n plan.Node) *placement {
+	if l, ok := n.(*plan.Leaf); ok && len(l.Out) > 0 && !plan.IsCorrelated(l) {
+		return d.scan(l)
+	}
+	return nil
 }
 
 // partialTopN keeps the first rows of each server.
@@ -61,6 +77,7 @@ func (d *distributor) byRange(p *placement, keys []plan.SortKey) *placement {
 	out.node.(*plan.Redistribute).Ranges = d.ranges()
 	out.share = d.busiestShare(d.distinctKeys(p, keys))
 	out.cost += numbered.shuffleCost(out.share)
+	d.setReceivers(out)
 	return out
 }
 

@@ -3,6 +3,7 @@ package distribute
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -105,6 +106,14 @@ func newWindow(input plan.Node) *plan.Window {
 func addCall(w *plan.Window, c plan.WindowCall) *plan.ColRef {
 	w.Calls, w.Out = append(w.Calls, c), append(w.Out, plan.OutCol{Name: c.Func, Type: c.Typ})
 	return plan.ColumnRef(w, len(w.Out)-1)
+}
+
+// topNPerPartition returns the first n rows of each partition of in, with their row numbers in an extra column.
+func topNPerPartition(in plan.Node, partition []plan.Expr, order []plan.SortKey, n int64) *plan.Filter {
+	w := newWindow(in)
+	w.Top = &plan.WindowTop{Limit: n}
+	number := addCall(w, plan.WindowCall{Func: "row_number", PartitionBy: partition, OrderBy: order, Frame: plan.DefaultFrame, Typ: schema.Int64})
+	return &plan.Filter{Input: w, Cond: mustCall("<=", number, bigint(n))}
 }
 
 // grandTotals places a Window whose calls aggregate all rows, like sum(x) OVER (), as a join of the rows

@@ -23,6 +23,6 @@ func TestLeafFieldsAreClassified(t *testing.T) {
 	}
 	check(reflect.TypeFor[plan.Leaf](),
 		"Table Temporal Sample Cols Filter HasPolicy Joins After Aggregate Output OrderBy Limit First GroupBy Aggs",
-		"Out Offline TableOID AsOf Rules OutNames Of Senders") // fields that are not encoded; the decoder recomputes Out
-	check(reflect.TypeFor[plan.LeafJoin](), "Kind Keys BuildKeys Residual NullAware", "Build SwapRows Table From")
+		"Out Offline TableOID AsOf Rules OutNames ManyGroups Of Senders") // fields that are not encoded; the decoder recomputes Out
+	check(reflect.TypeFor[plan.LeafJoin](), "Kind Keys BuildKeys Residual NullAware", "Build SwapRows FewRows Table From")
 }

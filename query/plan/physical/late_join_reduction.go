@@ -53,7 +53,7 @@ func keysAfterInnerJoins(l *plan.Leaf, key plan.Expr) *plan.Leaf {
 	out.Joins, out.After = nil, nil
 	for i := range l.Joins {
 		if j := &l.Joins[i]; j.Kind == plan.JoinInner && len(j.Keys) == 1 && isTableColumn(l, j.Keys[0]) {
-			out.Joins = append(out.Joins, plan.LeafJoin{Kind: plan.JoinSemi, Build: j.Build, Keys: j.Keys, BuildKeys: j.BuildKeys})
+			out.Joins = append(out.Joins, plan.LeafJoin{Kind: plan.JoinSemi, Build: j.Build, Keys: j.Keys, BuildKeys: j.BuildKeys, FewRows: j.FewRows})
 		}
 	}
 	out.DropUnread()

@@ -74,6 +74,9 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 		}
 	}
 	p.setSwapRows(left, &lj)
+	if scan, ok := lj.Build.(*plan.Leaf); ok && p.est.HasStatistics(scan) {
+		lj.FewRows = p.est.Cardinality(scan).Rows <= plan.MaxRelayedRows
+	}
 	leaf.Output, leaf.OutNames, leaf.Out = nil, nil, nil
 	for _, i := range outputs {
 		c := j.Out[i]

@@ -29,7 +29,8 @@ type LeafJoin struct {
 	// SwapRows, if not 0, is a threshold for the actual row count of Build. Reaching it means that
 	// the build side was underestimated, and that the join would be cheaper with its sides swapped.
 	SwapRows float64
-	// FewRows is true if Build is expected to return at most MaxRelayedRows, however many it scans.
+	// FewRows is true if Build should return so few rows that relaying them through the broker is cheaper than
+	// a stream from each server to every other one.
 	FewRows bool
 	// Table is the hash table, once Build has run.
 	Table *join.Table
@@ -37,10 +38,6 @@ type LeafJoin struct {
 	// build rows directly to the probing servers.
 	From Node
 }
-
-// MaxRelayedRows is the size up to which a build side is cheaper to relay through the broker than to send from
-// each server to every other one.
-const MaxRelayedRows = 2000
 
 // HasColumns reports whether the joined rows have the columns of Build.
 func (j *LeafJoin) HasColumns() bool { return j.Kind == JoinInner || j.Kind == JoinLeft }

@@ -397,8 +397,8 @@ func TestReceivers(t *testing.T) {
 // A stage streams a build side, so only memory limits its size.
 func TestLargeBuildSideOfAStage(t *testing.T) {
 	c, s := plantest.TPCH()
-	const text = `select count(*) from lineitem join (select o_orderkey k, max(o_comment) x, min(o_comment) y from orders group by 1) o on k = l_orderkey
-		where l_comment || l_shipinstruct || l_shipmode || l_returnflag || l_linestatus < x || y`
+	const text = `select count(*) from lineitem join (select o_totalprice k, max(o_comment) x from orders group by 1) o on k = l_extendedprice
+		where l_comment || l_shipinstruct || l_shipmode || l_returnflag || l_linestatus < x`
 	q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
 	if err != nil {
 		t.Fatal(err)
@@ -407,6 +407,23 @@ func TestLargeBuildSideOfAStage(t *testing.T) {
 		root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 2, MemoryLimit: limit})
 		if text := plantest.ExplainText(root); !strings.Contains(text, want) {
 			t.Errorf("with %d bytes, the plan lacks %q:\n%s", limit, want, text)
+		}
+	}
+}
+
+func TestBrokerRelaysFewRowsOfSmallTables(t *testing.T) {
+	for build, want := range map[string]bool{
+		"part on p_partkey = l_partkey where p_type = 'x'":         true,
+		"part on p_partkey = l_partkey where p_mfgr = 'x'":         false,
+		"orders on o_orderkey = l_orderkey where o_custkey = 1000": false,
+	} {
+		relayed := false
+		plantest.EachNode(plantest.Distributed(t, "select count(*) from lineitem join "+build, false), func(n plan.Node) {
+			l, ok := n.(*plan.Leaf)
+			relayed = relayed || ok && len(l.Joins) > 0 && l.Joins[0].FewRows
+		})
+		if relayed != want {
+			t.Errorf("%s: relayed = %v", build, relayed)
 		}
 	}
 }

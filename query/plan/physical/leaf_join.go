@@ -74,9 +74,7 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 		}
 	}
 	p.setSwapRows(left, &lj)
-	if scan, ok := lj.Build.(*plan.Leaf); ok && p.est.HasStatistics(scan) {
-		lj.FewRows = p.est.Cardinality(scan).Rows <= plan.MaxRelayedRows
-	}
+	lj.FewRows = p.returnsFewRows(lj.Build)
 	leaf.Output, leaf.OutNames, leaf.Out = nil, nil, nil
 	for _, i := range outputs {
 		c := j.Out[i]
@@ -111,6 +109,14 @@ func (p *planner) setSwapRows(probe *plan.Leaf, j *plan.LeafJoin) {
 	if build := j.Build.(*plan.Leaf); build.Filter != nil && build.Table.ID != probe.Table.ID {
 		j.SwapRows = max(minSwapRows, swapEstimateFactor*p.est.Cardinality(build).Rows, swapProbeFactor*p.est.Table(probe).Rows)
 	}
+}
+
+// returnsFewRows decides plan.LeafJoin.FewRows. An estimate can be wrong by any factor, so the table must also be
+// small enough for the broker to relay all its rows.
+func (p *planner) returnsFewRows(build plan.Node) bool {
+	const mostRows, mostTableRows = 2000, 250_000
+	scan, ok := build.(*plan.Leaf)
+	return ok && p.est.HasStatistics(scan) && p.est.Table(scan).Rows <= mostTableRows && p.est.Cardinality(scan).Rows <= mostRows
 }
 
 // canFail reports whether e, which may be nil, can raise an error that depends on the row.

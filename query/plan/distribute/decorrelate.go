@@ -1,6 +1,7 @@
 package distribute
 
 import (
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -131,12 +132,15 @@ func (u *decorrelator) node(n plan.Node) plan.Node {
 		if !plan.IsCorrelated(n.Input) {
 			return u.joinValues(n.Input, n.Cond)
 		}
+	case *plan.SetOp:
+		return u.setOp(n)
 	case *plan.Limit:
-		if count, ok := plan.ConstInt(n.Count); !ok || n.Offset != nil || !isTopN(n.Input, count) {
-			return nil
+		return u.limit(n)
+	case *plan.Distinct:
+		if n.On != nil {
+			return u.distinctOn(n)
 		}
-		return u.node(n.Input)
-	case *plan.Project, *plan.Aggregate, *plan.Sort, *plan.Distinct:
+	case *plan.Project, *plan.Aggregate, *plan.Window:
 	default:
 		return nil
 	}
@@ -152,13 +156,11 @@ func (u *decorrelator) node(n plan.Node) plan.Node {
 	case *plan.Project:
 		return project(in, slices.Concat(out.Exprs, u.valuesIn(in)))
 	case *plan.Distinct:
-		if out.Input = in; out.On != nil {
-			return nil
-		}
+		out.Input = in
 	case *plan.Aggregate:
 		return u.aggregate(out, in)
-	case *plan.Sort:
-		return u.topN(out, in)
+	case *plan.Window:
+		return u.window(out, in)
 	}
 	return out
 }
@@ -314,22 +316,75 @@ func (u *decorrelator) aggregate(a *plan.Aggregate, in plan.Node) plan.Node {
 	return project(a, slices.Concat(refs[:keys], refs[keys+len(values):], refs[keys:keys+len(values)]))
 }
 
-// isTopN reports whether n is a Sort that keeps count rows, possibly below projections.
-func isTopN(n plan.Node, count int64) bool {
-	if p, ok := n.(*plan.Project); ok && !hasExpr(p, plan.IsSetCall) {
-		return isTopN(p.Input, count)
-	}
-	s, ok := n.(*plan.Sort)
-	return ok && s.Limit == count
-}
-
-// topN numbers the rows of each outer value, and keeps the first. The keys of s refer to in. s.Input is the original input.
-func (u *decorrelator) topN(s *plan.Sort, in plan.Node) plan.Node {
-	// A scan with a top-N computes its output only for some rows.
-	if l, ok := s.Input.(*plan.Leaf); s.Limit < 0 || ok && slices.ContainsFunc(l.Output, plan.CanFail) {
+// window adds the outer values to the partition keys of w, whose expressions refer to in. w.Input is the original input.
+func (u *decorrelator) window(w *plan.Window, in plan.Node) plan.Node {
+	if mayBeSorted(w.Input) || skipsFallibleOutput(w.Input) || slices.ContainsFunc(w.Calls, mayFailWithoutRows) {
 		return nil
 	}
-	return project(topNPerPartition(in, u.valuesIn(in), s.Keys, s.Limit), plan.ColumnRefs(in))
+	out, columns := newWindow(in), plan.ColumnRefs(w.Input)
+	for _, c := range w.Calls {
+		c.PartitionBy = slices.Concat(u.valuesIn(in), c.PartitionBy)
+		columns = append(columns, addCall(out, c))
+	}
+	return project(out, append(columns, u.valuesIn(in)...))
+}
+
+// setOp rewrites a set operation. It compares the outer values like any other columns, so their rows stay apart.
+func (u *decorrelator) setOp(n *plan.SetOp) plan.Node {
+	out := *n
+	out.Left, out.Right, out.Out = u.node(n.Left), u.node(n.Right), slices.Concat(n.Out, u.values.Columns())
+	if out.Left == nil || out.Right == nil || canFail(n, nil) { // one input may make the other unnecessary
+		return nil
+	}
+	return &out
+}
+
+// limit rewrites a constant LIMIT and OFFSET over a Sort, or over rows in no particular order.
+func (u *decorrelator) limit(n *plan.Limit) plan.Node {
+	count, hasCount := plan.ConstInt(n.Count)
+	offset, _ := plan.ConstInt(n.Offset)
+	if !hasCount || !canRunOnOneServer(n) || count > math.MaxInt64-offset {
+		return nil
+	}
+	switch in := n.Input.(type) {
+	case *plan.Sort:
+		return u.rowRange(in.Input, nil, in.Keys, offset, count)
+	case *plan.Project:
+		if !hasExpr(in, plan.IsSetCall) {
+			return u.node(&plan.Project{Input: &plan.Limit{Input: in.Input, Count: n.Count, Offset: n.Offset}, Exprs: in.Exprs, Out: in.Out})
+		}
+	}
+	if mayBeSorted(n.Input) || canFail(n.Input, nil) {
+		return nil
+	}
+	return u.rowRange(n.Input, nil, nil, offset, count)
+}
+
+func (u *decorrelator) distinctOn(n *plan.Distinct) plan.Node {
+	if s, ok := n.Input.(*plan.Sort); ok && s.Limit < 0 {
+		return u.rowRange(s.Input, n.On, s.Keys, 0, 1)
+	}
+	return nil
+}
+
+// rowRange numbers the rows of n for each outer value and partition, and keeps count of them after the first offset.
+func (u *decorrelator) rowRange(n plan.Node, partition []plan.Expr, order []plan.SortKey, offset, count int64) plan.Node {
+	in := u.node(n)
+	if in == nil || skipsFallibleOutput(n) {
+		return nil
+	}
+	first := topNPerPartition(in, slices.Concat(u.valuesIn(in), partition), slices.Clone(order), offset+count)
+	plan.ReplaceExprs(first.Input, func(e plan.Expr) plan.Expr { return u.bind(e, in) })
+	if offset > 0 {
+		first.Cond = plan.AddConjunct(first.Cond, mustCall(">", plan.ColumnRef(first, len(in.Columns())), bigint(offset)))
+	}
+	return project(first, plan.ColumnRefs(in))
+}
+
+// skipsFallibleOutput reports whether n is a scan with a top-N whose output can fail. It computes that output only for some rows.
+func skipsFallibleOutput(n plan.Node) bool {
+	l, ok := n.(*plan.Leaf)
+	return ok && (l.Limit >= 0 || l.First != nil) && slices.ContainsFunc(l.Output, plan.CanFail)
 }
 
 func project(in plan.Node, exprs []plan.Expr) *plan.Project {

@@ -427,3 +427,16 @@ func TestBrokerRelaysFewRowsOfSmallTables(t *testing.T) {
 		}
 	}
 }
+
+func TestLateralSubqueriesRunOnServers(t *testing.T) {
+	const rows = " from orders where o_custkey = c_custkey and o_orderkey > c_nationkey"
+	for _, subquery := range []string{
+		"select rank() over (order by o_orderdate)" + rows,
+		"select o_orderkey" + rows + " except select l_orderkey from lineitem where l_partkey = c_custkey",
+		"select distinct on (o_orderstatus) o_orderkey" + rows + " order by o_orderstatus, o_orderdate",
+		"select o_orderkey" + rows + " order by o_orderdate limit 1 offset 1",
+		"select o_orderkey" + rows + " limit 2",
+	} {
+		checkPlan(t, "select max(x) from customer, lateral ("+subquery+") o (x)", "Gather", "outer values")
+	}
+}

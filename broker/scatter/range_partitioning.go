@@ -72,7 +72,7 @@ func (r *gatherRun) spans(ctx *fn.Context, p *plan.Redistribute, key int) (out [
 // servers finalize the groups of s. The column's bounds then keep most of these groups on their servers.
 func (s *scan) finalizedTimeColumn(ctx *fn.Context, key plan.Expr) *plan.LeafCol {
 	leaf := s.run.leaf
-	if out, ok := key.(*plan.ColRef); ok && s.pushdown != nil && out.Index < len(leaf.GroupBy) {
+	if out, ok := key.(*plan.ColRef); ok && s.pushdown != nil && !leaf.HasPolicy && out.Index < len(leaf.GroupBy) {
 		if ref, width := timeBucket(ctx, leaf.GroupBy[out.Index]); width > 0 && ref.Typ.ID == out.Typ.ID && leaf.Cols[ref.Index].ID != 0 {
 			return &leaf.Cols[ref.Index]
 		}

@@ -50,7 +50,12 @@ func (a *valueCounts) State(from, to int, dst []*column.Vector) error {
 // staysUnsorted reports whether the state of t lists its buffered values as they are. Its receiver selects ranks
 // in linear time, so sorting pays only if it finds many duplicates. An only group is sorted for the Trimmer.
 func (a *valueCounts) staysUnsorted(t *tally) bool {
-	return a.selects && len(a.st) > 1 && (t.uncounted || len(t.words) == 0)
+	if !a.selects || len(a.st) == 1 {
+		return false
+	}
+	// A small group has never filled its buffer, so nothing has looked for its duplicates yet.
+	isSmall := len(t.words) == 0 && len(t.full) == 0 && len(t.pending) <= maxHashedWords
+	return t.uncounted || isSmall && !a.counter.fold(t, len(t.pending)/4)
 }
 
 // appendUnsorted appends the values of t that are not in its frequency table.

@@ -84,3 +84,18 @@ func TestRanksAgreeWithSorting(t *testing.T) {
 		})
 	}
 }
+
+func TestStatesOfSmallGroupsCountDuplicates(t *testing.T) {
+	v := column.New(schema.Int64, 0)
+	for i := range int64(minPending / 2) {
+		v.Append(column.IntValue(schema.Int64, i%7))
+	}
+	acc, state := newRankAccumulator(rankConfig{Type: schema.Int64, RanksOnly: true}, nil), column.New(schema.Bytea, 0)
+	acc.Grow(2)
+	if err := acc.Update(nil, v.N, []*column.Vector{v}); err != nil {
+		t.Fatal(err)
+	}
+	if err := acc.State(0, 1, []*column.Vector{state}); err != nil || len(state.Data) > 50 {
+		t.Errorf("seven values take %d bytes; error %v", len(state.Data), err)
+	}
+}

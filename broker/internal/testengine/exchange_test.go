@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // TestExchangesMatchSingleServer runs each statement on one server and with forced exchanges.
@@ -225,10 +227,37 @@ func TestAdaptiveAggregationMatchesSingleServer(t *testing.T) {
 	}
 }
 
+// Only a large top-N on many servers is sorted by range, so the small tables of the random queries never are.
+func TestLargeTopNMatchesSingleServer(t *testing.T) {
+	testutil.Slow(t)
+	const servers = 8
+	c, parts := New(t), make([][][]string, servers)
+	for i := range 100_000 {
+		parts[i%servers] = append(parts[i%servers], []string{[]string{Null, fmt.Sprint(i * 7919 % 30_011)}[min(i%50, 1)], fmt.Sprint(i % 3)})
+	}
+	c.PutParts(t, "a", schema.TableConfig{}, []schema.Field{{ID: 1, Name: "s", Type: schema.Text}, {ID: 2, Name: "n", Type: schema.Int32}}, parts...)
+	c.Spread(servers, nil)
+	huge := func(*schema.Table) plan.Statistics { return routing.UnsealedStatistics(1e9) }
+	ask := connectWith(t, c, session.Config{Statistics: huge}, "u")
+	const sql = "SELECT s, n FROM a ORDER BY s DESC, n LIMIT 90000 OFFSET 100"
+	if text := ask("EXPLAIN " + sql); !strings.Contains(text, "Ordered Gather") {
+		t.Fatalf("the plan has no ranges:\n%s", text)
+	}
+	got := ask(sql)
+	if ask("SET exchange = off"); got != ask(sql) {
+		t.Error("the rows differ from those that the broker sorts")
+	}
+}
+
 // connectAs opens a session, and returns a function that runs a statement in it and returns one line per row.
 func connectAs(t *testing.T, c *Cluster, user string) func(sql string) string {
 	t.Helper()
-	s, err := c.Engine(session.Config{}).Open(session.Options{User: user, Database: Database})
+	return connectWith(t, c, session.Config{}, user)
+}
+
+func connectWith(t *testing.T, c *Cluster, cfg session.Config, user string) func(sql string) string {
+	t.Helper()
+	s, err := c.Engine(cfg).Open(session.Options{User: user, Database: Database})
 	if err != nil {
 		t.Fatal(err)
 	}

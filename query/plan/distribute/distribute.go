@@ -310,8 +310,8 @@ func (d *distributor) scan(l *plan.Leaf) *placement {
 	if l.Aggregate {
 		before := p.cost
 		d.estimatePartial(p, d.est.AfterJoins(l), l.GroupBy, l.Aggs)
+		out.ManyGroups = d.rows(l)*cacheMissCost > exchangeCost && !d.opt.HasHiddenData // it changes the order of the groups
 		// Finished routes the leaf, so ask only if the answer can matter.
-		out.ManyGroups = d.rows(l)*cacheMissCost > exchangeCost
 		large := p.rows*cacheMissCost+p.valuesCost > exchangeCost
 		if p.finished = large && !d.opt.Always && d.opt.Finished != nil && d.opt.Finished(out); p.finished {
 			p.rows, p.cost = d.rows(l), before

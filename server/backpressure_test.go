@@ -3,12 +3,16 @@ package server
 import (
 	"errors"
 	"fmt"
+	"math/bits"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -92,4 +96,93 @@ func TestPausedOwnerDoesNotWaitForOtherOwners(t *testing.T) {
 		f.exec("INSERT INTO t VALUES ('late')")
 		awaitResult(t, f.conn, "SELECT count(*) FROM t", "501\n")
 	})
+}
+
+// The arrays of all columns double in the same append, and the old ones stay until it is published.
+func TestWideSegmentStaysWithinMemoryLimit(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const limit, columns, numericBytes = 16 << 20, 300, 24
+		f := startFeedCluster(t, 1, func(s *Server) { s.segments.Memory.Limit.Store(limit) })
+		f.exec("CREATE TABLE t (n int" + numericColumns(columns) + ")")
+		f.exec(strings.Repeat("INSERT INTO t (n) SELECT generate_series(1, 128); COMMIT;", 20))
+		awaitResult(t, f.conn, "SELECT count(*) FROM t", "2560\n")
+		time.Sleep(10 * time.Second)
+		sealed := f.first.segments(pb.SegmentStatus_SEGMENT_DURABLE)
+		if len(sealed) == 0 {
+			t.Fatal("no segment was sealed")
+		}
+		for _, seg := range sealed {
+			if capacity := 1 << bits.Len64(seg.Rows-1); (capacity+capacity/2)*columns*numericBytes > limit {
+				t.Errorf("a segment has grown to %d rows", seg.Rows)
+			}
+		}
+	})
+}
+
+// A short record has a value in every column, so a small fetch can be far larger than the limit.
+func TestFetchOfWideTableIsAppendedInParts(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1, func(s *Server) { s.segments.Memory.Limit.Store(16 << 20) })
+		f.first.stream.RandomizeBatches(1 << 30)
+		f.first.stream.Add(0, slices.Repeat([]string{`{"n":1}`}, 1000)...)
+		f.exec("CREATE TABLE fed (n int" + numericColumns(1500) + ") WITH (" + fedStream + ")")
+		awaitResult(t, f.conn, "SELECT count(*) FROM fed", "1000\n")
+		time.Sleep(10 * time.Second)
+		if n := len(f.first.segments(pb.SegmentStatus_SEGMENT_DURABLE)); n < 2 {
+			t.Errorf("the rows are in %d segments", n)
+		}
+	})
+}
+
+// Any number of idle consumers can be in a fetch when the limit is reached, and one record can double each segment.
+func TestFetchedRecordsWaitForMemory(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1, func(s *Server) { s.segments.Memory.Limit.Store(4 << 20) })
+		f.exec("CREATE TABLE fed (s text) WITH (" + fedStream + ")")
+		f.first.stream.Add(0, `{"s":"`+strings.Repeat("x", 100_000)+`"}`)
+		awaitResult(t, f.conn, "SELECT count(*) FROM fed", "1\n")
+		time.Sleep(5100 * time.Millisecond)
+		for _, c := range f.servers {
+			c.srv.segments.Memory.Held.Add(1 << 30)
+		}
+		f.first.stream.Add(0, `{"s":"late"}`)
+		awaitResult(t, f.conn, "SELECT count(*) FROM fed", "2\n")
+		time.Sleep(10 * time.Second)
+		if sealed := f.first.segments(pb.SegmentStatus_SEGMENT_DURABLE); len(sealed) == 0 || sealed[0].Rows != 1 {
+			t.Errorf("got the segments %v, want a seal before the second record", sealed)
+		}
+	})
+}
+
+// A server fills in the added columns for the whole block at once.
+func TestOldBlockIsNotPaddedWithManyColumns(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		f.exec("CREATE TABLE t (n int)")
+		f.exec("BEGIN; INSERT INTO t SELECT generate_series(1, 40000)")
+		alter := "ALTER TABLE t ADD m int" + strings.ReplaceAll(numericColumns(150), ",", ", ADD")
+		if _, err := connectTo(t, f.first.ctl, f).Exec(t.Context(), alter); err != nil {
+			t.Fatal(err)
+		}
+		expectCode(t, f.conn, "COMMIT", sqlerr.SerializationFailure)
+	})
+}
+
+func expectCode(t *testing.T, conn *pgx.Conn, statement, code string) {
+	t.Helper()
+	_, err := conn.Exec(t.Context(), statement)
+	if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != code {
+		t.Fatalf("%s: got %v, want SQLSTATE %s", statement, err, code)
+	}
+}
+
+const fedStream = "stream = kafka, stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest"
+
+func numericColumns(n int) string {
+	var list strings.Builder
+	for i := range n {
+		fmt.Fprintf(&list, ", c%d numeric", i)
+	}
+	return list.String()
 }

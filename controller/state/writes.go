@@ -210,7 +210,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 
 // maxPaddedValues limits rows times current columns for a block that was written before columns were added. A server
 // fills in the added columns for the whole block at once, which could otherwise take gigabytes.
-const maxPaddedValues = 8 << 20
+const maxPaddedValues = 3 << 20
 
 // checkBlock rejects a block that cannot be committed. It enforces the durability rule: the block's
 // rows are in this log entry, or in an object that cannot have been deleted.

@@ -115,11 +115,12 @@ type Segment struct {
 	scratch []uint32
 	runs    []column.Encoded
 
-	state       atomic.Pointer[state]
-	sealed      atomic.Bool
-	bytes       atomic.Int64
-	packedBytes atomic.Int64
-	columnBytes atomic.Int64
+	state        atomic.Pointer[state]
+	sealed       atomic.Bool
+	bytes        atomic.Int64
+	packedBytes  atomic.Int64
+	columnBytes  atomic.Int64
+	growingBytes atomic.Int64
 }
 
 // New returns an empty consuming segment. It returns segment.ErrUnsupported if the table's segments
@@ -293,13 +294,14 @@ func (s *Segment) check(rows int, cols []column.Encoded) error {
 // account brings Bytes and PackedBytes up to date.
 func (s *Segment) account() {
 	held, packed, largest := int64(cap(s.scratch))*4, int64(0), int64(0)
-	open := int(s.rows % segment.BlockRows)
+	open, closed := int(s.rows%segment.BlockRows), int64(0)
 	for _, w := range s.cols {
-		held += w.heldBytes()
+		held, closed = held+w.heldBytes(), closed+w.closedBytes
 		size := w.packedSize(open)
 		packed, largest = packed+size, max(largest, size)
 	}
 	s.bytes.Store(held)
+	s.growingBytes.Store(held - closed)
 	s.packedBytes.Store(packed)
 	s.columnBytes.Store(largest)
 }
@@ -387,6 +389,10 @@ func (s *Segment) Bytes() int64 {
 	}
 	return n
 }
+
+// GrowingBytes returns the part of Bytes that the open block and the dictionaries take. A single row can triple it:
+// all columns double their arrays at the same row, and the published state keeps the old arrays until Commit.
+func (s *Segment) GrowingBytes() int64 { return s.growingBytes.Load() }
 
 // PackedBytes estimates the size of the sealed segment without sort or
 // compression.

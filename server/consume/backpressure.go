@@ -20,12 +20,16 @@ import (
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
 	"it resumes when segments have been written to disk")
 
-// waitForMemory pauses the consumer briefly if consuming segments exceed the hard memory limit, and
-// reports whether it did. The consumer of an empty segment does not pause unless a segment build is
-// pending, because waiting would free nothing.
-func (c *Consumer) waitForMemory(ctx context.Context) bool {
+// mustWaitForMemory reports whether consuming segments exceed the hard memory limit. The consumer of an empty
+// segment does not wait unless a segment build is pending, because waiting would free nothing.
+func (c *Consumer) mustWaitForMemory() bool {
 	m := &c.svc.segments.Memory
-	if !m.MustPause(c.owner) || c.isEmpty() && m.Pending.Load() == 0 {
+	return m.MustPause(c.owner) && (!c.isEmpty() || m.Pending.Load() > 0)
+}
+
+// waitForMemory pauses the consumer briefly if it must wait, and reports whether it did.
+func (c *Consumer) waitForMemory(ctx context.Context) bool {
+	if !c.mustWaitForMemory() {
 		return false
 	}
 	c.pauseForMemory(ctx)
@@ -42,9 +46,8 @@ func (c *Consumer) waitToRefetch(ctx context.Context) bool {
 	return true
 }
 
-// appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if a block of written
-// rows must wait. waitForMemory is not enough for those: any number of idle consumers can have passed it
-// before the commit that gives each of them a block.
+// appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if the batch must wait.
+// waitForMemory is not enough: any number of idle consumers can have passed it before each of them gets a batch.
 func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
 		if writelog.MayBeLarge(b) || c.merger != nil { // merged rows can inherit values of any size
@@ -57,6 +60,8 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 		if c.blockRefused = c.svc.segments.Memory.MustPause(c.owner) && c.canWaitForMemory(); c.blockRefused {
 			return b, errMemory
 		}
+	} else if len(b.Records) > 0 && !c.completion.catchingUp() && c.mustWaitForMemory() {
+		return b, errMemory
 	}
 	defer func() { c.h.Account(c.live.Bytes()) }()
 	return c.appendPrefix(ctx, b)

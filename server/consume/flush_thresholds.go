@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
 // maxWriteBlocks is the number of SQL write blocks at which a consuming segment is sealed. It
@@ -48,7 +49,7 @@ func (c *Consumer) flushReason() string {
 		return ""
 	case c.paused():
 		return "pause"
-	case c.forced.Load() || c.exceedsBuildMemory(1):
+	case c.forced.Load() || c.svc.exceedsMemory(c.live, 1):
 		return "memory"
 	case c.live.Rows() >= uint32(flushRows(cfg)):
 		return "rows"
@@ -87,13 +88,16 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 // exceedsThreshold reports whether the segment has reached the given multiple of its row or size threshold.
 func (c *Consumer) exceedsThreshold(times int) bool {
 	cfg := c.streamConfig()
-	return c.full || c.exceedsBuildMemory(times) ||
+	return c.full || c.svc.exceedsMemory(c.live, times) ||
 		int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
 }
 
-// exceedsBuildMemory reports whether the segment's build would need that many times half of the memory
-// pool. A build holds up to five copies of a column (see build.Footprint). The limit on consuming
-// segments does not bound that, because they keep JSON compressed.
-func (c *Consumer) exceedsBuildMemory(times int) bool {
-	return c.env.Memory != nil && c.live.LargestColumnBytes() > int64(times)*c.env.Memory.Size()/10
+// exceedsMemory reports whether a segment is too large to take more rows on this server, for one of two reasons:
+//
+//   - The next append could exceed the whole limit on consuming segments; see mutable.Segment.GrowingBytes.
+//   - Its build would need that many times half of the memory pool. A build holds up to five copies of a column (see
+//     build.Footprint). The limit on consuming segments does not bound that, because they keep JSON compressed.
+func (s *Service) exceedsMemory(live *mutable.Segment, times int) bool {
+	return 3*live.GrowingBytes() > s.segments.Memory.Limit.Load() ||
+		s.env.Memory != nil && live.LargestColumnBytes() > int64(times)*s.env.Memory.Size()/10
 }

@@ -295,12 +295,18 @@ func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffse
 // Source returns the result of the last Connect.
 func (r *Reader) Source() ingest.Source { return r.src }
 
+// maxDecodedValues limits records times columns in one call of a decoder. The size of a fetch does not bound that,
+// because even an empty record has a value in every column.
+const maxDecodedValues = 1 << 20
+
 // Decode decodes as much of b as dec can decode at once, and returns that part. The rest is returned by
 // the next fetches. If a transform is canceled or too slow, Decode fails, and the reader must be reopened.
 func (r *Reader) Decode(ctx context.Context, dec ingest.Decoder, b *ingest.RawBatch, out *ingest.Decoded) (*ingest.RawBatch, error) {
-	for {
-		if err := r.decodeWithinBudget(ctx, dec, b.Records, out); err != nil || !out.TooLarge {
-			return b, err
+	for columns := len(r.stream.table.Def().Schema.Fields); ; {
+		if len(b.Records)*columns <= max(maxDecodedValues, columns) {
+			if err := r.decodeWithinBudget(ctx, dec, b.Records, out); err != nil || !out.TooLarge {
+				return b, err
+			}
 		}
 		var rest *ingest.RawBatch
 		b, rest = b.SplitAt(len(b.Records) / 2)

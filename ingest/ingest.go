@@ -137,6 +137,8 @@ type RawBatch struct {
 	// SkippedRows is for sources whose offsets count rows, and whose batches hold one block of rows. It is
 	// the number of the block's rows that precede Offset(0).
 	SkippedRows int
+	// Acknowledged is true if a client has been told that the rows are stored. They must not be rejected.
+	Acknowledged bool
 }
 
 // SplitAt divides a batch before record n, which must not be the first. The results share memory with b.

@@ -272,3 +272,22 @@ func TestInsertFailsIfMergedArrayIsTooLarge(t *testing.T) {
 	run(t, conn, "INSERT INTO t (id, n, a) VALUES (1, 1, '{short}')")
 	awaitAnswer(t, conn, "SELECT concat_ws(' ', n, cardinality(a), cardinality(u)) FROM t", "8 4 3")
 }
+
+func TestHTTPIngestionFailsIfMergedArrayIsTooLarge(t *testing.T) {
+	t.Parallel()
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	n := startSecuredNode(t, nil)
+	conn := connect(t, n)
+	run(t, conn, fmt.Sprintf(`CREATE TABLE t (id int PRIMARY KEY, a text[]) WITH (mode = partial_upsert, stream = kafka, stream.topic = 't',
+		stream.brokers = '%s', stream.writable = true, config = '{"upsertConfig":{"partialUpsertStrategies":{"a":"APPEND"}}}')`, kafka.ListenAddrs()[0]))
+	body := fmt.Sprintf(`{"id":1,"a":["%s"]}`, strings.Repeat("x", segment.MaxMergedArrayBytes/2))
+	rowsRequest{table: "t", key: "first", body: body}.expect(t, n, "200 ")
+	rowsRequest{table: "t", key: "first", body: body}.expect(t, n, `"duplicate":true`)
+	rowsRequest{table: "t", key: "second", body: body}.expect(t, n, "54000")
+	rowsRequest{table: "t", body: body}.expect(t, n, "54000")
+	awaitAnswer(t, conn, "SELECT cardinality(a) FROM t", "1")
+}

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -16,25 +18,28 @@ import (
 func TestMergedArraysAreBounded(t *testing.T) {
 	testutil.Slow(t)
 	for _, writable := range []bool{false, true} {
-		t.Run(fmt.Sprint("writable=", writable), func(t *testing.T) {
-			testutil.VirtualTime(t, func(t *testing.T) { testMergedArraysAreBounded(t, writable) })
-		})
+		for _, compared := range []string{`"v"`, `"v","w"`} {
+			t.Run(fmt.Sprint("writable=", writable, " by ", compared), func(t *testing.T) {
+				testutil.VirtualTime(t, func(t *testing.T) { testMergedArraysAreBounded(t, writable, compared) })
+			})
+		}
 	}
 }
 
-func testMergedArraysAreBounded(t *testing.T, writable bool) {
+func testMergedArraysAreBounded(t *testing.T, writable bool, compared string) {
 	pools := []int64{48 << 20, 96 << 20, 1 << 30}
 	f := startFeedCluster(t, 1, func(s *Server) { s.env.Memory, pools = resource.NewPool(pools[0]), pools[1:] })
-	f.exec(fmt.Sprintf(`CREATE TABLE fed (id int PRIMARY KEY, n int, a text[], u text[]) WITH (replication = 3, mode = partial_upsert,
-		config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT","a":"APPEND","u":"UNION"}}}', stream = kafka,
-		stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest, stream.flush_rows = 7, stream.writable = %t)`, writable))
+	f.exec(fmt.Sprintf(`CREATE TABLE fed (id int PRIMARY KEY, v int, w int, n int, a text[], u text[]) WITH (replication = 3, mode = partial_upsert,
+		config = '{"upsertConfig":{"comparisonColumns":[%s],"partialUpsertStrategies":{"n":"INCREMENT","a":"APPEND","u":"UNION"}}}', stream = kafka,
+		stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest, stream.flush_rows = 7, stream.writable = %t)`, compared, writable))
 	var records []string
 	for i := range 6 {
 		element := strings.Repeat(fmt.Sprint(i), segment.MaxMergedArrayBytes/4) // three fit in an array, and four do not
-		records = append(records, fmt.Sprintf(`{"id":1,"n":1,"a":[%q],"u":[%q]}`, element, element), "malformed")
+		records = append(records, fmt.Sprintf(`{"id":1,"v":%d,"n":1,"a":[%q],"u":[%q]}`, i, element, element), "malformed")
 	}
-	f.first.stream.Add(0, append(records, `{"id":1,"n":1,"a":["short"],"u":["short"]}`)...)
-	awaitResult(t, f.conn, "SELECT n, cardinality(a), cardinality(u) FROM fed", "7 4 4\n")
+	// The last record is older than the rejected ones, which must not make it late.
+	f.first.stream.Add(0, append(records, `{"id":1,"v":2,"n":1,"a":["short"],"u":["short"]}`)...)
+	awaitResult(t, f.conn, "SELECT n, cardinality(a), cardinality(u) FROM fed", "4 4 4\n")
 	awaitResult(t, f.conn, `SELECT count(DISTINCT offset_text) FILTER (WHERE reason LIKE '%APPEND would grow the array in column "a"%'), count(*)
 		FROM system.ingestion_errors`, "3 9\n")
 
@@ -50,4 +55,39 @@ func testMergedArraysAreBounded(t *testing.T, writable bool) {
 			}
 		}
 	}
+}
+
+// racingCommit calls before, if it is set, between the checks of the next commit and the commit itself.
+type racingCommit struct {
+	api.Controller
+	before func()
+}
+
+func (c *racingCommit) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if cmd.GetCommitWrites() != nil && c.before != nil {
+		c.before()
+		c.before = nil
+	}
+	return c.Controller.Propose(ctx, cmd)
+}
+
+func TestAcknowledgedArrayElementsSurvive(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		f.exec(`CREATE TABLE fed (id int PRIMARY KEY, a text[]) WITH (mode = partial_upsert, buckets = 2,
+			config = '{"upsertConfig":{"partialUpsertStrategies":{"a":"APPEND"}}}', stream.writable = true, ` + fedStream + ")")
+		insert := fmt.Sprintf("INSERT INTO fed VALUES (1, ARRAY[repeat('x', %d)]);", segment.MaxMergedArrayBytes/3) // fits twice
+		f.exec(insert)
+		expectCode(t, f.conn, "BEGIN;"+insert+insert+"COMMIT", "54000")
+		awaitResult(t, f.conn, "SELECT cardinality(a) FROM fed", "1\n")
+
+		other := connectTo(t, &racingCommit{f.first.ctl, func() { f.exec(insert) }}, f)
+		if _, err := other.Exec(t.Context(), insert); err != nil {
+			t.Fatal(err)
+		}
+		awaitResult(t, f.conn, "SELECT cardinality(a) FROM fed", "3\n")
+		expectCode(t, f.conn, "INSERT INTO fed VALUES (2, '{y}'), (1, '{y}')", "54000")
+		f.exec("INSERT INTO fed (id) VALUES (1)")
+		awaitResult(t, f.conn, "SELECT cardinality(a) FROM fed", "3\n")
+	})
 }

@@ -5653,6 +5653,7 @@ type WriteBlock struct {
 	// The number of stored rows before first_seq. If a segment ends inside a block, the controller splits
 	// the block into two that share their data. first_seq and rows then describe a part of that data.
 	SkippedRows   uint64 `protobuf:"varint,63,opt,name=skipped_rows,json=skippedRows,proto3" json:"skipped_rows,omitempty"`
+	Streamed      bool   `protobuf:"varint,64,opt,name=streamed,proto3" json:"streamed,omitempty"` // a feeder has read the rows from a stream, so no client has been told that they are stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5797,6 +5798,13 @@ func (x *WriteBlock) GetSkippedRows() uint64 {
 		return x.SkippedRows
 	}
 	return 0
+}
+
+func (x *WriteBlock) GetStreamed() bool {
+	if x != nil {
+		return x.Streamed
+	}
+	return false
 }
 
 // RejectedRecords holds rejected input records of one request that has written no block to carry
@@ -19992,7 +20000,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x10\n" +
-	"\x03crc\x18\x04 \x01(\aR\x03crc\"\xe3\x03\n" +
+	"\x03crc\x18\x04 \x01(\aR\x03crc\"\xff\x03\n" +
 	"\n" +
 	"WriteBlock\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -20013,7 +20021,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"key_hashes\x18< \x03(\aR\tkeyHashes\x12\x16\n" +
 	"\x06bucket\x18= \x01(\rR\x06bucket\x12\x16\n" +
 	"\x06layout\x18> \x01(\rR\x06layout\x12!\n" +
-	"\fskipped_rows\x18? \x01(\x04R\vskippedRows\"\xa2\x01\n" +
+	"\fskipped_rows\x18? \x01(\x04R\vskippedRows\x12\x1a\n" +
+	"\bstreamed\x18@ \x01(\bR\bstreamed\"\xa2\x01\n" +
 	"\x0fRejectedRecords\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12=\n" +
 	"\arecords\x18\x02 \x03(\v2#.alluvium.cluster.v1.RejectedRecordR\arecords\x12\x14\n" +

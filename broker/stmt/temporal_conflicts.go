@@ -31,16 +31,23 @@ func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Ba
 			sql.Op(seq, ">=", sql.Int(int64(within.From))), sql.Op(seq, "<", sql.Int(int64(within.To)))),
 		Limit: sql.Int(1),
 	}
-	q, err := env.PlanIn(ctx, syntax.Unguarded(b.Statement(sel.Node())), nil, true, WithVirtual(plan.OneTable{Table: t}, v))
+	return env.runCommitCheck(ctx, b.Statement(sel.Node()), WithVirtual(plan.OneTable{Table: t}, v), leaf.Options{})
+}
+
+// runCommitCheck runs a query on behalf of a commit, without privilege checks or admission control. It reports
+// whether the query has a row.
+func (env *Env) runCommitCheck(ctx context.Context, query *sql.Statement, tables plan.Catalog, opt leaf.Options) (bool, error) {
+	q, err := env.PlanIn(ctx, syntax.Unguarded(query), nil, true, tables)
 	if err != nil {
 		return false, err
 	}
-	// BeginPlanning makes the search subject to cancellation and the statement timeout.
+	// BeginPlanning makes the query subject to cancellation and the statement timeout.
 	limited, done := env.BeginPlanning(ctx, "")
 	defer done()
 	ctx = limited.Context
 	ex := &Execution{Ctx: ctx, FnCtx: limited}
-	ex.Runner = env.NewRunner(leaf.Options{QueryID: env.Txn.NewID(), User: env.Authz.User, NoExchange: true})
+	opt.QueryID, opt.User, opt.NoExchange = env.Txn.NewID(), env.Authz.User, true
+	ex.Runner = env.NewRunner(opt)
 	root, err := q.Bind(ex.FnCtx, nil)
 	if err != nil {
 		return false, err

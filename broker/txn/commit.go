@@ -94,7 +94,13 @@ func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
 	if s.empty() {
 		return nil
 	}
-	err := tx.WhenUnlocked(ctx, s.writtenTables, func() error { return tx.sendCommitWithRebases(ctx, s) })
+	send := func() error { return tx.sendCommitWithRebases(ctx, s) }
+	err := tx.WhenUnlocked(ctx, s.writtenTables, func() error {
+		if tx.CheckArrays == nil {
+			return send()
+		}
+		return tx.CheckArrays(ctx, s, send)
+	})
 	if err != nil && sqlerr.Code(err) != sqlerr.TransactionUnknown {
 		s.rollbackTo(0, tx.Writer)
 		return err

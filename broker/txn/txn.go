@@ -51,6 +51,8 @@ type Txn struct {
 	// SearchKeys finds concurrent writes to the keys that the transaction has read from a temporal
 	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch
+	// CheckArrays calls commit, unless the rows of a write set would grow an array of a partial upsert too far.
+	CheckArrays func(ctx context.Context, s *WriteSet, commit func() error) error
 	// AwaitTableLocks acquires table locks for the transaction, waiting for them if necessary.
 	AwaitTableLocks func(ctx context.Context, tables []locks.Table) error
 	// Locks is nil until the session requests a lock. It is atomic because SQL functions can

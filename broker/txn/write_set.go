@@ -86,6 +86,17 @@ type TableChanges struct {
 	Blocks    []*pb.WriteBlock
 }
 
+// BlockBytes returns the size of the write set's blocks by table ID.
+func (s *WriteSet) BlockBytes() map[uint32]int64 {
+	bytes := map[uint32]int64{}
+	for i := range s.changes {
+		if c := &s.changes[i]; c.Block != nil {
+			bytes[c.Table] += int64(c.Block.Bytes)
+		}
+	}
+	return bytes
+}
+
 // Of returns what the transaction has written to a table.
 func (s *WriteSet) Of(table uint32) (out TableChanges) {
 	if s == nil {

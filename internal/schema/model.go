@@ -1,5 +1,7 @@
 package schema
 
+import "slices"
+
 // Model says how a table identifies and changes rows. It selects the strategy for SQL writes
 // (broker/stmt/dml), routing (broker/scatter) and row visibility (server/visibility). It is derived
 // from the config and never stored.
@@ -117,6 +119,11 @@ func (t *Table) Model() Model {
 
 // Source returns the source of the table's config.
 func (t *Table) Source() Source { return t.Config.Source() }
+
+// GrowsArrays reports whether servers merge a column of t with the strategy Append or Union.
+func (t *Table) GrowsArrays() bool {
+	return t.MergesRows() && slices.ContainsFunc(t.MergedBy(), func(s Strategy) bool { return s == Append || s == Union })
+}
 
 // MergesRows reports whether servers merge each new row with its key's previous row. That is the
 // case for partial upserts and multiple comparison columns.

@@ -39,6 +39,9 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 			own[k] = rows.Cols[c].Value(i)
 		}
 		now, newer := segment.Newer(prior, own)
+		if m.rejected[i] != nil {
+			now, newer = prior, false
+		}
 		values[i] = now
 		gone[i] = m.deletes(rows, i)
 		unconditional := gone[i] && !slices.ContainsFunc(own, func(v column.Value) bool { return !v.Null })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -16,7 +17,8 @@ import (
 // partial upserts and multiple comparison columns. It is not safe for concurrent use.
 type Merger struct {
 	// Memory pays for the previous and the merged values. It may be nil.
-	Memory *resource.Account
+	Memory     *resource.Account
+	OnOverflow OverflowAction
 
 	fields     []schema.Field
 	strategies []schema.Strategy // merge strategy per field; "" keeps the incoming value
@@ -32,7 +34,22 @@ type Merger struct {
 	// void marks the previous versions that must not be merged because they are purged or about to
 	// be.
 	void []bool
+	// rejected holds, by index in the batch, why rows have been replaced with their previous versions.
+	rejected map[int]error
 }
+
+// OverflowAction says what becomes of a row that grows an array beyond segment.MaxMergedArrayBytes.
+type OverflowAction uint8
+
+const (
+	// FailBatch makes Merge return the error. It is for rows that are not committed yet.
+	FailBatch OverflowAction = iota
+	// GrowArray ignores the limit. It is for acknowledged writes, which were checked before their commit.
+	GrowArray
+	// RejectRow replaces the row with a copy of its previous version. It is for stream records. Dropping
+	// the row is not possible, because a commit may have numbered it already.
+	RejectRow
+)
 
 // erasureFilter identifies the rows of erased data subjects by one column.
 type erasureFilter struct {
@@ -47,8 +64,8 @@ type priorRow struct {
 	kind priorKind
 	row  uint64 // the previous version's sequence number (inSegment) or batch index (inBatch)
 	old  int    // for inSegment, its index among the rows read from segments
-	late bool   // the incoming row is older than the previous version, whose values are kept
-	// overflow says why an array keeps its previous value, or is nil. It names the first such column.
+	late bool   // the incoming row is rejected or older than the previous version, whose values are kept
+	// overflow says why an array could not grow, or is nil. It names the first such column.
 	overflow error
 }
 
@@ -97,6 +114,43 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	if x.err != nil {
 		return rows, x.err
 	}
+	m.rejected = map[int]error{}
+	for {
+		out, old, err := m.mergeOnce(x, rows)
+		i := slices.IndexFunc(m.before, func(r priorRow) bool { return r.overflow != nil })
+		switch {
+		case err != nil || i < 0:
+			return out, err
+		case m.OnOverflow == FailBatch:
+			return rows, m.before[i].overflow
+		}
+		// Later rows of the key must be merged again. Few rows can overflow before m.Memory is exhausted.
+		if rows, err = m.reject(x, rows, old, i); err != nil {
+			return rows, err
+		}
+	}
+}
+
+// reject makes the next call of mergeOnce replace row i with its previous version. With a single comparison column,
+// the returned rows already have that version's value, because the value decides which of the later rows win.
+func (m *Merger) reject(x *Index, rows column.Batch, old []uint64, i int) (column.Batch, error) {
+	m.rejected[i], m.before[i].late = m.before[i].overflow, true
+	if m.multiComparison || len(m.at.compare) == 0 {
+		return rows, nil
+	}
+	c := m.at.compare[0]
+	was, err := m.read(x, old, m.fields[c])
+	if err != nil {
+		return rows, err
+	}
+	rows.Cols = slices.Clone(rows.Cols)
+	rows.Cols[c] = m.column(c, rows.Cols[c], was)
+	return rows, nil
+}
+
+// mergeOnce returns the merged rows, and the sequence numbers of their previous versions in segments. The rows are
+// valid only if none has overflowed.
+func (m *Merger) mergeOnce(x *Index, rows column.Batch) (column.Batch, []uint64, error) {
 	find := m.find
 	if m.multiComparison {
 		find = m.findMultiComparison
@@ -108,29 +162,27 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	}()
 	old, err := find(x, &rows)
 	if err != nil || !slices.ContainsFunc(m.before, func(r priorRow) bool { return r.kind != noPrior }) {
-		return rows, err
+		return rows, old, err
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
 	for i, how := range m.strategies {
-		if !m.late && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
+		if !m.late && len(m.rejected) == 0 && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
 			continue
 		}
 		was, err := m.read(x, old, m.fields[i])
 		if err != nil {
-			return rows, err
+			return rows, old, err
 		}
 		out.Cols[i] = m.column(i, rows.Cols[i], was)
 	}
-	return out, nil
+	return out, old, nil
 }
 
-// Overflows lists, in ascending order, the rows of the last merged batch in which an array has kept its previous
-// value, because it would have exceeded segment.MaxMergedArrayBytes. Their other columns are merged as usual.
-// Dropping such a row is not possible, because a commit may have numbered it already.
+// Overflows lists, in ascending order, the rows of the last merged batch that RejectRow has replaced.
 func (m *Merger) Overflows() iter.Seq2[int, error] {
 	return func(yield func(int, error) bool) {
-		for i := range m.before {
-			if err := m.before[i].overflow; err != nil && !yield(i, err) {
+		for _, i := range slices.Sorted(maps.Keys(m.rejected)) {
+			if !yield(i, m.rejected[i]) {
 				return
 			}
 		}
@@ -163,12 +215,12 @@ func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value,
 		old = was.Value(r.old)
 	}
 	merged := r.merged(how, old, fresh)
-	err := segment.CheckMerged(&m.fields[field], how, old, merged)
-	if err != nil {
-		merged = old
+	if err := segment.CheckMerged(&m.fields[field], how, old, merged); err != nil && m.OnOverflow != GrowArray {
+		out.Append(old)
+		return err
 	}
 	out.Append(merged)
-	return err
+	return nil
 }
 
 // dropVoidPrior makes row i inherit nothing if its previous version is erased or purged. That includes a version in
@@ -258,6 +310,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		if prior.kind == inSegment {
 			old = append(old, prior.row)
 		}
+		prior.late = m.rejected[i] != nil
 		m.before = append(m.before, prior)
 	}
 	if old, err = m.prepareFetch(x, old); err != nil || len(m.erased) == 0 {

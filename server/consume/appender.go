@@ -87,7 +87,7 @@ func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*inges
 		blocks.Trim(b, &a.out)
 		size, splitAt = a.out.Rows.N, writelog.SplitAt
 	}
-	switch err := a.mergeRows(ctx, size > 1); {
+	switch err := a.mergeRows(ctx, b, size > 1); {
 	case sqlerr.Code(err) == sqlerr.OutOfMemory && size > 1:
 		first, rest := splitAt(b, size/2)
 		a.reader.Unread(rest)

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/writelog"
@@ -37,8 +38,8 @@ func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
 // maxMergeBytes limits the memory for merging a batch that can be split.
 const maxMergeBytes = 64 << 20
 
-// mergeRows merges the decoded rows with the previous versions of their keys.
-func (a *appender) mergeRows(ctx context.Context, canSplit bool) (err error) {
+// mergeRows merges the decoded rows of b with the previous versions of their keys.
+func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch, canSplit bool) (err error) {
 	if a.merger == nil || a.out.Rows.N == 0 {
 		return nil
 	}
@@ -68,6 +69,9 @@ func (a *appender) mergeRows(ctx context.Context, canSplit bool) (err error) {
 	defer a.merger.Memory.Close() // a closed account cannot abort the append
 	defer sqlerr.RecoverAbort(&err)
 	a.expandRuns(a.merger.Memory)
+	if a.merger.OnOverflow = upsert.RejectRow; b.Acknowledged {
+		a.merger.OnOverflow = upsert.GrowArray
+	}
 	a.out.Rows, err = a.merger.Merge(x, a.out.Rows)
 	return err
 }
@@ -78,13 +82,12 @@ func (a *appender) listRejections(b *ingest.RawBatch) writelog.RejectedRecords {
 	if a.merger == nil || a.out.Rows.N == 0 {
 		return a.reader.Rejections(a.table, b, a.out.Rejected...)
 	}
-	const outcome = "; the array keeps its previous value, and the other columns were stored"
 	if schema.IsWritePartition(a.seg.Partition) { // the only record is a whole block, so the error names the row
 		var out writelog.RejectedRecords
 		for row, err := range a.merger.Overflows() {
 			offset := a.reader.FormatOffset(ingest.Offset(clusterstate.WriteOffset(a.nextSeq() + uint64(row))))
 			out.Add(writelog.RejectedRecords{Count: 1, List: []segment.RowError{
-				{Partition: a.seg.Partition, Offset: offset, Time: b.Records[0].Timestamp, Reason: err.Error() + outcome},
+				{Partition: a.seg.Partition, Offset: offset, Time: b.Records[0].Timestamp, Reason: err.Error()},
 			}})
 		}
 		return out
@@ -94,7 +97,7 @@ func (a *appender) listRejections(b *ingest.RawBatch) writelog.RejectedRecords {
 		for ; end <= row; end += a.out.RowsOf(record) {
 			record++
 		}
-		rejected = append(rejected, ingest.Rejected{Record: record, Reason: err.Error() + outcome})
+		rejected = append(rejected, ingest.Rejected{Record: record, Reason: err.Error()})
 	}
 	slices.SortStableFunc(rejected, func(x, y ingest.Rejected) int { return x.Record - y.Record })
 	return a.reader.Rejections(a.table, b, rejected...)

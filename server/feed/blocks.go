@@ -124,6 +124,7 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 			SchemaVersion: f.table.Schema.Version,
 			Digest:        x.digest,
 			KeyHashes:     x.keyHashes,
+			Streamed:      true,
 		}
 		size += len(x.data)
 	}

@@ -174,7 +174,7 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 	return &ingest.RawBatch{
 		Records: []ingest.Record{{Key: data[rows:], Value: data[:rows], Timestamp: b.TimeMicros}}, Offset: func(int) ingest.Offset { return at },
 		Next: ingest.Offset(clusterstate.WriteOffset(r.next)), HighWatermark: ingest.Offset(clusterstate.WriteOffset(written)), Lag: lag,
-		SkippedRows: int(skipped),
+		SkippedRows: int(skipped), Acknowledged: !b.Streamed,
 	}, nil
 }
 

@@ -31,7 +31,7 @@ func segmentLineage(t *clusterview.Table) (out []catalog.LineageEntry) {
 			Name:    g.Name,
 			Rows:    g.Rows,
 			Removed: g.Purged,
-			Parts:   clusterstate.LastSequence(g) - g.Sequence + 1,
+			Parts:   clusterstate.LastSequence(g) - g.Sequence + 1 - g.SpareSequences,
 			At:      micros(max(g.CommittedMicros, g.CreatedMicros)),
 		}
 		end := g.FirstSeq + clusterstate.SeqCount(g)

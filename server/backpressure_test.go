@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -67,19 +68,58 @@ func TestWaitingConsumerHoldsNoDecodingMemory(t *testing.T) {
 	})
 }
 
-func TestSchemaChangeWaitsForBacklog(t *testing.T) {
+func TestQueryWaitsForSealedBacklog(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		conn, resume := startBacklog(t)
-		const alter = "SET statement_timeout = '20s'; ALTER TABLE t ADD c int"
-		_, err := conn.Exec(t.Context(), alter)
-		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != sqlerr.QueryCanceled {
-			t.Fatalf("got %v, want a statement timeout", err)
-		}
-		resume()
-		if _, err := conn.Exec(t.Context(), alter); err != nil {
+		if _, err := conn.Exec(t.Context(), "SET statement_timeout = '20s'; ALTER TABLE t ADD c int"); err != nil {
 			t.Fatal(err)
 		}
+		expectCode(t, conn, "SELECT max(s) FROM t", sqlerr.QueryCanceled)
+		resume()
 	})
+}
+
+// One commit adds far more rows than a server can hold, and seals them.
+func TestSealedBacklogIsSplit(t *testing.T) {
+	testutil.Slow(t)
+	const rows = "SELECT i, repeat(md5(i::text), 320) FROM generate_series(%d * 100 + 1, %[1]d * 100 + 100) i"
+	for name, c := range map[string]struct{ create, write, last, want string }{
+		"deletes":  {"(id int, s text) WITH (replication = 2)", "INSERT INTO fed " + rows, "DELETE FROM fed WHERE id % 2 = 1;", "1000 1001000 10240000\n"},
+		"temporal": {"(id int, s text, KEY (id)) WITH SYSTEM VERSIONING", "PUT INTO fed " + rows, "", "2000 2001000 20480000\n"},
+		"inherited": {
+			"(id int PRIMARY KEY, s text) WITH (replication = 2, no_dictionary = s, mode = partial_upsert, stream.writable = true, " + fedStream + ")",
+			"INSERT INTO fed VALUES (%d, repeat('x', 10000))", "INSERT INTO fed (id) SELECT i % 20 FROM generate_series(1, 5000) i;", "20 190 200000\n",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				f := startFeedCluster(t, 1, func(s *Server) {
+					if s.segments.Memory.Limit.Store(8 << 20); name != "deletes" { // DELETE reads the uncommitted rows
+						s.env.Memory = resource.NewPool(32 << 20)
+					}
+				})
+				f.exec("CREATE TABLE fed " + c.create)
+				f.exec("BEGIN")
+				for i := range 20 {
+					f.exec(fmt.Sprintf(c.write, i) + "; SAVEPOINT ends_block")
+				}
+				f.exec(c.last + "ALTER TABLE fed ADD c int; COMMIT")
+				if got, err := rowsText(f.conn, "SELECT count(*), sum(id)::int, sum(length(s))::int FROM fed"); err != nil || got != c.want {
+					t.Fatalf("got %q, %v; want %q", got, err, c.want)
+				}
+				time.Sleep(time.Minute)
+				parts := f.first.segments(pb.SegmentStatus_SEGMENT_DURABLE)
+				if len(parts) < 3 {
+					t.Fatalf("the rows are in %d durable segments", len(parts))
+				}
+				for i, next := range append(parts, f.first.segments(pb.SegmentStatus_SEGMENT_CONSUMING)...)[1:] {
+					if !state.Contiguous(parts[i], next) || len(parts[i].Conflicts) > 0 {
+						t.Errorf("%v is followed by %v", parts[i], next)
+					}
+				}
+			})
+		})
+	}
 }
 
 // The pending builds of another owner hold nearly all memory. Only a seal of the paused owner's own segment helps.

@@ -2676,9 +2676,12 @@ type Segment struct {
 	// up.
 	Origins      []uint64 `protobuf:"varint,48,rep,packed,name=origins,proto3" json:"origins,omitempty"`
 	LastSequence uint64   `protobuf:"varint,49,opt,name=last_sequence,json=lastSequence,proto3" json:"last_sequence,omitempty"` // 0 means equal to sequence
-	Purged       uint64   `protobuf:"varint,50,opt,name=purged,proto3" json:"purged,omitempty"`
-	RolledUp     uint64   `protobuf:"varint,51,opt,name=rolled_up,json=rolledUp,proto3" json:"rolled_up,omitempty"`
-	MergeLevel   string   `protobuf:"bytes,52,opt,name=merge_level,json=mergeLevel,proto3" json:"merge_level,omitempty"` // name of the merge level in the task's config; "" for none
+	// How many numbers from sequence to last_sequence no segment has had. The controller reserves them when it ends a
+	// segment of a write partition, so that the segment can be split.
+	SpareSequences uint64 `protobuf:"varint,601,opt,name=spare_sequences,json=spareSequences,proto3" json:"spare_sequences,omitempty"`
+	Purged         uint64 `protobuf:"varint,50,opt,name=purged,proto3" json:"purged,omitempty"`
+	RolledUp       uint64 `protobuf:"varint,51,opt,name=rolled_up,json=rolledUp,proto3" json:"rolled_up,omitempty"`
+	MergeLevel     string `protobuf:"bytes,52,opt,name=merge_level,json=mergeLevel,proto3" json:"merge_level,omitempty"` // name of the merge level in the task's config; "" for none
 	// Delete bitmaps from DELETE and UPDATE, oldest first.
 	DeleteBitmaps []*DeleteBitmap `protobuf:"bytes,53,rep,name=delete_bitmaps,json=deleteBitmaps,proto3" json:"delete_bitmaps,omitempty"`
 	// The segment is visible at log indexes in [visible_index, retired_index). 0 is unbounded.
@@ -3040,6 +3043,13 @@ func (x *Segment) GetOrigins() []uint64 {
 func (x *Segment) GetLastSequence() uint64 {
 	if x != nil {
 		return x.LastSequence
+	}
+	return 0
+}
+
+func (x *Segment) GetSpareSequences() uint64 {
+	if x != nil {
+		return x.SpareSequences
 	}
 	return 0
 }
@@ -9580,6 +9590,9 @@ type EndSegmentRequest struct {
 	Stream        string         `protobuf:"bytes,14,opt,name=stream,proto3" json:"stream,omitempty"`
 	EndMark       string         `protobuf:"bytes,15,opt,name=end_mark,json=endMark,proto3" json:"end_mark,omitempty"`                 // becomes Segment.start_mark of the next segment
 	QueriedPaths  []*QueriedPath `protobuf:"bytes,600,rep,name=queried_paths,json=queriedPaths,proto3" json:"queried_paths,omitempty"` // becomes Segment.queried_paths
+	// The segment has ended, but is too large for this server. Unless its file is committed, it is replaced by two
+	// segments, of which the first has the given rows. The response is empty.
+	Split         bool `protobuf:"varint,601,opt,name=split,proto3" json:"split,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9724,6 +9737,13 @@ func (x *EndSegmentRequest) GetQueriedPaths() []*QueriedPath {
 		return x.QueriedPaths
 	}
 	return nil
+}
+
+func (x *EndSegmentRequest) GetSplit() bool {
+	if x != nil {
+		return x.Split
+	}
+	return false
 }
 
 type EndSegmentResponse struct {
@@ -19696,7 +19716,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\tR\x06change\x124\n" +
 	"\x06schema\x18\xa4\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\xe2\x0e\n" +
+	"configJson\"\x8c\x0f\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -19748,7 +19768,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\arereads\x18. \x01(\tR\arereads\x12\x16\n" +
 	"\x06reread\x18/ \x01(\x04R\x06reread\x12\x18\n" +
 	"\aorigins\x180 \x03(\x04R\aorigins\x12#\n" +
-	"\rlast_sequence\x181 \x01(\x04R\flastSequence\x12\x16\n" +
+	"\rlast_sequence\x181 \x01(\x04R\flastSequence\x12(\n" +
+	"\x0fspare_sequences\x18\xd9\x04 \x01(\x04R\x0espareSequences\x12\x16\n" +
 	"\x06purged\x182 \x01(\x04R\x06purged\x12\x1b\n" +
 	"\trolled_up\x183 \x01(\x04R\brolledUp\x12\x1f\n" +
 	"\vmerge_level\x184 \x01(\tR\n" +
@@ -20392,7 +20413,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"partitions\x12\x1f\n" +
 	"\vtime_micros\x18\x05 \x01(\x03R\n" +
 	"timeMicros\x12$\n" +
-	"\rrepartitioned\x18\x06 \x01(\bR\rrepartitioned\"\xb8\x04\n" +
+	"\rrepartitioned\x18\x06 \x01(\bR\rrepartitioned\"\xcf\x04\n" +
 	"\x11EndSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -20413,7 +20434,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0enew_generation\x18\r \x01(\bR\rnewGeneration\x12\x16\n" +
 	"\x06stream\x18\x0e \x01(\tR\x06stream\x12\x19\n" +
 	"\bend_mark\x18\x0f \x01(\tR\aendMark\x12F\n" +
-	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\"z\n" +
+	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\x12\x15\n" +
+	"\x05split\x18\xd9\x04 \x01(\bR\x05split\"z\n" +
 	"\x12EndSegmentResponse\x122\n" +
 	"\x05ended\x18\x01 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x05ended\x120\n" +
 	"\x04next\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\"\xf1\x03\n" +

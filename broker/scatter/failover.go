@@ -2,9 +2,11 @@ package scatter
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
@@ -22,11 +24,15 @@ func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, asg routing.Assig
 			return a.err
 		}
 		tried = append(slices.Clip(tried), a.tried...)
-		var parts []routing.Assignment
-		var stop error
-		if parts, st, stop = l.failover(ctx, asg, tried, a.err); stop != nil {
-			return stop
+		parts, now, stop := l.failover(ctx, st, asg, tried, a.err)
+		if stop != nil {
+			if asg.Segments = l.replaceSplit(st, now, asg); asg.Segments == nil || ctx.Err() != nil {
+				return stop
+			}
+			parts, tried = []routing.Assignment{asg}, nil
+			l.extendedUntil.Store(new(time.Now().Add(retryTimeout)))
 		}
+		st = now
 		l.r.s.fleet.RecordRetry(peers.AfterFailure)
 		switch len(parts) {
 		case 0:
@@ -45,8 +51,10 @@ const retryBackoff = 200 * time.Millisecond
 
 // failover reassigns the segments of a failed request. Replicas that have not been tried are used
 // immediately. Segments without such a replica are dropped if partial results are allowed;
-// otherwise failover waits before a retry.
-func (l *leafRun) failover(ctx *fn.Context, asg routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
+// otherwise failover waits before a retry. routed is the state in which asg was assigned.
+func (l *leafRun) failover(
+	ctx *fn.Context, routed *clusterview.State, asg routing.Assignment, tried []string, cause error,
+) ([]routing.Assignment, *clusterview.State, error) {
 	st := l.r.s.view.State()
 	if asg.Uncommitted && len(asg.Segments) == 0 {
 		return l.failoverOwnWrites(st, asg, tried, cause)
@@ -56,7 +64,7 @@ func (l *leafRun) failover(ctx *fn.Context, asg routing.Assignment, tried []stri
 	case gone && l.r.opt.AllowPartial && l.emitted():
 		l.recordMissingSegments(asg.Segments)
 		return nil, st, nil
-	case gone && l.emitted():
+	case gone && l.emitted() && l.replaceSplit(routed, st, asg) == nil:
 		return l.wait(ctx, st, asg, errStale)
 	case gone:
 		return nil, st, errStale
@@ -115,6 +123,51 @@ func (l *leafRun) retryDeadline(asg routing.Assignment) time.Time {
 		return *extended
 	}
 	return l.until
+}
+
+// replaceSplit returns the segments of asg, with the parts of those that were split between two states in their
+// place. It returns nil if there are none. Unlike a new route, this works after other servers have emitted rows.
+func (l *leafRun) replaceSplit(then, now *clusterview.State, asg routing.Assignment) (names []string) {
+	t := now.Tables[l.leaf.Table.ID]
+	if t == nil || len(l.ownWrites().Deletes) > 0 { // those deletes may name the old segment
+		return nil
+	}
+	for _, name := range asg.Segments {
+		whole := then.Segment(l.leaf.Table.ID, name)
+		if t.Segment(name) != nil || !clusterstate.CanSplit(whole) || slices.Contains(asg.Consuming, name) {
+			names = append(names, name)
+			continue
+		}
+		rows := uint64(0)
+		for part := range t.From(whole.Partition, whole.Sequence) {
+			if part.Sequence <= whole.LastSequence && part.EndReason == clusterstate.SplitEndReason {
+				names, rows = append(names, part.Name), rows+part.Rows
+			}
+		}
+		if rows != whole.Rows {
+			return nil
+		}
+	}
+	if len(names) == len(asg.Segments) {
+		return nil
+	}
+	return names
+}
+
+// followsSplit reports whether an attempt that was routed in st may have failed because a segment of the leaves has
+// since been split. Its server is working through a backlog, so the query tries again however long it has waited.
+func (r *runner) followsSplit(st *clusterview.State, err error, leaves ...*plan.Leaf) bool {
+	if !errors.Is(err, errStale) && !isOutage(err) {
+		return false
+	}
+	for _, leaf := range leaves {
+		for old, seg := range r.s.view.State().Tables[leaf.Table.ID].Changed(st.Tables[leaf.Table.ID]) {
+			if old == nil && seg.EndReason == clusterstate.SplitEndReason {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // untried returns the assignments whose servers have not been tried yet, and the segments of all

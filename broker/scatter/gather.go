@@ -82,6 +82,9 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, rs *resumer, 
 			// With a second replica, try again however long the attempt has run.
 			until, retried = time.Now().Add(retryTimeout), true
 		}
+		if r.followsSplit(st, err, leaves...) {
+			until = time.Now().Add(retryTimeout)
+		}
 		if resumes {
 			if err := run.prepareResume(ctx, clientError(err)); err != nil {
 				return err

@@ -327,6 +327,9 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, part bool, make
 		}
 		var none unserved
 		again := errors.As(err, &none) || errors.Is(err, errStale)
+		if r.followsSplit(st, err, run.leaf) {
+			again, until = true, time.Now().Add(retryTimeout)
+		}
 		if !again || run.emitted() || !time.Now().Before(until) {
 			return run, clientError(err)
 		}

@@ -168,7 +168,9 @@ func (p *Partition) coveredByGaps(a, b *pb.Segment, gaps []*pb.Gap) bool {
 		if i < 0 {
 			return false
 		}
-		at = gaps[i].ToOffset
+		if at = gaps[i].ToOffset; a.Generation == b.Generation && bytes.Equal(at, b.StartOffset) {
+			break // a lost segment can cover several sequence numbers
+		}
 	}
 	return a.Generation != b.Generation || bytes.Equal(at, b.StartOffset)
 }

@@ -366,6 +366,11 @@ func (t *tx) dropSegment(v *pb.Segment) {
 // removeSegment is like dropSegment, but keeps the segment's write blocks.
 func (t *tx) removeSegment(v *pb.Segment) {
 	t.expireSnapshotsOf(v)
+	t.forgetSegment(v)
+}
+
+// forgetSegment is like removeSegment for a segment that no snapshot needs.
+func (t *tx) forgetSegment(v *pb.Segment) {
 	t.totals.Update(t.Segment(v.Name), nil)
 	t.segments.Delete(v)
 	if v = t.releaseFile(v); v.Uri != "" {

@@ -51,6 +51,8 @@ var rowKeepingTasks = []string{schema.TaskMerge, schema.TaskRefresh, schema.Task
 // cluster would repeat them.
 func (t *tx) changesRows(old, seg *pb.Segment, dropped bool) bool {
 	switch {
+	case t.cmd.GetEndSegment().GetRequest().GetSplit():
+		return false
 	case dropped:
 		return clusterstate.Visible(seg)
 	case clusterstate.DeleteIndex(seg) == t.Index:

@@ -174,3 +174,37 @@ func TestWritePartitionComesBack(t *testing.T) {
 		t.Errorf("the server knows of the blocks %v", known)
 	}
 }
+
+// A backup that has sealed a segment waits for its parts, and lists them with their deletes.
+func TestSplitSegment(t *testing.T) {
+	m, tab := writable(t)
+	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 10, Data: []byte("x")}}}))
+	whole := m.st.writeSegment(tab, 0).Name
+	m.must(deleteRows(tab, whole, m.st.Index, 1, 7, 8))
+	m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab}}})
+	seal := m.st.sealPoint(m.st.Table(tab))
+	seal.Awaited = []string{whole}
+	split := func(name string, rows uint64) *pb.Command {
+		return end(name, "", rows, func(r *pb.EndSegmentRequest) { r.InstanceId, r.Split = "a", true })
+	}
+	m.rejected(api.ErrInvalid, "cannot split", split(whole, 10))
+	m.must(split(whole, 4))
+	m.rejected(api.ErrNotFound, "does not exist", split(whole, 5))
+	m.rejected(api.ErrConflict, "was replaced", deleteRows(tab, whole, m.st.Index, 2))
+	for part := m.st.Awaited(seal); part != nil; part = m.st.Awaited(seal) {
+		m.must(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: part.Name, InstanceId: "a", Crc: 1}}})
+		m.must(split(part.Name, 1)) // too late
+		m.must(durable(part.Name, part.Name))
+	}
+	manifest, err := m.st.Manifest(seal)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := ""
+	for _, seg := range manifest.Segments {
+		got += fmt.Sprintln(seg.Status, seg.Sequence, seg.FirstSeq, seg.Rows, seg.Records, unionOf(seg.DeleteBitmaps))
+	}
+	if want := "SEGMENT_DURABLE 0 0 4 1 {1}\nSEGMENT_DURABLE 4 4 6 0 {3,4}\nSEGMENT_CONSUMING 10 10 0 0 {}\n"; got != want || m.st.blocks.Len() > 0 {
+		t.Errorf("got %d blocks and the segments\n%swant\n%s", m.st.blocks.Len(), got, want)
+	}
+}

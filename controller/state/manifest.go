@@ -85,6 +85,11 @@ func (s *State) Awaited(seal *pb.Seal) *pb.Segment {
 			return seg
 		}
 	}
+	for seg := range s.PendingSegments(seal.TableId) {
+		if seg.EndReason == clusterstate.SplitEndReason && seg.VisibleIndex <= seal.Index && (seg.RetiredMicros == 0 || seg.RetiredIndex > seal.Index) {
+			return seg // a part of an awaited segment
+		}
+	}
 	return nil
 }
 

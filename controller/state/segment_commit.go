@@ -21,6 +21,9 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Split {
+		return &pb.EndSegmentResponse{}, t.splitSegment(seg, r.Rows)
+	}
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return &pb.EndSegmentResponse{Ended: seg, Next: t.following(seg)}, nil
 	}
@@ -85,7 +88,7 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 
 // following returns the segment after seg in its partition, nil if there is none.
 func (s *State) following(seg *pb.Segment) *pb.Segment {
-	for next := range s.segments.At(seg.TableId, seg.Partition, seg.Sequence+1) {
+	for next := range s.segments.At(seg.TableId, seg.Partition, clusterstate.LastSequence(seg)+1) {
 		return next
 	}
 	return nil
@@ -95,7 +98,7 @@ func (s *State) following(seg *pb.Segment) *pb.Segment {
 // skip because a re-ingestion has reserved them.
 func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndSegmentRequest) *pb.Segment {
 	next := &pb.Segment{
-		TableId: ended.TableId, Partition: ended.Partition, Sequence: ended.Sequence + 1, Replicas: ended.Replicas,
+		TableId: ended.TableId, Partition: ended.Partition, Sequence: clusterstate.LastSequence(ended) + 1, Replicas: ended.Replicas,
 		StartOffset: ended.EndOffset, StartOffsetText: ended.EndOffsetText, StartMark: r.EndMark,
 		FirstSeq: ended.FirstSeq + ended.Rows + taken, Stream: ended.Stream, Generation: ended.Generation,
 		Serving: ended.Serving, Leaving: ended.Leaving,

@@ -74,6 +74,11 @@ func (i Interest) backlog(s watchedState, seg *pb.Segment, opened bool) (out []*
 			return nil
 		}
 	}
+	for last := range s.segmentIndex().PendingIn(seg.TableId, seg.Partition) { // At misses one with spare sequence numbers
+		if opened && clusterstate.LastSequence(last)+1 == seg.Sequence && holdsSegment(last, i.Server) {
+			return nil
+		}
+	}
 	if schema.IsWritePartition(seg.Partition) {
 		for b := range s.BucketBlocks(seg.TableId, schema.BucketOfPartition(seg.Partition).FirstSeq()) {
 			out = append(out, blockChange(b))

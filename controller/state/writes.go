@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"iter"
 	"math"
 	"slices"
@@ -361,20 +362,56 @@ func (t *tx) endWritten(tab *pb.Table, seg *pb.Segment, reason string) {
 
 // endAtLastRow is like endWritten, but returns the ended segment instead of opening a successor.
 func (t *tx) endAtLastRow(tab *pb.Table, seg *pb.Segment, reason string) *pb.Segment {
-	written := t.NextSeq(tab.Id, schema.BucketOfPartition(seg.Partition))
 	ended := clone(seg)
-	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
-	ended.EndOffset, ended.EndOffsetText = clusterstate.WriteOffset(written), clusterstate.WriteOffsetText(written)
-	ended.Rows = written - seg.FirstSeq
-	for b := range t.BucketBlocks(tab.Id, seg.FirstSeq) {
-		if b.SkippedRows == 0 { // a split block is a record of the segment in which it starts
-			ended.Records++
-		}
-	}
+	t.endAtRow(ended, t.NextSeq(tab.Id, schema.BucketOfPartition(seg.Partition)))
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, reason
 	t.setSegment(ended)
 	t.clearStop(ended)
 	return ended
+}
+
+// endAtRow modifies a segment of a write partition so that it ends before the row end. It reserves a segment
+// sequence number for each row, because splitSegment cannot renumber the later segments.
+func (s *State) endAtRow(seg *pb.Segment, end uint64) {
+	seg.Status = pb.SegmentStatus_SEGMENT_ENDED
+	seg.EndOffset, seg.EndOffsetText = clusterstate.WriteOffset(end), clusterstate.WriteOffsetText(end)
+	seg.Rows, seg.Records = end-seg.FirstSeq, 0
+	seg.SpareSequences = max(seg.Rows, 1) - 1
+	seg.LastSequence = seg.Sequence + seg.SpareSequences
+	for b := range s.BucketBlocks(seg.TableId, seg.FirstSeq) {
+		if b.FirstSeq >= end {
+			break
+		}
+		if b.SkippedRows == 0 { // a split block is a record of the segment in which it starts
+			seg.Records++
+		}
+	}
+}
+
+// splitSegment replaces an ended segment with two, of which the first has the given rows. Both get new names, so
+// that a query, a transaction or a replica that knows only the old segment cannot mistake a part for it. They
+// inherit its visibility, and so belong to the same snapshots and backups.
+func (t *tx) splitSegment(seg *pb.Segment, rows uint64) error {
+	if !clusterstate.CanSplit(seg) {
+		return nil // another replica has committed its file
+	}
+	if rows == 0 || rows >= seg.Rows {
+		return apierr.Invalid("cannot split segment %s after %d of its %d rows", seg.Name, rows, seg.Rows)
+	}
+	head, tail := clone(seg), clone(seg)
+	t.endAtRow(head, seg.FirstSeq+rows)
+	t.splitBlock(head)
+	tail.Sequence, tail.FirstSeq, tail.DeleteBitmaps = head.LastSequence+1, seg.FirstSeq+rows, nil
+	tail.StartOffset, tail.StartOffsetText = head.EndOffset, head.EndOffsetText
+	t.endAtRow(tail, seg.FirstSeq+seg.Rows)
+	for _, part := range []*pb.Segment{head, tail} {
+		// freeName alone could repeat the name of a segment that has just been split.
+		part.Name, part.EndReason = fmt.Sprint(t.freeName(t.Table(seg.TableId), part), "-", t.Index), clusterstate.SplitEndReason
+		t.setSegment(part)
+	}
+	t.carryDeletes(head, tail)
+	t.forgetSegment(seg)
+	return nil
 }
 
 // truncate retires all rows of a table. Sequence numbers continue in a new segment.

@@ -3,13 +3,11 @@ package consume
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -85,17 +83,12 @@ func (c *Consumer) canWaitForMemory() bool {
 	return s.finishing != c.Name()
 }
 
-// checkFits returns an error if a segment of written rows must not grow any further toward its end. A consumer
-// ends its segment long before that, but the controller ends it at the last committed row, however far behind the
-// consumer is. Such a segment would end the process again after each restart.
-func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
-	pool := s.env.Memory.Size()
-	if pool == 0 || !schema.IsWritePartition(seg.Partition) ||
-		live.LargestColumnBytes() <= pool/4 && live.Bytes() <= max(pool/2, 2*s.segments.Memory.Limit.Load()) {
-		return nil
-	}
-	return fmt.Errorf("segment %s is too large for this server: %d of its rows already take %s; its rows are safe in the deep store, "+
-		"and a server with more memory can load them", seg.Name, live.Rows(), resource.Bytes(max(live.Bytes(), live.LargestColumnBytes())))
+var errTooLarge = errors.New("the segment is too large for this server")
+
+// isTooLarge reports whether an ended segment, of which live lacks some rows, must not grow any further. The
+// controller ends a segment at the last committed row, however far behind its consumers are.
+func (s *Service) isTooLarge(ended *pb.Segment, live *mutable.Segment) bool {
+	return ended.SpareSequences > 0 && live.Rows() > 0 && (s.exceedsMemory(live, 1) || live.Bytes() > s.segments.Memory.Limit.Load()/2)
 }
 
 // pauseForMemory sleeps without a lease of the decoding budget, because the consumer that can free memory may need one.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -114,9 +115,11 @@ func (c *Consumer) markCaughtUp() {
 }
 
 // successor returns the partition's next segment, or nil if the view has none.
-func (s *Service) successor(seg *pb.Segment) *pb.Segment { return s.neighbor(seg, seg.Sequence+1) }
+func (s *Service) successor(seg *pb.Segment) *pb.Segment {
+	return s.neighbor(seg, clusterstate.LastSequence(seg)+1)
+}
 
-// predecessor returns the partition's previous segment, or nil if the view has none.
+// predecessor returns the partition's previous segment, or nil if the view has none or it covers several sequence numbers.
 func (s *Service) predecessor(seg *pb.Segment) *pb.Segment { return s.neighbor(seg, seg.Sequence-1) }
 
 func (s *Service) neighbor(seg *pb.Segment, sequence uint64) *pb.Segment {

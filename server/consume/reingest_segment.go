@@ -1,11 +1,13 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -13,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // replayer rereads the records of an ended segment. Queries do not see its rows until it is done.
@@ -113,8 +116,8 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 		return r.replayError(err)
 	}
 	for r.next < end {
-		if err := s.checkFits(r.seg, r.live); err != nil {
-			return err
+		if clusterstate.CanSplit(r.seg) && s.isTooLarge(r.seg, r.live) {
+			return cmp.Or(r.proposeSplit(ctx), errTooLarge) // not a failure once the segment is gone
 		}
 		b, err := r.fetch(ctx)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
@@ -128,6 +131,18 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 		}
 	}
 	return nil
+}
+
+// proposeSplit asks the controller to split the segment after the rows that have been read.
+func (r *replayer) proposeSplit(ctx context.Context) error {
+	r.env.Log.Info("splitting a segment that is too large for this server", "segment", r.seg.Name, "rows", r.seg.Rows, "after", r.live.Rows())
+	ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
+	defer cancel()
+	_, err := r.env.Controller.EndSegment(ctx, &pb.EndSegmentRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: r.env.Instance.Id, Segment: r.seg.Name,
+		Split: true, Rows: uint64(r.live.Rows()), TimeMicros: time.Now().UnixMicro(),
+	})
+	return err
 }
 
 // replayFetchTimeout limits one fetch of a replay, whose records are known to have existed.

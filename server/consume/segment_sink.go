@@ -47,8 +47,8 @@ func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err er
 		return 0, nil
 	}
 	if c.completion.catchingUp() {
-		if err := c.svc.checkFits(c.seg, c.live); err != nil {
-			c.abandon(c.completion.goal, err)
+		if c.svc.isTooLarge(c.completion.goal, c.live) {
+			c.abandon(c.completion.goal, errTooLarge) // its replay splits it, unless another replica has built it
 			return 0, streams.ErrDone
 		}
 		if c.waitToRefetch(ctx) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -266,7 +267,7 @@ func (s *Service) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 }
 
 // acquire pins the named segments, waiting briefly for any that are not on this server yet.
-func (s *Service) acquire(ctx context.Context, names, open []string) ([]segment.Segment, error) {
+func (s *Service) acquire(ctx context.Context, f *plan.Fragment, names, open []string) ([]segment.Segment, error) {
 	segs, grown, err := s.segments.Acquire(names, open)
 	if err == nil || s.env.Draining.Load() {
 		return segs, err // a draining server does not wait for segments
@@ -274,13 +275,36 @@ func (s *Service) acquire(ctx context.Context, names, open []string) ([]segment.
 	deadline := time.NewTimer(s.env.WaitForSegments)
 	defer deadline.Stop()
 	for ; err != nil; segs, grown, err = s.segments.Acquire(names, open) {
+		expected := s.expectsBacklog(f, err)
 		select {
 		case <-grown:
 		case <-deadline.C:
-			return nil, err
+			if !expected {
+				return nil, err
+			}
 		case <-ctx.Done():
 			return nil, instance.CancellationError(ctx)
 		}
+		if expected {
+			deadline.Reset(s.env.WaitForSegments)
+		}
 	}
 	return segs, nil
+}
+
+// expectsBacklog reports whether err is about a segment that the controller has ended ahead of this server, which is
+// still reading its rows. A query waits for them as it would if the segment were consuming.
+func (s *Service) expectsBacklog(f *plan.Fragment, err error) (expected bool) {
+	missing, ok := errors.AsType[*segstore.MissingError](err)
+	if !ok || f.Leaf == nil || f.Leaf.Table == nil || s.env.Draining.Load() {
+		return false
+	}
+	for _, name := range missing.Segments {
+		seg := s.env.View.State().Segment(f.Leaf.Table.ID, name)
+		if seg == nil || !s.env.Assigned(seg) || s.env.Tasks.Failed(name) {
+			return false
+		}
+		expected = expected || clusterstate.CanSplit(seg) && s.consumers.ExpectsWrites(seg.TableId, seg.FirstSeq+seg.Rows)
+	}
+	return expected
 }

@@ -17,7 +17,7 @@ import (
 func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
 	for {
-		segs, err := s.acquire(ctx, names, open)
+		segs, err := s.acquire(ctx, f, names, open)
 		if err != nil {
 			return nil, err
 		}

@@ -39,6 +39,9 @@ func canRebuild(t *clusterview.Table, seg *pb.Segment) bool {
 // segment become queryable when the replay ends, and those of a committed one once they are verified.
 func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	h, err := s.replay(ctx, t, seg)
+	if errors.Is(err, errReplayDeferred) {
+		return nil
+	}
 	if err != nil {
 		return instance.StepFailed(metrics.StepRebuild, err)
 	}
@@ -52,6 +55,32 @@ func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	}
 	s.segments.Add(h)
 	return nil
+}
+
+// errReplayDeferred is not a failure. A later reconcile pass starts the replay again.
+var errReplayDeferred = errors.New("the replay waits for memory")
+
+// awaitsMemory reports whether the replay of an ended segment waits for pending builds, as a consumer would. The
+// parts of a split segment would otherwise all be in memory at once.
+func (s *Service) awaitsMemory(seg *pb.Segment) bool {
+	m, owner := &s.segments.Memory, s.env.OwnerOf(seg.TableId)
+	return seg.Status == pb.SegmentStatus_SEGMENT_ENDED && m.Pending.Load() > 0 && m.MustPause(owner)
+}
+
+// awaitsEarlierRows reports whether a replay of seg would fail, because its rows inherit from those of an ended
+// segment that this server has yet to read.
+func (s *Service) awaitsEarlierRows(t *clusterview.Table, seg *pb.Segment) bool {
+	if !t.Def.MergesRows() {
+		return false
+	}
+	for earlier := range t.From(seg.Partition, 0) {
+		if earlier.Sequence < seg.Sequence && earlier.Status == pb.SegmentStatus_SEGMENT_ENDED && !earlier.Staged && s.env.Assigned(earlier) {
+			if h := s.segments.Get(earlier.Name); h == nil || !h.IsSealed() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // replay returns a new handle with the rows of a segment. Only one replay runs at a time, because
@@ -68,6 +97,9 @@ func (s *Service) replay(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	)
 	owner := s.env.OwnerOf(seg.TableId)
 	err := s.replays.run(ctx, owner, func() (err error) {
+		if s.awaitsMemory(seg) {
+			return errReplayDeferred
+		}
 		start = time.Now()
 		live, j, err = replay(ctx, seg)
 		return err

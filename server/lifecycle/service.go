@@ -145,6 +145,8 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		return s.loadStep(seg, metrics.StepOpen), func(ctx context.Context) error { return s.loadRemote(ctx, t, seg) }
 	case h == nil && ended && s.awaitsPeerBuild(seg):
 		return "", nil // another replica is building the file
+	case h == nil && ended && (s.awaitsMemory(seg) || s.awaitsEarlierRows(t, seg)):
+		return "", nil
 	case h == nil && ended:
 		return queueOf(s.replays), func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
 	case h == nil:

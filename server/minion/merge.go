@@ -309,6 +309,9 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 		return seg, meta
 	}
 	seg.Partition, seg.Sequence, seg.LastSequence = first.Partition, first.Sequence, clusterstate.LastSequence(last)
+	for _, s := range of {
+		seg.SpareSequences += s.SpareSequences
+	}
 	seg.StartOffset, seg.StartOffsetText, seg.StartMark = first.StartOffset, first.StartOffsetText, first.StartMark
 	seg.EndOffset, seg.EndOffsetText = last.EndOffset, last.EndOffsetText
 	seg.Stream, seg.Generation, seg.FirstSeq = first.Stream, first.Generation, first.FirstSeq

@@ -25,9 +25,6 @@ func Apply(ctx context.Context, env *stmt.Env, ex *stmt.Execution, whenTaken str
 	if err := Admit(ctx, env, cmds...); err != nil {
 		return err
 	}
-	if err := awaitBacklogs(env, ex, cmds); err != nil {
-		return err
-	}
 	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
 }
 

@@ -209,7 +209,7 @@ func (t *target) putJSON(raw []byte) string {
 	case t.typ.ID == schema.TypeJSON:
 		v.Data = append(v.Data, raw...)
 	case t.unchecked:
-		v.Data, err = jsonb.AppendCanonical(v.Data, raw)
+		v.Data, err = jsonb.AppendCharged(cmp.Or(t.parser, new(jsonb.Parser)).Memory, v.Data, raw)
 	default:
 		v.Data, err = cmp.Or(t.parser, new(jsonb.Parser)).Append(v.Data, raw)
 	}

@@ -3,6 +3,7 @@ package decode
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"strconv"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -69,9 +71,10 @@ type jsonDecoder struct {
 	changes *debezium
 	avro    schema.AvroResolution
 
-	assigned []assignedValue // see splitRow
-	file     fileBinding     // describes the file that the current record comes from
-	parser   jsonb.Parser    // converts jsonb values; its growth limit is reset for each record
+	assigned []assignedValue        // see splitRow
+	file     fileBinding            // describes the file that the current record comes from
+	parser   jsonb.Parser           // converts jsonb values; its growth limit is reset for each record
+	scope    func() context.Context // Options.Scope
 	growth   growth
 
 	// Scratch space for typed JSON (see json_writer.go).
@@ -92,7 +95,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
 	d.schema, d.root.at, d.alwaysTyped = s, d.levels[0], opt.Typed
-	d.growth.reserve = opt.Reserve
+	d.growth.reserve, d.scope = opt.Reserve, opt.Scope
 	d.MaxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	if opt.TimeColumn != "" && s.Index(opt.TimeColumn) < 0 {
 		return nil, fmt.Errorf("time column %q is not in the schema", opt.TimeColumn)
@@ -117,7 +120,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	}
 	t.column = len(d.cols)
 	t.growth, t.scalar().growth = &d.growth, &d.growth
-	if e := t.scalar(); e.typ.ID == schema.TypeJSONB && !e.unchecked {
+	if e := t.scalar(); e.typ.ID == schema.TypeJSONB {
 		e.parser = &d.parser
 	}
 	d.targets = append(d.targets, t)
@@ -248,6 +251,9 @@ func (d *jsonDecoder) readValue(b []byte, n *node) (reason string) {
 	return ""
 }
 
+// longRecordBytes is the size from which a record pays for sorting the keys of its objects, which can take ten times as much.
+const longRecordBytes = 64 << 10
+
 // decodeRecord appends a record's rows. It returns a rejection reason, or "" on success.
 func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if r.File != d.file.info {
@@ -267,6 +273,10 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
 	d.record, d.failed, d.parser, d.growth.record = r, nil, jsonb.Parser{}, 0
+	if d.scope != nil && len(b) >= longRecordBytes {
+		d.parser.Memory = resource.OpenScoped(d.scope(), 0)
+		defer d.parser.Memory.Close()
+	}
 	d.Typed = d.alwaysTyped || r.File != nil && r.File.Row != nil
 	switch {
 	case r.Schema != nil && r.Schema.GlueID != "":
@@ -359,7 +369,7 @@ func (d *jsonDecoder) rowValue(b []byte, i, depth int) int {
 		return d.object(b, i+1, &d.root, depth+1)
 	// The whole record goes into a single jsonb column. Bypass d.branch, which would scan the
 	// record twice.
-	case len(d.targets) == 1 && d.targets[0].parser != nil:
+	case len(d.targets) == 1 && d.targets[0].parser != nil && !d.targets[0].unchecked:
 		return d.member(b, i, &d.root, depth)
 	}
 	return d.branch(b, i, &d.root, depth)
@@ -651,7 +661,7 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 
 // composite reads an object or array into a text or JSON field.
 func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
-	if t.parser != nil {
+	if t.parser != nil && !t.unchecked {
 		// Fast path: validate and convert jsonb in one pass. On failure, fall through to the
 		// general path, which produces the error message.
 		var n int

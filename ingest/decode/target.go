@@ -73,8 +73,8 @@ type target struct {
 	// read the elements of a multidimensional array.
 	keepsTags bool
 	// parser converts JSON text to jsonb. All jsonb values of a record share it, so that
-	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is exempt from
-	// jsonb.Check or is filled without a decoder (see NewFiller).
+	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is filled
+	// without a decoder (see NewFiller).
 	parser *jsonb.Parser
 	// growth is shared by the columns of a decoder. It is nil without a decoder.
 	growth *growth

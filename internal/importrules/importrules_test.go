@@ -109,7 +109,7 @@ var rules = []rule{
 	{"ingest/decode/jsonscan", []string{"internal/json/jsonb", "internal/json/jsontext"}},
 	// Ingestion parses text with the input functions of SQL.
 	{"ingest/decode", []string{
-		"ingest", "ingest/...", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/csvtext",
+		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/csvtext",
 		"internal/json/ndjson", "internal/json/jsontext", "internal/timetext", "query/fn/textio", "query/kernel", "query/pgtime", "query/pgtype",
 	}},
 	{"ingest/kpl", nil},

@@ -63,7 +63,8 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 		}
 		return ctx.Err()
 	})
-	if errors.Is(err, resource.ErrScopeEvicted) {
+	// A decoder reports the shortage as an invalid record.
+	if errors.Is(err, resource.ErrScopeEvicted) || errors.Is(context.Cause(ctx), resource.ErrScopeEvicted) {
 		err = errJobMemory
 	}
 	return res, err

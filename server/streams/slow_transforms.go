@@ -23,26 +23,35 @@ var errSlowTransforms = errors.New("ingestion is suspended because the table's t
 // restores rows that were already visible, so it has no limit. If the process is short of memory, the batch is
 // split, and a single record fails without being rejected.
 func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
+	if r.sink == nil {
+		return transform.Decode(ctx, dec, records, out)
+	}
+	ctx, cancel := r.stream.table.env.Memory.WithScope(ctx, "")
+	defer cancel()
+	err := r.decodeInTime(ctx, dec, records, out)
+	if errors.Is(err, resource.ErrScopeEvicted) && len(records) > 1 {
+		out.TooLarge = true
+		return nil
+	}
+	return err
+}
+
+// decodeInTime applies the time budget of decodeWithinBudget.
+func (r *Reader) decodeInTime(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
 	decode := func(ctx context.Context) error { return transform.Decode(ctx, dec, records, out) }
-	if r.sink == nil || !transform.IsCancelable(dec) {
+	if !transform.HasExpressions(dec) {
 		return decode(ctx)
 	}
 	var allowance time.Duration
 	for i := range records {
 		allowance += allowancePerRecord + time.Duration(len(records[i].Value))*allowancePerByte
 	}
-	ctx, cancel := r.stream.table.env.Memory.WithScope(ctx, "")
-	defer cancel()
 	// A change of the transforms creates a schema version.
 	def := r.stream.table.Def()
 	key := timebudget.Key{Table: def.ID, Version: strconv.Itoa(int(def.Schema.Version))}
 	err := r.stream.table.transformTime.Run(ctx, key, allowance, decode)
 	if errors.Is(err, timebudget.ErrExhausted) {
 		return errSlowTransforms
-	}
-	if errors.Is(err, resource.ErrScopeEvicted) && len(records) > 1 {
-		out.TooLarge = true
-		return nil
 	}
 	return err
 }

@@ -6,9 +6,10 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// cancelableDecoder is a decoder whose stages evaluate expressions in pipelines.
+// cancelableDecoder is a decoder whose stages take their memory and their deadline from a context.
 type cancelableDecoder struct {
 	ingest.Decoder
+	ctx       context.Context
 	pipelines []*pipeline
 }
 
@@ -23,14 +24,14 @@ func pipelinesOf(d ingest.Decoder) []*pipeline {
 	return nil
 }
 
-// IsCancelable reports whether Decode can interrupt dec.
-func IsCancelable(dec ingest.Decoder) bool {
-	_, ok := dec.(*cancelableDecoder)
-	return ok
+// HasExpressions reports whether dec evaluates expressions, which Decode can interrupt.
+func HasExpressions(dec ingest.Decoder) bool {
+	d, ok := dec.(*cancelableDecoder)
+	return ok && len(d.pipelines) > 0
 }
 
-// Decode calls dec.Decode. If dec is a decoder of this package, its expressions stop once ctx is done,
-// and take their memory from its scope (see resource.Pool.WithScope).
+// Decode calls dec.Decode. If dec is a decoder of this package, its expressions stop once ctx is done.
+// They and its jsonb parser take their memory from its scope (see resource.Pool.WithScope).
 // After an error the caller must discard out, in which valid records may be rejected or have NULLs.
 func Decode(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
 	d, ok := dec.(*cancelableDecoder)
@@ -45,6 +46,7 @@ func Decode(ctx context.Context, dec ingest.Decoder, records []ingest.Record, ou
 }
 
 func (d *cancelableDecoder) setContext(ctx context.Context) {
+	d.ctx = ctx
 	for _, p := range d.pipelines {
 		p.ctx = ctx
 	}

@@ -45,7 +45,9 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 	if in.Format == file.JSON {
 		s = t.WithDocumentPath(s)
 	}
-	if opt = FileOptions(t, opt); !ChangesFiles(t) || in.Format == file.Pinot {
+	opt = FileOptions(t, opt)
+	opt.Decode.Scope = func() context.Context { return ctx }
+	if !ChangesFiles(t) || in.Format == file.Pinot {
 		return file.Open(ctx, in, s, opt)
 	}
 	r := &fileReader{path: in.Path, rejected: opt.Rejected}

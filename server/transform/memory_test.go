@@ -2,12 +2,14 @@ package transform
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestComputedValuesAreLimited(t *testing.T) {
@@ -36,6 +38,27 @@ func TestShortageOfMemoryRejectsNoRecord(t *testing.T) {
 		err := Decode(ctx, d, []ingest.Record{{Value: []byte(`{"n":5000000}`)}}, &out)
 		if cancel(); !errors.Is(err, want) || err == nil && out.Rows.N != 1 || pool.Used() != 0 {
 			t.Errorf("a pool of %d bytes: got %v and %d rows, and %d bytes stay in use", size, err, out.Rows.N, pool.Used())
+		}
+	}
+}
+
+// Sorting the keys takes several times the size of the record.
+func TestObjectWithManyKeysIsCharged(t *testing.T) {
+	record := []byte(`{"d":{"":0`)
+	for i := range 200_000 {
+		record = fmt.Appendf(record, `,"%x":0`, i)
+	}
+	record = append(record, "}}"...)
+	def := table(t, "d:STRING", "")
+	def.Schema.Fields[0].Type = schema.JSONB
+	d := newDecoder(t, def)
+	for size, want := range map[int64]error{8 << 20: resource.ErrScopeEvicted, 64 << 20: nil} {
+		pool := resource.NewPool(size)
+		ctx, cancel := pool.WithScope(t.Context(), "")
+		var out ingest.Decoded
+		err := Decode(ctx, d, []ingest.Record{{Value: record}}, &out)
+		if cancel(); !errors.Is(err, want) || (out.Rows.N == 1) != (want == nil) || pool.Used() != 0 {
+			t.Errorf("a pool of %d bytes: got %d rows and %v, and %d bytes are still reserved", size, out.Rows.N, err, pool.Used())
 		}
 	}
 }

@@ -7,6 +7,7 @@
 package transform
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -122,6 +123,8 @@ func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (
 // Like the other stages, it sees each CloudWatch Logs event as a separate record.
 func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, validate func(ingest.Decoder) ingest.Decoder) (ingest.Decoder, error) {
 	opt = withRules(cfg, s, opt)
+	cancelable := &cancelableDecoder{ctx: context.Background()}
+	opt.Scope = func() context.Context { return cancelable.ctx }
 	format, limit := opt.Format, opt.MaxRecordBytes
 	if format.CloudWatchLogs {
 		// payload.NewLogDecoder applies the format and the size limit. The inner decoder receives
@@ -135,14 +138,12 @@ func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.
 	if err != nil {
 		return nil, err
 	}
-	pipelines := pipelinesOf(d)
+	cancelable.pipelines = pipelinesOf(d)
 	if d = validate(d); format.CloudWatchLogs {
 		d = payload.NewLogDecoder(d, format, limit)
 	}
-	if len(pipelines) > 0 {
-		d = &cancelableDecoder{d, pipelines}
-	}
-	return d, nil
+	cancelable.Decoder = d
+	return cancelable, nil
 }
 
 func newRecordDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {

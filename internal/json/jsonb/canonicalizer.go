@@ -18,10 +18,19 @@ import (
 
 // AppendCanonical appends the canonical form of a JSON document, even if the document fails Check.
 // On error it returns dst unchanged.
-func AppendCanonical(dst, s []byte) ([]byte, error) {
-	if out, end := new(Parser).AppendPrefix(dst, s, maxFastDepth); end >= 0 && skipSpace(s, end) == len(s) {
+func AppendCanonical(dst, s []byte) ([]byte, error) { return AppendCharged(nil, dst, s) }
+
+// AppendCharged is like AppendCanonical, but fails if memory, which may be nil, cannot pay for the conversion.
+func AppendCharged(memory *resource.Account, dst, s []byte) ([]byte, error) {
+	if out, end := (&Parser{Memory: memory}).AppendPrefix(dst, s, maxFastDepth); end >= 0 && skipSpace(s, end) == len(s) {
 		return out, nil
 	}
+	const treeFactor = 32 // more than the members take, so this also fails if they did not fit
+	tree := treeFactor * int64(len(s))
+	if err := memory.Reserve(tree); err != nil {
+		return dst, err
+	}
+	defer memory.Release(tree)
 	v, err := Decode(s)
 	if err != nil {
 		return dst, err
@@ -54,7 +63,7 @@ func (p *Parser) Append(dst, s []byte) ([]byte, error) {
 	if p.growth, err = check(s, p.growth); err != nil {
 		return dst, err
 	}
-	return AppendCanonical(dst, s)
+	return AppendCharged(p.Memory, dst, s)
 }
 
 // AppendPrefix is the fast path of Append for the value at the start of s. It returns the position

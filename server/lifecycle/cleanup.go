@@ -96,6 +96,7 @@ func (s *Service) RemoveDeleted(st *clusterview.State) {
 		if st.Segment(seg.TableId, seg.Name) == nil { // otherwise st is older than the deletion
 			s.removeUnopenedFiles(seg)
 			s.lost.Delete(seg.Name)
+			s.demoted.Delete(seg.Name)
 			s.suspects.Delete(seg.Name)
 			s.deletions.drop(seg.Name)
 		}

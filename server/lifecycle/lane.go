@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -11,9 +12,10 @@ import (
 // lane schedules one kind of work fairly among the owners of tables. Only one task of each owner holds or awaits
 // a slot. Owners therefore take turns however many tables they have, and one owner cannot fill two slots.
 type lane struct {
-	name   string
-	owners resource.UserSlots
-	slots  chan struct{} // bounds the memory of the running tasks; lanes may share it
+	name    string
+	owners  resource.UserSlots
+	slots   chan struct{} // bounds the memory of the running tasks; lanes may share it
+	waiting atomic.Int32  // owners that await a slot
 }
 
 func newLane(name string, slots chan struct{}) *lane {
@@ -27,7 +29,9 @@ func (l *lane) queue(owner string) string { return l.name + "/" + owner }
 func (l *lane) run(ctx context.Context, owner string, work func() error) (err error) {
 	canceled := l.owners.Run(ctx, owner, func() {
 		var release func()
-		if release, err = instance.AcquireSlot(ctx, l.slots); err == nil {
+		l.waiting.Add(1)
+		release, err = instance.AcquireSlot(ctx, l.slots)
+		if l.waiting.Add(-1); err == nil {
 			defer release()
 			err = work()
 		}

@@ -13,6 +13,7 @@ package lifecycle
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -83,6 +84,9 @@ type Service struct {
 	suspects sync.Map
 	// lost holds the names of the committed segments of which the last load found no copy.
 	lost sync.Map
+	// demoted holds the names of the segments whose next build runs in slowBuilds; see limitSeal.
+	demoted     sync.Map
+	hasLongSeal atomic.Bool
 
 	// The fields below are owned by the reconcile loop.
 	swept time.Time

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/startree"
@@ -102,9 +103,15 @@ func (s *Service) runBuild(ctx context.Context, usual *lane, t *clusterview.Tabl
 		cancel(errBuildInterrupted)
 	})
 	l := s.laneFor(t, usual)
+	if _, demoted := s.demoted.LoadAndDelete(seg.Name); demoted {
+		l = s.slowBuilds
+	}
 	return l.run(ctx, s.env.OwnerOf(seg.TableId), func() error {
 		if l == usual && s.slow.contains(t) {
 			return errBuildInterrupted // another segment of the table has exceeded the limit meanwhile
+		}
+		if l == s.seals {
+			safego.Daemon(&s.env.WG, func() { s.limitSeal(ctx, seg, cancel) })
 		}
 		trees := &timedCompiler{limit: minTreeTime + time.Duration(seg.Rows)*treeTimePerRow, exceeded: func() {
 			if s.slow.defs.Store(t.Def.ID, t.Def); l == usual {
@@ -118,6 +125,26 @@ func (s *Service) runBuild(ctx context.Context, usual *lane, t *clusterview.Tabl
 		}
 		return err
 	})
+}
+
+// maxSealTime is how long a seal can keep another owner from the last slot.
+const maxSealTime = 5 * time.Second
+
+// limitSeal lets only one running seal exceed maxSealTime while another owner waits. A second one starts over in the lane
+// of slow tables. ctx must end with the seal.
+func (s *Service) limitSeal(ctx context.Context, seg *pb.Segment, interrupt context.CancelCauseFunc) {
+	for wait := maxSealTime; retry.Sleep(ctx, wait); wait = time.Second {
+		if s.hasLongSeal.CompareAndSwap(false, true) {
+			context.AfterFunc(ctx, func() { s.hasLongSeal.Store(false) })
+			return
+		}
+		if s.seals.waiting.Load() > 0 {
+			s.env.Log.Warn("segment build delays other owners; restarting it in the queue of slow tables", "segment", seg.Name)
+			s.demoted.Store(seg.Name, true)
+			interrupt(errBuildInterrupted)
+			return
+		}
+	}
 }
 
 // awaitObsoleteBuild returns once seg is deleted, the star-trees of t change, or ctx is done.

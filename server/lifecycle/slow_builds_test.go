@@ -52,7 +52,7 @@ func takes(d time.Duration) func(context.Context, build.StarTreeCompiler) error 
 
 func TestOwnersTakeTurnsToSeal(t *testing.T) {
 	const tables = 300 // more than a task queue has workers
-	for busyOwners, wantWait := range map[int]time.Duration{1: 0, 2: time.Minute} {
+	for busyOwners, wantWait := range map[int]time.Duration{1: 0, 2: maxSealTime} {
 		testutil.Bubble(t, func(t *testing.T) {
 			owners := []string{"other"}
 			for i := range tables {
@@ -91,6 +91,32 @@ func TestSlowStarTreesLeaveTheLaneOfSeals(t *testing.T) {
 		}
 		if err := <-queueSeal(s, &pb.Segment{Name: "deleted", TableId: segs[1].TableId}, takes(time.Second)); !errors.Is(err, errBuildInterrupted) {
 			t.Errorf("a deleted segment: got %v, want an interruption", err)
+		}
+	})
+}
+
+func TestSecondLongSealMakesWay(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		s, segs := newServiceWithTables(t, "a", "b", "c")
+		first := queueSeal(s, segs[0], takes(time.Hour))
+		time.Sleep(time.Second)
+		second := queueSeal(s, segs[1], takes(time.Hour))
+		if time.Sleep(time.Minute); len(second) > 0 {
+			t.Fatal("a seal was interrupted although no owner was waiting")
+		}
+		for _, want := range []error{errBuildInterrupted, nil} {
+			start := time.Now()
+			if err := <-queueSeal(s, segs[2], takes(0)); err != nil || time.Since(start) > time.Second {
+				t.Errorf("the third owner: got %v after %v", err, time.Since(start))
+			}
+			if err := <-second; !errors.Is(err, want) {
+				t.Fatalf("the second seal: got %v, want %v", err, want)
+			}
+			synctest.Wait()
+			second = queueSeal(s, segs[1], takes(time.Hour))
+		}
+		if err := <-first; err != nil {
+			t.Errorf("the first seal: %v", err)
 		}
 	})
 }

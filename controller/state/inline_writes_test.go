@@ -208,3 +208,34 @@ func TestSplitSegment(t *testing.T) {
 		t.Errorf("got %d blocks and the segments\n%swant\n%s", m.st.blocks.Len(), got, want)
 	}
 }
+
+// The segment that a backup's seal has opened is split while the backup waits. Its rows are newer than the backup.
+func TestManifestOmitsPartsOfLaterSegment(t *testing.T) {
+	m, tab := writable(t)
+	writeAndSeal := func(id string) string {
+		m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: id, Rows: 10, Data: []byte("x")}}}))
+		name := m.st.writeSegment(tab, 0).Name
+		m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab}}})
+		return name
+	}
+	first := writeAndSeal("1")
+	seal := m.st.sealPoint(m.st.Table(tab))
+	seal.Awaited = []string{first}
+	m.must(end(writeAndSeal("2"), "", 4, func(r *pb.EndSegmentRequest) { r.InstanceId, r.Split = "a", true }))
+	m.must(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
+	m.must(durable(first, first))
+	if seg := m.st.Awaited(seal); seg != nil {
+		t.Errorf("the backup waits for the later segment %s", seg.Name)
+	}
+	manifest, err := m.st.Manifest(seal)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := ""
+	for _, seg := range manifest.Segments {
+		got += fmt.Sprintln(seg.Status, seg.FirstSeq, seg.Rows)
+	}
+	if want := "SEGMENT_DURABLE 0 10\nSEGMENT_CONSUMING 10 0\n"; got != want {
+		t.Errorf("got the segments\n%swant\n%s", got, want)
+	}
+}

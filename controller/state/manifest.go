@@ -85,12 +85,20 @@ func (s *State) Awaited(seal *pb.Seal) *pb.Segment {
 			return seg
 		}
 	}
+	next := clusterstate.NextSegments(seal)
 	for seg := range s.PendingSegments(seal.TableId) {
-		if seg.EndReason == clusterstate.SplitEndReason && seg.VisibleIndex <= seal.Index && (seg.RetiredMicros == 0 || seg.RetiredIndex > seal.Index) {
+		if seg.EndReason == clusterstate.SplitEndReason && isSealedAt(seg, seal.Index, next) {
 			return seg // a part of an awaited segment
 		}
 	}
 	return nil
+}
+
+// isSealedAt reports whether seg was visible at the log index of a seal, and precedes next, the segments that were
+// consuming then. It compares positions instead of names, because those segments may since have been split.
+func isSealedAt(seg *pb.Segment, index uint64, next []*pb.Segment) bool {
+	return !seg.Staged && seg.VisibleIndex <= index && (seg.RetiredMicros == 0 || seg.RetiredIndex > index) &&
+		!slices.ContainsFunc(next, func(n *pb.Segment) bool { return n.Partition == seg.Partition && n.Sequence <= seg.Sequence })
 }
 
 // Manifest returns a table's definition and segment files as of the SealTable command that produced
@@ -222,8 +230,7 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	}
 	next := clusterstate.NextSegments(seal)
 	for seg := range s.TableSegments(seal.TableId) {
-		stood := !seg.Staged && seg.VisibleIndex <= seal.Index && (seg.RetiredMicros == 0 || seg.RetiredIndex > seal.Index)
-		if stood && !slices.ContainsFunc(next, func(n *pb.Segment) bool { return n.Name == seg.Name }) {
+		if isSealedAt(seg, seal.Index, next) {
 			m.Segments = append(m.Segments, manifestSegment(seg, seal.Index))
 		}
 	}

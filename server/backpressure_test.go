@@ -117,6 +117,12 @@ func TestSealedBacklogIsSplit(t *testing.T) {
 						t.Errorf("%v is followed by %v", parts[i], next)
 					}
 				}
+				for _, c := range f.servers {
+					journals, _ := c.srv.env.FS.List(c.srv.env.JournalDir(parts[0].TableId, ""))
+					if len(journals) > 1 {
+						t.Errorf("%s has the journals %v, want at most that of the consuming segment", c.id, journals)
+					}
+				}
 			})
 		})
 	}

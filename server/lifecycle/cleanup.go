@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -60,7 +61,7 @@ func (d *deletionQueue) applied(seen uint64) uint64 {
 }
 
 func (d *deletionQueue) add(seg *pb.Segment) {
-	if seg.Uri == "" {
+	if seg.Uri == "" && !clusterstate.CanSplit(seg) { // a split segment leaves a journal, but no handle
 		return
 	}
 	d.mu.Lock()
@@ -93,6 +94,9 @@ func (d *deletionQueue) all() []*pb.Segment {
 // objects from the deep store.
 func (s *Service) RemoveDeleted(st *clusterview.State) {
 	for _, seg := range s.deletions.all() {
+		if clusterstate.CanSplit(seg) && s.env.Tasks.Busy(seg.Name) {
+			continue // the replay that has split the segment still has its journal open
+		}
 		if st.Segment(seg.TableId, seg.Name) == nil { // otherwise st is older than the deletion
 			s.removeUnopenedFiles(seg)
 			s.lost.Delete(seg.Name)

@@ -3,13 +3,11 @@ package consume
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -20,12 +18,16 @@ import (
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
 	"it resumes when segments have been written to disk")
 
-// waitForMemory pauses the consumer briefly if consuming segments exceed the hard memory limit, and
-// reports whether it did. The consumer of an empty segment does not pause unless a segment build is
-// pending, because waiting would free nothing.
-func (c *Consumer) waitForMemory(ctx context.Context) bool {
+// mustWaitForMemory reports whether consuming segments exceed the hard memory limit. The consumer of an empty
+// segment does not wait unless a segment build is pending, because waiting would free nothing.
+func (c *Consumer) mustWaitForMemory() bool {
 	m := &c.svc.segments.Memory
-	if !m.MustPause(c.owner) || c.isEmpty() && m.Pending.Load() == 0 {
+	return m.MustPause(c.owner) && (!c.isEmpty() || m.Pending.Load() > 0)
+}
+
+// waitForMemory pauses the consumer briefly if it must wait, and reports whether it did.
+func (c *Consumer) waitForMemory(ctx context.Context) bool {
+	if !c.mustWaitForMemory() {
 		return false
 	}
 	c.pauseForMemory(ctx)
@@ -42,9 +44,8 @@ func (c *Consumer) waitToRefetch(ctx context.Context) bool {
 	return true
 }
 
-// appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if a block of written
-// rows must wait. waitForMemory is not enough for those: any number of idle consumers can have passed it
-// before the commit that gives each of them a block.
+// appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if the batch must wait.
+// waitForMemory is not enough: any number of idle consumers can have passed it before each of them gets a batch.
 func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
 		if writelog.MayBeLarge(b) || c.merger != nil { // merged rows can inherit values of any size
@@ -57,6 +58,8 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 		if c.blockRefused = c.svc.segments.Memory.MustPause(c.owner) && c.canWaitForMemory(); c.blockRefused {
 			return b, errMemory
 		}
+	} else if len(b.Records) > 0 && !c.completion.catchingUp() && c.mustWaitForMemory() {
+		return b, errMemory
 	}
 	defer func() { c.h.Account(c.live.Bytes()) }()
 	return c.appendPrefix(ctx, b)
@@ -80,17 +83,12 @@ func (c *Consumer) canWaitForMemory() bool {
 	return s.finishing != c.Name()
 }
 
-// checkFits returns an error if a segment of written rows must not grow any further toward its end. A consumer
-// ends its segment long before that, but the controller ends it at the last committed row, however far behind the
-// consumer is. Such a segment would end the process again after each restart.
-func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
-	pool := s.env.Memory.Size()
-	if pool == 0 || !schema.IsWritePartition(seg.Partition) ||
-		live.LargestColumnBytes() <= pool/4 && live.Bytes() <= max(pool/2, 2*s.segments.Memory.Limit.Load()) {
-		return nil
-	}
-	return fmt.Errorf("segment %s is too large for this server: %d of its rows already take %s; its rows are safe in the deep store, "+
-		"and a server with more memory can load them", seg.Name, live.Rows(), resource.Bytes(max(live.Bytes(), live.LargestColumnBytes())))
+var errTooLarge = errors.New("the segment is too large for this server")
+
+// isTooLarge reports whether an ended segment, of which live lacks some rows, must not grow any further. The
+// controller ends a segment at the last committed row, however far behind its consumers are.
+func (s *Service) isTooLarge(ended *pb.Segment, live *mutable.Segment) bool {
+	return ended.SpareSequences > 0 && live.Rows() > 0 && (s.exceedsMemory(live, 1) || live.Bytes() > s.segments.Memory.Limit.Load()/2)
 }
 
 // pauseForMemory sleeps without a lease of the decoding budget, because the consumer that can free memory may need one.

@@ -13,6 +13,7 @@ package lifecycle
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -83,6 +84,9 @@ type Service struct {
 	suspects sync.Map
 	// lost holds the names of the committed segments of which the last load found no copy.
 	lost sync.Map
+	// demoted holds the names of the segments whose next build runs in slowBuilds; see limitSeal.
+	demoted     sync.Map
+	hasLongSeal atomic.Bool
 
 	// The fields below are owned by the reconcile loop.
 	swept time.Time
@@ -145,6 +149,8 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		return s.loadStep(seg, metrics.StepOpen), func(ctx context.Context) error { return s.loadRemote(ctx, t, seg) }
 	case h == nil && ended && s.awaitsPeerBuild(seg):
 		return "", nil // another replica is building the file
+	case h == nil && ended && (s.awaitsMemory(seg) || s.awaitsEarlierRows(t, seg)):
+		return "", nil
 	case h == nil && ended:
 		return queueOf(s.replays), func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
 	case h == nil:

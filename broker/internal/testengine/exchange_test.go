@@ -237,7 +237,7 @@ func TestLargeTopNMatchesSingleServer(t *testing.T) {
 	}
 	c.PutParts(t, "a", schema.TableConfig{}, []schema.Field{{ID: 1, Name: "s", Type: schema.Text}, {ID: 2, Name: "n", Type: schema.Int32}}, parts...)
 	c.Spread(servers, nil)
-	huge := func(*schema.Table) plan.Statistics { return routing.UnsealedStatistics(1e9) }
+	huge := func(uint32) plan.Statistics { return routing.UnsealedStatistics(1e9) }
 	ask := connectWith(t, c, session.Config{Statistics: huge}, "u")
 	const sql = "SELECT s, n FROM a ORDER BY s DESC, n LIMIT 90000 OFFSET 100"
 	if text := ask("EXPLAIN " + sql); !strings.Contains(text, "Ordered Gather") {

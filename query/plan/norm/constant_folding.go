@@ -321,11 +321,18 @@ func (ev *evaluator) retyped(e plan.Expr, t schema.Type) (column.Value, error) {
 
 func (ev *evaluator) array(e *plan.Array) (column.Value, error) {
 	list := column.New(e.Typ.Elem(), len(e.Elems))
+	memory, reserved := ev.ctx.Account(), int64(0)
+	defer func() { memory.Release(reserved) }()
 	for _, x := range e.Elems {
 		v, err := ev.value(x)
 		if err != nil {
 			return v, err
 		}
+		size := 2 * int64(fn.ValueBytes(v)) // the list is copied as it grows
+		if err := memory.Reserve(size); err != nil {
+			return column.Value{}, err
+		}
+		reserved += size
 		list.Append(v)
 	}
 	if e.Typ.More > 0 {

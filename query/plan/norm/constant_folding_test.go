@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -203,4 +204,15 @@ func evalConstant(ctx *fn.Context, e plan.Expr) (column.Value, error) {
 		return column.Value{}, err
 	}
 	return v.Value(0), nil
+}
+
+func TestFoldingAnArrayIsCharged(t *testing.T) {
+	element := &plan.Const{Value: column.Value{Type: schema.Text, B: make([]byte, 10_000)}}
+	for n, fits := range map[int]bool{10: true, 1000: false} {
+		ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)}
+		_, err := norm.Evaluate(ctx, &plan.Array{Typ: schema.Text.AsList(), Elems: slices.Repeat([]plan.Expr{element}, n)}, false)
+		if (err == nil) != fits || ctx.Memory.Used() != 0 {
+			t.Errorf("%d elements: got %v, and %d bytes are still reserved", n, err, ctx.Memory.Used())
+		}
+	}
 }

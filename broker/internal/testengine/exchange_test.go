@@ -227,19 +227,19 @@ func TestAdaptiveAggregationMatchesSingleServer(t *testing.T) {
 	}
 }
 
-// Only a large top-N on many servers is sorted by range, so the small tables of the random queries never are.
+// Only a large top-N is sorted by range, so the small tables of the random queries never are.
 func TestLargeTopNMatchesSingleServer(t *testing.T) {
 	testutil.Slow(t)
 	const servers = 8
 	c, parts := New(t), make([][][]string, servers)
-	for i := range 100_000 {
+	for i := range 320_000 {
 		parts[i%servers] = append(parts[i%servers], []string{[]string{Null, fmt.Sprint(i * 7919 % 30_011)}[min(i%50, 1)], fmt.Sprint(i % 3)})
 	}
 	c.PutParts(t, "a", schema.TableConfig{}, []schema.Field{{ID: 1, Name: "s", Type: schema.Text}, {ID: 2, Name: "n", Type: schema.Int32}}, parts...)
 	c.Spread(servers, nil)
 	huge := func(uint32) plan.Statistics { return routing.UnsealedStatistics(1e9) }
 	ask := connectWith(t, c, session.Config{Statistics: huge}, "u")
-	const sql = "SELECT s, n FROM a ORDER BY s DESC, n LIMIT 90000 OFFSET 100"
+	const sql = "SELECT reverse(s), n FROM a ORDER BY 1 DESC, n LIMIT 300000 OFFSET 100"
 	if text := ask("EXPLAIN " + sql); !strings.Contains(text, "Ordered Gather") {
 		t.Fatalf("the plan has no ranges:\n%s", text)
 	}

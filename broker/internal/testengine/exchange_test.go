@@ -249,6 +249,28 @@ func TestLargeTopNMatchesSingleServer(t *testing.T) {
 	}
 }
 
+// A decorrelated subquery keeps the order of its rows, and raises no error that a scan per row avoids.
+func TestDecorrelationKeepsOrderAndErrors(t *testing.T) {
+	c, parts := New(t), make([][][]string, 3)
+	for i := range 30 {
+		parts[i%3] = append(parts[i%3], []string{fmt.Sprint(i % 5), fmt.Sprint(i * 7 % 31)})
+	}
+	c.PutParts(t, "a", schema.TableConfig{}, []schema.Field{{ID: 1, Name: "k", Type: schema.Int32}, {ID: 2, Name: "v", Type: schema.Int32}}, parts...)
+	c.Spread(3, nil)
+	ask := connectAs(t, c, "u")
+	for _, subquery := range []string{
+		"SELECT DISTINCT ON (k) v FROM a WHERE k <= o.k ORDER BY k DESC, v",
+		"SELECT v FROM a WHERE k <= o.k AND 100 / v > 0 ORDER BY v LIMIT 0",
+	} {
+		sql := "SELECT o.v, array_agg(x.v)::text FROM a o LEFT JOIN LATERAL (" + subquery + ") x ON true GROUP BY 1 ORDER BY 1"
+		ask("SET exchange = off")
+		want := ask(sql)
+		if ask("SET exchange = on"); ask(sql) != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", sql, ask(sql), want)
+		}
+	}
+}
+
 // connectAs opens a session, and returns a function that runs a statement in it and returns one line per row.
 func connectAs(t *testing.T, c *Cluster, user string) func(sql string) string {
 	t.Helper()

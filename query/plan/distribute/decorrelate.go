@@ -341,9 +341,9 @@ func (u *decorrelator) setOp(n *plan.SetOp) plan.Node {
 
 // limit rewrites a constant LIMIT and OFFSET over a Sort, or over rows in no particular order.
 func (u *decorrelator) limit(n *plan.Limit) plan.Node {
-	count, hasCount := plan.ConstInt(n.Count)
+	count, _ := plan.ConstInt(n.Count)
 	offset, _ := plan.ConstInt(n.Offset)
-	if !hasCount || !canRunOnOneServer(n) || count > math.MaxInt64-offset {
+	if count <= 0 || !canRunOnOneServer(n) || count > math.MaxInt64-offset { // LIMIT 0 must not run its input
 		return nil
 	}
 	switch in := n.Input.(type) {
@@ -360,11 +360,19 @@ func (u *decorrelator) limit(n *plan.Limit) plan.Node {
 	return u.rowRange(n.Input, nil, nil, offset, count)
 }
 
+// distinctOn keeps the first row of each key, and then restores the order of each outer value's rows.
 func (u *decorrelator) distinctOn(n *plan.Distinct) plan.Node {
-	if s, ok := n.Input.(*plan.Sort); ok && s.Limit < 0 {
-		return u.rowRange(s.Input, n.On, s.Keys, 0, 1)
+	s, ok := n.Input.(*plan.Sort)
+	if !ok || s.Limit >= 0 {
+		return nil
 	}
-	return nil
+	first := u.rowRange(s.Input, n.On, s.Keys, 0, 1)
+	if first == nil {
+		return nil
+	}
+	sorted := numberRows(first, u.valuesIn(first), slices.Clone(s.Keys))
+	plan.ReplaceExprs(sorted, func(e plan.Expr) plan.Expr { return u.bind(e, first) })
+	return project(sorted, plan.ColumnRefs(first))
 }
 
 // rowRange numbers the rows of n for each outer value and partition, and keeps count of them after the first offset.

@@ -110,10 +110,16 @@ func addCall(w *plan.Window, c plan.WindowCall) *plan.ColRef {
 
 // topNPerPartition returns the first n rows of each partition of in, with their row numbers in an extra column.
 func topNPerPartition(in plan.Node, partition []plan.Expr, order []plan.SortKey, n int64) *plan.Filter {
-	w := newWindow(in)
+	w := numberRows(in, partition, order)
 	w.Top = &plan.WindowTop{Limit: n}
-	number := addCall(w, plan.WindowCall{Func: "row_number", PartitionBy: partition, OrderBy: order, Frame: plan.DefaultFrame, Typ: schema.Int64})
-	return &plan.Filter{Input: w, Cond: mustCall("<=", number, bigint(n))}
+	return &plan.Filter{Input: w, Cond: mustCall("<=", plan.ColumnRef(w, len(w.Out)-1), bigint(n))}
+}
+
+// numberRows sorts each partition of in, and appends the row numbers.
+func numberRows(in plan.Node, partition []plan.Expr, order []plan.SortKey) *plan.Window {
+	w := newWindow(in)
+	addCall(w, plan.WindowCall{Func: "row_number", PartitionBy: partition, OrderBy: order, Frame: plan.DefaultFrame, Typ: schema.Int64})
+	return w
 }
 
 // grandTotals places a Window whose calls aggregate all rows, like sum(x) OVER (), as a join of the rows

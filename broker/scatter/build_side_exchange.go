@@ -21,11 +21,12 @@ func (r *runner) BuildsHashTables() bool {
 }
 
 // ExchangesBuildSide implements rel.Leaves.
-func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
+func (r *runner) ExchangesBuildSide(leaf *plan.Leaf, j *plan.LeafJoin) bool {
+	build := j.Build.(*plan.Leaf)
 	if !r.BuildsHashTables() && r.Exchanging([]uint32{leaf.Table.ID, build.Table.ID}) < 2 {
 		return false // relaying the rows costs nothing within a process
 	}
-	if r.opt.NoExchange || r.opt.AllowPartial || r.buildRows(build) < minExchangeBuildRows {
+	if r.opt.NoExchange || r.opt.AllowPartial || j.FewRows || r.buildRows(build) < minExchangeBuildRows {
 		return false
 	}
 	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})

@@ -33,11 +33,11 @@ type Leaves interface {
 	// RunGather runs the subplan below a Gather node on servers and passes each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
-	// ExchangesBuildSide decides how a join inside leaf receives its build side, the output of the
-	// scan build. It returns true if servers should send those rows directly to each other instead
+	// ExchangesBuildSide decides how the join j of leaf receives its build side, which must be a
+	// *plan.Leaf. It returns true if servers should send those rows directly to each other instead
 	// of through the broker. The leaf passed to RunLeaf or RunGroups then has plan.LeafJoin.From
 	// set.
-	ExchangesBuildSide(leaf, build *plan.Leaf) bool
+	ExchangesBuildSide(leaf *plan.Leaf, j *plan.LeafJoin) bool
 	// BuildsHashTables reports whether servers build join hash tables themselves, so that
 	// plan.LeafJoin.Table only needs to carry the rows.
 	BuildsHashTables() bool
@@ -71,7 +71,7 @@ func (NoServers) RunGather(*fn.Context, *Gathering, func(*column.Batch) error) e
 }
 
 // ExchangesBuildSide implements Leaves.
-func (NoServers) ExchangesBuildSide(_, _ *plan.Leaf) bool { return false }
+func (NoServers) ExchangesBuildSide(*plan.Leaf, *plan.LeafJoin) bool { return false }
 
 // BuildsHashTables implements Leaves.
 func (NoServers) BuildsHashTables() bool { return false }

@@ -93,6 +93,7 @@ func testBucketForgeries(t *testing.T, authentic *forger) {
 			seg.Name, seg.Partition, seg.FirstSeq = "added", extra.Partition(0), extra.FirstSeq()
 			f.add(&pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 		}},
+		{"skip rows of a block", func(f *forger, seg, _ *pb.Segment) { blockOf(f, seg).SkippedRows = 1 }},
 		{"add a bucket with a block", func(f *forger, seg, _ *pb.Segment) {
 			b := proto.CloneOf(blockOf(f, seg))
 			b.Bucket, b.FirstSeq = uint32(extra), extra.FirstSeq()

@@ -576,7 +576,7 @@ func (t *tableCheck) readBlock(ctx context.Context, b *pb.WriteBlock) (*column.B
 	if errors.Is(err, rowblock.ErrTooLarge) {
 		return nil, fmt.Errorf("table %q: block %q: %w; %w", t.table.Name, b.Id, err, errTooLarge)
 	}
-	if err != nil || uint64(rows.N) != b.Rows {
+	if err != nil || uint64(rows.N) != b.Rows || b.SkippedRows > 0 { // only partial upserts split their blocks
 		return nil, t.damaged(b.FirstSeq, b.Rows, cmp.Or(err, errors.New("a block has the wrong number of rows")))
 	}
 	return rows, nil

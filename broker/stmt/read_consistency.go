@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // A broker learns of another broker's commit shortly after that broker's client does. Behind a load
@@ -70,4 +71,18 @@ func (env *Env) catchUpBeforeReplan(ex *Execution) error {
 	_, err := env.CatchUp(CatchUpStrict)
 	ex.caughtUp = err == nil
 	return err
+}
+
+// CatchUpAfterConflict reports whether a statement that failed with err is worth another attempt. That
+// requires a serialization failure, and that the broker has received the change that caused it. The
+// controllers can reject many attempts before that change arrives, so CatchUpAfterConflict waits for it.
+func (env *Env) CatchUpAfterConflict(err error) bool {
+	if sqlerr.Code(err) != sqlerr.SerializationFailure {
+		return false
+	}
+	if env.CatchUp == nil {
+		return true
+	}
+	_, err = env.CatchUp(CatchUpStrict)
+	return err == nil
 }

@@ -35,11 +35,16 @@ func RunScript(t *testing.T, script string) {
 // optional services, such as Files, from cfg.
 func NewWritable(t *testing.T, cfg session.Config) *session.Engine {
 	t.Helper()
+	return session.New(withFakes(t, cfg))
+}
+
+func withFakes(t *testing.T, cfg session.Config) session.Config {
+	t.Helper()
 	c := &ddlCluster{Cluster: New(t), decoded: map[*pb.Table]*schema.Table{}, lastID: lastFixtureID}
 	store := &rowStore{cluster: c, staged: map[string][]segment.Segment{}, rows: map[uint32][]segment.Segment{}}
 	cfg.Catalog, cfg.DDLApplier = catalog.New(&overlay{ddlCluster: c}), c
 	cfg.NewRunner, cfg.Writer, cfg.Logger = store.newRunner, store, slog.New(slog.DiscardHandler)
-	return session.New(cfg)
+	return cfg
 }
 
 // RunScriptWith is like RunScript, but takes optional services from cfg.

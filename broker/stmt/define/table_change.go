@@ -39,14 +39,8 @@ func retryChange(ctx context.Context, env *stmt.Env, ex *stmt.Execution, once fu
 	for attempt, lostRaces := 1, 0; ; attempt++ {
 		version := env.Txn.SharedVersion()
 		err := once(attempt > 1)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.Repeatable() {
+		if env.Txn.Repeatable() || !env.CatchUpAfterConflict(err) {
 			return err
-		}
-		// The controller can report a conflict before this broker has received the other change.
-		if env.CatchUp != nil {
-			if _, failure := env.CatchUp(stmt.CatchUpDefinitions); failure != nil {
-				return err
-			}
 		}
 		if env.Txn.SharedVersion() != version && lostRaces < maxLostRaces {
 			lostRaces++

@@ -96,7 +96,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 			return restartSequences(ctx, env, ex, t.tables)
 		})
 		// Retry after a serialization failure, which a concurrent nextval can cause.
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts {
+		if env.Txn.DefersCommit() || attempt == stmt.MaxAttempts || !env.CatchUpAfterConflict(err) {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ import (
 
 // DistributedOptions configures Distributed.
 type DistributedOptions struct {
-	// Workloads names query suites of All, or families, as NAME[:FACTOR[:LIMIT]]. FACTOR multiplies the
+	// Workloads names query suites of All, families or "bitemporal", as NAME[:FACTOR[:LIMIT]]. FACTOR multiplies the
 	// size of the tables, and LIMIT is the memory_limit of the queries.
 	Workloads []string
 	// Family returns the tables of a workload family, and the name and SQL of each query.
@@ -44,9 +44,11 @@ const (
 	splitSegments = 8
 
 	// Fixed costs hardly affect a query that needs longQueryMillis of CPU time on the smallest cluster. A
-	// query counts as slower if it takes slowerMillis more than there.
-	longQueryMillis = 200
-	slowerMillis    = 10
+	// query counts as slower if it takes slowerMillis more than there. The scaling targets of bitemporal
+	// tables already apply from longTemporalQueryMillis.
+	longQueryMillis         = 200
+	longTemporalQueryMillis = 50
+	slowerMillis            = 10
 )
 
 // queryCost is the mean cost of one execution. Times are CPU milliseconds.
@@ -110,6 +112,9 @@ func distributedSuite(ctx context.Context, o AllOptions, name string, factor int
 	if err != nil {
 		return nil, 0, err
 	}
+	if name == temporalWorkload {
+		s = bitemporalSuite(factor)
+	}
 	if s == nil {
 		tables, queries, err := o.Distributed.Family(name, float64(factor))
 		if err != nil {
@@ -140,6 +145,9 @@ func measureClusters(ctx context.Context, s *suite, sets []*dataset, memoryLimit
 		return nil, err
 	}
 	rows := 0
+	if s.Written != nil {
+		rows = s.Written.rows
+	}
 	for _, d := range sets {
 		rows += d.Rows
 	}
@@ -149,7 +157,10 @@ func measureClusters(ctx context.Context, s *suite, sets []*dataset, memoryLimit
 	answers := map[string]answer.Rows{}
 	for _, servers := range slices.Concat([]int{0}, o.Distributed.Servers) {
 		f, err := startLoadedFleet(ctx, dir(servers), servers, func(f *fleet) error {
-			if servers == 0 {
+			switch {
+			case s.Written != nil:
+				return f.writeTables(ctx, s.Written)
+			case servers == 0:
 				return f.loadDatasets(ctx, sets)
 			}
 			return f.copyDatasets(ctx, dir(0), sets)
@@ -179,6 +190,11 @@ func (f *fleet) measureSuite(
 	defer conn.Close(context.Background())
 	for _, d := range sets {
 		if err := awaitRecovery(ctx, conn, "SELECT count(*) FROM "+d.Schema.Name, d.Rows); err != nil {
+			return nil, err
+		}
+	}
+	if t := s.Written; t != nil {
+		if err := awaitRecovery(ctx, conn, "SELECT count(*) FROM "+t.largest, t.current); err != nil {
 			return nil, err
 		}
 	}
@@ -325,7 +341,7 @@ func distributedTables(s *suite, servers []int, costs [][]queryCost) []byte {
 		for k, c := range costs[i+1] {
 			base := costs[1][k]
 			speedup.Add(base.critical() / c.critical())
-			if base.total >= longQueryMillis {
+			if base.total >= longQueryMillis || s.Name == temporalWorkload && base.total >= longTemporalQueryMillis {
 				long.Add(base.critical() / c.critical())
 			}
 			if c.critical() > base.critical()+slowerMillis {

@@ -102,10 +102,11 @@ func (p *peer) load(ctx context.Context, d *dataset) (ls LoadStats, err error) {
 		Name string `json:"name"`
 		Type string `json:"type"`
 		Low  bool   `json:"low"`
+		List bool   `json:"list"`
 	}
 	var cols []col
 	for _, c := range d.Schema.Fields {
-		cols = append(cols, col{c.Name, peerType(c.Type), slices.Contains(d.LowCardinality, c.Name)})
+		cols = append(cols, col{c.Name, peerType(c.Type), slices.Contains(d.LowCardinality, c.Name), c.Type.List})
 	}
 	meter := proc.StartMeter(p.pid())
 	err = p.call(ctx, map[string]any{"op": "load", "table": d.Schema.Name, "files": d.Files, "columns": cols,

@@ -50,7 +50,9 @@ type suite struct {
 	// Tables lists the tables to generate. Their size defaults to Options.Rows.
 	Tables []data.Table
 	// Made lists datasets whose files already exist.
-	Made     []*dataset
+	Made []*dataset
+	// Written optionally describes tables that SQL statements create instead. Only Distributed supports it.
+	Written  *sqlTables
 	Queries  []query
 	Variants []variant
 	// Unsupported names the competing engines that cannot run the suite.

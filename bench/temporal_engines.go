@@ -58,13 +58,19 @@ func (h alluviumHistory) settle(ctx context.Context, rows int, probes string) (i
 	if _, err := h.conn.Exec(ctx, "COPY probes FROM 'file://"+probes+"' (FORMAT parquet)", pgx.QueryExecModeSimpleProtocol); err != nil {
 		return 0, err
 	}
-	if err := h.post(ctx, "/tables/px/forceCommit", nil); err != nil {
+	return h.sealTable(ctx, "px", rows)
+}
+
+// sealTable seals the consuming segments of a table that has this many rows, and returns its size in bytes.
+func (a *alluvium) sealTable(ctx context.Context, table string, rows int) (int64, error) {
+	if err := a.post(ctx, "/tables/"+table+"/forceCommit", nil); err != nil {
 		return 0, err
 	}
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		var sealed, bytes int64
-		err := h.conn.QueryRow(ctx,
-			"SELECT coalesce(sum(rows), 0)::bigint, coalesce(sum(bytes), 0)::bigint FROM system.segments WHERE table_name LIKE 'px%' AND uri IS NOT NULL").Scan(&sealed, &bytes)
+		err := a.conn.QueryRow(ctx,
+			"SELECT coalesce(sum(rows), 0)::bigint, coalesce(sum(bytes), 0)::bigint FROM system.segments WHERE table_name LIKE $1 AND uri IS NOT NULL",
+			table+"%").Scan(&sealed, &bytes)
 		if err != nil || sealed == int64(rows) {
 			return bytes, err
 		}

@@ -27,7 +27,9 @@ class Engine:
         names = ", ".join(f"'{f}'" for f in files)
         # The queries use unquoted identifiers, so column names must be lower case.
         out = ", ".join(f'"{c["name"]}" AS "{c["name"].lower()}"' for c in columns)
-        self.con.execute_command(f"CREATE TABLE {table} AS (SELECT {out} FROM external(ARRAY[{names}]))")
+        # Hyper cannot persist arrays, so the size of such a table is reported as 0.
+        kind = "TEMPORARY TABLE" if any(c["list"] for c in columns) else "TABLE"
+        self.con.execute_command(f"CREATE {kind} {table} AS (SELECT {out} FROM external(ARRAY[{names}]))")
         seconds, cpu = time.perf_counter() - start, cpu_seconds(self.pid) - cpu
         size = os.path.getsize(self.path) - before
         return {"version": self.version, "seconds": seconds, "cpu_seconds": cpu, "bytes": size, "pid": self.pid,

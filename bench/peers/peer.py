@@ -2,7 +2,7 @@
 
 Requests are JSON lines on standard input, each answered by one JSON line:
 
-    {"op": "load", "table": T, "files": [...], "columns": [{"name", "type", "low"}],
+    {"op": "load", "table": T, "files": [...], "columns": [{"name", "type", "low", "list"}],
      "sorted_by": C, "threads": N, "dir": D}   -> {"version", "seconds", "merge_seconds", "bytes"},
                                                   and "pid" if another process does the work
     {"op": "add", "table": T, "files": [...]}  -> {}, after one commit with the rows of the files

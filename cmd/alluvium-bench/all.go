@@ -47,7 +47,7 @@ suites that finished. bench/scripts/bench.sh installs the peers, starts Kafka an
 	f.StringSliceVar(&o.Suites, "suites", nil, "suites to run: ingest, freshness, qps, tpch, flat, ssb-joined, hits, distributed, tpcds (default: all); "+
 		"the others keep their last results if the binary is unchanged")
 	f.DurationVar(&timeout, "timeout", 0, "stop after this long and keep the finished suites (default: no limit)")
-	addWorkloadFlags(f, &o, "tpch", "flat", "ssb-joined", "hits", "product", "tpch:10", "product:30", "product:30:1GB")
+	addWorkloadFlags(f, &o, "tpch", "flat", "ssb-joined", "hits", "product", "bitemporal", "tpch:10", "product:30", "product:30:1GB")
 	f.IntVar(&o.IngestRows, "ingest-rows", 4_000_000, "number of records in the Kafka backlog")
 	f.DurationVar(&o.Length, "length", 3*time.Second, "duration of each queries-per-second measurement")
 	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
@@ -90,7 +90,7 @@ func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions, defaultWorkloads ..
 	f.StringVar(&o.Maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the TPC-DS data (installed by bench/scripts/tpcds.sh)")
 	f.IntSliceVar(&o.Distributed.Servers, "servers", []int{1, 4, 8}, "cluster sizes to measure")
 	f.StringSliceVar(&o.Distributed.Workloads, "workloads", defaultWorkloads,
-		"workloads to run on clusters: tpch, flat, ssb-joined, hits, tpcds, or a workload family; "+
+		"workloads to run on clusters: tpch, flat, ssb-joined, hits, tpcds, bitemporal, or a workload family; "+
 			"product:30 has 30 times the rows, and product:30:1GB also a memory limit")
 	var families adhoc.Options
 	f.Float64Var(&families.Scale, "family-sf", 1, "scale factor of the workload families; 1 is 2 to 6 million rows")

@@ -36,7 +36,6 @@ type listing struct {
 // counts holds the sums over a listing's segments.
 type counts struct {
 	segments int
-	unsized  int // segments whose row count is not known yet
 	empty    int // empty committed segments, which are neither listed nor counted in segments
 	rows     int64
 }
@@ -145,8 +144,6 @@ func (lst *listing) apply(seg *pb.Segment, sign int, copied map[*partition]bool)
 	case seg.Rows == 0 && isCommitted(seg):
 		lst.empty += sign
 		return
-	case seg.Rows == 0:
-		lst.unsized += sign
 	}
 	p, rows := lst.mutablePartition(seg.Partition, copied), int64(sign)*int64(seg.Rows)
 	lst.segments, lst.rows = lst.segments+sign, lst.rows+rows

@@ -126,7 +126,7 @@ func TestUpdatedListingsEqualNewOnes(t *testing.T) {
 					pruned += got.Pruned
 				}
 				a, b := asked.listings.of(st, 1), fresh.listings.of(st, 1)
-				x, y := a.Column(g.Cols[1].ID), b.Column(g.Cols[1].ID)
+				x, y := a.cachedColumn(g.Cols[1].ID), b.cachedColumn(g.Cols[1].ID)
 				if a.counts != b.counts || !slices.Equal(a.servers, b.servers) || x.Nulls != y.Nulls || x.HasRange != y.HasRange {
 					t.Fatalf("seed %d, step %d: got %+v and %+v, want %+v and %+v", seed, step, a.counts, x, b.counts, y)
 				}
@@ -145,13 +145,13 @@ func TestCostFollowsTheChange(t *testing.T) {
 		leaf := leafOf(equals(t, 500))
 		allocs = testing.AllocsPerRun(10, func() { // the first run, which lists the table, is not counted
 			st = changed(st, false, ranged("s00400", 400, 400))
-			r.Statistics(st, 1).Column(3)
+			r.Statistics(st, 1, nil).Column(3)
 			r.Servers(st, []uint32{1})
 			if spans := r.Spans(st, leaf, &leaf.Cols[0], route(t, r, st, leaf).Parts); len(spans) != 1 || spans[0].Min != 500 {
 				t.Errorf("spans %v", spans)
 			}
 		})
-		if got := r.Statistics(st, 1).Column(3); math.Abs(got.Distinct-float64(n)) > 1 || got.Min.I != 0 || got.Max.I != int64(n-1) {
+		if got := r.Statistics(st, 1, nil).Column(3); math.Abs(got.Distinct-float64(n)) > 1 || got.Min.I != 0 || got.Max.I != int64(n-1) {
 			t.Errorf("%d segments: statistics %+v", n, got)
 		}
 		var p pruner

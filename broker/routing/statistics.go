@@ -8,43 +8,85 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/treemap"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Statistics returns planner statistics for a table. It returns nil if the table does not exist, or
-// if it has only unsealed rows from a stream, which the cluster state does not count. Column
-// statistics are cached until the table changes.
-func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics {
+// StreamEnds returns the sequence number that follows the last known row of a stream partition. ok is false if
+// nothing is known about the partition.
+type StreamEnds func(table, partition uint32) (end uint64, ok bool)
+
+// Statistics returns planner statistics for a table. It returns nil if the table does not exist, or if nothing is
+// known about its size. The cluster state does not count the rows that a consuming segment has read from a
+// stream, so ends must provide them. Column statistics are cached until the table changes.
+func (r *Router) Statistics(st *clusterview.State, table uint32, ends StreamEnds) plan.Statistics {
 	t := st.Tables[table]
 	if t == nil {
 		return nil
 	}
-	if lst := r.listings.of(st, table); lst.rows > 0 {
-		return lst
+	lst := r.listings.of(st, table)
+	rows, ok := lst.totalRows(t, ends)
+	switch {
+	case !ok:
+		return nil
+	case float64(lst.rows) <= rows*minSealedShare:
+		return tableStatistics{rows: max(rows, minUnsealedRows)}
 	}
+	return tableStatistics{rows: rows, sealed: lst}
+}
+
+const (
+	// minSealedShare is the fraction of a table's rows that must be sealed for their column statistics to describe
+	// the table. A schema change can seal the first few rows of a table that then grows by millions.
+	minSealedShare = 0.1
+	// minUnsealedRows is the smallest size that is reported for a table with fewer sealed rows. A new table
+	// grows quickly, and cached plans would otherwise be replaced at each doubling from the first row on.
+	minUnsealedRows = 1000
+)
+
+// totalRows estimates the rows of t, whose segments lst lists. It assumes the average size for the consuming segments that
+// it cannot count. ok is false if it can count no segment of a stream table.
+func (lst *listing) totalRows(t *clusterview.Table, ends StreamEnds) (rows float64, ok bool) {
+	rows = float64(lst.rows)
 	if t.Def != nil && t.Def.Source().AcceptsSQL() {
-		return UnsealedStatistics(t.Written())
+		for b := range t.Buckets() {
+			if seg := b.Segment(); seg != nil {
+				rows += float64(b.NextSeq() - seg.FirstSeq)
+			}
+		}
+		return rows, true
 	}
-	return nil
+	counted := lst.segments
+	for _, seg := range treemap.All(lst.unsealed) {
+		if seg.Rows > 0 {
+			continue
+		}
+		if end, known := ends(seg.TableId, seg.Partition); known && end >= seg.FirstSeq {
+			rows += float64(end - seg.FirstSeq)
+		} else {
+			counted--
+		}
+	}
+	return rows * float64(lst.segments) / float64(max(counted, 1)), counted > 0
 }
 
-// minUnsealedRows is the smallest size that is reported for a table without sealed rows. A new table
-// grows quickly, and cached plans would otherwise be replaced at each doubling from the first row on.
-const minUnsealedRows = 1000
-
-// UnsealedStatistics returns the statistics of a table of which only the number of rows is known.
-func UnsealedStatistics(rows uint64) plan.Statistics {
-	return rowCountStats(max(rows, minUnsealedRows))
+// tableStatistics combines the size of a table with the column statistics of its sealed segments.
+type tableStatistics struct {
+	rows   float64
+	sealed *listing // nil if too few rows are sealed
 }
-
-type rowCountStats uint64
 
 // Rows implements plan.Statistics.
-func (s rowCountStats) Rows() float64 { return float64(s) }
+func (s tableStatistics) Rows() float64 { return s.rows }
 
 // Column implements plan.Statistics.
-func (s rowCountStats) Column(uint32) plan.ColumnStatistics { return plan.ColumnStatistics{} }
+func (s tableStatistics) Column(id uint32) plan.ColumnStatistics {
+	if s.sealed == nil {
+		return plan.ColumnStatistics{}
+	}
+	return s.sealed.cachedColumn(id)
+}
 
 // columnStatistics caches a listing's statistics by column ID.
 type columnStatistics struct {
@@ -52,13 +94,7 @@ type columnStatistics struct {
 	m  map[uint32]plan.ColumnStatistics
 }
 
-// Rows implements plan.Statistics. It assumes that consuming segments have the average size.
-func (lst *listing) Rows() float64 {
-	return float64(lst.rows) * (1 + float64(lst.unsized)/float64(max(lst.segments-lst.unsized, 1)))
-}
-
-// Column implements plan.Statistics.
-func (lst *listing) Column(id uint32) plan.ColumnStatistics {
+func (lst *listing) cachedColumn(id uint32) plan.ColumnStatistics {
 	lst.columns.mu.Lock()
 	defer lst.columns.mu.Unlock()
 	c, ok := lst.columns.m[id]

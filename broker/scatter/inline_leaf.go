@@ -10,7 +10,7 @@ const maxInlineRows = 1 << 16
 // servers.
 func (r *runner) Near(leaf *plan.Leaf) bool {
 	st := r.pinned()
-	s := r.s.router.Statistics(st, leaf.Table.ID)
+	s := r.s.router.Statistics(st, leaf.Table.ID, r.s.streamSizes.end)
 	if leaf.Offline != nil || s == nil || s.Rows() > maxInlineRows {
 		return false
 	}

@@ -244,15 +244,8 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 // Statistics implements plan.StatisticsOf from segment metadata and column samples.
 func (s *Scatter) Statistics(table uint32) plan.Statistics {
 	st := s.view.State()
-	known := s.router.Statistics(st, table)
-	if known == nil {
-		rows, ok := s.streamSizes.rows(table)
-		if !ok || st.Tables[table] == nil {
-			return nil
-		}
-		known = routing.UnsealedStatistics(rows)
-	}
-	if !canSample(st.Tables[table]) || known.Rows() < minSampledRows {
+	known := s.router.Statistics(st, table, s.streamSizes.end)
+	if known == nil || !canSample(st.Tables[table]) || known.Rows() < minSampledRows {
 		return known
 	}
 	return &sampledStatistics{Statistics: known, s: s, table: st.Tables[table].Def}

@@ -9,8 +9,8 @@ import (
 )
 
 // streamSizes remembers how many rows queries have found in the partitions of stream tables. The
-// cluster state counts only sealed rows, so this is all that the planner can know about the size of a table
-// before its first seal.
+// cluster state counts only sealed rows, so this is all that the planner can know about the size of their
+// consuming segments.
 type streamSizes struct {
 	mu     sync.Mutex
 	tables map[uint32]map[uint32]uint64 // rows by table and partition
@@ -35,12 +35,10 @@ func (s *streamSizes) note(st *clusterview.State, table uint32, ends []stats.Rea
 	}
 }
 
-// rows returns the total size of the partitions that queries have read. ok is false if there are none.
-func (s *streamSizes) rows(table uint32) (rows uint64, ok bool) {
+// end implements routing.StreamEnds.
+func (s *streamSizes) end(table, partition uint32) (end uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, n := range s.tables[table] {
-		rows += n
-	}
-	return rows, len(s.tables[table]) > 0
+	end, ok = s.tables[table][partition]
+	return end, ok
 }

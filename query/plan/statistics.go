@@ -30,6 +30,21 @@ type ColumnStatistics struct {
 	Sample func(wait time.Duration)
 }
 
+// OrSampled returns c if segment metadata has provided it, and otherwise what the column's sample suggests, if
+// there is one.
+func (c ColumnStatistics) OrSampled() ColumnStatistics {
+	if c.Distinct > 0 || c.Distribution == nil {
+		return c
+	}
+	d := c.Distribution()
+	if d == nil || d.Estimated == nil {
+		return c
+	}
+	out := *d.Estimated
+	out.Distribution, out.Sample = c.Distribution, c.Sample
+	return out
+}
+
 // Distribution describes how the non-NULL values of a column deviate from a uniform distribution.
 // It is immutable. Package costmodel builds and interprets it.
 type Distribution struct {
@@ -41,7 +56,7 @@ type Distribution struct {
 	Hashed map[uint64]float64
 	// Bounds are the ascending bucket bounds of an equi-depth histogram, or nil.
 	Bounds []float64
-	// Estimated holds the statistics that the sample suggests, if no sealed segment provides any.
+	// Estimated holds the statistics that the sample suggests, if segment metadata provides none.
 	Estimated *ColumnStatistics
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -16,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
 // TestExchangesMatchSingleServer runs each statement on one server and with forced exchanges.
@@ -237,7 +237,7 @@ func TestLargeTopNMatchesSingleServer(t *testing.T) {
 	}
 	c.PutParts(t, "a", schema.TableConfig{}, []schema.Field{{ID: 1, Name: "s", Type: schema.Text}, {ID: 2, Name: "n", Type: schema.Int32}}, parts...)
 	c.Spread(servers, nil)
-	huge := func(uint32) plan.Statistics { return routing.UnsealedStatistics(1e9) }
+	huge := func(uint32) plan.Statistics { return &plantest.TableStats{RowCount: 1e9} }
 	ask := connectWith(t, c, session.Config{Statistics: huge}, "u")
 	const sql = "SELECT reverse(s), n FROM a ORDER BY 1 DESC, n LIMIT 300000 OFFSET 100"
 	if text := ask("EXPLAIN " + sql); !strings.Contains(text, "Ordered Gather") {

@@ -4,6 +4,7 @@
 package costmodel
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -21,9 +22,12 @@ type Cardinality struct {
 // columnEstimate holds the estimated statistics of one column.
 type columnEstimate struct {
 	Distinct float64 // number of distinct values, or 0 if unknown
-	nulls    float64 // fraction of the rows that are NULL
-	ranged   bool    // lo and hi are valid; see numberOf for their units
-	lo, hi   float64
+	// tableRows is the size of the column's table, or 0 if unknown. It bounds an unknown number of distinct values
+	// after a join has repeated the rows.
+	tableRows float64
+	nulls     float64 // fraction of the rows that are NULL
+	ranged    bool    // lo and hi are valid; see numberOf for their units
+	lo, hi    float64
 	// keys is the column's distinct count before any filter if the column is a unique key of its
 	// table, and 0 otherwise.
 	keys float64
@@ -37,8 +41,12 @@ type columnEstimate struct {
 
 // DistinctOf returns the estimated number of distinct values of column i, at most the row count.
 func (card *Cardinality) DistinctOf(i int) float64 {
-	if i >= len(card.Cols) || card.Cols[i].Distinct == 0 {
-		return max(card.Rows/10, 1)
+	guess := max(card.Rows/10, 1)
+	switch {
+	case i >= len(card.Cols):
+		return guess
+	case card.Cols[i].Distinct == 0:
+		return min(guess, cmp.Or(card.Cols[i].tableRows, guess))
 	}
 	return max(min(card.Cols[i].Distinct, card.Rows), 1)
 }
@@ -296,7 +304,8 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 // merge adds the statistics of one physical table with the given row count. others is the row count
 // merged so far, from the other table of a hybrid table.
 func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
-	half := columnEstimate{Distinct: s.Distinct, nulls: s.Nulls, sampled: s.Distribution}
+	s = s.OrSampled()
+	half := columnEstimate{Distinct: s.Distinct, tableRows: rows, nulls: s.Nulls, sampled: s.Distribution}
 	if s.Distinct >= minUniqueShare*rows {
 		half.keys = s.Distinct
 	}
@@ -311,7 +320,7 @@ func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 	}
 	// The sampled distribution and the unique key count describe only the OFFLINE or the REALTIME
 	// part of a hybrid table, so they do not apply to the combined estimate.
-	c.sampled, c.keys = nil, 0
+	c.sampled, c.keys, c.tableRows = nil, 0, others+rows
 	c.Distinct = max(c.Distinct, half.Distinct)
 	c.nulls = (c.nulls*others + half.nulls*rows) / (others + rows)
 	c.ranged = c.ranged && half.ranged

@@ -88,7 +88,7 @@ func TestStatisticsFromSampleAlone(t *testing.T) {
 		var b DistributionBuilder
 		b.Add(v)
 		table := &slowTable{arrived: b.Build(plan.ColumnStatistics{}, tableRows)}
-		s := new(Sampling).Start(func(uint32) plan.Statistics { return table }, tableRows)(1).Column(1)
+		s := new(Sampling).Start(func(uint32) plan.Statistics { return table }, tableRows)(1).Column(1).OrSampled()
 		if s.Distinct != distinct || s.Nulls != 0.25 || s.Max.F != float64(period-1) {
 			t.Errorf("%d sampled values: got %+v", period, s)
 		}

@@ -43,12 +43,7 @@ func (s *Sampling) Start(of plan.StatisticsOf, largest float64) plan.StatisticsO
 		if c.Distribution == nil {
 			return out
 		}
-		if c.Distinct == 0 {
-			if d := s.distribution(key, c); d != nil && d.Estimated != nil {
-				out = *d.Estimated
-			}
-		}
-		out.Distribution, out.Sample = func() *plan.Distribution { return s.distribution(key, c) }, c.Sample
+		out.Distribution = func() *plan.Distribution { return s.distribution(key, c) }
 		return out
 	})
 }

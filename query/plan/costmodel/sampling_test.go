@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -44,4 +45,17 @@ func TestSampling(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The placement of exchanges and EXPLAIN request no samples, but must see the same estimates as join ordering.
+func TestEstimatorUsesExistingSamples(t *testing.T) {
+	table := &slowTable{arrived: &plan.Distribution{Estimated: &plan.ColumnStatistics{Distinct: 30}}}
+	of := func(uint32) plan.Statistics { return table }
+	leaf := &plan.Leaf{Table: &schema.Table{ID: 1}, Cols: []plan.LeafCol{{ID: 1}}}
+	if got := NewEstimator(of, nil).Table(leaf).Cols[0].Distinct; got != 30 || table.requests > 0 {
+		t.Errorf("got %v distinct values after %d requests", got, table.requests)
+	}
+	if got := NewEstimator(WithoutValues(of), nil).Table(leaf).Cols[0].Distinct; got != 0 {
+		t.Errorf("a statement under a policy got %v distinct values from a sample", got)
+	}
 }

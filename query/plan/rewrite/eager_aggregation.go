@@ -244,7 +244,7 @@ func (u *unnester) hasDuplicateKeys(it logical.FromItem, keys []keyPair) bool {
 		if !ok || r.Rel.Cols[v.Col].Pseudo != "" {
 			return true
 		}
-		distinct *= max(s.Column(r.Rel.LeafCol(v.Col).ID).Distinct, 1)
+		distinct *= max(s.Column(r.Rel.LeafCol(v.Col).ID).OrSampled().Distinct, 1)
 	}
 	return s.Rows() > 3*distinct
 }

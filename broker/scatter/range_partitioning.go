@@ -30,8 +30,33 @@ func (r *gatherRun) split(ctx *fn.Context, s *stage) *plan.Split {
 			}
 		}
 	}
-	return splitOf(key, spans, r.servers)
+	if len(spans) == 0 {
+		return nil
+	}
+	return splitOf(key, spans, r.servers, r.largestScan(s))
 }
+
+// largestScan returns the most sealed rows that a scan reads for s, either directly or through other stages.
+func (r *gatherRun) largestScan(s *stage) (rows int64) {
+	feeding := []*stage{s}
+	for i := 0; i < len(feeding); i++ {
+		for _, from := range r.stages {
+			if slices.ContainsFunc(from.to, func(t *target) bool { return t.stage == feeding[i] }) && !slices.Contains(feeding, from) {
+				feeding = append(feeding, from)
+			}
+		}
+	}
+	for _, scan := range r.scans {
+		if scan.to != nil && slices.Contains(feeding, scan.to.stage) {
+			rows = max(rows, scan.run.src.router.Rows(scan.run.src.st, scan.run.leaf))
+		}
+	}
+	return rows
+}
+
+// maxUnrangedRatio is how many times larger an input of a stage may be than the one that provides the key ranges. The
+// ranges of a small dimension keep few rows local, and most facts may refer to its oldest or newest keys.
+const maxUnrangedRatio = 5
 
 // evenSplit assigns the numbers below ranges to the servers, in ascending order.
 func evenSplit(ranges, servers int) *plan.Split {
@@ -101,9 +126,9 @@ func nearlyDisjoint(spans []routing.Span) bool {
 
 // splitOf builds a range partitioning that assigns each segment's min/max range in spans to the
 // server that scans the segment. It returns nil if a server would get more than 1.5 times the mean
-// row count.
-func splitOf(key int, spans []routing.Span, servers []string) *plan.Split {
-	if len(spans) == 0 {
+// row count, or if the spans have far fewer rows than largestInput.
+func splitOf(key int, spans []routing.Span, servers []string, largestInput int64) *plan.Split {
+	if len(spans) == 0 || largestInput > maxUnrangedRatio*rowsOf(spans) {
 		return nil
 	}
 	s := &plan.Split{Key: key}

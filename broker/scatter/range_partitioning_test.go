@@ -19,7 +19,7 @@ func TestSplitOf(t *testing.T) {
 			}
 			return
 		}
-		s := splitOf(0, spans, []string{"a", "b"})
+		s := splitOf(0, spans, []string{"a", "b"}, 100)
 		if (s == nil) != (want == nil) {
 			t.Errorf("%s: %+v", name, s)
 			return
@@ -37,6 +37,7 @@ func TestSplitOf(t *testing.T) {
 		map[int64]int{-5: 0, 1: 0, 999: 0, 1000: 1, 2500: 1, 3000: 0, 9000: 0})
 	f("mixed", []routing.Span{span("a", 1, 1000, 10), span("b", 3, 990, 10)}, nil)
 	f("on one server", []routing.Span{span("a", 1, 1000, 100), span("b", 1001, 1100, 10)}, nil)
+	f("a small dimension", []routing.Span{span("a", 1, 5, 5), span("b", 6, 10, 5)}, nil)
 	f("unknown", nil, nil)
 }
 

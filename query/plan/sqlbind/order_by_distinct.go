@@ -31,6 +31,8 @@ func (sb *selectBinder) distinct() error {
 }
 
 func (sb *selectBinder) order() error {
+	// ORDER BY must start with the DISTINCT ON expressions, in any order. Both lists can repeat an expression.
+	unsorted := slices.Clone(sb.body.DistinctOn)
 	for _, n := range sb.stmt.SortClause {
 		s := n.GetSortBy()
 		keys, err := sb.exprs("ORDER BY").SortKeys(s, func(n *pg.Node) (plan.Expr, error) { return sb.outputExpr(n, "ORDER BY") })
@@ -41,22 +43,16 @@ func (sb *selectBinder) order() error {
 			if sb.body.Distinct && !sb.isTarget(k.Expr) {
 				return sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(sql.NodeLoc(s.Node))
 			}
+			isKey := func(e plan.Expr) bool { return plan.SameExpr(e, k.Expr) }
+			if unsorted = slices.DeleteFunc(unsorted, isKey); len(unsorted) > 0 && !slices.ContainsFunc(sb.body.DistinctOn, isKey) {
+				return sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
+					At(sql.NodeLoc(s.Node))
+			}
 		}
 		if !sb.body.Distinct && len(sb.body.DistinctOn) == 0 {
 			keys = sb.exprs("ORDER BY").OrderedKeys(keys)
 		}
 		sb.body.Order = append(sb.body.Order, keys...)
-	}
-	return sb.checkDistinctOn()
-}
-
-// checkDistinctOn verifies that ORDER BY starts with the DISTINCT ON expressions, in any order.
-func (sb *selectBinder) checkDistinctOn() error {
-	for i, k := range sb.body.Order {
-		if i < len(sb.body.DistinctOn) && !slices.ContainsFunc(sb.body.DistinctOn, func(e plan.Expr) bool { return plan.SameExpr(e, k.Expr) }) {
-			return sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
-				At(sql.NodeLoc(sb.stmt.SortClause[i].GetSortBy().Node))
-		}
 	}
 	return nil
 }

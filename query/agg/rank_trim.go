@@ -136,7 +136,8 @@ func (t *Trimmer) Trim(dst *column.Vector, state []byte) error {
 	})
 }
 
-// DecodedBytes estimates the working memory of Summarize, Trim or SplitSet for a state.
+// DecodedBytes estimates the working memory of Summarize, Trim or SplitSet for the state of an aggregate without
+// GROUP BY. Such a state has no unsorted values (see staysUnsorted).
 func (s *Spec) DecodedBytes(state []byte) int64 {
 	// A percentile's value and frequency can be encoded in two bytes. They are decoded into growing arrays
 	// of words, and wide values also into a hash table.

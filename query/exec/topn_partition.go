@@ -27,7 +27,8 @@ type partitionTopN struct {
 	// is nil unless there is a single partition key that has such a dictionary.
 	codes     segmentCodes
 	codeCount int
-	inputRows float64 // the estimated rows that pass the filter
+	// inputRows estimates the rows that pass the filter. It is 0 under a policy, because estimates depend on hidden rows.
+	inputRows float64
 }
 
 func newPartitionTopN(q *query, emit func(*column.Batch) error) *partitionTopN {
@@ -53,8 +54,10 @@ func (op *partitionTopN) Prepare(segs []*filter.Filter) error {
 			op.codes, op.codeCount = codes, dict.Size()
 		}
 	}
-	for _, flt := range segs {
-		op.inputRows += flt.Rows()
+	if !op.q.Leaf.HasPolicy {
+		for _, flt := range segs {
+			op.inputRows += flt.Rows()
+		}
 	}
 	return op.rows.Prepare(segs)
 }

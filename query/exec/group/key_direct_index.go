@@ -51,8 +51,8 @@ func (op *Operator) planLargeDense() {
 }
 
 // planNumberSlots preallocates a group for every number in the range of a single integer key, if each worker has at
-// least a row for each. Serial IDs are dense, and millions of them have no global dictionary. Their slots take a tenth of the
-// memory of a hash table, so a partial aggregation need not flush them.
+// least a row for each. Serial IDs are dense, and millions of them have no global dictionary. Slots store neither keys nor
+// hashes, so a partial aggregation need not flush them.
 func (op *Operator) planNumberSlots() {
 	hashed := op.plan
 	if hashed.kind != tablePacked && hashed.kind != tableDirect || len(op.Keys) != 1 || op.Keys[0].kind != keyNumber || op.groupLimit > 0 {
@@ -61,7 +61,7 @@ func (op *Operator) planNumberSlots() {
 	k := op.Keys[0]
 	lo, hi, isColumn := op.inp.bounds(k.Expr)
 	size := float64(uint64(hi)-uint64(lo)) + 2 // code 0 is NULL
-	// A sorted key can be streamed, which needs less memory still.
+	// A sorted key allows a streaming aggregation, which needs less memory still.
 	if !isColumn || size < minLargeSlots && !op.inp.force || size*float64(op.inp.maxWorkers()) > op.rows ||
 		!op.inp.countable() || op.inp.Leaf.HasPolicy || op.inp.sorted(k.Expr) {
 		return

@@ -14,23 +14,25 @@ import (
 // jsonb_array_elements(t.a). Unlike a general lateral join, it does not rerun a plan for each row:
 // it evaluates the arguments and repeats the left columns one batch at a time.
 
-// unnestJoin is an inner lateral join with a set-returning function.
+// unnestJoin is a lateral join with a set-returning function: an inner join, or a left join without a condition.
 type unnestJoin struct {
 	Scan *plan.FunctionScan
 	// Filter is the condition of a filter node directly above Scan, rewritten over the join's
 	// output columns, or nil. The caller must apply it, followed by the join's residual predicate.
 	Filter plan.Expr
 	left   plan.Node
+	outer  bool        // a left row without results is extended with NULLs
 	args   []plan.Expr // the function's arguments, over the left input's columns
 }
 
 // matchUnnest recognizes a lateral join that unnestOperator can execute. It returns nil if n needs the
 // general lateral join operator.
 func matchUnnest(n *plan.Join) *unnestJoin {
-	if n.Kind != plan.JoinInner && n.Kind != plan.JoinCross || len(n.LeftKeys) > 0 {
+	outer := n.Kind == plan.JoinLeft && n.Residual == nil
+	if n.Kind != plan.JoinInner && n.Kind != plan.JoinCross && !outer || len(n.LeftKeys) > 0 {
 		return nil
 	}
-	j, right, ok := &unnestJoin{left: n.Left}, n.Right, true
+	j, right, ok := &unnestJoin{left: n.Left, outer: outer}, n.Right, true
 	// overJoin rewrites an expression of the right side to read the join's output columns. It
 	// clears ok if that is not possible.
 	overJoin := func(e plan.Expr) plan.Expr {
@@ -46,7 +48,7 @@ func matchUnnest(n *plan.Join) *unnestJoin {
 		ok = ok && !plan.IsVolatileCall(e)
 		return e
 	}
-	if f, filtered := right.(*plan.Filter); filtered {
+	if f, filtered := right.(*plan.Filter); filtered && !outer {
 		j.Filter, right = plan.Rewrite(f.Cond, overJoin), f.Input
 	}
 	if j.Scan, _ = right.(*plan.FunctionScan); j.Scan == nil || !j.Scan.Call.Fn.Set || plan.IsVolatileCall(j.Scan.Call) {
@@ -63,7 +65,7 @@ func matchUnnest(n *plan.Join) *unnestJoin {
 
 // Build returns an operator that yields the left columns followed by those of the function.
 func (j *unnestJoin) Build(b operatorBuilder) (_ operator, err error) {
-	op := &unnestOperator{rt: b.Runtime(), scan: j.Scan, width: len(j.left.Columns()), values: make([]column.Value, len(j.args))}
+	op := &unnestOperator{rt: b.Runtime(), scan: j.Scan, outer: j.outer, width: len(j.left.Columns()), values: make([]column.Value, len(j.args))}
 	if op.left, err = b.Build(j.left); err != nil {
 		return nil, err
 	}
@@ -77,7 +79,8 @@ type unnestOperator struct {
 	rt    *queryRuntime
 	scan  *plan.FunctionScan
 	left  operator
-	width int // number of left columns
+	outer bool // see unnestJoin
+	width int  // number of left columns
 	args  []*eval.Program
 
 	batch   column.Batch     // the current left rows
@@ -190,8 +193,9 @@ func (op *unnestOperator) expand() error {
 		return op.call()
 	}
 	arg, values, first := op.vectors[0], op.right[0], op.next
-	for ; op.next < op.batch.N; op.next++ {
+	for ; op.next < op.batch.N && len(op.pos) < batchRows; op.next++ {
 		if arg.IsNull(op.next) {
+			op.emitUnmatched(op.next)
 			continue
 		}
 		text := arg.Bytes(op.next)
@@ -200,6 +204,9 @@ func (op *unnestOperator) expand() error {
 		}
 		if err := appendSet(values, text); err != nil {
 			return err
+		}
+		if values.N == len(op.pos) {
+			op.emitUnmatched(op.next)
 		}
 		for i := range values.N - len(op.pos) {
 			if op.pos = append(op.pos, uint32(op.next)); op.scan.Ordinality {
@@ -216,11 +223,15 @@ func (op *unnestOperator) expand() error {
 // expandArrays is expand for unnest of one-dimensional arrays, whose elements it copies in one step.
 func (op *unnestOperator) expandArrays(arrays *column.Vector) error {
 	first := op.next
-	for op.elements = op.elements[:0]; op.next < op.batch.N; op.next++ {
-		if arrays.IsNull(op.next) {
+	for op.elements = op.elements[:0]; op.next < op.batch.N && len(op.pos) < batchRows; op.next++ {
+		from, to := arrays.Offsets[op.next], arrays.Offsets[op.next+1]
+		if from == to || arrays.IsNull(op.next) {
+			if op.outer {
+				op.flushElements(arrays)
+				op.emitUnmatched(op.next)
+			}
 			continue
 		}
-		from, to := arrays.Offsets[op.next], arrays.Offsets[op.next+1]
 		if len(op.pos)+int(to-from) > batchRows {
 			break
 		}
@@ -234,8 +245,16 @@ func (op *unnestOperator) expandArrays(arrays *column.Vector) error {
 	if op.next == first {
 		return op.call()
 	}
-	kernel.AppendRows(op.right[0], arrays.Elems, op.elements)
+	op.flushElements(arrays)
 	return op.rt.Check()
+}
+
+// flushElements copies the elements that expandArrays has selected to the output.
+func (op *unnestOperator) flushElements(arrays *column.Vector) {
+	if len(op.elements) > 0 {
+		kernel.AppendRows(op.right[0], arrays.Elems, op.elements)
+		op.elements = op.elements[:0]
+	}
 }
 
 // call evaluates the set-returning function for the next left row and stores the resulting rows in
@@ -251,6 +270,7 @@ func (op *unnestOperator) call() (err error) {
 	}
 	isNull := len(vectors) == 1 && vectors[0].IsNull(row)
 	if isNull && op.skipNulls {
+		op.emitUnmatched(op.next - 1)
 		return nil
 	}
 	if err := op.rt.Check(); err != nil {
@@ -263,9 +283,23 @@ func (op *unnestOperator) call() (err error) {
 	if err != nil {
 		return err
 	}
+	if set.N == 0 {
+		op.emitUnmatched(op.next - 1)
+	}
 	op.skipNulls = op.skipNulls || isNull && set.N == 0
 	op.set, op.held = *set, batchBytes(set)
 	return op.rt.Mem.Reserve(op.held)
+}
+
+// emitUnmatched adds the output of a left join for a left row without results. It does nothing in an inner join.
+func (op *unnestOperator) emitUnmatched(row int) {
+	if !op.outer {
+		return
+	}
+	for _, v := range op.right {
+		v.AppendNull()
+	}
+	op.pos = append(op.pos, uint32(row))
 }
 
 func (op *unnestOperator) emitRow() {

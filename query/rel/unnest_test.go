@@ -46,7 +46,8 @@ func newJoin() (*plan.Join, *plan.Call) {
 
 func TestMatchRejectsGeneralLateralJoins(t *testing.T) {
 	for name, change := range map[string]func(*plan.Join, *plan.Call){
-		"outer join":                   func(j *plan.Join, _ *plan.Call) { j.Kind = plan.JoinLeft },
+		"left join with a condition":   func(j *plan.Join, _ *plan.Call) { j.Kind, j.Residual = plan.JoinLeft, &plan.IsNull{} },
+		"left join with a filter":      func(j *plan.Join, _ *plan.Call) { j.Kind, j.Right = plan.JoinLeft, &plan.Filter{Input: j.Right} },
 		"no function":                  func(j *plan.Join, _ *plan.Call) { j.Right = j.Left },
 		"scalar function":              func(_ *plan.Join, c *plan.Call) { c.Fn.Set = false },
 		"column of an enclosing query": func(_ *plan.Join, c *plan.Call) { c.Args[0] = &plan.OuterRef{Depth: 2} },
@@ -67,13 +68,16 @@ func TestMatchRebasesFilterOnJoinColumns(t *testing.T) {
 }
 
 // newArrays returns rows (id, doc) with arrays of the given lengths, where -1 means NULL, and the
-// expected "id element ordinality" of each output row.
-func newArrays(lengths ...int) (_ *column.Batch, want []string) {
+// expected "id element ordinality" of each output row of a join of the given kind.
+func newArrays(kind plan.JoinKind, lengths ...int) (_ *column.Batch, want []string) {
 	ids, docs := column.New(schema.Int64, 0), column.New(schema.JSONB, 0)
 	for id, n := range lengths {
 		var elements []string
 		for i := range n {
 			elements, want = append(elements, strconv.Itoa(i%7)), append(want, fmt.Sprint(id, i%7, i+1))
+		}
+		if n <= 0 && kind == plan.JoinLeft {
+			want = append(want, fmt.Sprint(id, " NULL"))
 		}
 		ids.Append(column.IntValue(schema.Int64, int64(id)))
 		docs.Append(column.Value{Type: schema.JSONB, B: []byte("[" + strings.Join(elements, ", ") + "]"), Null: n < 0})
@@ -96,14 +100,20 @@ func asTextArrays(input *column.Batch, j *plan.Join, call *plan.Call) {
 }
 
 func TestUnnestExpandsAcrossBatches(t *testing.T) {
+	t.Run("inner", func(t *testing.T) { testUnnestExpandsAcrossBatches(t, plan.JoinCross) })
+	t.Run("left", func(t *testing.T) { testUnnestExpandsAcrossBatches(t, plan.JoinLeft) })
+}
+
+func testUnnestExpandsAcrossBatches(t *testing.T, kind plan.JoinKind) {
 	for name, change := range map[string]func(*column.Batch, *plan.Join, *plan.Call){
 		"AppendSet":    func(*column.Batch, *plan.Join, *plan.Call) {},
 		"EvalSet":      func(_ *column.Batch, _ *plan.Join, call *plan.Call) { call.Fn.AppendSet = nil },
 		"ExpandsArray": asTextArrays,
 	} {
 		t.Run(name, func(t *testing.T) {
-			input, want := newArrays(2, -1, 0, batchRows+5, -1, 3, batchRows-9, 4)
+			input, want := newArrays(kind, append([]int{2, -1, 0, batchRows + 5, -1, 3, batchRows - 9, 4}, slices.Repeat([]int{-1, 0, 2}, batchRows)...)...)
 			j, call := newJoin()
+			j.Kind = kind
 			change(input, j, call)
 			rt := newQueryRuntime(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 30)}, nil)
 			op, err := matchUnnest(j).Build(&fakeBuilder{rt: rt, scan: batchScan{Batch: input}})
@@ -119,6 +129,10 @@ func TestUnnestExpandsAcrossBatches(t *testing.T) {
 					t.Errorf("a batch has %d rows", b.N)
 				}
 				for i := range b.N {
+					if b.Cols[2].IsNull(i) && b.Cols[3].IsNull(i) {
+						got = append(got, fmt.Sprint(b.Cols[0].Value(i).I, " NULL"))
+						continue
+					}
 					got = append(got, fmt.Sprintf("%d %s %d", b.Cols[0].Value(i).I, b.Cols[2].Bytes(i), b.Cols[3].Value(i).I))
 				}
 				return nil

@@ -198,12 +198,47 @@ func (j *joiner) add(n plan.Node, l *layout, i int, have logical.RelSet, first b
 		return nil, nil, err
 	}
 	if lateral {
-		join.Lateral = true
-		join.KeysToResidual()
-		return join, out, nil
+		n, l = j.p.lateral(join, out, j.items[i], have)
+		return n, l, nil
 	}
 	fused, out := j.p.fuse(join, out)
 	return fused, out, nil
+}
+
+// lateral makes j, whose layout is l, a lateral join of the relations left with the item right. If right is a
+// function, lateral drops the columns that nothing else reads. Otherwise every element of an array would
+// carry the whole array through the sorts, joins and exchanges that follow.
+func (p *planner) lateral(j *plan.Join, l *layout, right logical.FromItem, left logical.RelSet) (plan.Node, *layout) {
+	j.Lateral = true
+	j.KeysToResidual()
+	item, ok := right.(*logical.RelItem)
+	if !ok || item.Rel.Call == nil || logical.HasSubquery(item.Rel.Call) {
+		return j, l
+	}
+	p.uses.Release(item.Rel.Call, left, nil)
+	used, positions := p.usedColumns(l)
+	if last := len(l.exprs) - 1; len(positions) == 0 { // rows without columns could not stay on the servers
+		used, positions = newLayout(l.exprs[last:], l.outer), []int{last}
+	}
+	if len(positions) == len(l.exprs) {
+		return j, l
+	}
+	narrow := &plan.Project{Input: j}
+	for _, i := range positions {
+		narrow.Exprs, narrow.Out = append(narrow.Exprs, plan.ColumnRef(j, i)), append(narrow.Out, j.Out[i])
+	}
+	return narrow, used
+}
+
+// usedColumns returns the part of l that the rest of the query reads, and the positions of its columns in l.
+func (p *planner) usedColumns(l *layout) (used *layout, positions []int) {
+	var kept []plan.Expr
+	for i, e := range l.exprs {
+		if v, ok := e.(*logical.ColumnVar); !ok || p.uses.Count(v.Rel, v.Col) > 0 {
+			kept, positions = append(kept, e), append(positions, i)
+		}
+	}
+	return newLayout(kept, l.outer), positions
 }
 
 // join builds a Join and splits its predicates into keys and a residual.
@@ -329,9 +364,8 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 		return nil, nil, err
 	}
 	if lateral {
-		join.Lateral = true
-		join.KeysToResidual()
-		n, err := p.filter(join, l, above)
+		n, l := p.lateral(join, l, j.Right, lrels)
+		n, err := p.filter(n, l, above)
 		return n, l, err
 	}
 	if i := slices.IndexFunc(above, func(c plan.Expr) bool { return p.selectsUnmatched(c, join, rl) }); i >= 0 {

@@ -53,6 +53,9 @@ func (j *joiner) orderer(parts []subplan) *orderer {
 		o.rows = append(o.rows, j.p.est.Cardinality(parts[i].node).Rows)
 		o.leaves = append(o.leaves, j.p.probeLeaves(parts[i].node))
 		o.reads = append(o.reads, j.p.scanRows(parts[i].node))
+		if l, ok := parts[i].node.(*plan.Leaf); ok && 2*j.p.est.Cardinality(l).Rows > j.p.est.Table(l).Rows {
+			o.unfiltered |= 1 << i
+		}
 	}
 	for _, ec := range j.classes {
 		var e joinEdge

@@ -68,11 +68,12 @@ type joinKey struct {
 
 // orderer searches for the cheapest order of an inner join.
 type orderer struct {
-	rows   []float64 // output rows of each item
-	reads  []float64 // rows scanned for each item
-	leaves []int     // per item, the number of table scans that can run a join; see probeLeaves
-	edges  []joinEdge
-	memo   map[itemSet]float64
+	rows       []float64 // output rows of each item
+	reads      []float64 // rows scanned for each item
+	leaves     []int     // per item, the number of table scans that can run a join; see probeLeaves
+	unfiltered itemSet   // the table scans that return most rows of their tables
+	edges      []joinEdge
+	memo       map[itemSet]float64
 }
 
 // order returns the cheapest join tree that the search finds.
@@ -183,10 +184,18 @@ func (o *orderer) cost(probe, build *joinTree) (cost float64, leaves int) {
 	if build.probe != nil {
 		cost += costStage
 	}
-	if !fitsInLeaves(probe.leaves, p, b) {
+	if !fitsInLeaves(probe.leaves, p, b) || o.dwarfs(build, probe) {
 		return cost + (p+b+out)*costBroker, 0
 	}
 	return cost + float64(probe.leaves-1)*b*costBuild, probe.leaves
+}
+
+// dwarfs reports whether build is a derived table, such as the result of unnest or of a window, that is much larger than
+// probe. Hashing all of it costs more than a join outside the scan, which can run where its rows are.
+// A filtered probe side does not count, because semi-join reduction can shrink the build side to its keys.
+func (o *orderer) dwarfs(build, probe *joinTree) bool {
+	const minRows, minRatio = mediumTable / 4, 4
+	return build.leaves == 0 && probe.set&^o.unfiltered == 0 && o.size(build.set) > max(minRows, minRatio*o.size(probe.set))
 }
 
 // keyCount returns the number of key columns of a join.

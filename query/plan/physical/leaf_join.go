@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
@@ -32,13 +31,7 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	if leaves == 0 || !fitsInLeaves(leaves, p.est.Cardinality(j.Left).Rows, p.est.Cardinality(j.Right).Rows) {
 		return p.chooseSides(j), l
 	}
-	var kept []plan.Expr
-	var outputs []int
-	for i, e := range l.exprs {
-		if v, ok := e.(*logical.ColumnVar); !ok || p.uses.Count(v.Rel, v.Col) > 0 {
-			kept, outputs = append(kept, e), append(outputs, i)
-		}
-	}
+	used, outputs := p.usedColumns(l)
 	build, keys := p.buildSide(j)
 	if leaves > 1 {
 		build = sharedBuildSide(build)
@@ -48,7 +41,7 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 		return p.chooseSides(j), l
 	}
 	p.fused = true
-	return fused, newLayout(kept, l.outer)
+	return fused, used
 }
 
 // leafJoin returns a copy of left that runs j and returns the given columns of j. It returns nil if

@@ -62,7 +62,7 @@ type Scrubber struct {
 	cursor   int64            // the scheduled reads up to this time are done
 	modified map[string]int64 // modification time of each local file in the last pass, by segment name
 	// unresolved holds the copies to check in every pass: those that were found damaged (true), and
-	// those that could not be read (false).
+	// those that could not be read or whose segment was not loaded yet (false).
 	unresolved map[copyID]bool
 }
 
@@ -146,10 +146,17 @@ func (sc *Scrubber) checkReported(ctx context.Context) {
 	sc.mu.Unlock()
 	for name, table := range reported {
 		id := copyID{placeObject, name, table}
-		if _, known := sc.unresolved[id]; !known {
+		if _, known := sc.unresolved[id]; !known && !sc.awaitsLoad(name) {
 			sc.check(ctx, id)
 		}
 	}
+}
+
+// awaitsLoad reports whether the server has not yet tried to load a segment. A segment has one task at a time, so a
+// repair of its object must not come first. If that repair failed, its backoff would keep an intact local file out
+// of service, and the server would become ready without it.
+func (sc *Scrubber) awaitsLoad(name string) bool {
+	return sc.svc.segments.Get(name) == nil && !sc.env.Tasks.Failed(name)
 }
 
 // pass checks the changed and unresolved copies, and then reads those that are due, for about one
@@ -249,6 +256,10 @@ func (sc *Scrubber) check(ctx context.Context, id copyID) {
 	}
 	if now := s.env.View.State().Segment(id.table, id.name); !sc.hasCopy(id.location, now) || now.Crc != t.seg.Crc {
 		return // deleted, moved or replaced meanwhile
+	}
+	if sc.awaitsLoad(id.name) {
+		sc.unresolved[id] = wasDamaged
+		return
 	}
 	s.env.Metrics.ScrubDamaged.WithLabelValues(t.location).Inc()
 	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", t.seg.Name, "copy", t.location, "err", damage)

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -170,25 +172,25 @@ type sortedDistinct struct {
 	g     gatherer
 }
 
-// sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order.
+// sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order. Both
+// lists can repeat an expression.
 func sortedBy(n plan.Node, on []plan.Expr) bool {
 	if g, ok := n.(*plan.Gather); ok && g.Ordered {
 		n = g.Input
 	}
 	s, ok := n.(*plan.Sort)
-	if !ok || len(s.Keys) < len(on) {
+	if !ok {
 		return false
 	}
-	for _, k := range s.Keys[:len(on)] {
-		found := false
-		for _, e := range on {
-			found = found || plan.SameExpr(k.Expr, e)
+	unsorted := slices.Clone(on)
+	for _, k := range s.Keys {
+		isKey := func(e plan.Expr) bool { return plan.SameExpr(k.Expr, e) }
+		if !slices.ContainsFunc(on, isKey) {
+			break
 		}
-		if !found {
-			return false
-		}
+		unsorted = slices.DeleteFunc(unsorted, isKey)
 	}
-	return true
+	return len(unsorted) == 0
 }
 
 func (d *sortedDistinct) Open() error {

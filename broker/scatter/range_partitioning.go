@@ -30,7 +30,7 @@ func (r *gatherRun) split(ctx *fn.Context, s *stage) *plan.Split {
 			}
 		}
 	}
-	if len(spans) == 0 {
+	if len(spans) == 0 { // saves counting the rows
 		return nil
 	}
 	return splitOf(key, spans, r.servers, r.largestScan(s))

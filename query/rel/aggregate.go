@@ -72,6 +72,7 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 	if err != nil {
 		return nil, err
 	}
+	skipUnreadColumns(input, plan.NodeExprs(n))
 	a := &aggregate{
 		rt:      b.Runtime(),
 		sources: sources{input: input},

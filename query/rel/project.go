@@ -12,7 +12,8 @@ import (
 type project struct {
 	sources
 	rt    *queryRuntime
-	progs []*eval.Program
+	exprs []plan.Expr
+	progs []*eval.Program // the compiled exprs
 	out   column.Batch
 	next  int // the first row of out that has not been returned
 }
@@ -34,7 +35,7 @@ func (b *builder) project(n *plan.Project) (operator, error) {
 	}
 	skipUnreadColumns(input, n.Exprs)
 	progs, err := b.CompileAll(n.Exprs)
-	return &project{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
+	return &project{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), exprs: n.Exprs, progs: progs}, err
 }
 
 func (p *project) Open() error {

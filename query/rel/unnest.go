@@ -103,30 +103,48 @@ type unnestOperator struct {
 	out      column.Batch
 }
 
-// skipUnreadColumns tells an unnestOperator, possibly below filters, that only exprs read the output of
-// op. Otherwise it would copy the whole array for each element. Other operators are ignored.
+// skipUnreadColumns tells an unnestOperator, possibly below filters and projections, that only exprs read the output of
+// op. Otherwise it would copy the whole array for each element. Other operators are ignored, so the planner
+// puts a projection between them and the join.
 func skipUnreadColumns(op operator, exprs []plan.Expr) {
 	switch op := op.(type) {
 	case *instrumentedOperator:
 		skipUnreadColumns(op.operator, exprs)
 	case *filter:
 		skipUnreadColumns(op.input, append(slices.Clip(exprs), op.expr))
-	case *unnestOperator:
-		op.unread = slices.Repeat([]bool{true}, op.width)
-		for _, e := range exprs {
-			plan.Walk(e, func(x plan.Expr) bool {
-				switch x := x.(type) {
-				case *plan.ColRef:
-					if x.Index < op.width {
-						op.unread[x.Index] = false
-					}
-				case *plan.Subquery: // a subquery can read any column
-					clear(op.unread)
-				}
-				return true
-			})
+	case *project:
+		var evaluated []plan.Expr
+		for i, unread := range unreadColumns(len(op.exprs), exprs) {
+			// A computed expression is evaluated even if nothing reads it, and could fail on a NULL.
+			if _, isColumn := op.exprs[i].(*plan.ColRef); !unread || !isColumn {
+				evaluated = append(evaluated, op.exprs[i])
+			}
 		}
+		if len(evaluated) < len(op.exprs) {
+			skipUnreadColumns(op.input, evaluated)
+		}
+	case *unnestOperator:
+		op.unread = unreadColumns(op.width, exprs)
 	}
+}
+
+// unreadColumns reports for each of the first n columns whether none of exprs reads it.
+func unreadColumns(n int, exprs []plan.Expr) []bool {
+	unread := slices.Repeat([]bool{true}, n)
+	for _, e := range exprs {
+		plan.Walk(e, func(x plan.Expr) bool {
+			switch x := x.(type) {
+			case *plan.ColRef:
+				if x.Index < n {
+					unread[x.Index] = false
+				}
+			case *plan.Subquery: // a subquery can read any column
+				clear(unread)
+			}
+			return true
+		})
+	}
+	return unread
 }
 
 // Open implements operator.

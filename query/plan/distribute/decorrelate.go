@@ -343,7 +343,8 @@ func (u *decorrelator) setOp(n *plan.SetOp) plan.Node {
 func (u *decorrelator) limit(n *plan.Limit) plan.Node {
 	count, _ := plan.ConstInt(n.Count)
 	offset, _ := plan.ConstInt(n.Offset)
-	if count <= 0 || !canRunOnOneServer(n) || count > math.MaxInt64-offset { // LIMIT 0 must not run its input
+	// count is also 0 if it is missing or not a constant. LIMIT 0 must not run its input.
+	if count <= 0 || !canRunOnOneServer(n) || count > math.MaxInt64-offset {
 		return nil
 	}
 	switch in := n.Input.(type) {

@@ -44,8 +44,8 @@ func (u UseCounts) Drop(e plan.Expr) {
 // Hold increments the counts for an expression that was added.
 func (u UseCounts) Hold(e plan.Expr) { WalkDeep(e, func(x plan.Expr) { u.Add(x, 1) }) }
 
-// Release decrements the use counts of the columns in a predicate that has been planned. It affects
-// only the relations in left and right, because subqueries inside the predicate still need the
+// Release decrements the use counts of the columns in an expression that has been planned. It affects
+// only the relations in left and right, because subqueries inside the expression still need the
 // columns of their own relations.
 func (u UseCounts) Release(e plan.Expr, left, right RelSet) {
 	WalkDeep(e, func(x plan.Expr) {

@@ -211,6 +211,7 @@ func (j *joiner) add(n plan.Node, l *layout, i int, have logical.RelSet, first b
 func (p *planner) lateral(j *plan.Join, l *layout, right logical.FromItem, left logical.RelSet) (plan.Node, *layout) {
 	j.Lateral = true
 	j.KeysToResidual()
+	// Planning a subquery can already have dropped some uses of the columns in it.
 	item, ok := right.(*logical.RelItem)
 	if !ok || item.Rel.Call == nil || logical.HasSubquery(item.Rel.Call) {
 		return j, l

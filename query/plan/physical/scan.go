@@ -33,6 +33,11 @@ func (p *planner) scan(r *logical.Relation, where []plan.Expr, outer *outerLink)
 	}
 	l := relationLayout(r, outer)
 	n, err = p.filterRows(n, l, logical.RelSet{r: true}, where)
+	for _, c := range where {
+		if !logical.HasSubquery(c) { // a subquery that became a join has released its columns
+			p.uses.Release(c, logical.RelSet{r: true}, nil)
+		}
+	}
 	return n, l, err
 }
 

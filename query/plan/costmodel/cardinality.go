@@ -169,11 +169,9 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 	case *plan.VirtualScan:
 		return e.Filter(e.Virtual(n.Rel), n.Filter)
 	case *plan.FunctionScan:
-		if plan.IsCorrelated(n) {
-			return &Cardinality{Rows: rowsPerCall}
-		}
+		return functionScan(n)
 	}
-	// Use a default for operators without statistics, such as function scans and recursive CTEs.
+	// Use a default for operators without statistics, such as recursive CTEs.
 	return &Cardinality{Rows: CatalogRows}
 }
 
@@ -193,10 +191,6 @@ func (e *Estimator) window(n *plan.Window) *Cardinality {
 	}
 	return card
 }
-
-// rowsPerCall is the assumed result size of a function that is called for each row of a table, which usually
-// expands an array.
-const rowsPerCall = 10
 
 // CatalogRows is the default row count of functions and virtual tables.
 const CatalogRows = 1000

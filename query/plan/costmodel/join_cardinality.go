@@ -124,5 +124,8 @@ func (e *Estimator) join(n *plan.Join) *Cardinality {
 	if n.Residual != nil && (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross) {
 		return e.Filter(card, n.Residual)
 	}
+	if n.Residual != nil && n.Kind == plan.JoinLeft && len(n.LeftKeys) == 0 {
+		card.Rows = max(card.Rows*e.Selectivity(card, n.Residual), e.Cardinality(n.Left).Rows)
+	}
 	return card
 }

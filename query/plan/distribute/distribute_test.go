@@ -85,6 +85,7 @@ func TestDistributeByCost(t *testing.T) {
 	f("select o_comment from orders union all select l_comment from lineitem", 0, 0)
 	f("select n_name, count(*) from lineitem join nation on l_linenumber < n_nationkey group by 1", 1, 2)
 	f("select sum(lo) from lineitem join (values (0, 5), (5, 9)) v (lo, hi) on l_linenumber between lo and hi", 1, 1)
+	f("select lo, count(l_orderkey) from generate_series(0, 9) lo left join lineitem on l_linenumber between lo and lo + 2 group by 1", 1, 5)
 	f("select sum(lo) from lineitem join generate_series(0, 9) lo on l_linenumber between lo and lo + 2", 1, 1)
 	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 2)
 

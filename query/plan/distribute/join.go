@@ -43,6 +43,11 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 			return out
 		}
 	}
+	if !canCopyLeft(n) && len(left) > 0 && len(right) > 0 {
+		if out = append(out, d.broadcastPreserved(n, left[0], right[0])...); d.opt.Always && len(out) > 0 {
+			return out
+		}
+	}
 	if canCopyRight(n) && len(left) > 0 {
 		if r := d.broadcast(n.Right, right); r != nil {
 			for _, l := range left {

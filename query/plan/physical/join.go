@@ -102,21 +102,22 @@ func (j *joiner) plan() (plan.Node, *layout, error) {
 }
 
 // keepsWrittenOrder reports whether cost-based ordering is skipped: there are too few or too many
-// items, one is lateral (see groupLaterals), or all are virtual tables without lookups.
+// items, one is lateral (see groupLaterals), all are functions, or all are virtual tables without lookups.
 func (j *joiner) keepsWrittenOrder() bool {
 	if len(j.items) < 2 || len(j.items) > maxReorderedItems || !j.p.rules.Enabled(optrule.ReorderJoins) {
 		return true
 	}
-	choice := false
+	choice, onlyFunctions := false, true
 	for i, it := range j.items {
 		if len(j.deps[i]) > 0 {
 			return true
 		}
 		logical.EachRelation(it, func(r *logical.Relation) {
+			onlyFunctions = onlyFunctions && r.Call != nil
 			choice = choice || r.Table == nil || r.Table.Table != nil || r.Table.Virtual != nil && r.Table.Virtual.Finds != nil
 		})
 	}
-	return !choice
+	return !choice || onlyFunctions
 }
 
 // inOrder joins the FROM items without cost-based reordering.

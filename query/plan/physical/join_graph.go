@@ -39,7 +39,6 @@ func (j *joiner) byCost() (plan.Node, *layout, error) {
 	o := j.orderer(parts)
 	order := o.order
 	if inCatalog(parts) {
-		o.countCalls(parts)
 		order = o.lookupOrder
 	}
 	out, err := j.assemble(order(), parts)

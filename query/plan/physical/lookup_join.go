@@ -146,32 +146,6 @@ func inCatalog(parts []subplan) bool {
 	return finds && !stored
 }
 
-// countCalls replaces the default row estimate of each function in FROM with the estimate of
-// rowsOfCall.
-func (o *orderer) countCalls(parts []subplan) {
-	for i, p := range parts {
-		if f, ok := p.node.(*plan.FunctionScan); ok {
-			o.rows[i] = rowsOfCall(f.Call)
-			o.reads[i] = o.rows[i]
-		}
-	}
-}
-
-// rowsOfCall estimates the row count of a function in FROM.
-func rowsOfCall(c *plan.Call) float64 {
-	if !c.Fn.Set {
-		return 1
-	}
-	if c.Fn.Name == "generate_series" && len(c.Args) == 2 {
-		from, ok := plan.ConstInt(c.Args[0])
-		to, ok2 := plan.ConstInt(c.Args[1])
-		if ok && ok2 && c.Args[0].Type().IsNumeric() {
-			return max(float64(to-from)+1, 1)
-		}
-	}
-	return costmodel.CatalogRows
-}
-
 // maxLookupStarts is the maximum number of join inputs for which lookupOrder tries every input as the
 // first one. For larger joins it tries only the inputs that are cheapest to scan.
 const maxLookupStarts = 12

@@ -1,0 +1,99 @@
+package distribute
+
+import (
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// broadcastPreserved places a join without keys that returns the unmatched rows of its small left input, or tests
+// them for a match, such as a calendar that is left-joined with events. left and right are placements of its inputs.
+//
+// The right rows stay where they are, and every server gets the left rows. No server knows whether a left row has a
+// match elsewhere, so each reports the rows that it has matched, and an equi-join finds the others:
+//
+//	l LEFT JOIN r  =  (l JOIN r) UNION ALL (l ANTI JOIN matched)
+//	l FULL JOIN r  =  (l RIGHT JOIN r) UNION ALL (l ANTI JOIN matched)
+//	l SEMI JOIN r  =  l SEMI JOIN matched, and likewise for ANTI JOIN
+func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) (out []*placement) {
+	keys := leftOperands(n)
+	if len(keys) == 0 || d.servers < 2 || d.opt.HasHiddenData || left.rows > right.rows {
+		return nil
+	}
+	// Both inputs are computed once, so that all joins see the same rows.
+	l, leftCost := n.Left, 0.0
+	if !d.isConstant(l) {
+		l, leftCost = d.asCTE("left rows", left)
+	}
+	r, rightCost := n.Right, 0.0
+	if n.Kind == plan.JoinLeft || n.Kind == plan.JoinFull {
+		r, rightCost = d.asCTE("right rows", right)
+		right = d.onServers(r)[0]
+	}
+	// onEachServer joins all left rows with the right rows of each server. Nothing may place the result differently.
+	onEachServer := func(kind plan.JoinKind, rows float64) plan.Node {
+		everywhere := d.broadcast(l, d.onServers(l))
+		if everywhere == nil {
+			return nil
+		}
+		join := newJoin(kind, l, r)
+		join.Residual = n.Residual
+		p := d.place(join, rows, everywhere, right)
+		p.by = nil
+		d.memo[join] = []*placement{{node: join, rows: rows, cost: math.Inf(1)}, p}
+		return join
+	}
+	matched := onEachServer(plan.JoinSemi, left.rows*d.servers)
+	if matched == nil {
+		return nil
+	}
+	test := newJoin(plan.JoinAnti, l, matched)
+	test.LeftKeys, test.RightKeys = nullSafe(keys), nullSafe(keys)
+	var whole plan.Node = test
+	switch n.Kind {
+	case plan.JoinSemi:
+		test.Kind = plan.JoinSemi
+	case plan.JoinLeft:
+		whole = withUnmatched(onEachServer(plan.JoinInner, d.rows(n)), test, n.Out)
+	case plan.JoinFull:
+		whole = withUnmatched(onEachServer(plan.JoinRight, d.rows(n)), test, n.Out)
+	}
+	for _, p := range d.onServers(whole) {
+		total := *p
+		total.cost += leftCost + rightCost
+		out = append(out, &total)
+	}
+	return out
+}
+
+// leftOperands returns the left columns that the condition of n reads. It returns nil unless n has no keys, and
+// left rows that are equal in these columns have the same matches.
+func leftOperands(n *plan.Join) (columns []plan.Expr) {
+	if len(n.LeftKeys) > 0 || n.Asof != nil || n.Residual == nil {
+		return nil
+	}
+	exact := true
+	plan.Walk(n.Residual, func(e plan.Expr) bool {
+		_, isSubquery := e.(*plan.Subquery)
+		exact = exact && !isSubquery && !plan.IsVolatileCall(e)
+		if c, ok := e.(*plan.ColRef); ok && c.Index < len(n.Left.Columns()) && positions([]plan.Expr{c}, columns) == nil {
+			columns = append(columns, c)
+		}
+		return exact
+	})
+	if !exact || slices.ContainsFunc(columns, func(c plan.Expr) bool { return !isExactKey(c.Type()) }) {
+		return nil
+	}
+	return columns
+}
+
+// withUnmatched returns the rows of pairs, and those of unmatched with NULL in the remaining columns of out.
+func withUnmatched(pairs, unmatched plan.Node, out []plan.OutCol) plan.Node {
+	padded := plan.ColumnRefs(unmatched)
+	for _, c := range out[len(padded):] {
+		padded = append(padded, &plan.Const{Value: column.NullValue(c.Type)})
+	}
+	return &plan.SetOp{Kind: plan.SetUnion, All: true, Left: pairs, Right: project(unmatched, padded), Out: out}
+}

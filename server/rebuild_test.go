@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -143,4 +144,32 @@ func TestRebuildAfterEarlierRowsWereDeleted(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRebuildStaysWithinMemory(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newReplicas(t, 1, 1, 1000, "")[0]
+		c.deep.down.Store(true)
+		c.stream.RandomizeBatches(20)
+		c.add(0, 0, 1000)
+		lost := c.awaitCommitted(1)[0]
+		expectNoRebuild := func(pool, pendingBuilds int64, wantFailure bool) {
+			t.Helper()
+			c.tune = func(s *Server) {
+				s.env.Memory = resource.NewPool(pool)
+				s.segments.Memory.Limit.Store(1)
+				s.segments.Memory.Held.Add(pendingBuilds)
+				s.segments.Memory.Pending.Add(pendingBuilds)
+			}
+			c.loseDisk()
+			time.Sleep(10 * time.Second)
+			if loaded, failed := c.srv.segments.Get(lost.Name) != nil, c.srv.env.Tasks.Failed(lost.Name); loaded || failed != wantFailure {
+				t.Errorf("a pool of %d bytes: loaded is %t, and failed is %t", pool, loaded, failed)
+			}
+		}
+		expectNoRebuild(4<<10, 0, true)
+		expectNoRebuild(1<<30, 1<<30, false)
+		c.srv.segments.Memory.Limit.Store(2 << 30)
+		c.awaitEvents(1000)
+	})
 }

@@ -3,11 +3,13 @@ package consume
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -89,6 +91,17 @@ var errTooLarge = errors.New("the segment is too large for this server")
 // controller ends a segment at the last committed row, however far behind its consumers are.
 func (s *Service) isTooLarge(ended *pb.Segment, live *mutable.Segment) bool {
 	return ended.SpareSequences > 0 && live.Rows() > 0 && (s.exceedsMemory(live, 1) || live.Bytes() > s.segments.Memory.Limit.Load()/2)
+}
+
+// checkFits returns an error if the replay of a segment that cannot be split must not continue. No consumer on this
+// server lets a segment grow that far, but a larger server or a merge may have produced it.
+func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
+	pool := s.env.Memory.Size()
+	if pool == 0 || live.LargestColumnBytes() <= pool/4 && live.Bytes() <= max(pool/2, 2*s.segments.Memory.Limit.Load()) {
+		return nil
+	}
+	return fmt.Errorf("cannot re-ingest segment %s: %w: %d of its %d rows already take %s; give the server more memory",
+		seg.Name, errTooLarge, live.Rows(), seg.Rows, resource.Bytes(max(live.Bytes(), live.LargestColumnBytes())))
 }
 
 // pauseForMemory sleeps without a lease of the decoding budget, because the consumer that can free memory may need one.

@@ -119,6 +119,9 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 		if clusterstate.CanSplit(r.seg) && s.isTooLarge(r.seg, r.live) {
 			return cmp.Or(r.proposeSplit(ctx), errTooLarge) // not a failure once the segment is gone
 		}
+		if err := s.checkFits(r.seg, r.live); err != nil {
+			return err
+		}
 		b, err := r.fetch(ctx)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
 			return nil // the end offset is past the last record of a closed partition

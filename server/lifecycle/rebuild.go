@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -39,6 +40,10 @@ func canRebuild(t *clusterview.Table, seg *pb.Segment) bool {
 // segment become queryable when the replay ends, and those of a committed one once they are verified.
 func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	h, err := s.replay(ctx, t, seg)
+	// A new task for a committed segment would search the deep store and the peers again.
+	for errors.Is(err, errReplayDeferred) && seg.Status != pb.SegmentStatus_SEGMENT_ENDED && retry.Sleep(ctx, time.Second) {
+		h, err = s.replay(ctx, t, seg)
+	}
 	if errors.Is(err, errReplayDeferred) {
 		return nil
 	}
@@ -60,11 +65,11 @@ func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 // errReplayDeferred is not a failure. A later reconcile pass starts the replay again.
 var errReplayDeferred = errors.New("the replay waits for memory")
 
-// awaitsMemory reports whether the replay of an ended segment waits for pending builds, as a consumer would. The
-// parts of a split segment would otherwise all be in memory at once.
+// awaitsMemory reports whether a replay waits for pending builds, as a consumer would. The parts of a split
+// segment, or the segments of a lost disk, would otherwise all be in memory at once.
 func (s *Service) awaitsMemory(seg *pb.Segment) bool {
 	m, owner := &s.segments.Memory, s.env.OwnerOf(seg.TableId)
-	return seg.Status == pb.SegmentStatus_SEGMENT_ENDED && m.Pending.Load() > 0 && m.MustPause(owner)
+	return m.Pending.Load() > 0 && m.MustPause(owner)
 }
 
 // awaitsEarlierRows reports whether a replay of seg would fail, because its rows inherit from those of an ended

@@ -3,6 +3,7 @@ package decode
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -204,20 +206,40 @@ func (t *target) embeddedJSON(s []byte) []byte {
 
 // putJSON appends a JSON value: verbatim to a json column, and in canonical form to a jsonb column.
 func (t *target) putJSON(raw []byte) string {
-	var err error
-	switch v := t.vec; {
-	case t.typ.ID == schema.TypeJSON:
-		v.Data = append(v.Data, raw...)
-	case t.unchecked:
-		v.Data, err = jsonb.AppendCharged(cmp.Or(t.parser, new(jsonb.Parser)).Memory, v.Data, raw)
-	default:
-		v.Data, err = cmp.Or(t.parser, new(jsonb.Parser)).Append(v.Data, raw)
+	if t.typ.ID == schema.TypeJSON {
+		t.vec.Data = append(t.vec.Data, raw...)
+		t.vec.AppendBytes(nil)
+		return ""
 	}
-	if err != nil {
+	parser := t.parser
+	if parser == nil {
+		parser = new(newParser(t.scope, len(raw)))
+		parser.Unchecked = t.unchecked
+		defer parser.Memory.Close()
+	}
+	var err error
+	if t.vec.Data, err = parser.Append(t.vec.Data, raw); err != nil {
 		return err.Error()
 	}
 	t.vec.AppendBytes(nil)
 	return ""
+}
+
+const (
+	// minChargedJSONBytes is the size from which an input pays for sorting the keys of its objects, which can take ten times as much.
+	minChargedJSONBytes = 64 << 10
+	// maxSlowJSONBytes is a size for which every server can afford the parser's slow path. A record that never gets
+	// its memory would block its partition, and replicas must agree on the records that they reject.
+	maxSlowJSONBytes = 256 << 10
+)
+
+// newParser returns a parser for n bytes of input. scope is Options.Scope. The caller must close the parser's Memory.
+func newParser(scope func() context.Context, n int) jsonb.Parser {
+	p := jsonb.Parser{MaxSlowBytes: maxSlowJSONBytes}
+	if scope != nil && n >= minChargedJSONBytes {
+		p.Memory = resource.OpenScoped(scope(), 0)
+	}
+	return p
 }
 
 // fromJSON appends a JSON object or array, which the caller has validated, as JSON text.

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -120,7 +119,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	}
 	t.column = len(d.cols)
 	t.growth, t.scalar().growth = &d.growth, &d.growth
-	if e := t.scalar(); e.typ.ID == schema.TypeJSONB {
+	if e := t.scalar(); e.typ.ID == schema.TypeJSONB && !e.unchecked {
 		e.parser = &d.parser
 	}
 	d.targets = append(d.targets, t)
@@ -251,9 +250,6 @@ func (d *jsonDecoder) readValue(b []byte, n *node) (reason string) {
 	return ""
 }
 
-// longRecordBytes is the size from which a record pays for sorting the keys of its objects, which can take ten times as much.
-const longRecordBytes = 64 << 10
-
 // decodeRecord appends a record's rows. It returns a rejection reason, or "" on success.
 func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if r.File != d.file.info {
@@ -272,9 +268,8 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.failed, d.parser, d.growth.record = r, nil, jsonb.Parser{}, 0
-	if d.scope != nil && len(b) >= longRecordBytes {
-		d.parser.Memory = resource.OpenScoped(d.scope(), 0)
+	d.record, d.failed, d.parser, d.growth.record = r, nil, newParser(d.scope, len(b)), 0
+	if d.parser.Memory != nil {
 		defer d.parser.Memory.Close()
 	}
 	d.Typed = d.alwaysTyped || r.File != nil && r.File.Row != nil
@@ -369,7 +364,7 @@ func (d *jsonDecoder) rowValue(b []byte, i, depth int) int {
 		return d.object(b, i+1, &d.root, depth+1)
 	// The whole record goes into a single jsonb column. Bypass d.branch, which would scan the
 	// record twice.
-	case len(d.targets) == 1 && d.targets[0].parser != nil && !d.targets[0].unchecked:
+	case len(d.targets) == 1 && d.targets[0].parser != nil:
 		return d.member(b, i, &d.root, depth)
 	}
 	return d.branch(b, i, &d.root, depth)
@@ -661,7 +656,7 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 
 // composite reads an object or array into a text or JSON field.
 func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
-	if t.parser != nil && !t.unchecked {
+	if t.parser != nil {
 		// Fast path: validate and convert jsonb in one pass. On failure, fall through to the
 		// general path, which produces the error message.
 		var n int

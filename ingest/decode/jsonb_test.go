@@ -1,12 +1,14 @@
 package decode
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -53,5 +55,23 @@ func TestJSONBSinglePassMatchesScanner(t *testing.T) {
 		if got, want := rows(decodeAll(fast, record)), rows(decodeAll(general, record)); got != want && !strings.Contains(record, `\u0000`) {
 			t.Fatalf("%q: got %s, want %s", record, got, want)
 		}
+	}
+}
+
+// A shortage of memory delays a record, so a record that can never get enough would block its partition.
+func TestLongJSONBNeedsNoTree(t *testing.T) {
+	ctx, cancel := resource.NewPool(4<<20).WithScope(t.Context(), "")
+	defer cancel()
+	opt := Options{PostgresInput: true, Scope: func() context.Context { return ctx }, UncheckedJSONB: func(*schema.Field) bool { return true }}
+	field, long := schema.Field{Name: "j", Type: schema.JSONB, Path: "$"}, `"`+strings.Repeat("x", maxSlowJSONBytes)+`"`
+	if out := decodeAll(newJSON(t, opt, field), `{"a":["\u0000",1e131072,`+long+"]}"); out.Rows.N != 1 {
+		t.Errorf("a value that fails jsonb.Check: %v", out.Rejected)
+	}
+	f, err := NewFiller(&field, opt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if reason := f.e.fromCell([]byte(strings.Repeat("[", 300) + long + strings.Repeat("]", 300))); !strings.Contains(reason, "256 levels") || ctx.Err() != nil {
+		t.Errorf("a deep value: got %q, and the scope has the error %v", reason, ctx.Err())
 	}
 }

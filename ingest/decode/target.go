@@ -2,6 +2,7 @@ package decode
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -73,9 +74,10 @@ type target struct {
 	// read the elements of a multidimensional array.
 	keepsTags bool
 	// parser converts JSON text to jsonb. All jsonb values of a record share it, so that
-	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is filled
+	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is unchecked, or filled
 	// without a decoder (see NewFiller).
 	parser *jsonb.Parser
+	scope  func() context.Context // Options.Scope
 	// growth is shared by the columns of a decoder. It is nil without a decoder.
 	growth *growth
 }
@@ -180,7 +182,7 @@ func (t *target) tolerate() bool {
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
 	lenient := opt.ContinueOnErrorFor(f)
-	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic}
+	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, scope: opt.Scope}
 	t.maxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	t.vec = column.New(typ, 0)
 	t.keepsTags = typ.ID == schema.TypeNested || opt.TypedJSON != nil && opt.TypedJSON(f)

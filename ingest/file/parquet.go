@@ -42,6 +42,7 @@ func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
+	opt.Decode.Scope = func() context.Context { return ctx }
 	p := &ParquetFile{in: in, blob: b, schema: s, opt: opt}
 	if p.file, err = openParquetFile(ctx, b, in.Bytes, opt.pool); err == nil && s != nil {
 		err = p.resolve()

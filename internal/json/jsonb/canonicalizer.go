@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"math/bits"
 	"slices"
 	"sync"
@@ -18,31 +19,17 @@ import (
 
 // AppendCanonical appends the canonical form of a JSON document, even if the document fails Check.
 // On error it returns dst unchanged.
-func AppendCanonical(dst, s []byte) ([]byte, error) { return AppendCharged(nil, dst, s) }
-
-// AppendCharged is like AppendCanonical, but fails if memory, which may be nil, cannot pay for the conversion.
-func AppendCharged(memory *resource.Account, dst, s []byte) ([]byte, error) {
-	if out, end := (&Parser{Memory: memory}).AppendPrefix(dst, s, maxFastDepth); end >= 0 && skipSpace(s, end) == len(s) {
-		return out, nil
-	}
-	const treeFactor = 32 // more than the members take, so this also fails if they did not fit
-	tree := treeFactor * int64(len(s))
-	if err := memory.Reserve(tree); err != nil {
-		return dst, err
-	}
-	defer memory.Release(tree)
-	v, err := Decode(s)
-	if err != nil {
-		return dst, err
-	}
-	return Append(dst, v), nil
-}
+func AppendCanonical(dst, s []byte) ([]byte, error) { return (&Parser{Unchecked: true}).Append(dst, s) }
 
 // Parser converts new input to jsonb and enforces the rules of Check. All documents that one Parser
 // reads share MaxGrowth. The zero value is ready to use.
 type Parser struct {
 	// Memory pays for sorting the members of large objects. It may be nil.
 	Memory *resource.Account
+	// Unchecked accepts documents that fail Check.
+	Unchecked bool
+	// MaxSlowBytes, if positive, limits the length of a document that AppendPrefix cannot convert.
+	MaxSlowBytes int
 
 	growth int
 }
@@ -59,11 +46,27 @@ func (p *Parser) Append(dst, s []byte) ([]byte, error) {
 	if !json.Valid(s) {
 		return dst, errTrailing
 	}
-	var err error
-	if p.growth, err = check(s, p.growth); err != nil {
+	if !p.Unchecked {
+		var err error
+		if p.growth, err = check(s, p.growth); err != nil {
+			return dst, err
+		}
+	}
+	if p.MaxSlowBytes > 0 && len(s) > p.MaxSlowBytes {
+		return dst, fmt.Errorf("a jsonb value of more than %d bytes cannot have more than %d levels, or numbers that expand by more than %d MiB",
+			p.MaxSlowBytes, maxFastDepth, MaxGrowth>>20)
+	}
+	const treeFactor = 32 // more than the members take, so this also fails if they did not fit
+	tree := treeFactor * int64(len(s))
+	if err := p.Memory.Reserve(tree); err != nil {
 		return dst, err
 	}
-	return AppendCharged(p.Memory, dst, s)
+	defer p.Memory.Release(tree)
+	v, err := Decode(s)
+	if err != nil {
+		return dst, err
+	}
+	return Append(dst, v), nil
 }
 
 // AppendPrefix is the fast path of Append for the value at the start of s. It returns the position
@@ -72,7 +75,7 @@ func (p *Parser) Append(dst, s []byte) ([]byte, error) {
 func (p *Parser) AppendPrefix(dst, s []byte, maxDepth int) (out []byte, end int) {
 	c := canonicalizers.Get().(*canonicalizer)
 	c.src, c.out, c.members, c.keys, c.growth = s, dst, c.members[:0], c.keys[:0], p.growth
-	c.memory, c.reserved = p.Memory, 0
+	c.memory, c.reserved, c.lenient = p.Memory, 0, p.Unchecked
 	end = c.value(skipSpace(s, 0), min(maxDepth, maxFastDepth))
 	if c.reserved > 0 {
 		c.memory.Release(c.reserved)
@@ -91,7 +94,7 @@ const (
 	maxPooledDocument = 1 << 20
 	// maxFastDepth is the deepest nesting that the single-pass canonicalizer handles. The limit
 	// bounds its cost, because sorting keys can move a byte once per enclosing object. It is high
-	// enough for any stream record, so ingestion never takes the slow path that builds a tree.
+	// enough for any JSON record of a stream.
 	maxFastDepth = 256
 	// manyMembers is the number of members from which their memory matters.
 	manyMembers = 1024
@@ -110,6 +113,7 @@ type canonicalizer struct {
 	growth   int
 	memory   *resource.Account
 	reserved int64 // bytes reserved for members
+	lenient  bool  // of the rules of Check, only MaxGrowth applies
 }
 
 // memberSpan locates `"key": value` in the output. The decoded key has keyLen bytes and starts at
@@ -198,7 +202,7 @@ func (c *canonicalizer) number(start int) int {
 	text := c.src[start:i]
 	if exponent || len(text) > column.MaxNumericScale {
 		var err error
-		if c.growth, err = checkNumber(bytes.TrimPrefix(text, []byte("-")), c.growth); err != nil {
+		if c.growth, err = checkNumber(bytes.TrimPrefix(text, []byte("-")), c.growth); err != nil && (!c.lenient || c.growth > MaxGrowth) {
 			return -1
 		}
 	}
@@ -258,8 +262,11 @@ func (c *canonicalizer) escape(i int) int {
 		return i + 2
 	}
 	r, end := codePoint(c.src, i)
-	if r <= 0 {
+	if r <= 0 && (!c.lenient || codeUnit(c.src, i) < 0) {
 		return -1
+	}
+	if r < 0 { // an unpaired surrogate
+		r, end = utf8.RuneError, i+len(`\uXXXX`)
 	}
 	var buf [8]byte
 	quoted := AppendString(buf[:0], string(r))

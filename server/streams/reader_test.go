@@ -3,15 +3,20 @@ package streams_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/servertest"
 	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 func TestReader(t *testing.T) {
@@ -82,4 +87,24 @@ func TestSwitchTimer(t *testing.T) {
 		timer.Reset()
 		f(0, "a", false)
 	})
+}
+
+func TestReplayChargesJSONB(t *testing.T) {
+	record := []byte(`{"j":{"":0`)
+	for i := range 40_000 {
+		record = fmt.Appendf(record, `,"%x":0`, i)
+	}
+	def := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "j", Type: schema.JSONB}}}}
+	def.Config = &schema.TableConfig{Stream: &schema.StreamConfig{Decoder: "json"}}
+	dec, err := transform.NewDecoder(def.Config, def.Schema, decode.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := &instance.Env{Config: instance.Config{Memory: resource.NewPool(1 << 20)}}
+	r := streams.NewTable(t.Context(), env, def, streams.Config{}).NewStream("stream", nil).NewReader(0)
+	defer r.Release()
+	b := &ingest.RawBatch{Records: []ingest.Record{{Value: append(record, "}}"...)}}}
+	if _, err := r.Decode(t.Context(), dec, b, new(ingest.Decoded)); !errors.Is(err, resource.ErrScopeEvicted) {
+		t.Errorf("got %v, want a shortage of memory", err)
+	}
 }

@@ -20,12 +20,9 @@ var errSlowTransforms = errors.New("ingestion is suspended because the table's t
 
 // decodeWithinBudget decodes records, unless the table's transforms have used up their time on this server.
 // It never rejects a record for being slow, because replicas would disagree. A replay, which has no sink,
-// restores rows that were already visible, so it has no limit. If the process is short of memory, the batch is
+// restores rows that were already visible, so it has no time limit. If the process is short of memory, the batch is
 // split, and a single record fails without being rejected.
 func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
-	if r.sink == nil {
-		return transform.Decode(ctx, dec, records, out)
-	}
 	ctx, cancel := r.stream.table.env.Memory.WithScope(ctx, "")
 	defer cancel()
 	err := r.decodeInTime(ctx, dec, records, out)
@@ -39,7 +36,7 @@ func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, rec
 // decodeInTime applies the time budget of decodeWithinBudget.
 func (r *Reader) decodeInTime(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
 	decode := func(ctx context.Context) error { return transform.Decode(ctx, dec, records, out) }
-	if !transform.HasExpressions(dec) {
+	if r.sink == nil || !transform.HasExpressions(dec) {
 		return decode(ctx)
 	}
 	var allowance time.Duration

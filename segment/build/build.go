@@ -125,7 +125,7 @@ func writeOnce(ctx context.Context, fsys vfs.FS, path string, src source, cfg Co
 		return Result{}, err
 	}
 	for i := range plans {
-		plans[i].yielder, plans[i].maxBytes = cfg.Yield, maxColumnBytes(cfg.Memory)
+		plans[i].yielder, plans[i].stop, plans[i].maxBytes = cfg.Yield, ctx.Err, maxColumnBytes(cfg.Memory)
 	}
 	trees, err := starTreePlan(cfg)
 	if err != nil {

@@ -46,7 +46,7 @@ func (e *encodedColumn) json(d *data, p *plan) error {
 		return nil
 	}
 	b := index.NewJSONBuilder(*p.json)
-	b.MaxBytes = p.maxBytes
+	b.MaxBytes, b.Stop = p.maxBytes, p.stop
 	err := addDocuments(b, d)
 	if errors.Is(err, index.ErrIndexTooLarge) {
 		return nil

@@ -16,6 +16,7 @@ import (
 // plan holds the encoding and index options of one column.
 type plan struct {
 	yielder
+	stop          func() error // fails once the build is canceled; may be nil
 	field         *schema.Field
 	sorted        bool // true if the segment's rows are sorted by this column
 	inverted      bool

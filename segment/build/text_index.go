@@ -15,7 +15,7 @@ func (e *encodedColumn) text(d *data, p *plan) error {
 		return nil
 	}
 	b := index.NewTextBuilder()
-	b.MaxBytes = p.maxBytes
+	b.MaxBytes, b.Stop = p.maxBytes, p.stop
 	nulls := d.nullBits()
 	var words [][]uint32
 	if d.dict != nil {

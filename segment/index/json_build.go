@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"maps"
@@ -29,16 +30,27 @@ const (
 	recordBytes = 64
 )
 
-// builderMemory tracks the estimated memory of an index builder.
-type builderMemory struct {
+// builderLimits tracks the estimated memory of an index builder, and says when it must give up.
+type builderLimits struct {
 	// MaxBytes, if positive, is the memory above which the index is abandoned with ErrIndexTooLarge.
 	MaxBytes int64
-	bytes    int64
+	// Stop, if not nil, is called often. Once it fails it must keep failing, and the builder returns its error.
+	Stop  func() error
+	bytes int64
 }
 
-func (m *builderMemory) add(n int) { m.bytes += int64(n) }
+func (m *builderLimits) add(n int) { m.bytes += int64(n) }
 
-func (m *builderMemory) exceeded() bool { return m.MaxBytes > 0 && m.bytes > m.MaxBytes }
+func (m *builderLimits) stopped() error {
+	if m.Stop == nil {
+		return nil
+	}
+	return m.Stop()
+}
+
+func (m *builderLimits) exceeded() bool {
+	return m.MaxBytes > 0 && m.bytes > m.MaxBytes || m.stopped() != nil
+}
 
 // maxJSONDepth is the maximum nesting depth that is indexed.
 const maxJSONDepth = 128
@@ -69,7 +81,7 @@ func isUnder(key, root string) bool {
 
 // JSONBuilder builds a JSON index. Documents must be added in order.
 type JSONBuilder struct {
-	builderMemory
+	builderLimits
 	options segment.JSONOptions
 	root    *jsonNode
 	nodes   []*jsonNode // all JSON paths seen so far, indexed by jsonNode.id
@@ -185,7 +197,7 @@ func (b *JSONBuilder) AddRecords(records [][]uint32) error {
 	}
 	next := b.starts[len(b.starts)-1]
 	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts || b.abandoned() {
-		return ErrIndexTooLarge
+		return cmp.Or(b.stopped(), ErrIndexTooLarge)
 	}
 	for i, terms := range records {
 		for _, t := range terms {
@@ -309,6 +321,9 @@ func (b *JSONBuilder) Append(dst []byte) ([]byte, error) {
 	first := make([]int64, 1, len(nodes)+1)
 	var keys, terms [][]byte
 	for i, n := range nodes {
+		if err := b.stopped(); err != nil {
+			return nil, err
+		}
 		keys = append(keys, n.key)
 		for _, text := range slices.Sorted(maps.Keys(n.values)) {
 			order[n.values[text]], pathOf[n.values[text]] = uint32(len(terms)), uint32(i)

@@ -301,7 +301,7 @@ func union(a, b *roaring.Bitmap) *roaring.Bitmap {
 
 // TextBuilder builds a text index.
 type TextBuilder struct {
-	builderMemory
+	builderLimits
 	words  map[string]uint32
 	postTo []uint32
 	// docs is parallel to postTo: document docs[i] contains word postTo[i]. Document numbers
@@ -348,7 +348,7 @@ func (b *TextBuilder) Add(doc uint32, words []uint32) {
 // the builder has exceeded MaxBytes.
 func (b *TextBuilder) Append(dst []byte) ([]byte, error) {
 	if len(b.words) > maxJSONParts || b.exceeded() {
-		return nil, ErrIndexTooLarge
+		return nil, cmp.Or(b.stopped(), ErrIndexTooLarge)
 	}
 	var buf bytes.Buffer
 	w, err := vellum.New(&buf, nil)
@@ -358,7 +358,7 @@ func (b *TextBuilder) Append(dst []byte) ([]byte, error) {
 	order := make([]uint32, len(b.words))
 	for i, word := range slices.Sorted(maps.Keys(b.words)) {
 		order[b.words[word]] = uint32(i)
-		if err := w.Insert([]byte(word), uint64(i)); err != nil {
+		if err := cmp.Or(b.stopped(), w.Insert([]byte(word), uint64(i))); err != nil {
 			return nil, err
 		}
 	}

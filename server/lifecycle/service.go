@@ -99,10 +99,10 @@ type Service struct {
 // New returns a service that reads remote segments through cache, which the caller owns.
 func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Set, consumers Consumers, cache *blockcache.Cache, cfg Config) *Service {
 	slots := func(n int) chan struct{} { return make(chan struct{}, n) }
-	background := slots(1)
+	background := newSlotPool(2)
 	return &Service{
 		UploadTurn: uploadTurn, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, consumers: consumers, cache: cache,
-		seals: newLane("seal", slots(2)), replays: newLane("replay", slots(1)),
+		seals: newLane("seal", newSlotPool(2)), replays: newLane("replay", newSlotPool(1)),
 		slowBuilds: newLane("slow build", background), reindexes: newLane("reindex", background),
 		uploadSlots: slots(2), loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2),
 	}

@@ -120,3 +120,20 @@ func TestSecondLongSealMakesWay(t *testing.T) {
 		}
 	})
 }
+
+func TestOneOwnerCannotHoldUpBackgroundBuilds(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		s, _ := newServiceWithTables(t)
+		lanes := []*lane{s.slowBuilds, s.reindexes}
+		for _, l := range lanes {
+			s.env.WG.Go(func() { _ = l.run(t.Context(), "busy", func() error { return takes(time.Hour)(t.Context(), nil) }) })
+		}
+		synctest.Wait()
+		for _, l := range lanes {
+			start := time.Now()
+			if err := l.run(t.Context(), "other", func() error { return nil }); err != nil || time.Since(start) > 0 {
+				t.Errorf("%s: got %v after %v", l.name, err, time.Since(start))
+			}
+		}
+	})
+}

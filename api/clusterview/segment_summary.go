@@ -23,7 +23,7 @@ type segmentNode = treemap.Node[position, *pb.Segment]
 // segmentSummary describes the segments of a segmentNode.
 type segmentSummary struct {
 	Totals
-	hasConsuming                  bool
+	hasConsuming, hasEnded        bool
 	firstPartition, lastPartition uint32
 	// changeIndex is the latest log index at which a segment became visible or was retired.
 	changeIndex uint64
@@ -49,6 +49,7 @@ func summarize(n *segmentNode) *segmentSummary {
 
 func summarizeSegment(seg *pb.Segment) segmentSummary {
 	s := segmentSummary{firstPartition: seg.Partition, lastPartition: seg.Partition, changeIndex: max(seg.VisibleIndex, seg.RetiredIndex)}
+	s.hasEnded = seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	switch {
 	case seg.RetiredMicros != 0:
 		return s
@@ -73,7 +74,7 @@ func (s *segmentSummary) merge(o segmentSummary) {
 	s.LiveRows += o.LiveRows
 	s.Bytes += o.Bytes
 	s.StagedBytes += o.StagedBytes
-	s.hasConsuming = s.hasConsuming || o.hasConsuming
+	s.hasConsuming, s.hasEnded = s.hasConsuming || o.hasConsuming, s.hasEnded || o.hasEnded
 	s.firstPartition, s.lastPartition = min(s.firstPartition, o.firstPartition), max(s.lastPartition, o.lastPartition)
 	s.changeIndex, s.deleteIndex, s.endSeq = max(s.changeIndex, o.changeIndex), max(s.deleteIndex, o.deleteIndex), max(s.endSeq, o.endSeq)
 }
@@ -106,6 +107,19 @@ func (t *Table) Totals() Totals {
 func (t *Table) ConsumingSegments() (out []*pb.Segment) {
 	visitSegments(treemap.Root(t.segments.byPosition), func(s *segmentSummary) bool { return !s.hasConsuming }, func(seg *pb.Segment) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && clusterstate.Visible(seg) {
+			out = append(out, seg)
+		}
+	})
+	return out
+}
+
+// EndedSegments returns the segments of a partition that have ended and have no file yet, without visiting all others.
+func (t *Table) EndedSegments(partition uint32) (out []*pb.Segment) {
+	skip := func(s *segmentSummary) bool {
+		return !s.hasEnded || partition < s.firstPartition || partition > s.lastPartition
+	}
+	visitSegments(treemap.Root(t.segments.byPosition), skip, func(seg *pb.Segment) {
+		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED && seg.Partition == partition {
 			out = append(out, seg)
 		}
 	})

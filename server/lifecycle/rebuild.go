@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -72,14 +72,14 @@ func (s *Service) awaitsMemory(seg *pb.Segment) bool {
 	return m.Pending.Load() > 0 && m.MustPause(owner)
 }
 
-// awaitsEarlierRows reports whether a replay of seg would fail, because its rows inherit from those of an ended
-// segment that this server has yet to read.
+// awaitsEarlierRows reports whether seg belongs to a table with partial upserts, and follows an ended segment that this
+// server has yet to read. A replay of seg would fail, because it merges each row with the previous row of its key.
 func (s *Service) awaitsEarlierRows(t *clusterview.Table, seg *pb.Segment) bool {
 	if !t.Def.MergesRows() {
 		return false
 	}
-	for earlier := range t.From(seg.Partition, 0) {
-		if earlier.Sequence < seg.Sequence && earlier.Status == pb.SegmentStatus_SEGMENT_ENDED && !earlier.Staged && s.env.Assigned(earlier) {
+	for _, earlier := range t.EndedSegments(seg.Partition) {
+		if earlier.Sequence < seg.Sequence && !earlier.Staged && s.env.Assigned(earlier) {
 			if h := s.segments.Get(earlier.Name); h == nil || !h.IsSealed() {
 				return true
 			}

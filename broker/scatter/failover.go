@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -26,10 +27,11 @@ func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, asg routing.Assig
 		tried = append(slices.Clip(tried), a.tried...)
 		parts, now, stop := l.failover(ctx, st, asg, tried, a.err)
 		if stop != nil {
-			if asg.Segments = l.replaceSplit(st, now, asg); asg.Segments == nil || ctx.Err() != nil {
+			replaced := l.replaceSplit(st, now, asg)
+			if replaced == nil || ctx.Err() != nil {
 				return stop
 			}
-			parts, tried = []routing.Assignment{asg}, nil
+			parts, tried = []routing.Assignment{*replaced}, nil
 			l.extendedUntil.Store(new(time.Now().Add(retryTimeout)))
 		}
 		st = now
@@ -125,16 +127,25 @@ func (l *leafRun) retryDeadline(asg routing.Assignment) time.Time {
 	return l.until
 }
 
-// replaceSplit returns the segments of asg, with the parts of those that were split between two states in their
+// replaceSplit returns asg with the parts of the segments that were split between two states in their
 // place. It returns nil if there are none. Unlike a new route, this works after other servers have emitted rows.
-func (l *leafRun) replaceSplit(then, now *clusterview.State, asg routing.Assignment) (names []string) {
+func (l *leafRun) replaceSplit(then, now *clusterview.State, asg routing.Assignment) *routing.Assignment {
 	t := now.Tables[l.leaf.Table.ID]
 	if t == nil || len(l.ownWrites().Deletes) > 0 { // those deletes may name the old segment
 		return nil
 	}
+	var names, consuming []string
 	for _, name := range asg.Segments {
 		whole := then.Segment(l.leaf.Table.ID, name)
-		if t.Segment(name) != nil || !clusterstate.CanSplit(whole) || slices.Contains(asg.Consuming, name) {
+		if slices.Contains(asg.Consuming, name) {
+			rest := segmentsAcrossSplit(t, whole)
+			if rest == nil {
+				rest = []string{name}
+			}
+			names, consuming = append(names, rest...), append(consuming, rest[len(rest)-1])
+			continue
+		}
+		if t.Segment(name) != nil || !clusterstate.CanSplit(whole) {
 			names = append(names, name)
 			continue
 		}
@@ -151,7 +162,33 @@ func (l *leafRun) replaceSplit(then, now *clusterview.State, asg routing.Assignm
 	if len(names) == len(asg.Segments) {
 		return nil
 	}
-	return names
+	asg.Segments, asg.Consuming = names, consuming
+	return &asg
+}
+
+// segmentsAcrossSplit lists the segments from the position of first, which was routed while it was consuming, to the one
+// that is consuming now. A server finds such successors itself, but not across a split. The result is nil if there has
+// been no split, or if a task has rewritten any of the segments. first may be nil.
+//
+// The last segment needs no read watermark, because the split segment ended after all rows that the query must see.
+func segmentsAcrossSplit(t *clusterview.Table, first *pb.Segment) (names []string) {
+	if first == nil {
+		return nil
+	}
+	next, split := first.Sequence, false
+	for seg := range t.From(first.Partition, first.Sequence) {
+		if seg.Staged {
+			continue
+		}
+		if seg.Sequence != next || seg.Rows != clusterstate.SeqCount(seg) {
+			return nil
+		}
+		names, next = append(names, seg.Name), next+seg.SpareSequences+1
+		if split = split || seg.EndReason == clusterstate.SplitEndReason; split && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			return names
+		}
+	}
+	return nil
 }
 
 // followsSplit reports whether an attempt that was routed in st may have failed because a segment of the leaves has

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
@@ -448,4 +449,34 @@ func TestRejectedFragmentFailsOver(t *testing.T) {
 			t.Errorf("error %v after %v", err, time.Since(start))
 		}
 	})
+}
+
+// Server a has emitted rows, so the scan cannot start over when a segment that it awaits on b is sealed and split.
+func TestSplitOfConsumingSegmentIsFollowed(t *testing.T) {
+	change := func(name string, sequence uint64, status pb.SegmentStatus, reason string) *pb.Change {
+		seg := &pb.Segment{TableId: 1, Partition: 1, Name: name, Sequence: sequence, Status: status, EndReason: reason, Replicas: []string{"b"}}
+		return &pb.Change{Entity: &pb.Change_Segment{Segment: seg}}
+	}
+	const consuming, ended = pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_ENDED
+	// The split replaces the routed segment, its successor, or a segment after a gap.
+	for at, want := range []string{"head next other tail", "head next other routed tail", ""} {
+		testutil.Bubble(t, func(t *testing.T) {
+			g, at := newRig(t, "a", "b"), uint64(at)
+			send := func(changes ...*pb.Change) { g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: changes} }
+			send(change("routed", 0, consuming, ""))
+			g.place("other", "a")
+			g.servers["b"].execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+				if slices.Equal(f.Consuming, []string{"next"}) {
+					return answer(f, emit)
+				}
+				send(&pb.Change{Deleted: at == 0, Entity: change("routed", 0, ended, "").Entity}, change("next", at+2, consuming, ""),
+					change("head", at, ended, clusterstate.SplitEndReason), change("tail", at+1, ended, clusterstate.SplitEndReason))
+				time.Sleep(time.Second)
+				return stats.Leaf{}, lacks(f.Segments)
+			}
+			if got, _, err := g.run(t.Context(), leaf.Options{}); (err != nil) != (want == "") || err == nil && got != want {
+				t.Errorf("a split at %d: got %q, %v; want %q", at, got, err, want)
+			}
+		})
+	}
 }

@@ -118,7 +118,7 @@ type Services struct {
 	Changes     resource.LogLimiter // limits the DDL of users other than superusers
 	PlanSeconds interface{ Observe(float64) }
 	Constraints TableCache // compiled constraints; used by package constraint
-	arrayWrites sync.Map   // table ID -> *semaphore.Weighted; see Env.CheckArrays
+	arrayWrites arrayWrites
 }
 
 // TableCache caches one value for each version of a table definition. It is emptied when it is full.

@@ -2,8 +2,7 @@ package stmt
 
 import (
 	"context"
-	"maps"
-	"slices"
+	"sync"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -23,34 +22,62 @@ import (
 //
 // That check does not see concurrent commits, so together they can exceed segment.MaxMergedArrayBytes. To bound the
 // excess, a broker lets only that many bytes of a table be between their check and their commit.
-func (env *Env) CheckArrays(ctx context.Context, writes *txn.WriteSet, commit func() error) error {
-	sizes := writes.BlockBytes()
-	for _, id := range slices.Sorted(maps.Keys(sizes)) { // a fixed order prevents deadlocks
-		rel := env.Catalog().ByTableID(id)
-		if rel == nil || rel.Table == nil || !rel.Table.GrowsArrays() {
-			continue
-		}
-		release, err := env.admitArrayWrite(ctx, id, min(sizes[id], segment.MaxMergedArrayBytes))
-		if err != nil {
-			return err
-		}
-		defer release()
-		if err := env.mergeUncommitted(ctx, rel.Table, writes); err != nil {
-			return err
-		}
+func (env *Env) CheckArrays(ctx context.Context, writes *txn.WriteSet, table uint32, bytes int64) (release func(), err error) {
+	rel := env.Catalog().ByTableID(table)
+	if rel == nil || rel.Table == nil || !rel.Table.GrowsArrays() {
+		return func() {}, nil
 	}
-	return commit()
+	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
+	leave, err := env.arrayWrites.admit(limited.Context, table, min(bytes, segment.MaxMergedArrayBytes))
+	if done(); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if release == nil { // also after a panic
+			leave()
+		}
+	}()
+	if err := env.mergeUncommitted(ctx, rel.Table, writes); err != nil {
+		return nil, err
+	}
+	return leave, nil
 }
 
-func (env *Env) admitArrayWrite(ctx context.Context, table uint32, bytes int64) (release func(), _ error) {
-	stored, _ := env.arrayWrites.LoadOrStore(table, semaphore.NewWeighted(segment.MaxMergedArrayBytes))
-	inFlight := stored.(*semaphore.Weighted)
-	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
-	defer done()
-	if inFlight.Acquire(limited.Context, bytes) != nil {
-		return nil, context.Cause(limited.Context)
+// arrayWrites has a semaphore for each table with a commit in CheckArrays or after it. The zero value is ready to use.
+type arrayWrites struct {
+	mu      sync.Mutex
+	byTable map[uint32]tableArrayWrites
+}
+
+type tableArrayWrites struct {
+	bytes   *semaphore.Weighted
+	commits int // admitted or waiting
+}
+
+func (a *arrayWrites) admit(ctx context.Context, table uint32, bytes int64) (leave func(), _ error) {
+	inFlight := a.count(table, 1)
+	if inFlight.Acquire(ctx, bytes) != nil {
+		a.count(table, -1)
+		return nil, context.Cause(ctx)
 	}
-	return func() { inFlight.Release(bytes) }, nil
+	return func() { inFlight.Release(bytes); a.count(table, -1) }, nil
+}
+
+// count adds n commits to a table, and returns its semaphore.
+func (a *arrayWrites) count(table uint32, n int) *semaphore.Weighted {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byTable == nil {
+		a.byTable = map[uint32]tableArrayWrites{}
+	}
+	w := a.byTable[table]
+	if w.commits += n; w.bytes == nil {
+		w.bytes = semaphore.NewWeighted(segment.MaxMergedArrayBytes)
+	}
+	if a.byTable[table] = w; w.commits == 0 {
+		delete(a.byTable, table)
+	}
+	return w.bytes
 }
 
 // mergeUncommitted reads the latest rows of t together with writes. Any such query fails with 54000 if an array

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -94,13 +95,7 @@ func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
 	if s.empty() {
 		return nil
 	}
-	send := func() error { return tx.sendCommitWithRebases(ctx, s) }
-	err := tx.WhenUnlocked(ctx, s.writtenTables, func() error {
-		if tx.CheckArrays == nil {
-			return send()
-		}
-		return tx.CheckArrays(ctx, s, send)
-	})
+	err := tx.WhenUnlocked(ctx, s.writtenTables, func() error { return tx.checkAndSend(ctx, s) })
 	if err != nil && sqlerr.Code(err) != sqlerr.TransactionUnknown {
 		s.rollbackTo(0, tx.Writer)
 		return err
@@ -109,6 +104,25 @@ func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
 	releaseBlocks(s.changes, tx.Writer)
 	s.changes = nil
 	return err
+}
+
+// unsentError is the failure of a commit that the controllers have not seen.
+type unsentError struct{ error }
+
+func (e unsentError) Unwrap() error { return e.error }
+
+// checkAndSend sends a commit once its merged rows have passed CheckArrays.
+func (tx *Txn) checkAndSend(ctx context.Context, s *WriteSet) error {
+	if sizes := s.mergedBytes(); sizes != nil {
+		for _, table := range slices.Sorted(maps.Keys(sizes)) { // a fixed order prevents deadlocks
+			release, err := tx.CheckArrays(ctx, s, table, sizes[table])
+			if err != nil {
+				return unsentError{err}
+			}
+			defer release()
+		}
+	}
+	return tx.sendCommitWithRebases(ctx, s)
 }
 
 // CheckNoPendingCommit returns an error if the transaction has uncommitted writes to a temporal

@@ -25,7 +25,7 @@ func (tx *Txn) CommitOnce(ctx context.Context, table uint32, key, digest []byte,
 		written = err == nil
 		return err
 	})
-	if written && sqlerr.Code(err) != "54000" { // CheckArrays fails before the controllers have seen the key
+	if _, unsent := errors.AsType[unsentError](err); written && !unsent {
 		return err
 	}
 	// If this request is a retry and the first attempt succeeded, the write can fail before it

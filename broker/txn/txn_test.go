@@ -2,6 +2,7 @@ package txn_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 
@@ -45,7 +46,7 @@ func (w *fakeWriter) Release(blocks []*pb.WriteBlock) {
 }
 
 func TestWriteBufferAndSavepoints(t *testing.T) {
-	w, table := &fakeWriter{}, &schema.Table{ID: 1}
+	w, table := &fakeWriter{}, &schema.Table{ID: 1, Config: &schema.TableConfig{}}
 	tx := txn.New(txn.Config{Writer: w}, settings.New())
 	must := func(err error) {
 		t.Helper()
@@ -98,5 +99,22 @@ func TestRowSetMapsRowsToOwnBlocks(t *testing.T) {
 	rows := roaring.New()
 	if err := rows.UnmarshalBinary(dead[0].Rows); err != nil || !slices.Equal(rows.ToArray(), []uint32{2}) {
 		t.Errorf("got %v, %v; want row 2", rows, err)
+	}
+}
+
+// The retry of a committed request is a duplicate, whatever has made the check of its arrays fail.
+func TestCommitOnceAfterFailedArrayCheck(t *testing.T) {
+	for _, merged := range []bool{false, true} {
+		tx, checked := txn.New(txn.Config{Writer: &fakeWriter{err: txn.ErrDuplicateRequest}}, settings.New()), false
+		tx.CheckArrays = func(context.Context, *txn.WriteSet, uint32, int64) (func(), error) {
+			checked = true
+			return nil, sqlerr.New(sqlerr.ConnectionFailure, "the servers are down")
+		}
+		err := tx.CommitOnce(t.Context(), 1, []byte("key"), nil, func() error {
+			return tx.Apply(t.Context(), txn.Change{Table: 1, Block: &pb.WriteBlock{Rows: 1}, Merged: merged})
+		})
+		if !errors.Is(err, txn.ErrDuplicateRequest) || checked != merged {
+			t.Errorf("merged %t: got %v, and checked is %t", merged, err, checked)
+		}
 	}
 }

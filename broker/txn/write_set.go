@@ -22,6 +22,7 @@ type Change struct {
 	// FOR UPDATE at commit.
 	ReferencedRows []*pb.SegmentRows
 	Block          *pb.WriteBlock
+	Merged         bool // servers merge the rows of Block with earlier ones; see schema.Table.MergesRows
 	// Keys holds the hashes of the unique and foreign key values of the whole statement, for
 	// conflict detection at commit. It is set on the change with the statement's first Block, or on
 	// a separate change.
@@ -86,11 +87,13 @@ type TableChanges struct {
 	Blocks    []*pb.WriteBlock
 }
 
-// BlockBytes returns the size of the write set's blocks by table ID.
-func (s *WriteSet) BlockBytes() map[uint32]int64 {
-	bytes := map[uint32]int64{}
+// mergedBytes returns the size of the blocks with Change.Merged by table ID, or nil if there are none.
+func (s *WriteSet) mergedBytes() (bytes map[uint32]int64) {
 	for i := range s.changes {
-		if c := &s.changes[i]; c.Block != nil {
+		if c := &s.changes[i]; c.Merged {
+			if bytes == nil {
+				bytes = map[uint32]int64{}
+			}
 			bytes[c.Table] += int64(c.Block.Bytes)
 		}
 	}

@@ -373,7 +373,7 @@ func (w *tableWriter) awaitStaged() error {
 	r := <-w.inFlight
 	w.inFlight, w.spare = nil, r.spare
 	for _, b := range r.blocks {
-		w.staged = append(w.staged, txn.Change{Table: w.table.ID, Block: b})
+		w.staged = append(w.staged, txn.Change{Table: w.table.ID, Block: b, Merged: w.table.MergesRows()})
 	}
 	return r.err
 }

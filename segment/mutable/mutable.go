@@ -390,8 +390,9 @@ func (s *Segment) Bytes() int64 {
 	return n
 }
 
-// GrowingBytes returns the part of Bytes that the open block and the dictionaries take. A single row can triple it:
-// all columns double their arrays at the same row, and the published state keeps the old arrays until Commit.
+// GrowingBytes returns the part of Bytes that is in arrays that still grow: those of the open block and the dictionaries.
+// An append can briefly need three times as much. It may replace all of those arrays with ones of twice the size,
+// while queries use the old ones until Commit.
 func (s *Segment) GrowingBytes() int64 { return s.growingBytes.Load() }
 
 // PackedBytes estimates the size of the sealed segment without sort or

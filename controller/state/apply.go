@@ -255,7 +255,7 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_ValidateReads:
 		return nil, t.validateReads(b.ValidateReads)
 	case *pb.Command_UpdateLocks:
-		return t.locks.Update(t.entry(), b.UpdateLocks, t.checkRowsExist)
+		return t.updateLocks(b.UpdateLocks)
 	case *pb.Command_MoveInlineBlocks:
 		t.moveInlineBlocks(b.MoveInlineBlocks)
 		return nil, nil

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -238,4 +239,22 @@ func TestManifestOmitsPartsOfLaterSegment(t *testing.T) {
 	if want := "SEGMENT_DURABLE 0 10\nSEGMENT_CONSUMING 10 0\n"; got != want {
 		t.Errorf("got the segments\n%swant\n%s", got, want)
 	}
+}
+
+func TestRowLockOutlastsSplit(t *testing.T) {
+	m, tab := writable(t)
+	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 10, Data: []byte("x")}}}))
+	setLocks := func(session uint64, wanted ...*pb.Lock) *pb.Command {
+		c := &pb.UpdateLocks{Lease: "a", Create: true, Sequence: m.st.Index, Session: &pb.SessionLocks{Session: session, Requested: wanted}}
+		return &pb.Command{Body: &pb.Command_UpdateLocks{UpdateLocks: c}}
+	}
+	whole := m.st.writeSegment(tab, 0).Name
+	m.must(setLocks(1, &pb.Lock{TableId: tab, Segment: whole, Rows: rowsOf(1)}))
+	m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab}}})
+	m.must(end(whole, "", 4, func(r *pb.EndSegmentRequest) { r.InstanceId, r.Split = "a", true }))
+	head := slices.Collect(m.st.PendingSegments(tab))[0].Name
+	m.rejected(api.ErrConflict, "locked", setLocks(2, &pb.Lock{TableId: tab, Segment: head, Rows: rowsOf(1)}))
+	m.rejected(api.ErrConflict, "locked", deleteRows(tab, head, m.st.Index, 1))
+	m.must(setLocks(1))
+	m.must(deleteRows(tab, head, m.st.Index, 1))
 }

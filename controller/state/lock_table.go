@@ -270,6 +270,39 @@ func (ls *lockTable) CheckCommit(
 	return nil
 }
 
+func (t *tx) updateLocks(c *pb.UpdateLocks) (proto.Message, error) {
+	return t.locks.Update(t.entry(), c, func(wanted []*pb.Lock) error {
+		for _, l := range wanted {
+			if err := t.checkLocksBeforeSplit(lockOwner{c.Lease, c.Session.Session}, l.Segment); err != nil {
+				return err
+			}
+		}
+		return t.checkRowsExist(wanted)
+	})
+}
+
+// checkLocksBeforeSplit fails if segment is the result of a split, and another session has locked rows in a segment of
+// its table that no longer exists. Those may be any of its rows. The split cannot rewrite the lock, because the
+// session sends its locks again under the old name.
+func (t *tx) checkLocksBeforeSplit(owner lockOwner, segment string) error {
+	if t.locks.leases.Len() == 0 {
+		return nil
+	}
+	part := t.Segment(segment)
+	if part.GetEndReason() != clusterstate.SplitEndReason {
+		return nil
+	}
+	moved := func(l *pb.Lock) bool {
+		return l.TableId == part.TableId && l.Segment != "" && t.Segment(l.Segment) == nil
+	}
+	for _, other := range t.locks.otherSessions(owner) {
+		if slices.ContainsFunc(other.Held, moved) {
+			return apierr.Conflict("table %q: another transaction may have locked some of the rows", t.Table(part.TableId).GetName())
+		}
+	}
+	return nil
+}
+
 // Snapshot emits the snapshot records in a deterministic order.
 func (ls *lockTable) Snapshot(put func(*pb.SnapshotRecord) bool) {
 	for l := range valuesWithPrefix(ls.leases, "") {

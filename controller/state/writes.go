@@ -64,6 +64,11 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 		return err
 	}
 	for _, w := range c.Tables {
+		for _, rows := range slices.Concat(w.Deletes, w.ReadRows, w.ReferencedRows) {
+			if err := t.checkLocksBeforeSplit(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}, rows.Segment); err != nil {
+				return err
+			}
+		}
 		if err := t.write(w); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 
 // Budget is the memory of a process and its parts, in bytes.
 type Budget struct {
-	// Total is the memory limit of the process.
+	// Total is Go's memory limit, within which all parts must fit.
 	Total int64
 	// Queries is the limit for all statements together.
 	Queries int64
@@ -43,8 +43,12 @@ var Process = sync.OnceValue(func() Budget {
 	if set := debug.SetMemoryLimit(-1); set < math.MaxInt64 {
 		return Divide(min(total, set))
 	}
-	// Leave a tenth for memory that the Go runtime does not track, such as mapped files and the
-	// stacks of system threads.
-	debug.SetMemoryLimit(total - total/10)
-	return Divide(total)
+	limit := GoLimit(total)
+	debug.SetMemoryLimit(limit)
+	return Divide(limit)
 })
+
+// GoLimit returns Go's memory limit for a machine or container of total bytes. The rest is for the kernel and mapped
+// files, and for what statements allocate beyond that soft limit during a collection. This excess has reached
+// 150 MiB of 1 GiB, so a small process needs more than a tenth.
+func GoLimit(total int64) int64 { return total - max(total/10, min(total/5, 256<<20)) }

@@ -176,3 +176,13 @@ func TestAdjustGCLimit(t *testing.T) {
 	f(before, before/2)
 	f(0, before)
 }
+
+func TestBudgetsLeaveAMargin(t *testing.T) {
+	b, limit := Process(), debug.SetMemoryLimit(-1)
+	if sum := b.Queries + b.Consuming + b.Caches + b.Decoding; sum > limit/8*7 {
+		t.Errorf("the budgets take %d bytes of Go's limit of %d", sum, limit)
+	}
+	if margin := 1<<30 - GoLimit(1<<30); margin < 200<<20 {
+		t.Errorf("a container of 1 GiB has a margin of %d bytes", margin)
+	}
+}

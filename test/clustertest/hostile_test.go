@@ -22,6 +22,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
@@ -50,8 +51,7 @@ func TestHostileUser(t *testing.T) {
 		s.launcher = cgroup.launcher()
 	} else {
 		t.Logf("the memory limit is only sampled, because the kernel cannot enforce it: %v", err)
-		// In a container, the process gives nine tenths of the limit to the Go runtime.
-		s.env = []string{fmt.Sprint("GOMEMLIMIT=", containerBytes*9/10)}
+		s.env = []string{fmt.Sprint("GOMEMLIMIT=", resource.GoLimit(containerBytes))}
 	}
 	must(t, os.MkdirAll(s.files(), 0o750))
 	t.Cleanup(s.kill)

@@ -76,3 +76,9 @@ func TestSmallAllocationsWaitBeyondTheLimit(t *testing.T) {
 		runtime.KeepAlive(live)
 	}
 }
+
+func TestFragmentedHeapIsFullSooner(t *testing.T) {
+	if (heapState{limit: 920, overhead: 90, live: 790}).hasRoom(1) {
+		t.Error("a statement may allocate although the collector runs without a pause")
+	}
+}

@@ -398,6 +398,12 @@ func (m *segmentIndex) At(tableID, partition uint32, sequence uint64) iter.Seq[*
 	return m.from(at, func(o position) bool { return o == at })
 }
 
+// Before iterates over the segments at the last position before seg in its partition.
+func (m *segmentIndex) Before(seg *pb.Segment) iter.Seq[*pb.Segment] {
+	k, ok := treemap.Before(m.byKey, segmentKey{position: positionOf(seg)})
+	return m.from(k.position, func(at position) bool { return ok && at == position{seg.TableId, seg.Partition, k.sequence} })
+}
+
 // Pending iterates over the segments that are not in the deep store yet, in the order of All.
 func (m *segmentIndex) Pending() iter.Seq[*pb.Segment] { return m.resolve(m.pending) }
 

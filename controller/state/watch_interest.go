@@ -69,12 +69,7 @@ func (i Interest) Filter(s watchedState, c *pb.Change, before *pb.Segment) []*pb
 // new, as opposed to reassigned. If seg is new and the server holds the preceding segment, the
 // server is up to date and backlog returns nil.
 func (i Interest) backlog(s watchedState, seg *pb.Segment, opened bool) (out []*pb.Change) {
-	for last := range s.segmentIndex().At(seg.TableId, seg.Partition, seg.Sequence-1) {
-		if opened && holdsSegment(last, i.Server) {
-			return nil
-		}
-	}
-	for last := range s.segmentIndex().PendingIn(seg.TableId, seg.Partition) { // At misses one with spare sequence numbers
+	for last := range s.segmentIndex().Before(seg) {
 		if opened && clusterstate.LastSequence(last)+1 == seg.Sequence && holdsSegment(last, i.Server) {
 			return nil
 		}

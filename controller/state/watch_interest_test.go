@@ -61,6 +61,10 @@ func TestServerReceivesRelevantSegments(t *testing.T) {
 	expect(t, "becomes durable here", s.setSegment(a, newSegment(2, statusDurable, "a")), "seg2")
 	expect(t, "continues the partition", s.setSegment(a, newSegment(3, statusConsuming, "a")), "seg3")
 	expect(t, "moves away from a consumer", s.setSegment(a, newSegment(2, statusDurable, "b")), "seg2")
+	wide := newSegment(3, statusDurable, "a")
+	wide.LastSequence = 9
+	s.setSegment(a, wide)
+	expect(t, "continues after a range", s.setSegment(a, newSegment(10, statusConsuming, "a")), "seg10")
 }
 
 func TestBrokerFollowsTenantChanges(t *testing.T) {

@@ -236,6 +236,25 @@ func walk[K Key[K], V any](n *node[K, V], yield func(K, V) bool) bool {
 	return true
 }
 
+// Before returns the greatest key that is less than k, if there is one.
+func Before[K Key[K], V any](m Map[K, V], k K) (K, bool) { return keyBefore(m.root, k) }
+
+func keyBefore[K Key[K], V any](n *node[K, V], k K) (found K, ok bool) {
+	if n == nil {
+		return found, false
+	}
+	if n.children == nil {
+		if i, _ := search(n, k); i > 0 {
+			return n.keys[i-1], true
+		}
+		return found, false
+	}
+	for i := childIndex(n, k); i >= 0 && !ok; i-- {
+		found, ok = keyBefore(n.children[i], k)
+	}
+	return found, ok
+}
+
 // From iterates in order over the entries whose keys are greater than or equal to the given key.
 func From[K Key[K], V any](m Map[K, V], k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {

@@ -73,6 +73,9 @@ func (v version) check(t *rapid.T) {
 			t.Fatalf("Get(%d) = %d, %v", k, x, ok)
 		}
 		at, _ := slices.BinarySearch(keys, k)
+		if got, ok := Before(v.m, k); ok != (at > 0) || ok && got != keys[at-1] {
+			t.Fatalf("Before(%d) = %d, %v", k, got, ok)
+		}
 		for got := range From(v.m, k) {
 			if at == len(keys) || got != keys[at] {
 				t.Fatalf("From(%d) gives %d", k, got)

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
@@ -60,6 +61,9 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	h.SetFile(s.preferDerived(t, seg, file))
 	h.Cold.Store(true)
 	s.segments.Add(h)
+	if seg.EndReason == clusterstate.SplitEndReason {
+		s.env.RemoveJournal(seg.TableId, seg.Name) // left by a failed replay; Sweep retries on failure
+	}
 	if seg.Staged {
 		s.env.RequestHeartbeat() // a batch load cannot commit until a heartbeat reports the segment
 	}

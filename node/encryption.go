@@ -24,7 +24,7 @@ type Encryption struct {
 	// AcceptClear allows reading unencrypted objects from the deep store.
 	AcceptClear bool
 	// DecryptedBytes limits a server's memory for decrypted segment data; 0 means a quarter of the
-	// machine's memory.
+	// process's memory.
 	DecryptedBytes int64
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -39,6 +40,10 @@ func canRebuild(t *clusterview.Table, seg *pb.Segment) bool {
 // segment become queryable when the replay ends, and those of a committed one once they are verified.
 func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	h, err := s.replay(ctx, t, seg)
+	// A new task for a committed segment would search the deep store and the peers again.
+	for errors.Is(err, errReplayDeferred) && seg.Status != pb.SegmentStatus_SEGMENT_ENDED && retry.Sleep(ctx, time.Second) {
+		h, err = s.replay(ctx, t, seg)
+	}
 	if errors.Is(err, errReplayDeferred) {
 		return nil
 	}
@@ -60,21 +65,21 @@ func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 // errReplayDeferred is not a failure. A later reconcile pass starts the replay again.
 var errReplayDeferred = errors.New("the replay waits for memory")
 
-// awaitsMemory reports whether the replay of an ended segment waits for pending builds, as a consumer would. The
-// parts of a split segment would otherwise all be in memory at once.
+// awaitsMemory reports whether a replay waits for pending builds, as a consumer would. The parts of a split
+// segment, or the segments of a lost disk, would otherwise all be in memory at once.
 func (s *Service) awaitsMemory(seg *pb.Segment) bool {
 	m, owner := &s.segments.Memory, s.env.OwnerOf(seg.TableId)
-	return seg.Status == pb.SegmentStatus_SEGMENT_ENDED && m.Pending.Load() > 0 && m.MustPause(owner)
+	return m.Pending.Load() > 0 && m.MustPause(owner)
 }
 
-// awaitsEarlierRows reports whether a replay of seg would fail, because its rows inherit from those of an ended
-// segment that this server has yet to read.
+// awaitsEarlierRows reports whether seg belongs to a table with partial upserts, and follows an ended segment that this
+// server has yet to read. A replay of seg would fail, because it merges each row with the previous row of its key.
 func (s *Service) awaitsEarlierRows(t *clusterview.Table, seg *pb.Segment) bool {
 	if !t.Def.MergesRows() {
 		return false
 	}
-	for earlier := range t.From(seg.Partition, 0) {
-		if earlier.Sequence < seg.Sequence && earlier.Status == pb.SegmentStatus_SEGMENT_ENDED && !earlier.Staged && s.env.Assigned(earlier) {
+	for _, earlier := range t.EndedSegments(seg.Partition) {
+		if earlier.Sequence < seg.Sequence && !earlier.Staged && s.env.Assigned(earlier) {
 			if h := s.segments.Get(earlier.Name); h == nil || !h.IsSealed() {
 				return true
 			}

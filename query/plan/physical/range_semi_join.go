@@ -26,7 +26,7 @@ func (p *planner) filterRows(n plan.Node, l *layout, rels logical.RelSet, conds 
 		c := conds[0]
 		conds = conds[1:]
 		s, ok := p.matchRangeSemiJoin(c, rels)
-		if !ok || p.storedRows(s.Query) > min(max(replayedRows, rowsPerScan*p.est.Cardinality(n).Rows), maxRangeRows) {
+		if !ok || p.storedRows(s.Query) > mostFetchedRows(&s, p.est.Cardinality(n).Rows) {
 			pending = append(pending, c)
 			continue
 		}
@@ -55,6 +55,21 @@ func (p *planner) filterRows(n plan.Node, l *layout, rels logical.RelSet, conds 
 		n, pending, conds = join, nil, later
 	}
 	return p.filter(n, l, pending)
+}
+
+// mostFetchedRows returns the size of the subquery's table up to which a range join is cheaper than a scan for each of
+// outerRows. Such a scan is cheap only if it compares a plain column, for which it can skip segments and blocks.
+func mostFetchedRows(s *logical.SemiJoinSpec, outerRows float64) float64 {
+	isInnerColumn := func(e plan.Expr) bool { v, ok := e.(*logical.ColumnVar); return ok && s.Rels[v.Rel] }
+	comparesColumn := func(c plan.Expr) bool {
+		call, ok := c.(*plan.Call)
+		return ok && slices.ContainsFunc(call.Args, isInnerColumn)
+	}
+	const fullScansPerFetch = 10
+	if outerRows > fullScansPerFetch && !slices.ContainsFunc(s.Conds, comparesColumn) {
+		return maxRangeRows
+	}
+	return min(max(replayedRows, rowsPerScan*outerRows), maxRangeRows)
 }
 
 // matchRangeSemiJoin matches [NOT] EXISTS with an inequality between the subquery and rels.

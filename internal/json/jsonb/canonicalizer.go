@@ -79,6 +79,7 @@ func (p *Parser) AppendPrefix(dst, s []byte, maxDepth int) (out []byte, end int)
 	end = c.value(skipSpace(s, 0), min(maxDepth, maxFastDepth))
 	if c.reserved > 0 {
 		c.memory.Release(c.reserved)
+		c.members = nil // the next document would reuse them without paying
 	}
 	small := len(c.out)-len(dst) <= maxPooledDocument && cap(c.unsorted) <= maxPooledDocument
 	if end >= 0 {

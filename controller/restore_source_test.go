@@ -104,6 +104,8 @@ func TestReturnToOlderDisk(t *testing.T) {
 		n.setGrace(t, "1m")
 		n.stop()
 
+		// Only their timestamps tell the entries of the two histories apart, and a restart can take no virtual time.
+		time.Sleep(time.Second)
 		n = start(older)
 		for range 20 {
 			n.setGrace(t, "2m")

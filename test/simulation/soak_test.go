@@ -200,12 +200,18 @@ func (c *cluster) measureLevels(ctx context.Context) levels {
 		prefix, _, _ := strings.Cut(o.Key, "/")
 		l["objects in "+prefix]++
 	}
+	records, bytes := levels{}, levels{}
 	for line := range strings.Lines(c.exportState(ctx)) {
 		kind := recordKind.FindStringSubmatch(line)[1]
 		if !slices.Contains(cappedRecords, kind) {
-			l["state records of kind "+kind]++
-			l["state bytes of kind "+kind] += int64(len(line))
+			records[kind]++
+			bytes[kind] += int64(len(line))
 		}
+	}
+	// A leak adds records or makes them larger. Their total size would exceed its tolerance whenever a small
+	// count varies by one.
+	for kind, n := range records {
+		l["state records of kind "+kind], l["bytes per state record of kind "+kind] = n, bytes[kind]/n
 	}
 	return l
 }

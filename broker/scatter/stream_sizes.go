@@ -1,7 +1,6 @@
 package scatter
 
 import (
-	"maps"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -12,8 +11,9 @@ import (
 // cluster state counts only sealed rows, so this is all that the planner can know about the size of their
 // consuming segments.
 type streamSizes struct {
-	mu     sync.Mutex
-	tables map[uint32]map[uint32]uint64 // rows by table and partition
+	// tables maps the ID of a table to a *sync.Map of its rows by partition. Every query reads all partitions of its
+	// tables, so readers must not share a lock.
+	tables sync.Map
 }
 
 // note records the partition ends that a server has reported.
@@ -21,24 +21,27 @@ func (s *streamSizes) note(st *clusterview.State, table uint32, ends []stats.Rea
 	if t := st.Tables[table]; len(ends) == 0 || t == nil || t.Def == nil || t.Def.Source().AcceptsSQL() {
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.tables == nil {
-		s.tables = map[uint32]map[uint32]uint64{}
-	}
-	if s.tables[table] == nil {
-		maps.DeleteFunc(s.tables, func(id uint32, _ map[uint32]uint64) bool { return st.Tables[id] == nil })
-		s.tables[table] = map[uint32]uint64{}
+	partitions, ok := s.tables.Load(table)
+	if !ok {
+		for id := range s.tables.Range {
+			if st.Tables[id.(uint32)] == nil {
+				s.tables.Delete(id)
+			}
+		}
+		partitions, _ = s.tables.LoadOrStore(table, new(sync.Map))
 	}
 	for _, end := range ends {
-		s.tables[table][end.Partition] = end.Rows
+		if rows, ok := s.end(table, end.Partition); !ok || rows != end.Rows {
+			partitions.(*sync.Map).Store(end.Partition, end.Rows)
+		}
 	}
 }
 
 // end implements routing.StreamEnds.
 func (s *streamSizes) end(table, partition uint32) (end uint64, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	end, ok = s.tables[table][partition]
+	if partitions, found := s.tables.Load(table); found {
+		rows, _ := partitions.(*sync.Map).Load(partition)
+		end, ok = rows.(uint64)
+	}
 	return end, ok
 }

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// minBandRowsPerKey is the minimum average number of build rows per join key for which a band
-	// index is worthwhile.
-	minBandRowsPerKey = 4
+	// bandPairsPerProbe is the mean number of candidate pairs per probe row from which a band index is worthwhile.
+	// The mean number of build rows per key would hide a single frequent key.
+	bandPairsPerProbe = 4
 	// bandPairsPerRow delays building the band index until a worker has evaluated this many
 	// candidate pairs per build row. Building the index costs about as much as those evaluations.
 	bandPairsPerRow = 4
@@ -64,10 +64,10 @@ type bandIndex struct {
 }
 
 // newBand extracts the usable inequalities from the residual predicate of join i. It returns nil if
-// there are none, or if there are too few build rows per key for an index to pay off.
+// there are none, or if each key has one build row.
 func newBand(t *scan.Task, i int) *band {
 	j, b := &t.Leaf.Joins[i], &band{}
-	if j.Table.Rows().N < minBandRowsPerKey*j.Table.Distinct() {
+	if j.Table.Unique() {
 		return nil
 	}
 	for _, cond := range plan.Conjuncts(j.Residual) {
@@ -260,7 +260,11 @@ func countBelow(sorted []int64, x int64) int {
 }
 
 // bandPays reports whether the worker has evaluated enough pairs to justify building the band index.
-func (st *stage) bandPays() bool { return st.pairs.evaluated >= bandPairsPerRow*st.Table.Rows().N }
+func (st *stage) bandPays() bool {
+	x := &st.pairs
+	x.usesBand = x.usesBand || x.evaluated >= max(bandPairsPerRow*st.Table.Rows().N, bandPairsPerProbe*x.probed)
+	return x.usesBand
+}
 
 // prepareBand evaluates the probe-side operands of the join's inequalities for c and returns the
 // band index, which it builds on first use. It returns nil if the index cannot be used, in which

@@ -22,7 +22,9 @@ type pairs struct {
 	searches []search
 	matched  []bool
 
-	evaluated    int     // running total of pairs on which the residual predicate was evaluated
+	evaluated    int // running total of pairs on which the residual predicate was evaluated
+	probed       int // running total of probe rows
+	usesBand     bool
 	lower, upper []int64 // probe-side operands of the inequalities, by probe row
 }
 
@@ -33,6 +35,7 @@ func (run *Run) joinResidual(st *stage, c *scan.Chunk) error {
 		x.rows.InitPairs(run.joins.task, st.index+1)
 		x.pos, x.with, x.good = run.r.Buf.Uint32s(scan.ChunkRows), run.r.Buf.Uint32s(scan.ChunkRows), run.r.Buf.Uint32s(scan.ChunkRows)
 	}
+	x.probed += c.N
 	if !st.HasColumns() {
 		return run.joinSemi(st, c)
 	}

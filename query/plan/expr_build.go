@@ -121,6 +121,21 @@ func TrueOrFalse(cond Expr) Expr {
 	return &Case{Whens: []When{{Cond: cond, Then: BoolConst(true)}}, Else: BoolConst(false), Typ: schema.Bool}
 }
 
+// IsNotFalse returns cond IS NOT FALSE.
+func IsNotFalse(cond Expr) Expr {
+	return &Case{Whens: []When{{Cond: &Not{Arg: cond}, Then: BoolConst(false)}}, Else: BoolConst(true), Typ: schema.Bool}
+}
+
+// OperandOfIsNotFalse returns the argument from which IsNotFalse would build e, or nil.
+func OperandOfIsNotFalse(e Expr) Expr {
+	if c, ok := e.(*Case); ok && len(c.Whens) == 1 {
+		if not, ok := c.Whens[0].Cond.(*Not); ok && SameExpr(e, IsNotFalse(not.Arg)) {
+			return not.Arg
+		}
+	}
+	return nil
+}
+
 // BoolConst returns a Boolean constant.
 func BoolConst(b bool) *Const { return &Const{Value: column.BoolValue(b)} }
 

@@ -29,7 +29,7 @@ const (
 )
 
 func isIntrinsic(name string) bool {
-	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName ||
+	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName || name == rowKeyName ||
 		strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName ||
 		name == onErrorName || name == errorOfName || name == checkErrorName || name == HidingName || name == guardName ||
 		strings.HasPrefix(name, pinnedPrefix) || strings.HasPrefix(name, rowsFromPrefix) || name == relabelJSONBName ||
@@ -69,6 +69,9 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	}
 	if name == slicesName && len(args) >= 3 && len(args)%2 == 1 && args[0].List {
 		return SlicesFunc(args)
+	}
+	if name == rowKeyName {
+		return rowKeyFunc(args)
 	}
 	if name == flatName && len(args) == 1 && args[0].List {
 		return FlatFunc(args[0])

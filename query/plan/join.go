@@ -87,23 +87,6 @@ func (j *Join) keyConditions() ([]Expr, bool) {
 	return out, true
 }
 
-// PairwiseNotIn converts a NULL-aware anti join to a nested-loop anti join in which a NULL
-// comparison counts as a match. It handles multi-column keys and residual predicates, which a hash
-// lookup cannot.
-func (j *Join) PairwiseNotIn() *Join {
-	conds, ok := j.keyConditions()
-	if !ok {
-		return j
-	}
-	for i, c := range conds {
-		conds[i] = &Or{Args: []Expr{c, &IsNull{Arg: c}}}
-	}
-	out := *j
-	out.NullAware, out.LeftKeys, out.RightKeys = false, nil, nil
-	out.Residual = Conjoin(append(Conjuncts(j.Residual), conds...))
-	return &out
-}
-
 // ExtractAsof moves the first inequality of Residual to Asof. The other predicates restrict the
 // candidate rows.
 func (j *Join) ExtractAsof() error {

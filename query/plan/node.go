@@ -228,9 +228,8 @@ type Join struct {
 	LeftKeys, RightKeys []Expr
 	Residual            Expr
 	Lateral             bool
-	// NullAware gives JoinAnti the semantics of NOT IN, as in LeafJoin. It requires keys. For a
-	// correlated NOT IN, prefer a plain JoinAnti on the correlation, with (x = y) IS NOT FALSE as
-	// Residual.
+	// NullAware gives JoinAnti the semantics of NOT IN: a NULL in a key matches any value. It requires keys, and
+	// no Residual.
 	NullAware bool
 	// BuildLeft makes Left the build side of the hash join.
 	BuildLeft bool

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -62,8 +63,8 @@ func (b *builder) join(n *plan.Join) (operator, error) {
 	if n.Lateral {
 		return b.lateral(n)
 	}
-	if n.NullAware && (len(n.LeftKeys) != 1 || n.Residual != nil) {
-		n = n.PairwiseNotIn()
+	if n.NullAware && n.Residual != nil {
+		return nil, sqlerr.Unsupported("a NOT IN join with a residual predicate")
 	}
 	if !n.BuildLeft {
 		return b.joiner(n, false)

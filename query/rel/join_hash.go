@@ -11,7 +11,7 @@ import (
 type hashMatcher struct {
 	j     *joiner
 	first []uint32
-	key   *column.Vector // first join key of the left batch, which NOT IN checks for NULLs
+	keys  []*column.Vector // of the left batch
 	at    join.Cursor
 
 	// A semi or anti join needs one match for each left row. It tests the candidates in rounds, and each round
@@ -30,7 +30,7 @@ func (m *hashMatcher) start(b *column.Batch) error {
 	}
 	m.first = rowsOf(m.first, b.N)
 	m.j.side.table.First(keys, m.first)
-	m.key, m.at, m.round, m.roundAt, m.perRound = keys[0], join.Cursor{}, m.round[:0], 0, 0
+	m.keys, m.at, m.round, m.roundAt, m.perRound = keys, join.Cursor{}, m.round[:0], 0, 0
 	return nil
 }
 
@@ -43,19 +43,6 @@ func rowsOf(dst []uint32, n int) []uint32 {
 }
 
 func (m *hashMatcher) match(matched column.Bitmap) {
-	if m.j.node.NullAware && m.j.side.rows.N > 0 {
-		// NOT IN is never true if there is a NULL on either side. Mark the affected rows as
-		// matched, so that the anti join drops them.
-		if m.j.side.table.HasNull() {
-			matched.SetAll(len(m.first))
-			return
-		}
-		for i := range m.first {
-			if m.key.IsNull(i) {
-				matched.Set(i)
-			}
-		}
-	}
 	for i, r := range m.first {
 		if r != join.None {
 			matched.Set(i)

@@ -19,12 +19,19 @@ func (b *builder) matcher(j *joiner) (matcher, error) {
 	switch {
 	case j.node.Asof != nil:
 		return b.asofMatcher(j)
+	case j.node.NullAware:
+		return &notInMatcher{hashMatcher: hashMatcher{j: j}}, nil
+	}
+	ranges, err := b.rangeMatcher(j)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(j.leftKeys) > 0 && ranges != nil:
+		return &bandMatcher{hashMatcher: hashMatcher{j: j}, ranges: *ranges}, nil
 	case len(j.leftKeys) > 0:
 		return &hashMatcher{j: j}, nil
-	}
-	r, err := b.rangeMatcher(j)
-	if err != nil || r != nil {
-		return r, err
+	case ranges != nil:
+		return ranges, nil
 	}
 	return &nestedLoopMatcher{j: j}, nil
 }

@@ -24,10 +24,11 @@ type rangeMatcher struct {
 	sorted *sortedRows
 	jumps  maxTree
 
-	rows int
-	l    int
-	at   int // index in sorted of left row l's next candidate; -1 until enter has run
-	to   int
+	first []uint32 // per left row, the first right row with its key; nil unless the matcher is part of a bandMatcher
+	rows  int
+	l     int
+	at    int // index in sorted of left row l's next candidate; -1 until enter has run
+	to    int
 }
 
 // limit is a bound of a range join. It is evaluated for each left row and restricts the matching
@@ -54,7 +55,7 @@ func (l *limit) null(i int) bool { return l != nil && l.vec.IsNull(i) }
 
 // rangeMatcher returns a range matcher for j, or nil if the join condition has no inequality
 // between the two sides.
-func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
+func (b *builder) rangeMatcher(j *joiner) (*rangeMatcher, error) {
 	conds := j.node.Inequalities()
 	if len(conds) == 0 {
 		return nil, nil
@@ -152,9 +153,9 @@ func (m *rangeMatcher) start(b *column.Batch) error {
 
 // fallBack handles an error in an operand of an inequality. A semi or anti join stands for an EXISTS, in which
 // one inequality may guard another. It continues as a nested loop, whose residual predicate raises the error only
-// for a pair of rows that counts. For other joins, fallBack returns err.
+// for a pair of rows that counts. For other joins, and those with keys, fallBack returns err.
 func (m *rangeMatcher) fallBack(err error) error {
-	if kind := m.j.node.Kind; kind != plan.JoinSemi && kind != plan.JoinAnti {
+	if kind := m.j.node.Kind; len(m.j.leftKeys) > 0 || kind != plan.JoinSemi && kind != plan.JoinAnti {
 		return err
 	}
 	m.j.matcher = &nestedLoopMatcher{j: m.j}
@@ -167,15 +168,19 @@ func (m *rangeMatcher) enter() {
 	if m.lo.null(m.l) || m.hi.null(m.l) || m.least.null(m.l) {
 		return
 	}
-	words := m.sorted.words
-	m.to = len(words)
+	from, to := 0, len(m.sorted.words)
+	if m.first != nil {
+		from, to = m.sorted.group(m.first[m.l])
+	}
+	words := m.sorted.words[from:to]
+	m.at, m.to = from, to
 	if m.hi != nil {
 		w := m.hi.words[m.l]
-		m.to = sort.Search(len(words), func(i int) bool { return words[i] > w })
+		m.to = from + sort.Search(len(words), func(i int) bool { return words[i] > w })
 	}
 	if m.lo != nil {
 		w := m.lo.words[m.l]
-		m.at = sort.Search(m.to, func(i int) bool { return words[i] >= w })
+		m.at = from + sort.Search(m.to-from, func(i int) bool { return words[i] >= w })
 	}
 }
 

@@ -1,8 +1,11 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/join"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // graceJoin is a Grace hash join, used when the build side does not fit in memory. Both inputs are
@@ -15,8 +18,10 @@ type graceJoin struct {
 	lefts, rights *spillPartitions
 	read          bool // the left input has been partitioned
 	part          int
-	rest          *joiner
-	empty         bool // NOT IN found a NULL build key, so the result is empty
+	rest          operator
+	hasNull       bool // NOT IN has found a NULL in a right key
+	// undecided holds the left rows of a NOT IN that can match rows of any partition, because of a NULL. It may be nil.
+	undecided *rowFile
 }
 
 // shouldSpill reports whether to start spilling before adding b.
@@ -43,7 +48,7 @@ func (j *joiner) startSpilling() error {
 }
 
 func (gj *graceJoin) addRight(b *column.Batch, keys []*column.Vector) error {
-	gj.empty = gj.empty || gj.j.node.NullAware && keys[0].HasNulls()
+	gj.hasNull = gj.hasNull || gj.j.node.NullAware && slices.ContainsFunc(keys, (*column.Vector).HasNulls)
 	return gj.rights.Add(b, keys)
 }
 
@@ -74,20 +79,33 @@ func (gj *graceJoin) readLeft() error {
 
 func (gj *graceJoin) addLeft(b *column.Batch) error {
 	keys, err := evalAll(gj.j.rt.Ctx, gj.j.leftKeys, b)
-	if err != nil || gj.empty {
+	if err != nil {
 		return err
 	}
 	if !gj.j.node.NullAware {
 		return gj.lefts.Add(b, keys)
 	}
-	// Drop the rows with a NULL key, because NULL NOT IN (a non-empty set) is never true.
-	var known []uint32
+	var known, unknown []uint32
 	for i := range b.N {
-		if !keys[0].IsNull(i) {
+		if !gj.hasNull && !kernel.AnyNull(keys, i) {
 			known = append(known, uint32(i))
+		} else if len(keys) > 1 { // with one key, a NULL on either side rejects the row
+			unknown = append(unknown, uint32(i))
 		}
 	}
-	return gj.lefts.AddSelected(b, keys, known)
+	if err := gj.lefts.AddSelected(b, keys, known); err != nil || len(unknown) == 0 {
+		return err
+	}
+	return gj.addUndecided(new(gatherer).Take(&column.Batch{N: b.N, Cols: b.Cols[:len(gj.j.leftTypes)]}, unknown))
+}
+
+func (gj *graceJoin) addUndecided(b *column.Batch) (err error) {
+	if gj.undecided == nil {
+		if gj.undecided, err = gj.j.rt.NewRowFile("join", gj.j.leftTypes); err != nil {
+			return err
+		}
+	}
+	return gj.undecided.Add(b)
 }
 
 func (gj *graceJoin) next() (*column.Batch, error) {
@@ -96,7 +114,7 @@ func (gj *graceJoin) next() (*column.Batch, error) {
 			return nil, err
 		}
 	}
-	for !gj.empty {
+	for {
 		if gj.rest != nil {
 			if b, err := gj.rest.Next(); b != nil || err != nil {
 				return b, err
@@ -104,17 +122,43 @@ func (gj *graceJoin) next() (*column.Batch, error) {
 			gj.rest.Close()
 			gj.rest = nil
 		}
-		if gj.part == partitionCount {
-			break
+		switch {
+		case gj.part < partitionCount:
+			right := gj.rights.Partition(gj.part)
+			gj.rest = gj.j.over(gj.lefts.Partition(gj.part), right)
+			gj.part++
+			if err := gj.rejectUndecided(right); err != nil {
+				return nil, err
+			}
+		case gj.undecided != nil:
+			gj.rest, gj.undecided = gj.undecided, nil
+		default:
+			return nil, nil
 		}
-		gj.rest = gj.j.over(gj.lefts.Partition(gj.part), gj.rights.Partition(gj.part))
-		gj.part++
 		if err := gj.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
-	return nil, nil
 }
+
+// rejectUndecided removes the undecided rows that match a row of the partition right, which it leaves open.
+func (gj *graceJoin) rejectUndecided(right operator) error {
+	if gj.undecided == nil {
+		return nil
+	}
+	survivors := gj.j.over(gj.undecided, keptOpen{right})
+	defer survivors.Close()
+	gj.undecided = nil
+	if err := survivors.Open(); err != nil {
+		return err
+	}
+	return drain(gj.j.rt, survivors, func(b *column.Batch, _ bool) error { return gj.addUndecided(b) })
+}
+
+// keptOpen is an input that its owner reads again after its consumer has been closed.
+type keptOpen struct{ operator }
+
+func (keptOpen) Close() {}
 
 func (gj *graceJoin) close() {
 	if gj == nil {
@@ -122,6 +166,7 @@ func (gj *graceJoin) close() {
 	}
 	gj.lefts.Close()
 	gj.rights.Close()
+	gj.undecided.Close()
 	if gj.rest != nil {
 		gj.rest.Close()
 	}
@@ -130,13 +175,17 @@ func (gj *graceJoin) close() {
 // over returns a copy of j that joins one spilled partition of the left input with the
 // corresponding partition of the right input.
 func (j *joiner) over(left, right operator) *joiner {
-	node := *j.node
-	node.NullAware = false // graceJoin has already applied the NULL rules of NOT IN
-	sub := &joiner{rt: j.rt, node: &node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,
+	sub := &joiner{rt: j.rt, node: j.node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,
 		leftKeys: j.leftKeys, rightKeys: j.rightKeys, residual: j.residual, read: j.read, level: j.level + 1}
-	if m, ok := j.matcher.(*asofMatcher); ok {
+	switch m := j.matcher.(type) {
+	case *asofMatcher:
 		sub.matcher = &asofMatcher{j: sub, left: m.left, right: m.right, op: m.op}
-	} else {
+	case *bandMatcher:
+		band := &bandMatcher{hashMatcher: hashMatcher{j: sub}, ranges: m.ranges}
+		sub.matcher, band.ranges.j = band, sub
+	case *notInMatcher:
+		sub.matcher = &notInMatcher{hashMatcher: hashMatcher{j: sub}}
+	default:
 		sub.matcher = &hashMatcher{j: sub}
 	}
 	return sub

@@ -166,6 +166,7 @@ var joinConds = []struct{ keys, rest []pairCond }{
 	{keys: []pairCond{{1, 1, "="}, {2, 2, "="}}},
 	{keys: []pairCond{{0, 0, "="}}, rest: []pairCond{{2, 2, "<>"}}},
 	{keys: []pairCond{{1, 1, "="}}, rest: []pairCond{{2, 2, "<"}, {3, 3, ">="}}},
+	{keys: []pairCond{{0, 0, "="}, {1, 1, "="}, {2, 2, "="}, {3, 3, "="}}},
 	{},
 	{rest: []pairCond{{2, 2, "<>"}}},
 	{rest: []pairCond{{2, 2, "<"}}},
@@ -188,7 +189,7 @@ func TestJoinsMatchNestedLoop(t *testing.T) {
 			for _, kind := range append(kinds, plan.JoinAnti) {
 				n := joinNode(t, kind, left, right, conds.keys, conds.rest)
 				// Some anti joins use NOT IN semantics.
-				n.NullAware = kind == plan.JoinAnti && r.IntN(2) == 0 && len(conds.keys) > 0
+				n.NullAware = kind == plan.JoinAnti && r.IntN(2) == 0 && len(conds.keys) > 0 && len(conds.rest) == 0
 				n.BuildLeft = !n.NullAware && r.IntN(2) == 0
 				got, err := readAll(testContext(), n, Env{})
 				if err != nil {
@@ -200,6 +201,34 @@ func TestJoinsMatchNestedLoop(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// The join switches to ranges in the middle of a batch and of a left row's candidates.
+func TestBandJoinMatchesNestedLoop(t *testing.T) {
+	r := rand.New(rand.NewPCG(9, 10))
+	left, right := joinSide(r, 300), joinSide(r, 400)
+	keys := []pairCond{{1, 1, "="}}
+	for _, rest := range [][]pairCond{{{0, 0, "<="}, {0, 0, ">="}}, {{0, 0, ">"}, {2, 2, "<"}, {3, 3, "="}}} {
+		for _, kind := range []plan.JoinKind{plan.JoinInner, plan.JoinFull, plan.JoinSemi, plan.JoinAnti} {
+			n := joinNode(t, kind, left, right, keys, rest)
+			want := naiveJoin(n, left, right, keys, rest)
+			for _, n.BuildLeft = range []bool{false, true} {
+				if got, err := readAll(testContext(), n, Env{}); err != nil || !slices.Equal(got, want) {
+					t.Errorf("%v, kind %d, left in memory %v: %v, %s", rest, kind, n.BuildLeft, err, difference(got, want))
+				}
+			}
+		}
+	}
+}
+
+// A join that tested all pairs of the frequent key would divide by zero in the first predicate.
+func TestBandJoinSkipsDistantPairs(t *testing.T) {
+	got, err := queryLines(testContext(), `select count(*) from generate_series(1, 5000) g join generate_series(1, 5000) h
+		on g / 2500 = h / 2500 and 1 / (g * h - 4999 * 2503) < 2 and h + 0 between g - 1 and g + 0`, Env{})
+	want, _ := queryLines(testContext(), "select 9997::int8", Env{})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 }
 

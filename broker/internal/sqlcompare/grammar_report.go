@@ -21,6 +21,12 @@ func (g *grammar) report() *Syntax {
 	if g.oneIn(6) {
 		return g.lateralReport()
 	}
+	if g.oneIn(8) {
+		return g.nearestReport()
+	}
+	if g.oneIn(10) {
+		return g.rowReport()
+	}
 	if g.oneIn(10) {
 		return g.elementReport()
 	}
@@ -129,6 +135,36 @@ func (g *grammar) lateralReport() *Syntax {
 		return seq("SELECT l.c0, count(l.c1) FROM ", input, " o", join, " GROUP BY 1")
 	}
 	return seq("SELECT o.k, l.* FROM ", input, " o", join)
+}
+
+// nearestReport generates a lateral or scalar subquery that finds the nearest or the farthest row.
+func (g *grammar) nearestReport() *Syntax {
+	left, right := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
+	by, op := oneOf(g.r, "v", "ts", "s", "n"), oneOf(g.r, " < ", " <= ", " > ", " >= ")
+	output, ties := "i."+by+"::text", ""
+	if by == "n" || g.oneIn(2) {
+		output, ties = oneOf(g.r, "i.s", "coalesce(i.s, 'none')"), oneOf(g.r, ", 1", ", i.w DESC, 1")
+	}
+	sub := seq("(SELECT ", output, " c0 FROM ", right.name, " i WHERE ", oneOf(g.r, "i."+by+op+"o."+by, "o."+by+op+"i."+by),
+		oneOf(g.r, "", " AND i.k = o.k", " AND o.k = i.w AND i.f = o.f"), oneOf(g.r, "", " AND i.v > 0"),
+		" ORDER BY i.", by, oneOf(g.r, "", " DESC"), ties, " LIMIT 1)")
+	from := " FROM " + left.name + " o"
+	join := oneOf(g.r, seq(", LATERAL ", sub, " l"), seq(oneOf(g.r, "", " LEFT"), " JOIN LATERAL ", sub, " l ON ", oneOf(g.r, "true", "true", "c0 > o.s")))
+	where := oneOf(g.r, g.where(scope{}.with(qualified("o", left.cols))), seq(" WHERE c0 ", oneOf(g.r, "IS NULL", "> 'a'", "= o.s")))
+	return oneOf(g.r, seq("SELECT o.k, c0", from, join, where), seq("SELECT o.k, count(c0)", from, join, " GROUP BY 1"),
+		seq("SELECT o.k, ", sub, from), seq("SELECT o.k", from, " WHERE ", sub, " <= o.s"))
+}
+
+// rowReport generates NOT IN and distinct counts on several columns.
+func (g *grammar) rowReport() *Syntax {
+	left, right := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
+	outer, inner := scope{}.with(qualified("o", left.cols)), scope{}.with(qualified("i", right.cols))
+	kinds := []kind{kInt, g.kind(), kText, kInt}[:1+g.r.IntN(4)]
+	row := seq("ROW(", commaList(g.exprs(outer, kinds, g.r.IntN(2))), ")")
+	from := seq(" FROM ", left.name, " o WHERE ", row, oneOf(g.r, " NOT IN", " <> ALL"),
+		" (SELECT ", selectList(g.exprs(inner, kinds, g.r.IntN(2))), " FROM ", right.name, " i", g.where(inner), ")")
+	return oneOf(g.r, seq("SELECT o.k, o.v, o.s", from), seq("SELECT o.k, count(*)", from, " GROUP BY 1"),
+		seq("SELECT o.f, count(DISTINCT ", row, ") FROM ", left.name, " o GROUP BY ", oneOf(g.r, "1", "ROLLUP (o.f)")))
 }
 
 // inSubqueryReport generates a query with uncorrelated IN subqueries that cannot become semi joins.

@@ -129,6 +129,9 @@ func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 		r := rand.New(rand.NewPCG(seed, 71))
 		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery, lateralQuery, lateralQuery, groupedSetQuery)(r)
 	}
+	if seed%16 == 12 {
+		return d.grammar(rand.New(rand.NewPCG(seed, 73)), 0).rowReport()
+	}
 	if seed%16 == 4 {
 		return d.grammar(rand.New(rand.NewPCG(seed, 67)), 0).inSubqueryReport()
 	}

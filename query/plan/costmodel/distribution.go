@@ -123,8 +123,7 @@ func (e *Estimator) HeavyKeys(l *plan.Leaf, key plan.Expr, share float64) (hashe
 	}
 	s := table.Column(col.ID)
 	if s.Nulls >= share {
-		hashes = make([]uint64, 1)
-		kernel.StableHashRows(hashes, column.NewConst(column.NullValue(key.Type()), 1))
+		hashes = NullAsHeavyKey(key.Type())
 	}
 	if s.Distribution == nil {
 		return hashes
@@ -138,6 +137,13 @@ func (e *Estimator) HeavyKeys(l *plan.Leaf, key plan.Expr, share float64) (hashe
 		}
 	}
 	slices.Sort(hashes)
+	return hashes
+}
+
+// NullAsHeavyKey returns the plan.HeavyKeys.Hashes that select the NULLs of a key of type t.
+func NullAsHeavyKey(t schema.Type) []uint64 {
+	hashes := make([]uint64, 1)
+	kernel.StableHashRows(hashes, column.NewConst(column.NullValue(t), 1))
 	return hashes
 }
 

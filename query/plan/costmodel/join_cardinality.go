@@ -121,6 +121,10 @@ func (e *Estimator) join(n *plan.Join) *Cardinality {
 			card.Cols = append(card.Cols, c.nullExtended(extended))
 		}
 	}
+	if n.Asof != nil {
+		card.Rows = min(card.Rows, e.Cardinality(n.Left).Rows)
+		return card
+	}
 	if n.Residual != nil && (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross) {
 		return e.Filter(card, n.Residual)
 	}

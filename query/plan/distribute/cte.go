@@ -147,6 +147,22 @@ func (d *distributor) asCTE(name string, p *placement) (scan plan.Node, cost flo
 	return shared.node, shared.cost
 }
 
+// fixPlacement makes p, which is on the servers and not partitioned by any key, the only usable placement of n.
+func (d *distributor) fixPlacement(n plan.Node, p *placement) {
+	p.by = nil
+	d.memo[n] = []*placement{{node: n, rows: p.rows, cost: math.Inf(1)}, p}
+}
+
+// withCost returns copies of placements that cost more by the given amount.
+func withCost(placements []*placement, cost float64) (out []*placement) {
+	for _, p := range placements {
+		total := *p
+		total.cost += cost
+		out = append(out, &total)
+	}
+	return out
+}
+
 // readsStage reports whether n scans a CTE that must run on the servers, such as one that asCTE has returned. No
 // rows of n may pass through the broker, because the CTE would then run once for each Gather.
 func (d *distributor) readsStage(n plan.Node) bool {

@@ -21,7 +21,7 @@ import (
 //
 // The cost decides between this and a scan for each outer row. Package rewrite has already replaced the lateral
 // joins that need no distinct values, because they have only equalities.
-func (d *distributor) decorrelate(n *plan.Join) (out []*placement) {
+func (d *distributor) decorrelate(n *plan.Join) []*placement {
 	left := d.onServers(n.Left)
 	// Servers would resolve the comparison of row numbers in Pinot's dialect.
 	if len(left) == 0 || d.opt.HasHiddenData || d.opt.Dialect != fn.Postgres || !isInnerOrLeft(n) || !canDecorrelate(n.Right) {
@@ -46,12 +46,7 @@ func (d *distributor) decorrelate(n *plan.Join) (out []*placement) {
 	join := newJoin(n.Kind, outer, right)
 	join.LeftKeys = slices.Concat(n.LeftKeys, nullSafe(keys))
 	join.RightKeys, join.Residual = slices.Concat(n.RightKeys, nullSafe(u.valuesIn(right))), n.Residual
-	for _, p := range d.onServers(&plan.Project{Input: join, Exprs: plan.ColumnRefs(n), Out: n.Out}) {
-		whole := *p
-		whole.cost += outerCost + valuesCost
-		out = append(out, &whole)
-	}
-	return out
+	return withCost(d.onServers(&plan.Project{Input: join, Exprs: plan.ColumnRefs(n), Out: n.Out}), outerCost+valuesCost)
 }
 
 // mayMatch returns the rows of outer that can satisfy the condition cond of a join, which may be nil.

@@ -14,7 +14,7 @@ import (
 //
 //	SELECT x IN (SELECT y FROM i) FROM o
 //	SELECT CASE WHEN d.y IS NOT NULL THEN true … END FROM o LEFT JOIN (SELECT DISTINCT y FROM i) d ON d.y = x
-func (d *distributor) withJoinedIn(n plan.Node) (out []*placement) {
+func (d *distributor) withJoinedIn(n plan.Node) []*placement {
 	if d.servers < 2 || d.opt.HasHiddenData {
 		return nil
 	}
@@ -55,12 +55,7 @@ func (d *distributor) withJoinedIn(n plan.Node) (out []*placement) {
 	if len(d.onServers(joined)) == 0 {
 		return nil
 	}
-	for _, p := range d.placements(joined) {
-		withFlags := *p
-		withFlags.cost += flagsCost
-		out = append(out, &withFlags)
-	}
-	return out
+	return withCost(d.placements(joined), flagsCost)
 }
 
 // resultOfIn returns the value of x IN (subquery). match is the subquery's value that equals x, or NULL. hasNull

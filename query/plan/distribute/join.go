@@ -37,7 +37,11 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 		}
 		out = append(out, p)
 	}
-	// NOT IN needs all right rows everywhere, because one NULL key rejects every left row.
+	if n.NullAware && len(left) > 0 && len(right) > 0 {
+		if out = d.shuffleNotIn(n, left[0], right[0]); d.opt.Always && len(out) > 0 {
+			return out
+		}
+	}
 	if len(n.LeftKeys) > 0 && !n.NullAware {
 		if d.shuffleJoin(n, left, right, add); d.opt.Always {
 			return out
@@ -114,16 +118,18 @@ func (d *distributor) splitHeavyKeys(large, small *placement, largeKeys, smallKe
 	if hashes == nil {
 		return false
 	}
-	shuffle := func(p *placement, keys []plan.Expr, copies bool) *placement {
-		out := d.shuffle(p, keys)
-		for _, port := range plan.Ports(out.node) {
-			port.Heavy = &plan.HeavyKeys{Hashes: hashes, Copy: copies}
-		}
-		out.by, out.share = nil, 1/d.servers
-		return out
-	}
-	add(shuffle(large, largeKeys, false), shuffle(small, smallKeys, true))
+	add(d.shuffleHeavy(large, largeKeys, plan.HeavyKeys{Hashes: hashes}), d.shuffleHeavy(small, smallKeys, plan.HeavyKeys{Hashes: hashes, Copy: true}))
 	return true
+}
+
+// shuffleHeavy shuffles p by keys, but spreads or copies the rows with a heavy key.
+func (d *distributor) shuffleHeavy(p *placement, keys []plan.Expr, heavy plan.HeavyKeys) *placement {
+	out := d.shuffle(p, keys)
+	for _, port := range plan.Ports(out.node) {
+		port.Heavy = &heavy
+	}
+	out.by, out.share = nil, 1/d.servers
+	return out
 }
 
 // lateralJoin expands each row on the server that has it, if the right side needs only that row.

@@ -1,7 +1,6 @@
 package distribute
 
 import (
-	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -17,7 +16,7 @@ import (
 //	l LEFT JOIN r  =  (l JOIN r) UNION ALL (l ANTI JOIN matched)
 //	l FULL JOIN r  =  (l RIGHT JOIN r) UNION ALL (l ANTI JOIN matched)
 //	l SEMI JOIN r  =  l SEMI JOIN matched, and likewise for ANTI JOIN
-func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) (out []*placement) {
+func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) []*placement {
 	keys := leftOperands(n)
 	if len(keys) == 0 || d.servers < 2 || d.opt.HasHiddenData || left.rows > right.rows {
 		return nil
@@ -32,7 +31,7 @@ func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) (
 		r, rightCost = d.asCTE("right rows", right)
 		right = d.onServers(r)[0]
 	}
-	// onEachServer joins all left rows with the right rows of each server. Nothing may place the result differently.
+	// onEachServer joins all left rows with the right rows of each server.
 	onEachServer := func(kind plan.JoinKind, rows float64) plan.Node {
 		everywhere := d.broadcast(l, d.onServers(l))
 		if everywhere == nil {
@@ -40,9 +39,7 @@ func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) (
 		}
 		join := newJoin(kind, l, r)
 		join.Residual = n.Residual
-		p := d.place(join, rows, everywhere, right)
-		p.by = nil
-		d.memo[join] = []*placement{{node: join, rows: rows, cost: math.Inf(1)}, p}
+		d.fixPlacement(join, d.place(join, rows, everywhere, right))
 		return join
 	}
 	matched := onEachServer(plan.JoinSemi, left.rows*d.servers)
@@ -60,12 +57,7 @@ func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) (
 	case plan.JoinFull:
 		whole = withUnmatched(onEachServer(plan.JoinRight, d.rows(n)), test, n.Out)
 	}
-	for _, p := range d.onServers(whole) {
-		total := *p
-		total.cost += leftCost + rightCost
-		out = append(out, &total)
-	}
-	return out
+	return withCost(d.onServers(whole), leftCost+rightCost)
 }
 
 // leftOperands returns the left columns that the condition of n reads. It returns nil unless n has no keys, and

@@ -45,6 +45,8 @@ type Relation struct {
 	Restricted, HasPolicy, Target bool
 	// RowType is the type of the relation's rows if that has a name, else the zero Type.
 	RowType schema.Type
+	// KeepSeparate prevents Query from being merged into its parent, whose predicates must remain join keys.
+	KeepSeparate bool
 }
 
 // relationColumn is a column of a relation.

@@ -49,6 +49,12 @@ func SplitSubquery(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 	if !s.split(b, local, rules) {
 		return s, false
 	}
+	if sub.Kind == plan.SubqueryExists && s.Kind == plan.JoinAnti && rules.Enabled(optrule.NotInJoin) {
+		if keys := s.notInKeys(local); keys != nil {
+			s.Conds, s.NullAware = keys, true
+			return s, true
+		}
+	}
 	s.Correlated = len(s.Conds) > 0
 	if s.Correlated && (s.NullAware || slices.ContainsFunc(slices.Concat(s.Conds, s.Inner), HasVolatile)) {
 		return s, false
@@ -62,6 +68,24 @@ func SplitSubquery(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 		s.Conds = append(s.Conds, &plan.Call{Fn: eq, Args: args, Typ: sub.Typ})
 	}
 	return s, true
+}
+
+// notInKeys recognizes the NOT EXISTS to which the binder expands (a, b) NOT IN (SELECT x, y …). Its join predicates
+// are (a = x) IS NOT FALSE and (b = y) IS NOT FALSE. notInKeys returns their equalities, or nil for another subquery.
+func (s *SemiJoinSpec) notInKeys(local RelSet) (keys []plan.Expr) {
+	for rel := range s.Rels {
+		if !rel.KeepSeparate {
+			return nil
+		}
+	}
+	for _, c := range s.Conds {
+		eq := plan.OperandOfIsNotFalse(c)
+		if _, _, ok := EquiJoinKeys(eq, local, s.Rels); !ok {
+			return nil
+		}
+		keys = append(keys, eq)
+	}
+	return keys
 }
 
 // Accepts reports whether the subquery is [NOT] EXISTS or [NOT] IN, including = ANY and <> ALL, and

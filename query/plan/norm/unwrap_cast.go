@@ -23,7 +23,7 @@ func (z *Normalizer) unwrapCast(e *plan.Call, c *plan.Cast, k column.Value) plan
 		return z.unwrapZoneCast(e, c, k)
 	}
 	lo, exact, ok := narrow(k, from)
-	if !ok || !preservesValues(from, c.Typ) {
+	if !ok || !PreservesValues(from, c.Typ) {
 		return nil
 	}
 	if c.Arg.Type().IsScaled() {
@@ -49,9 +49,9 @@ func (z *Normalizer) unwrapCast(e *plan.Call, c *plan.Cast, k column.Value) plan
 	return z.operator(op, []plan.Expr{c.Arg, &plan.Const{Value: lo}})
 }
 
-// preservesValues reports whether a cast maps every value to an equal one: it neither rounds nor
+// PreservesValues reports whether a cast maps every value to an equal one: it neither rounds nor
 // fails.
-func preservesValues(from, to schema.Type) bool {
+func PreservesValues(from, to schema.Type) bool {
 	switch to {
 	case schema.Int32:
 		return from == schema.Int16
@@ -124,7 +124,7 @@ func isUTC(zone string) bool {
 // returns nil. It drops the constants that the column's type cannot represent.
 func (z *Normalizer) unwrapCastIn(e *plan.In, c *plan.Cast) plan.Expr {
 	t := c.Arg.Type()
-	if !z.Rules.Enabled(optrule.UnwrapCast) || !preservesValues(t, c.Typ) {
+	if !z.Rules.Enabled(optrule.UnwrapCast) || !PreservesValues(t, c.Typ) {
 		return nil
 	}
 	values := column.New(t, e.List.N)

@@ -116,6 +116,12 @@ const (
 	// and is correlated only by equalities in WHERE. A subquery that aggregates without GROUP BY is joined
 	// under the conditions of DecorrelateScalar.
 	DecorrelateLateral
+	// DecorrelateNearest turns a lateral or scalar subquery with ORDER BY and LIMIT 1 into an ASOF join, if that is
+	// estimated to be cheaper than a scan per outer row.
+	//
+	// Preconditions: those of DecorrelateLateral, except that one inequality also compares the first sort key with an outer
+	// column, and the nearest value sorts first.
+	DecorrelateNearest
 	// WrapSubquery moves the query of IN or EXISTS into a derived table, so that the rules for
 	// subqueries that only filter apply.
 	//
@@ -162,7 +168,7 @@ const (
 	// Preconditions: the subquery only filters, is correlated only in WHERE, and shares an equality
 	// with the outer query. If it is correlated, its predicates are not volatile.
 	SemiJoin
-	// NotInJoin extends SemiJoin to an uncorrelated NOT IN, as a NULL-aware anti join.
+	// NotInJoin extends SemiJoin to an uncorrelated NOT IN on one or more columns, as a NULL-aware anti join.
 	NotInJoin
 	// RangeSemiJoin extends SemiJoin to an EXISTS that is correlated by inequalities, if the outer query has
 	// enough rows to pay for reading the whole subquery.
@@ -215,6 +221,10 @@ const (
 	//
 	// Preconditions: the cast is of an integer, so it cannot fail or make two values equal.
 	CountDistinctUncast
+	// CountDistinctRowKey counts the keys of the rows in count(DISTINCT (a, b)), which unlike records need no decoding.
+	//
+	// Preconditions: all fields can be compared by their stored values.
+	CountDistinctRowKey
 	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL, and in
 	// the subquery of ANY or ALL.
 	//
@@ -255,7 +265,7 @@ const (
 	DistinctOnTopN
 	// UnwrapCast compares a column with a constant in the column's own type.
 	//
-	// Preconditions: the cast on the column preserves every value; see preservesValues.
+	// Preconditions: the cast on the column preserves every value; see norm.PreservesValues.
 	UnwrapCast
 	// PushNot moves NOT inwards by De Morgan's laws and negated operators.
 	PushNot
@@ -270,7 +280,7 @@ const (
 // Unnesting is the set of rules that move subqueries and aggregations into joins and scans.
 // Options.KeepSubqueries disables them.
 const Unnesting = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | PivotAggregation | SplitAggregation |
-	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray | DecorrelateLateral |
+	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray | DecorrelateLateral | DecorrelateNearest |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
 var ruleNames = map[Set]string{
@@ -293,6 +303,7 @@ var ruleNames = map[Set]string{
 	DecorrelateQuantified:  "decorrelate_quantified",
 	DecorrelateArray:       "decorrelate_array",
 	DecorrelateLateral:     "decorrelate_lateral",
+	DecorrelateNearest:     "decorrelate_nearest",
 	WrapSubquery:           "wrap_subquery",
 	PushJSONPath:           "push_json_path",
 	CountBeforeUnnest:      "count_before_unnest",
@@ -316,6 +327,7 @@ var ruleNames = map[Set]string{
 	ParameterizeScan:       "parameterize_scan",
 	DistinctAggregateInput: "distinct_aggregate_input",
 	CountDistinctUncast:    "count_distinct_uncast",
+	CountDistinctRowKey:    "count_distinct_row_key",
 	DistinctToGroup:        "distinct_to_group",
 	DistinctSetInputs:      "distinct_set_inputs",
 	ShareSums:              "share_sums",

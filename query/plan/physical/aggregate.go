@@ -102,9 +102,7 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 		if calls[i], err = p.lowerAgg(&a.Call, l); err != nil {
 			return nil, nil, err
 		}
-		if p.rules.Enabled(optrule.CountDistinctUncast) {
-			p.removeCountedCast(&calls[i])
-		}
+		p.simplifyDistinctCount(&calls[i])
 		exprs = append(exprs, a)
 		out = append(out, plan.OutCol{Name: a.Call.Spec.Name, Type: a.Typ})
 	}
@@ -137,18 +135,29 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 	return &plan.Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.GroupingSets, NumberSets: number, Out: out}, after, nil
 }
 
-// removeCountedCast applies optrule.CountDistinctUncast to c.
-func (p *planner) removeCountedCast(c *plan.AggCall) {
+// simplifyDistinctCount applies optrule.CountDistinctUncast and optrule.CountDistinctRowKey to c.
+func (p *planner) simplifyDistinctCount(c *plan.AggCall) {
 	if !c.Spec.CountsDistinct() || len(c.OrderBy) > 0 {
 		return
 	}
-	cast, ok := c.Args[0].(*plan.Cast)
-	if !ok || cast.Typ != schema.Text || !slices.Contains([]schema.Type{schema.Int16, schema.Int32, schema.Int64}, cast.Arg.Type()) {
+	var counted plan.Expr
+	switch arg := c.Args[0].(type) {
+	case *plan.Cast:
+		isInteger := slices.Contains([]schema.Type{schema.Int16, schema.Int32, schema.Int64}, arg.Arg.Type())
+		if isInteger && arg.Typ == schema.Text && p.rules.Enabled(optrule.CountDistinctUncast) {
+			counted = arg.Arg
+		}
+	case *plan.Call:
+		if p.rules.Enabled(optrule.CountDistinctRowKey) {
+			counted = plan.RowKey(arg)
+		}
+	}
+	if counted == nil {
 		return
 	}
-	spec, _, err := agg.Resolve("count", []schema.Type{cast.Arg.Type()}, true, p.dialect)
+	spec, _, err := agg.Resolve("count", []schema.Type{counted.Type()}, true, p.dialect)
 	if err == nil && spec.ResultType() == c.Spec.ResultType() {
-		c.Spec, c.Args = spec, []plan.Expr{cast.Arg}
+		c.Spec, c.Args = spec, []plan.Expr{counted}
 	}
 }
 

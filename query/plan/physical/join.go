@@ -207,7 +207,7 @@ func (j *joiner) add(n plan.Node, l *layout, i int, have logical.RelSet, first b
 }
 
 // lateral makes j, whose layout is l, a lateral join of the relations left with the item right. If right is a
-// function, lateral drops the columns that nothing else reads. Otherwise every element of an array would
+// function, lateral drops the columns that nothing else reads, so that the elements of an array do not each
 // carry the whole array through the sorts, joins and exchanges that follow.
 func (p *planner) lateral(j *plan.Join, l *layout, right logical.FromItem, left logical.RelSet) (plan.Node, *layout) {
 	j.Lateral = true

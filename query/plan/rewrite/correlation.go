@@ -17,7 +17,7 @@ type correlation struct {
 	inside logical.RelSet
 }
 
-// keyPair is a correlated equality between an inner and an outer expression.
+// keyPair is a correlated equality between an inner and an outer expression, or the inequality of an ASOF join.
 type keyPair struct {
 	eq      *plan.Call
 	in, out plan.Expr

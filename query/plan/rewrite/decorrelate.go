@@ -65,6 +65,7 @@ func (u *unnester) query(q *logical.Query) {
 			pullUp(q, b)
 		}
 	}
+	u.joinNearestLaterals(q, b.From, nil) // after pullUp, which could replace an operand with a constant
 	if b.Grouped && q.Only(logical.RewritableOutput|logical.ClauseGapFill) {
 		if u.rules.Enabled(optrule.EagerAggregation) {
 			u.aggregateBeforeLeftJoin(b)
@@ -86,7 +87,7 @@ func (u *unnester) query(q *logical.Query) {
 		u.splitAggregation(b)
 	}
 	if q.Only(logical.RewritableOutput | logical.ClauseOuterAggregate | logical.ClauseGroupingSets | logical.ClauseGapFill) {
-		j := subJoins{unnester: u, owner: q, body: b, local: logical.RelsOf(b.From)}
+		j := subJoins{unnester: u, owner: q, body: b, local: logical.RelsOf(b.From), isClosed: logical.IsClosed(q)}
 		j.rewrite()
 	}
 }
@@ -94,11 +95,12 @@ func (u *unnester) query(q *logical.Query) {
 // subJoins decorrelates the subqueries of one SELECT by turning them into joins.
 type subJoins struct {
 	*unnester
-	owner *logical.Query // the query that body belongs to
-	body  *logical.SelectBody
-	local logical.RelSet
-	done  []replacedSub
-	joins []subJoin
+	owner    *logical.Query // the query that body belongs to
+	body     *logical.SelectBody
+	local    logical.RelSet
+	isClosed bool // owner has no outer references
+	done     []replacedSub
+	joins    []subJoin
 	// failures holds the deferred errors of the subquery that is being decorrelated.
 	failures []plan.Expr
 }
@@ -111,8 +113,9 @@ type replacedSub struct {
 
 // subJoin is a decorrelated subquery and its join predicates.
 type subJoin struct {
-	rel *logical.Relation
-	on  []plan.Expr
+	rel  *logical.Relation
+	on   []plan.Expr
+	asof bool
 }
 
 // rewrite decorrelates the subqueries that are evaluated per input row. Subqueries above the
@@ -267,7 +270,7 @@ func (j *subJoins) install() {
 	below, rest := norm.SplitConjuncts(b.From.Where, j.local, logical.UseCounts{}, func(c plan.Expr) bool { return !added.UnusedBy(c) })
 	it := logical.FromItem(&logical.FromGroup{Items: b.From.Items, Where: below})
 	for _, s := range j.joins {
-		it = &logical.JoinItem{Kind: plan.JoinLeft, Left: it, Right: &logical.RelItem{Rel: s.rel}, On: s.on}
+		it = &logical.JoinItem{Kind: plan.JoinLeft, Left: it, Right: &logical.RelItem{Rel: s.rel}, On: s.on, Asof: s.asof}
 	}
 	b.From = &logical.FromGroup{Items: []logical.FromItem{it}, Where: rest}
 }

@@ -110,7 +110,7 @@ func (j *subJoins) joinGroups(c *correlation, outputs []plan.Expr, errs rowError
 		outputs = append(slices.Clip(outputs), failure)
 	}
 	rel, on, first := c.grouped(outputs)
-	j.joins = append(j.joins, subJoin{rel, on})
+	j.joins = append(j.joins, subJoin{rel: rel, on: on})
 	if len(errs) > 0 {
 		j.failures = append(j.failures, rel.Ref(len(rel.Cols)-1, -1))
 	}

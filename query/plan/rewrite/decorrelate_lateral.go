@@ -143,13 +143,13 @@ func (u *unnester) lateralToJoin(q *logical.Query, left []logical.FromItem, righ
 		return nil
 	}
 	outer := outerRows(left, filters)
-	c, ok := u.correlateTopN(sub, logical.RelsOf(outer))
-	if !ok || !u.topNIsCheaper(outer, &c, limit) {
+	c, ok := u.correlateSortedScan(sub)
+	if !ok || len(c.keys) == 0 || len(c.residual) > 0 || !areComputable(c.keys, logical.RelsOf(outer)) || !u.topNIsCheaper(outer, &c, limit) {
 		return nil
 	}
 	group, pulledUp := right.(*logical.FromGroup)
 	if !pulledUp {
-		return u.limitPerKey(right.(*logical.RelItem).Rel, &c, limit)
+		return u.limitPerKey(right.(*logical.RelItem).Rel, &c, c.keys, limit)
 	}
 	group.Items, group.Where = c.items, c.own
 	var on []plan.Expr
@@ -191,19 +191,21 @@ func readsAllRowsOnce(q *logical.Query) bool {
 	return (q.Limit == nil || b.Grouped || len(b.Order) > 0) && logical.IsClosed(q)
 }
 
-// correlateTopN matches a subquery that filters and may sort one table, cannot fail, and whose only outer
-// references are equalities with the relations in outer.
-func (u *unnester) correlateTopN(q *logical.Query, outer logical.RelSet) (c correlation, ok bool) {
+// correlateSortedScan matches a subquery that filters and may sort one table, cannot fail, and has outer references
+// only in WHERE.
+func (u *unnester) correlateSortedScan(q *logical.Query) (c correlation, ok bool) {
 	b := q.SelectWith(logical.ClauseOrderBy | logical.ClauseLimit)
 	if b == nil || len(b.Targets) != len(q.Cols) || logical.IsVolatile(q) || !u.isEstimable(q) {
 		return c, false
 	}
 	c, ok = u.correlate(q, b)
 	b.EachOutput(func(e plan.Expr) { ok = ok && c.inside.Covers(e) && !norm.CanFail(e) })
-	for _, k := range c.keys {
-		ok = ok && outer.Covers(k.out) && !norm.CanFail(k.out)
-	}
-	return c, ok && len(c.inside) == 1 && len(c.keys) > 0 && len(c.residual) == 0 && !c.canFail()
+	return c, ok && len(c.inside) == 1 && !c.canFail()
+}
+
+// areComputable reports whether the outer operands of conds can be computed for every row of outer.
+func areComputable(conds []keyPair, outer logical.RelSet) bool {
+	return !slices.ContainsFunc(conds, func(k keyPair) bool { return !outer.Covers(k.out) || norm.CanFail(k.out) })
 }
 
 // isEstimable reports whether q reads only plain tables of known size, also through derived tables.
@@ -231,27 +233,39 @@ func (u *unnester) hasRowCount(r *logical.Relation) bool {
 // topNIsCheaper reports whether computing the top N of every key of the subquery c in one scan
 // costs less than running the subquery for each row of outer.
 func (u *unnester) topNIsCheaper(outer *logical.FromGroup, c *correlation, limit int64) bool {
-	q := &logical.Query{Body: &logical.SelectBody{From: outer}}
-	if !u.isEstimable(q) || !logical.IsClosed(q) {
+	scans := u.rescans(outer)
+	if scans == 0 {
 		return false
 	}
-	scans := u.estimator.Rows(q)
-	if scans < minLateralRows {
-		return false
-	}
-	rows := u.estimator.Rows(&logical.Query{Body: &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}}})
-	keys, _, _ := c.grouped(nil)
-	kept := min(rows, u.estimator.Rows(keys.Query)*float64(limit))
-	return rows*topNRowNanos+kept*topNKeptNanos < scans*rescanNanos
+	rows, keys := u.rowsAndKeys(c)
+	return rows*topNRowNanos+min(rows, keys*float64(limit))*topNKeptNanos < scans*rescanNanos
 }
 
-// limitPerKey makes the subquery of rel return the first rows of every key, followed by the key
-// columns. It returns the join predicates.
-func (u *unnester) limitPerKey(rel *logical.Relation, c *correlation, limit int64) []plan.Expr {
-	atMost, err := plan.ResolveExact("<=", []schema.Type{schema.Int64, schema.Int64}, u.dialect)
-	if err != nil {
-		return nil
+// rescans estimates how often a subquery runs for the rows of outer. It returns 0 if that is unknown or below minLateralRows.
+func (u *unnester) rescans(outer *logical.FromGroup) float64 {
+	q := &logical.Query{Body: &logical.SelectBody{From: outer}}
+	if !u.isEstimable(q) || !logical.IsClosed(q) {
+		return 0
 	}
+	if rows := u.estimator.Rows(q); rows >= minLateralRows {
+		return rows
+	}
+	return 0
+}
+
+// rowsAndKeys estimates the rows that pass the uncorrelated predicates of c, and their distinct keys.
+func (u *unnester) rowsAndKeys(c *correlation) (rows, keys float64) {
+	rows = u.estimator.Rows(&logical.Query{Body: &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}}})
+	if len(c.keys) == 0 {
+		return rows, 1
+	}
+	groups, _, _ := c.grouped(nil)
+	return rows, u.estimator.Rows(groups.Query)
+}
+
+// limitPerKey makes the subquery of rel, which is c, return the first rows for all values of the inner operands of conds,
+// followed by these operands. It returns conds as join predicates.
+func (u *unnester) limitPerKey(rel *logical.Relation, c *correlation, conds []keyPair, limit int64) (on []plan.Expr) {
 	old := rel.Query.Body.(*logical.SelectBody)
 	number := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "row_number", OrderBy: old.Order, Frame: plan.DefaultFrame, Typ: schema.Int64}}
 	b := &logical.SelectBody{
@@ -259,11 +273,11 @@ func (u *unnester) limitPerKey(rel *logical.Relation, c *correlation, limit int6
 		Targets: slices.Clone(old.Targets),
 	}
 	if limit != allRows {
+		atMost, _ := plan.ResolveExact("<=", []schema.Type{schema.Int64, schema.Int64}, u.dialect) // exists in every dialect
 		b.Qualify = &plan.Call{Fn: atMost, Args: []plan.Expr{number, &plan.Const{Value: column.IntValue(schema.Int64, limit)}}, Typ: schema.Bool}
 	}
 	rel.Query = &logical.Query{Body: b, Cols: slices.Clone(rel.Query.Cols)}
-	var on []plan.Expr
-	for _, k := range c.keys {
+	for _, k := range conds {
 		col := logical.OutputColumn{Name: logical.ExprName(k.in), Typ: k.in.Type()}
 		number.PartitionBy = append(number.PartitionBy, k.in)
 		b.Targets = append(b.Targets, logical.Target{Name: col.Name, Expr: k.in})

@@ -14,6 +14,9 @@ import (
 
 // scalar decorrelates a scalar subquery.
 func (j *subJoins) scalar(s *logical.SubqueryExpr) plan.Expr {
+	if value := j.nearest(s); value != nil {
+		return value
+	}
 	q := s.Query
 	b := q.SelectWith(logical.ClauseGrouping | logical.ClauseOrderBy | logical.ClauseDistinct | logical.ClauseLimit)
 	if b == nil || len(b.From.Items) == 0 {

@@ -75,7 +75,7 @@ func (p *subqueryPuller) replace(e plan.Expr) plan.Expr {
 // mergeable returns the body of a subquery that can be merged, else nil.
 func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logical.SelectBody {
 	q := rel.Query
-	if q == nil || p.full {
+	if q == nil || p.full || rel.KeepSeparate {
 		return nil
 	}
 	b := q.SelectWith(logical.ClauseWith)

@@ -30,10 +30,8 @@ type exprBinder struct {
 	aggs, windows, sets bool
 	inAgg, inWindow     bool
 	// outputs is true if a name may also refer to an alias in the select list, as in QUALIFY.
-	outputs bool
-	// direct is true if only AND and OR separate the next expression from WHERE, so that FALSE and
-	// NULL are equivalent.
-	direct bool
+	outputs  bool
+	position wherePosition // of the next expression
 }
 
 // expr binds an expression.
@@ -59,9 +57,9 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "an expression is missing in %s", x.clause)
 	}
 	plan.Poll()
-	direct := x.direct
-	x.direct = false
-	defer func() { x.direct = direct }()
+	position := x.position
+	x.position = elsewhere
+	defer func() { x.position = position }()
 	switch v := n.Node.(type) {
 	case *pg.Node_AConst:
 		return x.Constant(v.AConst)
@@ -72,7 +70,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	case *pg.Node_AExpr:
 		return x.operator(v.AExpr)
 	case *pg.Node_BoolExpr:
-		return x.boolExpr(v.BoolExpr, direct)
+		return x.boolExpr(v.BoolExpr, position)
 	case *pg.Node_NullTest:
 		return x.nullTest(v.NullTest)
 	case *pg.Node_BooleanTest:
@@ -88,7 +86,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	case *pg.Node_MinMaxExpr:
 		return x.minMax(v.MinMaxExpr)
 	case *pg.Node_SubLink:
-		return x.subLink(v.SubLink, direct)
+		return x.subLink(v.SubLink, position)
 	case *pg.Node_AArrayExpr:
 		return x.array(v.AArrayExpr, schema.Type{})
 	case *pg.Node_AIndirection:
@@ -215,11 +213,34 @@ func (x *exprBinder) qualifiedItem(ids []sql.Ident, loc int) (*scopeItem, error)
 	return it, nil
 }
 
-func (x *exprBinder) boolExpr(e *pg.BoolExpr, direct bool) (plan.Expr, error) {
+// wherePosition is the position of a condition in WHERE. It determines which of the three truth values need not be told apart.
+type wherePosition uint8
+
+const (
+	elsewhere       wherePosition = iota
+	conjunct                      // only AND separates the condition from WHERE, so NULL is like FALSE
+	disjunct                      // only AND and OR do, with the same effect
+	negatedConjunct               // the operand of a NOT that is a conjunct, for which NULL is like TRUE
+)
+
+// ofOperand returns the position of the operands of a Boolean operator at p.
+func (p wherePosition) ofOperand(op pg.BoolExprType) wherePosition {
+	switch {
+	case p == conjunct && op == pg.BoolExprType_NOT_EXPR:
+		return negatedConjunct
+	case p != conjunct && p != disjunct, op == pg.BoolExprType_NOT_EXPR:
+		return elsewhere
+	case op == pg.BoolExprType_OR_EXPR:
+		return disjunct
+	}
+	return p
+}
+
+func (x *exprBinder) boolExpr(e *pg.BoolExpr, position wherePosition) (plan.Expr, error) {
 	name := map[pg.BoolExprType]string{pg.BoolExprType_AND_EXPR: "AND", pg.BoolExprType_OR_EXPR: "OR", pg.BoolExprType_NOT_EXPR: "NOT"}[e.Boolop]
 	args := make([]plan.Expr, 0, len(e.Args))
 	for _, n := range e.Args {
-		x.direct = direct && e.Boolop != pg.BoolExprType_NOT_EXPR
+		x.position = position.ofOperand(e.Boolop)
 		a, err := x.condition(n, name)
 		if err != nil {
 			return nil, err
@@ -280,7 +301,7 @@ func (x *exprBinder) booleanTest(t *pg.BooleanTest) (plan.Expr, error) {
 	case pg.BoolTestType_IS_FALSE:
 		return test(&plan.Not{Arg: a}, yes, no), nil
 	case pg.BoolTestType_IS_NOT_FALSE:
-		return test(&plan.Not{Arg: a}, no, yes), nil
+		return plan.IsNotFalse(a), nil
 	case pg.BoolTestType_IS_UNKNOWN:
 		return &plan.IsNull{Arg: a}, nil
 	}

@@ -126,7 +126,7 @@ func (sb *selectBinder) where() error {
 		return nil
 	}
 	x := sb.exprs("WHERE")
-	x.direct = true
+	x.position = conjunct
 	e, err := x.condition(sb.stmt.WhereClause, "WHERE")
 	if err != nil {
 		return err

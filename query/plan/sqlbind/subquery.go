@@ -20,7 +20,8 @@ import (
 type comparedRows struct {
 	query *logical.Query
 	body  *logical.SelectBody
-	cmp   plan.Expr // the row comparison (a, b) op (x, y)
+	rel   *logical.Relation // the subquery
+	cmp   plan.Expr         // the row comparison (a, b) op (x, y)
 	r     *logical.RecordExpr
 	row   *logical.RecordExpr // the subquery's row, (x, y)
 }
@@ -39,6 +40,7 @@ func (x *exprBinder) comparedRows(r *logical.RecordExpr, name string, q *logical
 	rel := logical.NewQueryRelation("", q)
 	c := &comparedRows{
 		body: &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: rel}}}},
+		rel:  rel,
 		r:    r,
 		row:  &logical.RecordExpr{},
 	}
@@ -88,6 +90,23 @@ func (c *comparedRows) exist(where ...plan.Expr) plan.Expr {
 	return &logical.SubqueryExpr{Kind: plan.SubqueryExists, Query: c.output(&plan.Const{Value: column.IntValue(schema.Int32, 1)}), Typ: schema.Bool}
 }
 
+// canHashNotIn reports whether the negation of existNotFalse can become a join; see logical.SplitSubquery.
+func (c *comparedRows) canHashNotIn() bool {
+	for _, e := range plan.Conjuncts(c.cmp) {
+		if eq, ok := e.(*plan.Call); !ok || eq.Fn.Name != "=" || !plan.Hashable(eq.Args[0].Type(), eq.Args[1].Type()) || logical.HasSubquery(eq) {
+			return false
+		}
+	}
+	return logical.IsClosed(c.rel.Query)
+}
+
+// existNotFalse returns an EXISTS test for the rows whose comparison, an equality, is true or NULL.
+func (c *comparedRows) existNotFalse() plan.Expr {
+	c.rel.KeepSeparate = true
+	tests, _ := plan.RewriteList(plan.Conjuncts(c.cmp), plan.IsNotFalse)
+	return c.exist(tests...)
+}
+
 // rowCompared binds (a, b) op (query), where the query returns at most one row.
 func (x *exprBinder) rowCompared(left *pg.Node, name string, s *pg.SubLink) (plan.Expr, error) {
 	loc := int(s.Location)
@@ -110,8 +129,8 @@ func (x *exprBinder) rowCompared(left *pg.Node, name string, s *pg.SubLink) (pla
 }
 
 // rowQuantified binds (a, b) op ANY (query), including IN. ALL becomes NOT ANY with the negated
-// operator. If direct is set, the result need not distinguish NULL from FALSE.
-func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name string, q *logical.Query, direct bool) (plan.Expr, error) {
+// operator.
+func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name string, q *logical.Query, position wherePosition) (plan.Expr, error) {
 	loc := int(s.Location)
 	if slices.ContainsFunc(r.Fields, func(e plan.Expr) bool { _, nested := e.(*logical.RecordExpr); return nested }) {
 		return nil, sqlerr.Unsupported("comparing nested rows with the rows of a subquery").At(loc)
@@ -149,8 +168,16 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 	if err != nil {
 		return nil, err
 	}
+	if name == "=" && shared == nil && c.canHashNotIn() {
+		if position == negatedConjunct && !all {
+			return c.existNotFalse(), nil
+		}
+		if position == conjunct && all {
+			return &plan.Not{Arg: c.existNotFalse()}, nil
+		}
+	}
 	found := c.exist(c.cmp)
-	if direct && !all {
+	if (position == conjunct || position == disjunct) && !all {
 		return withCTE(shared, found), nil
 	}
 	unknown, err := x.rowUnknown(r, name, another, loc)
@@ -188,7 +215,7 @@ func (x *exprBinder) rowUnknown(r *logical.RecordExpr, name string, another func
 }
 
 // subLink binds a subquery in an expression.
-func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (plan.Expr, error) {
+func (x *exprBinder) subLink(s *pg.SubLink, position wherePosition) (plan.Expr, error) {
 	loc := int(s.Location)
 	q, err := x.subLinkQuery(s)
 	if err != nil {
@@ -214,7 +241,7 @@ func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (plan.Expr, error) {
 		}
 		return &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: cols[0].Typ, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, nil
 	case pg.SubLinkType_ANY_SUBLINK, pg.SubLinkType_ALL_SUBLINK:
-		return x.quantifiedQuery(s, q, direct)
+		return x.quantifiedQuery(s, q, position)
 	}
 	return nil, sqlerr.Unsupported("this kind of subquery").At(loc)
 }
@@ -233,7 +260,7 @@ func (x *exprBinder) subLinkQuery(s *pg.SubLink) (*logical.Query, error) {
 }
 
 // quantifiedQuery binds x IN (query), x op ANY (query) and x op ALL (query).
-func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, direct bool) (plan.Expr, error) {
+func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position wherePosition) (plan.Expr, error) {
 	loc := int(s.Location)
 	name := sqltree.OperatorName(s)
 	arg, err := x.expr(s.Testexpr)
@@ -241,7 +268,7 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, direct boo
 		return nil, err
 	}
 	if r, ok := arg.(*logical.RecordExpr); ok {
-		return x.rowQuantified(s, r, name, q, direct)
+		return x.rowQuantified(s, r, name, q, position)
 	}
 	cols := q.VisibleCols()
 	if len(cols) != 1 {

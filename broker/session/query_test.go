@@ -73,7 +73,8 @@ func askParsed(s *session.Session, stmts []sql.Statement) (*answer, error) {
 	return a, nil
 }
 
-func execute(ctx context.Context, s *session.Session, p *stmt.Prepared) (*answer, error) {
+func execute(ctx context.Context, s *session.Session, p *stmt.Prepared) (_ *answer, err error) {
+	defer sqlerr.RecoverAbort(&err) // as front ends do while they format rows
 	r, err := s.Execute(ctx, p, nil, session.ExecuteOptions{})
 	if err != nil {
 		return nil, err

@@ -179,14 +179,8 @@ func ParseNumeric(s string) (Numeric, error) {
 		return Numeric{}, ErrNumericOverflow
 	}
 	whole := strings.TrimLeft(digits, "+-0")
-	if scale < 0 {
-		if whole != "" && len(whole)-scale > MaxWholeDigits {
-			return Numeric{}, ErrNumericOverflow
-		}
-		if whole != "" {
-			digits += strings.Repeat("0", -scale)
-		}
-		scale = 0
+	if whole == "" {
+		scale = max(scale, 0) // zero may have any exponent
 	}
 	if len(whole)-scale > MaxWholeDigits {
 		return Numeric{}, ErrNumericOverflow
@@ -195,5 +189,6 @@ func ParseNumeric(s string) (Numeric, error) {
 	if !ok {
 		return Numeric{}, ErrNumericSyntax
 	}
-	return Numeric{Coef: b, Scale: scale}, nil
+	// SetString takes quadratic time, so the exponent's zeros are not appended to its input.
+	return Numeric{Coef: b, Scale: scale}.Rescale(max(scale, 0)), nil
 }

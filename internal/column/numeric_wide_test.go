@@ -137,3 +137,17 @@ func TestCompareWideNumerics(t *testing.T) {
 		t.Errorf("got %v allocations, want none", n)
 	}
 }
+
+// Parsing the zeros as digits takes quadratic time, and regrows the coefficient hundreds of times.
+func TestParseNumericMultipliesByExponent(t *testing.T) {
+	power := testing.AllocsPerRun(5, func() { Pow10(131000) })
+	if parse := testing.AllocsPerRun(5, func() { numeric(t, "9e131000") }); parse > 2*power+20 {
+		t.Errorf("%v allocations, but the power of ten takes only %v", parse, power)
+	}
+}
+
+func BenchmarkParseNumericExponent(b *testing.B) {
+	for b.Loop() {
+		numeric(b, "9e131000")
+	}
+}

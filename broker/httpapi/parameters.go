@@ -30,6 +30,10 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage, name
 	}
 	out := make([]column.Value, len(given))
 	for i, raw := range given {
+		// The check comes first, because canceled requests are not throttled, and hundreds can arrive at once.
+		if err := ctx.Canceled(); err != nil {
+			return nil, err
+		}
 		t := p.ParamTypes[i]
 		text := bytes.TrimSpace(raw)
 		switch {
@@ -50,7 +54,7 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage, name
 			text = list
 		}
 		v, err := textio.ParseText(ctx, text, t)
-		if err = cmp.Or(err, ctx.Canceled(), ctx.Memory.Reserve(int64(fn.ValueBytes(v)))); err != nil {
+		if err = cmp.Or(err, ctx.Memory.Reserve(int64(fn.ValueBytes(v)))); err != nil {
 			return nil, sqlerr.New(sqlerr.Code(err), "invalid value for parameter %s: %w", label(i), err)
 		}
 		out[i] = v

@@ -146,7 +146,7 @@ func (sc *Scrubber) checkReported(ctx context.Context) {
 	sc.mu.Unlock()
 	for name, table := range reported {
 		id := copyID{placeObject, name, table}
-		if _, known := sc.unresolved[id]; !known && !sc.awaitsLoad(name) {
+		if _, known := sc.unresolved[id]; !known && !sc.awaitsLoad(id) {
 			sc.check(ctx, id)
 		}
 	}
@@ -154,9 +154,10 @@ func (sc *Scrubber) checkReported(ctx context.Context) {
 
 // awaitsLoad reports whether the server has not yet tried to load a segment. A segment has one task at a time, so a
 // repair of its object must not come first. If that repair failed, its backoff would keep an intact local file out
-// of service, and the server would become ready without it.
-func (sc *Scrubber) awaitsLoad(name string) bool {
-	return sc.svc.segments.Get(name) == nil && !sc.env.Tasks.Failed(name)
+// of service, and the server would become ready without it. The server does not load the segments of a locked table.
+func (sc *Scrubber) awaitsLoad(id copyID) bool {
+	t := sc.env.View.State().Tables[id.table]
+	return t != nil && !instance.TableLocked(t) && sc.svc.segments.Get(id.name) == nil && !sc.env.Tasks.Failed(id.name)
 }
 
 // pass checks the changed and unresolved copies, and then reads those that are due, for about one
@@ -257,7 +258,7 @@ func (sc *Scrubber) check(ctx context.Context, id copyID) {
 	if now := s.env.View.State().Segment(id.table, id.name); !sc.hasCopy(id.location, now) || now.Crc != t.seg.Crc {
 		return // deleted, moved or replaced meanwhile
 	}
-	if sc.awaitsLoad(id.name) {
+	if sc.awaitsLoad(id) {
 		sc.unresolved[id] = wasDamaged
 		return
 	}

@@ -58,6 +58,9 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 	if err != nil {
 		return err
 	}
+	if s.defersIndexes(seg) {
+		table = withoutCostlyIndexes(table)
+	}
 	// All replicas must build identical bytes, so the timestamps come from the Raft entries.
 	meta := *src.Metadata()
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
@@ -149,10 +152,10 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 }
 
 // optionalParts returns a checksum of the choices that a build makes by the time and memory that it has
-// (build.Config.Memory). Replicas that have made the same choices must have built the same bytes.
+// (build.Config.Memory, defersIndexes). Replicas that have made the same choices must have built the same bytes.
 func optionalParts(file *immutable.Segment) uint32 {
 	sum := crc32.NewIEEE()
-	fmt.Fprintln(sum, len(file.StarTrees()))
+	fmt.Fprintln(sum, len(file.StarTrees()), file.Metadata().Layout)
 	for _, c := range file.Metadata().Columns {
 		if c.Type.Elem().Kind() == schema.KindBytes {
 			fmt.Fprintln(sum, c.ID, c.Encoding, c.Indexes)

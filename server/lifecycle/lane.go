@@ -12,20 +12,28 @@ import (
 // lane schedules one kind of work fairly among the owners of tables. Only one task of each owner holds or awaits
 // a slot. Owners therefore take turns however many tables they have, and one owner cannot fill two slots.
 type lane struct {
-	name    string
-	owners  resource.UserSlots
-	slots   *slotPool
-	waiting atomic.Int32 // owners that await a slot
+	name   string
+	owners resource.UserSlots
+	slots  *slotPool
+	long   bool // tasks await the longTurn of slots first
 }
 
 // slotPool bounds the memory of running tasks. Lanes may share it, and an owner then has one slot for all of them.
 type slotPool struct {
-	owners resource.UserSlots
-	taken  chan struct{}
+	owners   resource.UserSlots
+	taken    chan struct{}
+	waiting  atomic.Int32  // owners that await a slot or longTurn
+	longTurn chan struct{} // held by the one build that gets maxBuildTime; see limitBuild
 }
 
 func newSlotPool(n int) *slotPool {
-	return &slotPool{owners: resource.UserSlots{PerUser: 1}, taken: make(chan struct{}, n)}
+	return &slotPool{owners: resource.UserSlots{PerUser: 1}, taken: make(chan struct{}, n), longTurn: make(chan struct{}, 1)}
+}
+
+func (p *slotPool) acquire(ctx context.Context, semaphore chan struct{}) (release func(), _ error) {
+	p.waiting.Add(1)
+	defer p.waiting.Add(-1)
+	return instance.AcquireSlot(ctx, semaphore)
 }
 
 func newLane(name string, slots *slotPool) *lane {
@@ -42,11 +50,16 @@ func (l *lane) run(ctx context.Context, owner string, work func() error) (err er
 }
 
 func (l *lane) runInSlot(ctx context.Context, owner string, work func() error) (err error) {
+	if l.long {
+		release, err := l.slots.acquire(ctx, l.slots.longTurn)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
 	canceled := l.slots.owners.Run(ctx, owner, func() {
 		var release func()
-		l.waiting.Add(1)
-		release, err = instance.AcquireSlot(ctx, l.slots.taken)
-		if l.waiting.Add(-1); err == nil {
+		if release, err = l.slots.acquire(ctx, l.slots.taken); err == nil {
 			defer release()
 			err = work()
 		}

@@ -13,7 +13,6 @@ package lifecycle
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -69,7 +68,7 @@ type Service struct {
 	cache     *blockcache.Cache
 
 	// These lanes and semaphores limit background work, which leaves CPU for queries and consumers.
-	seals, slowBuilds, reindexes, replays                     *lane
+	seals, slowBuilds, reindexes, longReindexes, replays      *lane
 	uploadSlots, loadSlots, warmSlots, footerSlots, TierSlots chan struct{}
 
 	reads     remoteReads
@@ -84,9 +83,9 @@ type Service struct {
 	suspects sync.Map
 	// lost holds the names of the committed segments of which the last load found no copy.
 	lost sync.Map
-	// demoted holds the names of the segments whose next build runs in slowBuilds; see limitSeal.
-	demoted     sync.Map
-	hasLongSeal atomic.Bool
+	// demoted holds the names of the segments whose build has been stopped by limitBuild. A seal then runs in
+	// slowBuilds, and a reindex in longReindexes. The value is true if the seal also defers its costly indexes.
+	demoted sync.Map
 
 	// The fields below are owned by the reconcile loop.
 	swept time.Time
@@ -100,10 +99,12 @@ type Service struct {
 func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Set, consumers Consumers, cache *blockcache.Cache, cfg Config) *Service {
 	slots := func(n int) chan struct{} { return make(chan struct{}, n) }
 	background := newSlotPool(2)
+	long := newLane("long reindex", background)
+	long.long = true
 	return &Service{
 		UploadTurn: uploadTurn, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, consumers: consumers, cache: cache,
 		seals: newLane("seal", newSlotPool(2)), replays: newLane("replay", newSlotPool(1)),
-		slowBuilds: newLane("slow build", background), reindexes: newLane("reindex", background),
+		slowBuilds: newLane("slow build", background), reindexes: newLane("reindex", background), longReindexes: long,
 		uploadSlots: slots(2), loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2),
 	}
 }

@@ -87,13 +87,15 @@ func (s *Service) laneFor(t *clusterview.Table, usual *lane) *lane {
 	return usual
 }
 
-// runBuild calls write, which builds at most one file of seg, in the usual lane or in that of slow
-// tables. It can fail with errBuildInterrupted.
+// runBuild calls write, which builds at most one file of seg, in the usual lane or in one for slow
+// builds. It can fail with errBuildInterrupted.
 func (s *Service) runBuild(ctx context.Context, usual *lane, t *clusterview.Table, seg *pb.Segment,
 	write func(context.Context, build.StarTreeCompiler) error) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer func() {
-		if err != nil && errors.Is(context.Cause(ctx), errBuildInterrupted) {
+		if err == nil {
+			s.demoted.Delete(seg.Name)
+		} else if errors.Is(context.Cause(ctx), errBuildInterrupted) {
 			err = errBuildInterrupted
 		}
 		cancel(nil)
@@ -102,17 +104,24 @@ func (s *Service) runBuild(ctx context.Context, usual *lane, t *clusterview.Tabl
 		s.awaitObsoleteBuild(ctx, t, seg)
 		cancel(errBuildInterrupted)
 	})
-	l := s.laneFor(t, usual)
-	if _, demoted := s.demoted.LoadAndDelete(seg.Name); demoted {
+	l, owner, isSeal := s.laneFor(t, usual), s.env.OwnerOf(seg.TableId), usual == s.seals
+	if _, demoted := s.demoted.Load(seg.Name); demoted && isSeal {
 		l = s.slowBuilds
+	} else if demoted {
+		l = s.longReindexes
 	}
-	return l.run(ctx, s.env.OwnerOf(seg.TableId), func() error {
+	return l.run(ctx, owner, func() error {
 		if l == usual && s.slow.contains(t) {
 			return errBuildInterrupted // another segment of the table has exceeded the limit meanwhile
 		}
-		if l == s.seals {
-			safego.Daemon(&s.env.WG, func() { s.limitSeal(ctx, seg, cancel) })
-		}
+		safego.Daemon(&s.env.WG, func() {
+			if isSeal && s.defersIndexes(seg) || !s.limitBuild(ctx, l, owner) {
+				return
+			}
+			s.env.Log.Warn("segment build delays other owners and starts over", "table", t.Name, "segment", seg.Name, "lane", l.name)
+			s.demoted.Store(seg.Name, isSeal && l == s.slowBuilds)
+			cancel(errBuildInterrupted)
+		})
 		trees := &timedCompiler{limit: minTreeTime + time.Duration(seg.Rows)*treeTimePerRow, exceeded: func() {
 			if s.slow.defs.Store(t.Def.ID, t.Def); l == usual {
 				s.env.Log.Warn("segment build is slow; restarting it in the queue of slow tables", "table", t.Name, "segment", seg.Name)
@@ -127,24 +136,54 @@ func (s *Service) runBuild(ctx context.Context, usual *lane, t *clusterview.Tabl
 	})
 }
 
-// maxSealTime is how long a seal can keep another owner from the last slot.
-const maxSealTime = 5 * time.Second
+const (
+	// maxSealTime is how long a build can keep another owner from the last slot of seals. maxBackgroundTime is the
+	// same for the last slot of the other builds, and for the memory of consuming segments.
+	maxSealTime, maxBackgroundTime = 5 * time.Second, time.Minute
+	// maxBuildTime is how long a build can keep another owner from any slot. An ordinary vector index takes minutes.
+	maxBuildTime = 30 * time.Minute
+)
 
-// limitSeal lets only one running seal exceed maxSealTime while another owner waits. A second one starts over in the lane
-// of slow tables. ctx must end with the seal.
-func (s *Service) limitSeal(ctx context.Context, seg *pb.Segment, interrupt context.CancelCauseFunc) {
-	for wait := maxSealTime; retry.Sleep(ctx, wait); wait = time.Second {
-		if s.hasLongSeal.CompareAndSwap(false, true) {
-			context.AfterFunc(ctx, func() { s.hasLongSeal.Store(false) })
-			return
+// limitBuild returns true once a build that runs in l must make way for another owner, and false once ctx is done. One
+// build in each slot pool gets maxBuildTime, so that long builds finish although short ones keep arriving.
+// ctx must end with the build.
+func (s *Service) limitBuild(ctx context.Context, l *lane, owner string) bool {
+	start, limit := time.Now(), maxBackgroundTime
+	if l == s.seals {
+		limit = maxSealTime
+	} else if l.long {
+		limit = maxBuildTime
+	}
+	for wait := min(limit, maxBackgroundTime); retry.Sleep(ctx, wait); wait = time.Second {
+		select {
+		case l.slots.longTurn <- struct{}{}:
+			context.AfterFunc(ctx, func() { <-l.slots.longTurn })
+			limit = maxBuildTime
+		default:
 		}
-		if s.seals.waiting.Load() > 0 {
-			s.env.Log.Warn("segment build delays other owners; restarting it in the queue of slow tables", "segment", seg.Name)
-			s.demoted.Store(seg.Name, true)
-			interrupt(errBuildInterrupted)
-			return
+		// A reindex can pause others too, because its owner's slow seals wait for it.
+		if took := time.Since(start); took >= limit && l.slots.waiting.Load() > 0 ||
+			took >= maxBackgroundTime && s.segments.Memory.PausesOthers(owner) {
+			return true
 		}
 	}
+	return false
+}
+
+// defersIndexes reports whether the seal of seg must use withoutCostlyIndexes. Such a seal has no time limit.
+func (s *Service) defersIndexes(seg *pb.Segment) bool {
+	defers, demoted := s.demoted.Load(seg.Name)
+	return demoted && defers.(bool)
+}
+
+// withoutCostlyIndexes returns a copy of def without the indexes that can take far longer than encoding the rows. A file
+// that lacks them has an outdated layout, so each replica adds them by reindexing.
+func withoutCostlyIndexes(def *schema.Table) *schema.Table {
+	out := *def
+	out.Config = new(*def.Config)
+	ix := &out.Config.Indexing
+	ix.Text, ix.JSON, ix.Vector, ix.StarTrees, ix.DefaultStarTree = nil, nil, nil, nil, false
+	return &out
 }
 
 // awaitObsoleteBuild returns once seg is deleted, the star-trees of t change, or ctx is done.

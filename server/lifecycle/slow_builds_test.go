@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,11 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
@@ -22,8 +26,9 @@ func newServiceWithTables(t *testing.T, owners ...string) (s *Service, segs []*p
 	var state []*pb.Change
 	for i, owner := range owners {
 		id, table := uint32(i+1), instancetest.Table("")
+		table.GetTable().ConfigJson = bytes.Replace(table.GetTable().ConfigJson, []byte(`"streamConfigs"`), []byte(`"enableDefaultStarTree":true,"streamConfigs"`), 1)
 		table.GetTable().Id, table.GetTable().Name = id, fmt.Sprint("t", id)
-		seg := &pb.Segment{Name: fmt.Sprintf("t%d__0__0__20260101T000000.000Z", id), TableId: id, Rows: 1000, Status: pb.SegmentStatus_SEGMENT_ENDED}
+		seg := &pb.Segment{Name: fmt.Sprintf("t%d__0__0__20260101T000000.000Z", id), TableId: id, Rows: 3, SchemaVersion: 1, Status: pb.SegmentStatus_SEGMENT_ENDED}
 		acl := &pb.SQLObject{Id: access.ACLID(id), Kind: access.KindACL, Definition: fmt.Appendf(nil, `{"owner":%q}`, owner)}
 		state = append(state, table, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}}, &pb.Change{Entity: &pb.Change_Object{Object: acl}})
 		segs = append(segs, seg)
@@ -134,6 +139,70 @@ func TestOneOwnerCannotHoldUpBackgroundBuilds(t *testing.T) {
 			if err := l.run(t.Context(), "other", func() error { return nil }); err != nil || time.Since(start) > 0 {
 				t.Errorf("%s: got %v after %v", l.name, err, time.Since(start))
 			}
+		}
+	})
+}
+
+func TestLongReindexesMakeWay(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		s, segs := newServiceWithTables(t, "a", "b", "c")
+		reindex := func(seg *pb.Segment, d time.Duration) {
+			for errors.Is(s.runBuild(t.Context(), s.reindexes, s.env.View.State().Tables[seg.TableId], seg, takes(d)), errBuildInterrupted) {
+				time.Sleep(time.Millisecond)
+			}
+		}
+		for _, seg := range segs[:2] {
+			s.env.WG.Go(func() { reindex(seg, 24*time.Hour) })
+			time.Sleep(time.Second)
+		}
+		for _, c := range []struct{ work, maxWait time.Duration }{{time.Second, maxBackgroundTime}, {10 * time.Minute, 2 * maxBuildTime}} {
+			start := time.Now()
+			if reindex(segs[2], c.work); time.Since(start) > c.work+c.maxWait {
+				t.Errorf("a build of %v has taken %v", c.work, time.Since(start))
+			}
+		}
+	})
+}
+
+func TestSealThatPausesOthersDefersIndexes(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		s, segs := newServiceWithTables(t, "heavy", "other")
+		seg, table := segs[0], s.env.View.State().Tables[instancetest.TableID]
+		live := instancetest.Consuming(t, s.env, s.segments, seg.Name, 0)
+		instancetest.Append(t, live, 1, 2, 3)
+		h := s.segments.Get(seg.Name)
+		s.segments.Memory.Limit.Store(800)
+		h.AccountTo("heavy", 1000)
+		h.Seal(live.Snapshot(), "")
+		if err := <-queueSeal(s, seg, takes(time.Hour)); err != nil {
+			t.Fatalf("without other owners: %v", err)
+		}
+		synctest.Wait()
+		s.segments.NewHandle(table, segs[1], segstore.StateConsuming).AccountTo("other", 300)
+		errUnfinished := errors.New("no file yet")
+		slow := func(ctx context.Context, _ build.StarTreeCompiler) error {
+			return cmp.Or(takes(time.Hour)(ctx, nil), errUnfinished)
+		}
+		for i, want := range []error{errBuildInterrupted, errBuildInterrupted, errUnfinished} {
+			synctest.Wait()
+			if err := <-queueSeal(s, seg, slow); !errors.Is(err, want) {
+				t.Fatalf("attempt %d: got %v, want %v", i, err, want)
+			}
+		}
+		var parts []uint32
+		for i, step := range []func(context.Context, *clusterview.Table, *pb.Segment, *segstore.Handle) error{s.build, s.reindex} {
+			if err := step(t.Context(), table, seg, h); err != nil {
+				t.Fatal(err)
+			}
+			if got := h.Info().Summary; got.Rows != 3 || s.layouts.isOutdated(table, got) != (i == 0) {
+				t.Errorf("step %d: got %+v, and the table has the layout %s", i, got, table.Def.Layout())
+			}
+			file, _ := h.Acquire()
+			parts = append(parts, optionalParts(file.(*immutable.Segment)))
+			file.Release()
+		}
+		if parts[0] == parts[1] {
+			t.Error("a replica that has built the indexes would report a conflict")
 		}
 	})
 }

@@ -1,6 +1,8 @@
 package segstore
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -75,4 +77,12 @@ func (m *Memory) MustPause(owner string) bool {
 		return false
 	}
 	return held > m.hardLimit()/lightOwnerShare || m.Held.Load() > maxOverdraft*m.hardLimit()
+}
+
+// PausesOthers reports whether the consumers of an owner who holds less than the given one must pause.
+func (m *Memory) PausesOthers(owner string) bool {
+	m.mu.Lock()
+	held, owners := m.byOwner[owner], slices.Collect(maps.Keys(m.byOwner))
+	m.mu.Unlock()
+	return slices.ContainsFunc(owners, func(other string) bool { return other != owner && m.HeldBy(other) < held && m.MustPause(other) })
 }

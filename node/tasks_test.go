@@ -140,3 +140,26 @@ func TestMergeDoesNotUndoUncommittedDelete(t *testing.T) {
 	awaitAnswer(t, other, "SELECT count(*) FROM merged_below WHERE _segment = '"+segment+"'", "0")
 	mustAnswer(t, conn, "SELECT id FROM merged_below", "ERROR 40001")
 }
+
+func TestRowLockOutlastsMerge(t *testing.T) {
+	testutil.Slow(t)
+	c := sharedCluster(t)
+	conn, other := c.connect(), c.connect()
+	mustAnswer(t, conn, "CREATE TABLE moved_locks (id int)", "CREATE TABLE")
+	mustAnswer(t, conn, "INSERT INTO moved_locks VALUES (1), (2)", "INSERT 0 2")
+	mustAnswer(t, conn, "ALTER TABLE moved_locks ADD s text", "ALTER TABLE")
+	awaitAnswer(t, conn, "SELECT sum(rows) FROM system.segments WHERE table_name LIKE 'moved_locks%' AND state = 'DURABLE'", "2")
+	segment := answer(other, "SELECT DISTINCT _segment FROM moved_locks")
+
+	mustAnswer(t, conn, "BEGIN; SELECT id FROM moved_locks WHERE id = 1 FOR SHARE", "BEGIN\n1")
+	c.task("/v1/tasks", `{"type":"RefreshSegmentTask","table":"moved_locks"}`)
+	awaitAnswer(t, other, "SELECT count(*) FROM moved_locks WHERE _segment = '"+segment+"'", "0")
+	mustAnswer(t, other, "BEGIN; SELECT id FROM moved_locks WHERE id = 1 FOR SHARE", "BEGIN\n1")
+	mustAnswer(t, other, "SELECT id FROM moved_locks WHERE id = 1 FOR UPDATE", "ERROR 40001")
+	mustAnswer(t, other, "ROLLBACK", "ROLLBACK")
+	mustAnswer(t, other, "DELETE FROM moved_locks WHERE id = 1", "ERROR 40001")
+	mustAnswer(t, other, "INSERT INTO moved_locks VALUES (3)", "INSERT 0 1")
+	mustAnswer(t, other, "DELETE FROM moved_locks WHERE id = 3", "DELETE 1")
+	mustAnswer(t, conn, "COMMIT", "COMMIT")
+	awaitAnswer(t, other, "DELETE FROM moved_locks WHERE id = 1", "DELETE 1")
+}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 	"net/http"
 	"slices"
@@ -236,7 +237,8 @@ func (ls *lockTable) BlocksWriters(e logEntry, tableID uint32, writer *pb.LockOw
 // another session has locked. checkUnchanged fails if rows are no longer at their positions. A
 // referenced row that has moved may be any of the table's locked rows.
 func (ls *lockTable) CheckCommit(
-	e logEntry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table, checkUnchanged func(*pb.Table, []*pb.SegmentRows) error,
+	e logEntry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table, segmentByName func(string) *pb.Segment,
+	checkUnchanged func(*pb.Table, []*pb.SegmentRows) error,
 ) error {
 	if ls.leases.Len() == 0 {
 		return nil
@@ -253,7 +255,9 @@ func (ls *lockTable) CheckCommit(
 			if l.Segment == "" {
 				continue
 			}
-			locked := func(d *pb.SegmentRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
+			locked := func(d *pb.SegmentRows) bool {
+				return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) || mayHaveMovedTo(l, segmentByName(d.Segment), segmentByName)
+			}
 			for _, w := range c.Tables {
 				tab := tableByID(w.TableId)
 				if w.TableId != l.TableId || tab == nil {
@@ -270,37 +274,37 @@ func (ls *lockTable) CheckCommit(
 	return nil
 }
 
-func (t *tx) updateLocks(c *pb.UpdateLocks) (proto.Message, error) {
-	return t.locks.Update(t.entry(), c, func(wanted []*pb.Lock) error {
-		for _, l := range wanted {
-			if err := t.checkLocksBeforeSplit(lockOwner{c.Lease, c.Session.Session}, l.Segment); err != nil {
-				return err
-			}
+// CheckMovedRows fails if a wanted row lock may conflict with another session's lock on rows that have moved.
+func (ls *lockTable) CheckMovedRows(owner lockOwner, wanted []*pb.Lock, segmentByName func(string) *pb.Segment) error {
+	for _, w := range wanted {
+		if w.Segment == "" {
+			continue
 		}
-		return t.checkRowsExist(wanted)
-	})
-}
-
-// checkLocksBeforeSplit fails if segment is the result of a split, and another session has locked rows in a segment of
-// its table that no longer exists. Those may be any of its rows. The split cannot rewrite the lock, because the
-// session sends its locks again under the old name.
-func (t *tx) checkLocksBeforeSplit(owner lockOwner, segment string) error {
-	if t.locks.leases.Len() == 0 {
-		return nil
-	}
-	part := t.Segment(segment)
-	if part.GetEndReason() != clusterstate.SplitEndReason {
-		return nil
-	}
-	moved := func(l *pb.Lock) bool {
-		return l.TableId == part.TableId && l.Segment != "" && t.Segment(l.Segment) == nil
-	}
-	for _, other := range t.locks.otherSessions(owner) {
-		if slices.ContainsFunc(other.Held, moved) {
-			return apierr.Conflict("table %q: another transaction may have locked some of the rows", t.Table(part.TableId).GetName())
+		seg := segmentByName(w.Segment)
+		conflicts := func(l *pb.Lock) bool { return (!l.Shared || !w.Shared) && mayHaveMovedTo(l, seg, segmentByName) }
+		for _, other := range ls.otherSessions(owner) {
+			if slices.ContainsFunc(other.Held, conflicts) {
+				return apierr.Conflict("segment %s: another transaction may have locked some of the rows", seg.Name)
+			}
 		}
 	}
 	return nil
+}
+
+// mayHaveMovedTo reports whether a split or a task, such as a merge, may have moved the rows of l to seg, which may be
+// nil. Their new positions are unknown, so the lock then covers all rows of seg.
+func mayHaveMovedTo(l *pb.Lock, seg *pb.Segment, segmentByName func(string) *pb.Segment) bool {
+	if l.Segment == "" || l.TableId != seg.GetTableId() || seg.EndReason != clusterstate.SplitEndReason && seg.EndReason != "task" {
+		return false
+	}
+	old := segmentByName(l.Segment)
+	return old == nil || !clusterstate.Visible(old) && seg.VisibleIndex >= old.RetiredIndex
+}
+
+func (t *tx) updateLocks(c *pb.UpdateLocks) (proto.Message, error) {
+	return t.locks.Update(t.entry(), c, func(wanted []*pb.Lock) error {
+		return cmp.Or(t.checkRowsExist(wanted), t.locks.CheckMovedRows(lockOwner{c.Lease, c.Session.Session}, wanted, t.Segment))
+	})
 }
 
 // Snapshot emits the snapshot records in a deterministic order.

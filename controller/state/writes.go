@@ -60,15 +60,10 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if done, err := t.beginCommit(c); done || err != nil {
 		return err
 	}
-	if err := t.locks.CheckCommit(t.entry(), c, t.Table, t.checkReadSet); err != nil {
+	if err := t.locks.CheckCommit(t.entry(), c, t.Table, t.Segment, t.checkReadSet); err != nil {
 		return err
 	}
 	for _, w := range c.Tables {
-		for _, rows := range slices.Concat(w.Deletes, w.ReadRows, w.ReferencedRows) {
-			if err := t.checkLocksBeforeSplit(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}, rows.Segment); err != nil {
-				return err
-			}
-		}
 		if err := t.write(w); err != nil {
 			return err
 		}

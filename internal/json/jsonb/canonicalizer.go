@@ -31,7 +31,8 @@ type Parser struct {
 	// MaxSlowBytes, if positive, limits the length of a document that AppendPrefix cannot convert.
 	MaxSlowBytes int
 
-	growth int
+	growth   int
+	shortage error // set if the last AppendPrefix has exhausted Memory
 }
 
 // Expanded reports whether any document parsed so far grew because a number with an exponent was
@@ -42,6 +43,9 @@ func (p *Parser) Expanded() bool { return p.growth > 0 }
 func (p *Parser) Append(dst, s []byte) ([]byte, error) {
 	if out, end := p.AppendPrefix(dst, s, maxFastDepth); end >= 0 && skipSpace(s, end) == len(s) {
 		return out, nil
+	}
+	if p.shortage != nil {
+		return dst, p.shortage
 	}
 	if !json.Valid(s) {
 		return dst, errTrailing
@@ -56,7 +60,7 @@ func (p *Parser) Append(dst, s []byte) ([]byte, error) {
 		return dst, fmt.Errorf("a jsonb value of more than %d bytes cannot have more than %d levels, or numbers that expand by more than %d MiB",
 			p.MaxSlowBytes, maxFastDepth, MaxGrowth>>20)
 	}
-	const treeFactor = 32 // more than the members take, so this also fails if they did not fit
+	const treeFactor = 32
 	tree := treeFactor * int64(len(s))
 	if err := p.Memory.Reserve(tree); err != nil {
 		return dst, err
@@ -77,6 +81,7 @@ func (p *Parser) AppendPrefix(dst, s []byte, maxDepth int) (out []byte, end int)
 	c.src, c.out, c.members, c.keys, c.growth = s, dst, c.members[:0], c.keys[:0], p.growth
 	c.memory, c.reserved, c.lenient = p.Memory, 0, p.Unchecked
 	end = c.value(skipSpace(s, 0), min(maxDepth, maxFastDepth))
+	p.shortage, c.shortage = c.shortage, nil
 	if c.reserved > 0 {
 		c.memory.Release(c.reserved)
 		c.members = nil // the next document would reuse them without paying
@@ -114,6 +119,7 @@ type canonicalizer struct {
 	growth   int
 	memory   *resource.Account
 	reserved int64 // bytes reserved for members
+	shortage error // from a reservation that has failed
 	lenient  bool  // of the rules of Check, only MaxGrowth applies
 }
 
@@ -347,7 +353,7 @@ func (c *canonicalizer) growMembers() bool {
 		if c.memory == nil {
 			resource.CheckUncharged(uint64(bytes))
 		}
-		if c.memory.Reserve(bytes) != nil {
+		if c.shortage = c.memory.Reserve(bytes); c.shortage != nil {
 			return false
 		}
 		c.reserved += bytes

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -99,5 +101,16 @@ func TestDuplicateKeysTakeLittleMemory(t *testing.T) {
 	out, err := AppendCanonical(out, doc)
 	if allocated := testutil.AllocatedBytes() - before; err != nil || len(out) != 6*depth+1 || allocated > int64(len(doc)) {
 		t.Errorf("got %.200s, %v, and allocated %d bytes for a document of %d", out, err, allocated, len(doc))
+	}
+}
+
+func TestParserReportsMemoryShortage(t *testing.T) {
+	p := Parser{Memory: resource.NewAccount(1000), MaxSlowBytes: 1000}
+	doc := "{" + strings.Repeat(`"b":0,"a":0,`, manyMembers) + `"c":0}`
+	if _, err := p.Append(nil, []byte(doc)); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want a memory error", err)
+	}
+	if _, err := p.Append(nil, []byte("{")); !errors.Is(err, errTrailing) {
+		t.Errorf("the next document: got %v, want a syntax error", err)
 	}
 }

@@ -30,7 +30,6 @@ type heapState struct {
 	limit     uint64 // Go's memory limit
 	mapped    uint64 // all that counts toward the limit
 	free      uint64 // the part of mapped that could be returned to the kernel
-	overhead  uint64 // the part of mapped that fragmentation and the runtime's metadata take
 	objects   uint64 // including garbage
 	live      uint64 // at the last collection
 	allocated uint64 // since the process started
@@ -45,14 +44,15 @@ func readHeapState() heapState {
 	metrics.Read(samples[:])
 	value := func(i int) uint64 { return samples[i].Value.Uint64() }
 	stacks := value(3)
-	h := heapState{limit: value(0), mapped: value(1) - value(2), objects: value(4) + stacks, live: value(5) + stacks, allocated: value(6), free: value(7)}
-	h.overhead = h.mapped - min(h.mapped, h.free+h.objects)
-	return h
+	return heapState{limit: value(0), mapped: value(1) - value(2), objects: value(4) + stacks, live: value(5) + stacks, allocated: value(6), free: value(7)}
 }
+
+// overhead is the part of mapped that fragmentation and the runtime's metadata take.
+func (h heapState) overhead() uint64 { return h.mapped - min(h.mapped, h.free+h.objects) }
 
 // full is the size of the live objects from which the collector has too little room to work in. The runtime also
 // subtracts the overhead from its heap goal.
-func (h heapState) full() uint64 { return (h.limit - min(h.overhead, h.limit/4)) / 8 * 7 }
+func (h heapState) full() uint64 { return (h.limit - min(h.overhead(), h.limit/4)) / 8 * 7 }
 
 // hasRoom reports whether n more bytes fit once the garbage has been collected.
 func (h heapState) hasRoom(n uint64) bool { return h.live <= h.full() && h.live+n <= h.limit }

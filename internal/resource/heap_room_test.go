@@ -78,7 +78,7 @@ func TestSmallAllocationsWaitBeyondTheLimit(t *testing.T) {
 }
 
 func TestFragmentedHeapIsFullSooner(t *testing.T) {
-	if (heapState{limit: 920, overhead: 90, live: 790}).hasRoom(1) {
+	if (heapState{limit: 920, mapped: 900, free: 20, objects: 790, live: 790}).hasRoom(1) {
 		t.Error("a statement may allocate although the collector runs without a pause")
 	}
 }

@@ -2,6 +2,8 @@ package stmt_test
 
 import (
 	"context"
+	"errors"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,7 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // localBucket maps s3://b/ to a directory. It cannot read Parquet.
@@ -64,4 +69,33 @@ func TestColumnarExports(t *testing.T) {
 			t.Errorf("%s: got %v (%v), want %d files", pattern, got, err, want)
 		}
 	}
+}
+
+// costlyParquet needs 1 GiB from the scope in which a file is opened, as a conversion to jsonb could.
+type costlyParquet struct {
+	localBucket
+	memory *resource.Account
+}
+
+func (p costlyParquet) Parquet(ctx context.Context, _ objstore.Store, _ objstore.Info, _ *schema.Schema) (stmt.FileRows, error) {
+	return costlyParquet{memory: resource.OpenScoped(ctx, 0)}, nil
+}
+
+func (p costlyParquet) Next(context.Context) (*column.Batch, error) {
+	defer p.memory.Close()
+	if p.memory.Reserve(1<<30) != nil {
+		return nil, errors.New("invalid value")
+	}
+	return nil, io.EOF
+}
+
+func (costlyParquet) Close() error { return nil }
+
+func TestCopyFromParquetIsCharged(t *testing.T) {
+	files := costlyParquet{localBucket: localBucket{dir: t.TempDir()}}
+	testengine.RunScriptWith(t, session.Config{Files: files, Memory: resource.NewPool(256 << 20)}, `
+		create temp table t (j jsonb)
+		copy (select '{}' j) to 's3://b/j/' (format parquet) => COPY 1
+		copy t from 's3://b/j/' (format parquet) => 53200
+	`)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -184,13 +185,18 @@ func (c *CopyIn) loadParquet(files stmt.Files, store objstore.Store, object objs
 		}
 		c.applyPartitions(func(i int) bool { return has[i] }, c.defaultsOmitted)
 	}
-	rows, err := files.Parquet(c.ex.Ctx, store, object, c.inputSchema())
+	ctx, endScope := c.ex.Memory.Pool().WithScope(c.ex.Ctx, c.ex.Memory.User())
+	defer endScope()
+	rows, err := files.Parquet(ctx, store, object, c.inputSchema())
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	for {
-		b, err := rows.Next(c.ex.Ctx)
+		b, err := rows.Next(ctx)
+		if errors.Is(context.Cause(ctx), resource.ErrScopeEvicted) { // the reader reports it as an invalid value
+			return sqlerr.New(sqlerr.OutOfMemory, "out of memory while converting a value to jsonb")
+		}
 		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
 			return nil
 		}

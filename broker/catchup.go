@@ -26,18 +26,18 @@ const (
 
 // catchUp waits until the broker's cluster state includes everything that was committed before the
 // call. mode determines whether the wait may be skipped and whether a timeout is an error. If it is
-// not, staleness is the time since the state was last known to be current. catchUp implements
-// session.Config.CatchUp.
-func (b *Broker) catchUp(mode stmt.CatchUpMode) (staleness time.Duration, err error) {
+// not, staleness is the time since the state was last known to be current. The end of ctx counts as a
+// timeout. catchUp implements session.Config.CatchUp.
+func (b *Broker) catchUp(ctx context.Context, mode stmt.CatchUpMode) (staleness time.Duration, err error) {
 	switch mode {
 	case stmt.CatchUpBeforeWrite:
-		if b.isOnlyBroker() && b.view.Stale() == 0 || b.confirmWithin(writeCatchUpTimeout) {
+		if b.isOnlyBroker() && b.view.Stale() == 0 || b.confirmWithin(ctx, writeCatchUpTimeout) {
 			return 0, nil
 		}
 		return 0, sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").
 			WithHint("Nothing was written. Retry the statement, or use another broker.")
 	case stmt.CatchUpStrict:
-		if b.confirmWithin(strictCatchUpTimeout) {
+		if b.confirmWithin(ctx, strictCatchUpTimeout) {
 			return 0, nil
 		}
 		return 0, sqlerr.New(sqlerr.CannotConnectNow, "could not get the latest commit from any controller").
@@ -47,7 +47,7 @@ func (b *Broker) catchUp(mode stmt.CatchUpMode) (staleness time.Duration, err er
 	if staleness = b.lease.staleness(); staleness > contactTimeout {
 		return staleness, nil
 	}
-	if mode == stmt.CatchUpNone || mode == stmt.CatchUpWrites && b.isOnlyBroker() || b.confirmWithin(catchUpTimeout) {
+	if mode == stmt.CatchUpNone || mode == stmt.CatchUpWrites && b.isOnlyBroker() || b.confirmWithin(ctx, catchUpTimeout) {
 		return 0, nil
 	}
 	return max(b.lease.staleness(), catchUpTimeout), nil
@@ -55,9 +55,10 @@ func (b *Broker) catchUp(mode stmt.CatchUpMode) (staleness time.Duration, err er
 
 // confirmWithin reports whether the broker has received, within limit, everything that was committed
 // before the call. Concurrent calls share their requests.
-func (b *Broker) confirmWithin(limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(b.ctx, limit)
+func (b *Broker) confirmWithin(ctx context.Context, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	defer context.AfterFunc(b.ctx, cancel)()
 	asked := time.Now()
 	return b.confirm(ctx, asked, b.latest.get(ctx, b.cfg.Controller))
 }
@@ -85,7 +86,7 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 	defer cancel()
 	_, err := b.cfg.Controller.Propose(wait, clusterstate.TimeBarrier(micros))
 	if err == nil {
-		_, err = b.catchUp(stmt.CatchUpStrict)
+		_, err = b.catchUp(ctx, stmt.CatchUpStrict)
 	}
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()

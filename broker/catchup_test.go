@@ -34,9 +34,14 @@ func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
 		synctest.Wait()
 		f := func(mode stmt.CatchUpMode, want uint64) {
 			t.Helper()
-			if _, err := b.catchUp(mode); err != nil || b.view.State().Index != want {
+			if _, err := b.catchUp(t.Context(), mode); err != nil || b.view.State().Index != want {
 				t.Errorf("mode %d: index %d, %v; want index %d", mode, b.view.State().Index, err, want)
 			}
+		}
+		canceled, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if _, err := b.catchUp(canceled, stmt.CatchUpStrict); err == nil {
+			t.Error("a canceled statement has waited for the change")
 		}
 		f(stmt.CatchUpWrites, 5)
 		f(stmt.CatchUpDefinitions, 7)

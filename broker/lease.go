@@ -86,7 +86,7 @@ func (b *Broker) renewLease() {
 // checkLease implements session.Config.CheckLease. It tries to renew an expired lease, because the
 // process may only have been suspended.
 func (b *Broker) checkLease() error {
-	if !b.lease.expired() || b.confirmWithin(catchUpTimeout) {
+	if !b.lease.expired() || b.confirmWithin(b.ctx, catchUpTimeout) {
 		return nil
 	}
 	return sqlerr.New(sqlerr.CannotConnectNow, "this broker has been cut off from the controllers for %v", b.lease.staleness().Round(time.Second)).

@@ -87,7 +87,7 @@ func TestUnreachableControllers(t *testing.T) {
 		f := func(mode stmt.CatchUpMode, wantStale bool, wantWait time.Duration) {
 			t.Helper()
 			start := time.Now()
-			if staleness, err := b.catchUp(mode); err != nil || staleness > 0 != wantStale || time.Since(start) != wantWait {
+			if staleness, err := b.catchUp(t.Context(), mode); err != nil || staleness > 0 != wantStale || time.Since(start) != wantWait {
 				t.Errorf("got the staleness %v and the error %v after %v", staleness, err, time.Since(start))
 			}
 		}
@@ -98,7 +98,7 @@ func TestUnreachableControllers(t *testing.T) {
 		f(stmt.CatchUpWrites, false, 0)
 
 		c.cut.Store(true)
-		if _, err := b.catchUp(stmt.CatchUpBeforeWrite); sqlerr.Code(err) != sqlerr.CannotConnectNow {
+		if _, err := b.catchUp(t.Context(), stmt.CatchUpBeforeWrite); sqlerr.Code(err) != sqlerr.CannotConnectNow {
 			t.Errorf("a write: got %v, want SQLSTATE %s", err, sqlerr.CannotConnectNow)
 		}
 		f(stmt.CatchUpWrites, true, 0)

@@ -46,7 +46,7 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	if err != nil {
 		return err
 	}
-	e, err := sc.session.Endpoint(r.PathValue("name"))
+	e, err := sc.session.Endpoint(r.Context(), r.PathValue("name"))
 	if sqlerr.Code(err) == sqlerr.UndefinedFunction {
 		return &notFoundError{err}
 	} else if err != nil {

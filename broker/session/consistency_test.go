@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -17,7 +18,7 @@ func TestLinearizableDefinitions(t *testing.T) {
 	put := func(n string) { c.Put(t, "mine", []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}, []string{n}) }
 	put("1")
 	hear := func() {}
-	s := openSession(t, c.Engine(session.Config{CatchUp: func(stmt.CatchUpMode) (time.Duration, error) { hear(); return 0, nil }}), session.Options{})
+	s := openSession(t, c.Engine(session.Config{CatchUp: func(context.Context, stmt.CatchUpMode) (time.Duration, error) { hear(); return 0, nil }}), session.Options{})
 	mustAsk(t, s, "SET read_consistency = linearizable")
 	stmts, err := s.Parse("SELECT n FROM mine")
 	if err != nil {

@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -24,13 +25,13 @@ import (
 // is public. It fails with SQLSTATE 42883 if there is none. The caller's privileges are checked, and
 // a denial is audited, when a call of the function is prepared. The query log attributes the session's
 // statements to the endpoint.
-func (s *Session) Endpoint(name string) (*catalog.Endpoint, error) {
+func (s *Session) Endpoint(ctx context.Context, name string) (*catalog.Endpoint, error) {
 	space, base := schema.SplitSchema(name)
 	space = cmp.Or(space, schema.PublicSchema)
 	e := s.txn.Catalog().Endpoint(space, base)
 	if wait := s.eng.cfg.CatchUp; e == nil && wait != nil {
 		// The function may have just been created on another broker.
-		if _, err := wait(stmt.CatchUpDefinitions); err == nil {
+		if _, err := wait(ctx, stmt.CatchUpDefinitions); err == nil {
 			e = s.txn.Catalog().Endpoint(space, base)
 		}
 	}

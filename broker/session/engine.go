@@ -77,7 +77,7 @@ type Config struct {
 	// CatchUp waits until this broker has applied the changes that were committed before the call.
 	// If the mode lets it give up, staleness bounds the age of the changes that may be missing. It is
 	// nil if nothing else changes the cluster.
-	CatchUp func(stmt.CatchUpMode) (staleness time.Duration, err error)
+	CatchUp func(context.Context, stmt.CatchUpMode) (staleness time.Duration, err error)
 	// CheckLease fails if the broker's users and privileges are too old to be trusted. It may be nil.
 	CheckLease func() error
 	// DDLApplier executes DDL. If it is nil, DDL is rejected.

@@ -112,7 +112,7 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 		return err
 	}
 	if p.Statement != nil || p.Query != nil || p.Inner != nil {
-		if err := s.env.TakeSnapshot(&r.exec); err != nil {
+		if err := s.env.TakeSnapshot(ctx, &r.exec); err != nil {
 			return err
 		}
 	}

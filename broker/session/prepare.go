@@ -360,7 +360,7 @@ func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement,
 		return s.prepare(ctx, parsed, types)
 	}
 	if level == settings.ReadLinearizable {
-		if _, err := wait(stmt.CatchUpStrict); err != nil {
+		if _, err := wait(ctx, stmt.CatchUpStrict); err != nil {
 			return nil, err
 		}
 	}
@@ -375,7 +375,7 @@ func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement,
 	if level != settings.ReadLatest {
 		return p, err
 	}
-	if _, failed := wait(stmt.CatchUpDefinitions); failed != nil || s.txn.Catalog().Version() == known {
+	if _, failed := wait(ctx, stmt.CatchUpDefinitions); failed != nil || s.txn.Catalog().Version() == known {
 		return p, err
 	}
 	return s.prepare(ctx, parsed, types)

@@ -135,7 +135,7 @@ func (e *Engine) writeQueryLog(ctx context.Context, rows []byte) error {
 		err := e.runInternal(ctx, createQueryLog, nil)
 		if err != nil && e.cfg.CatchUp != nil {
 			// Another broker may have been faster. If not, the first error is the one to report.
-			_, _ = e.cfg.CatchUp(stmt.CatchUpDefinitions)
+			_, _ = e.cfg.CatchUp(ctx, stmt.CatchUpDefinitions)
 		}
 		if table, exists = cat.ProtectedTable(clusterstate.QueryLogTable); !exists {
 			return errors.Join(sqlerr.New(sqlerr.UndefinedTable, "could not create %s", clusterstate.QueryLogTable), err)

@@ -109,7 +109,7 @@ type Services struct {
 	Files               Files
 	DeepStoreURI        func() string
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
-	CatchUp             func(CatchUpMode) (staleness time.Duration, err error)
+	CatchUp             func(context.Context, CatchUpMode) (staleness time.Duration, err error)
 	Spill               *resource.Spill
 	Rules               func() *resource.Rules
 	Now                 func() time.Time

@@ -85,7 +85,7 @@ func (a *arrayWrites) count(table uint32, n int) *semaphore.Weighted {
 func (env *Env) mergeUncommitted(ctx context.Context, t *schema.Table, writes *txn.WriteSet) error {
 	opt := leaf.Options{Writes: writes}
 	if env.CatchUp != nil {
-		opt.CatchUp = func() (time.Duration, error) { return env.CatchUp(CatchUpBeforeWrite) }
+		opt.CatchUp = func() (time.Duration, error) { return env.CatchUp(ctx, CatchUpBeforeWrite) }
 	}
 	count := sql.Select{Columns: []*pg.Node{sql.CountAll()}, From: sql.From(syntax.PermanentTableRef(t.Name, ""))}
 	_, err := env.runCommitCheck(ctx, new(sql.Builder).Statement(count.Node()), plan.OneTable{Table: t}, opt)

@@ -171,7 +171,7 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 	}
 	for attempt := 1; ; attempt++ {
 		err := once(p.Statement)
-		if env.Txn.DefersCommit() || attempt == maxWriteAttempts || !env.CatchUpAfterConflict(err) {
+		if env.Txn.DefersCommit() || attempt == maxWriteAttempts || !env.CatchUpAfterConflict(ex.Ctx, err) {
 			return err
 		}
 		// A series of schema changes could defeat every attempt, so make the next one wait.

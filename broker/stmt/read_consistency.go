@@ -1,6 +1,7 @@
 package stmt
 
 import (
+	"context"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/settings"
@@ -37,12 +38,12 @@ const (
 // brokers, as read_consistency requires (see leaf.Options.CatchUp). It returns nil if the statement
 // need not wait.
 func (env *Env) CatchUpFunc(ex *Execution) func() (time.Duration, error) {
-	return env.catchUpFunc(ex, false)
+	return env.catchUpFunc(ex.Ctx, ex, false)
 }
 
 // catchUpFunc is like CatchUpFunc. anyTable is true if the statement fixes a snapshot in which later
 // statements can read tables that it does not read itself.
-func (env *Env) catchUpFunc(ex *Execution, anyTable bool) func() (time.Duration, error) {
+func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) func() (time.Duration, error) {
 	if env.CatchUp == nil || ex.caughtUp {
 		return nil
 	}
@@ -58,17 +59,17 @@ func (env *Env) catchUpFunc(ex *Execution, anyTable bool) func() (time.Duration,
 	case anyTable || ex.Prepared.readsWritableTables():
 		mode = CatchUpWrites
 	}
-	return func() (time.Duration, error) { return env.CatchUp(mode) }
+	return func() (time.Duration, error) { return env.CatchUp(ctx, mode) }
 }
 
 // catchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
 // prepared query notices that its plan is stale. A transaction that already has a snapshot does not
 // wait.
-func (env *Env) catchUpBeforeReplan(ex *Execution) error {
+func (env *Env) catchUpBeforeReplan(ctx context.Context, ex *Execution) error {
 	if env.CatchUp == nil || ex.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
 		return nil
 	}
-	_, err := env.CatchUp(CatchUpStrict)
+	_, err := env.CatchUp(ctx, CatchUpStrict)
 	ex.caughtUp = err == nil
 	return err
 }
@@ -76,13 +77,13 @@ func (env *Env) catchUpBeforeReplan(ex *Execution) error {
 // CatchUpAfterConflict reports whether a statement that failed with err is worth another attempt. That
 // requires a serialization failure, and that the broker has received the change that caused it. The
 // controllers can reject many attempts before that change arrives, so CatchUpAfterConflict waits for it.
-func (env *Env) CatchUpAfterConflict(err error) bool {
+func (env *Env) CatchUpAfterConflict(ctx context.Context, err error) bool {
 	if sqlerr.Code(err) != sqlerr.SerializationFailure {
 		return false
 	}
 	if env.CatchUp == nil {
 		return true
 	}
-	_, err = env.CatchUp(CatchUpStrict)
+	_, err = env.CatchUp(ctx, CatchUpStrict)
 	return err == nil
 }

@@ -2,6 +2,7 @@ package stmt
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -18,12 +19,12 @@ import (
 // TakeSnapshot fixes the snapshot of a REPEATABLE READ or SERIALIZABLE transaction that has none
 // yet. The session calls it before it executes a query, a write or DDL, whether or not that
 // statement reads a table.
-func (env *Env) TakeSnapshot(ex *Execution) (err error) {
+func (env *Env) TakeSnapshot(ctx context.Context, ex *Execution) (err error) {
 	if env.ClusterState == nil || !env.Txn.Repeatable() || env.Txn.Snapshot != nil {
 		return nil
 	}
 	var staleness time.Duration
-	if catchUp := env.catchUpFunc(ex, true); catchUp != nil {
+	if catchUp := env.catchUpFunc(ctx, ex, true); catchUp != nil {
 		if staleness, err = catchUp(); err != nil {
 			return err
 		}
@@ -60,7 +61,7 @@ func (env *Env) ExportSnapshot(ctx *fn.Context, ex *Execution) (string, error) {
 		return name, nil
 	}
 	tracker := cmp.Or(env.Txn.ReadSnapshot(false), &snapshot.Tracker{})
-	if catchUp := env.catchUpFunc(ex, true); catchUp != nil && !env.Txn.Repeatable() {
+	if catchUp := env.catchUpFunc(ctx, ex, true); catchUp != nil && !env.Txn.Repeatable() {
 		staleness, err := catchUp()
 		if err != nil {
 			return "", err

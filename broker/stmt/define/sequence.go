@@ -70,7 +70,7 @@ func alterSequence(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *st
 			return tag, err
 		}
 		err = object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
-		if env.Txn.DefersCommit() || attempt == stmt.MaxAttempts || !env.CatchUpAfterConflict(err) {
+		if env.Txn.DefersCommit() || attempt == stmt.MaxAttempts || !env.CatchUpAfterConflict(ctx, err) {
 			return tag, err
 		}
 	}

@@ -39,7 +39,7 @@ func retryChange(ctx context.Context, env *stmt.Env, ex *stmt.Execution, once fu
 	for attempt, lostRaces := 1, 0; ; attempt++ {
 		version := env.Txn.SharedVersion()
 		err := once(attempt > 1)
-		if env.Txn.Repeatable() || !env.CatchUpAfterConflict(err) {
+		if env.Txn.Repeatable() || !env.CatchUpAfterConflict(ctx, err) {
 			return err
 		}
 		if env.Txn.SharedVersion() != version && lostRaces < maxLostRaces {

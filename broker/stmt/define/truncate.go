@@ -88,6 +88,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 	if !t.restart {
 		return env.Txn.Apply(ctx, changes...)
 	}
+	env.Begin(ctx, ex, p.Text()) // so that a cancellation or timeout ends the retries
 	for attempt := 1; ; attempt++ {
 		err := env.Txn.Atomically(ctx, func() error {
 			if err := env.Txn.Apply(ctx, changes...); err != nil {
@@ -96,7 +97,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 			return restartSequences(ctx, env, ex, t.tables)
 		})
 		// Retry after a serialization failure, which a concurrent nextval can cause.
-		if env.Txn.DefersCommit() || attempt == stmt.MaxAttempts || !env.CatchUpAfterConflict(err) {
+		if env.Txn.DefersCommit() || attempt == stmt.MaxAttempts || !env.CatchUpAfterConflict(ex.Ctx, err) {
 			return err
 		}
 	}

@@ -38,7 +38,7 @@ func issueReceipt(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	if _, err := env.CatchUp(stmt.CatchUpStrict); err != nil {
+	if _, err := env.CatchUp(ex.Ctx, stmt.CatchUpStrict); err != nil {
 		return err
 	}
 	st := env.Past.State()

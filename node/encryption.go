@@ -23,8 +23,8 @@ type Encryption struct {
 	keyring.Config
 	// AcceptClear allows reading unencrypted objects from the deep store.
 	AcceptClear bool
-	// DecryptedBytes limits a server's memory for decrypted segment data; 0 means a quarter of the
-	// process's memory.
+	// DecryptedBytes limits a server's memory for decrypted segment data; 0 means a quarter of
+	// Go's memory limit.
 	DecryptedBytes int64
 }
 

@@ -41,7 +41,7 @@ type Config struct {
 	// unless one of the streams in others shares that consumer. It may be nil.
 	LeaveStream func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
 	// Keys, if not nil, encrypts the files written to FS. DecryptedBytes then limits the memory for
-	// decrypted segment data; zero means a quarter of the process's memory.
+	// decrypted segment data; zero means a quarter of Go's memory limit.
 	Keys           *keyring.Ring
 	DecryptedBytes int64
 	// StreamUsage returns the billable usage of stream sources. It may be nil.
@@ -54,7 +54,7 @@ type Config struct {
 	Demo bool
 	// MaxConsumingBytes limits the memory of consuming segments, including sealed ones whose file
 	// is not built yet. Above the limit, the largest segment is sealed early. At 25% above the
-	// limit, consumers pause. Zero means an eighth of the process's memory. Primary-key
+	// limit, consumers pause. Zero means an eighth of Go's memory limit. Primary-key
 	// indexes may use three quarters of it.
 	MaxConsumingBytes int64
 	// DiscoveryInterval is how often partitions are listed; 0 means 10 s.
@@ -67,7 +67,7 @@ type Config struct {
 	// memory.
 	CacheBytes int64
 	// BlockMemoryBytes and BlockDiskBytes limit the block cache for remote segments. Zero means an
-	// eighth of the process's memory, and a tenth of the disk up to 10 GiB. A negative
+	// eighth of Go's memory limit, and a tenth of the disk up to 10 GiB. A negative
 	// BlockDiskBytes disables the disk cache.
 	BlockMemoryBytes, BlockDiskBytes int64
 	// DiskBytes returns the usage of a directory's disk; nil means resource.DiskBytes.

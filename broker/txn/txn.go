@@ -51,8 +51,8 @@ type Txn struct {
 	// SearchKeys finds concurrent writes to the keys that the transaction has read from a temporal
 	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch
-	// CheckArrays fails if the rows that s adds to a table, which take that many bytes, would grow an array of a
-	// partial upsert too far. Otherwise the caller must call release after the commit.
+	// CheckArrays fails if a partial upsert of the rows that s adds to a table would grow an array beyond
+	// segment.MaxMergedArrayBytes. bytes is the size of those rows. On success, the caller must call release after the commit.
 	CheckArrays func(ctx context.Context, s *WriteSet, table uint32, bytes int64) (release func(), _ error)
 	// AwaitTableLocks acquires table locks for the transaction, waiting for them if necessary.
 	AwaitTableLocks func(ctx context.Context, tables []locks.Table) error

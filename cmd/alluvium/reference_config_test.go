@@ -176,7 +176,7 @@ func writeSessionSettingsPage(pages pageSet) {
 			typ += " (" + s.Unit + ")"
 		}
 		if s.Name == "memory_limit" { // The value depends on the machine that generates the page.
-			def = "A quarter of the process's memory"
+			def = "A quarter of Go's memory limit"
 		}
 		if s.Context == "internal" {
 			description += " Read-only."

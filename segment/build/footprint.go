@@ -48,7 +48,7 @@ func (f Footprint) Bytes() int64 {
 func maxColumnBytes(pool *resource.Pool) int64 { return pool.Size() / 4 * 3 }
 
 // Check returns an error if a build with Config.Memory set to pool could end the process, because it would take
-// most of the process's memory. Work that is not a seal then fails instead. pool may be nil.
+// most of Go's memory limit. Work that is not a seal then fails instead. pool may be nil.
 func (f Footprint) Check(pool *resource.Pool) error {
 	var need int64
 	for _, c := range f.columns {

@@ -34,7 +34,8 @@ const (
 type builderLimits struct {
 	// MaxBytes, if positive, is the memory above which the index is abandoned with ErrIndexTooLarge.
 	MaxBytes int64
-	// Stop, if not nil, is called often. Once it fails it must keep failing, and the builder returns its error.
+	// Stop, if not nil, is polled during the build. An error cancels the build, and the builder returns that error.
+	// Like context.Context.Err, Stop must then return the error on every later call.
 	Stop  func() error
 	bytes int64
 }

@@ -93,8 +93,8 @@ func (s *Service) isTooLarge(ended *pb.Segment, live *mutable.Segment) bool {
 	return ended.SpareSequences > 0 && live.Rows() > 0 && (s.exceedsMemory(live, 1) || live.Bytes() > s.segments.Memory.Limit.Load()/2)
 }
 
-// checkFits returns an error if the replay of a segment that cannot be split must not continue. No consumer on this
-// server lets a segment grow that far, but a larger server or a merge may have produced it.
+// checkFits returns errTooLarge if live, the rows of seg that have been replayed so far, takes too much of this server's
+// memory. It is for segments that cannot be split. A larger server or a merge can produce a segment of that size.
 func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
 	pool := s.env.Memory.Size()
 	if pool == 0 || live.LargestColumnBytes() <= pool/4 && live.Bytes() <= max(pool/2, 2*s.segments.Memory.Limit.Load()) {

@@ -366,7 +366,8 @@ func FoldOne(ctx *fn.Context, e plan.Expr, stable bool) plan.Expr {
 			return &plan.Const{Value: column.NullValue(x.Typ)} // a strict function of NULL is NULL
 		}
 	}
-	if !constParts(e) {
+	// Callers fold long lists without another check, and a canceled statement must release its memory soon.
+	if !constParts(e) || ctx.Canceled() != nil {
 		return e
 	}
 	v, err := Evaluate(ctx, e, stable)

@@ -1,6 +1,7 @@
 package norm_test
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -214,5 +215,16 @@ func TestFoldingAnArrayIsCharged(t *testing.T) {
 		if (err == nil) != fits || ctx.Memory.Used() != 0 {
 			t.Errorf("%d elements: got %v, and %d bytes are still reserved", n, err, ctx.Memory.Used())
 		}
+	}
+}
+
+func TestCanceledStatementFoldsNothing(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	e := &plan.Not{Arg: &plan.Const{Value: column.NullValue(schema.Bool)}}
+	if norm.FoldOne(&fn.Context{Context: ctx}, e, false) == e {
+		t.Error("a running statement has not folded the expression")
+	}
+	if cancel(); norm.FoldOne(&fn.Context{Context: ctx}, e, false) != e {
+		t.Error("a canceled statement has folded the expression")
 	}
 }

@@ -72,6 +72,35 @@ func TestHostileStatements(t *testing.T) {
 	}
 }
 
+// Each statement reaches a slow loop well before its timeout, and would stay there for many seconds.
+func TestSlowLoopsAreInterrupted(t *testing.T) {
+	testutil.Slow(t)
+	if testutil.RaceEnabled {
+		t.Skip("the race detector slows down the work between two checks")
+	}
+	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)})
+	const where, pinot = "SELECT count(*) FROM generate_series(1, 10000) i WHERE ", "SET dialect = pinot; "
+	for name, text := range map[string]string{
+		"ALL of an array":   where + "i > ALL (array_fill(0, ARRAY[500000]))",
+		"ALL of a subquery": where + "(i > ALL (SELECT -j FROM generate_series(1, 500000) j)) IS NULL",
+		"BETWEEN":           pinot + where + "array_fill(0, ARRAY[500000]) BETWEEN i AND i + 1",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openSession(t, e, session.Options{})
+			defer s.Close()
+			mustAsk(t, s, "SET statement_timeout = '500ms'")
+			start := testutil.CPUTime()
+			_, err := ask(s, text)
+			if code := sqlerr.Code(err); err != nil && code != sqlerr.QueryCanceled && code != sqlerr.OutOfMemory {
+				t.Errorf("%.200v", err)
+			}
+			if used := testutil.CPUTime() - start; used > 4*time.Second {
+				t.Errorf("ended after %v of CPU time", used)
+			}
+		})
+	}
+}
+
 // Each of these inputs expands to many times its size, and must be rejected before it has.
 func TestExpansionsAreLimited(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})

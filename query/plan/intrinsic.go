@@ -162,7 +162,7 @@ func quantifiedFunc(name string, f *fn.Func, args []schema.Type, all, swap bool)
 		Volatility: f.Volatility, NeedsSession: f.NeedsSession,
 		Eval: func(ctx *fn.Context, in []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 			out.Reset(schema.Bool)
-			q := quantifier{ctx: ctx, f: f, all: all, swap: swap}
+			q := quantifier{call: fn.Call{Ctx: ctx}, f: f, all: all, swap: swap}
 			x, array := in[0], in[1]
 			if swap {
 				x, array = array, x
@@ -185,9 +185,9 @@ func quantifiedFunc(name string, f *fn.Func, args []schema.Type, all, swap bool)
 
 // quantifier compares one value with the elements of one array at a time.
 type quantifier struct {
-	ctx *fn.Context
-	f   *fn.Func
-	all bool
+	call fn.Call
+	f    *fn.Func
+	all  bool
 	// swap puts the elements on the operator's left.
 	swap bool
 	out  column.Vector
@@ -207,11 +207,15 @@ func (q *quantifier) row(x, array column.Value) (column.Value, error) {
 	if x.Null && !q.f.NullCall {
 		return null, nil
 	}
-	args := []*column.Vector{q.ctx.NewConst(x, list.N), list}
+	// Either operand can be a constant, so the size of the batch does not bound the work.
+	if err := q.call.CountSteps(fn.MulSize(list.N, 1+fn.ValueBytes(x))); err != nil {
+		return null, err
+	}
+	args := []*column.Vector{q.call.Ctx.NewConst(x, list.N), list}
 	if q.swap {
 		args[0], args[1] = args[1], args[0]
 	}
-	if err := q.f.Eval(q.ctx, args, list.N, nil, &q.out); err != nil {
+	if err := q.f.Eval(q.call.Ctx, args, list.N, nil, &q.out); err != nil {
 		return null, err
 	}
 	unknown := false

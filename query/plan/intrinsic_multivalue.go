@@ -46,10 +46,15 @@ func AnyElementFunc(name string, f *fn.Func, args []schema.Type) *fn.Func {
 func betweenFunc(args []schema.Type) *fn.Func {
 	return &fn.Func{
 		Name: BetweenName, Args: args, Ret: schema.Bool,
-		Eval: func(_ *fn.Context, in []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+		Eval: func(ctx *fn.Context, in []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 			out.Reset(schema.Bool)
+			c := fn.Call{Ctx: ctx}
 			for i := range n {
-				out.Append(anyBetween(in[0].Value(i), in[1].Value(i), in[2].Value(i)))
+				v, err := anyBetween(&c, in[0].Value(i), in[1].Value(i), in[2].Value(i))
+				if err != nil {
+					return err
+				}
+				out.Append(v)
 			}
 			return nil
 		},
@@ -58,24 +63,27 @@ func betweenFunc(args []schema.Type) *fn.Func {
 
 // anyBetween reports, as a SQL boolean, whether any array element is in [lo, hi]. The result is
 // NULL if an argument is NULL, or if no element matches and some element is NULL.
-func anyBetween(array, lo, hi column.Value) column.Value {
+func anyBetween(c *fn.Call, array, lo, hi column.Value) (column.Value, error) {
 	if array.Null || lo.Null || hi.Null {
-		return column.NullValue(schema.Bool)
+		return column.NullValue(schema.Bool), nil
 	}
 	unknown := false
 	for i := range array.List.N {
 		v := array.List.Value(i)
+		if err := c.CountSteps(1 + len(v.B) + len(lo.B) + len(hi.B)); err != nil {
+			return v, err
+		}
 		switch {
 		case v.Null:
 			unknown = true
 		case pgtype.CompareValues(v, lo) >= 0 && pgtype.CompareValues(v, hi) <= 0:
-			return column.BoolValue(true)
+			return column.BoolValue(true), nil
 		}
 	}
 	if unknown {
-		return column.NullValue(schema.Bool)
+		return column.NullValue(schema.Bool), nil
 	}
-	return column.BoolValue(false)
+	return column.BoolValue(false), nil
 }
 
 // BetweenName names the function that tests whether any element is between two values.

@@ -258,6 +258,9 @@ func (s *subquery) quantify(r *subResult, x column.Value) (column.Value, error) 
 	case r.keys != nil:
 		return s.lookUp(r, x, all), nil
 	}
+	if err := s.q.Ctx.Canceled(); err != nil {
+		return null, err
+	}
 	var res column.Vector
 	args := []*column.Vector{s.q.Ctx.NewConst(x, r.col.N), r.col}
 	if err := s.node.Op.Eval(s.q.Ctx, args, r.col.N, nil, &res); err != nil {

@@ -84,6 +84,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"ALL of an array":   where + "i > ALL (array_fill(0, ARRAY[500000]))",
 		"ALL of a subquery": where + "(i > ALL (SELECT -j FROM generate_series(1, 500000) j)) IS NULL",
 		"BETWEEN":           pinot + where + "array_fill(0, ARRAY[500000]) BETWEEN i AND i + 1",
+		"padded constant":   "SELECT 'a'::char(1000000) < ANY (array_fill('a'::bpchar, ARRAY[30000]))",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openSession(t, e, session.Options{})

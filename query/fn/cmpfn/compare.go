@@ -221,6 +221,7 @@ func compareBytes(op cmpOp, a, b *column.Vector, out []bool) {
 	case kernel.IsStructured(a.Type):
 		compareRows(op, a, b, out)
 	case padded:
+		a, b = trimConstant(a), trimConstant(b)
 		for i := range out {
 			out[i] = op.holds(bytes.Compare(pgtype.TrimBlanks(a.Bytes(i)), pgtype.TrimBlanks(b.Bytes(i))))
 		}
@@ -237,6 +238,15 @@ func compareBytes(op cmpOp, a, b *column.Vector, out []bool) {
 			out[i] = op.holds(bytes.Compare(a.Bytes(i), b.Bytes(i)))
 		}
 	}
+}
+
+// trimConstant removes the padding of a constant, which can take megabytes, once instead of for each row.
+func trimConstant(v *column.Vector) *column.Vector {
+	if !v.Const {
+		return v
+	}
+	text := pgtype.TrimBlanks(v.Bytes(0))
+	return &column.Vector{Type: v.Type, N: v.N, Const: true, Data: text, Offsets: []uint32{0, uint32(len(text))}}
 }
 
 // compareIntervals compares intervals by their total length in microseconds. It falls back to

@@ -208,7 +208,13 @@ func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, 
 // during the call. After an empty match, the search advances by one character.
 func (re *Regexp) All(src []byte, from int, stop func() error, f func(m []int) (more bool, err error)) error {
 	m := make([]int, 2*(re.groups+1))
+	// Each search counts its own steps, and may end before it has called stop.
+	const stepsPerMatch = stepsPerCancelCheck / 64
+	all := run{stop: stop}
 	for from <= len(src) {
+		if !all.tick(stepsPerMatch) {
+			return all.err
+		}
 		ok, err := re.Find(src, from, m, stop)
 		if !ok || err != nil {
 			return err

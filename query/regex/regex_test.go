@@ -122,6 +122,18 @@ func TestStop(t *testing.T) {
 	}
 }
 
+func TestStopBetweenMatches(t *testing.T) {
+	re, err := Compile("a", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopped := errors.New("stopped")
+	err = re.All([]byte(strings.Repeat("a", 1000)), 0, func() error { return stopped }, func([]int) (bool, error) { return true, nil })
+	if err != stopped {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestLargeExpressions(t *testing.T) {
 	if _, err := Compile(strings.Repeat("(a|b)", 4000), ""); err == nil || sqlerr.Code(err) != sqlerr.InvalidRegexp {
 		t.Errorf("4,000 groups: got %v, want SQLSTATE 2201B", err)

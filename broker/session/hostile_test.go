@@ -85,6 +85,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"ALL of a subquery": where + "(i > ALL (SELECT -j FROM generate_series(1, 500000) j)) IS NULL",
 		"BETWEEN":           pinot + where + "array_fill(0, ARRAY[500000]) BETWEEN i AND i + 1",
 		"padded constant":   "SELECT 'a'::char(1000000) < ANY (array_fill('a'::bpchar, ARRAY[30000]))",
+		"filterMv":          pinot + "SELECT filterMv(array_agg(i), 'v IN (v + 1" + strings.Repeat(", v + 1", 2000) + ")') FROM generate_series(1, 5000) i",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openSession(t, e, session.Options{})
@@ -121,6 +122,10 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT percentile_disc(array_fill(0.5::float8, ARRAY[200])) WITHIN GROUP (ORDER BY repeat('x', 1000000))", want: sqlerr.OutOfMemory},
 		{text: "SELECT json_strip_nulls(concat('[', repeat('1,', 500000), '1]')::json)", want: sqlerr.OutOfMemory},
 		{text: "SELECT 1 FROM numbers WHERE n = ANY ((SELECT array_fill(i::int8, ARRAY[300000]) FROM generate_series(1, 1) i)::int8[])", want: sqlerr.OutOfMemory},
+		{setup: "SET dialect = pinot", want: sqlerr.OutOfMemory,
+			text: "SELECT filterMv(ARRAY[repeat('x', 300000)], 'greatest(v" + strings.Repeat(", v", 500) + ") = v')"},
+		{setup: "SET dialect = pinot", want: sqlerr.OutOfMemory, text: "SELECT greatest(c" + strings.Repeat(", c", 200) +
+			") FROM (SELECT cardinality(filterMv(ARRAY[n], 'v IN (" + strings.Repeat("v + v, ", 500) + "1)')) c FROM numbers WHERE n = 1) s"},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

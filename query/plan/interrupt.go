@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Dozens of loops in the planner take quadratic time or more for some statement, and few of them can
@@ -127,8 +129,13 @@ func Charge(ctx *fn.Context, bytes int) {
 // ChargeNode calls Charge for the root of e, including the value of a constant.
 func ChargeNode(ctx *fn.Context, e Expr) {
 	bytes := NodeBytes
-	if c, ok := e.(*Const); ok {
-		bytes += fn.ValueBytes(c.Value)
+	switch e := e.(type) {
+	case *Const:
+		bytes += fn.ValueBytes(e.Value)
+	case *Call:
+		if predicate, ok := strings.CutPrefix(e.Fn.Name, FilterMVPrefix); ok {
+			bytes += int(sql.ParseBytes(predicate)) // a server compiles each copy, outside the statement's limits
+		}
 	}
 	Charge(ctx, bytes)
 }

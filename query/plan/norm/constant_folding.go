@@ -74,16 +74,26 @@ func (ev *evaluator) call(e *plan.Call) (column.Value, error) {
 	}
 	args := make([]*column.Vector, len(e.Args))
 	null := false
+	memory, reserved := ev.ctx.Account(), int64(0)
+	defer func() { memory.Release(reserved) }()
 	for i, a := range e.Args {
 		v, err := ev.value(a)
 		if err != nil {
 			return v, err
 		}
+		size := int64(fn.ValueBytes(v))
+		if err := memory.Reserve(size); err != nil {
+			return column.Value{}, err
+		}
+		reserved += size
 		null = null || v.Null
 		args[i] = column.NewConst(v, 1)
 	}
 	if null && !e.Fn.NullCall {
 		return column.NullValue(e.Typ), nil
+	}
+	if err := ev.ctx.Canceled(); err != nil {
+		return column.Value{}, err
 	}
 	out := column.New(e.Typ, 1)
 	if err := e.Fn.Eval(ev.ctx, args, 1, nil, out); err != nil {

@@ -90,6 +90,9 @@ func (k *elementFilter) keep(dst, elems *column.Vector) error {
 		k.key = column.AppendValueOf(k.key[:0], v)
 		passes, known := k.passes[string(k.key)]
 		if !known {
+			if err := k.ctx.Canceled(); err != nil {
+				return err
+			}
 			truth, err := norm.Evaluate(k.ctx, plan.OverLeaf(&plan.Leaf{Output: []plan.Expr{&plan.Const{Value: v}}}, k.cond), true)
 			if err != nil {
 				return err

@@ -126,6 +126,8 @@ func TestExpansionsAreLimited(t *testing.T) {
 			text: "SELECT filterMv(ARRAY[repeat('x', 300000)], 'greatest(v" + strings.Repeat(", v", 500) + ") = v')"},
 		{setup: "SET dialect = pinot", want: sqlerr.OutOfMemory, text: "SELECT greatest(c" + strings.Repeat(", c", 200) +
 			") FROM (SELECT cardinality(filterMv(ARRAY[n], 'v IN (" + strings.Repeat("v + v, ", 500) + "1)')) c FROM numbers WHERE n = 1) s"},
+		{setup: "SET dialect = pinot", want: sqlerr.OutOfMemory,
+			text: "SELECT *" + strings.Repeat(", *", 1500) + " FROM (SELECT length(concat(n, '" + list[:50_000] + "')) FROM numbers LIMIT 1) s"},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

@@ -194,7 +194,9 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e plan.Expr) string {
 }
 
 func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
-	plan.Charge(sb.Ctx, plan.NodeBytes)
+	// In Pinot's dialect, a name can be the text of an expression. The result's header copies and escapes it.
+	const bytesPerCharacter = 16
+	plan.Charge(sb.Ctx, plan.NodeBytes+bytesPerCharacter*len(name))
 	sb.body.Targets = append(sb.body.Targets, logical.Target{Name: name, Expr: e})
 	sb.cols = append(sb.cols, logical.OutputColumn{Name: name, Typ: e.Type()})
 	sb.nodes = append(sb.nodes, n)

@@ -72,6 +72,16 @@ func TestHostileStatements(t *testing.T) {
 	}
 }
 
+// sharedColumns returns a subquery whose n columns share one value of the given size, and their names.
+func sharedColumns(n, bytes int) (from, names string) {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = fmt.Sprint("c", i)
+	}
+	const format = " FROM (SELECT x %s FROM (SELECT repeat('x', %d) || i x FROM generate_series(1, 2) i OFFSET 0) s OFFSET 0) w"
+	return fmt.Sprintf(format, strings.Join(list, ", x "), bytes), strings.Join(list, ", ")
+}
+
 // Each statement reaches a slow loop well before its timeout, and would stay there for many seconds.
 func TestSlowLoopsAreInterrupted(t *testing.T) {
 	testutil.Slow(t)
@@ -80,12 +90,15 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 	}
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)})
 	const where, pinot = "SELECT count(*) FROM generate_series(1, 10000) i WHERE ", "SET dialect = pinot; "
+	shared, _ := sharedColumns(3000, 10_000_000)
 	for name, text := range map[string]string{
 		"ALL of an array":   where + "i > ALL (array_fill(0, ARRAY[500000]))",
 		"ALL of a subquery": where + "(i > ALL (SELECT -j FROM generate_series(1, 500000) j)) IS NULL",
 		"BETWEEN":           pinot + where + "array_fill(0, ARRAY[500000]) BETWEEN i AND i + 1",
 		"padded constant":   "SELECT 'a'::char(1000000) < ANY (array_fill('a'::bpchar, ARRAY[30000]))",
 		"filterMv":          pinot + "SELECT filterMv(array_agg(i), 'v IN (v + 1" + strings.Repeat(", v + 1", 2000) + ")') FROM generate_series(1, 5000) i",
+		"hashed columns":    "SELECT DISTINCT *" + shared,
+		"escaped columns":   "SELECT *" + shared,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openSession(t, e, session.Options{})
@@ -107,6 +120,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 func TestExpansionsAreLimited(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})
 	list := strings.Repeat("n+n,", 100_000) + "n"
+	shared, names := sharedColumns(500, 300_000)
 	for _, c := range []struct{ setup, text, copied, want string }{
 		{text: "SELECT 1 FROM numbers GROUP BY ROLLUP (n" + strings.Repeat(",n", 5000) + ")", want: sqlerr.OutOfMemory},
 		{text: "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT " + list + "'", want: sqlerr.OutOfMemory},
@@ -128,6 +142,9 @@ func TestExpansionsAreLimited(t *testing.T) {
 			") FROM (SELECT cardinality(filterMv(ARRAY[n], 'v IN (" + strings.Repeat("v + v, ", 500) + "1)')) c FROM numbers WHERE n = 1) s"},
 		{setup: "SET dialect = pinot", want: sqlerr.OutOfMemory,
 			text: "SELECT *" + strings.Repeat(", *", 1500) + " FROM (SELECT length(concat(n, '" + list[:50_000] + "')) FROM numbers LIMIT 1) s"},
+		{setup: "SET dialect = pinot", text: "SELECT exprmin(1, " + names + ")" + shared, want: sqlerr.OutOfMemory},
+		{text: "SELECT (SELECT j FROM generate_series(1, 2) j WHERE j > 0 OR " + strings.ReplaceAll(names, ",", " < j::text OR") + " < '' LIMIT 2)" + shared,
+			want: sqlerr.CardinalityViolation},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

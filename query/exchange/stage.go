@@ -6,7 +6,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -156,17 +158,43 @@ func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Dialer, emit fu
 	if err != nil {
 		return err
 	}
-	return to.End(copyToSink(first, rows, to))
+	return to.End(copyToSink(ctx, first, rows, to))
 }
 
 // copyToSink sends copies of b and the remaining batches, because rows reuses its buffers.
-func copyToSink(b *column.Batch, rows rel.Rows, to *Sink) (err error) {
+func copyToSink(ctx *fn.Context, b *column.Batch, rows rel.Rows, to *Sink) (err error) {
+	memory := resource.Reservation{Account: ctx.Memory}
+	defer func() { _ = memory.Set(0) }() // releasing cannot fail
 	for ; b != nil && err == nil; b, err = rows.Next() {
+		// Received vectors belong to no account, so the allocator does not charge their copies.
+		if err := memory.Set(max(copyBytes(b)-fn.WideBytes, 0)); err != nil {
+			return err
+		}
 		if err := to.put(b, false); err != nil {
 			return err
 		}
 	}
 	return err
+}
+
+// copyBytes estimates the strings and array elements in a copy of b. They can take far more memory than b,
+// whose columns may share a vector.
+func copyBytes(b *column.Batch) (n int64) {
+	for _, v := range b.Cols {
+		for v.Kind() == schema.KindList && !v.Const && v.N > 0 {
+			v = v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[v.N]))
+			n += int64(v.N) * kernel.ValueBytes(v.Type)
+		}
+		switch {
+		case v.Const:
+			n += int64(v.N * fn.ResultBytes(v))
+		case v.Wide():
+			n += int64(len(v.Data))
+		default:
+			n += int64(v.DataBytes())
+		}
+	}
+	return n
 }
 
 // tracer collects operator statistics.

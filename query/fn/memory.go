@@ -364,8 +364,17 @@ func TextSize(v column.Value) (size, quotes int) {
 }
 
 // EscapeBytes returns how much the strings of a row grow in JSON, where a control character takes six bytes.
+// Many columns can share one wide value, so it assumes the worst for those after the first 256 MiB.
 func EscapeBytes(cols []*column.Vector, row int) (n int) {
+	const maxReadBytes = 256 << 20
+	read := 0
 	for _, v := range cols {
+		size := rowSize(v, row)
+		if read > maxReadBytes {
+			n += 5 * size
+			continue
+		}
+		read += size
 		if v = v.Slice(row, row+1); v.Kind() == schema.KindList && !v.IsNull(0) {
 			v = pgtype.Flat(v.Value(0).List)
 		}

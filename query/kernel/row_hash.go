@@ -18,6 +18,9 @@ const nullWord = 0x6E756C6C6E756C6C
 // HashRows mixes row from+i of v into h[i]. Call it once per column to hash a composite key. Equal
 // keys (see AppendKey) have equal hashes, even across integer widths.
 func HashRows(h []uint64, v *column.Vector, from int) {
+	if len(v.Data) > 1<<20 || v.Elems != nil {
+		v.AbortIfCanceled() // thousands of key columns can share one wide vector
+	}
 	if v.Const {
 		w := hashValue(v, 0)
 		for i := range h {

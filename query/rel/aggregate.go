@@ -337,6 +337,10 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	}
 	if w := inputWidth(inputs, b.N); w > wideInput && b.N > 1 {
 		return a.foldParts(b, to, max(int(int64(b.N)*wideInput/w), 1))
+	} else if w > 2*fn.WideBytes { // the states may copy each argument before they are charged
+		if err := a.rt.Mem.Check(w); err != nil {
+			return err
+		}
 	}
 	for _, g := range to {
 		// While spilling, the rows of new groups go to disk, so the hash table does not grow.

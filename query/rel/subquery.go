@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -111,6 +112,10 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 	}
 	s.key = s.key[:0]
 	for _, r := range s.refs {
+		if len(s.key) > fn.WideBytes { // the key is not charged, and many columns can share one wide value
+			s.key = nil
+			return s.run(in, i)
+		}
 		if r.depth == 1 {
 			s.key = appendMemoKey(s.key, in.Cols[r.index], i)
 			continue

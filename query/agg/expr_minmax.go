@@ -3,8 +3,10 @@ package agg
 import (
 	"fmt"
 	"slices"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -62,15 +64,28 @@ func (a *ties) admits(t *tiedRows, by []*column.Vector, i int) bool {
 	}
 	if t.by == nil {
 		t.by, t.values, order = make([]column.Value, len(by)), column.New(a.spec.Args[0], 0), 1
-		a.bytes += tiedBytes + t.values.MemoryBytes()
+		a.bytes += tiedBytes + int64(len(by))*int64(unsafe.Sizeof(column.Value{})) + t.values.MemoryBytes()
 	}
-	for k := 0; k < len(by) && order > 0; k++ {
-		x := by[k].Value(i)
-		x.B = append(t.by[k].B[:0], x.B...)
-		t.by[k] = x
+	if order > 0 {
+		a.setKey(t, by, i)
 		t.values.Reset(a.spec.Args[0])
 	}
 	return order >= 0
+}
+
+// setKey copies the sort key of row i to t.
+func (a *ties) setKey(t *tiedRows, by []*column.Vector, i int) {
+	size := 0
+	for _, v := range by {
+		size += len(v.Value(i).B)
+	}
+	resource.CheckUncharged(uint64(size))
+	for k, v := range by {
+		x := v.Value(i)
+		x.B = append(t.by[k].B[:0], x.B...)
+		a.bytes += int64(cap(x.B) - cap(t.by[k].B))
+		t.by[k] = x
+	}
 }
 
 func (a *ties) add(t *tiedRows, v *column.Vector, from, to int) {

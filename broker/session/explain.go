@@ -181,6 +181,7 @@ func (ep *explainPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exec
 
 // addPlanDetails adds costs and routing details to extra, which holds the results of ANALYZE.
 func addPlanDetails(env *stmt.Env, ex *stmt.Execution, ep *explainPlan, extra planprint.ExplainOptions) planprint.ExplainOptions {
+	extra.Ctx = ex.FnCtx
 	if ex.HasHiddenData || ep.mutation != nil && env.Authz.Privileges().Key() != "" {
 		// Omit row estimates and segment pruning, which would leak information about rows that a
 		// security policy hides.
@@ -213,7 +214,11 @@ func addPlanDetails(env *stmt.Env, ex *stmt.Execution, ep *explainPlan, extra pl
 func (ep *explainPlan) setResult(ex *stmt.Execution, p *stmt.Prepared, tree *planprint.Explained, tail []string) error {
 	ex.Tag, ex.Columns = "EXPLAIN", p.Columns
 	const bytesPerLevel = 128 // JSON indents several lines per operator, and the text is copied
-	if err := ex.Memory.Reserve(bytesPerLevel * tree.Indentation(0)); err != nil {
+	copies := int64(4)
+	if ep.format != "text" {
+		copies *= int64(len(`\u0001`))
+	}
+	if err := ex.Memory.Reserve(bytesPerLevel*tree.Indentation(0) + copies*tree.DetailBytes()); err != nil {
 		return err
 	}
 	text, err := ep.print(tree, tail)

@@ -145,6 +145,10 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{setup: "SET dialect = pinot", text: "SELECT exprmin(1, " + names + ")" + shared, want: sqlerr.OutOfMemory},
 		{text: "SELECT (SELECT j FROM generate_series(1, 2) j WHERE j > 0 OR " + strings.ReplaceAll(names, ",", " < j::text OR") + " < '' LIMIT 2)" + shared,
 			want: sqlerr.CardinalityViolation},
+		{text: "EXPLAIN SELECT 1 FROM generate_series(1, 2) n GROUP BY n || '" + list[:100_000] + "', CUBE (n, n+1, n+2, n+3, n+4, n+5, n+6, n+7, n+8)",
+			want: sqlerr.OutOfMemory},
+		{text: "EXPLAIN (FORMAT xml) SELECT x, x, x, x, x, x, x FROM (SELECT n || '" + strings.Repeat("&", 100_000) + "' x FROM numbers) s",
+			want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

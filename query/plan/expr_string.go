@@ -84,6 +84,7 @@ func QuoteName(name string, index int) string {
 	if name == "" {
 		return "#" + strconv.Itoa(index)
 	}
+	ChargeText(len(name))
 	for i := range len(name) {
 		c := name[i]
 		if c != '_' && (c < 'a' || c > 'z') && (i == 0 || c < '0' || c > '9') && c != '.' {
@@ -101,9 +102,12 @@ func literalString(v column.Value) string {
 	}
 	// The text of wide numerics and nested rows can be thousands of times larger than the value. The digest keeps
 	// the strings of different expressions different.
-	if fn.TextBytes(column.NewConst(v, 1), 0, 1) > fn.WideBytes+fn.WorkFactor*fn.ValueBytes(v) {
+	const freeBytes, maxGrowth = 1 << 10, 8
+	size := fn.TextBytes(column.NewConst(v, 1), 0, 1)
+	if size > freeBytes+maxGrowth*fn.ValueBytes(v) {
 		return fmt.Sprintf("<%s with SHA-256 %x>", v.Type, sha256.Sum256(column.AppendValue(nil, v)))
 	}
+	ChargeText(size)
 	text := textio.FormatValue(&fn.Context{}, v)
 	switch {
 	case v.Type.IsNumeric() || v.Type.ID == schema.TypeBool && !v.Type.List:

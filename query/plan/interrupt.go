@@ -140,6 +140,17 @@ func ChargeNode(ctx *fn.Context, e Expr) {
 	Charge(ctx, bytes)
 }
 
+// ChargeText calls Charge for a long part of a printed plan, which can repeat a name or a constant any number
+// of times. It does nothing outside Interruptible.
+func ChargeText(bytes int) {
+	if bytes <= NodeBytes {
+		return
+	}
+	if ctx := Current(); ctx != nil {
+		Charge(ctx, 2*bytes) // the text is copied as it grows
+	}
+}
+
 func interruptIf(err error) {
 	if err != nil {
 		sqlerr.Abort(err)

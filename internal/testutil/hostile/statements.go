@@ -224,6 +224,8 @@ var ExecutionShapes = []Shape{
 		"SELECT count(m) FROM (SELECT min(CASE WHEN i % 2 = 0 THEN repeat('z', 100000) ELSE 'a' END) m FROM generate_series(0, #) i GROUP BY i / 2) s"),
 	repeated("shared columns in a stage", 1000, "SET exchange = on; SELECT * FROM "+
 		"(SELECT %s FROM (SELECT repeat('x', 5000000) || n x FROM numbers WHERE n < 3 OFFSET 0) s OFFSET 0) w ORDER BY c1", "x c#", ","),
+	repeated("explained literals", 1000, "EXPLAIN ANALYZE SELECT count(*) FROM numbers WHERE n < 3 AND (%s)",
+		"ARRAY[n::numeric + #] < '{"+each(200, "1e-16000", ",")+"}'", " OR "),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

@@ -6,12 +6,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 )
 
 // ExplainOptions select the annotations that are printed with a plan.
 type ExplainOptions struct {
+	// Ctx, if set, is charged for the text. ExplainTree calls sqlerr.Abort if that fails or Ctx is canceled.
+	Ctx *fn.Context
 	// Statistics, if set, adds row estimates. Costs also adds cost estimates.
 	Statistics plan.StatisticsOf
 	Costs      bool
@@ -59,6 +63,17 @@ func (e *Explained) Indentation(depth int64) int64 {
 	return sum
 }
 
+// DetailBytes returns the total length of the details of e and its inputs.
+func (e *Explained) DetailBytes() (sum int64) {
+	for _, line := range e.Details {
+		sum += int64(len(line))
+	}
+	for _, in := range e.Inputs {
+		sum += in.DetailBytes()
+	}
+	return sum
+}
+
 // ExplainTree describes a plan.
 func ExplainTree(root plan.Node, opt ExplainOptions) *Explained {
 	ex := explainer{opt: opt, seen: map[*plan.CTE]bool{}}
@@ -76,7 +91,7 @@ type explainer struct {
 }
 
 func (ex *explainer) node(n plan.Node, part string) *Explained {
-	e := &Explained{Part: part, Title: describe(n), Details: detailLines(n), rows: !ex.opt.Costs}
+	e := &Explained{Part: part, Title: describe(n), Details: ex.details(n), rows: !ex.opt.Costs}
 	if ex.coster != nil {
 		c := ex.coster.Cost(n)
 		e.Cost = &c
@@ -108,6 +123,14 @@ func (ex *explainer) node(n plan.Node, part string) *Explained {
 		e.Inputs = append(e.Inputs, ex.node(s.CTE, ""))
 	}
 	return e
+}
+
+// details calls detailLines within the limits of the statement.
+func (ex *explainer) details(n plan.Node) (lines []string) {
+	if err := plan.Interruptible(ex.opt.Ctx, func() error { lines = detailLines(n); return nil }); err != nil {
+		sqlerr.Abort(err)
+	}
+	return lines
 }
 
 // Text returns the lines of EXPLAIN.
@@ -318,7 +341,9 @@ func detailLines(n plan.Node) []string {
 type details struct{ lines []string }
 
 func (d *details) add(format string, args ...any) {
-	d.lines = append(d.lines, fmt.Sprintf(format, args...))
+	line := fmt.Sprintf(format, args...)
+	plan.ChargeText(len(line))
+	d.lines = append(d.lines, line)
 }
 
 func (d *details) expr(label string, e plan.Expr) {

@@ -1,6 +1,7 @@
 package planprint
 
 import (
+	"bytes"
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
@@ -101,27 +102,40 @@ func NamedLines(lines []string) Properties {
 	return p
 }
 
-// MarshalJSON implements json.Marshaler.
-func (p Properties) MarshalJSON() ([]byte, error) {
-	out := []byte{'{'}
-	for i, x := range p {
-		if i > 0 {
-			out = append(out, ',')
-		}
-		name, _ := json.Marshal(x.Name) // cannot fail for a string
-		value, err := json.Marshal(x.Value)
-		if err != nil {
-			return nil, err
-		}
-		out = append(append(append(out, name...), ':'), value...)
-	}
-	return append(out, '}'), nil
-}
-
 // JSON returns the properties as EXPLAIN (FORMAT JSON) does: one object in a list.
 func (p Properties) JSON() (string, error) {
-	b, err := json.MarshalIndent([]Properties{p}, "", "  ")
-	return string(b), err
+	var compact, indented bytes.Buffer
+	writeJSON(&compact, []Properties{p})
+	err := json.Indent(&indented, compact.Bytes(), "", "  ")
+	return indented.String(), err
+}
+
+// writeJSON writes the value of a Property. A json.Marshaler would scan the text again at each level of the plan.
+func writeJSON(b *bytes.Buffer, value any) {
+	switch v := value.(type) {
+	case Properties:
+		b.WriteByte('{')
+		for i, x := range v {
+			if i > 0 {
+				b.WriteByte(',')
+			}
+			b.WriteString(quotedText(x.Name) + ":")
+			writeJSON(b, x.Value)
+		}
+		b.WriteByte('}')
+	case []Properties:
+		b.WriteByte('[')
+		for i, x := range v {
+			if i > 0 {
+				b.WriteByte(',')
+			}
+			writeJSON(b, x)
+		}
+		b.WriteByte(']')
+	default:
+		text, _ := json.Marshal(v) // an invalid number leaves a gap, which json.Indent reports
+		b.Write(text)
+	}
 }
 
 // YAML returns the properties as EXPLAIN (FORMAT YAML) does. Strings are quoted as in JSON.

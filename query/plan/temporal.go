@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -145,9 +146,23 @@ func (l *Leaf) ImpliesFilterOf(of *Leaf) bool {
 	}
 	own := map[string]bool{}
 	for _, c := range Conjuncts(l.Filter) {
-		own[ExprString(c)] = true
+		own[conditionKey(c)] = true
 	}
-	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[ExprString(c)] })
+	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[conditionKey(c)] })
+}
+
+// conditionKey returns the text of a condition, followed by the values of its IN lists, which the text abbreviates.
+func conditionKey(e Expr) string {
+	key := []byte(ExprString(e))
+	Walk(e, func(x Expr) bool {
+		if in, ok := x.(*In); ok {
+			for i := range in.List.N {
+				key = column.AppendValueOf(key, in.List.Value(i))
+			}
+		}
+		return true
+	})
+	return string(key)
 }
 
 // String formats the clause for EXPLAIN.

@@ -149,6 +149,8 @@ func TestExpansionsAreLimited(t *testing.T) {
 			want: sqlerr.OutOfMemory},
 		{text: "EXPLAIN (FORMAT xml) SELECT x, x, x, x, x, x, x FROM (SELECT n || '" + strings.Repeat("&", 100_000) + "' x FROM numbers) s",
 			want: sqlerr.OutOfMemory},
+		{text: "SELECT count(*) FROM ROWS FROM (generate_series(1, 100000)" + strings.Repeat(", abs(1)", 500) + ")", want: sqlerr.OutOfMemory},
+		{text: "SELECT count(*) FROM ROWS FROM (abs(1)" + strings.Repeat(", repeat('x', 300000)", 500) + ")", want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

@@ -226,6 +226,7 @@ var ExecutionShapes = []Shape{
 		"(SELECT %s FROM (SELECT repeat('x', 5000000) || n x FROM numbers WHERE n < 3 OFFSET 0) s OFFSET 0) w ORDER BY c1", "x c#", ","),
 	repeated("explained literals", 1000, "EXPLAIN ANALYZE SELECT count(*) FROM numbers WHERE n < 3 AND (%s)",
 		"ARRAY[n::numeric + #] < '{"+each(200, "1e-16000", ",")+"}'", " OR "),
+	repeated("padded functions", 900, "SELECT count(*) FROM ROWS FROM (generate_series(1, 1000000), %s)", "abs(#)", ","),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

@@ -1,9 +1,13 @@
 package builtins
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -19,10 +23,17 @@ func RowsFrom(fns []*fn.Func, args [][]schema.Type) *fn.Func {
 	}
 	f.EvalSet = func(ctx *fn.Context, vals []column.Value) (*column.Batch, error) {
 		var parts []*column.Batch
-		rows := 0
+		// The caller charges the result, but there can be thousands of parts before it exists.
+		memory := resource.Reservation{Account: ctx.Account()}
+		defer func() { _ = memory.Set(0) }() // releasing cannot fail
+		rows, bytes := 0, int64(0)
 		for i, g := range fns {
 			b, err := evalRows(ctx, g, vals[:len(args[i])])
 			if err != nil {
+				return nil, err
+			}
+			bytes += column.MemoryBytes(b.Cols)
+			if err := cmp.Or(ctx.Canceled(), memory.Set(bytes)); err != nil {
 				return nil, err
 			}
 			vals = vals[len(args[i]):]
@@ -31,6 +42,10 @@ func RowsFrom(fns []*fn.Func, args [][]schema.Type) *fn.Func {
 		out := &column.Batch{N: rows}
 		for _, b := range parts {
 			for _, v := range b.Cols {
+				bytes += int64(rows-b.N) * kernel.ValueBytes(v.Type)
+				if err := memory.Set(bytes); err != nil {
+					return nil, err
+				}
 				out.Cols = append(out.Cols, padWithNulls(v, b.N, rows))
 			}
 		}
@@ -69,7 +84,7 @@ func evalOne(ctx *fn.Context, f *fn.Func, vals []column.Value) (column.Value, er
 		if v.Null && !f.NullCall {
 			return column.NullValue(f.Ret), nil
 		}
-		args[i] = column.NewConst(v, 1)
+		args[i] = ctx.NewConst(v, 1)
 	}
 	out := &column.Vector{}
 	if err := f.Eval(ctx, args, 1, nil, out); err != nil {

@@ -151,6 +151,8 @@ func TestExpansionsAreLimited(t *testing.T) {
 			want: sqlerr.OutOfMemory},
 		{text: "SELECT count(*) FROM ROWS FROM (generate_series(1, 100000)" + strings.Repeat(", abs(1)", 500) + ")", want: sqlerr.OutOfMemory},
 		{text: "SELECT count(*) FROM ROWS FROM (abs(1)" + strings.Repeat(", repeat('x', 300000)", 500) + ")", want: sqlerr.OutOfMemory},
+		{text: "SELECT count(*)" + shared + " JOIN LATERAL (SELECT j::text FROM generate_series(1, length(c0)) j LIMIT 1) l ON " +
+			strings.ReplaceAll(names, ",", " = j AND") + " = j", want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

@@ -191,7 +191,7 @@ func (l *lateral) matches(b *column.Batch) ([]uint32, error) {
 func (l *lateral) filter(b *column.Batch, rows []uint32) ([]uint32, error) {
 	pair := &column.Batch{N: b.N}
 	for _, v := range l.batch.Cols[:len(l.leftTypes)] {
-		pair.Cols = append(pair.Cols, column.NewConst(v.Value(l.row), b.N))
+		pair.Cols = append(pair.Cols, l.rt.Ctx.NewConst(v.Value(l.row), b.N))
 	}
 	pair.Cols = append(pair.Cols, b.Cols...)
 	sel := column.NewBitmap(b.N)

@@ -100,6 +100,16 @@ func (v *Vector) setAccountOfAll(a *resource.Account) {
 	}
 }
 
+// Attached returns v if it belongs to a statement, and otherwise a read-only view whose copies are charged to a.
+func (v *Vector) Attached(a *resource.Account) *Vector {
+	if v == nil || v.mem.account != nil {
+		return v
+	}
+	view := *v
+	view.mem.account, view.Elems = a, v.Elems.Attached(a)
+	return &view
+}
+
 // Detached returns a view of v that belongs to no statement. Copying from the view never aborts.
 func (v *Vector) Detached() *Vector {
 	if v == nil || v.mem.account == nil {

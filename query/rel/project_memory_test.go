@@ -39,3 +39,17 @@ func TestCopiesOfProjectedColumnsAreCharged(t *testing.T) {
 		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
 }
+
+func TestRangeKeysOfRepeatedColumns(t *testing.T) {
+	v := column.NewConst(column.TextValue(strings.Repeat("x", 1<<20)), 1).Flatten()
+	e, err := NewSortKeyEncoder(&fn.Context{Context: t.Context()}, slices.Repeat([]plan.SortKey{{Expr: &plan.ColRef{Typ: v.Type}}}, 40))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := e.SetBatch(fn.OneColumn(v)); err != nil {
+		t.Fatal(err)
+	}
+	if n := len(e.Key(0)); n > 2<<20 {
+		t.Errorf("the key has %d bytes", n)
+	}
+}

@@ -163,10 +163,14 @@ func (e *SortKeyEncoder) SetBatch(b *column.Batch) (err error) {
 	return err
 }
 
-// Key returns the encoded key of a row of the batch. It is valid until the next call.
+// Key returns the encoded key of a row of the batch. It is valid until the next call. A long key lacks its last
+// columns, which cannot affect its range, because the sampled bounds are much shorter.
 func (e *SortKeyEncoder) Key(row int) []byte {
 	key := e.key[:0]
 	for i, v := range e.values {
+		if len(key) > fn.SmallBytes {
+			break
+		}
 		key = kernel.AppendOrderKey(key, v, row, e.keys[i].Desc, e.keys[i].NullsFirst)
 	}
 	e.key = key

@@ -36,6 +36,7 @@ type columnEstimate struct {
 	// sampled returns the column's histogram and most common values. It is set only in the estimate
 	// for the table scan, not for the operators above the scan.
 	sampled    func() *plan.Distribution
+	isElement  bool // computed from a lateral function, such as unnest, so the number of distinct values is a guess
 	restricted bool // a predicate on this column has been applied
 }
 
@@ -379,11 +380,23 @@ func (e *Estimator) groups(in *Cardinality, by []plan.Expr, results int) *Cardin
 
 // GroupCount estimates the number of distinct combinations of the expressions.
 func GroupCount(in *Cardinality, by []plan.Expr) float64 {
-	n := 1.0
+	// The guess for array elements is high. Multiplied by other keys, it would predict that grouping removes no rows.
+	n, elements := 1.0, 1.0
 	for _, g := range by {
-		n *= DistinctValues(in, g)
+		if in.readsElements(g) {
+			elements = max(elements, DistinctValues(in, g))
+		} else {
+			n *= DistinctValues(in, g)
+		}
 	}
-	return max(min(n, in.Rows), 1)
+	return max(min(max(n, elements), in.Rows), 1)
+}
+
+func (card *Cardinality) readsElements(e plan.Expr) bool {
+	return plan.Contains(e, func(x plan.Expr) bool {
+		c, ok := x.(*plan.ColRef)
+		return ok && c.Index < len(card.Cols) && card.Cols[c.Index].isElement
+	})
 }
 
 // DistinctValues estimates the number of distinct values of an expression over card.
@@ -471,7 +484,7 @@ func exprEstimates(in *Cardinality, exprs []plan.Expr) []columnEstimate {
 			out[i].sampled = nil
 			continue
 		}
-		out[i].Distinct = DistinctValues(in, e)
+		out[i].Distinct, out[i].isElement = DistinctValues(in, e), in.readsElements(e)
 	}
 	return out
 }

@@ -2,6 +2,7 @@ package costmodel
 
 import (
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -19,7 +20,7 @@ func functionScan(n *plan.FunctionScan) *Cardinality {
 	case !n.Call.Fn.Set:
 		return &Cardinality{Rows: 1}
 	case plan.IsCorrelated(n):
-		return &Cardinality{Rows: rowsPerCall}
+		return &Cardinality{Rows: rowsPerCall, Cols: slices.Repeat([]columnEstimate{{isElement: true}}, len(n.Out))}
 	}
 	return &Cardinality{Rows: CatalogRows}
 }

@@ -189,6 +189,9 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 		t.Helper()
 		checkPlan(t, text, parts...)
 	}
+	f("select w, o_clerk, count(*) from orders, unnest(string_to_array(o_comment, ' ')) w group by 1, 2", "Gather", "Partial Aggregate", "unnest")
+	f("select count(*) from lineitem where (l_comment, l_tax) not in (select l_comment || 'x', l_tax from lineitem)",
+		"Gather", "NOT IN", "NOT IN", "spread over the servers", "copied to every server")
 	f("select median(l_extendedprice * l_tax) from lineitem", "Merge Aggregate", "Gather", "Trim Percentiles", "Broadcast", "Summarize Percentiles")
 	f("select count(distinct l_comment), count(distinct l_comment || l_shipmode) from lineitem", "Gather", "Merge Aggregate", "Split Distinct Sets")
 	f("select time_bucket_gapfill('1 day', l_shipdate) d, l_suppkey, locf(sum(l_tax)) from lineitem group by 1, 2", "Gather", "Window", "Gap Fill", "Broadcast", "Distinct")

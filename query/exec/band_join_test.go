@@ -24,7 +24,7 @@ func TestBandJoin(t *testing.T) {
 		j := plan.LeafJoin{Kind: []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti}[seed%4],
 			Keys: []plan.Expr{ref(colBool)}, BuildKeys: []int{colBool}}
 		for range 1 + g.r.IntN(3) {
-			c, side := []int{colInt, colDate, colTime}[g.r.IntN(3)], g.r.IntN(2)
+			c, side := g.r.IntN(colList), g.r.IntN(2)
 			op := []string{"<", "<=", ">", ">="}[g.r.IntN(4)]
 			j.Residual = plan.AddConjunct(j.Residual, call(compareFunc(op, tableTypes[c]), sideRef(side, c), sideRef(1-side, c)))
 		}
@@ -62,6 +62,28 @@ func TestJoinWithoutMatchesIsCanceled(t *testing.T) {
 	_, err := New(Config{Workers: -1}).RunLeaf(ctx, jf.leaf, g.segments(table, 1), Options{}, func(*column.Batch) error { return nil })
 	if sqlerr.Code(err) != sqlerr.QueryCanceled || pairs.Load() > 200_000 {
 		t.Errorf("got %v after %d pairs", err, pairs.Load())
+	}
+}
+
+// Most keys of the build side are unique, so the mean number of rows per key is small.
+func TestBandJoinOnOneFrequentKey(t *testing.T) {
+	g := newGen(7000)
+	table := g.table(2000)
+	for i, row := range table {
+		row[colInt], row[colLong] = column.IntValue(schema.Int32, int64(i%2*i)), column.IntValue(schema.Int64, int64(i))
+	}
+	var pairs atomic.Int64
+	count := testFunc("count", schema.Bool, []schema.Type{schema.Int64, schema.Int64}, func([]column.Value) (column.Value, error) {
+		pairs.Add(1)
+		return column.BoolValue(true), nil
+	})
+	a, b := ref(colLong), sideRef(1, colLong)
+	conds := []plan.Expr{call(count, a, b), call(compareFunc("<=", schema.Int64), a, b), call(compareFunc(">=", schema.Int64), a, b)}
+	jf := &joinFixture{leaf: &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{b}}}
+	jf.join(t, plan.LeafJoin{Kind: plan.JoinInner, Keys: []plan.Expr{ref(colInt)}, BuildKeys: []int{colInt}, Residual: plan.Conjoin(conds)}, table)
+	batches, _, err := runLeaf(t, New(Config{}), jf.leaf, g.segments(table, 1), Options{})
+	if rows := len(batchRowsOf(batches)); err != nil || rows != len(table) || pairs.Load() > 100_000 {
+		t.Errorf("got %d rows after %d pairs; error %v", rows, pairs.Load(), err)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"math/bits"
-	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -72,7 +71,7 @@ func newBand(t *scan.Task, i int) *band {
 	}
 	for _, cond := range plan.Conjuncts(j.Residual) {
 		c, ok := cond.(*plan.Call)
-		if !ok || !isIntegerInequality(c) {
+		if !ok || !plan.IsInequality(c.Fn.Name) || len(c.Args) != 2 || !plan.SameOrder(c.Args[0].Type(), c.Args[1].Type()) {
 			continue
 		}
 		for side := range 2 {
@@ -89,17 +88,6 @@ func newBand(t *scan.Task, i int) *band {
 		return nil
 	}
 	return b
-}
-
-// isIntegerInequality reports whether c is an inequality of values that compare like the integers
-// that represent them.
-func isIntegerInequality(c *plan.Call) bool {
-	if len(c.Args) != 2 || !slices.Contains([]string{"<", "<=", ">", ">="}, c.Fn.Name) {
-		return false
-	}
-	t := c.Args[0].Type()
-	return t == c.Args[1].Type() &&
-		slices.Contains([]schema.Type{schema.Int16, schema.Int32, schema.Int64, schema.Date, schema.Timestamp, schema.TimestampTZ}, t)
 }
 
 // readsOnly reports whether e reads at least one column, and only columns of the build side of join
@@ -125,14 +113,21 @@ func overBuildRows(l *plan.Leaf, e plan.Expr) plan.Expr {
 	})
 }
 
-// appendIntegers appends the first n values of v, with null in place of NULL.
+// appendIntegers appends integers that order like the first n values of v, with null in place of NULL. Different values
+// may get the same integer.
 func appendIntegers(dst []int64, v *column.Vector, n int, null int64) []int64 {
 	at := len(dst)
-	if v = v.Flatten(); v.Kind() == schema.KindInt64 {
+	switch v = v.Flatten(); v.Kind() {
+	case schema.KindInt64:
 		dst = append(dst, v.Int64s[:n]...)
-	} else {
+	case schema.KindInt32:
 		dst = append(dst, make([]int64, n)...)
 		kernel.WidenInt32(dst[at:], v.Int32s[:n])
+	default:
+		words, _ := kernel.OrderWords(nil, v, nil)
+		for _, w := range words[:n] {
+			dst = append(dst, int64(w^1<<63))
+		}
 	}
 	for i := kernel.FirstSet(v.Nulls, 0); i >= 0 && i < n; i = kernel.FirstSet(v.Nulls, i+1) {
 		dst[at+i] = null

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -59,6 +61,39 @@ func (m *asofMatcher) start(b *column.Batch) error {
 		return err
 	}
 	return m.choose()
+}
+
+// dropLosers removes the right rows read so far that are not the match of any left row. Later rows cannot make them one.
+// It is for a spilled partition that cannot be divided, whose left input is a file that can be read again.
+func (m *asofMatcher) dropLosers() (err error) {
+	j, side := m.j, m.j.side
+	if side.rows, err = side.input.Batch(); err != nil {
+		return err
+	}
+	if err := side.index(); err != nil {
+		return err
+	}
+	if err := m.index(); err != nil {
+		return err
+	}
+	wins := column.NewBitmap(side.rows.N)
+	err = drain(j.rt, j.left, func(b *column.Batch, _ bool) error {
+		j.batch = b
+		err := m.start(b)
+		for i := 0; i < b.N && err == nil; i++ {
+			if row := m.matchFor(i); row != kernel.NoRow {
+				wins.Set(int(row))
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	winners := new(gatherer).Take(side.rows, wins.Positions(0, nil))
+	side.free()
+	j.batch, m.sorted = nil, nil
+	return cmp.Or(side.input.Add(winners, true), j.left.Open())
 }
 
 // choose finds matches under a residual predicate, trying candidates from the nearest outward.

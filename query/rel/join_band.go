@@ -6,7 +6,8 @@ import "github.com/alluviumdb/alluvium/internal/column"
 // which tests all pairs of rows with the same key. If frequent keys make that costly, it sorts the rows of each key and
 // continues as a range join.
 //
-// The range join is optional, so its errors are discarded. The residual predicate raises them for pairs that count.
+// The range join is optional, so its errors are discarded. The residual predicate raises those of its operands for pairs that
+// count, the joiner notices a cancellation, and the hash join needs no further memory.
 type bandMatcher struct {
 	hashMatcher
 	ranges rangeMatcher

@@ -51,6 +51,7 @@ func (j *joiner) extraKeys() []*eval.Program {
 // fill reads the right side to its end.
 func (s *buildSide) fill(right operator) error {
 	extra, width := s.j.extraKeys(), len(s.j.rightTypes)
+	winners := 0 // the rows that an ASOF join has last kept
 	err := drain(s.j.rt, right, func(b *column.Batch, owned bool) error {
 		vecs, err := evalAll(s.j.rt.Ctx, extra, b)
 		if err != nil {
@@ -69,6 +70,13 @@ func (s *buildSide) fill(right operator) error {
 		}
 		if s.j.parts != nil {
 			return s.j.parts.addRight(keyed, s.keysOf(keyed))
+		}
+		// Waiting for the rows to double bounds the work if most of them are winners.
+		if asof, ok := s.j.matcher.(*asofMatcher); ok && s.j.level == maxSpillLevel && s.input.Rows > 2*winners && s.isFull(keyed) {
+			if err := asof.dropLosers(); err != nil {
+				return err
+			}
+			winners = s.input.Rows
 		}
 		return s.input.Add(keyed, owned)
 	})

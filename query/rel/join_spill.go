@@ -27,12 +27,14 @@ type graceJoin struct {
 // shouldSpill reports whether to start spilling before adding b.
 func (s *buildSide) shouldSpill(b *column.Batch) bool {
 	j := s.j
-	if j.parts != nil || len(s.keys) == 0 || s.input.Rows == 0 || !j.rt.CanSpill() || j.level == maxSpillLevel {
-		return false
-	}
+	return j.parts == nil && (len(s.keys) > 0 || j.node.Asof != nil) && j.rt.CanSpill() && j.level < maxSpillLevel && s.isFull(b)
+}
+
+// isFull reports whether memory is too short to add b to the buffered rows.
+func (s *buildSide) isFull(b *column.Batch) bool {
 	// Besides the hash table, leave memory for concatenating the buffered batches, which
 	// temporarily duplicates part of them.
-	return j.rt.Mem.UnderPressure(s.input.Held/2 + join.MaxBuildBytes(s.input.Rows+b.N))
+	return s.input.Rows > 0 && s.j.rt.Mem.UnderPressure(s.input.Held/2+join.MaxBuildBytes(s.input.Rows+b.N))
 }
 
 // startSpilling moves the buffered build rows to disk.
@@ -180,6 +182,9 @@ func (j *joiner) over(left, right operator) *joiner {
 	switch m := j.matcher.(type) {
 	case *asofMatcher:
 		sub.matcher = &asofMatcher{j: sub, left: m.left, right: m.right, op: m.op}
+		if len(j.leftKeys) == 0 { // all rows share one partition, which dropLosers reduces
+			sub.level = maxSpillLevel
+		}
 	case *bandMatcher:
 		band := &bandMatcher{hashMatcher: hashMatcher{j: sub}, ranges: m.ranges}
 		sub.matcher, band.ranges.j = band, sub

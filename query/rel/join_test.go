@@ -204,6 +204,25 @@ func TestJoinsMatchNestedLoop(t *testing.T) {
 	}
 }
 
+func TestRowNotInMatchesNestedLoop(t *testing.T) {
+	r := rand.New(rand.NewPCG(11, 12))
+	for range testutil.Scale(10, 100) {
+		left, right := joinSide(r, 150), joinSide(r, 1+r.IntN(200))
+		for _, v := range slices.Concat(left.Cols, right.Cols) {
+			if r.IntN(2) == 0 && v.Type != schema.Text {
+				v.Nulls = nil
+			}
+		}
+		keys := []pairCond{{0, 0, "="}, {2, 2, "="}, {3, 3, "="}, {1, 1, "="}}[:2+r.IntN(3)]
+		n := joinNode(t, plan.JoinAnti, left, right, keys, nil)
+		n.NullAware = true
+		got, err := readAll(testContext(), n, Env{})
+		if want := naiveJoin(n, left, right, keys, nil); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%d keys: %v, %s", len(keys), err, difference(got, want))
+		}
+	}
+}
+
 // The join switches to ranges in the middle of a batch and of a left row's candidates.
 func TestBandJoinMatchesNestedLoop(t *testing.T) {
 	r := rand.New(rand.NewPCG(9, 10))

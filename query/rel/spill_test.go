@@ -82,6 +82,8 @@ var spillQueries = []string{
 	"select g from generate_series(1, 30000) g where (nullif(g, g / 50 * 50), nullif(g % 9, 3)) not in (select h, h % 7 from generate_series(10000, 70000) h)",
 	"select g from generate_series(1, 30000) g where (nullif(g, 8), g % 9) not in (select nullif(h, 69999), nullif(h % 7, 2) from generate_series(10000, 70000) h)",
 	"select g, h from generate_series(1, 40000) g left join generate_series(1, 70000) h on g % 200 = h % 200 and h between g - 300 and g",
+	"select g, h from generate_series(1, 150000, 97) g asof left join generate_series(1, 150000) h on g >= h * 7 % 50021",
+	"select g, h from generate_series(1, 150000, 97) g asof join generate_series(1, 150000) h on g % 2 = nullif(h % 3, 2) and g < h and (g + h) % 5 > 0",
 	"select g % 2, count(distinct 'x' || g % 50000), sum(distinct nullif(g, 7)), count(*) from generate_series(1, 60000) g group by rollup (1)",
 	"select count(distinct g * 1000003::int8 % 140000000), avg(distinct g) filter (where g % 2 = 0) from generate_series(1, 150000) g",
 	"select percentile_cont(array[0.9, 0, null, 0.33333, 1]) within group (order by g::float8 / 7), median(nullif(g % 3, 0)) from (select i * 1000 + j as g from generate_series(1, 400) i, generate_series(1, 1000) j) s",

@@ -145,14 +145,14 @@ func (g *grammar) nearestReport() *Syntax {
 	if by == "n" || g.oneIn(2) {
 		output, ties = oneOf(g.r, "i.s", "coalesce(i.s, 'none')"), oneOf(g.r, ", 1", ", i.w DESC, 1")
 	}
-	sub := seq("(SELECT ", output, " c0 FROM ", right.name, " i WHERE ", oneOf(g.r, "i."+by+op+"o."+by, "o."+by+op+"i."+by),
-		oneOf(g.r, "", " AND i.k = o.k", " AND o.k = i.w AND i.f = o.f"), oneOf(g.r, "", " AND i.v > 0"),
-		" ORDER BY i.", by, oneOf(g.r, "", " DESC"), ties, " LIMIT 1)")
+	rows := seq(" FROM ", right.name, " i WHERE ", oneOf(g.r, "i."+by+op+"o."+by, "o."+by+op+"i."+by),
+		oneOf(g.r, "", " AND i.k = o.k", " AND o.k = i.w AND i.f = o.f"), oneOf(g.r, "", " AND i.v > 0"))
+	sub := seq("(SELECT ", output, " c0", rows, " ORDER BY i.", by, oneOf(g.r, "", " DESC"), ties, " LIMIT 1)")
 	from := " FROM " + left.name + " o"
 	join := oneOf(g.r, seq(", LATERAL ", sub, " l"), seq(oneOf(g.r, "", " LEFT"), " JOIN LATERAL ", sub, " l ON ", oneOf(g.r, "true", "true", "c0 > o.s")))
 	where := oneOf(g.r, g.where(scope{}.with(qualified("o", left.cols))), seq(" WHERE c0 ", oneOf(g.r, "IS NULL", "> 'a'", "= o.s")))
 	return oneOf(g.r, seq("SELECT o.k, c0", from, join, where), seq("SELECT o.k, count(c0)", from, join, " GROUP BY 1"),
-		seq("SELECT o.k, ", sub, from), seq("SELECT o.k", from, " WHERE ", sub, " <= o.s"))
+		seq("SELECT o.k, (SELECT ", oneOf(g.r, "min", "max"), "(i.", by, ")", rows, ")", from), seq("SELECT o.k, ", sub, from), seq("SELECT o.k", from, " WHERE ", sub, " <= o.s"))
 }
 
 // rowReport generates NOT IN and distinct counts on several columns.
@@ -164,6 +164,7 @@ func (g *grammar) rowReport() *Syntax {
 	from := seq(" FROM ", left.name, " o WHERE ", row, oneOf(g.r, " NOT IN", " <> ALL"),
 		" (SELECT ", selectList(g.exprs(inner, kinds, g.r.IntN(2))), " FROM ", right.name, " i", g.where(inner), ")")
 	return oneOf(g.r, seq("SELECT o.k, o.v, o.s", from), seq("SELECT o.k, count(*)", from, " GROUP BY 1"),
+		seq("SELECT count(*) FILTER (WHERE ", oneOf(g.r, "", "NOT "), "(o.k, o.v) IN (SELECT k, w FROM ", right.name, ")) FROM ", left.name, " o"),
 		seq("SELECT o.f, count(DISTINCT ", row, ") FROM ", left.name, " o GROUP BY ", oneOf(g.r, "1", "ROLLUP (o.f)")))
 }
 

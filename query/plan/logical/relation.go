@@ -45,8 +45,9 @@ type Relation struct {
 	Restricted, HasPolicy, Target bool
 	// RowType is the type of the relation's rows if that has a name, else the zero Type.
 	RowType schema.Type
-	// KeepSeparate prevents Query from being merged into its parent, whose predicates must remain join keys.
-	KeepSeparate bool
+	// NotInValues marks the subquery of a NOT IN on several columns; see SemiJoinSpec.notInKeys. It is never merged into
+	// its parent, whose predicates must remain join keys.
+	NotInValues bool
 }
 
 // relationColumn is a column of a relation.

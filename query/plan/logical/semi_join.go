@@ -74,7 +74,7 @@ func SplitSubquery(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 // are (a = x) IS NOT FALSE and (b = y) IS NOT FALSE. notInKeys returns their equalities, or nil for another subquery.
 func (s *SemiJoinSpec) notInKeys(local RelSet) (keys []plan.Expr) {
 	for rel := range s.Rels {
-		if !rel.KeepSeparate {
+		if !rel.NotInValues {
 			return nil
 		}
 	}

@@ -120,7 +120,7 @@ const (
 	// estimated to be cheaper than a scan per outer row.
 	//
 	// Preconditions: those of DecorrelateLateral, except that one inequality also compares the first sort key with an outer
-	// column, and the nearest value sorts first.
+	// column, and the nearest value sorts first. A scalar subquery may use min or max instead, and also requires DecorrelateScalar.
 	DecorrelateNearest
 	// WrapSubquery moves the query of IN or EXISTS into a derived table, so that the rules for
 	// subqueries that only filter apply.

@@ -29,6 +29,10 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 	if !leafSupportsJoin(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) || needsAllMatches(j) {
 		return
 	}
+	if j.NullAware {
+		p.reduceNotIn(j)
+		return
+	}
 	var best *reduction
 	for i, k := range j.RightKeys {
 		c, ok := k.(*plan.ColRef)
@@ -51,12 +55,40 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 	}
 }
 
+// reduceNotIn reduces the right side of a NOT IN whose left side scans a small table. A semi join would ignore the NULLs of
+// both sides, so the filter is (x = ANY (ARRAY(left keys))) IS NOT FALSE.
+func (p *planner) reduceNotIn(j *plan.Join) {
+	if !plan.IsPlainScan(j.Left) || !plan.IsPlainScan(j.Right) || !repeatable(j.Left) {
+		return
+	}
+	left, right := j.Left.(*plan.Leaf), *j.Right.(*plan.Leaf)
+	keys, values := p.est.Cardinality(left).Rows, p.est.Cardinality(j.Right)
+	if len(left.Joins)+len(right.Joins) > 0 || left.HasPolicy || right.HasPolicy || !p.est.HasStatistics(left) ||
+		keys > plan.MaxKeyListRows || values.Rows < manySemiRows || plan.Contains(right.Filter, plan.IsSimilarity) {
+		return
+	}
+	const minValuesPerKey = 10
+	for i, key := range j.LeftKeys {
+		t, x := key.Type(), plan.OverLeaf(&right, j.RightKeys[i])
+		if t != x.Type() || p.est.Table(left).Rows > plan.MaxKeyListTableRows(t) || plan.CanFail(x) || !norm.LeafSafe(x, p.dialect) ||
+			keys*minValuesPerKey > costmodel.DistinctValues(values, j.RightKeys[i]) {
+			continue
+		}
+		scan := &plan.Project{Input: plan.CopyWithHints(left), Exprs: []plan.Expr{key}, Out: []plan.OutCol{{Name: "key", Type: t}}}
+		if in := plan.InKeyList(x, &plan.Subquery{Kind: plan.SubqueryArray, Plan: scan, Typ: t.AsList()}, p.dialect); in != nil {
+			right.Filter = plan.AddConjunct(right.Filter, plan.IsNotFalse(in))
+			j.Right = &right
+			return
+		}
+	}
+}
+
 // needsAllMatches reports whether semi-join reduction of the right side could change the result of
-// j. NOT IN must see NULL keys, which the reduction removes. The reduction also scans the left side
+// j. The reduction scans the left side
 // twice, and a row ingested between the scans may lose its match. A left or anti join would wrongly
 // return that row as unmatched, whereas an inner or semi join drops it, as if it had arrived later.
 func needsAllMatches(j *plan.Join) bool {
-	return j.NullAware || (j.Kind == plan.JoinLeft || j.Kind == plan.JoinAnti) && !readsOnlyOffline(j.Left)
+	return (j.Kind == plan.JoinLeft || j.Kind == plan.JoinAnti) && !readsOnlyOffline(j.Left)
 }
 
 // readsOnlyOffline reports whether a plan scans only OFFLINE tables.

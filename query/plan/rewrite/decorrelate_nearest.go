@@ -3,6 +3,8 @@ package rewrite
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -19,7 +21,7 @@ import (
 const (
 	// asofRowNanos is the cost of fetching and sorting one right row of an ASOF join; see rescanNanos.
 	asofRowNanos = 200
-	// maxAsofRowsPerKey limits the mean size of a key, because an ASOF join can only spill whole keys.
+	// maxAsofRowsPerKey limits the mean size of a key, because an ASOF join is slow if a key does not fit in memory.
 	maxAsofRowsPerKey = 2_000_000
 )
 
@@ -69,7 +71,8 @@ func (u *unnester) joinNearestLateral(q *logical.Query, kind plan.JoinKind, left
 
 // nearest applies optrule.DecorrelateNearest to a scalar subquery. It returns nil if the rule does not apply.
 func (j *subJoins) nearest(s *logical.SubqueryExpr) plan.Expr {
-	n := j.matchNearest(s.Query)
+	q := extremeAsFirstRow(s.Query)
+	n := j.matchNearest(q)
 	// Under a LIMIT, the select list may be computed for a few rows only.
 	if n == nil || !areComputable(n.conds, j.local) || j.owner.Limit != nil && !j.body.Grouped {
 		return nil
@@ -77,12 +80,55 @@ func (j *subJoins) nearest(s *logical.SubqueryExpr) plan.Expr {
 	filters := slices.DeleteFunc(slices.Clone(j.body.From.Where), func(e plan.Expr) bool {
 		return plan.Contains(e, func(x plan.Expr) bool { return x == plan.Expr(s) })
 	})
-	if !j.isClosed || !j.asofIsCheaper(outerRows(j.body.From.Items, [][]plan.Expr{filters}), n) {
+	if !j.isClosed || !isUnconditional(j.owner, s) || !j.asofIsCheaper(outerRows(j.body.From.Items, [][]plan.Expr{filters}), n) {
 		return nil
 	}
-	rel := logical.NewQueryRelation("subquery", s.Query)
+	rel := logical.NewQueryRelation("subquery", q)
 	j.joins = append(j.joins, subJoin{rel: rel, on: j.allCandidates(rel, n), asof: true})
 	return rel.Ref(0, -1)
+}
+
+// extremeAsFirstRow turns SELECT max(x) into SELECT x … ORDER BY x DESC LIMIT 1, and likewise for min. As scalar subqueries, both
+// are equivalent if an inequality on x rejects its NULLs. It returns other queries unchanged.
+func extremeAsFirstRow(q *logical.Query) *logical.Query {
+	b := q.SelectWith(logical.ClauseGrouping)
+	if b == nil || len(b.GroupBy) > 0 {
+		return q
+	}
+	a, ok := b.Targets[0].Expr.(*logical.AggExpr)
+	if !ok || a.Call.Spec.Name != "max" && a.Call.Spec.Name != "min" || a.Call.Filter != nil || a.Typ != a.Call.Args[0].Type() {
+		return q
+	}
+	if empty, err := emptyResult(a.Call.Spec); err != nil || !empty.Null {
+		return q
+	}
+	x := a.Call.Args[0]
+	return &logical.Query{Cols: q.Cols, Limit: &plan.Const{Value: column.IntValue(schema.Int64, 1)}, Body: &logical.SelectBody{
+		From: b.From, Targets: []logical.Target{{Name: b.Targets[0].Name, Expr: x}}, Order: []plan.SortKey{{Expr: x, Desc: a.Call.Spec.Name == "max"}},
+	}}
+}
+
+// isUnconditional reports whether q needs s for all rows, and not only in a branch of CASE, COALESCE, OR or FILTER.
+func isUnconditional(q *logical.Query, s plan.Expr) (found bool) {
+	var visit func(e plan.Expr) bool
+	visit = func(e plan.Expr) bool {
+		found = found || e == s
+		var first plan.Expr
+		switch e := e.(type) {
+		case *plan.Case:
+			if len(e.Whens) > 0 {
+				first = e.Whens[0].Cond
+			}
+		case *plan.Or:
+			first = e.Args[0]
+		case *logical.AggExpr:
+			first = e.Call.Filter
+		}
+		plan.Walk(first, visit)
+		return first == nil
+	}
+	q.EachSlot(func(e *plan.Expr) { plan.Walk(*e, visit) })
+	return found
 }
 
 // nearestRow is a subquery that returns the row that is nearest to an outer value.

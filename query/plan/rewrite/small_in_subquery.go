@@ -10,15 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-const (
-	// maxInListRows is the largest estimated result of a subquery that is sent to the servers as a list.
-	maxInListRows = 50_000
-	// A list must fit into one message even if the estimate is wrong, so the size of the subquery's table is limited
-	// too. The limit is lower for text, whose width is unknown.
-	maxInListTableRows     = 500_000
-	maxTextInListTableRows = 10_000
-)
-
 // withInLists rewrites the small, uncorrelated IN subqueries of c, a WHERE conjunct that cannot
 // become a semi join, so that the table scan evaluates c instead of the broker:
 //
@@ -70,25 +61,16 @@ func (j *subJoins) inList(s *logical.SubqueryExpr) plan.Expr {
 		return nil
 	}
 	t := s.Query.Cols[0].Typ
-	if t != s.Arg.Type() || !t.IsInteger() && t != schema.Text && t != schema.UUID || !logical.IsClosed(s.Query) || logical.IsVolatile(s.Query) {
+	if t != s.Arg.Type() || !logical.IsClosed(s.Query) || logical.IsVolatile(s.Query) {
 		return nil
 	}
-	limit := float64(maxInListTableRows)
-	if t == schema.Text {
-		limit = maxTextInListTableRows
-	}
-	if !j.returnsAtMost(s.Query, limit) {
+	if !j.returnsAtMost(s.Query, plan.MaxKeyListTableRows(t)) {
 		return nil
 	}
-	if rows := j.estimator.Rows(s.Query); rows == 0 || rows > maxInListRows {
+	if rows := j.estimator.Rows(s.Query); rows == 0 || rows > plan.MaxKeyListRows {
 		return nil
 	}
-	args := []plan.Expr{s.Arg, &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: s.Query, Typ: t.AsList()}}
-	anyOf := plan.Intrinsic(plan.AnyPrefix+"=", plan.ExprTypes(args), j.dialect)
-	if anyOf == nil {
-		return nil
-	}
-	return &plan.Call{Fn: anyOf, Args: args, Typ: schema.Bool}
+	return plan.InKeyList(s.Arg, &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: s.Query, Typ: t.AsList()}, j.dialect)
 }
 
 // returnsAtMost reports whether q reads a single table of at most limit rows, and does not multiply them.

@@ -75,7 +75,7 @@ func (p *subqueryPuller) replace(e plan.Expr) plan.Expr {
 // mergeable returns the body of a subquery that can be merged, else nil.
 func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logical.SelectBody {
 	q := rel.Query
-	if q == nil || p.full || rel.KeepSeparate {
+	if q == nil || p.full || rel.NotInValues {
 		return nil
 	}
 	b := q.SelectWith(logical.ClauseWith)
@@ -95,7 +95,7 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 			// unmatched rows. A constant or expression that is pulled above the join might not be
 			// NULL.
 			return nil
-		case !isVar && pinned[i]:
+		case !isVar && pinned[i], logical.HasSubquery(t.Expr) && hasRowNotIn(p.parent):
 			return nil
 		case logical.HasSubquery(t.Expr) && (len(p.subst) > 0 || logical.CountUses(p.parent).Count(rel, i) > 1):
 			// Pull-up copies an output expression to each place that uses it. An expression with a
@@ -108,6 +108,16 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 		return nil
 	}
 	return b
+}
+
+// hasRowNotIn reports whether q contains a NOT IN on several columns, which cannot become a join if they contain a subquery.
+func hasRowNotIn(q *logical.Query) bool {
+	for rel := range logical.DefinedIn(q) {
+		if rel.NotInValues {
+			return true
+		}
+	}
+	return false
 }
 
 // fitsWhenCopied reports whether each output expression of the derived table rel can be inlined at

@@ -302,7 +302,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 	}
 	call.Args = args
 	if f.AggFilter != nil {
-		in.clause = "FILTER"
+		in.clause, in.position = "FILTER", disjunct
 		if call.Filter, err = in.condition(f.AggFilter, "FILTER"); err != nil {
 			return nil, schema.Type{}, err
 		}

@@ -219,7 +219,7 @@ type wherePosition uint8
 const (
 	elsewhere       wherePosition = iota
 	conjunct                      // only AND separates the condition from WHERE, so NULL is like FALSE
-	disjunct                      // only AND and OR do, with the same effect
+	disjunct                      // only AND and OR separate it from WHERE, FILTER or WHEN, with the same effect
 	negatedConjunct               // the operand of a NOT that is a conjunct, for which NULL is like TRUE
 )
 
@@ -400,6 +400,8 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
 // searched one.
 func (x *exprBinder) when(arg plan.Expr, w *pg.CaseWhen) (plan.Expr, error) {
 	if arg == nil {
+		x.position = disjunct
+		defer func() { x.position = elsewhere }()
 		return x.condition(w.Expr, "CASE/WHEN")
 	}
 	v, err := x.expr(w.Expr)

@@ -102,7 +102,7 @@ func (c *comparedRows) canHashNotIn() bool {
 
 // existNotFalse returns an EXISTS test for the rows whose comparison, an equality, is true or NULL.
 func (c *comparedRows) existNotFalse() plan.Expr {
-	c.rel.KeepSeparate = true
+	c.rel.NotInValues = true
 	tests, _ := plan.RewriteList(plan.Conjuncts(c.cmp), plan.IsNotFalse)
 	return c.exist(tests...)
 }

@@ -1,6 +1,8 @@
 package stmt_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
@@ -69,6 +71,18 @@ func TestTags(t *testing.T) {
 		drop hold x
 		drop tag 'x'
 		select count(*) from system.tags => 0
+	`)
+}
+
+// EXPLAIN's text of the condition would omit the last value, which depends on the time zone.
+func TestHoldWithLongListMustNotDependOnSession(t *testing.T) {
+	var list strings.Builder
+	for year := 1990; year < 2020; year++ {
+		fmt.Fprintf(&list, "'%d-01-01 00:00+00', ", year)
+	}
+	testengine.RunScript(t, `
+		create table t (k timestamptz, v int, f date, key (k), valid_time forward (f)) with system versioning
+		create hold h on t where k in (`+list.String()+`'2024-01-01') reason 'r' => 22023
 	`)
 }
 

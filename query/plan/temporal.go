@@ -146,13 +146,13 @@ func (l *Leaf) ImpliesFilterOf(of *Leaf) bool {
 	}
 	own := map[string]bool{}
 	for _, c := range Conjuncts(l.Filter) {
-		own[conditionKey(c)] = true
+		own[ConditionKey(c)] = true
 	}
-	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[conditionKey(c)] })
+	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[ConditionKey(c)] })
 }
 
-// conditionKey returns the text of a condition, followed by the values of its IN lists, which the text abbreviates.
-func conditionKey(e Expr) string {
+// ConditionKey returns the text of a condition, followed by the values of its IN lists, which the text abbreviates.
+func ConditionKey(e Expr) string {
 	key := []byte(ExprString(e))
 	Walk(e, func(x Expr) bool {
 		if in, ok := x.(*In); ok {

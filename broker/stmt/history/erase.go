@@ -50,7 +50,7 @@ func checkKeyCondition(env *stmt.Env, ex *stmt.Execution, t *schema.Table, where
 					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
 			}
 		}
-		words = append(words, plan.ExprString(leaf.Filter))
+		words = append(words, plan.ConditionKey(leaf.Filter))
 		foreign = foreign || norm.DependsOnSession(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
 	}
 	switch {

@@ -71,8 +71,8 @@ func (s *buildSide) fill(right operator) error {
 		if s.j.parts != nil {
 			return s.j.parts.addRight(keyed, s.keysOf(keyed))
 		}
-		// Waiting for the rows to double bounds the work if most of them are winners.
-		if asof, ok := s.j.matcher.(*asofMatcher); ok && s.j.level == maxSpillLevel && s.input.Rows > 2*winners && s.isFull(keyed) {
+		// Waiting for the rows to grow by a quarter bounds the work if most of them are winners.
+		if asof, ok := s.j.matcher.(*asofMatcher); ok && s.j.level == maxSpillLevel && s.input.Rows > winners+winners/4 && s.isFull(keyed) {
 			if err := asof.dropLosers(); err != nil {
 				return err
 			}

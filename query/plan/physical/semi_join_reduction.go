@@ -58,7 +58,7 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 // reduceNotIn reduces the right side of a NOT IN whose left side scans a small table. A semi join would ignore the NULLs of
 // both sides, so the filter is (x = ANY (ARRAY(left keys))) IS NOT FALSE.
 func (p *planner) reduceNotIn(j *plan.Join) {
-	if !plan.IsPlainScan(j.Left) || !plan.IsPlainScan(j.Right) || !repeatable(j.Left) {
+	if !plan.IsPlainScan(j.Left) || !plan.IsPlainScan(j.Right) || !repeatable(j.Left) || plan.IsCorrelated(j) {
 		return
 	}
 	left, right := j.Left.(*plan.Leaf), *j.Right.(*plan.Leaf)
@@ -68,18 +68,19 @@ func (p *planner) reduceNotIn(j *plan.Join) {
 		return
 	}
 	const minValuesPerKey = 10
+	var best plan.Expr
+	most := keys * minValuesPerKey
 	for i, key := range j.LeftKeys {
-		t, x := key.Type(), plan.OverLeaf(&right, j.RightKeys[i])
-		if t != x.Type() || p.est.Table(left).Rows > plan.MaxKeyListTableRows(t) || plan.CanFail(x) || !norm.LeafSafe(x, p.dialect) ||
-			keys*minValuesPerKey > costmodel.DistinctValues(values, j.RightKeys[i]) {
+		t, x, distinct := key.Type(), plan.OverLeaf(&right, j.RightKeys[i]), costmodel.DistinctValues(values, j.RightKeys[i])
+		if distinct <= most || t != x.Type() || p.est.Table(left).Rows > plan.MaxKeyListTableRows(t) || plan.CanFail(x) || !norm.LeafSafe(x, p.dialect) {
 			continue
 		}
 		scan := &plan.Project{Input: plan.CopyWithHints(left), Exprs: []plan.Expr{key}, Out: []plan.OutCol{{Name: "key", Type: t}}}
-		if in := plan.InKeyList(x, &plan.Subquery{Kind: plan.SubqueryArray, Plan: scan, Typ: t.AsList()}, p.dialect); in != nil {
-			right.Filter = plan.AddConjunct(right.Filter, plan.IsNotFalse(in))
-			j.Right = &right
-			return
-		}
+		best, most = plan.InKeyList(x, &plan.Subquery{Kind: plan.SubqueryArray, Plan: scan, Typ: t.AsList()}, p.dialect), distinct
+	}
+	if best != nil {
+		right.Filter = plan.AddConjunct(right.Filter, plan.IsNotFalse(best))
+		j.Right = &right
 	}
 }
 

@@ -306,6 +306,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 		if call.Filter, err = in.condition(f.AggFilter, "FILTER"); err != nil {
 			return nil, schema.Type{}, err
 		}
+		in.position = elsewhere
 	}
 	for _, n := range orderNodes {
 		keys, err := in.SortKeys(n.GetSortBy(), in.expr)

@@ -40,6 +40,9 @@ func (x *exprBinder) expr(n *pg.Node) (plan.Expr, error) {
 	if key != nil && key.expr != nil {
 		return key.expr, nil
 	}
+	if key != nil {
+		x.position = elsewhere // other occurrences need all three truth values
+	}
 	e, err := x.plainExpr(n)
 	if err != nil {
 		return nil, err
@@ -219,7 +222,7 @@ type wherePosition uint8
 const (
 	elsewhere       wherePosition = iota
 	conjunct                      // only AND separates the condition from WHERE, so NULL is like FALSE
-	disjunct                      // only AND and OR separate it from WHERE, FILTER or WHEN, with the same effect
+	disjunct                      // only AND and OR separate it from WHERE or FILTER, with the same effect
 	negatedConjunct               // the operand of a NOT that is a conjunct, for which NULL is like TRUE
 )
 
@@ -400,8 +403,6 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
 // searched one.
 func (x *exprBinder) when(arg plan.Expr, w *pg.CaseWhen) (plan.Expr, error) {
 	if arg == nil {
-		x.position = disjunct
-		defer func() { x.position = elsewhere }()
 		return x.condition(w.Expr, "CASE/WHEN")
 	}
 	v, err := x.expr(w.Expr)

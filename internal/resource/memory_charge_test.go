@@ -101,3 +101,23 @@ func TestLightUserDoesNotWaitForAnExhaustedPool(t *testing.T) {
 		t.Errorf("beyond the overdraft: got %v, canceled %t", err, canceled)
 	}
 }
+
+func TestLightUserDoesNotWaitForASearchForGarbage(t *testing.T) {
+	const size = 128 << 20
+	pool := NewPool(size)
+	heavy, light := pool.OpenFor("heavy", nil, 0, func(error) {}), pool.OpenFor("light", nil, 0, nil)
+	if err := heavy.Reserve(size); err != nil {
+		t.Fatal(err)
+	}
+	heavy.charges.mu.Lock() // holds up the search
+	var search sync.WaitGroup
+	search.Go(func() { pool.takeFromGarbage(size / 2) })
+	for pool.Used()+pool.claimed.Load() == size {
+		runtime.Gosched()
+	}
+	if !pool.overdraw(light, 1<<10) {
+		t.Error("memory that another user has only asked for exhausts the overdraft")
+	}
+	heavy.charges.mu.Unlock()
+	search.Wait()
+}

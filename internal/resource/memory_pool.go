@@ -22,6 +22,7 @@ type Pool struct {
 	used atomic.Int64
 	// charged is the part of used that is due to charges, some of which may be garbage.
 	charged atomic.Int64
+	claimed atomic.Int64 // the bytes that running searches for garbage want to take; not part of used
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}
@@ -111,14 +112,16 @@ func (p *Pool) reserve(a *Account, n int64) error {
 }
 
 // tryTake takes n bytes if they are free.
-func (p *Pool) tryTake(n int64) bool { return p.takeWithin(p.size, n) }
+func (p *Pool) tryTake(n int64) bool { return p.takeWithin(p.size-p.claimed.Load(), n) }
 
 // takeWithin takes n bytes if at most limit bytes are in use afterwards.
 func (p *Pool) takeWithin(limit, n int64) bool {
-	if p.used.Add(n) <= limit {
-		return true
+	// Adding first would let a large request that fails make the small requests of other users fail too.
+	for used := p.used.Load(); used+n <= limit; used = p.used.Load() {
+		if p.used.CompareAndSwap(used, used+n) {
+			return true
+		}
 	}
-	p.used.Add(-n)
 	return false
 }
 
@@ -189,15 +192,12 @@ func (p *Pool) takeFromGarbage(n int64) bool {
 	accounts := slices.Collect(maps.Keys(p.accounts))
 	p.mu.Unlock()
 	return fitsWithoutGarbage(func(bool) bool {
-		p.used.Add(n) // first, so that no other worker takes the bytes that become free
+		p.claimed.Add(n) // so that no other worker takes the bytes that become free, except that of a light user
+		defer p.claimed.Add(-n)
 		for _, a := range accounts {
 			a.endUnreachableCharges()
 		}
-		fits := p.used.Load() <= p.size
-		if !fits {
-			p.used.Add(-n)
-		}
-		return fits
+		return p.takeWithin(p.size, n)
 	})
 }
 

@@ -214,9 +214,9 @@ func addPlanDetails(env *stmt.Env, ex *stmt.Execution, ep *explainPlan, extra pl
 func (ep *explainPlan) setResult(ex *stmt.Execution, p *stmt.Prepared, tree *planprint.Explained, tail []string) error {
 	ex.Tag, ex.Columns = "EXPLAIN", p.Columns
 	const bytesPerLevel = 128 // JSON indents several lines per operator, and the text is copied
-	copies := int64(4)
+	copies := int64(4)        // of the details, while they are formatted and sent
 	if ep.format != "text" {
-		copies *= int64(len(`\u0001`))
+		copies *= int64(len(`\u0001`)) // the longest escape of one byte
 	}
 	if err := ex.Memory.Reserve(bytesPerLevel*tree.Indentation(0) + copies*tree.DetailBytes()); err != nil {
 		return err

@@ -47,7 +47,7 @@ func readHeapState() heapState {
 	return heapState{limit: value(0), mapped: value(1) - value(2), objects: value(4) + stacks, live: value(5) + stacks, allocated: value(6), free: value(7)}
 }
 
-// overhead is the part of mapped that fragmentation and the runtime's metadata take.
+// overhead returns the bytes of h.mapped that are lost to fragmentation or hold the Go runtime's metadata.
 func (h heapState) overhead() uint64 { return h.mapped - min(h.mapped, h.free+h.objects) }
 
 // full is the size of the live objects from which the collector has too little room to work in. The runtime also

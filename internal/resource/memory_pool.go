@@ -192,7 +192,7 @@ func (p *Pool) takeFromGarbage(n int64) bool {
 	accounts := slices.Collect(maps.Keys(p.accounts))
 	p.mu.Unlock()
 	return fitsWithoutGarbage(func(bool) bool {
-		p.claimed.Add(n) // so that no other worker takes the bytes that become free, except that of a light user
+		p.claimed.Add(n) // keeps tryTake from the bytes that become free; light users and concurrent searches ignore the claim
 		defer p.claimed.Add(-n)
 		for _, a := range accounts {
 			a.endUnreachableCharges()

@@ -207,7 +207,7 @@ func (q *quantifier) row(x, array column.Value) (column.Value, error) {
 	if x.Null && !q.f.NullCall {
 		return null, nil
 	}
-	// Either operand can be a constant, so the size of the batch does not bound the work.
+	// A large constant is compared again for every row, so check for cancellation within the batch.
 	if err := q.call.CountSteps(fn.MulSize(list.N, 1+fn.ValueBytes(x))); err != nil {
 		return null, err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 // asofMatcher implements ASOF JOIN. Among the right rows that satisfy the keys, the inequality and
@@ -90,7 +91,7 @@ func (m *asofMatcher) dropLosers() (err error) {
 	if err != nil {
 		return err
 	}
-	winners := new(gatherer).Take(side.rows, wins.Positions(0, nil))
+	winners := reduce.Take(side.rows, wins.Positions(0, nil))
 	side.free()
 	j.batch, m.sorted = nil, nil
 	return cmp.Or(side.input.Add(winners, true), j.left.Open())

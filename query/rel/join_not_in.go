@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 // notInMatcher implements NOT IN. A right row rejects a left row unless they differ in a key column in which
@@ -178,7 +179,7 @@ func (m *notInMatcher) groupRightRows() (err error) {
 	}
 	m.groups, err = groupByNulls(keys.Cols, unset(nil, 0, keys.N, nil), func() error { return side.hold(side.held + nullGroupBytes*int64(len(keys.Cols))) })
 	for _, g := range m.groups {
-		g.keys = new(gatherer).Take(keys, g.rows)
+		g.keys = reduce.Take(keys, g.rows)
 	}
 	// Small groups come first. If they reject all rows, the large groups need no tables.
 	slices.SortStableFunc(m.groups, func(a, b *nullGroup) int { return len(a.rows) - len(b.rows) })
@@ -232,7 +233,7 @@ func (m *notInMatcher) probe(left, right *nullGroup) (_ *join.Table, first []uin
 		return nil, nil, err
 	}
 	first = make([]uint32, len(left.rows))
-	table.First(new(gatherer).Take(&column.Batch{Cols: keys}, left.rows).Cols, first)
+	table.First(reduce.Take(&column.Batch{Cols: keys}, left.rows).Cols, first)
 	return table, first, m.j.rt.Check()
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 // graceJoin is a Grace hash join, used when the build side does not fit in memory. Both inputs are
@@ -20,7 +21,8 @@ type graceJoin struct {
 	part          int
 	rest          operator
 	hasNull       bool // NOT IN has found a NULL in a right key
-	// undecided holds the left rows of a NOT IN that can match rows of any partition, because of a NULL. It may be nil.
+	// undecided holds the left rows of a NOT IN that must be compared with every partition: those with a NULL key, or
+	// all rows if a right key is NULL. It is nil if there are none.
 	undecided *rowFile
 }
 
@@ -98,7 +100,7 @@ func (gj *graceJoin) addLeft(b *column.Batch) error {
 	if err := gj.lefts.AddSelected(b, keys, known); err != nil || len(unknown) == 0 {
 		return err
 	}
-	return gj.addUndecided(new(gatherer).Take(&column.Batch{N: b.N, Cols: b.Cols[:len(gj.j.leftTypes)]}, unknown))
+	return gj.addUndecided(reduce.Take(&column.Batch{N: b.N, Cols: b.Cols[:len(gj.j.leftTypes)]}, unknown))
 }
 
 func (gj *graceJoin) addUndecided(b *column.Batch) (err error) {
@@ -115,6 +117,9 @@ func (gj *graceJoin) next() (*column.Batch, error) {
 		if err := gj.readLeft(); err != nil {
 			return nil, err
 		}
+	}
+	if gj.hasNull && len(gj.j.leftKeys) == 1 {
+		return nil, nil // the NULL has rejected every left row, so no partition needs a hash table
 	}
 	for {
 		if gj.rest != nil {

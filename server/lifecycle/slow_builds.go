@@ -137,10 +137,13 @@ func (s *Service) runBuild(ctx context.Context, usual *lane, t *clusterview.Tabl
 }
 
 const (
-	// maxSealTime is how long a build can keep another owner from the last slot of seals. maxBackgroundTime is the
-	// same for the last slot of the other builds, and for the memory of consuming segments.
-	maxSealTime, maxBackgroundTime = 5 * time.Second, time.Minute
-	// maxBuildTime is how long a build can keep another owner from any slot. An ordinary vector index takes minutes.
+	// maxSealTime limits a seal while another table owner waits for a slot.
+	maxSealTime = 5 * time.Second
+	// maxBackgroundTime limits a slow build or a reindex while another owner waits for a slot. It also limits a build
+	// whose owner holds so many unsealed rows that the ingestion of other owners is paused.
+	maxBackgroundTime = time.Minute
+	// maxBuildTime applies instead to the one build per pool that holds slotPool.longTurn, unless it pauses others.
+	// An ordinary vector index takes minutes.
 	maxBuildTime = 30 * time.Minute
 )
 
@@ -170,7 +173,8 @@ func (s *Service) limitBuild(ctx context.Context, l *lane, owner string) bool {
 	return false
 }
 
-// defersIndexes reports whether the seal of seg must use withoutCostlyIndexes. Such a seal has no time limit.
+// defersIndexes reports whether the seal of seg has run out of time, and must leave its costly indexes to a later
+// reindex. Such a seal is not stopped again.
 func (s *Service) defersIndexes(seg *pb.Segment) bool {
 	defers, demoted := s.demoted.Load(seg.Name)
 	return demoted && defers.(bool)

@@ -143,7 +143,7 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 // caller must use only placements of that plan on the servers, and add the returned cost to them.
 func (d *distributor) asCTE(name string, p *placement) (scan plan.Node, cost float64) {
 	shared := d.share(plan.CTE{Name: name}, p)
-	d.memo[shared.node] = []*placement{{node: shared.node, rows: p.rows, cost: math.Inf(1)}, shared.readAgain()}
+	d.fixPlacement(shared.node, shared.readAgain())
 	return shared.node, shared.cost
 }
 

@@ -17,7 +17,7 @@ import (
 //	(a IS NULL, b) NOT IN (SELECT DISTINCT true, y …)
 func (d *distributor) shuffleNotIn(n *plan.Join, left, right *placement) []*placement {
 	k := d.mostSelectiveKey(n)
-	if k < 0 || d.servers < 2 || !d.opt.Always && d.isSmall(right) {
+	if k < 0 || d.servers < 2 || d.isSmall(right) {
 		return nil
 	}
 	r, rightCost := d.asCTE("right rows", right)

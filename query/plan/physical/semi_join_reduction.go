@@ -85,9 +85,8 @@ func (p *planner) reduceNotIn(j *plan.Join) {
 }
 
 // needsAllMatches reports whether semi-join reduction of the right side could change the result of
-// j. The reduction scans the left side
-// twice, and a row ingested between the scans may lose its match. A left or anti join would wrongly
-// return that row as unmatched, whereas an inner or semi join drops it, as if it had arrived later.
+// j. The reduction scans the left side twice, and a row ingested between the scans may lose its match. A left or anti
+// join would wrongly return that row as unmatched, whereas an inner or semi join drops it, as if it had arrived later.
 func needsAllMatches(j *plan.Join) bool {
 	return (j.Kind == plan.JoinLeft || j.Kind == plan.JoinAnti) && !readsOnlyOffline(j.Left)
 }

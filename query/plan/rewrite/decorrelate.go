@@ -98,7 +98,7 @@ type subJoins struct {
 	owner    *logical.Query // the query that body belongs to
 	body     *logical.SelectBody
 	local    logical.RelSet
-	isClosed bool // owner has no outer references
+	isClosed bool // owner has no outer references; computed first, because pending joins look like such references
 	done     []replacedSub
 	joins    []subJoin
 	// failures holds the deferred errors of the subquery that is being decorrelated.

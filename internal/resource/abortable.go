@@ -20,8 +20,8 @@ func Abortable(f func() error) (err error) {
 // qualify itself. f may call Abortable again.
 func Unabortable(f func()) { f() }
 
-// An array without an account must fit in the process's heap from minCheckedBytes. From minDelayedBytes, it waits for
-// a garbage collection while overLimitNow is true.
+// An array without an account must fit in the process's heap from minCheckedBytes. While overLimitNow is true, so must
+// one from minDelayedBytes, because thousands of columns can grow between two checks for cancellation.
 const minCheckedBytes, minDelayedBytes = 4 << 20, 64 << 10
 
 // Make returns n zero values, for an array that can be large and that no account pays for. It calls CheckUncharged.
@@ -45,7 +45,8 @@ func checkUncharged(n uint64) {
 	if heap.objects+n <= heap.limit && !heap.overshoots(n) {
 		return
 	}
-	if mayFail := n >= minCheckedBytes && insideAbortable(); mayFail || heap.collectionIsDue(n) {
+	// A small array may belong to an innocent statement, so it fails only if the last collection has freed too little.
+	if mayFail := (n >= minCheckedBytes || heap.live > heap.limit) && insideAbortable(); mayFail || heap.collectionIsDue(n) {
 		if heap = collect(); mayFail && heap.live+n > heap.limit {
 			sqlerr.Abort(heapFullError())
 		}

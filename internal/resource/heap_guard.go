@@ -75,12 +75,12 @@ func (g *heapGuard) check(heap heapState) {
 }
 
 func (p *Pool) sampleActivity() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for a := range p.accounts {
-		if a.activity <<= 1; a.active.Swap(false) {
-			a.activity |= 1
-		}
+	for _, u := range p.users() {
+		u.each(func(a *Account) {
+			if a.activity <<= 1; a.active.Swap(false) {
+				a.activity |= 1
+			}
+		})
 	}
 }
 
@@ -94,19 +94,16 @@ type userLoad struct {
 // busiestUser returns the user whose running statements are most active, or else oldest. It returns no
 // statements if no user has reached minSuspectTime.
 func (p *Pool) busiestUser() (user string, busiest userLoad) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now, loads := uptime(), map[string]userLoad{}
-	for a := range p.accounts {
-		if a.user == "" || a.done == nil || a.ended.Load() { // only a statement's account has done
-			continue
-		}
-		l := loads[a.user]
-		loads[a.user] = userLoad{append(l.statements, a), l.activity + bits.OnesCount64(a.activity), l.age + now - a.opened}
-	}
-	for name, l := range loads {
+	now := uptime()
+	for _, u := range p.users() {
+		var l userLoad
+		u.each(func(a *Account) {
+			if a.user != "" && a.done != nil && !a.ended.Load() { // only a statement's account has done
+				l = userLoad{append(l.statements, a), l.activity + bits.OnesCount64(a.activity), l.age + now - a.opened}
+			}
+		})
 		if l.age >= minSuspectTime && cmp.Or(cmp.Compare(l.activity, busiest.activity), cmp.Compare(l.age, busiest.age)) > 0 {
-			user, busiest = name, l
+			user, busiest = u.name, l
 		}
 	}
 	return user, busiest

@@ -85,7 +85,7 @@ func heapFullError() error {
 // unless it has a scope.
 func (p *Pool) checkHeap(a *Account, n uint64) error {
 	heap, mayFail := readHeapState(), a.user != "" || a.scoped
-	if heap.objects+n <= heap.full() && !heap.overshoots(n) || a.user != "" && p.isLight(a.user) {
+	if heap.objects+n <= heap.full() && !heap.overshoots(n) || p.isLight(a) {
 		return nil
 	}
 	// Space the collections out, but never reject a statement because of an old one.

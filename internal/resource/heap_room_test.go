@@ -82,3 +82,20 @@ func TestFragmentedHeapIsFullSooner(t *testing.T) {
 		t.Error("a statement may allocate although the collector runs without a pause")
 	}
 }
+
+func TestManySmallArraysAreRefusedBeyondTheLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(128 << 20))
+	defer overLimitNow.Store(false)
+	guard := heapGuard{pool: NewPool(64 << 20)}
+	var columns [][]byte
+	err := Abortable(func() error {
+		for range 200 {
+			columns = append(columns, Make[byte](1<<20))
+			guard.check(readHeapState())
+		}
+		return nil
+	})
+	if err == nil || len(columns) < 100 || len(columns) > 140 {
+		t.Errorf("allocated %d MiB of 128 (error: %v)", len(columns), err)
+	}
+}

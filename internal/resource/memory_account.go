@@ -15,8 +15,9 @@ import (
 // the memory and retries. Others return the error (SQLSTATE 53200).
 type Account struct {
 	pool  *Pool
-	user  string // "" if no user is responsible
-	limit int64  // 0: limited only by the pool
+	owner *userMemory // nil without a pool
+	user  string      // "" if no user is responsible
+	limit int64       // 0: limited only by the pool
 	used  atomic.Int64
 	peak  atomic.Int64
 	taken atomic.Int64 // the sum of all reservations and charges, released or not
@@ -30,7 +31,7 @@ type Account struct {
 	charges chargeList
 
 	active atomic.Bool // MarkActive was called since the heap guard's last check
-	// activity has one bit with the value of active for each of the last 64 checks. pool.mu guards it.
+	// activity has one bit with the value of active for each of the last 64 checks. owner.mu guards it.
 	activity uint64
 }
 
@@ -79,13 +80,13 @@ func (a *Account) Reserve(n int64) error {
 // take adds n bytes to the account and its pool, or none if it fails.
 func (a *Account) take(n int64) error {
 	a.MarkActive()
-	now := a.used.Add(n)
+	now := a.count(n)
 	if a.limit > 0 && now > a.limit && a.exceedsLimit() {
-		a.used.Add(-n)
+		a.count(-n)
 		return overLimit(now, a.limit)
 	}
 	if err := a.pool.reserve(a, n); err != nil {
-		a.used.Add(-n)
+		a.count(-n)
 		return a.refuse(err)
 	}
 	if taken := a.taken.Add(n); a.pool != nil && (taken/heapCheckBytes != (taken-n)/heapCheckBytes || overLimitNow.Load()) {
@@ -97,6 +98,14 @@ func (a *Account) take(n int64) error {
 	for p := a.peak.Load(); now > p && !a.peak.CompareAndSwap(p, now); p = a.peak.Load() {
 	}
 	return nil
+}
+
+// count adds n to the bytes of the account and of its user, and returns those of the account.
+func (a *Account) count(n int64) int64 {
+	if a.owner != nil {
+		a.owner.used.Add(n)
+	}
+	return a.used.Add(n)
 }
 
 // refuse returns err, which reports that the process is short of memory, and cancels the scope of a.
@@ -134,7 +143,7 @@ func (a *Account) Release(n int64) {
 	if a == nil || n <= 0 {
 		return
 	}
-	a.used.Add(-n)
+	a.count(-n)
 	a.pool.release(n)
 }
 
@@ -205,7 +214,10 @@ func (a *Account) releaseAll() {
 	if charged := a.charges.bytes.Swap(0); a.pool != nil {
 		a.pool.charged.Add(-charged)
 	}
-	a.pool.release(a.used.Swap(0))
+	if n := a.used.Swap(0); a.pool != nil {
+		a.owner.used.Add(-n)
+		a.pool.release(n)
+	}
 }
 
 func overLimit(need, limit int64) error {

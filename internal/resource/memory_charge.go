@@ -173,7 +173,7 @@ func (a *Account) endUnreachableCharges() {
 // exceedsLimit reports whether the account is over its limit even without its garbage. It forces a
 // garbage collection only if that can change the answer.
 func (a *Account) exceedsLimit() bool {
-	return a.reserved() > a.limit || !fitsWithoutGarbage(func(collected bool) bool {
+	return a.reserved() > a.limit || !a.fitsWithoutGarbage(func(collected bool) bool {
 		allowance := int64(garbageAllowance)
 		if collected {
 			allowance /= 2
@@ -193,7 +193,7 @@ var futileCollections atomic.Uint64
 
 // fitsWithoutGarbage calls fits, which may end unreachable charges, until it returns true. It forces a
 // garbage collection before the last call.
-func fitsWithoutGarbage(fits func(collected bool) bool) bool {
+func (a *Account) fitsWithoutGarbage(fits func(collected bool) bool) bool {
 	collecting.RLock()
 	ok := fits(false)
 	collecting.RUnlock()
@@ -208,7 +208,8 @@ func fitsWithoutGarbage(fits func(collected bool) bool) bool {
 	}
 	// If the memory is in use, the waiting workers must not each force a collection. Of two collections
 	// that have ended during the wait, the second also began during it, and has seen the caller's garbage.
-	if futileCollections.Load()-futile >= 2 {
+	// A canceled statement frees more by ending.
+	if futileCollections.Load()-futile >= 2 || a.Canceled() {
 		return fits(true)
 	}
 	runtime.GC()

@@ -106,12 +106,14 @@ func TestLightUserDoesNotWaitForASearchForGarbage(t *testing.T) {
 	const size = 128 << 20
 	pool := NewPool(size)
 	heavy, light := pool.OpenFor("heavy", nil, 0, func(error) {}), pool.OpenFor("light", nil, 0, nil)
-	if err := heavy.Reserve(size); err != nil {
+	charge, err := heavy.Charge(nil, Growth{Added: size})
+	if err != nil {
 		t.Fatal(err)
 	}
+	defer runtime.KeepAlive(charge)
 	heavy.charges.mu.Lock() // holds up the search
 	var search sync.WaitGroup
-	search.Go(func() { pool.takeFromGarbage(size / 2) })
+	search.Go(func() { pool.takeFromGarbage(heavy, size/2) })
 	for pool.Used()+pool.claimed.Load() == size {
 		runtime.Gosched()
 	}

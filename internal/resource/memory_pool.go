@@ -1,9 +1,6 @@
 package resource
 
 import (
-	"cmp"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,13 +20,16 @@ type Pool struct {
 	// charged is the part of used that is due to charges, some of which may be garbage.
 	charged atomic.Int64
 	claimed atomic.Int64 // the bytes that running searches for garbage want to take; not part of used
+	// forced is the part of used that Hold has taken although it did not fit.
+	forced atomic.Int64
 
-	mu       sync.Mutex
-	accounts map[*Account]struct{}
-	held     int64 // bytes taken by Hold
+	mu     sync.Mutex
+	byUser map[string]*userMemory
+	held   int64 // bytes taken by Hold
+
 	// freed wakes the statements that wait for memory. If there are any when memory is released,
 	// the channel is closed and replaced.
-	freed   chan struct{}
+	freed   atomic.Pointer[chan struct{}]
 	waiting atomic.Int32
 	// reclaimTimeout is how long a statement waits for a canceled, larger statement to release its
 	// memory.
@@ -38,7 +38,9 @@ type Pool struct {
 
 // NewPool returns a pool of size bytes.
 func NewPool(size int64) *Pool {
-	return &Pool{size: size, accounts: map[*Account]struct{}{}, freed: make(chan struct{}), reclaimTimeout: 5 * time.Second}
+	p := &Pool{size: size, byUser: map[string]*userMemory{}, reclaimTimeout: 5 * time.Second}
+	p.freed.Store(new(make(chan struct{})))
+	return p
 }
 
 // Open returns the memory account for a new statement. If limit is 0, only the pool's size limits
@@ -51,16 +53,6 @@ func (p *Pool) Open(done <-chan struct{}, limit int64, end func(error)) *Account
 // OpenFor is like Open, for memory that a user is responsible for.
 func (p *Pool) OpenFor(user string, done <-chan struct{}, limit int64, end func(error)) *Account {
 	return p.open(&Account{user: user, limit: limit, end: end, done: done})
-}
-
-func (p *Pool) open(a *Account) *Account {
-	if p != nil {
-		a.pool, a.opened = p, uptime()
-		p.mu.Lock()
-		p.accounts[a] = struct{}{}
-		p.mu.Unlock()
-	}
-	return a
 }
 
 // Hold takes n bytes for work that must not fail because of statements, such as a segment build, and
@@ -77,14 +69,18 @@ func (p *Pool) Hold(done <-chan struct{}, n int64) (release func()) {
 	n = min(n, p.size/4*3-p.held)
 	p.held += n
 	p.mu.Unlock()
+	var forced int64
 	if p.reserve(&Account{done: done}, n) != nil { // the pool does not know the account, so it never cancels it
-		p.used.Add(n)
+		forced = n
+		p.forced.Add(forced)
+		p.used.Add(forced)
 	}
 	return func() {
 		p.mu.Lock()
 		p.held -= n
 		p.mu.Unlock()
 		p.release(n)
+		p.forced.Add(-forced)
 	}
 }
 
@@ -131,22 +127,12 @@ const lightUserShare, overdraftShare = 128, 32
 // overdraw takes n bytes from the exhausted pool if the user of a holds very little. That user's small query
 // would otherwise wait for each allocation behind all statements of the user who has exhausted the pool.
 func (p *Pool) overdraw(a *Account, n int64) bool {
-	return a.user != "" && p.isLight(a.user) && p.takeWithin(p.size+p.size/overdraftShare, n)
+	return p.isLight(a) && p.takeWithin(p.size+p.forced.Load()+p.size/overdraftShare, n)
 }
 
-// isLight reports whether a user holds very little memory, including the reservations in progress.
-func (p *Pool) isLight(user string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var held int64
-	for a := range p.accounts {
-		if a.user == user {
-			if held += a.Used(); held > p.size/lightUserShare {
-				return false
-			}
-		}
-	}
-	return true
+// isLight reports whether the user of a holds very little memory, including the reservations in progress.
+func (p *Pool) isLight(a *Account) bool {
+	return a.user != "" && a.owner.used.Load() <= p.size/lightUserShare
 }
 
 // reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.
@@ -154,7 +140,7 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	if n > p.size || a.reserved() > p.size { // the account already includes n
 		return p.overPool(a.Used())
 	}
-	if p.charged.Load() > 0 && p.takeFromGarbage(n) {
+	if p.charged.Load() > 0 && p.takeFromGarbage(a, n) {
 		return nil
 	}
 	if a.Used() > p.size {
@@ -164,12 +150,20 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	defer p.waiting.Add(-1)
 	deadline := time.NewTimer(p.reclaimTimeout)
 	defer deadline.Stop()
+	var largest *Account
+	var largestBytes int64
 	for {
-		freed, largest := p.largest()
-		if p.tryTake(n) {
+		freed := *p.freed.Load()
+		// Every release wakes all waiters, so they search again only once their choice has given up its memory.
+		if largest.Used() <= largestBytes/2 {
+			largest = p.largest()
+			largestBytes = largest.Used()
+		}
+		// A claim is no reason to cancel a statement, and its end would wake nobody.
+		if p.takeWithin(p.size, n) || p.overdraw(a, n) {
 			return nil
 		}
-		if largest == a || largest == nil || a.ended.Load() {
+		if largest == a || largest == nil || a.ended.Load() || a.Canceled() {
 			return p.overPool(a.Used())
 		}
 		if !largest.ended.Swap(true) {
@@ -187,12 +181,17 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 
 // takeFromGarbage ends unreachable charges and takes n bytes if they fit then. It forces a garbage
 // collection if they do not fit otherwise.
-func (p *Pool) takeFromGarbage(n int64) bool {
-	p.mu.Lock()
-	accounts := slices.Collect(maps.Keys(p.accounts))
-	p.mu.Unlock()
-	return fitsWithoutGarbage(func(bool) bool {
-		p.claimed.Add(n) // keeps tryTake from the bytes that become free; light users and concurrent searches ignore the claim
+func (p *Pool) takeFromGarbage(a *Account, n int64) bool {
+	var accounts []*Account
+	for _, u := range p.users() {
+		u.each(func(a *Account) {
+			if a.charges.bytes.Load() > 0 {
+				accounts = append(accounts, a)
+			}
+		})
+	}
+	return a.fitsWithoutGarbage(func(bool) bool {
+		p.claimed.Add(n) // keeps tryTake from the bytes that become free; all other ways to take memory ignore the claim
 		defer p.claimed.Add(-n)
 		for _, a := range accounts {
 			a.endUnreachableCharges()
@@ -201,25 +200,17 @@ func (p *Pool) takeFromGarbage(n int64) bool {
 	})
 }
 
-// largest returns a channel that is closed at the next release, and the largest account of the user
-// who holds the most.
-func (p *Pool) largest() (<-chan struct{}, *Account) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	byUser := map[string]int64{}
-	for a := range p.accounts {
-		if a.user != "" {
-			byUser[a.user] += a.Used()
+// largest returns the largest account of the user who holds the most, or nil if the pool has no accounts.
+func (p *Pool) largest() (largest *Account) {
+	most := int64(-1)
+	for _, u := range p.users() {
+		if share := u.share(); share > most {
+			if a := u.largest(); a != nil {
+				largest, most = a, share
+			}
 		}
 	}
-	share := func(a *Account) int64 { return cmp.Or(byUser[a.user], a.Used()) }
-	var most *Account
-	for a := range p.accounts {
-		if most == nil || cmp.Or(cmp.Compare(share(a), share(most)), cmp.Compare(a.Used(), most.Used())) > 0 {
-			most = a
-		}
-	}
-	return p.freed, most
+	return largest
 }
 
 func (p *Pool) release(n int64) {
@@ -227,22 +218,9 @@ func (p *Pool) release(n int64) {
 		return
 	}
 	p.used.Add(-n)
-	if p.waiting.Load() == 0 {
-		return
+	if p.waiting.Load() > 0 {
+		close(*p.freed.Swap(new(make(chan struct{}))))
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	close(p.freed)
-	p.freed = make(chan struct{})
-}
-
-func (p *Pool) leave(a *Account) {
-	if p == nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.accounts, a)
 }
 
 func (p *Pool) overPool(need int64) error {

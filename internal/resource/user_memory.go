@@ -1,0 +1,98 @@
+package resource
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// userMemory holds the open accounts of one user in a Pool. Accounts without a user share the name "".
+//
+// Each user has a separate lock. In an overloaded process, every handoff of a contended lock waits for the Go
+// scheduler, so a lock that one user's hundreds of statements search under would stall everyone else.
+type userMemory struct {
+	name string
+	used atomic.Int64 // the sum of Account.used
+	open int          // the number of accounts, guarded by Pool.mu
+
+	mu       sync.Mutex
+	accounts map[*Account]struct{}
+}
+
+func (u *userMemory) add(a *Account) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.accounts[a] = struct{}{}
+}
+
+func (u *userMemory) remove(a *Account) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.accounts, a)
+}
+
+// each calls f for every account. f must not block.
+func (u *userMemory) each(f func(*Account)) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for a := range u.accounts {
+		f(a)
+	}
+}
+
+// largest returns nil if the user's last account has just been closed.
+func (u *userMemory) largest() (largest *Account) {
+	u.each(func(a *Account) {
+		if largest == nil || a.Used() > largest.Used() {
+			largest = a
+		}
+	})
+	return largest
+}
+
+// share returns the bytes by which users are ranked for cancellation. Accounts without a user are unrelated, so
+// only the largest one counts.
+func (u *userMemory) share() int64 {
+	if u.name == "" {
+		return u.largest().Used()
+	}
+	return u.used.Load()
+}
+
+// open adds a to the pool, which may be nil.
+func (p *Pool) open(a *Account) *Account {
+	if p == nil {
+		return a
+	}
+	p.mu.Lock()
+	u := p.byUser[a.user]
+	if u == nil {
+		u = &userMemory{name: a.user, accounts: map[*Account]struct{}{}}
+		p.byUser[a.user] = u
+	}
+	u.open++
+	p.mu.Unlock()
+	a.pool, a.owner, a.opened = p, u, uptime()
+	u.add(a)
+	return a
+}
+
+func (p *Pool) leave(a *Account) {
+	if p == nil {
+		return
+	}
+	a.owner.remove(a)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if a.owner.open--; a.owner.open == 0 {
+		delete(p.byUser, a.user)
+	}
+}
+
+// users returns the users who have open accounts.
+func (p *Pool) users() []*userMemory {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Collect(maps.Values(p.byUser))
+}

@@ -1,0 +1,49 @@
+package resource
+
+import "testing"
+
+func TestLightUserOverdrawsBesideAForcedHold(t *testing.T) {
+	p := NewPool(100_000)
+	stuck := p.OpenFor("heavy", nil, 0, func(error) {})
+	if err := stuck.Reserve(100_000); err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan struct{})
+	close(done)
+	release := p.Hold(done, 50_000)
+
+	// The light user needs no lock that the heavy user's statements contend for.
+	stuck.owner.each(func(*Account) {
+		light := p.OpenFor("light", done, 0, nil)
+		defer light.Close()
+		if err := light.Reserve(500); err != nil {
+			t.Error(err)
+		}
+	})
+	release()
+	if stuck.Close(); p.Used() != 0 || p.forced.Load() != 0 || len(p.users()) != 0 {
+		t.Errorf("%d bytes, %d forced bytes and %d users are left over", p.Used(), p.forced.Load(), len(p.users()))
+	}
+}
+
+func TestClaimCancelsNoStatement(t *testing.T) {
+	p := NewPool(1000)
+	p.claimed.Add(900)
+	if err := p.Open(nil, 0, nil).Reserve(500); err != nil {
+		t.Errorf("a reservation that fits: %v", err)
+	}
+}
+
+func TestUserBecomesLightAgain(t *testing.T) {
+	p := NewPool(100_000)
+	session, statement := p.OpenFor("user", nil, 0, nil), p.OpenFor("user", nil, 0, nil)
+	if err := statement.Reserve(5000); err != nil || p.isLight(session) {
+		t.Errorf("the user is light beside a large statement (error: %v)", err)
+	}
+	if statement.Reserve(1<<20) == nil {
+		t.Error("a reservation exceeded the pool")
+	}
+	if statement.Close(); !p.isLight(session) {
+		t.Errorf("the user still holds %d bytes", session.owner.used.Load())
+	}
+}

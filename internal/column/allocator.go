@@ -100,13 +100,27 @@ func (v *Vector) setAccountOfAll(a *resource.Account) {
 	}
 }
 
-// Attached returns v if it belongs to a statement, and otherwise a read-only view whose copies are charged to a.
-func (v *Vector) Attached(a *resource.Account) *Vector {
+// Attached returns a read-only view of b in which copies of all variable-length columns are charged, by default
+// to a. Unlike SetAccount, it does not modify the vectors, which other statements may share. b may be nil.
+func (b *Batch) Attached(a *resource.Account) *Batch {
+	if b == nil || !slices.ContainsFunc(b.Cols, (*Vector).lacksAccount) {
+		return b
+	}
+	out := &Batch{N: b.N, Cols: make([]*Vector, len(b.Cols))}
+	for i, v := range b.Cols {
+		out.Cols[i] = v.attached(a)
+	}
+	return out
+}
+
+func (v *Vector) lacksAccount() bool { return v != nil && v.mem.account == nil && v.isVariable() }
+
+func (v *Vector) attached(a *resource.Account) *Vector {
 	if v == nil || v.mem.account != nil {
 		return v
 	}
 	view := *v
-	view.mem.account, view.Elems = a, v.Elems.Attached(a)
+	view.mem.account, view.Elems = a, v.Elems.attached(a)
 	return &view
 }
 

@@ -166,7 +166,7 @@ func copyToSink(ctx *fn.Context, b *column.Batch, rows rel.Rows, to *Sink) (err 
 	memory := resource.Reservation{Account: ctx.Memory}
 	defer func() { _ = memory.Set(0) }() // releasing cannot fail
 	for ; b != nil && err == nil; b, err = rows.Next() {
-		// Received vectors belong to no account, so the allocator does not charge their copies.
+		// The results of rows belong to no account, so the allocator does not charge their copies.
 		if err := memory.Set(max(copyBytes(b)-fn.WideBytes, 0)); err != nil {
 			return err
 		}

@@ -280,10 +280,11 @@ func (a *aggregate) finish() error {
 		}
 		parts = append(parts, part)
 	}
-	a.out = batchScan{Batch: parts[0], MaxBytes: maxStateBytes}
+	groups := parts[0]
 	if len(parts) > 1 {
-		a.out.Batch = reduce.Concat(parts)
+		groups = reduce.Concat(parts)
 	}
+	a.out = batchScan{Batch: groups.Attached(a.rt.Ctx.Memory), MaxBytes: maxStateBytes}
 	return nil
 }
 

@@ -134,7 +134,7 @@ func (m *mergeAgg) run() error {
 		return err
 	}
 	result, err := merger.finish()
-	m.out = batchScan{Batch: result, MaxBytes: maxStateBytes}
+	m.out = batchScan{Batch: result.Attached(m.rt.Ctx.Memory), MaxBytes: maxStateBytes}
 	return err
 }
 

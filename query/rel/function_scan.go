@@ -48,7 +48,7 @@ func (f *functionScan) Next() (*column.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		f.scan, f.read = batchScan{Batch: b}, true
+		f.scan, f.read = batchScan{Batch: b.Attached(f.rt.Ctx.Memory)}, true
 	}
 	return f.scan.Next(), nil
 }

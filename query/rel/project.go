@@ -57,23 +57,11 @@ func (p *project) Next() (*column.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.attachWide(cols)
 		p.out, p.next = column.Batch{N: b.N, Cols: cols}, 0
 	}
 	from, most := p.next, 1+fn.WideBytes/(1+fn.ConstantBytes(p.out.Cols))
 	p.next = min(from+most, p.out.N)
 	return p.out.Slice(from, p.next), nil
-}
-
-// attachWide makes the statement pay for copies of wide columns. An input vector may belong to no statement,
-// and a projection can repeat it thousands of times.
-func (p *project) attachWide(cols []*column.Vector) {
-	bytes := 0
-	for i, v := range cols {
-		if bytes += fn.ResultBytes(v); bytes > fn.WideBytes {
-			cols[i] = v.Attached(p.rt.Ctx.Memory)
-		}
-	}
 }
 
 // projectSet is a projection with set-returning functions. The functions of one input row advance

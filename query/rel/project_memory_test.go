@@ -8,35 +8,32 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// repeatedBatch returns the same batch forever.
-type repeatedBatch struct {
-	operator
-	batch *column.Batch
-}
-
-func (r repeatedBatch) Next() (*column.Batch, error) { return r.batch, nil }
-
 func TestCopiesOfProjectedColumnsAreCharged(t *testing.T) {
-	v := column.NewConst(column.TextValue(strings.Repeat("x", 1<<20)), 1).Flatten()
-	progs, err := eval.CompileAll(slices.Repeat([]plan.Expr{&plan.ColRef{Typ: v.Type}}, 40), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &project{rt: &queryRuntime{Ctx: &fn.Context{Context: t.Context(), Memory: resource.NewAccount(8 << 20)}}, progs: progs}
-	p.input = repeatedBatch{batch: fn.OneColumn(v)}
-	b, err := p.Next()
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = resource.Abortable(func() error { reduce.Concat([]*column.Batch{b}); return nil })
-	if sqlerr.Code(err) != sqlerr.OutOfMemory {
-		t.Errorf("got %v, want SQLSTATE 53200", err)
+	for _, source := range wideSources {
+		ctx := limited(8 << 20)
+		root, err := bind(ctx, strings.ReplaceAll(source, "$value", "repeat('x', 1000000)")+" select v"+strings.Repeat(", v", 40)+" from w")
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err := Run(ctx, root, Env{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = resource.Abortable(func() error {
+			b, err := result.(*rows).op.Next()
+			if err == nil {
+				reduce.Concat([]*column.Batch{b})
+			}
+			return err
+		})
+		if result.Close(); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("%s: got %v, want SQLSTATE 53200", source, err)
+		}
 	}
 }
 

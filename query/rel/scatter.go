@@ -110,7 +110,7 @@ func (e *encodedRows) Open() error {
 	if !slices.EqualFunc(b.Cols, e.node.Out, func(v *column.Vector, c plan.OutCol) bool { return v.Kind() == c.Type.Kind() }) {
 		return sqlerr.New(sqlerr.InternalError, "the rows from the broker do not match their columns")
 	}
-	e.scan = batchScan{Batch: b}
+	e.scan = batchScan{Batch: b.Attached(e.rt.Ctx.Memory)}
 	return nil
 }
 

@@ -57,7 +57,7 @@ func (v *virtualScan) Next() (*column.Batch, error) {
 	}
 	for {
 		if b := v.scan.Next(); b != nil || v.batches == nil {
-			return b, nil
+			return b.Attached(v.rt.Ctx.Memory), nil
 		}
 		b, err := v.batches()
 		if b == nil || err != nil {

@@ -21,12 +21,14 @@ var allWideQueries = flag.Bool("wide-all", false, "run every query of TestWideVa
 var wideValues = []string{"repeat('a', 40000)", "array_fill(7::int8, array[5000])", "array[repeat('a', 40000)]", "to_jsonb(repeat('a', 40000))"}
 
 // wideSources are relations w with one row and a column v. It is a constant in the first, and comes
-// from a function, an aggregate and a spool in the others.
+// from a function, an aggregate, a spool, a group key and a function in FROM in the others.
 var wideSources = []string{
 	"with w as (select $value as v)",
 	"with w as (select case when j = 1 then $value end as v from generate_series(1, 1) j offset 0)",
 	"with w as (select any_value(case when j = 1 then $value end) as v from generate_series(1, 1) j)",
 	"with w as materialized (select $value as v)",
+	"with w as (select case when j = 1 then $value end as v from generate_series(1, 1) j group by 1)",
+	"with w as (select v from regexp_split_to_table(($value)::text, ';') v)",
 }
 
 // wideOperators each put the value into 8,000 rows ($rows), which takes 320 MB.

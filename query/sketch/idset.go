@@ -27,6 +27,8 @@ type IDSet struct {
 	form    byte
 	bitmaps map[uint32]*roaring.Bitmap
 	filter  bloomFilter
+	// runBytes is the size of the run containers of the bitmaps.
+	runBytes uint64
 }
 
 const (
@@ -242,10 +244,16 @@ func ReadIDSet(b []byte) (*IDSet, error) {
 	return s, err
 }
 
+// maxRunBytes limits the run containers of a set, because validating them takes quadratic time.
+const maxRunBytes = 32 << 10
+
 func (s *IDSet) readBitmap(high uint32, r *bytes.Reader) error {
 	b := roaring.New()
 	if _, err := b.ReadFrom(r); err != nil {
 		return err
+	}
+	if s.runBytes += b.Stats().RunContainerBytes; s.runBytes > maxRunBytes {
+		return fmt.Errorf("its run-length encoded parts exceed %d bytes", maxRunBytes)
 	}
 	s.bitmaps[high] = b
 	return b.Validate()

@@ -108,15 +108,21 @@ func inIDSet(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, o
 	d, known := idSetCache.Get().(*decodedIDs), false
 	defer idSetCache.Put(d)
 	dst := fn.ResetValues[bool](out, schema.Bool, n)
+	c := fn.Call{Ctx: ctx, Args: args}
 	for i := range dst {
 		if dst[i] = false; !fn.IsLive(args, sel, i) {
 			continue
 		}
+		steps := c.ArgSize(0, i)
 		if !known {
+			steps += c.ArgSize(1, i)
 			if err := d.load(ctx, args[1].Bytes(i), args[0].Type); err != nil {
 				return err
 			}
 			known = args[1].Const
+		}
+		if err := c.CountSteps(steps); err != nil {
+			return err
 		}
 		dst[i] = d.set.Contains(args[0].Value(i))
 	}

@@ -1,10 +1,10 @@
 package regex
 
 import (
-	"bytes"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 )
 
 // FindLeftmostFirst returns the first match as Java and Go choose it, in the format of
@@ -71,7 +71,7 @@ func (r *run) firstFrom(from int) (m []int, err error) {
 		// Skip to the pattern's literal prefix here, because package regexp does not when it
 		// searches through an io.RuneReader.
 		prefix, _ := re.LiteralPrefix()
-		skip := bytes.Index(r.src[from:], []byte(prefix))
+		skip := substring.Index(r.src[from:], []byte(prefix))
 		if skip < 0 {
 			return nil, nil
 		}

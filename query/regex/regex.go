@@ -10,7 +10,6 @@
 package regex
 
 import (
-	"bytes"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/saferegexp"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 )
 
 // Regexp is a compiled expression. It is safe for concurrent use.
@@ -151,7 +151,7 @@ func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 	if re.useDFA(len(src)) {
 		// This fast path uses its own run value, which stays on the stack. The run of the general
 		// search below is heap-allocated.
-		if r := (run{stop: stop}); !r.tick(len(src)) || !bytes.Contains(src, re.required()) {
+		if r := (run{stop: stop}); !r.tick(len(src)) || !substring.Contains(src, re.required()) {
 			return false, r.err
 		}
 		if found, ok := re.unanchored().matchPrefix(src); ok {

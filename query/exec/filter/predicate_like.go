@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textfn"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -39,6 +40,9 @@ func asPatternMatcher(e plan.Expr, i int) (m patternMatcher, ok bool) {
 		}
 		m, err := op.compile(string(pattern.B))
 		m.neg = op.neg
+		if len(m.needle) > substring.MaxShort {
+			m.needle = nil // scanNeedle could compare all of it at every position
+		}
 		return m, err == nil
 	}
 	return m, false

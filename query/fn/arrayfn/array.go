@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -302,7 +303,7 @@ func stringToArray(c *fn.Call, i int) error {
 		return c.PutNull()
 	}
 	s := c.Str(0, i)
-	if err := reserveParts(c, s, c.Args[1], i); err != nil {
+	if err := reserveParts(c, c.Bytes(0, i), c.Args[1], i); err != nil {
 		return err
 	}
 	var parts []string
@@ -313,7 +314,13 @@ func stringToArray(c *fn.Call, i int) error {
 	case c.Str(1, i) == "":
 		parts = []string{s}
 	default:
-		parts = strings.Split(s, c.Str(1, i))
+		b, sep := c.Bytes(0, i), c.Bytes(1, i)
+		parts = make([]string, substring.Count(b, sep)+1)
+		for k := range len(parts) - 1 {
+			at := substring.Index(b, sep)
+			parts[k], s, b = s[:at], s[at+len(sep):], b[at+len(sep):]
+		}
+		parts[len(parts)-1] = s
 	}
 	nullText, null := len(c.Args) > 2 && !c.IsNull(2, i), ""
 	if nullText {
@@ -334,10 +341,10 @@ const partBytes = 32
 
 // reserveParts reserves memory for splitting s at a separator, or into characters if the separator is NULL
 // or empty.
-func reserveParts(c *fn.Call, s string, sep *column.Vector, i int) error {
+func reserveParts(c *fn.Call, s []byte, sep *column.Vector, i int) error {
 	n := len(s)
 	if !sep.IsNull(i) && len(sep.Bytes(i)) > 0 {
-		n = strings.Count(s, string(sep.Bytes(i))) + 1
+		n = substring.Count(s, sep.Bytes(i)) + 1
 	}
 	return c.Reserve(fn.MulSize(n, partBytes))
 }

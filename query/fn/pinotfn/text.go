@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textfn"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -166,7 +167,7 @@ func nthIndex(c *fn.Call, b, part []byte, n int) (int, error) {
 		return 0, nil
 	}
 	for k := 0; k < n; k++ {
-		next := bytes.Index(b[at+1:], part)
+		next := substring.Index(b[at+1:], part)
 		if err := c.CountSteps(len(part)); next < 0 || err != nil {
 			return -1, err
 		}
@@ -176,7 +177,7 @@ func nthIndex(c *fn.Call, b, part []byte, n int) (int, error) {
 		if err := c.CountSteps(len(part)); end < 0 || err != nil {
 			return -1, err
 		}
-		if at = bytes.LastIndex(b[:end], part); at < 0 {
+		if at = substring.LastIndex(b[:end], part); at < 0 {
 			return -1, nil
 		}
 		end = at + len(part) - 1
@@ -194,20 +195,20 @@ func registerPinotSearch(r *fn.Registry) {
 	position := func(sig string, find func(c *fn.Call, i int, b, part []byte) int) {
 		r.PinotRow(sig, func(c *fn.Call, i int) error { return putPosition(c, i, find(c, i, c.Bytes(0, i), c.Bytes(1, i))) })
 	}
-	position("strpos(text,text) int4", func(_ *fn.Call, _ int, b, part []byte) int { return bytes.Index(b, part) })
+	position("strpos(text,text) int4", func(_ *fn.Call, _ int, b, part []byte) int { return substring.Index(b, part) })
 	r.PinotRow("strpos(text,text,int4) int4", func(c *fn.Call, i int) error {
 		at, err := nthIndex(c, c.Bytes(0, i), c.Bytes(1, i), max(int(c.Int32(2, i)), 0))
 		return cmp.Or(err, putPosition(c, i, at))
 	})
-	position("strrpos(text,text) int4", func(_ *fn.Call, _ int, b, part []byte) int { return bytes.LastIndex(b, part) })
+	position("strrpos(text,text) int4", func(_ *fn.Call, _ int, b, part []byte) int { return substring.LastIndex(b, part) })
 	position("strrpos(text,text,int4) int4", func(c *fn.Call, i int, b, part []byte) int { // the last match that starts at or before a position
 		if c.Int32(2, i) < 0 {
 			return -1
 		}
-		return bytes.LastIndex(b[:min(len(charRange(b, 0, int64(c.Int32(2, i))))+len(part), len(b))], part)
+		return substring.LastIndex(b[:min(len(charRange(b, 0, int64(c.Int32(2, i))))+len(part), len(b))], part)
 	})
 	for name, test := range map[string]func(b, part []byte) bool{
-		"endswith": bytes.HasSuffix, "contains": bytes.Contains,
+		"endswith": bytes.HasSuffix, "contains": substring.Contains,
 		"startswithcaseinsensitive": func(b, part []byte) bool {
 			return bytes.EqualFold(charRange(b, 0, int64(pgtype.RuneCount(part))), part)
 		},
@@ -227,7 +228,7 @@ func eachSplit(b, sep []byte, limit int, f func(field []byte) bool) {
 		at, width := 0, 0
 		for {
 			if len(sep) > 0 {
-				at, width = bytes.Index(b, sep), len(sep)
+				at, width = substring.Index(b, sep), len(sep)
 			} else {
 				at, width = bytes.IndexAny(b, " \t\n\v\f\r"), 1
 			}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 )
 
 // urlParts holds the raw components of a URL. A missing component is nil.
@@ -269,7 +270,7 @@ func registerURLCuts(r *fn.Registry) {
 		if !bytes.HasPrefix(u.host, www) {
 			return front
 		}
-		at := bytes.LastIndex(front[:len(front)-len(u.path)], u.host)
+		at := substring.LastIndex(front[:len(front)-len(u.path)], u.host)
 		return slices.Concat(front[:at], front[at+len(www):])
 	})
 	cut("cuturlparameter(text,text) text", cutParameters)

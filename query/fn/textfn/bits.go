@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 )
 
 var errBitIndex = func(n, size int64) error {
@@ -54,7 +55,9 @@ func registerBitStrings(r *fn.Registry) {
 		}
 		return c.PutInt64(int64(n))
 	})
-	r.Row("position(bit,bit) int4", func(c *fn.Call, i int) error { return c.PutInt32(int32(bytes.Index(c.Bytes(0, i), c.Bytes(1, i)) + 1)) })
+	r.Row("position(bit,bit) int4", func(c *fn.Call, i int) error {
+		return c.PutInt32(int32(substring.Index(c.Bytes(0, i), c.Bytes(1, i)) + 1))
+	})
 	r.Row("substring(bit,int4) bit", subsequence)
 	r.Row("substring(bit,int4,int4) bit", subsequence)
 	registerSingleBits(r)

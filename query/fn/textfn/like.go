@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -167,7 +168,7 @@ func (l *likePart) matchPrefix(b []byte) (int, bool) {
 // it.
 func (l *likePart) find(c *fn.Call, b []byte) ([]byte, bool, error) {
 	if l.wild == nil {
-		k := bytes.Index(b, l.text)
+		k := substring.Index(b, l.text)
 		if k < 0 {
 			return nil, false, nil
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/internal/substring"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -121,7 +122,7 @@ func substring3(c *fn.Call, i int) error {
 
 func strpos(c *fn.Call, i int) error {
 	b := c.Bytes(0, i)
-	k := bytes.Index(b, c.Bytes(1, i))
+	k := substring.Index(b, c.Bytes(1, i))
 	if k < 0 {
 		return c.PutInt32(0)
 	}
@@ -362,12 +363,12 @@ func registerTextTransforms(r *fn.Registry) {
 
 // PutReplaced appends the result of replace(b, from, to).
 func PutReplaced(c *fn.Call, b, from, to []byte) error {
-	n := bytes.Count(b, from)
+	n := substring.Count(b, from)
 	if err := c.GrowOutput(len(b) - n*len(from) + fn.MulSize(n, len(to))); err != nil {
 		return err
 	}
 	for ; n > 0; n-- {
-		k := bytes.Index(b, from)
+		k := substring.Index(b, from)
 		c.Out.Data = append(append(c.Out.Data, b[:k]...), to...)
 		b = b[k+len(from):]
 	}
@@ -432,19 +433,19 @@ func splitPart(c *fn.Call, i int) error {
 		return c.PutBytes(nil)
 	}
 	if n < 0 {
-		n = bytes.Count(s, sep) + 2 + n
+		n = substring.Count(s, sep) + 2 + n
 		if n < 1 {
 			return c.PutBytes(nil)
 		}
 	}
 	for ; n > 1; n-- {
-		k := bytes.Index(s, sep)
+		k := substring.Index(s, sep)
 		if k < 0 {
 			return c.PutBytes(nil)
 		}
 		s = s[k+len(sep):]
 	}
-	if k := bytes.Index(s, sep); k >= 0 {
+	if k := substring.Index(s, sep); k >= 0 {
 		s = s[:k]
 	}
 	return c.PutBytes(s)

@@ -131,15 +131,23 @@ type candidate struct {
 
 // build chooses the access path of p, given the estimated number of input rows.
 func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
+	if err := b.flt.Task.Ctx.Canceled(); err != nil {
+		return nil, err
+	}
 	switch p := p.(type) {
 	case *IDs:
-		return b.buildIDs(p, rows)
+		n, err := b.buildIDs(p, rows)
+		if x, ok := n.(*bitmapNode); ok && err == nil {
+			err = b.flt.reserveBitmap(x.bytes())
+		}
+		return n, err
 	case *predRange:
 		return b.buildRange(p, rows), nil
 	case *predNull:
 		return &nullNode{pred: p}, nil
 	case *predDocs:
-		return b.buildDocs(p), nil
+		x := b.buildDocs(p)
+		return x, b.flt.reserveBitmap(x.bytes())
 	case *predKeyBitmap:
 		return &keyBitmapNode{pred: p}, nil
 	case *predCached:

@@ -84,6 +84,8 @@ func newBitmapNode(ids *IDs, share float64, docs *roaring.Bitmap, flt *Filter) *
 	return x
 }
 
+func (x *bitmapNode) bytes() int64 { return int64(8*cap(x.dense) + 4*cap(x.list)) }
+
 // part returns the entries of x.list that fall into block b.
 func (x *bitmapNode) part(b scan.Block) []uint32 {
 	lo, _ := slices.BinarySearch(x.list, b.From)

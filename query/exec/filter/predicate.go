@@ -99,6 +99,9 @@ func canFail(p predicate) bool { return containsExpr(p, func(x *predExpr) bool {
 
 // predicates translates e, or NOT e if neg is set, into a predicate tree.
 func (flt *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
+	if err := ctx.Canceled(); err != nil {
+		return nil, err
+	}
 	switch e := e.(type) {
 	case *plan.Not:
 		return flt.predicates(ctx, e.Arg, !neg)
@@ -164,6 +167,9 @@ func (flt *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pr
 		}
 		before := len(out)
 		out = addPredicate(out, p, and)
+		if err := flt.reserveBitmaps(out[before:]); err != nil {
+			return nil, err
+		}
 		switch {
 		case !and || i == len(args)-1:
 		case len(out) > before:

@@ -105,7 +105,7 @@ type docsNode struct {
 	pred *predDocs
 }
 
-func (b *filterBuilder) buildDocs(p *predDocs) filterNode {
+func (b *filterBuilder) buildDocs(p *predDocs) *docsNode {
 	return &docsNode{*newBitmapNode(nil, b.flt.docsShare(p), p.docs, b.flt), p}
 }
 

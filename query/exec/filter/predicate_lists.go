@@ -272,6 +272,9 @@ func (s *listSearch) containing(call *plan.Call) (*indexResult, error) {
 	var all *roaring.Bitmap
 	used := ""
 	for i := range k.List.N {
+		if err := s.flt.Task.Ctx.Canceled(); err != nil {
+			return nil, err
+		}
 		ids := rangeSet(uint32(s.dict.Len()), 0, 0)
 		if !k.List.IsNull(i) { // a NULL element never matches
 			if id, ok := s.dict.Lookup(k.List.Value(i)); ok {

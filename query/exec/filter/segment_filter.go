@@ -27,6 +27,39 @@ type Filter struct {
 	vectors         *plan.Vectors
 	// applied holds the trace entries of the predicates that ran before a nearest-neighbor search.
 	applied []stats.Filter
+	// bitmaps is the number of bitmaps that reserveBitmap has counted.
+	bitmaps int
+}
+
+// unchargedBitmaps is the number of bitmaps that the filter of one segment can hold without a
+// reservation. A reservation lasts for the whole scan, which may have dropped the filter long before.
+const unchargedBitmaps = 64
+
+// reserveBitmaps accounts for the bitmaps of predicates that the filter keeps.
+func (flt *Filter) reserveBitmaps(kept []predicate) error {
+	for _, p := range kept {
+		var size int64
+		switch p := p.(type) {
+		case *IDs:
+			size = 8 * int64(len(p.set.bits))
+		case *predDocs:
+			size = int64(p.docs.GetSizeInBytes())
+		}
+		if err := flt.reserveBitmap(size); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (flt *Filter) reserveBitmap(bytes int64) error {
+	if bytes == 0 {
+		return nil
+	}
+	if flt.bitmaps++; flt.bitmaps <= unchargedBitmaps {
+		return nil
+	}
+	return flt.Task.Mem.Reserve(bytes)
 }
 
 // Rows estimates the rows that pass the filter.

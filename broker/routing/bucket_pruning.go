@@ -7,12 +7,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // maxPruningKeys limits how many key values of one predicate or join are hashed for bucket pruning.
 // A longer list would probably hit every bucket and prune nothing.
 const maxPruningKeys = 512
+
+// maxPruningBytes limits the total size of the keys that are hashed for one filter. Each combination and
+// each branch of an OR repeats the values of the other columns.
+const maxPruningBytes = 16 << 20
 
 // BucketKey describes how a table assigns rows to buckets (hash partitions): the number of buckets
 // and the columns that are hashed.
@@ -115,7 +120,8 @@ func (k *BucketKey) prune(leaf *plan.Leaf) (pruned BucketSet) {
 	if k == nil {
 		return pruned
 	}
-	pruned = k.excludedBy(leaf, leaf.Filter, make([][]column.Value, len(k.fields)))
+	budget := maxPruningBytes
+	pruned = k.excludedBy(leaf, leaf.Filter, make([][]column.Value, len(k.fields)), &budget)
 	for i := range leaf.Joins {
 		j := &leaf.Joins[i]
 		if j.Table == nil || j.Table.Rows().N > maxPruningKeys || j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi {
@@ -142,7 +148,7 @@ func (k *BucketKey) allExcept(buckets []schema.Bucket) BucketSet {
 // excludedBy returns the buckets (hash partitions) in which no row can satisfy cond. values[i]
 // lists the values that the enclosing predicates allow for column i of the bucket key, and is nil
 // if they allow any value.
-func (k *BucketKey) excludedBy(leaf *plan.Leaf, cond plan.Expr, values [][]column.Value) (out BucketSet) {
+func (k *BucketKey) excludedBy(leaf *plan.Leaf, cond plan.Expr, values [][]column.Value, budget *int) (out BucketSet) {
 	conds, values := plan.Conjuncts(cond), slices.Clone(values)
 	for _, c := range conds {
 		arg, list := equalityList(c)
@@ -152,14 +158,14 @@ func (k *BucketKey) excludedBy(leaf *plan.Leaf, cond plan.Expr, values [][]colum
 			}
 		}
 	}
-	if keys := crossProduct(values); keys != nil {
+	if keys := crossProduct(values, budget); keys != nil {
 		out = k.allExcept(rowblock.BucketsOf(keys, k.Buckets))
 	}
 	for _, c := range conds {
 		if or, ok := c.(*plan.Or); ok {
 			byAll := k.allExcept(nil).Without(out)
 			for i := 0; i < len(or.Args) && !byAll.Empty(); i++ {
-				byAll = byAll.Intersect(k.excludedBy(leaf, or.Args[i], values))
+				byAll = byAll.Intersect(k.excludedBy(leaf, or.Args[i], values, budget))
 			}
 			out = out.Union(byAll)
 		}
@@ -192,7 +198,8 @@ func equalityList(cond plan.Expr) (arg plan.Expr, list []column.Value) {
 }
 
 // crossProduct returns all combinations of the columns' values, or nil if there are none or too many.
-func crossProduct(values [][]column.Value) *column.Batch {
+// It subtracts their size in bytes from *budget, and also returns nil if that is exhausted.
+func crossProduct(values [][]column.Value, budget *int) *column.Batch {
 	out := &column.Batch{N: 1}
 	for _, list := range values {
 		if out.N *= len(list); out.N == 0 || out.N > maxPruningKeys {
@@ -203,7 +210,11 @@ func crossProduct(values [][]column.Value) *column.Batch {
 	for _, list := range values {
 		v := column.New(list[0].Type, out.N)
 		for i := range out.N {
-			v.Append(list[i/repeat%len(list)])
+			x := list[i/repeat%len(list)]
+			if *budget -= 8 + fn.ValueBytes(x); *budget < 0 {
+				return nil
+			}
+			v.Append(x)
 		}
 		out.Cols, repeat = append(out.Cols, v), repeat*len(list)
 	}

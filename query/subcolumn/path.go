@@ -57,6 +57,13 @@ func (p *path) child(key string) *path {
 	return &path{doc: p.doc, column: p.column, keys: keys}
 }
 
+func (p *path) keyBytes() (n int) {
+	for _, key := range p.keys {
+		n += len(key)
+	}
+	return n
+}
+
 // follow extends p by the object keys in steps, as the operator #> does. It stops at a step that
 // may be an array index, or at maxKeys keys, and returns the remaining steps.
 func (r *rewriter) follow(p *path, steps []string) (_ *path, rest []string) {

@@ -112,7 +112,7 @@ func (p *Planner) rewrite(seg segment.Segment, meta *segment.Metadata) (*Plan, e
 	value := func(e plan.Expr) plan.Expr { return r.userExpr(e, r.expr) }
 	filter := rewrite(p.Leaf.Filter, r.condition)
 	exprs, changed := plan.RewriteList(p.Exprs, func(e plan.Expr) plan.Expr { return rewrite(e, value) })
-	if r.err != nil || !changed && filter == p.Leaf.Filter || r.assembled > maxAssembled {
+	if r.err != nil || !changed && filter == p.Leaf.Filter || r.abandoned() {
 		return nil, r.err
 	}
 	out := &Plan{Leaf: &plan.Leaf{Table: p.Leaf.Table, Cols: make([]plan.LeafCol, p.FirstInput), Filter: filter}, Meta: r.meta, Exprs: exprs, Inputs: r.inputs}
@@ -198,6 +198,9 @@ type rewriter struct {
 	ignoreContents bool
 }
 
+// abandoned reports whether the segment will be read without sub-columns, whatever the remaining rules return.
+func (r *rewriter) abandoned() bool { return r.assembled > maxAssembled }
+
 // pathsOf returns the paths of a leaf column, or nil if the column has no sub-columns.
 func (r *rewriter) pathsOf(c *plan.LeafCol) segment.JSONPaths {
 	if c.ID == 0 || c.Type != schema.JSON && c.Type != schema.JSONB {
@@ -212,6 +215,9 @@ func (r *rewriter) pathsOf(c *plan.LeafCol) segment.JSONPaths {
 // input adds sub-column m of p to the plan's inputs, unless it is already there, and returns a
 // reference to it. If m is nil, the input is the jsonb value at p, reassembled at read time.
 func (r *rewriter) input(p *path, m *segment.ColumnMeta) *plan.ColRef {
+	if m == nil && r.abandoned() {
+		return &plan.ColRef{Index: r.FirstInput, Typ: schema.JSONB} // never evaluated
+	}
 	in := Input{Parent: p.doc.Index, Keys: p.keys}
 	in.Name = r.Leaf.Cols[in.Parent].Name + "." + strings.Join(p.keys, ".")
 	in.Protected = r.Leaf.Cols[in.Parent].Protected

@@ -38,7 +38,10 @@ func (r *rewriter) documentCall(e *plan.Call) (p *path, result plan.Expr) {
 	if !ok || k.Value.Null || len(k.Value.B) > maxPatternBytes {
 		return nil, nil
 	}
-	if p = r.pathOf(doc); p == nil || p.isVerbatim() || name == "=" && len(p.keys) == 0 {
+	if p = r.pathOf(doc); p == nil || r.abandoned() || p.keyBytes() > maxPatternBytes { // each member of the pattern repeats the keys
+		return nil, nil
+	}
+	if p.isVerbatim() || name == "=" && len(p.keys) == 0 {
 		return nil, nil
 	}
 	switch {

@@ -51,11 +51,14 @@ const wideStep = 32
 
 // Update is like acc.Update, but stops within a slow batch if check returns an error.
 func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, check func() error) error {
-	if !slices.ContainsFunc(args, (*column.Vector).Wide) {
+	step := max(fn.WideBytes/max(fn.ConstantBytes(args), 1), 1) // a constant is read, or even copied, for each row
+	if slices.ContainsFunc(args, (*column.Vector).Wide) {
+		step = min(step, wideStep)
+	} else if n < step {
 		return acc.Update(groups, n, args)
 	}
-	for from := 0; from < n; from += wideStep {
-		rows, ids := (&column.Batch{N: n, Cols: args}).Slice(from, min(from+wideStep, n)), groups
+	for from := 0; from < n; from += step {
+		rows, ids := (&column.Batch{N: n, Cols: args}).Slice(from, min(from+step, n)), groups
 		if groups != nil {
 			ids = groups[from : from+rows.N]
 		}

@@ -65,9 +65,9 @@ func (r *run) scorePartition(out *column.Vector, from, to int) error {
 		}
 		s.points(r.Args[0], from, min(from+forestRows, to))
 		sums := make([][]float64, len(trees))
-		err := parallelFor(len(trees), func(i int) error {
-			sums[i] = trees[i].learn(s.vals, shingle)
-			return nil
+		err := parallelFor(len(trees), func(i int) (err error) {
+			sums[i], err = trees[i].learn(s.vals, shingle, r.limits)
+			return err
 		})
 		if err != nil {
 			return err
@@ -103,14 +103,20 @@ func (r *run) forestSize(arg, row, otherwise, least, most int, name string) (int
 }
 
 // learn scores each dims-dimensional point in vals and then offers it to the sample.
-func (t *cutTree) learn(vals []float64, dims int) []float64 {
+func (t *cutTree) learn(vals []float64, dims int, limits Limits) ([]float64, error) {
+	const pointsPerCheck = 64 // values of very different magnitudes make a tree thousands of levels deep
 	out := make([]float64, 0, len(vals)/dims)
 	for ; len(vals) > 0; vals = vals[dims:] {
+		if len(out)%pointsPerCheck == 0 {
+			if err := limits.Check(); err != nil {
+				return nil, err
+			}
+		}
 		p := vals[:dims:dims]
 		out = append(out, t.score(p))
 		t.offer(p)
 	}
-	return out
+	return out, nil
 }
 
 // shingles combines each run of size consecutive values into one multidimensional point (a

@@ -59,7 +59,24 @@ func filterMVFunc(limits *fn.Context, name string, list schema.Type) (*fn.Func, 
 		plan.Contains(cond, func(e plan.Expr) bool { c, ok := e.(*plan.Call); return ok && c.Fn.Volatility != fn.Immutable }) {
 		return nil, sqlerr.Unsupported("this filterMv predicate").WithHint("Use only the array element, constants and immutable functions.")
 	}
+	// plan.ChargeNode estimates the cost of compiling each copy on a server from the text alone.
+	if int64(constantBytes(cond)) > sql.ParseBytes(name)+fn.SmallBytes {
+		return nil, sqlerr.New(sqlerr.StatementTooComplex, "the constants in the filterMv predicate are too large")
+	}
 	return elementFilterFunc(name, list, cond), nil
+}
+
+func constantBytes(e plan.Expr) (n int) {
+	plan.Walk(e, func(e plan.Expr) bool {
+		switch e := e.(type) {
+		case *plan.Const:
+			n += fn.ValueBytes(e.Value)
+		case *plan.In:
+			n += fn.ResultBytes(e.List)
+		}
+		return true
+	})
+	return n
 }
 
 // bindsRepeatedly reports whether binding a predicate could take exponential time. FilterMVFunc has

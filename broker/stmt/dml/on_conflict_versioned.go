@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
@@ -264,11 +265,18 @@ func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *t
 	}
 	w.watchUpsertKeys(ex, seen)
 	overlaps := make([]spans, rows.N)
+	// Each new row can overlap every stored version.
+	const spanBytes = 16
+	held, size := resource.Reservation{Account: ex.Memory}, int64(0)
+	defer func() { _ = held.Set(0) }()
 	err := eachConflict(env, ex, w.table, rows, vc.action == skipUnchanged, nil, func(b *column.Batch) error {
 		for i := range b.N {
-			overlaps[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
+			s := &overlaps[b.Cols[0].Value(i).I]
+			before := cap(*s)
+			s.add(ex.Ctx, b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
+			size += spanBytes * int64(cap(*s)-before)
 		}
-		return nil
+		return held.Set(size)
 	})
 	if err != nil {
 		return err
@@ -276,7 +284,7 @@ func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *t
 	if vc.action == doUpdate {
 		return vc.write(ex, w, rows, overlaps, params)
 	}
-	earlier := newPeriodIndex(w.table, rows)
+	earlier := newPeriodIndex(ex.Ctx, w.table, rows)
 	fresh := rows.Where(func(i int) bool {
 		from, to := earlier.of(i)
 		out := len(overlaps[i]) > 0 || earlier.overlaps(i)
@@ -298,7 +306,7 @@ func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *t
 // stored versions. For these periods, write appends the updated versions to w, and for all other
 // periods the new row.
 func (vc *versionedConflict) write(ex *stmt.Execution, w *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
-	times := newPeriodIndex(w.table, rows)
+	times := newPeriodIndex(ex.Ctx, w.table, rows)
 	w.repeated = map[int]bool{}
 	for i := rows.N - 1; i >= 0; i-- {
 		if times.overlaps(i) {
@@ -315,7 +323,7 @@ func (vc *versionedConflict) write(ex *stmt.Execution, w *tableWriter, rows *col
 			return err
 		}
 	}
-	rest := rows.EmptyLike(0)
+	rest := w.emptyRows() // charged, because a row is repeated for each of its gaps
 	for i := range rows.N {
 		from, to := times.of(i)
 		for _, gap := range overlaps[i].gaps(from, to) {

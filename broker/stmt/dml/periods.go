@@ -1,6 +1,7 @@
 package dml
 
 import (
+	"context"
 	"math"
 	"slices"
 	"sort"
@@ -127,7 +128,7 @@ func checkNoOverlap(env *stmt.Env, ex *stmt.Execution, t *schema.Table, rows *co
 	if rows.N == 0 {
 		return nil
 	}
-	earlier := newPeriodIndex(t, rows)
+	earlier := newPeriodIndex(ex.Ctx, t, rows)
 	taken := func(row int) error { return earlier.overlapError(ex.FnCtx, t, row) }
 	for i := range rows.N {
 		if earlier.overlaps(i) {
@@ -157,7 +158,7 @@ func (pi *periodIndex) overlapError(ctx *fn.Context, table *schema.Table, row in
 
 // addAll adds the rows of another batch, and returns false if one overlaps an earlier row.
 func (pi *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
-	next := newPeriodIndex(table, rows)
+	next := newPeriodIndex(pi.ctx, table, rows)
 	next.added = pi.added
 	for i := range rows.N {
 		if next.overlaps(i) {
@@ -202,7 +203,12 @@ func (s spans) gaps(from, to int64) (out spans) {
 	return out
 }
 
-func (s *spans) add(from, to int64) {
+// add inserts a span, and merges it with those that it touches. Adding spans in descending order takes
+// quadratic time, so add calls sqlerr.Abort if ctx is canceled.
+func (s *spans) add(ctx context.Context, from, to int64) {
+	if ctx.Err() != nil {
+		sqlerr.Abort(context.Cause(ctx))
+	}
 	lo := sort.Search(len(*s), func(i int) bool { return (*s)[i][1] >= from })
 	hi := lo
 	for ; hi < len(*s) && (*s)[hi][0] <= to; hi++ {
@@ -213,6 +219,7 @@ func (s *spans) add(from, to int64) {
 
 // periodIndex detects rows of one statement that have the same key and overlapping valid time.
 type periodIndex struct {
+	ctx  context.Context
 	keys []*column.Vector
 	// from and to hold the start and end of each row's valid-time period. from is nil for a table
 	// without valid time, and to is nil if each period is a single instant.
@@ -221,9 +228,9 @@ type periodIndex struct {
 	buf      []byte
 }
 
-func newPeriodIndex(t *schema.Table, rows *column.Batch) *periodIndex {
+func newPeriodIndex(ctx context.Context, t *schema.Table, rows *column.Batch) *periodIndex {
 	k := conflictKeyOf(t)
-	out := &periodIndex{added: map[string]*spans{}}
+	out := &periodIndex{ctx: ctx, added: map[string]*spans{}}
 	if k.from != "" {
 		out.from = rows.Cols[t.Schema.Index(k.from)]
 	}
@@ -263,7 +270,7 @@ func (pi *periodIndex) add(row int) {
 		pi.added[string(pi.buf)] = s
 	}
 	from, to := pi.of(row)
-	s.add(from, to)
+	s.add(pi.ctx, from, to)
 }
 
 // appendCut appends a copy of a row to dst, with its valid-time period replaced by [part[0],

@@ -76,7 +76,7 @@ func (up *updatePlan) collectMoved(ex *stmt.Execution, w *tableWriter, params []
 // new rows. The new rows must not overlap each other, nor any stored version other than the old
 // rows.
 func checkMoved(env *stmt.Env, ex *stmt.Execution, t *schema.Table, before, after *column.Batch) error {
-	retracted, moved := newPeriodIndex(t, before), newPeriodIndex(t, after)
+	retracted, moved := newPeriodIndex(ex.Ctx, t, before), newPeriodIndex(ex.Ctx, t, after)
 	for i := range after.N {
 		if moved.overlaps(i) {
 			return moved.overlapError(ex.FnCtx, t, i)

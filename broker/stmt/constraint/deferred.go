@@ -3,6 +3,7 @@ package constraint
 import (
 	"context"
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -50,7 +51,7 @@ func (SetConstraints) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 		case n.Deferred && deferrable.I == 0:
 			return sqlerr.New(sqlerr.WrongObjectType, "constraint %q is not deferrable", name)
 		}
-		names = append(names, name)
+		names = append(names, strings.Clone(name)) // the transaction must not keep the whole text alive
 	}
 	if !env.Txn.IsOpen() {
 		return nil

@@ -3,6 +3,7 @@ package constraint
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -47,6 +48,8 @@ type KeyChecker struct {
 	Fresh    int
 	memory   *resource.Account
 	reserved int64 // bytes charged to memory
+	// encoded lists the table column of each part of each key. A column is encoded once per occurrence.
+	encoded []int
 }
 
 // UniqueKey is a unique constraint with its values in the new rows.
@@ -95,6 +98,7 @@ func (k *KeyChecker) AddKey(u schema.Unique) {
 			k.rows.Cols = append(k.rows.Cols, column.New(k.table.Schema.Fields[field].Type, 0))
 		}
 		key.cols = append(key.cols, k.rows.Cols[at])
+		k.encoded = append(k.encoded, field)
 	}
 	k.Keys = append(k.Keys, key)
 }
@@ -106,7 +110,7 @@ const keyBytes = 100
 // Add collects the keys of the rows in b, which must contain all of the table's columns.
 func (k *KeyChecker) Add(b *column.Batch) error {
 	n := keyBytes * int64(b.N*len(k.Keys))
-	for _, c := range k.cols {
+	for _, c := range k.encoded {
 		n += 2 * int64(fn.TextBytes(b.Cols[c], 0, b.N))
 	}
 	if err := k.Reserve(n); err != nil {
@@ -270,15 +274,11 @@ func (k *KeyChecker) KeyWrites() *pb.KeyWrites {
 
 // DescribeKey formats a row's key for an error, such as "Key (a, b)=(1, 2)".
 func DescribeKey(ctx *fn.Context, columns []string, cols []*column.Vector, row int) string {
-	var names, values string
+	values := make([]string, len(cols))
 	for i, v := range cols {
-		if i > 0 {
-			names, values = names+", ", values+", "
-		}
-		names += columns[i]
-		values += textio.FormatValue(ctx, v.Value(row))
+		values[i] = textio.FormatValue(ctx, v.Value(row))
 	}
-	return "Key (" + names + ")=(" + values + ")"
+	return "Key (" + strings.Join(columns[:len(cols)], ", ") + ")=(" + strings.Join(values, ", ") + ")"
 }
 
 func (k *KeyChecker) duplicateError(ctx *fn.Context, key *UniqueKey, row int) error {

@@ -44,7 +44,12 @@ func (s *Session) lockTables(ctx context.Context, n *pg.LockStmt) error {
 // relations need none, because no other session can change them.
 func (s *Session) resolveTableLocks(ctx context.Context, n *pg.LockStmt) (wanted []locks.Table, _ error) {
 	mode := clusterstate.TableLockMode(n.Mode)
+	lookups, done := s.beginPlanning(ctx, "") // each name can take a search of the whole search path
+	defer done()
 	for _, node := range n.Relations {
+		if err := lookups.Canceled(); err != nil {
+			return nil, err
+		}
 		name := node.GetRangeVar()
 		rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
 		switch {

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -78,6 +79,10 @@ func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.Ex
 	}
 	for i := range values {
 		if values[i], err = castfn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
+			return nil, err
+		}
+		// A cast can make a value far larger.
+		if err := fctx.Memory.Reserve(int64(fn.ValueBytes(values[i]))); err != nil {
 			return nil, err
 		}
 	}

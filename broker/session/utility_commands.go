@@ -56,7 +56,12 @@ func (s *Session) vacuumOrAnalyze(ctx context.Context, v *pg.VacuumStmt) (string
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "VACUUM cannot run inside a transaction block")
 		}
 	}
+	lookups, done := s.beginPlanning(ctx, "") // each name can take a search of the whole search path
+	defer done()
 	for _, n := range v.Rels {
+		if err := lookups.Canceled(); err != nil {
+			return "", err
+		}
 		if err := s.mustExist(ctx, n.GetVacuumRelation().Relation); err != nil {
 			return "", err
 		}

@@ -34,7 +34,12 @@ type truncatePlan struct {
 func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.TruncateStmt) error {
 	known := env.Txn.CatalogIndex()
 	var tables []*schema.Table
+	lookups, done := env.BeginPlanning(ctx, "") // each name can take a search of the whole search path
+	defer done()
 	for _, r := range n.Relations {
+		if err := lookups.Canceled(); err != nil {
+			return err
+		}
 		t, err := dml.ResolveTarget(ctx, env, p, r.GetRangeVar(), access.Truncate, nil)
 		if err != nil {
 			return err

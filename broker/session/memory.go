@@ -53,7 +53,7 @@ func (s *Session) reserve(n int64) error {
 	}
 	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + s.txn.CatalogBytes() + s.block.bytes() + s.env.LookupBytes +
 		s.txn.BufferedBytes() + s.txn.ReadBytes() + s.txn.Writes.Bytes() + s.txn.Deferred.Bytes() + entryBytes*int64(len(s.channels)+s.txn.Locks.Load().Count()) +
-		settingsCopies*max(s.settings.Bytes(), s.block.before.Bytes(), s.block.onCommit.Bytes())
+		s.env.Spare.Bytes() + settingsCopies*max(s.settings.Bytes(), s.block.before.Bytes(), s.block.onCommit.Bytes())
 	need := max(request-freeBytes, 0) + max(state-freeBytes, 0)
 	err := m.reservation.Set(need)
 	if limit := m.reservation.Account.Limit(); err != nil && need > limit {

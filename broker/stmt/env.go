@@ -56,9 +56,9 @@ type Env struct {
 	// Present, if not 0, is the commit that queries on temporal tables treat as the latest. REPEAT
 	// AUDIT sets it to rerun a past query.
 	Present uint64
-	// CTERelations returns the results of the current statement's data-modifying CTEs, keyed by
+	// CTERelations holds the results of the current statement's data-modifying CTEs, keyed by
 	// internal names that user SQL cannot refer to. It is nil outside such a statement.
-	CTERelations func() map[string]*plan.Relation
+	CTERelations map[string]*plan.Relation
 	Spare        ReusableBatch
 	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
 	PlannedBytes int64
@@ -163,13 +163,14 @@ func (env *Env) DefaultLimit() int64 {
 
 // ReusableBatch passes the memory of a small batch from one run of a prepared INSERT to the next.
 type ReusableBatch struct {
-	owner Statement
+	owner uint64 // the ID of a plan, because a reference would keep the plan and its text alive
+	bytes int64
 	rows  *column.Batch
 }
 
 // Take removes and returns the saved batch if the same prepared statement saved it with Put.
 // Otherwise it returns nil.
-func (b *ReusableBatch) Take(ins Statement) *column.Batch {
+func (b *ReusableBatch) Take(ins uint64) *column.Batch {
 	if b.owner != ins {
 		return nil
 	}
@@ -178,8 +179,16 @@ func (b *ReusableBatch) Take(ins Statement) *column.Batch {
 	return rows
 }
 
-// Put saves a batch, so that the next execution of the statement ins can reuse its memory.
-func (b *ReusableBatch) Put(ins Statement, rows *column.Batch) { *b = ReusableBatch{ins, rows} }
+// Put saves a batch unless it is large, so that the next execution of the statement ins can reuse its memory.
+func (b *ReusableBatch) Put(ins uint64, rows *column.Batch) {
+	const maxBytes = 1 << 20
+	if size := column.MemoryBytes(rows.Cols); size <= maxBytes {
+		*b = ReusableBatch{ins, size, rows}
+	}
+}
+
+// Bytes returns the memory of the saved batch.
+func (b *ReusableBatch) Bytes() int64 { return b.bytes }
 
 // Files opens the locations that COPY can read and write: S3 prefixes, and a local directory if one
 // is configured. It is safe for concurrent use.

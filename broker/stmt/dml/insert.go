@@ -13,6 +13,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -26,12 +27,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // insertPlan is a prepared INSERT.
 type insertPlan struct {
+	// id identifies the plan of an INSERT statement to stmt.ReusableBatch.
+	id    uint64
 	table *schema.Table
 	// from maps each field of the table to a column of the source, or to -1 for the default.
 	from []int
@@ -49,6 +53,8 @@ type insertPlan struct {
 	batchable bool           // consecutive executions can run as one; see canBatch
 }
 
+var lastInsertID atomic.Uint64
+
 // PrepareInsert prepares INSERT or PUT INTO.
 func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.InsertStmt) error {
 	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Insert, n.Cols)
@@ -59,7 +65,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if err != nil {
 		return err
 	}
-	ins := &insertPlan{table: t}
+	ins := &insertPlan{id: lastInsertID.Add(1), table: t}
 	if err := checkPut(p.Parsed, t, n); err != nil {
 		return err
 	}
@@ -68,9 +74,9 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 			return err
 		}
 	}
-	for _, cte := range n.WithClause.GetCtes() {
-		conflict := &pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}}
-		if n.OnConflictClause != nil && sqltree.Mentions(conflict, cte.GetCommonTableExpr().GetCtename()) {
+	if n.WithClause != nil && n.OnConflictClause != nil {
+		mentioned := sqltree.MentionedNames(&pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}})
+		if slices.ContainsFunc(n.WithClause.Ctes, func(cte *pg.Node) bool { return mentioned[cte.GetCommonTableExpr().GetCtename()] }) {
 			return sqlerr.Unsupported("a reference to a WITH query in ON CONFLICT").At(int(n.OnConflictClause.Location))
 		}
 	}
@@ -212,6 +218,9 @@ func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]sche
 
 // setParam gives a parameter a type unless the client has declared one.
 func setParam(types *[]schema.Type, number int, t schema.Type) {
+	if typecheck.CheckParamNumber(number, -1) != nil {
+		return // binding reports the error
+	}
 	for len(*types) < number {
 		*types = append(*types, schema.Type{})
 	}
@@ -286,7 +295,7 @@ func (ins *insertPlan) run(env *stmt.Env, ex *stmt.Execution, executions ...[]co
 		return nil, err
 	}
 	if w.spare != nil && w.spare.N < 1000 {
-		env.Spare.Put(ins, w.spare)
+		env.Spare.Put(ins.id, w.spare)
 	}
 	ex.Tag = insertTag(w.n)
 	return w.origins, nil

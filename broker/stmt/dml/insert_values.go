@@ -1,6 +1,7 @@
 package dml
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -11,12 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
 // valueRows are the rows of INSERT … VALUES. As in PostgreSQL, each value is cast to its target
@@ -85,6 +89,9 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 			if row[c], err = b.cell(&ins.table.Schema.Fields[cols[c]], n); err != nil {
 				return 0, err
 			}
+			if err := b.chargeConstant(env, row[c].value); err != nil {
+				return 0, err
+			}
 		}
 		out.rows[i] = row
 	}
@@ -138,6 +145,9 @@ func (b *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 	case *pg.Node_SetToDefault:
 		return cell{kind: cellDefault}, nil
 	case *pg.Node_ParamRef:
+		if err := typecheck.CheckParamNumber(int(e.ParamRef.Number), int(e.ParamRef.Location)); err != nil {
+			return cell{}, err
+		}
 		setParam(&b.types, int(e.ParamRef.Number), constraint.ParamType(f.Type))
 		k := int(e.ParamRef.Number) - 1
 		return cell{kind: cellParam, n: k}, constraint.CheckAssignable(f, b.types[k], int(e.ParamRef.Location))
@@ -150,6 +160,17 @@ func (b *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 	b.exprs = append(b.exprs, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: n, Location: -1}}})
 	b.fields = append(b.fields, f)
 	return cell{kind: cellExpr, n: len(b.exprs) - 1}, nil
+}
+
+// chargeConstant accounts for a value that can be far larger than its literal, such as 9e131000. Small values
+// are part of the estimate for the syntax tree.
+func (b *valueBinder) chargeConstant(env *stmt.Env, v column.Value) error {
+	size := int64(fn.ValueBytes(v))
+	if size <= plan.NodeBytes {
+		return nil
+	}
+	env.PlannedBytes += size
+	return cmp.Or(b.ctx.Canceled(), b.ctx.Memory.Reserve(size))
 }
 
 // constant converts a literal to the column's type. ok is false if the literal needs the planner.
@@ -200,7 +221,9 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 			return err
 		}
 	}
-	spare := env.Spare.Take(ins)
+	held := &resource.Reservation{Account: ex.Memory}
+	defer func() { _ = held.Set(0) }()
+	spare := env.Spare.Take(ins.id)
 	for from := 0; from < len(ins.values.rows); from += txn.BlockRows {
 		rows := ins.values.rows[from:min(from+txn.BlockRows, len(ins.values.rows))]
 		src := &column.Batch{N: len(rows) * len(executions), Cols: make([]*column.Vector, len(rows[0]))}
@@ -211,7 +234,7 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 			f := &ins.table.Schema.Fields[i]
 			src.Cols[c] = VectorFor(spare, i, constraint.UnboundedType(f.Type), src.N)
 			for e, params := range executions {
-				if err = ins.gatherCells(ex.FnCtx, src.Cols[c], i, rows, c, computed[e], params); err != nil {
+				if err = ins.gatherCells(ex.FnCtx, held, src.Cols[c], i, rows, c, computed[e], params); err != nil {
 					return err
 				}
 			}
@@ -219,6 +242,9 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 		out, err := ins.buildRows(ex.FnCtx, src)
 		if err != nil {
 			return err
+		}
+		if !isOversized(out) {
+			_ = held.Set(0) // the writer accounts for the whole batch
 		}
 		if err := w.addOwned(out); err != nil {
 			return err
@@ -229,8 +255,10 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 }
 
 // gatherCells appends the values of one column of the VALUES list to out. at is the index of that
-// column.
-func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
+// column. It adds the size of wide values to held, because many cells can repeat one parameter or default.
+func (ins *insertPlan) gatherCells(
+	ctx *fn.Context, held *resource.Reservation, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value,
+) error {
 	f := &ins.table.Schema.Fields[field]
 	to := out.Type
 	for _, row := range rows {
@@ -254,6 +282,12 @@ func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field in
 		}
 		if err != nil {
 			return constraint.InColumn(err, f)
+		}
+		if size := int64(fn.ValueBytes(v)); size > plan.NodeBytes {
+			// The old and the new array coexist while the vector grows.
+			if err := held.Set(held.Held() + 2*size); err != nil {
+				return err
+			}
 		}
 		out.Append(v)
 	}
@@ -283,7 +317,7 @@ func (v *valueRows) compute(env *stmt.Env, ex *stmt.Execution, params []column.V
 		}
 		out := make([]column.Value, len(b.Cols))
 		for i, c := range b.Cols {
-			one := column.New(c.Type, 1)
+			one := column.NewCharged(ex.Memory, c.Type, 1)
 			one.AppendFrom(c, 0) // copy, because the operator owns the batch
 			out[i] = one.Value(0)
 		}

@@ -3,6 +3,7 @@ package dml
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -15,11 +16,13 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -29,7 +32,11 @@ import (
 // and all writes commit atomically.
 
 // ctePlan is a prepared statement with data-modifying or locking CTEs.
-type ctePlan struct{ parts []*ctePart }
+type ctePlan struct {
+	parts []*ctePart
+	// relations holds the result of each part under its partName. The plans of all parts share the map.
+	relations map[string]*plan.Relation
+}
 
 // ctePart is one step of a ctePlan: a CTE that is executed separately, or the main statement. A
 // read-only CTE is executed separately only if it locks rows or is referenced by several
@@ -53,22 +60,27 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
 		return err
 	}
-	c, last := &ctePlan{}, proto.Clone(p.Parsed.Node).(*pg.Node)
+	c, last := &ctePlan{relations: map[string]*plan.Relation{}}, proto.Clone(p.Parsed.Node).(*pg.Node)
 	defer exposeCTEs(env, c)()
 	with := cmp.Or(*syntax.WithOf(last), &pg.WithClause{})
 	*syntax.WithOf(last) = nil
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
 	types := slices.Clone(p.DeclaredTypes)
 	var known []*pg.Node // the earlier CTEs, which the next CTE or the main statement may reference
+	// Each step is planned within limits of its own, so their sum needs limits too.
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	held, before := resource.Reservation{Account: planning.Memory}, env.PlannedBytes
 	for i, n := range with.Ctes {
+		if err := cmp.Or(planning.Canceled(), held.Set(env.PlannedBytes-before)); err != nil {
+			return err
+		}
 		cte := n.GetCommonTableExpr()
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
 			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
 		}
-		if with.Recursive &&
-			slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool {
-				return sqltree.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename)
-			}) {
+		mentioned := sqltree.MentionedNames(cte.Ctequery)
+		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return mentioned[o.GetCommonTableExpr().Ctename] }) {
 			return sqlerr.Unsupported("a forward reference between WITH RECURSIVE queries").At(int(cte.Location))
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
@@ -117,10 +129,11 @@ func countCTEReferences(name string, others []*pg.Node, last *pg.Node) (n int) {
 
 // referencedCTEs returns the CTEs that a statement references, directly or indirectly.
 func referencedCTEs(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
-	readers := []*pg.Node{n}
+	mentioned := sqltree.MentionedNames(n)
 	for _, c := range slices.Backward(known) {
-		if slices.ContainsFunc(readers, func(n *pg.Node) bool { return sqltree.Mentions(n, c.GetCommonTableExpr().Ctename) }) {
-			readers, out = append(readers, c), append(out, c)
+		if mentioned[c.GetCommonTableExpr().Ctename] {
+			maps.Copy(mentioned, sqltree.MentionedNames(c))
+			out = append(out, c)
 		}
 	}
 	slices.Reverse(out)
@@ -138,8 +151,14 @@ func (c *ctePlan) add(
 		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
 	}
 	params, given := sqltree.Params(n), slices.Clone(*types)
+	for _, number := range params {
+		if err := typecheck.CheckParamNumber(number, -1); err != nil {
+			return err
+		}
+	}
+	slices.Sort(params)
 	for i := range slices.Max(append(params, 0)) {
-		if !slices.Contains(params, i+1) {
+		if _, used := slices.BinarySearch(params, i+1); !used {
 			// This step does not use the parameter, so any type will do. Another step determines
 			// the real type.
 			setParam(&given, i+1, schema.Text)
@@ -160,7 +179,11 @@ func (c *ctePlan) add(
 		setParam(types, i, own.ParamTypes[i-1])
 	}
 	p.RedactsRows = p.RedactsRows || own.RedactsRows
-	c.parts = append(c.parts, &ctePart{Prepared: own, name: name})
+	const parameterBytes = 64 // a step keeps several lists of the types of all parameters
+	env.PlannedBytes += parameterBytes * int64(len(given))
+	part := &ctePart{Prepared: own, name: name}
+	c.relations[partName(len(c.parts))] = part.relation()
+	c.parts = append(c.parts, part)
 	return nil
 }
 
@@ -227,14 +250,6 @@ func exposeCTEs(env *stmt.Env, c *ctePlan) (back func()) {
 	old := env.CTERelations
 	env.CTERelations = c.relations
 	return func() { env.CTERelations = old }
-}
-
-func (c *ctePlan) relations() map[string]*plan.Relation {
-	parts := map[string]*plan.Relation{}
-	for i, p := range c.parts {
-		parts[partName(i)] = p.relation()
-	}
-	return parts
 }
 
 // Execute implements stmt.Statement.

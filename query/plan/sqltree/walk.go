@@ -16,14 +16,17 @@ import (
 )
 
 // Mentions reports whether an unqualified table name occurs in a statement.
-func Mentions(n *pg.Node, name string) bool {
-	found := false
+func Mentions(n *pg.Node, name string) bool { return MentionedNames(n)[name] }
+
+// MentionedNames returns the set of names for which Mentions is true.
+func MentionedNames(n *pg.Node) map[string]bool {
+	names := map[string]bool{}
 	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
-		if r, ok := m.Interface().(*pg.RangeVar); ok && r.Schemaname == "" && r.Relname == name {
-			found = true
+		if r, ok := m.Interface().(*pg.RangeVar); ok && r.Schemaname == "" {
+			names[r.Relname] = true
 		}
 	})
-	return found
+	return names
 }
 
 // Params returns the numbers of the parameters in a statement, with repetitions.
@@ -94,24 +97,19 @@ func WithoutPositions(n *pg.Node) *pg.Node {
 // relation.name, if columns(name) is true. Subqueries are left unchanged.
 func Qualify(e *pg.Node, relation string, columns func(name string) bool) *pg.Node {
 	e = proto.Clone(e).(*pg.Node)
-	inner := map[*pg.ColumnRef]bool{}
-	each := func(m protoreflect.Message, f func(*pg.ColumnRef)) {
-		Walk(m, func(m protoreflect.Message) {
-			if c, ok := m.Interface().(*pg.ColumnRef); ok {
-				f(c)
+	var visit func(m protoreflect.Message)
+	visit = func(m protoreflect.Message) {
+		switch c := m.Interface().(type) {
+		case *pg.SelectStmt: // a subquery has its own scope
+		case *pg.ColumnRef:
+			if len(c.Fields) == 1 && c.Fields[0].GetString_() != nil && columns(c.Fields[0].GetString_().Sval) {
+				c.Fields = []*pg.Node{StringNode(relation), c.Fields[0]}
 			}
-		})
+		default:
+			sql.EachChild(m, visit)
+		}
 	}
-	Walk(e.ProtoReflect(), func(m protoreflect.Message) {
-		if sub, ok := m.Interface().(*pg.SubLink); ok {
-			each(sub.Subselect.ProtoReflect(), func(c *pg.ColumnRef) { inner[c] = true })
-		}
-	})
-	each(e.ProtoReflect(), func(c *pg.ColumnRef) {
-		if len(c.Fields) == 1 && !inner[c] && c.Fields[0].GetString_() != nil && columns(c.Fields[0].GetString_().Sval) {
-			c.Fields = []*pg.Node{{Node: &pg.Node_String_{String_: &pg.String{Sval: relation}}}, c.Fields[0]}
-		}
-	})
+	visit(e.ProtoReflect())
 	return e
 }
 

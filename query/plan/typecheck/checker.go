@@ -71,11 +71,19 @@ func PlainType(t schema.Type) schema.Type {
 	return schema.Type{ID: t.ID, List: t.List, More: t.More}
 }
 
-// StatementParam returns a reference to the statement's parameter $n, with its declared or inferred type.
-func (tc *Checker) StatementParam(n, loc int) (plan.Expr, error) {
+// CheckParamNumber fails unless a statement can have a parameter $n. Call it before n sizes or indexes a list.
+func CheckParamNumber(n, loc int) error {
 	const most = 65535
 	if n < 1 || n > most {
-		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n).At(loc)
+		return sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n).At(loc)
+	}
+	return nil
+}
+
+// StatementParam returns a reference to the statement's parameter $n, with its declared or inferred type.
+func (tc *Checker) StatementParam(n, loc int) (plan.Expr, error) {
+	if err := CheckParamNumber(n, loc); err != nil {
+		return nil, err
 	}
 	for len(tc.Params) < n {
 		t := schema.Unknown

@@ -82,6 +82,15 @@ func sharedColumns(n, bytes int) (from, names string) {
 	return fmt.Sprintf(format, strings.Join(list, ", x "), bytes), strings.Join(list, ", ")
 }
 
+// numbered joins n copies of item with commas. In each copy, # stands for its number.
+func numbered(n int, item string) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = strings.ReplaceAll(item, "#", fmt.Sprint(i))
+	}
+	return strings.Join(list, ", ")
+}
+
 // Each statement reaches a slow loop well before its timeout, and would stay there for many seconds.
 func TestSlowLoopsAreInterrupted(t *testing.T) {
 	testutil.Slow(t)
@@ -91,14 +100,28 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)})
 	const where, pinot = "SELECT count(*) FROM generate_series(1, 10000) i WHERE ", "SET dialect = pinot; "
 	shared, _ := sharedColumns(3000, 10_000_000)
+	const text, part = "repeat('abcdefghijklmnopqrst', 400000)", "concat(repeat('abcdefghijklmnopqrst', 200000), '!')"
+	longPath := "SET search_path = " + numbered(5000, "s#") + ", public; "
 	for name, text := range map[string]string{
 		"ALL of an array":   where + "i > ALL (array_fill(0, ARRAY[500000]))",
 		"ALL of a subquery": where + "(i > ALL (SELECT -j FROM generate_series(1, 500000) j)) IS NULL",
 		"BETWEEN":           pinot + where + "array_fill(0, ARRAY[500000]) BETWEEN i AND i + 1",
 		"padded constant":   "SELECT 'a'::char(1000000) < ANY (array_fill('a'::bpchar, ARRAY[30000]))",
 		"filterMv":          pinot + "SELECT filterMv(array_agg(i), 'v IN (v + 1" + strings.Repeat(", v + 1", 2000) + ")') FROM generate_series(1, 5000) i",
-		"hashed columns":    "SELECT DISTINCT *" + shared,
-		"escaped columns":   "SELECT *" + shared,
+		"strpos":            "SELECT strpos(" + text + ", " + part + ")",
+		"replace":           "SELECT replace(" + text + ", " + part + ", '')",
+		"string_to_array":   "SELECT string_to_array(" + text + ", " + part + ")",
+		"anomaly_score":     "SELECT anomaly_score(power(1.9::float8, i % 2000 - 1000), 2000, 16) OVER (ORDER BY i) FROM generate_series(1, 5000) i",
+		"inIdSet":           pinot + where + "inIdSet(repeat('x', 20000000), concat((SELECT idSet('a', 'expectedInsertions=10')), repeat('a', i * 0)))",
+		"writing CTEs":      "CREATE TABLE a (n int); WITH " + numbered(4000, "c# AS (SELECT)") + ", d AS (DELETE FROM a) SELECT",
+		"ON CONFLICT": "CREATE TABLE b (n int PRIMARY KEY); WITH " + numbered(3000, "c# AS (SELECT)") +
+			" INSERT INTO b VALUES (1) ON CONFLICT ON CONSTRAINT b_pkey DO UPDATE SET n = greatest(" + numbered(10_000, "#") + ")",
+		"ANALYZE":         longPath + "ANALYZE " + numbered(20_000, "numbers"),
+		"LOCK":            longPath + "BEGIN; LOCK " + numbered(20_000, "numbers") + " IN ACCESS SHARE MODE",
+		"GRANT":           longPath + "GRANT SELECT ON " + numbered(20_000, "numbers") + " TO PUBLIC",
+		"TRUNCATE":        "CREATE TABLE c (n int); " + longPath + "TRUNCATE " + numbered(20_000, "c"),
+		"hashed columns":  "SELECT DISTINCT *" + shared,
+		"escaped columns": "SELECT *" + shared,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openSession(t, e, session.Options{})
@@ -153,6 +176,18 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT count(*) FROM ROWS FROM (abs(1)" + strings.Repeat(", repeat('x', 300000)", 500) + ")", want: sqlerr.OutOfMemory},
 		{text: "SELECT count(*)" + shared + " JOIN LATERAL (SELECT j::text FROM generate_series(1, length(c0)) j LIMIT 1) l ON " +
 			strings.ReplaceAll(names, ",", " = j AND") + " = j", want: sqlerr.OutOfMemory},
+		{setup: "CREATE TABLE written (n int)", text: "INSERT INTO written VALUES ($20000000)", want: sqlerr.UndefinedParameter},
+		{text: "INSERT INTO written VALUES ($0)", want: sqlerr.UndefinedParameter},
+		{text: "UPDATE written SET n = $20000000", want: sqlerr.UndefinedParameter},
+		{text: "WITH d AS (DELETE FROM written) SELECT $20000000", want: sqlerr.UndefinedParameter},
+		{text: "WITH " + numbered(100, "c# AS (INSERT INTO written VALUES ($65535))") + " SELECT", want: sqlerr.OutOfMemory},
+		{setup: "CREATE TEMP TABLE t (c text); PREPARE p AS INSERT INTO t VALUES " + numbered(500, "($1)"),
+			text: "EXECUTE p(repeat('x', 300000))", want: sqlerr.OutOfMemory},
+		{setup: "CREATE TEMP TABLE t (c text)", text: "PREPARE p AS INSERT INTO t VALUES " + numbered(1000, "(1e-16000)"), want: sqlerr.OutOfMemory},
+		{setup: "CREATE TEMP TABLE t (s text, " + numbered(200, "c# int DEFAULT 1, UNIQUE (s, c#)") + ")",
+			text: "INSERT INTO t SELECT repeat('x', 200000) FROM generate_series(1, 2)", want: sqlerr.OutOfMemory},
+		{setup: "SET dialect = pinot", want: sqlerr.StatementTooComplex,
+			text: "SELECT filterMv(ARRAY[1], 'v = ANY (CAST(''{" + numbered(10, "9e131000") + "}'' AS numeric[]))')"},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

@@ -110,6 +110,12 @@ var PlanningShapes = []Shape{
 		"WHEN MATCHED AND n = # THEN UPDATE SET c1 = 1", " "),
 	repeated("view columns", 32_000, "CREATE TEMP VIEW v AS SELECT %s", "1 c#", ","),
 	repeated("long NULL", 2_000_000, "COPY (SELECT "+each(1600, "NULL", ",")+") TO STDOUT (NULL '%s')", "a", ""),
+	sized("parameter number", 2_000_000_000, "CREATE TEMP TABLE t (n int); INSERT INTO t VALUES ($#)"),
+	repeated("slow VALUES", 30_000, "CREATE TEMP TABLE t (n numeric); INSERT INTO t VALUES %s", "(9e131000)", ","),
+	repeated("CTEs before a write", 4000, "WITH RECURSIVE %s, d AS (DELETE FROM numbers WHERE false) SELECT", "c# AS (SELECT)", ","),
+	repeated("locked tables", 30_000, "SELECT FROM %s FOR UPDATE OF %s", "numbers t#", ",", "t#", ","),
+	repeated("nested MERGE values", 60_000, "CREATE TEMP TABLE t (n int); MERGE INTO t USING numbers ON false WHEN NOT MATCHED THEN INSERT VALUES ("+
+		nested("(SELECT ", "greatest(%s)", ")", 100)+")", "n", ","),
 	repeated("many grants", 100_000, "GRANT SELECT ON %s TO %s", "numbers", ",", "PUBLIC", ","),
 	repeated("missing tables", 300_000, "DROP TABLE IF EXISTS %s", "t#", ","),
 }
@@ -183,6 +189,8 @@ var ExecutionShapes = []Shape{
 	sized("deep path", 9000,
 		"SELECT json_extract_path((repeat('[', #) || repeat('1,', 2000000) || '1' || repeat(']', #))::json, VARIADIC array_fill('0'::text, ARRAY[#]))"),
 	sized("overlapping matches", 2_000_000, "SET dialect = pinot; SELECT strpos(repeat('aa', #), repeat('a', #), #)"),
+	sized("near matches", 200_000, "SELECT strpos(repeat('abcdefghijklmnopqrst', 2 * #), repeat('abcdefghijklmnopqrst', #) || '!')"),
+	repeated("repeated parameter", 3000, "CREATE TEMP TABLE t (s text); PREPARE p AS INSERT INTO t VALUES %s; EXECUTE p(repeat('x', 1000000))", "($1)", ","),
 	sized("long n-grams", 2_000_000, "SET dialect = pinot; SELECT uniqueNgrams(repeat('aa', #), #) IS NULL"),
 	sized("folded ranges", 4000, "SELECT text_match('a', '/(?i)' || repeat('[B-' || chr(125000) || ']', #) || '/')"),
 	sized("wide squares", 131_000, "SELECT var_pop(9e#) FROM numbers"),

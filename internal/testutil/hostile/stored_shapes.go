@@ -27,6 +27,8 @@ const collidingNumerics = "SELECT (i * 18446744073709551647)::numeric(38, 0) FRO
 const collidingKeys = "SELECT (x | y) & ~(x & y) FROM (SELECT x, x >> 32 & 4294967295 y FROM (SELECT " +
 	"((i * 17428512612931826493 + 9223372036854775808) % 18446744073709551616 - 9223372036854775808)::bigint x FROM generate_series(1, #) i) a) b"
 
+const bitemporal = "CREATE TABLE t (k int, s text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING"
+
 // StoredShapes need the privilege to create objects in the current schema. Most of them cause work that
 // continues after the statement, such as consuming rows and building segments.
 var StoredShapes = []Shape{
@@ -106,6 +108,22 @@ var StoredShapes = []Shape{
 		each(3, "PUT INTO t SELECT 1, i, date '2000-01-01' + 2 * i, date '2000-01-01' + 2 * i + 1 FROM generate_series(1, 100000) i", Then),
 		"PUT INTO t SELECT 1, i, date '2000-01-01' + i, date '5000-01-01' - i / 20 FROM generate_series(1, #) i",
 		"SELECT count(*) FROM t FOR SYSTEM_TIME ALL FOR VALID_TIME ALL")),
+	sized("descending periods", 400_000, steps(bitemporal,
+		"INSERT INTO t SELECT 1, '', date '5000-01-01' - 2 * i, date '5000-01-02' - 2 * i FROM generate_series(1, #) i")),
+	sized("row in many gaps", 3000, steps(bitemporal,
+		"PUT INTO t SELECT 1, '', date '2000-01-01' + 2 * i, date '2000-01-02' + 2 * i FROM generate_series(1, #) i",
+		"INSERT INTO t VALUES (1, repeat('x', 1000000), '2000-01-01', '2100-01-01') ON CONFLICT (k) DO UPDATE SET s = 'y'")),
+	repeated("long bucket key", 4_000_000, steps("CREATE TABLE t (s text, n int, KEY (s, n)) WITH SYSTEM VERSIONING WITH (buckets = 4)",
+		"SELECT * FROM t WHERE s = '%s' AND n IN ("+each(512, "#", ",")+")"), "x", ""),
+	repeated("many posting lists", 5000, steps("CREATE TABLE t (a int, b int) WITH (inverted = 'a,b')",
+		"INSERT INTO t SELECT mod(i, 19), mod(i, 23) FROM generate_series(1, 5000000) i", seal, "SELECT count(*) FROM t WHERE %s"),
+		"a IN (1, -#) AND b IN (2, -#)", " OR "),
+	repeated("contained elements", 200_000, steps("CREATE TABLE t AS SELECT ARRAY[1, mod(i, 100)] a FROM generate_series(1, 300000) i", seal,
+		"SELECT count(*) FROM t WHERE a @> '{%s}'"), "1", ","),
+	repeated("contained members", 200, steps("CREATE TABLE t AS SELECT jsonb_build_object('a', i) d FROM generate_series(1, 10000) i", seal,
+		"SELECT count(*) FROM t WHERE %s"), "d -> 'p#' @> '{"+each(350, `"k#":1`, ",")+"}'", " OR "),
+	repeated("pattern across values", 500_000, steps("CREATE TABLE t AS SELECT repeat('x', 499000 + i) s FROM generate_series(1, 6) i",
+		"SELECT count(*) FROM t WHERE s LIKE '%%%s%%'"), "x", ""),
 	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
 	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),

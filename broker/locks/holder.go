@@ -171,8 +171,12 @@ func (h *Holder) LockTables(ctx context.Context, tables []Table, wait *Wait) (bo
 	defer h.mu.Unlock()
 	var added []transactionLock
 	var wanted []*pb.Lock
+	seen := map[Table]bool{} // a statement can repeat a table, and the controllers compare all pairs of locks
 	for _, t := range tables {
-		if !slices.Contains(h.transaction, transactionLock(t)) {
+		if seen[t] {
+			continue
+		}
+		if seen[t] = true; !slices.Contains(h.transaction, transactionLock(t)) {
 			added, wanted = append(added, t), append(wanted, t.message())
 		}
 	}

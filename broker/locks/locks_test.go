@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -237,5 +239,15 @@ func TestLimitsOfAUser(t *testing.T) {
 			t.Errorf("got %v, want SQLSTATE 53400", err)
 		}
 		tryLock(t, other, 3, true)
+	})
+}
+
+func TestRepeatedTableIsLockedOnce(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		h := (&cluster{t: t, st: state.New()}).newBroker("one").newSession()
+		tables := slices.Repeat([]Table{{ID: 1, Mode: clusterstate.AccessShare}, {ID: 2, Mode: clusterstate.AccessShare}}, 100)
+		if _, err := h.LockTables(t.Context(), tables, nil); err != nil || h.Count() != 2 {
+			t.Errorf("the session holds %d locks, want 2: %v", h.Count(), err)
+		}
 	})
 }

@@ -46,10 +46,10 @@ func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segmen
 		return
 	}
 	r.entries = append(r.entries, entry{index, changes, before})
-	r.changes += weight(changes)
+	r.changes += weight(changes, before)
 	r.segments += countSegments(changes)
 	for len(r.entries) > 1 && (len(r.entries) > ringEntries || r.changes > ringChanges || r.segments > max(segments, minRingSegments)) {
-		oldest, n := r.entries[0], weight(r.entries[0].changes)
+		oldest, n := r.entries[0], weight(r.entries[0].changes, r.entries[0].before)
 		r.changes, r.evicted = r.changes-n, r.evicted+n
 		r.segments -= countSegments(oldest.changes)
 		r.floor, r.entries = oldest.index, r.entries[1:]
@@ -70,8 +70,8 @@ func countSegments(changes []*pb.Change) (n int) {
 }
 
 // weight returns how much a list of changes counts towards the buffer's size limit: one per change,
-// plus one per ringUnit bytes of inline rows, of rejected records or of a definition.
-func weight(changes []*pb.Change) int {
+// plus one per ringUnit bytes of inline rows, of rejected records, of replaced delete bitmaps or of a definition.
+func weight(changes []*pb.Change, before []*pb.Segment) int {
 	n := len(changes)
 	for _, c := range changes {
 		size := len(c.GetWriteBlock().GetData()) + len(c.GetObject().GetDefinition())
@@ -82,6 +82,13 @@ func weight(changes []*pb.Change) int {
 			size += len(r.Reason) + len(r.Sample)
 		}
 		n += size / ringUnit
+	}
+	for i, seg := range before {
+		// Versions of a segment share their bitmaps, except after a merge of the oldest ones or a deep copy.
+		old, next := seg.GetDeleteBitmaps(), changes[i].GetSegment().GetDeleteBitmaps()
+		if len(old) > 0 && len(next) > 0 && old[0] != next[0] {
+			n += len(old[0].Rows) / ringUnit
+		}
 	}
 	return n
 }

@@ -360,3 +360,18 @@ func TestHandshake(t *testing.T) {
 func raftAddress(s *streamLayer) raft.ServerAddress {
 	return raft.ServerAddress(s.Listener.Addr().String())
 }
+
+func TestRingCountsReplacedBitmaps(t *testing.T) {
+	rows := make([]byte, 1<<20)
+	version := func() *pb.Segment { return &pb.Segment{DeleteBitmaps: []*pb.DeleteBitmap{{Rows: rows}}} }
+	var shared, replaced changeRing
+	for i := range uint64(100) {
+		seg := version()
+		changes := []*pb.Change{{Entity: &pb.Change_Segment{Segment: seg}}}
+		shared.add(i+1, changes, []*pb.Segment{seg}, 1)
+		replaced.add(i+1, changes, []*pb.Segment{version()}, 1)
+	}
+	if len(shared.entries) != 100 || len(replaced.entries) > 16 {
+		t.Errorf("%d entries with a shared bitmap, and %d with their own", len(shared.entries), len(replaced.entries))
+	}
+}

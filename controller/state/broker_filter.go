@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -184,7 +182,7 @@ func withoutDeletedRows(c *pb.Change) *pb.Change {
 	if len(seg.GetDeleteBitmaps()) == 0 {
 		return c
 	}
-	seg = proto.CloneOf(seg)
+	seg = shallowCopy(seg)
 	seg.DeleteBitmaps = slices.Clone(seg.DeleteBitmaps)
 	for i, s := range seg.DeleteBitmaps {
 		seg.DeleteBitmaps[i] = &pb.DeleteBitmap{Index: s.Index, TimeMicros: s.TimeMicros, Count: s.Count, Merged: s.Merged}

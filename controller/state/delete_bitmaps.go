@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -36,6 +37,12 @@ func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 			return apierr.Invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB",
 				tab.Name, maxDeleteBitmapBytes>>20)
 		}
+	}
+	deletes, err := uniteBySegment(deletes)
+	if err != nil {
+		return err
+	}
+	for _, d := range deletes {
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {
 			return err
@@ -49,6 +56,39 @@ func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 		}
 	}
 	return nil
+}
+
+// uniteBySegment returns one entry for each segment. A transaction sends one for each statement, and
+// each entry costs as much as all bitmaps of its segment. The oldest version is valid for the whole
+// union, because a row that a later statement saw had not been deleted in between.
+func uniteBySegment(deletes []*pb.SegmentRows) (out []*pb.SegmentRows, _ error) {
+	bySegment := map[string][]*pb.SegmentRows{}
+	for _, d := range deletes {
+		if bySegment[d.Segment] = append(bySegment[d.Segment], d); len(bySegment[d.Segment]) == 1 {
+			out = append(out, d)
+		}
+	}
+	for i, first := range out {
+		if len(bySegment[first.Segment]) == 1 {
+			continue
+		}
+		all, version := roaring.New(), first.Version
+		for _, d := range bySegment[first.Segment] {
+			rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
+			if err != nil {
+				return nil, apierr.Invalid("segment %s: invalid delete bitmap: %v", d.Segment, err)
+			}
+			if all.Intersects(rows) {
+				return nil, apierr.Conflict("segment %s: the transaction deletes some of the rows twice", d.Segment)
+			}
+			all.Or(rows)
+			version = min(version, d.Version)
+		}
+		all.RunOptimize()
+		raw, _ := all.ToBytes() // cannot fail: serializes to memory
+		out[i] = &pb.SegmentRows{Segment: first.Segment, Rows: raw, Version: version}
+	}
+	return out, nil
 }
 
 // chosenSegment returns the segment that holds rows that a transaction has read or deleted. It
@@ -126,13 +166,20 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 // deleteNewRows deletes rows inserted by this commit. They use up sequence numbers but are never
 // visible.
 func (t *tx) deleteNewRows(tab *pb.Table, deletes []*blockDeletes) error {
+	bySegment := map[string]*roaring.Bitmap{}
 	for _, d := range deletes {
 		seg := t.writeSegment(tab.Id, schema.BucketOfSeq(d.firstSeq))
 		rows, err := clusterstate.ParseDeleteBitmap(d.rows.Rows)
 		if err != nil || seg == nil {
 			return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
-		t.addDeleteBitmap(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
+		if bySegment[seg.Name] == nil {
+			bySegment[seg.Name] = roaring.New()
+		}
+		bySegment[seg.Name].Or(roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(bySegment)) {
+		t.addDeleteBitmap(t.Segment(name), bySegment[name])
 	}
 	return nil
 }
@@ -178,7 +225,7 @@ func (t *tx) checkReadSet(tab *pb.Table, readRows []*pb.SegmentRows) error {
 			return err
 		}
 		if n := len(seg.DeleteBitmaps); n > 0 && seg.DeleteBitmaps[n-1].Index == t.Index {
-			seg = clone(seg)
+			seg = shallowCopy(seg)
 			seg.DeleteBitmaps = seg.DeleteBitmaps[:n-1]
 		}
 		if _, err := checkLive(seg, d); err != nil {
@@ -188,9 +235,19 @@ func (t *tx) checkReadSet(tab *pb.Table, readRows []*pb.SegmentRows) error {
 	return nil
 }
 
+// shallowCopy returns a copy of seg that shares its lists and nested messages.
+func shallowCopy(seg *pb.Segment) *pb.Segment {
+	out := &pb.Segment{}
+	for field, value := range seg.ProtoReflect().Range {
+		out.ProtoReflect().Set(field, value)
+	}
+	out.ProtoReflect().SetUnknown(seg.ProtoReflect().GetUnknown())
+	return out
+}
+
 // addDeleteBitmap adds a delete bitmap at the current index and merges old bitmaps.
 func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap) {
-	seg = clone(seg)
+	seg = shallowCopy(seg) // watchers keep many versions of the segment, which must share their bitmaps
 	n := 0
 	for n < len(seg.DeleteBitmaps) && t.cmd.TimeMicros-seg.DeleteBitmaps[n].TimeMicros > deleteBitmapRetention.Microseconds() {
 		n++
@@ -207,12 +264,19 @@ func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap) {
 	} else if n == 1 {
 		sets = slices.Insert(sets, 0, seg.DeleteBitmaps[0])
 	}
+	earlier := -1                                            // the transaction's latest change of the segment
 	if n := len(sets); n > 0 && sets[n-1].Index == t.Index { // merge with earlier deletes of the same transaction
+		current := t.Segment(seg.Name)
+		earlier = slices.IndexFunc(t.changes, func(c *pb.Change) bool { return c.GetSegment() == current })
 		rows = roaring.Or(rows, unionOf(sets[n-1:]))
 		sets = sets[:n-1]
 	}
 	seg.DeleteBitmaps = append(sets, newDeleteBitmap(rows, &pb.DeleteBitmap{Index: t.Index, TimeMicros: t.cmd.TimeMicros, Written: t.written(seg.TableId)}))
 	t.setSegment(seg)
+	if last := len(t.changes) - 1; earlier >= 0 { // do not keep a copy of the bitmap for each command of a batch
+		t.changes[earlier] = t.changes[last]
+		t.changes, t.before = t.changes[:last], t.before[:last]
+	}
 }
 
 // newDeleteBitmap encodes rows as a delete bitmap, copying the log index, timestamp and other

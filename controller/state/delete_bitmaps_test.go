@@ -139,3 +139,33 @@ func TestHistory(t *testing.T) {
 	m.must(drop) // the second delete drops the retired segment
 	from(retired)
 }
+
+// Controllers keep the changes of a command, so a copy of the bitmaps for each statement would exhaust their memory.
+func TestDeletesDoNotCopyBitmaps(t *testing.T) {
+	m, tab := offline(t)
+	l := m.load(begin(tab, "a", pb.LoadMode_LOAD_APPEND))
+	one := stage(l.Id, "one", 1)
+	one.GetStageSegment().Segment.Rows = 10
+	m.must(one)
+	m.must(commitOf(l.Id, 1))
+	m.must(deleteRows(tab, "one", 0, 1))
+	first := m.st.Segment("one").DeleteBitmaps[0]
+	transaction := func(rows ...uint32) *pb.Command {
+		cmd := deleteRows(tab, "one", first.Index, 2)
+		w := cmd.GetCommitWrites().Tables[0]
+		for _, row := range rows {
+			w.Deletes = append(w.Deletes, &pb.SegmentRows{Segment: "one", Rows: rowsOf(row)})
+		}
+		return cmd
+	}
+	m.rejected(api.ErrConflict, "concurrent", transaction(3, 1))
+	m.rejected(api.ErrConflict, "some of the rows", transaction(3, 3))
+	batch := &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{transaction(3, 4), deleteRows(tab, "one", 0, 5)}}}}
+	next, res := m.st.Apply(m.st.Index+1, batch)
+	if shared := next.Segment("one").DeleteBitmaps[0] == first; len(res.Changes) != 1 || res.Changes[0].GetSegment() != next.Segment("one") || !shared {
+		t.Errorf("got %d changes, want 1; the earlier bitmap is shared: %v", len(res.Changes), shared)
+	}
+	if m.must(batch); m.deadIn("one") != "[1][2 3 4 5]" {
+		t.Errorf("dead are %s", m.deadIn("one"))
+	}
+}

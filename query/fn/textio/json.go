@@ -30,7 +30,7 @@ func parseJSON(s []byte) ([]byte, error) {
 // existing JSON values, and therefore does not apply CheckJSONB.
 func ParseJSONB(s []byte) ([]byte, error) {
 	doc, err := jsonb.Canonical(s)
-	return doc, jsonbError(s, err)
+	return trimmed(doc), jsonbError(s, err)
 }
 
 // parseJSONBInput is the input function of jsonb.
@@ -41,7 +41,7 @@ func parseJSONBInput(ctx *fn.Context, s []byte) ([]byte, error) {
 	parser := jsonb.Parser{Memory: ctx.Account()}
 	doc, end := parser.AppendPrefix(make([]byte, 0, len(s)+len(s)/8), s, math.MaxInt)
 	if end >= 0 && jsontext.SkipSpace(s, end) == len(s) {
-		return doc, nil
+		return trimmed(doc), nil
 	}
 	// A document that the fast path cannot handle is decoded into a tree.
 	tree := int64(fn.ParsedBytes(s))
@@ -50,7 +50,16 @@ func parseJSONBInput(ctx *fn.Context, s []byte) ([]byte, error) {
 	}
 	defer ctx.Account().Release(tree)
 	doc, err := new(jsonb.Parser).Append(doc[:0], s)
-	return doc, jsonbError(s, err)
+	return trimmed(doc), jsonbError(s, err)
+}
+
+// trimmed copies doc if most of its buffer is unused, as when a repeated key has replaced a large
+// member. A value is charged only for its length.
+func trimmed(doc []byte) []byte {
+	if cap(doc) > 2*len(doc)+64 {
+		return bytes.Clone(doc)
+	}
+	return doc
 }
 
 // CheckJSONB applies jsonb.Check to a vector of jsonb or jsonb[]. It fails with 22P05 for \u0000 and

@@ -90,7 +90,7 @@ func (c *Cursor) close() {
 		c.query.Close()
 		c.query = nil
 	}
-	c.broken = true
+	c.broken, c.batch, c.start = true, nil, nil
 }
 
 // materialize spools the rest of the query's rows.
@@ -194,7 +194,7 @@ func (c *Cursor) pull() error {
 		c.close()
 		return err
 	case b == nil:
-		c.query = nil
+		c.query, c.batch = nil, nil // only the query was charged for the batch
 		return nil
 	}
 	first := c.seen + 1

@@ -82,7 +82,7 @@ func (c *conn) bind(m *pgproto3.Bind) (string, error) {
 	po := &portal{prepared: p, params: params, formats: m.ResultFormatCodes}
 	po.bytes = session.ParameterBytes(params) + int64(len(m.DestinationPortal)+2*len(po.formats))
 	if m.DestinationPortal != "" {
-		po.bytes += p.Bytes() // the portal can outlive the statement
+		po.bytes += c.session.PortalBytes(p)
 	}
 	if err := c.session.Retain(po.bytes); err != nil {
 		return p.Text(), err
@@ -93,6 +93,9 @@ func (c *conn) bind(m *pgproto3.Bind) (string, error) {
 			c.session.Release(po.bytes)
 			return p.Text(), err
 		}
+	}
+	if m.DestinationPortal == "" {
+		c.session.Pin(p)
 	}
 	c.portals[m.DestinationPortal] = po
 	c.out.send(&pgproto3.BindComplete{})
@@ -139,6 +142,9 @@ func (c *conn) execute(m pgproto3.Execute) (string, error) {
 		po.close()
 		po.batch, po.done = nil, false
 		po.result, err = c.session.ReadPortal(po.name)
+	case po.done && po.result == nil:
+		c.out.commandComplete(po.tag)
+		return "", nil
 	case po.result == nil:
 		opt := session.ExecuteOptions{Paused: m.MaxRows > 0}
 		if m.Portal == "" && !opt.Paused {
@@ -158,6 +164,9 @@ func (c *conn) execute(m pgproto3.Execute) (string, error) {
 		err = c.copyIn(po, po.result.CopyIn())
 	default:
 		err = c.rows(po, int(m.MaxRows))
+	}
+	if err == nil {
+		err = c.park(po)
 	}
 	if err != nil {
 		c.closePortal(m.Portal)

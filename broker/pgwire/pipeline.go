@@ -2,6 +2,7 @@ package pgwire
 
 import (
 	"slices"
+	"weak"
 
 	"github.com/jackc/pgproto3/v2"
 
@@ -22,8 +23,8 @@ const maxFollowingBytes = 16 << 20
 
 // pipelineFor returns the connection's pipeline for an execution of the unnamed portal.
 func (c *conn) pipelineFor(p *stmt.Prepared) *stmt.Pipeline {
-	if c.pipeline.Prepared != p {
-		c.pipeline = stmt.Pipeline{Prepared: p, Following: c.following}
+	if c.pipeline.Prepared.Value() != p {
+		c.pipeline = stmt.Pipeline{Prepared: weak.Make(p), Following: c.following}
 	}
 	return &c.pipeline
 }
@@ -32,7 +33,7 @@ func (c *conn) pipelineFor(p *stmt.Prepared) *stmt.Pipeline {
 // Bind, an optional Describe, and Execute. It stops before a malformed one, which then fails in its
 // turn.
 func (c *conn) following(limit int) (executions [][]column.Value) {
-	p, next := c.pipeline.Prepared, lookahead{in: c.in}
+	p, next := c.pipeline.Prepared.Value(), lookahead{in: c.in}
 	for len(executions) < limit {
 		kind, body := next.message()
 		var bind pgproto3.Bind

@@ -19,9 +19,12 @@ type portal struct {
 	bytes    int64 // memory that the session is charged for
 	result   *session.Result
 	// batch holds the rows being sent, next is the first unsent one.
-	batch *column.Batch
-	next  int
-	done  bool
+	batch      *column.Batch
+	next       int
+	done       bool
+	batchBytes int64 // the part of bytes that covers batch
+	// tag replaces result once the statement has completed. It answers any further Execute.
+	tag string
 	// commits is true for the last statement of a Query message. The implicit transaction commits
 	// before CommandComplete is sent, so that the client gets either the tag or an error.
 	commits bool
@@ -41,7 +44,29 @@ func (c *conn) closePortal(name string) {
 		}
 		c.session.Release(p.bytes)
 		delete(c.portals, name)
+		if name == "" {
+			c.session.Pin(nil)
+		}
 	}
+}
+
+// park prepares a portal to wait for the client after an Execute. The portal drops or is charged for
+// whatever the account of a running statement does not cover.
+func (c *conn) park(p *portal) error {
+	switch {
+	case p.name != "": // the cursor has the unsent rows
+		p.batch = nil
+	case p.result.Empty():
+	case p.done || p.result.CopyIn() != nil:
+		p.tag, p.result, p.done = p.result.Tag(0), nil, true
+	case p.result.QueryID() == "": // SHOW and FETCH have no account
+		more := max(column.MemoryBytes(p.batch.Cols)-p.batchBytes, 0)
+		if err := c.session.Retain(more); err != nil {
+			return err
+		}
+		p.bytes, p.batchBytes = p.bytes+more, p.batchBytes+more
+	}
+	return nil
 }
 
 func (c *conn) closeAllPortals() {

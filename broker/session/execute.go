@@ -97,6 +97,11 @@ func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, p
 
 func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params []column.Value) (err error) {
 	defer sqlerr.RecoverAbort(&err) // defaults and constraints are evaluated outside package rel
+	if p.Unplanned {
+		if err := s.env.Reprepare(ctx, p); err != nil {
+			return err
+		}
+	}
 	aud, err := s.audit.Begin(&r.exec, p, params)
 	if aud != nil {
 		r.auditor = aud

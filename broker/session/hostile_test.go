@@ -82,6 +82,15 @@ func sharedColumns(n, bytes int) (from, names string) {
 	return fmt.Sprintf(format, strings.Join(list, ", x "), bytes), strings.Join(list, ", ")
 }
 
+// numbered returns a list of n items, each with its number in place of the format's verb.
+func numbered(n int, format string) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = fmt.Sprintf(format, i)
+	}
+	return strings.Join(list, ", ")
+}
+
 // Each statement reaches a slow loop well before its timeout, and would stay there for many seconds.
 func TestSlowLoopsAreInterrupted(t *testing.T) {
 	testutil.Slow(t)
@@ -89,6 +98,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		t.Skip("the race detector slows down the work between two checks")
 	}
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)})
+	mustAsk(t, openSession(t, e, session.Options{}), "CREATE TABLE t (n int PRIMARY KEY, s text)")
 	const where, pinot = "SELECT count(*) FROM generate_series(1, 10000) i WHERE ", "SET dialect = pinot; "
 	shared, _ := sharedColumns(3000, 10_000_000)
 	for name, text := range map[string]string{
@@ -97,8 +107,14 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"BETWEEN":           pinot + where + "array_fill(0, ARRAY[500000]) BETWEEN i AND i + 1",
 		"padded constant":   "SELECT 'a'::char(1000000) < ANY (array_fill('a'::bpchar, ARRAY[30000]))",
 		"filterMv":          pinot + "SELECT filterMv(array_agg(i), 'v IN (v + 1" + strings.Repeat(", v + 1", 2000) + ")') FROM generate_series(1, 5000) i",
-		"hashed columns":    "SELECT DISTINCT *" + shared,
-		"escaped columns":   "SELECT *" + shared,
+		"CTEs of a write":   "WITH " + numbered(8000, "c%d AS (SELECT 1)") + ", z AS (DELETE FROM t) SELECT 1",
+		"locked tables":     "SELECT FROM " + numbered(30_000, "t a%d") + " FOR UPDATE OF " + numbered(30_000, "a%d"),
+		"ON CONFLICT": "WITH " + numbered(5000, "c%d AS (SELECT)") + " INSERT INTO t VALUES (1) ON CONFLICT (n) DO UPDATE SET s = ARRAY[" +
+			numbered(10_000, "%d") + "]::text",
+		"generated columns": "CREATE TEMP TABLE g (z int, " + numbered(1500, "c%d int") + ", " +
+			numbered(20, "g%d int GENERATED ALWAYS AS (z"+strings.Repeat("+z", 100)+") STORED") + "); UPDATE g SET " + numbered(1500, "c%d = 1"),
+		"hashed columns":  "SELECT DISTINCT *" + shared,
+		"escaped columns": "SELECT *" + shared,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openSession(t, e, session.Options{})
@@ -119,6 +135,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 // Each of these inputs expands to many times its size, and must be rejected before it has.
 func TestExpansionsAreLimited(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})
+	mustAsk(t, openSession(t, e, session.Options{}), "CREATE TABLE w (s text, d jsonb)")
 	list := strings.Repeat("n+n,", 100_000) + "n"
 	shared, names := sharedColumns(500, 300_000)
 	for _, c := range []struct{ setup, text, copied, want string }{
@@ -153,6 +170,16 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT count(*) FROM ROWS FROM (abs(1)" + strings.Repeat(", repeat('x', 300000)", 500) + ")", want: sqlerr.OutOfMemory},
 		{text: "SELECT count(*)" + shared + " JOIN LATERAL (SELECT j::text FROM generate_series(1, length(c0)) j LIMIT 1) l ON " +
 			strings.ReplaceAll(names, ",", " = j AND") + " = j", want: sqlerr.OutOfMemory},
+		{text: "INSERT INTO w VALUES ($0)", want: sqlerr.UndefinedParameter},
+		{text: "INSERT INTO w VALUES ($20000000)", want: sqlerr.UndefinedParameter},
+		{text: "UPDATE w SET s = $20000000", want: sqlerr.UndefinedParameter},
+		{text: "WITH c AS (DELETE FROM w) SELECT $20000000", want: sqlerr.UndefinedParameter},
+		{text: "WITH " + numbered(200, "c%d AS (INSERT INTO w VALUES ($65535))") + " SELECT 1", want: sqlerr.OutOfMemory},
+		{setup: "PREPARE p AS INSERT INTO w VALUES ($1)" + strings.Repeat(", ($1)", 500), text: "EXECUTE p(repeat('a', 300000))", want: sqlerr.OutOfMemory},
+		{setup: "PREPARE p(char(500000)" + strings.Repeat(", char(500000)", 199) + ") AS SELECT $200 IS NULL",
+			text: "EXECUTE p(" + numbered(200, "'%d'") + ")", want: sqlerr.OutOfMemory},
+		{setup: strings.ReplaceAll(numbered(300, "CREATE TEMP TABLE t%d (c int)"), ",", ";") + "; BEGIN",
+			text: "TRUNCATE t1" + strings.Repeat(", t1", 5000), want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

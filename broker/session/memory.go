@@ -22,6 +22,9 @@ type sessionMemory struct {
 	message, tree, plan int64
 	statements          int64 // named prepared statements
 	frontEnd            int64 // see Retain
+
+	pinned      *stmt.Prepared // see Pin
+	tempVersion int            // see dropStalePlans
 }
 
 const (
@@ -50,6 +53,9 @@ func (s *Session) reserve(n int64) error {
 	request := m.message + m.tree + m.plan
 	if unnamed := s.stored[""]; unnamed != nil {
 		request += unnamed.Bytes()
+	}
+	if p := m.pinned; p != nil && p.Charged == 0 && p != s.stored[""] {
+		request += p.Bytes()
 	}
 	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + s.txn.CatalogBytes() + s.block.bytes() + s.env.LookupBytes +
 		s.txn.BufferedBytes() + s.txn.ReadBytes() + s.txn.Writes.Bytes() + s.txn.Deferred.Bytes() + entryBytes*int64(len(s.channels)+s.txn.Locks.Load().Count()) +
@@ -106,6 +112,29 @@ func (s *Session) Retain(bytes int64) error {
 
 // Release undoes Retain.
 func (s *Session) Release(bytes int64) { s.memory.frontEnd -= bytes }
+
+// Pin keeps the session charged for the stored statement p until the next call, even if p is dropped.
+// The front end calls it for the statement of its unnamed portal. p may be nil.
+func (s *Session) Pin(p *stmt.Prepared) { s.memory.pinned = p }
+
+// dropStalePlans drops the plans of named statements after DDL on temporary objects. They would keep
+// old catalogs and definitions alive, for which the session is no longer charged.
+func (s *Session) dropStalePlans() {
+	if s.memory.tempVersion == s.txn.TempVersion() {
+		return
+	}
+	s.memory.tempVersion = s.txn.TempVersion()
+	for name, p := range s.stored {
+		if name != "" && p.Kind != stmt.KindDDL && (p.Query != nil || p.Statement != nil || p.Inner != nil) {
+			s.stored[name] = p.WithoutPlan()
+			p.Charged = 0 // a portal may still use p
+		}
+	}
+}
+
+// PortalBytes estimates what a named portal keeps alive of p. The portal can outlive the statement and
+// its catalog.
+func (s *Session) PortalBytes(p *stmt.Prepared) int64 { return p.Bytes() + s.txn.PinnedCatalogBytes() }
 
 // HeldBytes returns the memory that the session is charged for, apart from its running statements.
 func (s *Session) HeldBytes() int64 { return s.memory.reservation.Held() }

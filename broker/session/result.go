@@ -238,6 +238,7 @@ func (r *Result) Close() {
 	}
 	r.session.record(r)
 	r.session.recharge(r.exec.Prepared)
+	r.session.dropStalePlans()
 	r.session.settle()
 }
 

@@ -195,3 +195,16 @@ func TestKeyHashesAreCharged(t *testing.T) {
 		t.Errorf("the session holds %d bytes", held)
 	}
 }
+
+func TestStatementsArePlannedAgainAfterTemporaryDDL(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{}), session.Options{})
+	mustAsk(t, s, "CREATE TEMP TABLE t (c int); PREPARE put AS INSERT INTO t VALUES ($1); PREPARE get AS SELECT 1 / (c - 2) FROM t")
+	mustAsk(t, s, "DROP TABLE t")
+	if _, err := ask(s, "EXECUTE get"); sqlerr.Code(err) != sqlerr.UndefinedTable {
+		t.Errorf("got %v, want SQLSTATE 42P01", err)
+	}
+	mustAsk(t, s, "CREATE TEMP TABLE t (c int); EXECUTE put(2)")
+	if _, err := ask(s, "EXECUTE get"); sqlerr.Code(err) != sqlerr.DivisionByZero {
+		t.Errorf("got %v, want the error of the new row", err)
+	}
+}

@@ -58,7 +58,10 @@ func (s *Session) executeNamed(ctx context.Context, r *Result, p *stmt.Prepared,
 		return err
 	}
 	r.exec.Prepared, r.exec.Columns = named, named.Columns
-	return s.run(ctx, r, named, args)
+	if err := s.run(ctx, r, named, args); err != nil || r.exec.Rows == nil {
+		return err
+	}
+	return r.exec.Memory.Reserve(ParameterBytes(args)) // a query keeps them until the client has read its rows
 }
 
 // arguments evaluates the arguments of EXECUTE and casts them to the parameter types.
@@ -80,6 +83,9 @@ func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.Ex
 		if values[i], err = castfn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
 			return nil, err
 		}
+		if err := fctx.Memory.Reserve(ParameterBytes(values[i : i+1])); err != nil { // a cast can pad its value
+			return nil, err
+		}
 	}
 	return values, nil
 }
@@ -91,6 +97,7 @@ func (s *Session) resolveExecute(ctx context.Context, parsed *sql.Statement, e *
 		return nil, nil, err
 	}
 	args, err := s.arguments(ctx, parsed, e, named)
+	s.env.PlannedBytes += ParameterBytes(args) // the prepared EXPLAIN keeps them
 	return named, args, err
 }
 

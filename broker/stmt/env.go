@@ -56,9 +56,9 @@ type Env struct {
 	// Present, if not 0, is the commit that queries on temporal tables treat as the latest. REPEAT
 	// AUDIT sets it to rerun a past query.
 	Present uint64
-	// CTERelations returns the results of the current statement's data-modifying CTEs, keyed by
+	// CTERelations holds the results of the current statement's data-modifying CTEs, keyed by
 	// internal names that user SQL cannot refer to. It is nil outside such a statement.
-	CTERelations func() map[string]*plan.Relation
+	CTERelations map[string]*plan.Relation
 	Spare        ReusableBatch
 	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
 	PlannedBytes int64
@@ -163,23 +163,36 @@ func (env *Env) DefaultLimit() int64 {
 
 // ReusableBatch passes the memory of a small batch from one run of a prepared INSERT to the next.
 type ReusableBatch struct {
-	owner Statement
-	rows  *column.Batch
+	// A statement is identified by a key, because a pointer would keep its plan alive after its charge has ended.
+	owner, lastKey uint64
+	rows           *column.Batch
+}
+
+// NewKey returns a key for a new statement.
+func (b *ReusableBatch) NewKey() uint64 {
+	b.lastKey++
+	return b.lastKey
 }
 
 // Take removes and returns the saved batch if the same prepared statement saved it with Put.
 // Otherwise it returns nil.
-func (b *ReusableBatch) Take(ins Statement) *column.Batch {
-	if b.owner != ins {
+func (b *ReusableBatch) Take(key uint64) *column.Batch {
+	if b.owner != key {
 		return nil
 	}
 	rows := b.rows
-	*b = ReusableBatch{}
+	b.rows = nil
 	return rows
 }
 
-// Put saves a batch, so that the next execution of the statement ins can reuse its memory.
-func (b *ReusableBatch) Put(ins Statement, rows *column.Batch) { *b = ReusableBatch{ins, rows} }
+// Put saves a batch, so that the next execution of the statement can reuse its memory. It ignores
+// a large batch, because the session is not charged for it.
+func (b *ReusableBatch) Put(key uint64, rows *column.Batch) {
+	const maxBytes = 32 << 10
+	if column.MemoryBytes(rows.Cols) <= maxBytes {
+		b.owner, b.rows = key, rows
+	}
+}
 
 // Files opens the locations that COPY can read and write: S3 prefixes, and a local directory if one
 // is configured. It is safe for concurrent use.

@@ -1,14 +1,19 @@
 package stmt
 
-import "github.com/alluviumdb/alluvium/internal/column"
+import (
+	"weak"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+)
 
 // Pipeline lets a statement run its next executions ahead of time, if the client has already sent
 // them. They are then executed as usual, except that they only deliver their outcomes. All of them
 // belong to one transaction, so an error in between also undoes those that ran ahead. The front end
 // must reset the Pipeline after an error.
 type Pipeline struct {
-	// Prepared is the statement that the client is executing.
-	Prepared *Prepared
+	// Prepared is the statement that the client is executing. The pointer is weak, because the session
+	// is not charged for a statement that the client has closed.
+	Prepared weak.Pointer[Prepared]
 	// Following returns the parameters of at most limit executions of Prepared that directly follow
 	// the current one.
 	Following func(limit int) [][]column.Value
@@ -31,4 +36,7 @@ func (p *Pipeline) Ahead() bool { return p != nil && len(p.Outcomes) > 0 }
 // Deliver moves the next outcome to ex.
 func (p *Pipeline) Deliver(ex *Execution) {
 	ex.Tag, ex.Batches, p.Outcomes = p.Outcomes[0].Tag, p.Outcomes[0].Rows, p.Outcomes[1:]
+	if len(p.Outcomes) == 0 {
+		p.Outcomes = nil // an empty slice would keep all rows alive
+	}
 }

@@ -136,7 +136,7 @@ func (env *Env) PlanCatalog() plan.Catalog {
 	if env.CTERelations == nil {
 		return all
 	}
-	return plan.Overlay{Base: all, Relations: env.CTERelations()}
+	return plan.Overlay{Base: all, Relations: env.CTERelations}
 }
 
 // AnalyzeQuery plans a query in catalog c to learn its columns or dependencies. It checks no

@@ -48,7 +48,7 @@ type Prepared struct {
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
 	Query      *compiler.Query // the plan of a SELECT or EXPLAIN
-	Names      plan.Catalog    // the catalog that Query was planned against; nil means the session's catalog
+	Unplanned  bool            // the plan has been dropped; see WithoutPlan
 	// CatalogVersion is the value of Txn.CatalogVersion when the statement was planned. If the two
 	// differ, DDL or a change of role may have made the plan stale.
 	CatalogVersion uint64
@@ -87,13 +87,25 @@ type Prepared struct {
 
 // Bytes estimates the memory of a stored statement.
 func (p *Prepared) Bytes() int64 {
-	// A client can declare thousands of parameters that the text does not use. The plan and its cache key copy their types.
-	const parameterBytes = 32
-	n := p.TreeBytes + parameterBytes*int64(len(p.DeclaredTypes)+len(p.ParamTypes))
+	n := p.TreeBytes + p.ParameterBytes()
 	if p.Inner != nil { // the inner statement can be planned again on its own
 		return n + max(p.PlanBytes, p.Inner.PlanBytes)
 	}
 	return n + p.PlanBytes
+}
+
+// ParameterBytes estimates the memory of the statement's lists of parameter types.
+func (p *Prepared) ParameterBytes() int64 {
+	// A client can declare thousands of parameters that the text does not use. The plan and its cache key copy their types.
+	const typeBytes = 32
+	return typeBytes * int64(len(p.DeclaredTypes)+len(p.ParamTypes))
+}
+
+// WithoutPlan returns a copy of a stored statement that needs Env.Reprepare before it can run.
+func (p *Prepared) WithoutPlan() *Prepared {
+	out := *p
+	out.Query, out.Statement, out.Inner, out.locking, out.Unplanned = nil, nil, nil, nil, true
+	return &out
 }
 
 // SameShape reports whether two statements have the same parameter types and result columns.

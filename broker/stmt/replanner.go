@@ -21,7 +21,7 @@ func (env *Env) startPlan(ctx context.Context, ex *Execution, p *Prepared, root 
 	}
 	r := &replanner{
 		ctx: ctx, env: env, ex: ex, prepared: *p, params: params,
-		mayReplan: mayReplan && p.Query.Restartable && !p.Query.Hides && p.locking == nil && p.Names == nil,
+		mayReplan: mayReplan && p.Query.Restartable && !p.Query.Hides && p.locking == nil,
 	}
 	return env.RunPlan(ex, p, root, rel.Env{Stop: ex.Stop, OnLargeBuild: r.onLargeBuild, Replan: r.nextPlan})
 }

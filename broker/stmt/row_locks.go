@@ -130,7 +130,12 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	syntax.CopySelect(own, parsed.Node.GetSelectStmt())
 	lp := &lockingPlan{}
 	var more, keys []*pg.Node
+	planning, done := env.BeginPlanning(ctx, "") // each table is compared with all locking clauses and CTEs
+	defer done()
 	for _, r := range lockedTables(own, lp) {
+		if err := planning.Canceled(); err != nil {
+			return err
+		}
 		table, err := env.lockableTable(ctx, own, parsed, r, lp)
 		if err != nil {
 			return err

@@ -136,3 +136,20 @@ func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 	}
 	return nil
 }
+
+// TempVersion changes whenever the definitions of temporary objects may have changed.
+func (tx *Txn) TempVersion() int { return tx.Temps.version }
+
+// PinnedCatalogBytes estimates what a plan can keep alive of the session's own catalog after DDL has
+// replaced that catalog.
+func (tx *Txn) PinnedCatalogBytes() int64 {
+	if !tx.HasLocalCatalog() {
+		return 0
+	}
+	const systemRelationBytes = 64 << 10
+	n := systemRelationBytes + tx.CatalogBytes()
+	for _, x := range tx.Temps.tables {
+		n += x.definitionBytes()
+	}
+	return n
+}

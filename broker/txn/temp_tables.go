@@ -2,6 +2,7 @@ package txn
 
 import (
 	"slices"
+	"weak"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -107,7 +109,17 @@ func (t *TempSpace) relations() []*plan.Virtual {
 			f := &x.Table.Schema.Fields[c]
 			v.Cols = append(v.Cols, plan.OutCol{Name: f.Name, Type: f.Type, TableOID: x.oid, AttNum: int16(c + 1)})
 		}
-		v.Batches = func(ctx *fn.Context, _ []int) func() (*column.Batch, error) { return t.reader(ctx.Account(), x) }
+		// A prepared statement must not keep the rows of a dropped table alive. A cursor can still read them,
+		// because its transaction keeps the table for a rollback.
+		table := weak.Make(x)
+		v.Batches = func(ctx *fn.Context, _ []int) func() (*column.Batch, error) {
+			if x := table.Value(); x != nil {
+				return t.reader(ctx.Account(), x)
+			}
+			return func() (*column.Batch, error) {
+				return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", v.Name)
+			}
+		}
 		out[i] = v
 	}
 	return out
@@ -273,12 +285,19 @@ func (t *TempSpace) recountMemory() {
 }
 
 // SaveTemps must be called before a change to temporary objects. In a transaction, it registers an
-// undo action that restores their current state.
+// undo action that restores their current state. It aborts the statement (see sqlerr.Abort) if the
+// session has no memory for that, because one statement can change thousands of objects.
 func (tx *Txn) SaveTemps() {
 	if !tx.open {
 		return
 	}
+	held := tx.TempBytes() // includes what existed before the transaction
+	tx.undoBytes = held
 	tx.keepForUndo(int64(1+len(tx.Temps.tables)+len(tx.Temps.views)) * tempEntryBytes)
+	if err := tx.Reserve(0); err != nil {
+		tx.undoBytes = held
+		sqlerr.Abort(err)
+	}
 	before := make([]TempTable, len(tx.Temps.tables))
 	tables, views := slices.Clone(tx.Temps.tables), tx.Temps.views
 	for i, x := range tables {

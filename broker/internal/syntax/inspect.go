@@ -48,7 +48,7 @@ var statementNames = map[string]string{
 // CREATE TRIGGER.
 func WrittenName(parsed *sql.Statement) string {
 	name := StatementName(parsed.Node)
-	words := strings.FieldsFunc(parsed.Text[parsed.Offset:parsed.End], func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
+	words := strings.FieldsFunc(ClipTo(parsed.Text[parsed.Offset:parsed.End], maxFingerprintBytes), func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
 	if slices.Contains(slices.Collect(maps.Values(statementNames)), name) || len(words) == 0 {
 		return name
 	}

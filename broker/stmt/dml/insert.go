@@ -25,7 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
 )
@@ -46,6 +46,7 @@ type insertPlan struct {
 	returning *returning        // the plan of the RETURNING clause, or nil
 	conflict  conflictHandler
 	action    conflictAction // how an append-only (temporal or upsert) table handles conflicting rows
+	spareKey  uint64         // see stmt.ReusableBatch
 	batchable bool           // consecutive executions can run as one; see canBatch
 }
 
@@ -59,7 +60,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if err != nil {
 		return err
 	}
-	ins := &insertPlan{table: t}
+	ins := &insertPlan{table: t, spareKey: env.Spare.NewKey()}
 	if err := checkPut(p.Parsed, t, n); err != nil {
 		return err
 	}
@@ -68,9 +69,9 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 			return err
 		}
 	}
-	for _, cte := range n.WithClause.GetCtes() {
+	if n.WithClause != nil && n.OnConflictClause != nil {
 		conflict := &pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}}
-		if n.OnConflictClause != nil && sqltree.Mentions(conflict, cte.GetCommonTableExpr().GetCtename()) {
+		if mentionsAnyCTE(conflict, n.WithClause.Ctes) {
 			return sqlerr.Unsupported("a reference to a WITH query in ON CONFLICT").At(int(n.OnConflictClause.Location))
 		}
 	}
@@ -197,7 +198,7 @@ func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]sche
 	for i, n := range list {
 		t := n.GetResTarget()
 		to := constraint.ParamType(ins.table.Schema.Fields[cols[i]].Type)
-		if ref := t.GetVal().GetParamRef(); ref != nil {
+		if ref := t.GetVal().GetParamRef(); ref != nil && typecheck.CheckParamNumber(int(ref.Number), -1) == nil {
 			setParam(types, int(ref.Number), to)
 			continue
 		}
@@ -285,8 +286,8 @@ func (ins *insertPlan) run(env *stmt.Env, ex *stmt.Execution, executions ...[]co
 	if err != nil {
 		return nil, err
 	}
-	if w.spare != nil && w.spare.N < 1000 {
-		env.Spare.Put(ins, w.spare)
+	if w.spare != nil {
+		env.Spare.Put(ins.spareKey, w.spare)
 	}
 	ex.Tag = insertTag(w.n)
 	return w.origins, nil

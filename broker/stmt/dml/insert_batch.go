@@ -65,7 +65,7 @@ func (c *onConflict) keepsKeys(t *schema.Table, set []*pg.Node) bool {
 // false if the statement has to run alone.
 func (ins *insertPlan) runBatch(env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) (done bool, _ error) {
 	pipeline := ex.Pipeline
-	if !ins.batchable || pipeline == nil || pipeline.Prepared != p || !env.Txn.IsOpen() {
+	if !ins.batchable || pipeline == nil || pipeline.Prepared.Value() != p || !env.Txn.IsOpen() {
 		return false, nil
 	}
 	limit := maxBatchRows / len(ins.values.rows)

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
 // valueRows are the rows of INSERT … VALUES. As in PostgreSQL, each value is cast to its target
@@ -69,6 +70,7 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 	planning, done := env.BeginPlanning(ctx, "")
 	defer done()
 	b := valueBinder{ctx: planning, types: slices.Clone(p.DeclaredTypes)}
+	constants := valueCharge{ctx: planning}
 	out := &valueRows{rows: make([][]cell, len(sel.ValuesLists))}
 	width := len(sel.ValuesLists[0].GetList().GetItems())
 	for i, list := range sel.ValuesLists {
@@ -85,9 +87,13 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 			if row[c], err = b.cell(&ins.table.Schema.Fields[cols[c]], n); err != nil {
 				return 0, err
 			}
+			if err := constants.add(row[c].value); err != nil {
+				return 0, err
+			}
 		}
 		out.rows[i] = row
 	}
+	env.PlannedBytes += constants.bytes
 	ins.values = out
 	if len(b.exprs) == 0 {
 		p.ParamTypes = defaultParamTypes(b.types)
@@ -138,6 +144,9 @@ func (b *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 	case *pg.Node_SetToDefault:
 		return cell{kind: cellDefault}, nil
 	case *pg.Node_ParamRef:
+		if err := typecheck.CheckParamNumber(int(e.ParamRef.Number), int(e.ParamRef.Location)); err != nil {
+			return cell{}, err
+		}
 		setParam(&b.types, int(e.ParamRef.Number), constraint.ParamType(f.Type))
 		k := int(e.ParamRef.Number) - 1
 		return cell{kind: cellParam, n: k}, constraint.CheckAssignable(f, b.types[k], int(e.ParamRef.Location))
@@ -200,10 +209,11 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 			return err
 		}
 	}
-	spare := env.Spare.Take(ins)
+	spare := env.Spare.Take(ins.spareKey)
 	for from := 0; from < len(ins.values.rows); from += txn.BlockRows {
 		rows := ins.values.rows[from:min(from+txn.BlockRows, len(ins.values.rows))]
 		src := &column.Batch{N: len(rows) * len(executions), Cols: make([]*column.Vector, len(rows[0]))}
+		copies := valueCharge{ctx: ex.FnCtx}
 		for i, c := range ins.from {
 			if c < 0 {
 				continue
@@ -211,7 +221,7 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 			f := &ins.table.Schema.Fields[i]
 			src.Cols[c] = VectorFor(spare, i, constraint.UnboundedType(f.Type), src.N)
 			for e, params := range executions {
-				if err = ins.gatherCells(ex.FnCtx, src.Cols[c], i, rows, c, computed[e], params); err != nil {
+				if err = ins.gatherCells(&copies, src.Cols[c], i, rows, c, computed[e], params); err != nil {
 					return err
 				}
 			}
@@ -220,6 +230,7 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 		if err != nil {
 			return err
 		}
+		ex.Memory.Release(copies.reserved) // the writer charges the rows from here on
 		if err := w.addOwned(out); err != nil {
 			return err
 		}
@@ -230,9 +241,9 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 
 // gatherCells appends the values of one column of the VALUES list to out. at is the index of that
 // column.
-func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
+func (ins *insertPlan) gatherCells(copies *valueCharge, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
 	f := &ins.table.Schema.Fields[field]
-	to := out.Type
+	ctx, to := copies.ctx, out.Type
 	for _, row := range rows {
 		c, v := &row[at], column.Value{}
 		var err error
@@ -254,6 +265,9 @@ func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field in
 		}
 		if err != nil {
 			return constraint.InColumn(err, f)
+		}
+		if err := copies.add(v); err != nil {
+			return err
 		}
 		out.Append(v)
 	}
@@ -289,4 +303,27 @@ func (v *valueRows) compute(env *stmt.Env, ex *stmt.Execution, params []column.V
 		}
 		return out, nil
 	}
+}
+
+// valueCharge charges the values of a VALUES list, and checks for cancellation between them. The
+// statement's text does not bound them, because a literal can expand and a parameter can repeat.
+type valueCharge struct {
+	ctx             *fn.Context
+	values          int
+	bytes, reserved int64
+}
+
+func (c *valueCharge) add(v column.Value) error {
+	const valuesPerCheck = 256
+	c.values++
+	c.bytes += int64(fn.ValueBytes(v))
+	if more := 2*c.bytes - c.reserved; more > fn.SmallBytes { // buffers grow by copying
+		if err := c.ctx.Memory.Reserve(more); err != nil {
+			return err
+		}
+		c.reserved += more
+	} else if c.values%valuesPerCheck != 0 {
+		return nil
+	}
+	return c.ctx.Canceled()
 }

@@ -3,6 +3,7 @@ package dml
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -15,11 +16,13 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -29,7 +32,10 @@ import (
 // and all writes commit atomically.
 
 // ctePlan is a prepared statement with data-modifying or locking CTEs.
-type ctePlan struct{ parts []*ctePart }
+type ctePlan struct {
+	parts   []*ctePart
+	results map[string]*plan.Relation // the result of each part, by partName
+}
 
 // ctePart is one step of a ctePlan: a CTE that is executed separately, or the main statement. A
 // read-only CTE is executed separately only if it locks rows or is referenced by several
@@ -53,22 +59,27 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
 		return err
 	}
-	c, last := &ctePlan{}, proto.Clone(p.Parsed.Node).(*pg.Node)
+	c, last := &ctePlan{results: map[string]*plan.Relation{}}, proto.Clone(p.Parsed.Node).(*pg.Node)
 	defer exposeCTEs(env, c)()
 	with := cmp.Or(*syntax.WithOf(last), &pg.WithClause{})
 	*syntax.WithOf(last) = nil
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
 	types := slices.Clone(p.DeclaredTypes)
 	var known []*pg.Node // the earlier CTEs, which the next CTE or the main statement may reference
+	// Each part is planned separately, so the limits of planning must also apply to their sum.
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	ctx = planning.Context
+	held, before := resource.Reservation{Account: planning.Memory}, env.PlannedBytes
 	for i, n := range with.Ctes {
+		if err := cmp.Or(planning.Canceled(), held.Set(env.PlannedBytes-before)); err != nil {
+			return err
+		}
 		cte := n.GetCommonTableExpr()
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
 			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
 		}
-		if with.Recursive &&
-			slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool {
-				return sqltree.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename)
-			}) {
+		if with.Recursive && mentionsAnyCTE(cte.Ctequery, with.Ctes[i+1:]) {
 			return sqlerr.Unsupported("a forward reference between WITH RECURSIVE queries").At(int(cte.Location))
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
@@ -104,6 +115,12 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	return nil
 }
 
+// mentionsAnyCTE reports whether n references one of ctes directly.
+func mentionsAnyCTE(n *pg.Node, ctes []*pg.Node) bool {
+	names := sqltree.MentionedNames(n)
+	return slices.ContainsFunc(ctes, func(c *pg.Node) bool { return names[c.GetCommonTableExpr().Ctename] })
+}
+
 // countCTEReferences counts the statements that reference a CTE, among the other CTEs (others) and the main
 // statement (last).
 func countCTEReferences(name string, others []*pg.Node, last *pg.Node) (n int) {
@@ -117,10 +134,11 @@ func countCTEReferences(name string, others []*pg.Node, last *pg.Node) (n int) {
 
 // referencedCTEs returns the CTEs that a statement references, directly or indirectly.
 func referencedCTEs(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
-	readers := []*pg.Node{n}
+	names := sqltree.MentionedNames(n)
 	for _, c := range slices.Backward(known) {
-		if slices.ContainsFunc(readers, func(n *pg.Node) bool { return sqltree.Mentions(n, c.GetCommonTableExpr().Ctename) }) {
-			readers, out = append(readers, c), append(out, c)
+		if names[c.GetCommonTableExpr().Ctename] {
+			maps.Copy(names, sqltree.MentionedNames(c))
+			out = append(out, c)
 		}
 	}
 	slices.Reverse(out)
@@ -138,8 +156,14 @@ func (c *ctePlan) add(
 		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
 	}
 	params, given := sqltree.Params(n), slices.Clone(*types)
+	for _, number := range params {
+		if err := typecheck.CheckParamNumber(number, -1); err != nil {
+			return err
+		}
+	}
+	slices.Sort(params)
 	for i := range slices.Max(append(params, 0)) {
-		if !slices.Contains(params, i+1) {
+		if _, used := slices.BinarySearch(params, i+1); !used {
 			// This step does not use the parameter, so any type will do. Another step determines
 			// the real type.
 			setParam(&given, i+1, schema.Text)
@@ -160,7 +184,10 @@ func (c *ctePlan) add(
 		setParam(types, i, own.ParamTypes[i-1])
 	}
 	p.RedactsRows = p.RedactsRows || own.RedactsRows
-	c.parts = append(c.parts, &ctePart{Prepared: own, name: name})
+	env.PlannedBytes += own.ParameterBytes() // each part has its own lists of types
+	part := &ctePart{Prepared: own, name: name}
+	c.results[partName(len(c.parts))] = part.relation()
+	c.parts = append(c.parts, part)
 	return nil
 }
 
@@ -225,16 +252,8 @@ func (p *ctePart) relation() *plan.Relation {
 // returned function is called.
 func exposeCTEs(env *stmt.Env, c *ctePlan) (back func()) {
 	old := env.CTERelations
-	env.CTERelations = c.relations
+	env.CTERelations = c.results
 	return func() { env.CTERelations = old }
-}
-
-func (c *ctePlan) relations() map[string]*plan.Relation {
-	parts := map[string]*plan.Relation{}
-	for i, p := range c.parts {
-		parts[partName(i)] = p.relation()
-	}
-	return parts
 }
 
 // Execute implements stmt.Statement.

@@ -62,7 +62,7 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 		setParam(&types, i+1, t)
 	}
 	p.ParamTypes, p.Columns = types, q.Columns
-	ret.query = &stmt.Prepared{Parsed: &parsed, Query: q, ParamTypes: q.ParamTypes, DeclaredTypes: q.ParamTypes, Names: names}
+	ret.query = &stmt.Prepared{Parsed: &parsed, Query: q, ParamTypes: q.ParamTypes, DeclaredTypes: q.ParamTypes}
 	return ret, nil
 }
 

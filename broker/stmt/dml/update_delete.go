@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -134,14 +135,18 @@ func (up *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*p
 	if values, err = strategyOf(up.table).assignments(parsed, set); err != nil {
 		return nil, err
 	}
+	changed := map[int]bool{}
+	changes := func(field int) bool { return changed[field] }
 	for i, v := range values {
 		if v != nil {
+			changed[i] = true
 			up.set = append(up.set, up.table.Schema.Fields[i].Name)
 		}
 	}
 	for i := range up.table.Schema.Fields { // generated columns change with their inputs
 		f := &up.table.Schema.Fields[i]
-		if slices.ContainsFunc(up.set, func(name string) bool { return ddl.DependsOn(f, name) }) {
+		if ddl.Generated(f) && slices.ContainsFunc(storedexpr.ReferencedFields(up.table.Schema, f.Computed), changes) {
+			changed[i] = true
 			up.set = append(up.set, f.Name)
 		}
 	}

@@ -16,14 +16,17 @@ import (
 )
 
 // Mentions reports whether an unqualified table name occurs in a statement.
-func Mentions(n *pg.Node, name string) bool {
-	found := false
+func Mentions(n *pg.Node, name string) bool { return MentionedNames(n)[name] }
+
+// MentionedNames returns the set of unqualified table names in a statement.
+func MentionedNames(n *pg.Node) map[string]bool {
+	names := map[string]bool{}
 	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
-		if r, ok := m.Interface().(*pg.RangeVar); ok && r.Schemaname == "" && r.Relname == name {
-			found = true
+		if r, ok := m.Interface().(*pg.RangeVar); ok && r.Schemaname == "" {
+			names[r.Relname] = true
 		}
 	})
-	return found
+	return names
 }
 
 // Params returns the numbers of the parameters in a statement, with repetitions.

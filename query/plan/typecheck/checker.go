@@ -71,11 +71,20 @@ func PlainType(t schema.Type) schema.Type {
 	return schema.Type{ID: t.ID, List: t.List, More: t.More}
 }
 
-// StatementParam returns a reference to the statement's parameter $n, with its declared or inferred type.
-func (tc *Checker) StatementParam(n, loc int) (plan.Expr, error) {
+// CheckParamNumber fails with 42P02 if no statement can have a parameter $n. The parser accepts any
+// number, so this check must precede the use of n as an index or a length.
+func CheckParamNumber(n, loc int) error {
 	const most = 65535
 	if n < 1 || n > most {
-		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n).At(loc)
+		return sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n).At(loc)
+	}
+	return nil
+}
+
+// StatementParam returns a reference to the statement's parameter $n, with its declared or inferred type.
+func (tc *Checker) StatementParam(n, loc int) (plan.Expr, error) {
+	if err := CheckParamNumber(n, loc); err != nil {
+		return nil, err
 	}
 	for len(tc.Params) < n {
 		t := schema.Unknown

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -344,7 +345,7 @@ func (h *Holder) publish(released []*pb.Lock) {
 	h.m.limiter.Charge(h.user, logBytes(change)) // a release never waits, but the user's next request does
 	ctx, cancel := context.WithTimeout(h.m.ctx, releaseTimeout)
 	defer cancel()
-	_, _, err := h.m.update(ctx, h.lease, change)
+	_, _, err := h.update(ctx, change)
 	h.m.wakeWaiters()
 	switch {
 	case len(held) == 0:
@@ -404,19 +405,32 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 	return granted, err
 }
 
+const largeCommandBytes = 16 << 10
+
+// update sends a change of the session's locks. A user has only a few large commands in flight, because
+// each is copied several times without a charge, and other users' commits queue behind it.
+func (h *Holder) update(ctx context.Context, change *pb.UpdateLocks) (outcome pb.LockOutcome, index uint64, err error) {
+	if logBytes(change) <= largeCommandBytes {
+		return h.m.update(ctx, h.lease, change)
+	}
+	canceled := h.m.largeCommands.Run(ctx, h.user, func() { outcome, index, err = h.m.update(ctx, h.lease, change) })
+	return outcome, index, cmp.Or(canceled, err)
+}
+
 func isRowLock(l *pb.Lock) bool { return l.TableId != 0 && l.TableMode == 0 }
 
 func (h *Holder) poll(ctx context.Context, request *pb.UpdateLocks, held []*pb.Lock, wait *Wait) (bool, error) {
 	var timeout <-chan time.Time
 	for attempt := 0; ; attempt++ {
-		// Row locks need a privilege, and their bitmaps can be large.
-		if !slices.ContainsFunc(request.Session.Requested, isRowLock) {
+		// Row locks need a privilege, and their bitmaps can be large. Only the retries of a large
+		// request are limited, because they do no new work.
+		if !slices.ContainsFunc(request.Session.Requested, isRowLock) || attempt > 0 && logBytes(request) > largeCommandBytes {
 			if err := h.m.limiter.Wait(ctx, h.user, logBytes(request)); err != nil {
 				return false, err
 			}
 		}
 		released := h.m.nextRelease()
-		outcome, index, err := h.m.update(ctx, h.lease, request)
+		outcome, index, err := h.update(ctx, request)
 		if err == nil && outcome == pb.LockOutcome_LOCK_GRANTED {
 			// Wait until this broker has applied the Raft log up to the grant, so that the session
 			// sees everything that the lock's previous holder committed.

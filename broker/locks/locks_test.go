@@ -11,12 +11,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -248,6 +250,48 @@ func TestRepeatedTableIsLockedOnce(t *testing.T) {
 		tables := slices.Repeat([]Table{{ID: 1, Mode: clusterstate.AccessShare}, {ID: 2, Mode: clusterstate.AccessShare}}, 100)
 		if _, err := h.LockTables(t.Context(), tables, nil); err != nil || h.Count() != 2 {
 			t.Errorf("the session holds %d locks, want 2: %v", h.Count(), err)
+		}
+	})
+}
+
+func TestLargeRowLocksAreThrottled(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &cluster{t: t, st: state.New()}
+		one := c.newBroker("one")
+		var inFlight atomic.Int32
+		propose := one.cfg.Propose
+		one.cfg.Propose = func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+			if proto.Size(cmd) > 100_000 {
+				if n := inFlight.Add(1); int(n) > resource.Cores() {
+					t.Errorf("%d large commands are in flight", n)
+				}
+				defer inFlight.Add(-1)
+				time.Sleep(time.Millisecond)
+			}
+			return propose(ctx, cmd)
+		}
+		if _, err := one.newSession().LockTables(t.Context(), []Table{{ID: 1, Mode: clusterstate.Exclusive}}, nil); err != nil {
+			t.Fatal(err)
+		}
+		rows := roaring.New()
+		for i := range uint32(100_000) {
+			rows.Add(16 * i)
+		}
+		var wg sync.WaitGroup
+		start, sessions := time.Now(), resource.Cores()+10
+		for range sessions {
+			wanted := []Rows{{Table: 1, Segment: "s", Numbers: rows.Clone()}}
+			wg.Go(func() {
+				if _, err := one.newSession().LockRows(t.Context(), wanted, &Wait{Timeout: 5 * time.Second}); sqlerr.Code(err) != NotAvailable {
+					t.Errorf("got %v, want a lock timeout", err)
+				}
+			})
+		}
+		wg.Wait()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if allowed := 9<<20 + sessions<<18 + int(time.Since(start).Seconds())<<19; c.logBytes > allowed {
+			t.Errorf("the commands have %d bytes, want at most %d", c.logBytes, allowed)
 		}
 	})
 }

@@ -48,12 +48,13 @@ type Config struct {
 
 // Manager maintains the lease of one broker. It is safe for concurrent use.
 type Manager struct {
-	cfg     Config
-	started time.Time
-	ctx     context.Context
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	limiter resource.LogLimiter
+	cfg           Config
+	started       time.Time
+	ctx           context.Context
+	cancel        context.CancelFunc
+	wg            sync.WaitGroup
+	limiter       resource.LogLimiter
+	largeCommands resource.UserSlots
 
 	// mu guards the fields below and the fields of every lease. It is acquired after Holder.mu.
 	mu       sync.Mutex

@@ -174,10 +174,12 @@ func (s *RowSet) segmentBytes(segment string) int64 {
 // ReadBytes estimates the memory of the transaction's read sets. Its cost does not depend on their rows or segments.
 func (tx *Txn) ReadBytes() int64 {
 	n := min(tx.readKeyBytes, maxReadKeyBytes) + readEntryBytes*tx.readKeyVectors
-	for _, set := range []ReadSet{tx.ReadSet, tx.Referenced} {
-		for _, rows := range set {
-			n += rows.mergedBytes
-		}
+	const lockCopies = 5 // the session's locks, its requests and the controller's state also list locked rows
+	for _, rows := range tx.ReadSet {
+		n += lockCopies * rows.mergedBytes
+	}
+	for _, rows := range tx.Referenced {
+		n += rows.mergedBytes
 	}
 	return n
 }

@@ -98,6 +98,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		t.Skip("the race detector slows down the work between two checks")
 	}
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)})
+	mustAsk(t, openSession(t, e, session.Options{}), "CREATE TABLE t (n int PRIMARY KEY, s text)")
 	const where, pinot = "SELECT count(*) FROM generate_series(1, 10000) i WHERE ", "SET dialect = pinot; "
 	shared, _ := sharedColumns(3000, 10_000_000)
 	const text, part = "repeat('abcdefghijklmnopqrst', 400000)", "concat(repeat('abcdefghijklmnopqrst', 200000), '!')"
@@ -116,10 +117,13 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"writing CTEs":      "CREATE TABLE a (n int); WITH " + numbered(4000, "c# AS (SELECT)") + ", d AS (DELETE FROM a) SELECT",
 		"ON CONFLICT": "CREATE TABLE b (n int PRIMARY KEY); WITH " + numbered(3000, "c# AS (SELECT)") +
 			" INSERT INTO b VALUES (1) ON CONFLICT ON CONSTRAINT b_pkey DO UPDATE SET n = greatest(" + numbered(10_000, "#") + ")",
-		"ANALYZE":         longPath + "ANALYZE " + numbered(20_000, "numbers"),
-		"LOCK":            longPath + "BEGIN; LOCK " + numbered(20_000, "numbers") + " IN ACCESS SHARE MODE",
-		"GRANT":           longPath + "GRANT SELECT ON " + numbered(20_000, "numbers") + " TO PUBLIC",
-		"TRUNCATE":        "CREATE TABLE c (n int); " + longPath + "TRUNCATE " + numbered(20_000, "c"),
+		"ANALYZE":       longPath + "ANALYZE " + numbered(20_000, "numbers"),
+		"LOCK":          longPath + "BEGIN; LOCK " + numbered(20_000, "numbers") + " IN ACCESS SHARE MODE",
+		"GRANT":         longPath + "GRANT SELECT ON " + numbered(20_000, "numbers") + " TO PUBLIC",
+		"TRUNCATE":      "CREATE TABLE c (n int); " + longPath + "TRUNCATE " + numbered(20_000, "c"),
+		"locked tables": "SELECT FROM " + numbered(30_000, "t a#") + " FOR UPDATE OF " + numbered(30_000, "a#"),
+		"generated columns": "CREATE TEMP TABLE g (z int, " + numbered(1500, "c# int") + ", " +
+			numbered(20, "g# int GENERATED ALWAYS AS (z"+strings.Repeat("+z", 100)+") STORED") + "); UPDATE g SET " + numbered(1500, "c# = 1"),
 		"hashed columns":  "SELECT DISTINCT *" + shared,
 		"escaped columns": "SELECT *" + shared,
 	} {
@@ -188,6 +192,10 @@ func TestExpansionsAreLimited(t *testing.T) {
 			text: "INSERT INTO t SELECT repeat('x', 200000) FROM generate_series(1, 2)", want: sqlerr.OutOfMemory},
 		{setup: "SET dialect = pinot", want: sqlerr.StatementTooComplex,
 			text: "SELECT filterMv(ARRAY[1], 'v = ANY (CAST(''{" + numbered(10, "9e131000") + "}'' AS numeric[]))')"},
+		{setup: "PREPARE p(char(500000)" + strings.Repeat(", char(500000)", 199) + ") AS SELECT $200 IS NULL",
+			text: "EXECUTE p(" + numbered(200, "'#'") + ")", want: sqlerr.OutOfMemory},
+		{setup: strings.ReplaceAll(numbered(300, "CREATE TEMP TABLE t# (c int)"), ",", ";") + "; BEGIN",
+			text: "TRUNCATE t1" + strings.Repeat(", t1", 5000), want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

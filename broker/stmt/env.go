@@ -163,32 +163,36 @@ func (env *Env) DefaultLimit() int64 {
 
 // ReusableBatch passes the memory of a small batch from one run of a prepared INSERT to the next.
 type ReusableBatch struct {
-	owner uint64 // the ID of a plan, because a reference would keep the plan and its text alive
-	bytes int64
-	rows  *column.Batch
+	// A statement is identified by a key, because a pointer would keep its plan alive after its charge has ended.
+	owner, lastKey uint64
+	rows           *column.Batch
+}
+
+// NewKey returns a key for a new statement.
+func (b *ReusableBatch) NewKey() uint64 {
+	b.lastKey++
+	return b.lastKey
 }
 
 // Take removes and returns the saved batch if the same prepared statement saved it with Put.
 // Otherwise it returns nil.
-func (b *ReusableBatch) Take(ins uint64) *column.Batch {
-	if b.owner != ins {
+func (b *ReusableBatch) Take(key uint64) *column.Batch {
+	if b.owner != key {
 		return nil
 	}
 	rows := b.rows
-	*b = ReusableBatch{}
+	b.rows = nil
 	return rows
 }
 
-// Put saves a batch unless it is large, so that the next execution of the statement ins can reuse its memory.
-func (b *ReusableBatch) Put(ins uint64, rows *column.Batch) {
-	const maxBytes = 1 << 20
-	if size := column.MemoryBytes(rows.Cols); size <= maxBytes {
-		*b = ReusableBatch{ins, size, rows}
+// Put saves a batch, so that the next execution of the statement can reuse its memory. It ignores
+// a large batch, because the session is not charged for it.
+func (b *ReusableBatch) Put(key uint64, rows *column.Batch) {
+	const maxBytes = 32 << 10
+	if column.MemoryBytes(rows.Cols) <= maxBytes {
+		b.owner, b.rows = key, rows
 	}
 }
-
-// Bytes returns the memory of the saved batch.
-func (b *ReusableBatch) Bytes() int64 { return b.bytes }
 
 // Files opens the locations that COPY can read and write: S3 prefixes, and a local directory if one
 // is configured. It is safe for concurrent use.

@@ -130,7 +130,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	syntax.CopySelect(own, parsed.Node.GetSelectStmt())
 	lp := &lockingPlan{}
 	var more, keys []*pg.Node
-	planning, done := env.BeginPlanning(ctx, "")
+	planning, done := env.BeginPlanning(ctx, "") // each table is compared with all locking clauses and CTEs
 	defer done()
 	for _, r := range lockedTables(own, lp) {
 		if err := planning.Canceled(); err != nil {

@@ -13,7 +13,6 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"sync/atomic"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -26,7 +25,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -34,8 +32,6 @@ import (
 
 // insertPlan is a prepared INSERT.
 type insertPlan struct {
-	// id identifies the plan of an INSERT statement to stmt.ReusableBatch.
-	id    uint64
 	table *schema.Table
 	// from maps each field of the table to a column of the source, or to -1 for the default.
 	from []int
@@ -50,10 +46,9 @@ type insertPlan struct {
 	returning *returning        // the plan of the RETURNING clause, or nil
 	conflict  conflictHandler
 	action    conflictAction // how an append-only (temporal or upsert) table handles conflicting rows
+	spareKey  uint64         // see stmt.ReusableBatch
 	batchable bool           // consecutive executions can run as one; see canBatch
 }
-
-var lastInsertID atomic.Uint64
 
 // PrepareInsert prepares INSERT or PUT INTO.
 func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.InsertStmt) error {
@@ -65,7 +60,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if err != nil {
 		return err
 	}
-	ins := &insertPlan{id: lastInsertID.Add(1), table: t}
+	ins := &insertPlan{table: t, spareKey: env.Spare.NewKey()}
 	if err := checkPut(p.Parsed, t, n); err != nil {
 		return err
 	}
@@ -75,8 +70,8 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 		}
 	}
 	if n.WithClause != nil && n.OnConflictClause != nil {
-		mentioned := sqltree.MentionedNames(&pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}})
-		if slices.ContainsFunc(n.WithClause.Ctes, func(cte *pg.Node) bool { return mentioned[cte.GetCommonTableExpr().GetCtename()] }) {
+		conflict := &pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}}
+		if mentionsAnyCTE(conflict, n.WithClause.Ctes) {
 			return sqlerr.Unsupported("a reference to a WITH query in ON CONFLICT").At(int(n.OnConflictClause.Location))
 		}
 	}
@@ -203,7 +198,7 @@ func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]sche
 	for i, n := range list {
 		t := n.GetResTarget()
 		to := constraint.ParamType(ins.table.Schema.Fields[cols[i]].Type)
-		if ref := t.GetVal().GetParamRef(); ref != nil {
+		if ref := t.GetVal().GetParamRef(); ref != nil && typecheck.CheckParamNumber(int(ref.Number), -1) == nil {
 			setParam(types, int(ref.Number), to)
 			continue
 		}
@@ -218,9 +213,6 @@ func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]sche
 
 // setParam gives a parameter a type unless the client has declared one.
 func setParam(types *[]schema.Type, number int, t schema.Type) {
-	if typecheck.CheckParamNumber(number, -1) != nil {
-		return // binding reports the error
-	}
 	for len(*types) < number {
 		*types = append(*types, schema.Type{})
 	}
@@ -294,8 +286,8 @@ func (ins *insertPlan) run(env *stmt.Env, ex *stmt.Execution, executions ...[]co
 	if err != nil {
 		return nil, err
 	}
-	if w.spare != nil && w.spare.N < 1000 {
-		env.Spare.Put(ins.id, w.spare)
+	if w.spare != nil {
+		env.Spare.Put(ins.spareKey, w.spare)
 	}
 	ex.Tag = insertTag(w.n)
 	return w.origins, nil

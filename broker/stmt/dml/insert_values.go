@@ -1,7 +1,6 @@
 package dml
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -12,13 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
@@ -73,6 +70,7 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 	planning, done := env.BeginPlanning(ctx, "")
 	defer done()
 	b := valueBinder{ctx: planning, types: slices.Clone(p.DeclaredTypes)}
+	constants := valueCharge{ctx: planning}
 	out := &valueRows{rows: make([][]cell, len(sel.ValuesLists))}
 	width := len(sel.ValuesLists[0].GetList().GetItems())
 	for i, list := range sel.ValuesLists {
@@ -89,12 +87,13 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 			if row[c], err = b.cell(&ins.table.Schema.Fields[cols[c]], n); err != nil {
 				return 0, err
 			}
-			if err := b.chargeConstant(env, row[c].value); err != nil {
+			if err := constants.add(row[c].value); err != nil {
 				return 0, err
 			}
 		}
 		out.rows[i] = row
 	}
+	env.PlannedBytes += constants.bytes
 	ins.values = out
 	if len(b.exprs) == 0 {
 		p.ParamTypes = defaultParamTypes(b.types)
@@ -162,17 +161,6 @@ func (b *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 	return cell{kind: cellExpr, n: len(b.exprs) - 1}, nil
 }
 
-// chargeConstant accounts for a value that can be far larger than its literal, such as 9e131000. Small values
-// are part of the estimate for the syntax tree.
-func (b *valueBinder) chargeConstant(env *stmt.Env, v column.Value) error {
-	size := int64(fn.ValueBytes(v))
-	if size <= plan.NodeBytes {
-		return nil
-	}
-	env.PlannedBytes += size
-	return cmp.Or(b.ctx.Canceled(), b.ctx.Memory.Reserve(size))
-}
-
 // constant converts a literal to the column's type. ok is false if the literal needs the planner.
 func (b *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, ok bool, err error) {
 	to, loc := constraint.UnboundedType(f.Type), int(c.Location)
@@ -221,12 +209,11 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 			return err
 		}
 	}
-	held := &resource.Reservation{Account: ex.Memory}
-	defer func() { _ = held.Set(0) }()
-	spare := env.Spare.Take(ins.id)
+	spare := env.Spare.Take(ins.spareKey)
 	for from := 0; from < len(ins.values.rows); from += txn.BlockRows {
 		rows := ins.values.rows[from:min(from+txn.BlockRows, len(ins.values.rows))]
 		src := &column.Batch{N: len(rows) * len(executions), Cols: make([]*column.Vector, len(rows[0]))}
+		copies := valueCharge{ctx: ex.FnCtx}
 		for i, c := range ins.from {
 			if c < 0 {
 				continue
@@ -234,7 +221,7 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 			f := &ins.table.Schema.Fields[i]
 			src.Cols[c] = VectorFor(spare, i, constraint.UnboundedType(f.Type), src.N)
 			for e, params := range executions {
-				if err = ins.gatherCells(ex.FnCtx, held, src.Cols[c], i, rows, c, computed[e], params); err != nil {
+				if err = ins.gatherCells(&copies, src.Cols[c], i, rows, c, computed[e], params); err != nil {
 					return err
 				}
 			}
@@ -243,9 +230,7 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 		if err != nil {
 			return err
 		}
-		if !isOversized(out) {
-			_ = held.Set(0) // the writer accounts for the whole batch
-		}
+		ex.Memory.Release(copies.reserved) // the writer charges the rows from here on
 		if err := w.addOwned(out); err != nil {
 			return err
 		}
@@ -255,12 +240,10 @@ func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWr
 }
 
 // gatherCells appends the values of one column of the VALUES list to out. at is the index of that
-// column. It adds the size of wide values to held, because many cells can repeat one parameter or default.
-func (ins *insertPlan) gatherCells(
-	ctx *fn.Context, held *resource.Reservation, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value,
-) error {
+// column.
+func (ins *insertPlan) gatherCells(copies *valueCharge, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
 	f := &ins.table.Schema.Fields[field]
-	to := out.Type
+	ctx, to := copies.ctx, out.Type
 	for _, row := range rows {
 		c, v := &row[at], column.Value{}
 		var err error
@@ -283,11 +266,8 @@ func (ins *insertPlan) gatherCells(
 		if err != nil {
 			return constraint.InColumn(err, f)
 		}
-		if size := int64(fn.ValueBytes(v)); size > plan.NodeBytes {
-			// The old and the new array coexist while the vector grows.
-			if err := held.Set(held.Held() + 2*size); err != nil {
-				return err
-			}
+		if err := copies.add(v); err != nil {
+			return err
 		}
 		out.Append(v)
 	}
@@ -323,4 +303,27 @@ func (v *valueRows) compute(env *stmt.Env, ex *stmt.Execution, params []column.V
 		}
 		return out, nil
 	}
+}
+
+// valueCharge charges the values of a VALUES list, and checks for cancellation between them. The
+// statement's text does not bound them, because a literal can expand and a parameter can repeat.
+type valueCharge struct {
+	ctx             *fn.Context
+	values          int
+	bytes, reserved int64
+}
+
+func (c *valueCharge) add(v column.Value) error {
+	const valuesPerCheck = 256
+	c.values++
+	c.bytes += int64(fn.ValueBytes(v))
+	if more := 2*c.bytes - c.reserved; more > fn.SmallBytes { // buffers grow by copying
+		if err := c.ctx.Memory.Reserve(more); err != nil {
+			return err
+		}
+		c.reserved += more
+	} else if c.values%valuesPerCheck != 0 {
+		return nil
+	}
+	return c.ctx.Canceled()
 }

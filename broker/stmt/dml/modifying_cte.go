@@ -33,9 +33,8 @@ import (
 
 // ctePlan is a prepared statement with data-modifying or locking CTEs.
 type ctePlan struct {
-	parts []*ctePart
-	// relations holds the result of each part under its partName. The plans of all parts share the map.
-	relations map[string]*plan.Relation
+	parts   []*ctePart
+	results map[string]*plan.Relation // the result of each part, by partName
 }
 
 // ctePart is one step of a ctePlan: a CTE that is executed separately, or the main statement. A
@@ -60,16 +59,17 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
 		return err
 	}
-	c, last := &ctePlan{relations: map[string]*plan.Relation{}}, proto.Clone(p.Parsed.Node).(*pg.Node)
+	c, last := &ctePlan{results: map[string]*plan.Relation{}}, proto.Clone(p.Parsed.Node).(*pg.Node)
 	defer exposeCTEs(env, c)()
 	with := cmp.Or(*syntax.WithOf(last), &pg.WithClause{})
 	*syntax.WithOf(last) = nil
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
 	types := slices.Clone(p.DeclaredTypes)
 	var known []*pg.Node // the earlier CTEs, which the next CTE or the main statement may reference
-	// Each step is planned within limits of its own, so their sum needs limits too.
+	// Each part is planned separately, so the limits of planning must also apply to their sum.
 	planning, done := env.BeginPlanning(ctx, "")
 	defer done()
+	ctx = planning.Context
 	held, before := resource.Reservation{Account: planning.Memory}, env.PlannedBytes
 	for i, n := range with.Ctes {
 		if err := cmp.Or(planning.Canceled(), held.Set(env.PlannedBytes-before)); err != nil {
@@ -79,8 +79,7 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
 			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
 		}
-		mentioned := sqltree.MentionedNames(cte.Ctequery)
-		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return mentioned[o.GetCommonTableExpr().Ctename] }) {
+		if with.Recursive && mentionsAnyCTE(cte.Ctequery, with.Ctes[i+1:]) {
 			return sqlerr.Unsupported("a forward reference between WITH RECURSIVE queries").At(int(cte.Location))
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
@@ -116,6 +115,12 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	return nil
 }
 
+// mentionsAnyCTE reports whether n references one of ctes directly.
+func mentionsAnyCTE(n *pg.Node, ctes []*pg.Node) bool {
+	names := sqltree.MentionedNames(n)
+	return slices.ContainsFunc(ctes, func(c *pg.Node) bool { return names[c.GetCommonTableExpr().Ctename] })
+}
+
 // countCTEReferences counts the statements that reference a CTE, among the other CTEs (others) and the main
 // statement (last).
 func countCTEReferences(name string, others []*pg.Node, last *pg.Node) (n int) {
@@ -129,10 +134,10 @@ func countCTEReferences(name string, others []*pg.Node, last *pg.Node) (n int) {
 
 // referencedCTEs returns the CTEs that a statement references, directly or indirectly.
 func referencedCTEs(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
-	mentioned := sqltree.MentionedNames(n)
+	names := sqltree.MentionedNames(n)
 	for _, c := range slices.Backward(known) {
-		if mentioned[c.GetCommonTableExpr().Ctename] {
-			maps.Copy(mentioned, sqltree.MentionedNames(c))
+		if names[c.GetCommonTableExpr().Ctename] {
+			maps.Copy(names, sqltree.MentionedNames(c))
 			out = append(out, c)
 		}
 	}
@@ -179,10 +184,9 @@ func (c *ctePlan) add(
 		setParam(types, i, own.ParamTypes[i-1])
 	}
 	p.RedactsRows = p.RedactsRows || own.RedactsRows
-	const parameterBytes = 64 // a step keeps several lists of the types of all parameters
-	env.PlannedBytes += parameterBytes * int64(len(given))
+	env.PlannedBytes += own.ParameterBytes() // each part has its own lists of types
 	part := &ctePart{Prepared: own, name: name}
-	c.relations[partName(len(c.parts))] = part.relation()
+	c.results[partName(len(c.parts))] = part.relation()
 	c.parts = append(c.parts, part)
 	return nil
 }
@@ -248,7 +252,7 @@ func (p *ctePart) relation() *plan.Relation {
 // returned function is called.
 func exposeCTEs(env *stmt.Env, c *ctePlan) (back func()) {
 	old := env.CTERelations
-	env.CTERelations = c.relations
+	env.CTERelations = c.results
 	return func() { env.CTERelations = old }
 }
 

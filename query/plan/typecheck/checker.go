@@ -71,7 +71,8 @@ func PlainType(t schema.Type) schema.Type {
 	return schema.Type{ID: t.ID, List: t.List, More: t.More}
 }
 
-// CheckParamNumber fails unless a statement can have a parameter $n. Call it before n sizes or indexes a list.
+// CheckParamNumber fails with 42P02 if no statement can have a parameter $n. The parser accepts any
+// number, so this check must precede the use of n as an index or a length.
 func CheckParamNumber(n, loc int) error {
 	const most = 65535
 	if n < 1 || n > most {

@@ -117,6 +117,8 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"writing CTEs":      "CREATE TABLE a (n int); WITH " + numbered(4000, "c# AS (SELECT)") + ", d AS (DELETE FROM a) SELECT",
 		"ON CONFLICT": "CREATE TABLE b (n int PRIMARY KEY); WITH " + numbered(3000, "c# AS (SELECT)") +
 			" INSERT INTO b VALUES (1) ON CONFLICT ON CONSTRAINT b_pkey DO UPDATE SET n = greatest(" + numbered(10_000, "#") + ")",
+		"conflict target": "CREATE TABLE u (n int); CREATE UNIQUE INDEX ON u (abs(n)); INSERT INTO u VALUES (1) ON CONFLICT (" +
+			numbered(30_000, "abs(#)") + ") DO NOTHING",
 		"ANALYZE":       longPath + "ANALYZE " + numbered(20_000, "numbers"),
 		"LOCK":          longPath + "BEGIN; LOCK " + numbered(20_000, "numbers") + " IN ACCESS SHARE MODE",
 		"GRANT":         longPath + "GRANT SELECT ON " + numbered(20_000, "numbers") + " TO PUBLIC",

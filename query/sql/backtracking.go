@@ -17,6 +17,7 @@ import (
 //	substring(x, 1)    is first read as substring(x FROM …), and likewise overlay and json_object
 //	((SELECT x) + 1)   is first read as ((SELECT x))
 //	(values)           is first read as (VALUES (…))
+//	CREATE TABLE t (   is first read as CREATE TABLE t (…) AS
 //
 // Nested retries multiply, so 40 levels would take days, and the parser cannot be interrupted.
 //
@@ -64,6 +65,9 @@ func (b *backtracking) next(t token, keyword string) bool {
 	if b.keyword == "values" && t.kind != '(' { // the word is a name
 		b.work += b.levels[top].passes * b.textBytes
 	}
+	if keyword == "table" && (b.keyword == "create" || b.keyword == "temp" || b.keyword == "temporary" || b.keyword == "unlogged") {
+		b.work += int64(t.start) // the attempt fails within its statement
+	}
 	switch level := &b.levels[top]; {
 	case t.kind == '(' || t.kind == '[':
 		b.levels = append(b.levels, retryLevel{passes: level.passes})
@@ -98,7 +102,7 @@ func (b *backtracking) next(t token, keyword string) bool {
 		b.opened = 0
 	}
 	b.before, b.keyword = t, ""
-	for _, w := range [...]string{"substring", "overlay", "json_object", "distinct", "collation", "values"} {
+	for _, w := range [...]string{"substring", "overlay", "json_object", "distinct", "collation", "values", "create", "temp", "temporary", "unlogged"} {
 		if keyword == w {
 			b.keyword = w // keeping keyword itself would allocate it
 		}

@@ -60,7 +60,8 @@ func (w *parseWork) beginPass(backtracking int64) error {
 
 func tooComplexToParse() *sqlerr.Error {
 	return sqlerr.New(sqlerr.StatementTooComplex, "statement is too complex to parse").
-		WithHint("Use fewer or less deeply nested calls of substring, overlay and json_object, and subqueries in double parentheses.")
+		WithHint("Use fewer or less deeply nested calls of substring, overlay and json_object, and subqueries in double parentheses. " +
+			"Send a script that creates thousands of tables in several parts.")
 }
 
 // pad returns fragment after enough spaces that it starts at the given offset. Locations in its

@@ -1,8 +1,9 @@
 package constraint
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"maps"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -165,14 +166,14 @@ func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, 
 
 // ArbiterIndex returns the unique index that matches the conflict target of ON CONFLICT (…) WHERE
 // …, or nil if there is none.
-func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
-	var parts []string
+func ArbiterIndex(ctx context.Context, t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
+	parts := map[string]bool{}
 	for _, n := range c.IndexElems {
 		part, err := ddl.KeyPart(n.GetIndexElem())
-		if err != nil {
+		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 			return nil, err
 		}
-		parts = append(parts, part)
+		parts[canonicalExpression(part)] = true
 	}
 	where := ""
 	if c.WhereClause != nil {
@@ -180,19 +181,20 @@ func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 		if where, err = ddl.ExpressionText(c.WhereClause); err != nil {
 			return nil, err
 		}
-	}
-	missing := func(stored string) bool {
-		return !slices.ContainsFunc(parts, func(part string) bool { return sameExpression(stored, part) })
+		where = canonicalExpression(where)
 	}
 	var unproven error
 	for i := range t.Schema.UniqueIndexes {
-		x := &t.Schema.UniqueIndexes[i]
-		extra := func(part string) bool {
-			return !slices.ContainsFunc(x.Parts, func(stored string) bool { return sameExpression(stored, part) })
+		x, stored := &t.Schema.UniqueIndexes[i], map[string]bool{}
+		for _, part := range x.Parts {
+			if err := context.Cause(ctx); err != nil {
+				return nil, err
+			}
+			stored[canonicalExpression(part)] = true
 		}
 		switch {
-		case slices.ContainsFunc(x.Parts, missing) || slices.ContainsFunc(parts, extra):
-		case x.Where == "" || sameExpression(x.Where, where):
+		case !maps.Equal(stored, parts):
+		case x.Where == "" || canonicalExpression(x.Where) == where:
 			return x, nil
 		case where != "":
 			// PostgreSQL would try to prove that this predicate implies the index's predicate.
@@ -255,15 +257,12 @@ func readColumnExpression(t *schema.Table, text string) (*pg.Node, error) {
 	return e, nil
 }
 
-// sameExpression reports whether two SQL expressions parse to the same syntax tree.
-func sameExpression(a, b string) bool {
-	canonical := func(text string) string {
-		if n, err := readExpression(text); err == nil {
-			if printed, err := ddl.ExpressionText(n); err == nil {
-				return printed
-			}
+// canonicalExpression returns the same text for SQL expressions that parse to the same syntax tree.
+func canonicalExpression(text string) string {
+	if n, err := readExpression(text); err == nil {
+		if printed, err := ddl.ExpressionText(n); err == nil {
+			return printed
 		}
-		return text
 	}
-	return a == b || canonical(a) == canonical(b)
+	return text
 }

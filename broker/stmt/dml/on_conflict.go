@@ -54,7 +54,9 @@ func prepareConflict(
 	ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar,
 	c *pg.OnConflictClause, implicit *implicitUpsert,
 ) (conflictHandler, error) {
-	keys, index, err := arbiters(t, c)
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	keys, index, err := arbiters(planning.Context, t, c)
 	if err != nil || len(keys) == 0 {
 		return rejectDuplicates{}, err
 	}
@@ -139,7 +141,7 @@ var errUpdatedTwice = sqlerr.New(sqlerr.CardinalityViolation, "ON CONFLICT DO UP
 
 // arbiters returns the unique key that the conflict target names, or all unique keys if there is no
 // target.
-func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema.UniqueIndex, error) {
+func arbiters(ctx context.Context, t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema.UniqueIndex, error) {
 	loc := int(c.Location)
 	if c.Infer == nil {
 		if c.Action == pg.OnConflictAction_ONCONFLICT_UPDATE {
@@ -174,7 +176,7 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 		}
 	}
 	if c.Infer.Conname == "" {
-		x, err := constraint.ArbiterIndex(t, c.Infer)
+		x, err := constraint.ArbiterIndex(ctx, t, c.Infer)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -116,6 +116,7 @@ var PlanningShapes = []Shape{
 	repeated("locked tables", 30_000, "SELECT FROM %s FOR UPDATE OF %s", "numbers t#", ",", "t#", ","),
 	repeated("nested MERGE values", 60_000, "CREATE TEMP TABLE t (n int); MERGE INTO t USING numbers ON false WHEN NOT MATCHED THEN INSERT VALUES ("+
 		nested("(SELECT ", "greatest(%s)", ")", 100)+")", "n", ","),
+	repeated("script of tables", 100_000, "%s", "CREATE TABLE t ()", ";"),
 	repeated("many grants", 100_000, "GRANT SELECT ON %s TO %s", "numbers", ",", "PUBLIC", ","),
 	repeated("missing tables", 300_000, "DROP TABLE IF EXISTS %s", "t#", ","),
 }

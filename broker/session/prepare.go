@@ -319,6 +319,9 @@ func (s *Session) checkCanStore(name string) error {
 
 // Stored returns a prepared statement by name.
 func (s *Session) Stored(name string) (*stmt.Prepared, error) {
+	// An implicit transaction can change temporary objects after its last result has closed. If the next
+	// result replaced the statement, a stmt.Pipeline would repeat the executions that ran ahead.
+	s.dropStalePlans()
 	p := s.stored[name]
 	if p == nil {
 		if name == "" {

@@ -420,12 +420,12 @@ func (h *Holder) update(ctx context.Context, change *pb.UpdateLocks) (outcome pb
 func isRowLock(l *pb.Lock) bool { return l.TableId != 0 && l.TableMode == 0 }
 
 func (h *Holder) poll(ctx context.Context, request *pb.UpdateLocks, held []*pb.Lock, wait *Wait) (bool, error) {
-	var timeout <-chan time.Time
+	waiting := ctx // also ends with lock_timeout, once the lock has been found busy
 	for attempt := 0; ; attempt++ {
 		// Row locks need a privilege, and their bitmaps can be large. Only the retries of a large
 		// request are limited, because they do no new work.
 		if !slices.ContainsFunc(request.Session.Requested, isRowLock) || attempt > 0 && logBytes(request) > largeCommandBytes {
-			if err := h.m.limiter.Wait(ctx, h.user, logBytes(request)); err != nil {
+			if err := h.m.limiter.Wait(waiting, h.user, logBytes(request)); err != nil {
 				return false, err
 			}
 		}
@@ -449,7 +449,9 @@ func (h *Holder) poll(ctx context.Context, request *pb.UpdateLocks, held []*pb.L
 		if attempt == 0 {
 			h.listed.Store(&lockList{held: held, requested: request.Session.Requested, waitStart: time.Now()})
 			if wait.Timeout > 0 {
-				timeout = time.After(wait.Timeout)
+				var cancel context.CancelFunc
+				waiting, cancel = context.WithTimeoutCause(ctx, wait.Timeout, sqlerr.New(NotAvailable, "canceling statement due to lock timeout"))
+				defer cancel()
 			}
 			if wait.Begin != nil {
 				wait.Begin()
@@ -458,10 +460,8 @@ func (h *Holder) poll(ctx context.Context, request *pb.UpdateLocks, held []*pb.L
 		select {
 		case <-time.After(retry.Delay(attempt, minPoll, maxPoll)):
 		case <-released:
-		case <-timeout:
-			return false, sqlerr.New(NotAvailable, "canceling statement due to lock timeout")
-		case <-ctx.Done():
-			return false, context.Cause(ctx)
+		case <-waiting.Done():
+			return false, context.Cause(waiting)
 		}
 	}
 }

@@ -295,3 +295,22 @@ func TestLargeRowLocksAreThrottled(t *testing.T) {
 		}
 	})
 }
+
+func TestLockTimeoutCoversThrottledRetries(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		one := (&cluster{t: t, st: state.New()}).newBroker("one")
+		if _, err := one.newSession().LockTables(t.Context(), []Table{{ID: 1, Mode: clusterstate.Exclusive}}, nil); err != nil {
+			t.Fatal(err)
+		}
+		rows := roaring.New()
+		for i := range uint32(100_000) {
+			rows.Add(16 * i)
+		}
+		one.limiter.Charge("guest", 32<<20)
+		start := time.Now()
+		_, err := one.newSession().LockRows(t.Context(), []Rows{{Table: 1, Segment: "s", Numbers: rows}}, &Wait{Timeout: time.Second})
+		if took := time.Since(start); sqlerr.Code(err) != NotAvailable || took != time.Second {
+			t.Errorf("got %v after %v, want a lock timeout after 1s", err, took)
+		}
+	})
+}

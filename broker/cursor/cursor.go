@@ -229,7 +229,7 @@ func (c *Cursor) at(n int64) (*column.Batch, int, error) {
 	switch {
 	case c.spool != nil && len(c.spool.blocks) > 0 && n >= c.spool.blocks[0].first:
 		return c.spool.at(n, c.reserve)
-	case c.spool == nil && n >= c.first:
+	case c.spool == nil && c.batch != nil && n >= c.first:
 		return c.batch, int(n - c.first), nil
 	}
 	return nil, 0, c.forwardOnly()

@@ -98,6 +98,14 @@ func TestCursorMoves(t *testing.T) {
 	`)
 }
 
+func TestFinishedCursorCannotMoveBackward(t *testing.T) {
+	play(t, openSession(t, spillEngine(t), session.Options{}), `
+		begin                                                              => BEGIN
+		declare c no scroll cursor for select * from generate_series(1, 3) => DECLARE CURSOR
+		fetch all from c                                                   => 1 2 3
+		fetch relative -1 from c                                           => 55000`)
+}
+
 func TestCursorsAndTransactions(t *testing.T) {
 	s := openSession(t, spillEngine(t), session.Options{})
 	play(t, s, `

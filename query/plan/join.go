@@ -28,9 +28,15 @@ func (j *Join) Inequalities() []Inequality {
 	return out
 }
 
-func (j *Join) inequality(e Expr) (Inequality, bool) {
+// AsInequality returns e if it applies <, <=, > or >= to operands that are stored and ordered alike.
+func AsInequality(e Expr) (*Call, bool) {
 	c, ok := e.(*Call)
-	if !ok || len(c.Args) != 2 || !IsInequality(c.Fn.Name) || !SameOrder(c.Args[0].Type(), c.Args[1].Type()) {
+	return c, ok && len(c.Args) == 2 && IsInequality(c.Fn.Name) && SameOrder(c.Args[0].Type(), c.Args[1].Type())
+}
+
+func (j *Join) inequality(e Expr) (Inequality, bool) {
+	c, ok := AsInequality(e)
+	if !ok {
 		return Inequality{}, false
 	}
 	shift := len(j.Left.Columns())

@@ -70,8 +70,8 @@ func newBand(t *scan.Task, i int) *band {
 		return nil
 	}
 	for _, cond := range plan.Conjuncts(j.Residual) {
-		c, ok := cond.(*plan.Call)
-		if !ok || !plan.IsInequality(c.Fn.Name) || len(c.Args) != 2 || !plan.SameOrder(c.Args[0].Type(), c.Args[1].Type()) {
+		c, ok := plan.AsInequality(cond)
+		if !ok {
 			continue
 		}
 		for side := range 2 {

@@ -148,8 +148,8 @@ func (u *unnester) matchNearest(q *logical.Query) *nearestRow {
 		return nil
 	}
 	b := q.Body.(*logical.SelectBody)
-	cmp, ok := c.residual[0].(*plan.Call)
-	if !ok || len(b.Order) == 0 || !plan.IsInequality(cmp.Fn.Name) || !plan.SameOrder(cmp.Args[0].Type(), cmp.Args[1].Type()) {
+	cmp, ok := plan.AsInequality(c.residual[0])
+	if !ok || len(b.Order) == 0 {
 		return nil
 	}
 	in, out, ok := c.sides(cmp)

@@ -96,6 +96,30 @@ func TestMembershipPolicies(t *testing.T) {
 	}
 }
 
+// A subquery becomes a join only if no hidden data leaves the scans, and its predicates still see only visible rows.
+func TestDecorrelationUnderPolicies(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE pay (k int, s text, desk text)", "INSERT INTO pay VALUES (1, '1', 'a'), (2, '2', 'a'), (0, 'secret', 'b')",
+		"CREATE TABLE members AS SELECT 'ann' AS who, 'a' AS desk", "GRANT SELECT ON pay, members TO ann",
+		"ALTER TABLE pay ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON pay USING (true)",
+		"INSERT INTO pay SELECT 0, 'secret', 'b' FROM generate_series(1, 70000)") // enough for a scan per outer row
+	ann := login(t, f.node, "ann")
+	run(t, ann, "SET exchange = on")
+	const sql = "SELECT sum((SELECT count(*) FROM pay i WHERE i.k <= o.k AND i.s <> '' AND i.s::int > 0)) FROM pay o"
+	check := func(change string, joins bool) {
+		t.Helper()
+		run(t, f.admin, change)
+		f.want(ann, sql, "3")
+		if shown := answer(ann, "EXPLAIN "+sql); strings.Contains(shown, "outer values") != joins || joins && !strings.Contains(shown, "for visible rows(") {
+			t.Errorf("%s:\n%s", change, shown)
+		}
+	}
+	check("ALTER POLICY p ON pay USING (EXISTS (SELECT FROM members m WHERE m.desk >= pay.desk AND m.who > pay.s))", false)
+	check("ALTER POLICY p ON pay USING (desk IN (SELECT desk FROM members WHERE who = current_user))", true)
+	check("ALTER POLICY p ON pay USING (desk = 'a')", true)
+	check("CREATE MASK m ON pay (s) AS TRUNCATE 3", false)
+}
+
 // A policy that reads no column must still apply to its own table, and not to another table of a join.
 func TestPoliciesWithoutColumns(t *testing.T) {
 	f := newRollupFixture(t)
@@ -401,6 +425,10 @@ func attempt(rng *rand.Rand) string {
 		"SELECT count(*) FROM TABLE t JOIN TABLE u ON u.id = "+number()+where,
 		"SELECT k FROM dims WHERE k "+pick(rng, "IN", "NOT IN")+" (SELECT "+number()+" FROM TABLE t"+where+") ORDER BY 1 LIMIT 50",
 		"SELECT k, (SELECT count(*) FROM TABLE t WHERE "+number()+" = k) FROM dims ORDER BY 1 LIMIT 50",
+		"SELECT k, (SELECT "+pick(rng, "count(*)", "max(t.word)", "sum("+number()+")")+" FROM TABLE t"+where+" AND "+number()+" < dims.k) FROM dims ORDER BY 1 LIMIT 50",
+		"SELECT k, EXISTS (SELECT 1 FROM TABLE t"+where+" AND "+number()+" BETWEEN dims.k AND dims.k + 1) FROM dims ORDER BY 1 LIMIT 50",
+		"SELECT t.id, ("+number()+", t.word) IN (SELECT u.n, u.digits FROM TABLE u) FROM TABLE t"+where+" ORDER BY 1 LIMIT 50",
+		"SELECT k, count(t.id) FROM dims LEFT JOIN TABLE t ON k > "+number()+" GROUP BY 1 ORDER BY 1 LIMIT 50",
 		"WITH x AS (SELECT t.id, "+number()+" AS v FROM TABLE t) SELECT count(*) FROM x JOIN dims ON k = v WHERE v > 1",
 		"SELECT id, r FROM (SELECT t.id, rank() OVER (PARTITION BY "+number()+" ORDER BY t.id) AS r FROM TABLE t"+where+") x WHERE r = 1 ORDER BY 1 LIMIT 20",
 		"SELECT v FROM (SELECT "+number()+" AS v FROM TABLE t UNION SELECT k FROM dims) x WHERE v > 3 ORDER BY 1 LIMIT 50",
@@ -432,6 +460,10 @@ var queryPaths = []struct {
 	{"at the broker", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
 		defer answer(conn, "RESET ALL")
 		return answer(conn, "SET leaf_joins = off; SET subquery_joins = off; SET star_tree = off; "+sql)
+	}},
+	{"on the servers", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
+		defer answer(conn, "RESET ALL")
+		return answer(conn, "SET exchange = on; "+sql)
 	}},
 	{"into a table", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
 		defer answer(conn, "DISCARD TEMP")

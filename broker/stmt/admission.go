@@ -25,7 +25,9 @@ func (env *Env) bindParams(ex *Execution, p *Prepared, params []column.Value) (p
 	if err := env.watchPrivileges(ex, p.Query); err != nil {
 		return nil, err
 	}
-	ex.HasHiddenData = ex.HasHiddenData || env.bypassesRestrictions(p)
+	if env.bypassesRestrictions(p) {
+		ex.HasHiddenData, ex.hidesAboveScans = true, true
+	}
 	if len(p.Query.Repeated) > 0 {
 		ex.Runner.SetRepeatedTables(p.Query.Repeated)
 	}

@@ -37,7 +37,7 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) (plan.Node, error) {
 	err := plan.Interruptible(ex.FnCtx, func() error {
 		root = distribute.AddExchanges(root, distribute.Options{
 			Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, HasHiddenData: ex.HasHiddenData, Finished: finished,
-			MemoryLimit: ex.FnCtx.Memory.Limit(),
+			MemoryLimit: ex.FnCtx.Memory.Limit(), HidesAboveScans: ex.hidesAboveScans,
 		})
 		return nil
 	})

@@ -53,12 +53,13 @@ type Execution struct {
 	// Transfer is a *bulk.CopyIn for COPY FROM STDIN, and a *bulk.Options for COPY TO STDOUT.
 	Transfer any
 
-	Runner        leaf.Runner
-	Stats         *leaf.Stats // set when all rows have been read
-	RowCount      int64       // rows returned so far
-	Err           error
-	Watch         *authz.Watch
-	HasHiddenData bool // a policy hides rows or values from the statement
+	Runner          leaf.Runner
+	Stats           *leaf.Stats // set when all rows have been read
+	RowCount        int64       // rows returned so far
+	Err             error
+	Watch           *authz.Watch
+	hidesAboveScans bool // see compiler.Query.HidesAboveScans
+	HasHiddenData   bool // a policy hides rows or values from the statement
 
 	stale         []string // the warnings about staleness that have been queued as notices
 	workloadClass *resource.Rule

@@ -258,6 +258,7 @@ func (env *Env) watchPrivileges(ex *Execution, q *compiler.Query) error {
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	ex.HasHiddenData = ex.HasHiddenData || q.Hides
+	ex.hidesAboveScans = ex.hidesAboveScans || q.HidesAboveScans
 	if len(q.TagWarnings) > 0 {
 		ex.TagWarnings = q.TagWarnings
 	}

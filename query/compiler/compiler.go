@@ -65,6 +65,9 @@ type Query struct {
 	// expressions read tables.
 	Reads              []uint32
 	Hides, PolicyReads bool
+	// HidesAboveScans is true if hidden data may leave a table scan, because a mask, a security barrier or a confinement
+	// applies. Otherwise each policy is part of the filter of its scan, and all other operators see only visible rows.
+	HidesAboveScans bool
 	// Access holds, by OID, a fingerprint of the access rules that the plan enforces for a relation. They
 	// are known to be current while the catalog has the version AccessVersion. The broker sets both.
 	Access        map[uint32]string
@@ -203,6 +206,8 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	maps.Copy(p.Sizes, consulted)
 	maps.Copy(p.Sizes, trials.Sizes)
 	q := &Query{
+		HidesAboveScans: b.HidesAboveScans,
+
 		Root:          root,
 		Columns:       root.Columns(),
 		ParamTypes:    b.ParamTypes,

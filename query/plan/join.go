@@ -116,6 +116,12 @@ func (j *Join) KeysToResidual() {
 	}
 }
 
+// AddMark turns the anti join j into a mark join (see Join.Mark), and returns the new column.
+func (j *Join) AddMark() Expr {
+	j.Mark, j.Out = true, append(slices.Clip(j.Out), OutCol{Name: "matched", Type: schema.Bool})
+	return ColumnRef(j, len(j.Out)-1)
+}
+
 // Mirrored returns the join with its inputs swapped, so its output starts with the columns of the
 // old Right. A semi or anti join keeps its kind and still returns rows of the old Left. Residual
 // must not contain a subquery.

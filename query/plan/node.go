@@ -231,6 +231,9 @@ type Join struct {
 	// NullAware gives JoinAnti the semantics of NOT IN: a NULL in a key matches any value. It requires keys, and
 	// no Residual.
 	NullAware bool
+	// Mark makes a JoinAnti return all left rows, with one more column that is true for those that have a match.
+	// Only package distribute sets it, and never together with Lateral or BuildLeft.
+	Mark bool
 	// BuildLeft makes Left the build side of the hash join.
 	BuildLeft bool
 	// Lookup is the side that is read by key lookup, after the other side. Lookup joins run on the

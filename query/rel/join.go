@@ -466,6 +466,13 @@ func (j *joiner) endBatch() *column.Batch {
 	switch {
 	case j.flipped:
 		// A right semi or anti join emits its rows only after the whole left input has been probed.
+	case j.node.Mark:
+		marks := column.New(schema.Bool, b.N)
+		marks.Resize(b.N)
+		for i := range b.N {
+			marks.Bools[i] = j.leftMatched.Get(i)
+		}
+		return &column.Batch{N: b.N, Cols: append(slices.Clip(b.Cols), marks)}
 	case j.node.Kind == plan.JoinSemi:
 		return j.leftRows(b, j.leftMatched.Positions(0, j.lpos[:0]))
 	case j.node.Kind == plan.JoinAnti:

@@ -24,6 +24,7 @@ type graceJoin struct {
 	// undecided holds the left rows of a NOT IN that must be compared with every partition: those with a NULL key, or
 	// all rows if a right key is NULL. It is nil if there are none.
 	undecided *rowFile
+	marked    *rowFile // the output of a mark join for the rows that have left undecided, or nil
 }
 
 // shouldSpill reports whether to start spilling before adding b.
@@ -93,7 +94,7 @@ func (gj *graceJoin) addLeft(b *column.Batch) error {
 	for i := range b.N {
 		if !gj.hasNull && !kernel.AnyNull(keys, i) {
 			known = append(known, uint32(i))
-		} else if len(keys) > 1 { // with one key, a NULL on either side rejects the row
+		} else if len(keys) > 1 || gj.j.node.Mark { // with one key, a NULL on either side rejects the row
 			unknown = append(unknown, uint32(i))
 		}
 	}
@@ -118,7 +119,7 @@ func (gj *graceJoin) next() (*column.Batch, error) {
 			return nil, err
 		}
 	}
-	if gj.hasNull && len(gj.j.leftKeys) == 1 {
+	if gj.hasNull && len(gj.j.leftKeys) == 1 && !gj.j.node.Mark {
 		return nil, nil // the NULL has rejected every left row, so no partition needs a hash table
 	}
 	for {
@@ -139,6 +140,8 @@ func (gj *graceJoin) next() (*column.Batch, error) {
 			}
 		case gj.undecided != nil:
 			gj.rest, gj.undecided = gj.undecided, nil
+		case gj.marked != nil:
+			gj.rest, gj.marked = gj.marked, nil
 		default:
 			return nil, nil
 		}
@@ -159,7 +162,34 @@ func (gj *graceJoin) rejectUndecided(right operator) error {
 	if err := survivors.Open(); err != nil {
 		return err
 	}
-	return drain(gj.j.rt, survivors, func(b *column.Batch, _ bool) error { return gj.addUndecided(b) })
+	return drain(gj.j.rt, survivors, func(b *column.Batch, _ bool) error {
+		if gj.j.node.Mark {
+			return gj.addMarked(b)
+		}
+		return gj.addUndecided(b)
+	})
+}
+
+// addMarked takes the output of a mark join with one partition. A row without a match is undecided until the last one.
+func (gj *graceJoin) addMarked(b *column.Batch) (err error) {
+	if gj.marked == nil {
+		if gj.marked, err = gj.j.rt.NewRowFile("join", typesOf(gj.j.node.Out)); err != nil {
+			return err
+		}
+	}
+	var decided, undecided []uint32
+	width := len(gj.j.leftTypes)
+	for i := range b.N {
+		if gj.part == partitionCount || b.Cols[width].Value(i).I != 0 {
+			decided = append(decided, uint32(i))
+		} else {
+			undecided = append(undecided, uint32(i))
+		}
+	}
+	if err := gj.marked.Add(reduce.Take(b, decided)); err != nil || len(undecided) == 0 {
+		return err
+	}
+	return gj.addUndecided(reduce.Take(&column.Batch{N: b.N, Cols: b.Cols[:width]}, undecided))
 }
 
 // keptOpen is an input that its owner reads again after its consumer has been closed.
@@ -174,6 +204,7 @@ func (gj *graceJoin) close() {
 	gj.lefts.Close()
 	gj.rights.Close()
 	gj.undecided.Close()
+	gj.marked.Close()
 	if gj.rest != nil {
 		gj.rest.Close()
 	}

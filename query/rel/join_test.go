@@ -101,6 +101,9 @@ func naiveJoin(n *plan.Join, l, r *column.Batch, keys, rest []pairCond) []string
 			}
 		}
 		switch {
+		case n.Mark:
+			out = append(out, line(l, i)+fmt.Sprintf(" %d/0/", min(len(partners), 1)))
+			continue
 		case n.Kind == plan.JoinSemi || n.Kind == plan.JoinAnti:
 			if (len(partners) > 0) == (n.Kind == plan.JoinSemi) {
 				out = append(out, line(l, i))
@@ -191,6 +194,9 @@ func TestJoinsMatchNestedLoop(t *testing.T) {
 				// Some anti joins use NOT IN semantics.
 				n.NullAware = kind == plan.JoinAnti && r.IntN(2) == 0 && len(conds.keys) > 0 && len(conds.rest) == 0
 				n.BuildLeft = !n.NullAware && r.IntN(2) == 0
+				if kind == plan.JoinAnti && !n.BuildLeft && r.IntN(2) == 0 {
+					n.AddMark()
+				}
 				got, err := readAll(testContext(), n, Env{})
 				if err != nil {
 					t.Fatal(err)

@@ -139,6 +139,30 @@ func checkSpilling(t *testing.T, queries []string, dialect fn.Dialect) {
 	}
 }
 
+func TestMarkJoinSpills(t *testing.T) {
+	input := func(text string) plan.Node {
+		n, err := bind(testContext(), text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	left := input("select nullif(g, g / 50 * 50), nullif(g % 9, 3) from generate_series(1, 20000) g")
+	for _, columns := range []string{"h, h % 7", "nullif(h, 69999), nullif(h % 7, 2)"} {
+		right := input("select " + columns + " from generate_series(10000, 90000) h")
+		for i, keys := range []int{1, 1, 2} {
+			n := &plan.Join{Kind: plan.JoinAnti, Left: left, Right: right, NullAware: i > 0, Out: left.Columns()}
+			n.LeftKeys, n.RightKeys = plan.ColumnRefs(left)[:keys], plan.ColumnRefs(right)[:keys]
+			n.AddMark()
+			spill := newSpill(t, 1<<30)
+			want, _ := readAll(testContext(), n, Env{})
+			if got, err := readAll(limited(3<<20), n, Env{Spill: spill}); err != nil || spill.Files() == 0 || !slices.Equal(got, want) {
+				t.Errorf("%s, case %d: %v, %d files, %s", columns, i, err, spill.Files(), difference(got, want))
+			}
+		}
+	}
+}
+
 func TestSpillErrors(t *testing.T) {
 	f := func(text string, spill *resource.Spill, code, what string) {
 		t.Helper()

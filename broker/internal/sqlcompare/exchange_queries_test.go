@@ -44,6 +44,11 @@ func quantifiedQuery(r *rand.Rand) *Syntax {
 		seq("SELECT s, count(*)", from, " WHERE ", test(), " OR ", test(), " GROUP BY 1"),
 		seq("SELECT ", test(), ", count(DISTINCT v) FILTER (WHERE ", test(), ")", from, " GROUP BY ", oneOf(r, "1", "1, ROLLUP (k)")),
 		seq("SELECT k, rank() OVER (ORDER BY k), ", test(), from),
+		seq("SELECT k, v, s, ", oneOf(r, seq("lag(", test(), ", (SELECT min(k) FROM tb))"), seq("count(*) FILTER (WHERE ", test(), ")"),
+			seq("sum((SELECT max(k) FROM tb) / v) FILTER (WHERE v <> 0)"), seq("ntile((SELECT count(*)::int + 1 FROM tb WHERE f))")),
+			" OVER (", oneOf(r, "", "PARTITION BY s"), " ORDER BY k, v, s)", from),
+		seq("SELECT a.k, b.v", from, oneOf(r, "", " LEFT", " RIGHT", " FULL"), " JOIN tb b ON ",
+			oneOf(r, seq("b.f = (", test(), ")"), seq("a.k = b.k + (SELECT min(v) FROM td)")), oneOf(r, "", " AND a.s <> b.s")),
 		seq("SELECT a.k, b.v", from, oneOf(r, " LEFT", " FULL"), " JOIN tb b ON a.k = b.k AND (b.v > 2 OR ", test(), ")")))
 }
 
@@ -127,6 +132,10 @@ func lateralQuery(r *rand.Rand) *Syntax {
 		seq("SELECT i.v, count(*)", from, " GROUP BY 1", oneOf(r, "", " HAVING min(i.k) <= o.v")),
 		seq("SELECT count(*), ", oneOf(r, "sum(i.v + o.v)", "count(1) FILTER (WHERE i.f)", "count(DISTINCT i.s)", "median(i.v)"), from),
 		seq("SELECT DISTINCT i.v, o.k", from),
+		seq("SELECT i.v, ", oneOf(r, "count(*)", "grouping(i.v)", "count(DISTINCT i.s)", "sum(o.v + i.k) FILTER (WHERE i.f)"), from, " GROUP BY ",
+			oneOf(r, "ROLLUP (i.v)", "CUBE (i.v, coalesce(i.k, o.k))", "GROUPING SETS (i.v, i.s)", "GROUPING SETS ((), i.v, ())", "i.v, ROLLUP (o.k)")),
+		seq("SELECT count(*), max(i.v)", from, " GROUP BY GROUPING SETS ((), ())"),
+		seq("SELECT i.v, i.k", from, " ORDER BY i.s, i.k > o.v"),
 		seq("SELECT i.v, i.k", from, " ORDER BY 1 DESC, 2 LIMIT ", oneOf(r, "0", "1", "3"), oneOf(r, "", " OFFSET 2")),
 		seq("SELECT count(*), max(c) FROM (SELECT o.v c", from, " LIMIT 3", oneOf(r, "", " OFFSET 1"), ") g"),
 		seq("SELECT DISTINCT ON (i.k > o.v) i.v, i.k", from, " ORDER BY i.k > o.v, 1, 2"),
@@ -139,4 +148,29 @@ func lateralQuery(r *rand.Rand) *Syntax {
 		seq("SELECT coalesce(i.v, o.v), i.k", from))
 	join := seq(" FROM ", anyRows(r), " o", oneOf(r, "", " LEFT"), " JOIN LATERAL (", sub, ") l (x, y) ON ", oneOf(r, "true", "true", "x = o.v", "y > o.k", "o.v > 1 AND y > 0"))
 	return oneOf(r, seq("SELECT o.k, o.s, x, y", join), seq("SELECT o.s, count(*), sum(x)", join, " GROUP BY 1"))
+}
+
+// correlatedQuery generates subqueries that become mark joins, running aggregates or arrays, and those that can tell equal outer values apart.
+func correlatedQuery(r *rand.Rand) *Syntax {
+	value := func() *Syntax {
+		from := " FROM " + oneOf(r, "tb", "c", anyRows(r)) + " i"
+		op := oneOf(r, " < ", " <= ", " > ", " >= ")
+		where := seq(" WHERE ", oneOf(r, "", "", "i.k = o.k AND ", "i.s = o.s AND i.v > 0 AND "), oneOf(r, "i.v"+op+"o.v", "o.s"+op+"i.s", "o.z"+op+"i.k"))
+		rowIn := seq("(", oneOf(r, "o.v", "o.v + 1", "o.z", "1"), ", o.s) ", oneOf(r, "IN", "NOT IN"), " (SELECT ", oneOf(r, "", "DISTINCT "),
+			oneOf(r, "i.v", "i.k", "2"), ", i.s", from, oneOf(r, seq(), seq(), seq(" WHERE i.k = o.k"), where), ")")
+		return oneOf(r, rowIn, rowIn,
+			seq("(o.k, o.v, o.s) IN (SELECT v, k, s", from, ")"),
+			seq("CASE WHEN o.v <> 0 THEN (4 / o.v, o.k) IN (SELECT v, k", from, ") END"),
+			seq("EXISTS (SELECT", from, where, oneOf(r, " AND i.v < o.v + 2", " AND i.k <> o.v", " AND o.v <> 0 AND i.k < 4 / o.v"), ")"),
+			seq("EXISTS (SELECT", from, " WHERE (i.k = o.v) IS NOT FALSE)"),
+			seq("(SELECT ", oneOf(r, "count(*)", "sum(i.k)", "min(i.s)", "avg(i.v) FILTER (WHERE i.k > 1) + count(i.s)"), from, where, ")"),
+			seq("(SELECT concat(o.z, ' ', count(*), max(i.s || o.z))", from, where, ")"),
+			seq("ARRAY(SELECT ", oneOf(r, seq("i.v", from, where, " ORDER BY i.s DESC, 1"), seq("DISTINCT i.s", from, where, " ORDER BY 1")),
+				oneOf(r, "", " LIMIT 2", " LIMIT 3 OFFSET 1"), ")"))
+	}
+	z := oneOf(r, "(ARRAY['0', '-0', 'NaN', '2']::float8[])[v]", "(ARRAY['-0', '0', 'NaN']::float4[])[k]", "(ARRAY[1.0, 1.00, 1, 'NaN'])[v]")
+	with := "WITH c AS MATERIALIZED (SELECT k, v, s FROM tc), o AS MATERIALIZED (SELECT k, v, s, " + z + " z FROM " + anyRows(r) + " a) "
+	return seq(with, oneOf(r, seq("SELECT k, v, s, ", value(), " FROM o"), seq("SELECT k, v, s, ", value(), ", ", value(), " FROM o"),
+		seq("SELECT k, s FROM o WHERE k = 1 OR (", value(), ") IS NULL"), seq("SELECT ", value(), ", count(*) FROM o GROUP BY 1"),
+		seq("SELECT z::text, i.k FROM o LEFT JOIN tb i ON i.k > length(z::text)")))
 }

@@ -410,6 +410,10 @@ func DistinctValues(card *Cardinality, e plan.Expr) float64 {
 			n *= buckets
 			return false
 		}
+		if _, ok := x.(*plan.IsNull); ok && x == e {
+			n = 2
+			return false
+		}
 		if arg, period := periodOf(x); period > 0 {
 			n *= min(DistinctValues(card, arg), period)
 			return false

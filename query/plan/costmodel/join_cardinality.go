@@ -104,6 +104,10 @@ func (c *columnEstimate) nullExtended(fraction float64) columnEstimate {
 
 func (e *Estimator) join(n *plan.Join) *Cardinality {
 	card, right := e.copyOf(n.Left), e.Cardinality(n.Right)
+	if n.Mark {
+		card.Cols = append(card.Cols[:len(n.Left.Columns())], columnEstimate{Distinct: 2})
+		return card
+	}
 	ld, rd := 1.0, 1.0
 	for i := range n.LeftKeys {
 		ld *= DistinctValues(card, n.LeftKeys[i])

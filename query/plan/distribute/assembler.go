@@ -35,6 +35,10 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		if offset, _ := plan.ConstInt(out.Offset); isConstant && canRunOnOneServer(out) && max(count, offset) <= plan.MaxBufferedRowBytes {
 			a.limitStage(out.Input, count+offset)
 		}
+	case *plan.Join:
+		if out.Mark { // NeedsExchanges must ask for this plan even if the broker runs all of it
+			a.exchanges++
+		}
 	case *plan.Gather:
 		a.connectSubqueries(out.Input)
 		numberPorts(out.Input)

@@ -5,6 +5,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -14,18 +16,8 @@ import (
 //	SELECT EXISTS (SELECT FROM i WHERE i.k = o.k AND i.t > o.t) FROM o
 //	SELECT n > 0 FROM o, LATERAL (SELECT count(*) n FROM i WHERE i.k = o.k AND i.t > o.t) s
 func (d *distributor) withLateralJoins(n plan.Node) []*placement {
-	switch n.(type) {
-	case *plan.Filter, *plan.Project, *plan.Aggregate:
-	default:
-		return nil
-	}
-	var subqueries []*plan.Subquery
-	eachSubquery(n, func(q *plan.Subquery) {
-		if q.Correlated && d.rescanCost(q.Plan) > 0 && !slices.Contains(subqueries, q) {
-			subqueries = append(subqueries, q)
-		}
-	})
-	if len(subqueries) == 0 || len(subqueries) > maxLateralJoins || d.opt.HasHiddenData {
+	subqueries := d.scanningSubqueries(n)
+	if len(subqueries) == 0 || len(subqueries) > maxLateralJoins {
 		return nil
 	}
 	input, results := n.Inputs()[0], map[*plan.Subquery]plan.Expr{}
@@ -43,6 +35,19 @@ func (d *distributor) withLateralJoins(n plan.Node) []*placement {
 	return d.placements(replaceSubqueries(n, input, results))
 }
 
+// scanningSubqueries returns the subqueries of n that read tables for each row, if joins may replace them.
+func (d *distributor) scanningSubqueries(n plan.Node) (out []*plan.Subquery) {
+	switch n.(type) {
+	case *plan.Filter, *plan.Project, *plan.Aggregate:
+		eachSubquery(n, func(q *plan.Subquery) {
+			if q.Correlated && d.rescanCost(q.Plan) > 0 && !slices.Contains(out, q) && d.mayJoinSubqueries(n.Inputs()[0]) {
+				out = append(out, q)
+			}
+		})
+	}
+	return out
+}
+
 // maxLateralJoins limits the subqueries of one operator that are decorrelated, because each needs many stages.
 const maxLateralJoins = 4
 
@@ -50,7 +55,7 @@ const maxLateralJoins = 4
 // is true if the query evaluates q for every row.
 func asLateralJoin(q *plan.Subquery, input plan.Node, needed bool) *plan.Join {
 	// The join reads all rows of q for all outer rows, so it must not raise an error that the query avoids.
-	if q.PerCall || (!needed || q.Kind != plan.SubqueryScalar) && canFail(q.Plan, nil) {
+	if q.PerCall || (!needed || q.Kind != plan.SubqueryScalar && q.Kind != plan.SubqueryArray) && canFail(q.Plan, nil) {
 		return nil
 	}
 	var value plan.Node
@@ -64,6 +69,8 @@ func asLateralJoin(q *plan.Subquery, input plan.Node, needed bool) *plan.Join {
 		value = project(counts, []plan.Expr{hasRows(counts, 0)})
 	case plan.SubqueryAny, plan.SubqueryAll:
 		value = quantify(q)
+	case plan.SubqueryArray:
+		value = collectArray(q)
 	}
 	if value == nil {
 		return nil
@@ -93,6 +100,28 @@ func quantify(q *plan.Subquery) plan.Node {
 	counts := countRows(q.Plan, decides, &plan.IsNull{Arg: compare})
 	undecided := ifElse(hasRows(counts, 1), &plan.Const{Value: column.NullValue(schema.Bool)}, plan.BoolConst(!isAny))
 	return project(counts, []plan.Expr{ifElse(hasRows(counts, 0), plan.BoolConst(isAny), undecided)})
+}
+
+// collectArray returns a plan whose one row has the value of the ARRAY subquery q, or nil.
+func collectArray(q *plan.Subquery) plan.Node {
+	rows, element := q.Plan, plan.Expr(plan.ColumnRef(q.Plan, 0))
+	if p, ok := rows.(*plan.Project); ok && !hasExpr(p, plan.IsSetCall) { // it may drop the sort keys
+		rows, element = p.Input, p.Exprs[0]
+	}
+	spec, _, err := agg.Resolve("array_agg", []schema.Type{element.Type()}, false, fn.Postgres)
+	if err != nil || element.Type().List || spec.ResultType() != q.Typ {
+		return nil
+	}
+	call := plan.AggCall{Spec: spec, Args: []plan.Expr{element}}
+	if s, ok := rows.(*plan.Sort); ok && s.Limit < 0 {
+		rows, call.OrderBy = s.Input, s.Keys
+	} else if l, ok := rows.(*plan.Limit); ok {
+		if s, ok := l.Input.(*plan.Sort); ok {
+			call.OrderBy = s.Keys
+		}
+	}
+	a := &plan.Aggregate{Input: rows, Aggs: []plan.AggCall{call}, Out: []plan.OutCol{{Name: "array", Type: q.Typ}}}
+	return project(a, []plan.Expr{plan.OrElse(plan.ColumnRef(a, 0), &plan.Array{Typ: q.Typ})})
 }
 
 // countRows counts the rows of n that satisfy each of filters. A nil filter counts all rows.
@@ -130,9 +159,11 @@ func isAlwaysEvaluated(n plan.Node, q *plan.Subquery) (found bool) {
 	plan.EachExpr(n, func(e plan.Expr) {
 		plan.Walk(e, func(x plan.Expr) bool {
 			found = found || x == q
-			switch x.(type) {
-			case *plan.Call, *plan.Cast:
+			switch x := x.(type) {
+			case *plan.Call, *plan.Cast, *plan.Not:
 				return true
+			case *plan.Case:
+				found = found || len(x.Whens) > 0 && x.Whens[0].Cond == q
 			}
 			return false
 		})

@@ -24,6 +24,7 @@ const (
 	exprCost      = 4   // evaluating an expression or updating an aggregate
 	callCost      = 50  // running the right side of a lateral join for one row
 	subplanCost   = 500 // running a correlated subquery for one row
+	replayCost    = 1   // testing a cached row in such a run
 	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
 	cacheMissCost = 80  // the same in a table with more than cachedKeys keys, in addition
 	sortCost      = 100 // sorting a row
@@ -160,12 +161,14 @@ func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work floa
 	return work
 }
 
-// rescanCost returns the cost of the requests for one run of n, a subquery or the right side of a lateral join. The
-// broker caches the scans that do not depend on the outer row.
+// rescanCost returns the cost of reading tables in one run of n, a subquery or the right side of a lateral join. The
+// broker sends requests for the scans that depend on the outer row, and replays the rows of the others.
 func (d *distributor) rescanCost(n plan.Node) (cost float64) {
 	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
 		if plan.IsCorrelated(l) {
 			cost += requestCost * d.servers
+		} else if plan.IsCorrelated(n) {
+			cost += subplanCost + d.rows(l)*replayCost
 		}
 	})
 	return cost

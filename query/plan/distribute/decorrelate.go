@@ -24,12 +24,12 @@ import (
 func (d *distributor) decorrelate(n *plan.Join) []*placement {
 	left := d.onServers(n.Left)
 	// Servers would resolve the comparison of row numbers in Pinot's dialect.
-	if len(left) == 0 || d.opt.HasHiddenData || d.opt.Dialect != fn.Postgres || !isInnerOrLeft(n) || !canDecorrelate(n.Right) {
+	if len(left) == 0 || !d.mayJoinSubqueries(n.Left) || d.opt.Dialect != fn.Postgres || !isInnerOrLeft(n) || !canDecorrelate(n.Right) {
 		return nil
 	}
-	u := decorrelator{columns: outerColumns(n.Right)}
-	keys := pick(plan.ColumnRefs(n.Left), u.columns)
-	if len(keys) == 0 || slices.ContainsFunc(keys, func(k plan.Expr) bool { return !isExactKey(k.Type()) }) {
+	u := decorrelator{d: d, columns: outerColumns(n.Right)}
+	keys := exactKeys(pick(plan.ColumnRefs(n.Left), u.columns))
+	if len(keys) == 0 {
 		return nil
 	}
 	outer, outerCost := d.asCTE("outer rows", left[0])
@@ -69,10 +69,33 @@ func canDecorrelate(n plan.Node) bool {
 	if j, ok := n.(*plan.Join); ok && j.Lateral {
 		return false
 	}
-	return !hasExpr(n, func(e plan.Expr) bool {
-		q, isSubquery := e.(*plan.Subquery)
-		return plan.IsVolatileCall(e) || isSubquery && !runsOnce(q)
-	}) && !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !canDecorrelate(in) })
+	return !hasExpr(n, variesByRow) && !hasExpr(n, plan.IsSimilarity) && !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !canDecorrelate(in) })
+}
+
+// variesByRow reports whether the node e is a volatile call or a correlated subquery.
+func variesByRow(e plan.Expr) bool {
+	return plan.IsVolatileCall(e) || isSubquery(e) && !runsOnce(e.(*plan.Subquery))
+}
+
+// mayJoinSubqueries reports whether access control allows joins to replace the scans for each row of outer. Under a policy,
+// statistics have no bounds, so a range that selects a few outer rows would be mistaken for a large part of its table.
+func (d *distributor) mayJoinSubqueries(outer plan.Node) bool {
+	return !d.opt.HidesAboveScans && (!d.opt.HasHiddenData || d.opt.Always || !isSelectedByRange(outer))
+}
+
+// isSelectedByRange reports whether an inequality in the filter of a scan can reduce the rows of n. It does not search CTEs.
+func isSelectedByRange(n plan.Node) bool {
+	filters := func(kind plan.JoinKind, right plan.Node) bool {
+		return kind != plan.JoinLeft && kind != plan.JoinAnti && isSelectedByRange(right)
+	}
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return plan.Contains(n.Filter, func(e plan.Expr) bool { _, ok := plan.AsInequality(e); return ok }) ||
+			slices.ContainsFunc(n.Joins, func(j plan.LeafJoin) bool { return filters(j.Kind, j.Build) })
+	case *plan.Join:
+		return isSelectedByRange(n.Left) || filters(n.Kind, n.Right)
+	}
+	return slices.ContainsFunc(n.Inputs(), isSelectedByRange)
 }
 
 // outerColumns returns the columns of the outer row that n reads.
@@ -86,8 +109,21 @@ func outerColumns(n plan.Node) (columns []int) {
 	return columns
 }
 
-// isExactKey reports whether t can be a key for nullSafe, and no expression can tell its equal values apart.
-func isExactKey(t schema.Type) bool { return plan.Hashable(t, t) && kernel.EqualImpliesIdentical(t) }
+// exactKeys returns keys for nullSafe that are equal only if no expression can tell the values of columns apart, or nil if
+// there are none. They are the columns, followed by the text of those whose equal values can differ, like 0 and -0, or 1.5 and 1.50.
+func exactKeys(columns []plan.Expr) []plan.Expr {
+	keys := slices.Clip(columns)
+	for _, c := range columns {
+		switch t := c.Type(); {
+		case plan.Hashable(t, t) && kernel.EqualImpliesIdentical(t):
+		case t.IsNumeric():
+			keys = append(keys, cast(c, schema.Text))
+		default:
+			return nil
+		}
+	}
+	return keys
+}
 
 // nullSafe returns join keys under which NULL matches NULL.
 func nullSafe(keys []plan.Expr) (out []plan.Expr) {
@@ -103,8 +139,9 @@ func nullSafe(keys []plan.Expr) (out []plan.Expr) {
 
 // decorrelator rewrites the operators of a lateral subquery.
 type decorrelator struct {
+	d       *distributor
 	columns []int     // the outer columns that the subquery reads
-	values  plan.Node // their distinct values
+	values  plan.Node // the distinct values of their exactKeys
 }
 
 // node returns an uncorrelated plan with the rows of n for each row of u.values, whose columns follow those of n. It
@@ -114,13 +151,20 @@ func (u *decorrelator) node(n plan.Node) plan.Node {
 		return u.joinValues(n, nil)
 	}
 	switch n := n.(type) {
-	case *plan.Leaf:
-		return u.leaf(n, n)
-	case *plan.MergeAgg:
-		if l, ok := n.Input.(*plan.Leaf); ok {
-			return u.leaf(l, n)
+	case *plan.Leaf, *plan.MergeAgg:
+		if split := splitLeaf(n); split != nil {
+			return u.node(split)
 		}
 		return nil
+	case *plan.Sort:
+		if in := u.node(n.Input); in != nil && n.Limit < 0 {
+			return u.sort(in, n.Keys)
+		}
+		return nil
+	case *plan.Aggregate:
+		if running := u.runningAggregate(n); running != nil {
+			return running
+		}
 	case *plan.Join:
 		return u.join(n)
 	case *plan.Filter:
@@ -135,7 +179,7 @@ func (u *decorrelator) node(n plan.Node) plan.Node {
 		if n.On != nil {
 			return u.distinctOn(n)
 		}
-	case *plan.Project, *plan.Aggregate, *plan.Window:
+	case *plan.Project, *plan.Window:
 	default:
 		return nil
 	}
@@ -162,7 +206,7 @@ func (u *decorrelator) node(n plan.Node) plan.Node {
 
 // valuesIn returns the columns of the outer values in a result of u.node.
 func (u *decorrelator) valuesIn(n plan.Node) []plan.Expr {
-	return plan.ColumnRefs(n)[len(n.Columns())-len(u.columns):]
+	return plan.ColumnRefs(n)[len(n.Columns())-len(u.values.Columns()):]
 }
 
 // bind replaces the outer references of e with the last columns of in.
@@ -175,23 +219,22 @@ func (u *decorrelator) bind(e plan.Expr, in plan.Node) plan.Expr {
 	})
 }
 
-// leaf rewrites n, which is l or its MergeAgg, after moving all that depends on the outer row out of l.
-func (u *decorrelator) leaf(l *plan.Leaf, n plan.Node) plan.Node {
-	correlatedTime := false
-	l.Temporal.EachExpr(func(e *plan.Expr) { correlatedTime = correlatedTime || readsOuterRow(*e) })
-	if correlatedTime || l.HasPolicy || l.Sample != nil {
-		return nil
-	}
-	// A conjunct that can fail must wait for the conjuncts that select the rows of an outer row.
-	bare, later := *l, []plan.Expr(nil)
-	bare.Filter = nil
-	for _, c := range plan.Conjuncts(l.Filter) {
-		if readsOuterRow(c) || plan.CanFail(c) {
-			later = append(later, c)
-		} else {
-			bare.Filter = plan.AddConjunct(bare.Filter, c)
+// splitLeaf returns an equivalent of n, a leaf or its MergeAgg, in which the leaf does not read the outer row, or nil.
+func splitLeaf(n plan.Node) plan.Node {
+	l, ok := n.(*plan.Leaf)
+	if !ok {
+		if l, ok = n.Inputs()[0].(*plan.Leaf); !ok {
+			return nil
 		}
 	}
+	correlatedTime := false
+	l.Temporal.EachExpr(func(e *plan.Expr) { correlatedTime = correlatedTime || readsOuterRow(*e) })
+	if correlatedTime || l.Sample != nil {
+		return nil
+	}
+	bare := *l
+	kept, later := splitFilter(l)
+	bare.Filter = plan.Conjoin(kept)
 	bare.After = plan.Conjoin(append(later, plan.Conjuncts(l.After)...))
 	for _, j := range l.Joins {
 		if slices.ContainsFunc(j.Keys, plan.CanFail) || plan.CanFail(j.Residual) {
@@ -202,12 +245,43 @@ func (u *decorrelator) leaf(l *plan.Leaf, n plan.Node) plan.Node {
 	if m, ok := n.(*plan.MergeAgg); ok {
 		merge := *m
 		merge.Input = &bare
-		return u.node(splitter.node(&merge))
+		return splitter.node(&merge)
 	}
 	if l.Aggregate {
 		return nil
 	}
-	return u.node(splitter.rows(&bare))
+	return splitter.rows(&bare)
+}
+
+// splitFilter returns the conjuncts that stay in the filter of l, and those that must wait for the outer row, because
+// they read it or can fail.
+//
+// INVARIANT: a conjunct that hides rows stays, and a guarded one is still evaluated only for visible rows. In a bound plan, the
+// only conjuncts that are certainly the user's are those that read the outer row, and those that follow one in the guard.
+func splitFilter(l *plan.Leaf) (kept, later []plan.Expr) {
+	mayHide := l.HasPolicy && !plan.Contains(l.Filter, plan.IsHiding)
+	for _, c := range plan.Conjuncts(l.Filter) {
+		switch {
+		case plan.IsGuard(c):
+			var guarded []plan.Expr
+			isUsers := false
+			for _, arg := range c.(*plan.Call).Args {
+				if readsOuterRow(arg) || isUsers && exprCanFail(arg) {
+					later, isUsers = append(later, arg), true
+				} else {
+					guarded = append(guarded, arg)
+				}
+			}
+			if len(guarded) > 0 {
+				kept = append(kept, plan.Guarded(guarded))
+			}
+		case readsOuterRow(c) || !mayHide && exprCanFail(c):
+			later = append(later, c)
+		default:
+			kept = append(kept, c)
+		}
+	}
+	return kept, later
 }
 
 func readsOuterRow(e plan.Expr) bool {
@@ -232,12 +306,20 @@ func (u *decorrelator) joinValues(n plan.Node, cond plan.Expr) plan.Node {
 
 // equalityWithOuterRow returns the operands of e if it can be a key of a join with the outer values.
 func equalityWithOuterRow(e plan.Expr) (inner, outer plan.Expr) {
-	eq, ok := e.(*plan.Call)
-	if !ok || eq.Fn.Name != "=" || len(eq.Args) != 2 || !plan.Hashable(eq.Args[0].Type(), eq.Args[1].Type()) || plan.CanFail(e) {
+	if eq, ok := e.(*plan.Call); ok && eq.Fn.Name == "=" && !plan.CanFail(e) {
+		return innerAndOuter(eq)
+	}
+	return nil, nil
+}
+
+// innerAndOuter returns the operands of the comparison c, if they are stored alike, and one of them reads only the
+// outer row, which the other does not read.
+func innerAndOuter(c *plan.Call) (inner, outer plan.Expr) {
+	if len(c.Args) != 2 || !plan.SameOrder(c.Args[0].Type(), c.Args[1].Type()) {
 		return nil, nil
 	}
 	for i := range 2 {
-		if inner, outer = eq.Args[i], eq.Args[1-i]; !readsOuterRow(inner) && readsOuterRow(outer) && !plan.Contains(outer, isColumn) {
+		if inner, outer = c.Args[i], c.Args[1-i]; !readsOuterRow(inner) && readsOuterRow(outer) && !plan.Contains(outer, isColumn) {
 			return inner, outer
 		}
 	}
@@ -285,30 +367,69 @@ func (u *decorrelator) input(n plan.Node, withValues bool) plan.Node {
 
 // aggregate adds the outer values to the keys of a, whose expressions refer to in. a.Input is the original input.
 func (u *decorrelator) aggregate(a *plan.Aggregate, in plan.Node) plan.Node {
-	unsupported := func(c plan.AggCall) bool { return c.Params != nil || dependsOnOrder(c) && mayBeSorted(a.Input) }
-	if a.GroupingSets != nil || a.Partial || slices.ContainsFunc(a.Aggs, unsupported) {
+	unsupported := func(c plan.AggCall) bool {
+		return c.Params != nil || dependsOnOrder(c) && len(c.OrderBy) == 0 && mayBeSorted(a.Input)
+	}
+	if a.Partial || slices.ContainsFunc(a.Aggs, unsupported) {
 		return nil
 	}
-	keys, values := len(a.GroupBy), u.valuesIn(in)
-	if a.Input = in; keys == 0 {
-		// Each outer value needs a group, so it gets one more row, which the aggregates skip.
-		padding := plan.ColumnRefs(u.values)
-		for _, c := range slices.Backward(in.Columns()[:len(in.Columns())-len(values)]) {
-			padding = slices.Insert(padding, 0, plan.Expr(&plan.Const{Value: column.NullValue(c.Type)}))
-		}
-		rows := project(in, append(plan.ColumnRefs(in), plan.BoolConst(true)))
-		a.Input = &plan.SetOp{Kind: plan.SetUnion, All: true, Left: rows, Right: project(u.values, append(padding, plan.BoolConst(false))), Out: rows.Out}
-		for i := range a.Aggs {
-			c, isRow := &a.Aggs[i], plan.Expr(plan.ColumnRef(rows, len(rows.Out)-1))
-			if c.Filter != nil {
-				isRow = ifElse(isRow, c.Filter, plan.BoolConst(false))
-			}
-			c.Filter = isRow
+	keys, values, width, sets := len(a.GroupBy), u.valuesIn(in), len(a.Out), a.GroupingSets
+	var emptySets []column.Value
+	a.Input, a.GroupingSets = in, nil
+	for i, set := range sets {
+		if a.GroupingSets = append(a.GroupingSets, slices.Concat(set, firstColumns(keys + len(values))[keys:])); len(set) == 0 {
+			emptySets = append(emptySets, column.IntValue(schema.Int32, int64(i)))
 		}
 	}
-	a.GroupBy, a.Out = slices.Concat(a.GroupBy, values), slices.Concat(a.Out[:keys], u.values.Columns(), a.Out[keys:])
+	a.Out = slices.Concat(a.Out[:keys], u.values.Columns(), a.Out[keys:])
+	first := keys + len(values) // the column of the first aggregate
+	groups, results := plan.Node(a), first
+	if len(emptySets) > 0 {
+		// The padding below also forms a group in each of the other sets, which counts only if it has real rows.
+		a.Aggs, a.Out = slices.Insert(a.Aggs, 0, mustAggregate("count")), slices.Insert(a.Out, first, plan.OutCol{Name: "count", Type: schema.Int64})
+		if results++; !a.NumberSets {
+			a.NumberSets, a.Out = true, append(a.Out, plan.OutCol{Name: "grouping set", Type: schema.Int32})
+		}
+		groups = &plan.Filter{Input: a, Cond: &plan.Or{Args: []plan.Expr{hasRows(a, first), plan.NewIn(plan.ColumnRef(a, len(a.Out)-1), emptySets, false)}}}
+	}
+	if keys == 0 || len(emptySets) > 0 {
+		// Each outer value needs a group, so it gets one more row, which the keys and the aggregates skip.
+		rows := plan.ColumnRefs(in)
+		var isRow plan.Expr
+		a.Input, isRow = u.pad(in, rows, append(nullsLike(rows[:len(rows)-len(values)]), plan.ColumnRefs(u.values)...))
+		for i, key := range a.GroupBy {
+			a.GroupBy[i] = ifElse(isRow, key, nil)
+		}
+		for i, c := range a.Aggs {
+			a.Aggs[i] = onlyIf(isRow, c)
+		}
+	}
+	a.GroupBy = slices.Concat(a.GroupBy, values)
 	refs := plan.ColumnRefs(a)
-	return project(a, slices.Concat(refs[:keys], refs[keys+len(values):], refs[keys:keys+len(values)]))
+	return project(groups, slices.Concat(refs[:keys], refs[results:][:width-keys], refs[keys:first]))
+}
+
+// pad returns the expressions rows over in, followed by the expressions padding over u.values. isRow is one more
+// column, which is false for the latter.
+func (u *decorrelator) pad(in plan.Node, rows, padding []plan.Expr) (_ plan.Node, isRow plan.Expr) {
+	left, right := project(in, append(rows, plan.BoolConst(true))), project(u.values, append(padding, plan.BoolConst(false)))
+	return &plan.SetOp{Kind: plan.SetUnion, All: true, Left: left, Right: right, Out: left.Out}, plan.ColumnRef(left, len(rows))
+}
+
+func nullsLike(exprs []plan.Expr) (out []plan.Expr) {
+	for _, e := range exprs {
+		out = append(out, &plan.Const{Value: column.NullValue(e.Type())})
+	}
+	return out
+}
+
+// onlyIf returns c for the rows that satisfy cond. Its own filter sees no others.
+func onlyIf(cond plan.Expr, c plan.AggCall) plan.AggCall {
+	if c.Filter != nil {
+		cond = ifElse(cond, c.Filter, plan.BoolConst(false))
+	}
+	c.Filter = cond
+	return c
 }
 
 // window adds the outer values to the partition keys of w, whose expressions refer to in. w.Input is the original input.
@@ -366,9 +487,15 @@ func (u *decorrelator) distinctOn(n *plan.Distinct) plan.Node {
 	if first == nil {
 		return nil
 	}
-	sorted := numberRows(first, u.valuesIn(first), slices.Clone(s.Keys))
-	plan.ReplaceExprs(sorted, func(e plan.Expr) plan.Expr { return u.bind(e, first) })
-	return project(sorted, plan.ColumnRefs(first))
+	return u.sort(first, s.Keys)
+}
+
+// sort orders the rows of each outer value in a result of u.node. They are then on one server, so a shuffle by the outer
+// values keeps that order.
+func (u *decorrelator) sort(in plan.Node, keys []plan.SortKey) plan.Node {
+	sorted := numberRows(in, u.valuesIn(in), slices.Clone(keys))
+	plan.ReplaceExprs(sorted, func(e plan.Expr) plan.Expr { return u.bind(e, in) })
+	return project(sorted, plan.ColumnRefs(in))
 }
 
 // rowRange numbers the rows of n for each outer value and partition, and keeps count of them after the first offset.

@@ -21,8 +21,11 @@ type Options struct {
 	MemoryLimit int64
 	// Always moves as much work as possible to the servers, however little there is.
 	Always bool
-	// HasHiddenData is true if access control hides rows or values. IN subqueries then do not become joins.
+	// HasHiddenData is true if access control hides rows or values.
 	HasHiddenData bool
+	// HidesAboveScans is true if a scan may return such rows or values (see compiler.Query). The plan then gets no
+	// new join keys, because the order of the result would show how the hidden values were partitioned.
+	HidesAboveScans bool
 	// Finished reports whether most groups of the aggregating scan l have all their rows on one
 	// server. Servers can then compute the final aggregates without a shuffle. A nil function
 	// counts as false.
@@ -87,8 +90,7 @@ func hasWorkToMove(n plan.Node) bool {
 
 // staysAboveLeaf reports whether the node e keeps its projection, and a top-N above it, out of a leaf.
 func staysAboveLeaf(e plan.Expr) bool {
-	_, isSubquery := e.(*plan.Subquery)
-	return isSubquery || plan.IsRandomCall(e) || plan.IsSetCall(e)
+	return isSubquery(e) || plan.IsRandomCall(e) || plan.IsSetCall(e)
 }
 
 // distributor searches bottom-up, as System R does for sort orders: it keeps the cheapest placement
@@ -166,7 +168,7 @@ func (d *distributor) placements(n plan.Node) []*placement {
 		list = d.placements(hoisted)
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
-		list = slices.Concat(list, d.withJoinedIn(n), d.withLateralJoins(n), d.withProjectedOperands(n))
+		list = slices.Concat(list, d.withJoinedIn(n), d.withMarkJoin(n), d.withLateralJoins(n), d.withProjectedOperands(n), d.withProjectedKeys(n))
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}

@@ -209,7 +209,7 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 	const later = " from orders where o_custkey = c_custkey and o_orderkey > c_nationkey"
 	f("select max((select sum(o_totalprice)"+later+" + 1)) from customer", "Gather", "outer values")
 	f("select count(*) from customer where c_acctbal > 0 or c_nationkey in (select o_shippriority"+later+")", "Gather", "outer values")
-	f("select count(*) filter (where exists (select"+later+" and o_shippriority <> c_nationkey)) from customer where c_custkey < 2500", "Gather", "outer values")
+	f("select count(*) filter (where exists (select"+later+" and o_shippriority <> c_nationkey)) from customer where c_custkey < 2500", "Gather", "Mark Join")
 	// A join would evaluate the addition, which can fail, for customers that do not need it.
 	f("select case when c_acctbal > 0 then (select sum(o_totalprice)"+later+" + 1) end from customer", "SubPlan per row")
 	// The same holds for the errors of an aggregate, a function in FROM and a window function.
@@ -228,11 +228,30 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 	f("select count(*) from customer where random() > 0.001 or "+count+" > 1", "SubPlan per row")
 }
 
-func TestSubqueriesStayOnTheBrokerIfDataIsHidden(t *testing.T) {
+func TestSubqueriesOnServers(t *testing.T) {
+	f := func(text string, parts ...string) {
+		t.Helper()
+		checkPlan(t, text, parts...)
+	}
+	const band = "select exists (select from orders where o_orderkey between c_custkey and c_custkey + 3) x, count(*) from customer"
+	f(band+" group by 1", "Gather", "Mark Join", "Range")
+	f(band+" where c_custkey = 5 group by 1", "SubPlan per row")
+	f("select (nullif(l_partkey, 1), l_suppkey) in (select ps_partkey, ps_suppkey from partsupp), count(*) from lineitem group by 1", "Gather", "Mark Join", "NOT IN")
+	f("select max((select count(*) from orders where o_totalprice < c_acctbal)) from customer", "Gather", "Window", "Union All")
+	const own = " from orders where o_custkey = c_custkey and o_orderkey > c_nationkey"
+	f("select max(n) from customer, lateral (select count(*) n"+own+" group by rollup (o_clerk)) o", "Gather", "outer values")
+	f("select max(n) from customer, lateral (select count(*) n"+own+" group by o_clerk order by 1) o", "Gather", "outer values")
+	f("select array(select o_clerk"+own+" order by o_orderdate limit 2) from customer", "Gather", "array_agg", "outer values")
+	f("select (select count(*)"+own+" and o_totalprice > x) from (select *, random() x from customer) c", "Gather", "outer values")
+	f("select count(*) from orders full join customer on o_custkey = c_custkey + (select min(n_nationkey) from nation)", "Gather", "Hash Full Join")
+	f("select max(x) from (select lag(l_tax, (select count(*)::int from nation)) over (partition by l_partkey) x from lineitem) s", "Gather", "Window", "SubPlan")
+	f("select count(*) from orders where o_comment > all (select l_comment from lineitem)", "Gather", "max(")
+}
+
+func TestSubqueriesStayOnTheBrokerIfScansReturnHiddenData(t *testing.T) {
 	c, s := plantest.TPCH()
 	for _, text := range []string{
-		"select count(*) from lineitem where l_tax = 0 or l_suppkey > all (select n_nationkey from nation)",
-		"select max((select sum(length(w)) from unnest(string_to_array(o_comment, ' ')) w)) from orders",
+		"select exists (select from orders where o_orderkey between c_custkey and c_nationkey), count(*) from customer group by 1",
 		"select max((select count(*) from orders where o_custkey = c_custkey and o_orderkey > c_nationkey)) from customer",
 		"select max(n) from customer, lateral (select count(*) n from orders where o_custkey = c_custkey group by o_orderstatus) o",
 	} {
@@ -241,10 +260,25 @@ func TestSubqueriesStayOnTheBrokerIfDataIsHidden(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, hidden := range []bool{false, true} {
-			root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, HasHiddenData: hidden})
+			root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, HasHiddenData: true, HidesAboveScans: hidden})
 			if explained := plantest.ExplainText(root); strings.Contains(explained, "Gather") == hidden {
 				t.Errorf("hidden = %v:\n%s", hidden, explained)
 			}
+		}
+	}
+}
+
+func TestRangeOfOuterRowsUnderPolicy(t *testing.T) {
+	c, s := plantest.TPCH()
+	const text = "select (nullif(l_partkey, 1), l_suppkey) in (select ps_partkey, ps_suppkey from partsupp where ps_availqty > 5) from lineitem"
+	for where, perRow := range map[string]bool{"": false, " where l_orderkey > 5": true} {
+		q, err := plantest.PrepareSQL(t, text+where, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		explained := plantest.ExplainText(distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, HasHiddenData: true}))
+		if strings.Contains(explained, "per row") != perRow {
+			t.Errorf("%q:\n%s", where, explained)
 		}
 	}
 }

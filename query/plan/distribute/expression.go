@@ -76,13 +76,13 @@ func (d *distributor) canSend(q *plan.Subquery) bool {
 	}
 	switch {
 	case q.Correlated:
-		return !q.PerCall && !d.opt.HasHiddenData && d.isFunctionOfRow(q.Plan)
+		return !q.PerCall && d.isFunctionOfRow(q.Plan)
 	case !runsOnce(q) || !canRunEarly(q.Plan, map[plan.Node]bool{}):
 		return false
 	case q.Arg == nil:
 		return !q.Typ.List
 	}
-	return !d.opt.HasHiddenData && (d.opt.Always || d.rows(q.Plan)*rowWidth(q.Plan.Columns()) <= maxBroadcastBytes)
+	return d.opt.Always || d.rows(q.Plan)*rowWidth(q.Plan.Columns()) <= maxBroadcastBytes
 }
 
 // canRunEarly reports whether n may run even if no row needs it: it has no side effects, and it ends.

@@ -15,7 +15,7 @@ import (
 //	SELECT x IN (SELECT y FROM i) FROM o
 //	SELECT CASE WHEN d.y IS NOT NULL THEN true … END FROM o LEFT JOIN (SELECT DISTINCT y FROM i) d ON d.y = x
 func (d *distributor) withJoinedIn(n plan.Node) []*placement {
-	if d.servers < 2 || d.opt.HasHiddenData {
+	if d.servers < 2 || d.opt.HidesAboveScans {
 		return nil
 	}
 	subqueries := joinableIn(n)

@@ -69,6 +69,45 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 	return out
 }
 
+// withProjectedKeys returns the placements of a join whose only equalities have uncorrelated subqueries, and therefore are not
+// keys. Projections first compute the operands of one of them. The result is nil for other operators.
+func (d *distributor) withProjectedKeys(n plan.Node) (out []*placement) {
+	j, ok := n.(*plan.Join)
+	if !ok || len(j.LeftKeys) > 0 || j.Lateral || j.Mark || j.Asof != nil || d.opt.HidesAboveScans || hasExpr(j, variesByRow) {
+		return nil
+	}
+	width, conds := len(j.Left.Columns()), plan.Conjuncts(j.Residual)
+	reads := func(e plan.Expr, left bool) bool {
+		return plan.Contains(e, func(x plan.Expr) bool { c, ok := x.(*plan.ColRef); return ok && (c.Index < width) == left })
+	}
+	for i, c := range conds {
+		eq, ok := c.(*plan.Call)
+		if !ok || eq.Fn.Name != "=" || !plan.Contains(eq, isSubquery) || !plan.Hashable(eq.Args[0].Type(), eq.Args[1].Type()) {
+			continue
+		}
+		if len(conds) > 1 && plan.Contains(eq, func(e plan.Expr) bool { return plan.NodeCanFail(e) && !isSubquery(e) }) {
+			continue // another conjunct may be its guard
+		}
+		l, r := eq.Args[0], eq.Args[1]
+		if reads(r, true) {
+			l, r = r, l
+		}
+		if !reads(l, true) || reads(l, false) || !reads(r, false) || reads(r, true) {
+			continue
+		}
+		r = plan.Renumber(r, append(firstColumns(width), firstColumns(len(j.Right.Columns()))...))
+		left, right := project(j.Left, append(plan.ColumnRefs(j.Left), l)), project(j.Right, append(plan.ColumnRefs(j.Right), r))
+		keyed, at := newJoin(j.Kind, left, right), slices.Delete(firstColumns(len(left.Out)+len(right.Out)), width, width+1)
+		keyed.LeftKeys, keyed.RightKeys = plan.ColumnRefs(left)[width:], plan.ColumnRefs(right)[len(right.Out)-1:]
+		keyed.Residual = plan.Renumber(plan.Conjoin(slices.Delete(conds, i, i+1)), at)
+		for _, p := range d.onServers(&plan.Project{Input: keyed, Exprs: pick(plan.ColumnRefs(keyed), at[:len(j.Out)]), Out: j.Out}) {
+			out = append(out, p, d.gather(p))
+		}
+		break
+	}
+	return out
+}
+
 // canCopyRight reports whether several servers may get the same right row. No server knows whether that
 // row has a match elsewhere, or a nearer one, so the result must not depend on that.
 func canCopyRight(n *plan.Join) bool { return n.Kind != plan.JoinRight && n.Kind != plan.JoinFull }

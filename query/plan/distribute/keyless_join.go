@@ -1,9 +1,6 @@
 package distribute
 
 import (
-	"slices"
-
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -17,8 +14,8 @@ import (
 //	l FULL JOIN r  =  (l RIGHT JOIN r) UNION ALL (l ANTI JOIN matched)
 //	l SEMI JOIN r  =  l SEMI JOIN matched, and likewise for ANTI JOIN
 func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) []*placement {
-	keys := leftOperands(n)
-	if len(keys) == 0 || d.servers < 2 || d.opt.HasHiddenData || left.rows > right.rows {
+	keys := exactKeys(leftOperands(n))
+	if len(keys) == 0 || d.servers < 2 || d.opt.HidesAboveScans || left.rows > right.rows {
 		return nil
 	}
 	// Both inputs are computed once, so that all joins see the same rows.
@@ -48,6 +45,9 @@ func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) [
 	}
 	test := newJoin(plan.JoinAnti, l, matched)
 	test.LeftKeys, test.RightKeys = nullSafe(keys), nullSafe(keys)
+	if n.Mark {
+		test.AddMark()
+	}
 	var whole plan.Node = test
 	switch n.Kind {
 	case plan.JoinSemi:
@@ -61,21 +61,20 @@ func (d *distributor) broadcastPreserved(n *plan.Join, left, right *placement) [
 }
 
 // leftOperands returns the left columns that the condition of n reads. It returns nil unless n has no keys, and
-// left rows that are equal in these columns have the same matches.
+// left rows that are identical in these columns have the same matches.
 func leftOperands(n *plan.Join) (columns []plan.Expr) {
 	if len(n.LeftKeys) > 0 || n.Asof != nil || n.Residual == nil {
 		return nil
 	}
 	exact := true
 	plan.Walk(n.Residual, func(e plan.Expr) bool {
-		_, isSubquery := e.(*plan.Subquery)
-		exact = exact && !isSubquery && !plan.IsVolatileCall(e)
+		exact = exact && !isSubquery(e) && !plan.IsVolatileCall(e)
 		if c, ok := e.(*plan.ColRef); ok && c.Index < len(n.Left.Columns()) && positions([]plan.Expr{c}, columns) == nil {
 			columns = append(columns, c)
 		}
 		return exact
 	})
-	if !exact || slices.ContainsFunc(columns, func(c plan.Expr) bool { return !isExactKey(c.Type()) }) {
+	if !exact {
 		return nil
 	}
 	return columns
@@ -83,9 +82,6 @@ func leftOperands(n *plan.Join) (columns []plan.Expr) {
 
 // withUnmatched returns the rows of pairs, and those of unmatched with NULL in the remaining columns of out.
 func withUnmatched(pairs, unmatched plan.Node, out []plan.OutCol) plan.Node {
-	padded := plan.ColumnRefs(unmatched)
-	for _, c := range out[len(padded):] {
-		padded = append(padded, &plan.Const{Value: column.NullValue(c.Type)})
-	}
+	padded := append(plan.ColumnRefs(unmatched), nullsLike(plan.ColumnRefs(pairs)[len(unmatched.Columns()):])...)
 	return &plan.SetOp{Kind: plan.SetUnion, All: true, Left: pairs, Right: project(unmatched, padded), Out: out}
 }

@@ -33,6 +33,11 @@ func (d *distributor) shuffleNotIn(n *plan.Join, left, right *placement) []*plac
 	values := project(r, rightKeys)
 	second := newJoin(plan.JoinAnti, &first, &plan.Aggregate{Input: values, GroupBy: plan.ColumnRefs(values), Out: values.Columns()})
 	second.LeftKeys, second.RightKeys, second.NullAware = leftKeys, plan.ColumnRefs(values), len(leftKeys) > 1
+	if n.Mark {
+		exprs := plan.ColumnRefs(n)
+		exprs[len(exprs)-1] = &plan.Or{Args: []plan.Expr{exprs[len(exprs)-1], second.AddMark()}}
+		return withCost(d.onServers(project(second, exprs)), rightCost)
+	}
 	return withCost(d.onServers(second), rightCost)
 }
 

@@ -112,11 +112,33 @@ func hasOneRow(n plan.Node) bool {
 
 // canFail reports whether n may raise an error, other than in the CTEs that run anyway.
 func canFail(n plan.Node, running map[*plan.CTE]*sharedCTE) bool {
-	if s, ok := n.(*plan.CTEScan); ok {
-		return running[s.CTE.Identity()] == nil
+	seen := map[*plan.CTE]bool{}
+	var visit func(n plan.Node) bool
+	visit = func(n plan.Node) bool {
+		if s, ok := n.(*plan.CTEScan); ok {
+			known := seen[s.CTE] || running[s.CTE.Identity()] != nil
+			seen[s.CTE] = true
+			return !known && (s.CTE.Recursive || visit(s.CTE.Plan))
+		}
+		return slices.ContainsFunc(plan.NodeExprs(n), exprCanFail) || rejectsArguments(n) || slices.ContainsFunc(n.Inputs(), visit)
 	}
-	return slices.ContainsFunc(plan.NodeExprs(n), plan.CanFail) || rejectsArguments(n) ||
-		slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return canFail(in, running) })
+	return visit(n)
+}
+
+// exprCanFail is like plan.CanFail, but knows the guard of a row policy, and its lookups in other tables (rls.WithSets).
+func exprCanFail(e plan.Expr) (found bool) {
+	plan.Walk(e, func(x plan.Expr) bool {
+		if c, ok := x.(*plan.Call); ok && c.Fn.Name == plan.AnyPrefix+"=" && !plan.NodeCanFail(c) {
+			if q, ok := c.Args[1].(*plan.Subquery); ok && q.Kind == plan.SubqueryArray && q.Typ.More == 0 && runsOnce(q) && isRepeatable(q.Plan) {
+				found = found || exprCanFail(c.Args[0]) || canFail(q.Plan, nil)
+				return false
+			}
+		}
+		found = found || plan.NodeCanFail(x) && !plan.IsGuard(x)
+		// Only NeedsExchanges sees the mark of a policy, in which functions such as current_user are not constants yet.
+		return !found && !plan.CatchesErrors(x) && !plan.IsHiding(x)
+	})
+	return found
 }
 
 // rejectsArguments reports whether the operator n may raise an error although all its expressions have values, as
@@ -133,6 +155,8 @@ func rejectsArguments(n plan.Node) bool {
 		})
 	case *plan.FunctionScan:
 		return n.Call.Fn.Name != "unnest"
+	case *plan.Limit:
+		return !canRunOnOneServer(n)
 	case *plan.GapFill:
 		return true
 	}

@@ -45,7 +45,7 @@ func (d *distributor) withProjectedOperands(n plan.Node) []*placement {
 			return
 		}
 		at := slices.IndexFunc(exprs, func(other plan.Expr) bool { return plan.SameExpr(other, *e) })
-		if at < 0 {
+		if at < 0 || plan.Contains(*e, plan.IsVolatileCall) {
 			at, exprs = len(exprs), append(exprs, *e)
 		}
 		*e = &plan.ColRef{Index: at, Typ: exprs[at].Type()}
@@ -58,9 +58,24 @@ func (d *distributor) withProjectedOperands(n plan.Node) []*placement {
 		for i := range c.OrderBy {
 			move(&c.OrderBy[i].Expr)
 		}
-		// Only an aggregate without FILTER is certain to evaluate its arguments for every row.
-		for i := 0; c.Agg != nil && c.Agg.Filter == nil && i < len(c.Agg.Args); i++ {
+		for i := range c.Args {
+			move(&c.Args[i])
+		}
+		if c.Agg == nil {
+			continue
+		}
+		filter := c.Agg.Filter
+		for i, arg := range c.Agg.Args {
+			if filter != nil && !norm.LeafSafe(arg, d.opt.Dialect) {
+				if !norm.LeafSafe(filter, d.opt.Dialect) { // two evaluations may differ
+					return nil
+				}
+				c.Agg.Args[i] = ifElse(filter, arg, nil)
+			}
 			move(&c.Agg.Args[i])
+		}
+		if filter != nil {
+			move(&c.Agg.Filter)
 		}
 	}
 	out.Input = project(w.Input, exprs)

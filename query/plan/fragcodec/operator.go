@@ -34,6 +34,8 @@ const (
 	tagRecordScan // a FunctionScan whose function depends on its columns
 	tagGapFill
 	tagDivideStates
+	tagMarkJoin
+	tagNotInMarkJoin
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -195,9 +197,12 @@ func (enc *encoder) specs(aggs []plan.AggCall) {
 }
 
 func (enc *encoder) join(n *plan.Join) {
-	if n.Lateral {
+	switch {
+	case n.Lateral:
 		enc.byte(tagLateralJoin)
-	} else {
+	case n.Mark:
+		enc.tag(n.NullAware, tagNotInMarkJoin, tagMarkJoin)
+	default:
 		enc.tag(n.NullAware, tagNotInJoin, tagJoin)
 	}
 	if enc.node(n.Left); n.Lateral {
@@ -259,7 +264,7 @@ func (d *decoder) node() plan.Node {
 		return d.setOp()
 	case tagValues:
 		return d.values()
-	case tagJoin, tagNotInJoin, tagLateralJoin:
+	case tagJoin, tagNotInJoin, tagLateralJoin, tagMarkJoin, tagNotInMarkJoin:
 		return d.joinNode(tag)
 	case tagFunctionScan, tagRecordScan:
 		return d.functionScan(tag == tagRecordScan)
@@ -465,7 +470,7 @@ func (d *decoder) functionScan(isRecord bool) plan.Node {
 }
 
 func (d *decoder) joinNode(tag byte) plan.Node {
-	n := &plan.Join{Left: d.node(), NullAware: tag == tagNotInJoin, Lateral: tag == tagLateralJoin}
+	n := &plan.Join{Left: d.node(), NullAware: tag == tagNotInJoin || tag == tagNotInMarkJoin, Lateral: tag == tagLateralJoin}
 	if n.Lateral {
 		n.Right = d.subplan(inputCols(n.Left))
 	} else {
@@ -494,6 +499,12 @@ func (d *decoder) joinNode(tag byte) plan.Node {
 		return invalidNode
 	}
 	n.Out = slices.Clone(n.Left.Columns())
+	if tag == tagMarkJoin || tag == tagNotInMarkJoin {
+		if n.Kind != plan.JoinAnti || n.BuildLeft || n.Asof != nil {
+			d.fail("invalid mark join of type %d", n.Kind)
+		}
+		n.AddMark()
+	}
 	if n.Kind != plan.JoinSemi && n.Kind != plan.JoinAnti {
 		n.Out = append(n.Out, n.Right.Columns()...)
 	}

@@ -229,7 +229,7 @@ const (
 	// the subquery of ANY or ALL.
 	//
 	// Preconditions: the scan is uncorrelated and outputs only scalar columns whose values mostly
-	// repeat.
+	// repeat. An uncorrelated ANY or ALL with an inequality instead keeps only its extreme value and a NULL.
 	DistinctSetInputs
 	// ShareSums computes sum(a + c) from sum(a) and count(a).
 	//

@@ -145,8 +145,12 @@ func (p *planner) subquery(s *logical.SubqueryExpr, l *layout) (plan.Expr, error
 		n = &one
 	}
 	// ANY and ALL ignore duplicates, and servers can evaluate them only if all values fit in a broadcast.
-	if s.Arg != nil && !s.PerCall && p.rules.Enabled(optrule.DistinctSetInputs) && !slices.ContainsFunc(n.Columns(), hasEqualVariants) {
-		n = p.distinctSetInput(n)
+	if s.Arg != nil && !s.PerCall && p.rules.Enabled(optrule.DistinctSetInputs) {
+		if few := p.decidingValues(s, n); few != nil {
+			n = few
+		} else if !slices.ContainsFunc(n.Columns(), hasEqualVariants) {
+			n = p.distinctSetInput(n)
+		}
 	}
 	out := &plan.Subquery{Kind: s.Kind, Plan: n, Correlated: link.used || s.PerCall, PerCall: s.PerCall, Typ: s.Typ}
 	if s.Arg != nil {

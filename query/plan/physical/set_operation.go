@@ -3,6 +3,8 @@ package physical
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -12,6 +14,31 @@ import (
 // distinctSetInput deduplicates an input of a set operation, ANY or ALL if most of its rows repeat. Servers
 // group in parallel and on dictionary codes, whereas the set operator hashes every decoded row.
 func (p *planner) distinctSetInput(n plan.Node) plan.Node { return p.distinctScan(n, false) }
+
+// decidingValues returns the rows of n that decide the uncorrelated subquery s, if it applies an inequality to ANY or ALL:
+// the smallest or the largest value, and a NULL if there is one. Otherwise it returns nil.
+func (p *planner) decidingValues(s *logical.SubqueryExpr, n plan.Node) plan.Node {
+	value, name := plan.ColumnRef(n, 0), "min"
+	if (s.Op.Fn.Name[0] == '<') == (s.Kind == plan.SubqueryAny) {
+		name = "max"
+	}
+	if !plan.IsInequality(s.Op.Fn.Name) || !plan.SameOrder(s.Arg.Type(), value.Typ) || plan.IsCorrelated(n) {
+		return nil
+	}
+	spec, castTo, err := agg.Resolve(name, []schema.Type{value.Typ}, false, p.dialect)
+	if err != nil || castTo[0] != value.Typ || spec.ResultType() != value.Typ {
+		return nil
+	}
+	keys, aggs := []plan.Expr{&plan.IsNull{Arg: value}}, []plan.AggCall{{Spec: spec, Args: []plan.Expr{value}}}
+	out := []plan.OutCol{{Name: "is null", Type: schema.Bool}, {Name: name, Type: value.Typ}}
+	var groups plan.Node = &plan.Aggregate{Input: n, GroupBy: keys, Aggs: aggs, Out: out}
+	if plan.IsPlainScan(n) {
+		if leaf := p.leafAggregate(n.(*plan.Leaf), keys, aggs, out); leaf != nil {
+			groups = &plan.MergeAgg{Input: leaf, Groups: 1, Aggs: leaf.Aggs, Pushdown: plan.AllGroups(), Out: out}
+		}
+	}
+	return &plan.Project{Input: groups, Exprs: plan.ColumnRefs(groups)[1:], Out: out[1:]}
+}
 
 // distinctScan deduplicates a scan if most of its rows repeat. If optimistic is set, it assumes that they do
 // when a column has no statistics.

@@ -258,7 +258,9 @@ func describeJoin(n *plan.Join) string {
 		method = "Range"
 	}
 	name := method + " " + joinNames[n.Kind] + " Join"
-	if n.Kind == plan.JoinInner {
+	if n.Mark {
+		name = method + " Mark Join"
+	} else if n.Kind == plan.JoinInner {
 		name = method + " Join"
 	}
 	if n.Lateral {

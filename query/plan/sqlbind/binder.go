@@ -87,7 +87,7 @@ type Result struct {
 	Reads                                          []uint32
 	Unchecked                                      []plan.SideEffect
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
-	NoHistory                                      bool
+	NoHistory, HidesAboveScans                     bool
 	// PolicyTables has the IDs of the tables to which a row policy or a token's filter applies.
 	PolicyTables []uint32
 }
@@ -95,7 +95,8 @@ type Result struct {
 func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
 		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
-		Hides: b.hides, PolicyTables: b.policyTables, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
+		HidesAboveScans: b.hidesAboveScans,
+		Hides:           b.hides, PolicyTables: b.policyTables, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }
 
@@ -135,7 +136,7 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT requires a statement that reads a table").At(stmt.Offset)
 	}
 	if opt.Confinement.Enabled {
-		b.hides = true
+		b.hides, b.hidesAboveScans = true, true
 		expectPolicies(q) // finalize.Confine supplies them
 	}
 	if err := b.applyRestrictions(q); err != nil {

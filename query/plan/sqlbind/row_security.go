@@ -49,6 +49,7 @@ type securityState struct {
 	// hides is true if a row policy or column mask applies to the statement. policyReads is true if
 	// the expression of a policy or mask reads a stored table.
 	hides, policyReads bool
+	hidesAboveScans    bool     // see compiler.Query.HidesAboveScans
 	policyTables       []uint32 // see Result.PolicyTables
 	noHistory          bool     // see compiler.Query.NoHistory
 }
@@ -150,6 +151,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 			return err
 		}
 		b.hides = true
+		b.hidesAboveScans = b.hidesAboveScans || len(ri.Masks) > 0 || ri.frozen != nil
 	}
 	for _, view := range b.barriers {
 		b.makeBarrier(view, leaky)
@@ -259,7 +261,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 // that are not leakproof.
 func (b *binder) makeBarrier(sub *logical.Query, leaky bool) {
 	b.leaks.AddBarrier()
-	b.hides = true
+	b.hides, b.hidesAboveScans = true, true
 	sub.Barrier, sub.Fenced = true, leaky
 }
 

@@ -103,8 +103,14 @@ func (c *comparedRows) canHashNotIn() bool {
 // existNotFalse returns an EXISTS test for the rows whose comparison, an equality, is true or NULL.
 func (c *comparedRows) existNotFalse() plan.Expr {
 	c.rel.NotInValues = true
+	return c.exist(c.notFalse())
+}
+
+// notFalse returns the predicate that the comparison is true or NULL. It tests each pair of fields of an equality
+// separately, so that they can become the keys of a join.
+func (c *comparedRows) notFalse() plan.Expr {
 	tests, _ := plan.RewriteList(plan.Conjuncts(c.cmp), plan.IsNotFalse)
-	return c.exist(tests...)
+	return plan.Conjoin(tests)
 }
 
 // rowCompared binds (a, b) op (query), where the query returns at most one row.
@@ -192,7 +198,7 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 	return withCTE(shared, some), nil
 }
 
-// rowUnknown returns a predicate that is true if the comparison with some row is NULL. That
+// rowUnknown returns a predicate that is true if the comparison with some row is NULL, given that none is true. That
 // requires a NULL field on one side. Testing for such fields first usually avoids the quadratic
 // comparison.
 func (x *exprBinder) rowUnknown(r *logical.RecordExpr, name string, another func() (*logical.Query, error), loc int) (plan.Expr, error) {
@@ -209,8 +215,8 @@ func (x *exprBinder) rowUnknown(r *logical.RecordExpr, name string, another func
 	return &plan.Or{Args: []plan.Expr{
 		// The first EXISTS only tests whether any subquery row has a NULL field. It runs once, and
 		// if it is false, the second EXISTS need not run for each outer row.
-		&plan.And{Args: []plan.Expr{c[0].exist(anyNull(c[0].row)), c[1].exist(anyNull(c[1].row), &plan.IsNull{Arg: c[1].cmp})}},
-		&plan.And{Args: []plan.Expr{anyNull(r), c[2].exist(&plan.IsNull{Arg: c[2].cmp})}},
+		&plan.And{Args: []plan.Expr{c[0].exist(anyNull(c[0].row)), c[1].exist(anyNull(c[1].row), c[1].notFalse())}},
+		&plan.And{Args: []plan.Expr{anyNull(r), c[2].exist(c[2].notFalse())}},
 	}}, nil
 }
 

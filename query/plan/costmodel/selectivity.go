@@ -107,9 +107,6 @@ func (e *Estimator) Selectivity(card *Cardinality, cond plan.Expr) float64 {
 }
 
 func selectivityOf(card *Cardinality, cond plan.Expr) float64 {
-	if plan.IsGuard(cond) { // under a policy, card has no values to compare with; see WithoutValues
-		cond = plan.Conjoin(cond.(*plan.Call).Args)
-	}
 	switch c := cond.(type) {
 	case *plan.Const:
 		if c.Value.Null || c.Value.I == 0 {

@@ -244,6 +244,15 @@ func TestSubqueriesOnServers(t *testing.T) {
 	f("select array(select o_clerk"+own+" order by o_orderdate limit 2) from customer", "Gather", "array_agg", "outer values")
 	f("select (select count(*)"+own+" and o_totalprice > x) from (select *, random() x from customer) c", "Gather", "outer values")
 	f("select count(*) from orders full join customer on o_custkey = c_custkey + (select min(n_nationkey) from nation)", "Gather", "Hash Full Join")
+	// A key is computed for all rows, so it must not fail for those that another conjunct rejects.
+	const guarded = "select count(*) from orders left join customer on o_custkey is not null and c_custkey = coalesce(o_custkey, "
+	f(guarded+"(select min(n_nationkey) from nation))", "Gather", "Hash Left Join")
+	f(guarded+"(select n_nationkey from nation))", "Nested Loop")
+	f(guarded+"(select min(1 / n_nationkey) from nation))", "Nested Loop")
+	// A shuffle would mix the branches of UNION ALL.
+	const branches = "select array(select min(o_clerk)" + own + " union all select o_clerk" + own
+	f(branches+") from customer", "SubPlan per row")
+	f(branches+" order by 1) from customer", "Gather", "array_agg", "outer values")
 	f("select max(x) from (select lag(l_tax, (select count(*)::int from nation)) over (partition by l_partkey) x from lineitem) s", "Gather", "Window", "SubPlan")
 	f("select count(*) from orders where o_comment > all (select l_comment from lineitem)", "Gather", "max(")
 }

@@ -85,7 +85,7 @@ func (d *distributor) withProjectedKeys(n plan.Node) (out []*placement) {
 		if !ok || eq.Fn.Name != "=" || !plan.Contains(eq, isSubquery) || !plan.Hashable(eq.Args[0].Type(), eq.Args[1].Type()) {
 			continue
 		}
-		if len(conds) > 1 && plan.Contains(eq, func(e plan.Expr) bool { return plan.NodeCanFail(e) && !isSubquery(e) }) {
+		if len(conds) > 1 && plan.Contains(eq, nodeCanFail) {
 			continue // another conjunct may be its guard
 		}
 		l, r := eq.Args[0], eq.Args[1]

@@ -141,6 +141,15 @@ func exprCanFail(e plan.Expr) (found bool) {
 	return found
 }
 
+// nodeCanFail is like plan.NodeCanFail, but examines the plan of a subquery.
+func nodeCanFail(e plan.Expr) bool {
+	if q, ok := e.(*plan.Subquery); ok && q.Kind != plan.SubqueryArray {
+		return canFail(q.Plan, nil) || q.Kind == plan.SubqueryScalar && !hasAtMostOneRow(q.Plan) ||
+			q.Arg != nil && !plan.IsComparison(q.Op.Name)
+	}
+	return plan.NodeCanFail(e)
+}
+
 // rejectsArguments reports whether the operator n may raise an error although all its expressions have values, as
 // ntile(0) and generate_series(1, 2, 0) do.
 func rejectsArguments(n plan.Node) bool {

@@ -28,9 +28,15 @@ func (j *Join) Inequalities() []Inequality {
 	return out
 }
 
-func (j *Join) inequality(e Expr) (Inequality, bool) {
+// AsInequality returns e if it applies <, <=, > or >= to operands that are stored and ordered alike.
+func AsInequality(e Expr) (*Call, bool) {
 	c, ok := e.(*Call)
-	if !ok || len(c.Args) != 2 || !IsInequality(c.Fn.Name) || !SameOrder(c.Args[0].Type(), c.Args[1].Type()) {
+	return c, ok && len(c.Args) == 2 && IsInequality(c.Fn.Name) && SameOrder(c.Args[0].Type(), c.Args[1].Type())
+}
+
+func (j *Join) inequality(e Expr) (Inequality, bool) {
+	c, ok := AsInequality(e)
+	if !ok {
 		return Inequality{}, false
 	}
 	shift := len(j.Left.Columns())
@@ -108,6 +114,12 @@ func (j *Join) KeysToResidual() {
 		j.Residual = Conjoin(append(Conjuncts(j.Residual), conds...))
 		j.LeftKeys, j.RightKeys = nil, nil
 	}
+}
+
+// AddMark turns the anti join j into a mark join (see Join.Mark), and returns the new column.
+func (j *Join) AddMark() Expr {
+	j.Mark, j.Out = true, append(slices.Clip(j.Out), OutCol{Name: "matched", Type: schema.Bool})
+	return ColumnRef(j, len(j.Out)-1)
 }
 
 // Mirrored returns the join with its inputs swapped, so its output starts with the columns of the

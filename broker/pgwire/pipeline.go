@@ -23,7 +23,8 @@ const maxFollowingBytes = 16 << 20
 
 // pipelineFor returns the connection's pipeline for an execution of the unnamed portal.
 func (c *conn) pipelineFor(p *stmt.Prepared) *stmt.Pipeline {
-	if c.pipeline.Prepared.Value() != p {
+	// Executions that have run ahead must not run again, even if their statement has got a new plan since.
+	if c.pipeline.Prepared.Value() != p && !c.pipeline.Ahead() {
 		c.pipeline = stmt.Pipeline{Prepared: weak.Make(p), Following: c.following}
 	}
 	return &c.pipeline

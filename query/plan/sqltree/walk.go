@@ -53,7 +53,12 @@ func SameSyntax(a, b proto.Message) bool {
 // syntaxKey appends a serialization of the syntax tree m to dst, omitting source positions.
 func syntaxKey(dst []byte, m protoreflect.Message) []byte {
 	fields := m.Descriptor().Fields()
-	for i := range fields.Len() {
+	from, to := 0, fields.Len()
+	if n, ok := m.Interface().(*pg.Node); ok && n.GetNode() != nil { // avoid ranging over a oneof with hundreds of fields
+		from = m.WhichOneof(m.Descriptor().Oneofs().Get(0)).Index()
+		to = from + 1
+	}
+	for i := from; i < to; i++ {
 		fd := fields.Get(i)
 		if !m.Has(fd) || isPosition(string(fd.Name())) {
 			continue

@@ -174,3 +174,28 @@ func correlatedQuery(r *rand.Rand) *Syntax {
 		seq("SELECT k, s FROM o WHERE k = 1 OR (", value(), ") IS NULL"), seq("SELECT ", value(), ", count(*) FROM o GROUP BY 1"),
 		seq("SELECT z::text, i.k FROM o LEFT JOIN tb i ON i.k > length(z::text)")))
 }
+
+// nestedQuery generates a subquery that reads two rows, o and i: those of two enclosing queries, or of both sides of a join.
+func nestedQuery(r *rand.Rand) *Syntax {
+	innermost := func() *Syntax {
+		return seq(" FROM ", oneOf(r, "tb", "tc"), " x WHERE ", oneOf(r, "x.k = i.v AND x.v > o.v", "x.k = o.v", "x.k = i.v AND x.s = o.s AND x.v <> i.k", "x.v < i.k AND x.s <> i.s",
+			"x.k = i.k AND x.v < length(o.z::text)", "x.k = i.v AND EXISTS (SELECT FROM td y WHERE y.k = x.v AND y.v BETWEEN o.v AND i.k)"))
+	}
+	test := func() *Syntax {
+		return oneOf(r, seq(oneOf(r, "", "NOT "), "EXISTS (SELECT", innermost(), ")"), seq("i.v <= (SELECT count(*)", innermost(), ")"),
+			seq(oneOf(r, "i.k", "o.k"), oneOf(r, " IN", " NOT IN", " >= ALL"), " (SELECT x.v", innermost(), ")"),
+			seq("CASE WHEN i.v <> 0 THEN (SELECT max(x.k) / i.v", innermost(), ") > 0 END"), seq("o.v IN (SELECT k FROM td)"))
+	}
+	cond := seq(oneOf(r, "i.k = o.k AND ", "i.k = o.k AND i.v >= o.v AND ", "i.k < o.k AND ", "i.s = o.s OR "), test())
+	inner := " " + anyRows(r) + " i"
+	rows := seq(" FROM", inner, " WHERE ", cond)
+	z := oneOf(r, "k", "ARRAY[k, v]", "ARRAY[s]", "(ARRAY['1', '1.0', 'null']::jsonb[])[v]", "(ARRAY['1 day', '24 hours', '0']::interval[])[v]")
+	outer := " FROM (SELECT k, v, s, " + z + " z FROM " + anyRows(r) + " a OFFSET 0) o"
+	return oneOf(r,
+		seq("SELECT o.k, o.v, i.v", outer, oneOf(r, "", " LEFT", " LEFT", " RIGHT"), " JOIN", inner, " ON ", cond),
+		seq("SELECT k, v", outer, " WHERE ", oneOf(r, "", "NOT ", "k = 1 OR "), "EXISTS (SELECT", rows, ")"),
+		seq("SELECT k, v, (SELECT count(*)", oneOf(r, seq(), seq(" FILTER (WHERE i.k > 1 AND ", test(), ")")), " || z::text", rows, ")", outer),
+		seq("SELECT o.k, l.*", outer, ", LATERAL (SELECT i.v, ", test(), rows, " ORDER BY 1, 2", oneOf(r, " LIMIT 2", " OFFSET 1"), ") l"),
+		seq("SELECT o.k, (SELECT sum(l.n) FROM", inner, oneOf(r, "", " LEFT"), " JOIN LATERAL (SELECT count(*) n", innermost(),
+			oneOf(r, "", " GROUP BY x.s"), ") l ON l.n <> o.v WHERE i.k = o.k)", outer))
+}

@@ -127,7 +127,8 @@ func TestOracleCluster(t *testing.T) {
 func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 	if seed%3 == 2 {
 		r := rand.New(rand.NewPCG(seed, 71))
-		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery, lateralQuery, lateralQuery, correlatedQuery, correlatedQuery, groupedSetQuery)(r)
+		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery,
+			lateralQuery, lateralQuery, correlatedQuery, correlatedQuery, nestedQuery, nestedQuery, groupedSetQuery)(r)
 	}
 	if seed%16 == 12 {
 		return d.grammar(rand.New(rand.NewPCG(seed, 73)), 0).rowReport()

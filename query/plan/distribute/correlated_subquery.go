@@ -35,6 +35,50 @@ func (d *distributor) withLateralJoins(n plan.Node) []*placement {
 	return d.placements(replaceSubqueries(n, input, results))
 }
 
+// withoutSubqueryInJoin returns the placements of a join whose condition has a correlated subquery that reads tables, or nil.
+// The subquery moves to a filter, where it can be decorrelated:
+//
+//	l JOIN r ON c       =  l, r WHERE c
+//	l LEFT JOIN r ON c  =  l LEFT JOIN LATERAL (SELECT * FROM r WHERE c)
+//	l SEMI JOIN r ON c  =  l WHERE EXISTS (SELECT FROM r WHERE c), and likewise for ANTI JOIN
+func (d *distributor) withoutSubqueryInJoin(n plan.Node) []*placement {
+	j, ok := n.(*plan.Join)
+	if !ok || j.Lateral || j.Mark || j.NullAware || j.Asof != nil || j.Residual == nil {
+		return nil
+	}
+	filter := &plan.Filter{Input: j, Cond: j.Residual}
+	if len(d.scanningSubqueries(filter)) == 0 || hasExpr(j, func(e plan.Expr) bool { return variesByRow(e) && !isNestable(e) }) {
+		return nil
+	}
+	bare, width := *j, len(j.Left.Columns())
+	if j.Kind == plan.JoinInner {
+		conds := plan.Conjuncts(plan.FallibleLast(j.Residual))
+		first := slices.IndexFunc(conds, func(c plan.Expr) bool { return plan.Contains(c, variesByRow) })
+		bare.Residual = plan.Conjoin(conds[:first:first])
+		return d.onServersOrGathered(&plan.Filter{Input: &bare, Cond: plan.Conjoin(conds[first:])})
+	}
+	bare.Residual = nil
+	if bare.KeysToResidual(); len(bare.LeftKeys) > 0 || plan.CanFail(bare.Residual) {
+		return nil
+	}
+	matches := &plan.Filter{Input: j.Right, Cond: referenceMap(func(r reference) reference {
+		if r.index < width {
+			return reference{1, r.index}
+		}
+		return reference{0, r.index - width}
+	}).expr(plan.Conjoin(slices.Concat(plan.Conjuncts(bare.Residual), plan.Conjuncts(j.Residual))), 0)}
+	exists := &plan.Subquery{Kind: plan.SubqueryExists, Plan: matches, Correlated: true, Typ: schema.Bool}
+	switch j.Kind {
+	case plan.JoinLeft:
+		return d.onServersOrGathered(&plan.Join{Kind: j.Kind, Left: j.Left, Right: matches, Lateral: true, Out: j.Out})
+	case plan.JoinSemi:
+		return d.onServersOrGathered(&plan.Filter{Input: j.Left, Cond: exists})
+	case plan.JoinAnti:
+		return d.onServersOrGathered(&plan.Filter{Input: j.Left, Cond: &plan.Not{Arg: exists}})
+	}
+	return nil
+}
+
 // scanningSubqueries returns the subqueries of n that read tables for each row, if joins may replace them.
 func (d *distributor) scanningSubqueries(n plan.Node) (out []*plan.Subquery) {
 	switch n.(type) {

@@ -63,14 +63,32 @@ func isInnerOrLeft(n *plan.Join) bool {
 	return n.Kind == plan.JoinInner || n.Kind == plan.JoinCross || n.Kind == plan.JoinLeft
 }
 
-// canDecorrelate reports whether the expressions of n return the same for equal outer rows, and whether the
-// outer references are in the operators themselves.
+// canDecorrelate reports whether the expressions of n return the same for equal outer rows, and whether its
+// correlated subqueries can be decorrelated in their turn, once n has been.
 func canDecorrelate(n plan.Node) bool {
-	if j, ok := n.(*plan.Join); ok && j.Lateral {
-		return false
+	mayNest := false
+	switch n := n.(type) {
+	case *plan.Filter, *plan.Project, *plan.Aggregate:
+		mayNest = true
+	case *plan.CTEScan:
+		return !n.CTE.Correlated
+	case *plan.Join:
+		if n.Lateral && !canNest(n.Right) {
+			return false
+		}
 	}
-	return !hasExpr(n, variesByRow) && !hasExpr(n, plan.IsSimilarity) && !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !canDecorrelate(in) })
+	prevents := func(e plan.Expr) bool { return plan.IsSimilarity(e) || variesByRow(e) && (!mayNest || !isNestable(e)) }
+	return !hasExpr(n, prevents) && !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !canDecorrelate(in) })
 }
+
+// isNestable reports whether e is a subquery that may be part of a decorrelated plan.
+func isNestable(e plan.Expr) bool {
+	q, ok := e.(*plan.Subquery)
+	return ok && !q.PerCall && canNest(q.Plan) && canDecorrelate(q.Plan)
+}
+
+// canNest reports whether n raises no new error after a referenceMap has dropped its hints.
+func canNest(n plan.Node) bool { return !slices.ContainsFunc(plan.Operators(n), skipsFallibleOutput) }
 
 // variesByRow reports whether the node e is a volatile call or a correlated subquery.
 func variesByRow(e plan.Expr) bool {
@@ -98,17 +116,6 @@ func isSelectedByRange(n plan.Node) bool {
 	return slices.ContainsFunc(n.Inputs(), isSelectedByRange)
 }
 
-// outerColumns returns the columns of the outer row that n reads.
-func outerColumns(n plan.Node) (columns []int) {
-	planHasExpr(n, func(e plan.Expr) bool {
-		if ref, ok := e.(*plan.OuterRef); ok && !slices.Contains(columns, ref.Index) {
-			columns = append(columns, ref.Index)
-		}
-		return false
-	})
-	return columns
-}
-
 // exactKeys returns keys for nullSafe that are equal only if no expression can tell the values of columns apart, or nil if
 // there are none. They are the columns, followed by the text of those whose equal values can differ, like 0 and -0, or 1.5 and 1.50.
 func exactKeys(columns []plan.Expr) []plan.Expr {
@@ -116,7 +123,7 @@ func exactKeys(columns []plan.Expr) []plan.Expr {
 	for _, c := range columns {
 		switch t := c.Type(); {
 		case plan.Hashable(t, t) && kernel.EqualImpliesIdentical(t):
-		case t.IsNumeric():
+		case t.IsNumeric() || hasExactText(t):
 			keys = append(keys, cast(c, schema.Text))
 		default:
 			return nil
@@ -125,9 +132,20 @@ func exactKeys(columns []plan.Expr) []plan.Expr {
 	return keys
 }
 
-// nullSafe returns join keys under which NULL matches NULL.
+// hasExactText reports whether different values of t have different texts, whatever the session's settings are.
+func hasExactText(t schema.Type) bool {
+	return slices.Contains([]schema.TypeID{
+		schema.TypeBool, schema.TypeInt16, schema.TypeInt32, schema.TypeInt64, schema.TypeNumeric,
+		schema.TypeText, schema.TypeVarchar, schema.TypeUUID, schema.TypeDate, schema.TypeInterval, schema.TypeJSONB,
+	}, t.ID)
+}
+
+// nullSafe returns join keys under which NULL matches NULL, for a result of exactKeys.
 func nullSafe(keys []plan.Expr) (out []plan.Expr) {
 	for _, k := range keys {
+		if !plan.Hashable(k.Type(), k.Type()) {
+			continue // its text is a key
+		}
 		zero := column.Value{Type: k.Type()}
 		if k.Type() == schema.UUID {
 			zero.B = make([]byte, 16)
@@ -212,11 +230,25 @@ func (u *decorrelator) valuesIn(n plan.Node) []plan.Expr {
 // bind replaces the outer references of e with the last columns of in.
 func (u *decorrelator) bind(e plan.Expr, in plan.Node) plan.Expr {
 	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
-		if ref, ok := x.(*plan.OuterRef); ok {
-			return u.valuesIn(in)[slices.Index(u.columns, ref.Index)]
+		switch x := x.(type) {
+		case *plan.OuterRef:
+			return u.valuesIn(in)[slices.Index(u.columns, x.Index)]
+		case *plan.Subquery:
+			return u.toValues(in).expr(x, 0)
 		}
 		return x
 	})
+}
+
+// toValues maps the columns of the outer row to the last columns of in.
+func (u *decorrelator) toValues(in plan.Node) referenceMap {
+	first := len(in.Columns()) - len(u.values.Columns())
+	return func(r reference) reference {
+		if r.depth == 0 {
+			return r
+		}
+		return reference{0, first + slices.Index(u.columns, r.index)}
+	}
 }
 
 // splitLeaf returns an equivalent of n, a leaf or its MergeAgg, in which the leaf does not read the outer row, or nil.
@@ -284,17 +316,17 @@ func splitFilter(l *plan.Leaf) (kept, later []plan.Expr) {
 	return kept, later
 }
 
-func readsOuterRow(e plan.Expr) bool {
-	return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*plan.OuterRef); return ok })
-}
-
 // joinValues joins the uncorrelated plan n with the outer values, on the correlated condition cond, which may be nil.
 func (u *decorrelator) joinValues(n plan.Node, cond plan.Expr) plan.Node {
 	if canFail(n, nil) || mayBeSorted(n) {
 		return nil
 	}
 	join := newJoin(plan.JoinInner, n, u.values)
-	for _, c := range plan.Conjuncts(plan.FallibleLast(cond)) {
+	conds := plan.Conjuncts(plan.FallibleLast(cond))
+	for i, c := range conds {
+		if plan.Contains(c, variesByRow) { // a nested subquery, which may guard the remaining conjuncts
+			return &plan.Filter{Input: join, Cond: u.bind(plan.Conjoin(conds[i:]), join)}
+		}
 		if inner, outer := equalityWithOuterRow(c); inner != nil {
 			join.LeftKeys, join.RightKeys = append(join.LeftKeys, inner), append(join.RightKeys, u.bind(outer, u.values))
 		} else {
@@ -333,15 +365,23 @@ func (u *decorrelator) join(n *plan.Join) plan.Node {
 		slices.ContainsFunc(keys, readsOuterRow) || slices.ContainsFunc(keys, plan.CanFail) {
 		return nil
 	}
-	inRight := plan.IsCorrelated(n.Right)
+	if !n.Lateral && plan.IsCorrelated(n.Left) && !plan.CanFail(n.Residual) {
+		n = liftRightFilter(n)
+	}
+	inRight := !n.Lateral && plan.IsCorrelated(n.Right)
 	inLeft := plan.IsCorrelated(n.Left) || !inRight || n.Kind != plan.JoinInner && n.Kind != plan.JoinCross
 	left, right := u.input(n.Left, inLeft), u.input(n.Right, inRight)
+	if left != nil && n.Lateral {
+		right = u.toValues(left).node(n.Right, 1)
+	}
 	if left == nil || right == nil {
 		return nil
 	}
 	out := newJoin(n.Kind, left, right)
-	if out.LeftKeys, out.RightKeys = n.LeftKeys, n.RightKeys; inLeft && inRight {
-		out.LeftKeys = slices.Concat(n.LeftKeys, nullSafe(u.valuesIn(left)))
+	out.Lateral = n.Lateral
+	out.LeftKeys, _ = plan.RewriteList(n.LeftKeys, func(e plan.Expr) plan.Expr { return u.bind(e, left) })
+	if out.RightKeys = n.RightKeys; inLeft && inRight {
+		out.LeftKeys = slices.Concat(out.LeftKeys, nullSafe(u.valuesIn(left)))
 		out.RightKeys = slices.Concat(n.RightKeys, nullSafe(u.valuesIn(right)))
 	}
 	// at maps the columns of the inputs of n to those of out. values ends with the outer values.
@@ -352,6 +392,39 @@ func (u *decorrelator) join(n *plan.Join) plan.Node {
 	at := slices.Concat(firstColumns(len(n.Left.Columns())), firstColumns(len(both.Out))[len(left.Columns()):])
 	out.Residual = u.bind(plan.Renumber(n.Residual, at), values)
 	return project(out, slices.Concat(pick(plan.ColumnRefs(both), at[:len(n.Out)]), u.valuesIn(values)))
+}
+
+// liftRightFilter moves a correlated filter from the right input of a semi or anti join into its condition. On its own, the
+// filter would pair each right row with many outer values. It returns n if there is no such filter.
+func liftRightFilter(n *plan.Join) *plan.Join {
+	right, at := n.Right, firstColumns(len(n.Right.Columns()))
+	if plan.IsPlainScan(right) && plan.IsCorrelated(right) {
+		right = splitLeaf(right)
+	}
+	if p, ok := right.(*plan.Project); ok {
+		right, at = p.Input, positions(p.Exprs, plan.ColumnRefs(p.Input))
+	}
+	f, ok := right.(*plan.Filter)
+	if !ok || at == nil || n.Kind != plan.JoinSemi && n.Kind != plan.JoinAnti || !readsOuterRow(f.Cond) || plan.CanFail(f.Cond) {
+		return n
+	}
+	out, width := newJoin(n.Kind, n.Left, f.Input), len(n.Left.Columns())
+	inJoin, renumbered := firstColumns(width + len(f.Columns()))[width:], firstColumns(width)
+	for _, i := range at {
+		renumbered = append(renumbered, inJoin[i])
+	}
+	out.Residual = plan.Renumber(n.Residual, renumbered)
+	for i, key := range n.RightKeys {
+		out.LeftKeys, out.RightKeys = append(out.LeftKeys, n.LeftKeys[i]), append(out.RightKeys, plan.Renumber(key, at))
+	}
+	for _, c := range plan.Conjuncts(f.Cond) {
+		if inner, outer := equalityWithOuterRow(c); inner != nil {
+			out.LeftKeys, out.RightKeys = append(out.LeftKeys, outer), append(out.RightKeys, inner)
+		} else {
+			out.Residual = plan.AddConjunct(out.Residual, plan.Renumber(c, inJoin))
+		}
+	}
+	return out
 }
 
 // input returns an input of a join, with or without the outer values, or nil.
@@ -459,7 +532,10 @@ func (u *decorrelator) setOp(n *plan.SetOp) plan.Node {
 func (u *decorrelator) limit(n *plan.Limit) plan.Node {
 	count, _ := plan.ConstInt(n.Count)
 	offset, _ := plan.ConstInt(n.Offset)
-	// count is also 0 if it is missing or not a constant. LIMIT 0 must not run its input.
+	if n.Count == nil {
+		count = math.MaxInt64 - max(offset, 0)
+	}
+	// count is also 0 if it is not a constant. LIMIT 0 must not run its input.
 	if count <= 0 || !canRunOnOneServer(n) || count > math.MaxInt64-offset {
 		return nil
 	}
@@ -506,6 +582,9 @@ func (u *decorrelator) rowRange(n plan.Node, partition []plan.Expr, order []plan
 	}
 	first := topNPerPartition(in, slices.Concat(u.valuesIn(in), partition), slices.Clone(order), offset+count)
 	plan.ReplaceExprs(first.Input, func(e plan.Expr) plan.Expr { return u.bind(e, in) })
+	if offset+count == math.MaxInt64 { // there is no LIMIT, so the window cannot drop rows early
+		first.Input.(*plan.Window).Top = nil
+	}
 	if offset > 0 {
 		first.Cond = plan.AddConjunct(first.Cond, mustCall(">", plan.ColumnRef(first, len(in.Columns())), bigint(offset)))
 	}

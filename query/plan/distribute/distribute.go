@@ -168,7 +168,8 @@ func (d *distributor) placements(n plan.Node) []*placement {
 		list = d.placements(hoisted)
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
-		list = slices.Concat(list, d.withJoinedIn(n), d.withMarkJoin(n), d.withLateralJoins(n), d.withProjectedOperands(n), d.withProjectedKeys(n))
+		list = slices.Concat(list, d.withJoinedIn(n), d.withMarkJoin(n), d.withLateralJoins(n), d.withProjectedOperands(n), d.withProjectedKeys(n),
+			d.withoutSubqueryInJoin(n))
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}
@@ -179,6 +180,14 @@ func (d *distributor) placements(n plan.Node) []*placement {
 }
 
 func (d *distributor) onServers(n plan.Node) []*placement { return d.placements(n)[1:] }
+
+// onServersOrGathered returns the placements in which the servers run n, for a rewrite that would not help the broker.
+func (d *distributor) onServersOrGathered(n plan.Node) (out []*placement) {
+	for _, p := range d.onServers(n) {
+		out = append(out, p, d.gather(p))
+	}
+	return out
+}
 
 const (
 	// maxPlacements limits the placements per operator, because a join combines those of its inputs.

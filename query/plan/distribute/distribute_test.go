@@ -257,6 +257,32 @@ func TestSubqueriesOnServers(t *testing.T) {
 	f("select count(*) from orders where o_comment > all (select l_comment from lineitem)", "Gather", "max(")
 }
 
+func TestNestedSubqueriesOnServers(t *testing.T) {
+	const own = " from orders where o_custkey = c_custkey and o_orderkey > c_nationkey"
+	const items = " from lineitem where l_orderkey = o_orderkey and l_suppkey > c_nationkey"
+	const on = " orders on o_custkey = c_custkey and o_totalprice > (select sum(l_tax)" + items + ")"
+	c, s := plantest.TPCH()
+	for _, text := range []string{
+		"select max((select count(*)" + own + " and exists (select" + items + "))) from customer",
+		"select count(*) from customer where not exists (select" + own + " and not exists (select" + items + "))",
+		"select max(n) from customer, lateral (select (select count(*)" + items + ") n" + own + " order by 1 limit 2) o",
+		"select max(n) from customer, lateral (select sum(n) n from orders, lateral (select count(*) n" + items + ") l where o_custkey = c_custkey) o",
+		"select count(o_clerk) from customer join" + on,
+		"select count(o_clerk) from customer left join" + on,
+		"select count(*) from customer, lateral (select o_clerk" + own + " order by 1 offset 1) o",
+		"select max((select count(*)" + own + " and o_clerk = any (a))) from (select *, array[c_name] a from customer offset 0) c",
+	} {
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		explained := plantest.ExplainText(distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4}))
+		if !strings.Contains(explained, "Gather") || strings.Contains(explained, "outer1") {
+			t.Errorf("%s:\n%s", text, explained)
+		}
+	}
+}
+
 func TestSubqueriesStayOnTheBrokerIfScansReturnHiddenData(t *testing.T) {
 	c, s := plantest.TPCH()
 	for _, text := range []string{

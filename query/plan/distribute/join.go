@@ -71,7 +71,7 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 
 // withProjectedKeys returns the placements of a join whose only equalities have uncorrelated subqueries, and therefore are not
 // keys. Projections first compute the operands of one of them. The result is nil for other operators.
-func (d *distributor) withProjectedKeys(n plan.Node) (out []*placement) {
+func (d *distributor) withProjectedKeys(n plan.Node) []*placement {
 	j, ok := n.(*plan.Join)
 	if !ok || len(j.LeftKeys) > 0 || j.Lateral || j.Mark || j.Asof != nil || d.opt.HidesAboveScans || hasExpr(j, variesByRow) {
 		return nil
@@ -100,12 +100,9 @@ func (d *distributor) withProjectedKeys(n plan.Node) (out []*placement) {
 		keyed, at := newJoin(j.Kind, left, right), slices.Delete(firstColumns(len(left.Out)+len(right.Out)), width, width+1)
 		keyed.LeftKeys, keyed.RightKeys = plan.ColumnRefs(left)[width:], plan.ColumnRefs(right)[len(right.Out)-1:]
 		keyed.Residual = plan.Renumber(plan.Conjoin(slices.Delete(conds, i, i+1)), at)
-		for _, p := range d.onServers(&plan.Project{Input: keyed, Exprs: pick(plan.ColumnRefs(keyed), at[:len(j.Out)]), Out: j.Out}) {
-			out = append(out, p, d.gather(p))
-		}
-		break
+		return d.onServersOrGathered(&plan.Project{Input: keyed, Exprs: pick(plan.ColumnRefs(keyed), at[:len(j.Out)]), Out: j.Out})
 	}
-	return out
+	return nil
 }
 
 // canCopyRight reports whether several servers may get the same right row. No server knows whether that

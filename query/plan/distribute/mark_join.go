@@ -20,7 +20,7 @@ func (d *distributor) withMarkJoin(n plan.Node) []*placement {
 			continue
 		}
 		f := correlatedFilter(q.Plan)
-		if f == nil || canFail(f.Input, nil) {
+		if f == nil || hasExpr(f, variesByRow) || canFail(f.Input, nil) {
 			continue
 		}
 		join, exists := newMarkJoin(n.Inputs()[0], f)

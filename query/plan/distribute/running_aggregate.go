@@ -17,7 +17,8 @@ func (u *decorrelator) runningAggregate(a *plan.Aggregate) plan.Node {
 	f, ok := a.Input.(*plan.Filter)
 	unsupported := func(c plan.AggCall) bool { return dependsOnOrder(c) || c.Spec.Distinct || len(c.OrderBy) > 0 }
 	if !ok || len(a.GroupBy) > 0 || a.GroupingSets != nil || a.Partial || len(a.Aggs) == 0 || slices.ContainsFunc(a.Aggs, unsupported) ||
-		slices.ContainsFunc(plan.NodeExprs(a), readsOuterRow) || plan.IsCorrelated(f.Input) || canFail(a, nil) {
+		slices.ContainsFunc(plan.NodeExprs(a), readsOuterRow) || plan.IsCorrelated(f.Input) || canFail(a, nil) ||
+		hasExpr(a, isSubquery) || hasExpr(f, isSubquery) {
 		return nil
 	}
 	if join := u.joinValues(f.Input, f.Cond); join == nil || u.d.rows(join) < u.d.rows(f.Input) {

@@ -134,7 +134,7 @@ func exprCanFail(e plan.Expr) (found bool) {
 				return false
 			}
 		}
-		found = found || plan.NodeCanFail(x) && !plan.IsGuard(x)
+		found = found || nodeCanFail(x) && !plan.IsGuard(x)
 		// Only NeedsExchanges sees the mark of a policy, in which functions such as current_user are not constants yet.
 		return !found && !plan.CatchesErrors(x) && !plan.IsHiding(x)
 	})

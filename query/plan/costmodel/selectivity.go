@@ -189,6 +189,10 @@ func equalSelectivity(card *Cardinality, c *plan.Call) float64 {
 			return s
 		}
 	}
+	// A correlated subquery is not independent of its row. ts = (SELECT max(ts) … WHERE k = o.k) keeps a row of every key.
+	if plan.Contains(c, func(e plan.Expr) bool { q, ok := e.(*plan.Subquery); return ok && q.Correlated }) {
+		return defaultSelectivity
+	}
 	return JoinSelectivity(DistinctValues(card, c.Args[0]), DistinctValues(card, c.Args[1]))
 }
 

@@ -32,7 +32,12 @@ func (d *distributor) withLateralJoins(n plan.Node) []*placement {
 		}
 		input, results[q] = join, cast(plan.ColumnRef(join, len(join.Out)-1), q.Typ)
 	}
-	return d.placements(replaceSubqueries(n, input, results))
+	// The rewritten operator no longer shows that the values depend on their rows, so it keeps the estimate of n.
+	out := withCost(d.placements(replaceSubqueries(n, input, results)), 0)
+	for _, p := range out {
+		p.rows = d.rows(n)
+	}
+	return out
 }
 
 // withoutSubqueryInJoin returns the placements of a join whose condition has a correlated subquery that reads tables, or nil.

@@ -283,6 +283,20 @@ func TestNestedSubqueriesOnServers(t *testing.T) {
 	}
 }
 
+// The latest row of each key is too much for a build side that passes through the broker.
+func TestJoinWithLatestRows(t *testing.T) {
+	c, s := plantest.TPCH()
+	q, err := plantest.PrepareSQL(t, "select count(o_clerk) from customer left join orders o on o_custkey = c_custkey and "+
+		"o_orderkey = (select max(o_orderkey) from orders where o_custkey = o.o_custkey)", plan.Options{Catalog: c, Statistics: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	explained := plantest.ExplainText(distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4}))
+	if onBroker, _, _ := strings.Cut(explained, "Gather"); strings.Contains(onBroker, "Join") {
+		t.Error(explained)
+	}
+}
+
 func TestSubqueriesStayOnTheBrokerIfScansReturnHiddenData(t *testing.T) {
 	c, s := plantest.TPCH()
 	for _, text := range []string{

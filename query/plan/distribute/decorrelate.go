@@ -27,6 +27,12 @@ func (d *distributor) decorrelate(n *plan.Join) []*placement {
 	if len(left) == 0 || !d.mayJoinSubqueries(n.Left) || d.opt.Dialect != fn.Postgres || !isInnerOrLeft(n) || !canDecorrelate(n.Right) {
 		return nil
 	}
+	if d.decorrelations == 0 {
+		defer func() { d.decorrelations = 0 }()
+	}
+	if d.decorrelations++; d.decorrelations > maxDecorrelations {
+		return nil
+	}
 	u := decorrelator{d: d, columns: outerColumns(n.Right)}
 	keys := exactKeys(pick(plan.ColumnRefs(n.Left), u.columns))
 	if len(keys) == 0 {
@@ -48,6 +54,10 @@ func (d *distributor) decorrelate(n *plan.Join) []*placement {
 	join.RightKeys, join.Residual = slices.Concat(n.RightKeys, nullSafe(u.valuesIn(right))), n.Residual
 	return withCost(d.onServers(&plan.Project{Input: join, Exprs: plan.ColumnRefs(n), Out: n.Out}), outerCost+valuesCost)
 }
+
+// maxDecorrelations limits the search within one subquery. Each alternative for an operator plans its nested subqueries
+// again, so the attempts would grow exponentially with their depth.
+const maxDecorrelations = 128
 
 // mayMatch returns the rows of outer that can satisfy the condition cond of a join, which may be nil.
 func mayMatch(outer plan.Node, cond plan.Expr) plan.Node {

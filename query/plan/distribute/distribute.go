@@ -104,6 +104,8 @@ type distributor struct {
 	ctes    map[*plan.CTE]*sharedCTE // by plan.CTE.Identity
 	// inSubplan is true while isFunctionOfRow checks expressions.
 	inSubplan bool
+	// decorrelations counts the attempts of decorrelate since its outermost running call began.
+	decorrelations int
 }
 
 func newDistributor(opt Options) *distributor {

@@ -1,6 +1,7 @@
 package distribute_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -280,6 +281,32 @@ func TestNestedSubqueriesOnServers(t *testing.T) {
 		if !strings.Contains(explained, "Gather") || strings.Contains(explained, "outer1") {
 			t.Errorf("%s:\n%s", text, explained)
 		}
+	}
+}
+
+// A search that is exponential in the depth would not end.
+func TestDeeplyNestedSubqueries(t *testing.T) {
+	cond := "true"
+	for i := 14; i > 0; i-- {
+		cond = fmt.Sprintf(`(t%[2]d.o_custkey = 1
+			or exists (select from orders t%[1]d where o_orderkey = t%[2]d.o_custkey and o_custkey > t0.o_custkey and %[3]s)
+			or t0.o_custkey in (select c_custkey from customer)
+			or exists (select from lineitem where l_suppkey < t%[2]d.o_custkey and l_orderkey = t0.o_orderkey))`, i, i-1, cond)
+	}
+	ctes := []string{"c0 as (select o_custkey a, o_orderkey b from orders)"}
+	for i := range 40 {
+		ctes = append(ctes, fmt.Sprintf("c%d as (select (select max(a) from c%d) a, (select min(b) from c%[2]d) b from orders)", i+1, i))
+	}
+	c, s := plantest.TPCH()
+	for _, text := range []string{
+		"select count(*) from orders t0 where " + cond,
+		"with " + strings.Join(ctes, ", ") + " select exists (select from c40 where a < c_custkey) from customer",
+	} {
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4})
 	}
 }
 

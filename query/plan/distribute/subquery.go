@@ -112,39 +112,50 @@ func hasOneRow(n plan.Node) bool {
 
 // canFail reports whether n may raise an error, other than in the CTEs that run anyway.
 func canFail(n plan.Node, running map[*plan.CTE]*sharedCTE) bool {
-	seen := map[*plan.CTE]bool{}
-	var visit func(n plan.Node) bool
-	visit = func(n plan.Node) bool {
-		if s, ok := n.(*plan.CTEScan); ok {
-			known := seen[s.CTE] || running[s.CTE.Identity()] != nil
-			seen[s.CTE] = true
-			return !known && (s.CTE.Recursive || visit(s.CTE.Plan))
-		}
-		return slices.ContainsFunc(plan.NodeExprs(n), exprCanFail) || rejectsArguments(n) || slices.ContainsFunc(n.Inputs(), visit)
-	}
-	return visit(n)
+	return (&errorSearch{running: running}).operator(n)
 }
 
 // exprCanFail is like plan.CanFail, but knows the guard of a row policy, and its lookups in other tables (rls.WithSets).
-func exprCanFail(e plan.Expr) (found bool) {
+func exprCanFail(e plan.Expr) bool { return new(errorSearch).expr(e) }
+
+// nodeCanFail is like plan.NodeCanFail, but examines the plan of a subquery.
+func nodeCanFail(e plan.Expr) bool { return new(errorSearch).exprNode(e) }
+
+// errorSearch looks for a part of a plan that may raise an error. It visits each CTE once, however many subqueries read it.
+type errorSearch struct {
+	running map[*plan.CTE]*sharedCTE
+	seen    []*plan.CTE
+}
+
+func (s *errorSearch) operator(n plan.Node) bool {
+	if scan, ok := n.(*plan.CTEScan); ok {
+		if slices.Contains(s.seen, scan.CTE) || s.running[scan.CTE.Identity()] != nil {
+			return false
+		}
+		s.seen = append(s.seen, scan.CTE)
+		return scan.CTE.Recursive || s.operator(scan.CTE.Plan)
+	}
+	return slices.ContainsFunc(plan.NodeExprs(n), s.expr) || rejectsArguments(n) || slices.ContainsFunc(n.Inputs(), s.operator)
+}
+
+func (s *errorSearch) expr(e plan.Expr) (found bool) {
 	plan.Walk(e, func(x plan.Expr) bool {
 		if c, ok := x.(*plan.Call); ok && c.Fn.Name == plan.AnyPrefix+"=" && !plan.NodeCanFail(c) {
 			if q, ok := c.Args[1].(*plan.Subquery); ok && q.Kind == plan.SubqueryArray && q.Typ.More == 0 && runsOnce(q) && isRepeatable(q.Plan) {
-				found = found || exprCanFail(c.Args[0]) || canFail(q.Plan, nil)
+				found = found || s.expr(c.Args[0]) || s.operator(q.Plan)
 				return false
 			}
 		}
-		found = found || nodeCanFail(x) && !plan.IsGuard(x)
+		found = found || s.exprNode(x) && !plan.IsGuard(x)
 		// Only NeedsExchanges sees the mark of a policy, in which functions such as current_user are not constants yet.
 		return !found && !plan.CatchesErrors(x) && !plan.IsHiding(x)
 	})
 	return found
 }
 
-// nodeCanFail is like plan.NodeCanFail, but examines the plan of a subquery.
-func nodeCanFail(e plan.Expr) bool {
+func (s *errorSearch) exprNode(e plan.Expr) bool {
 	if q, ok := e.(*plan.Subquery); ok && q.Kind != plan.SubqueryArray {
-		return canFail(q.Plan, nil) || q.Kind == plan.SubqueryScalar && !hasAtMostOneRow(q.Plan) ||
+		return s.operator(q.Plan) || q.Kind == plan.SubqueryScalar && !hasAtMostOneRow(q.Plan) ||
 			q.Arg != nil && !plan.IsComparison(q.Op.Name)
 	}
 	return plan.NodeCanFail(e)

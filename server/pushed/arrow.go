@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
@@ -26,11 +27,15 @@ const maxArrowText, maxArrowExpansion = 1 << 30, 1024
 // addArrow adds each row of an Arrow IPC stream as a record in typed JSON, as the S3
 // source does for Parquet. Paths, unnesting and unknown fields therefore work as in other formats.
 func (b *batcher) addArrow(body []byte) error {
-	rows := arrowRows{body: body}
+	rows := arrowRows{body: body, held: resource.Reservation{Account: b.held.Account}}
+	defer func() { _ = rows.held.Set(0) }() // releasing cannot fail
 	limit := min(maxArrowText, maxArrowExpansion*len(body))
 	budget := limit
 	for line := int32(1); ; line++ {
 		text, err := rows.next()
+		if rows.refused != nil {
+			return rows.refused
+		}
 		if errors.Is(err, batchcodec.ErrMalformed) {
 			return invalidBody("the Arrow IPC stream is corrupt or uses an unsupported feature (dictionaries, unions, "+
 				"view types or buffer compression): %w", err)
@@ -40,7 +45,7 @@ func (b *batcher) addArrow(body []byte) error {
 		if text == nil {
 			return nil
 		}
-		if budget -= len(text); budget < 0 {
+		if budget -= rows.size(); budget < 0 {
 			return invalidBody("the Arrow IPC stream exceeds the limit of %d bytes when decoded; split it into smaller requests", limit)
 		}
 		record := ingest.Record{Value: bytes.Clone(text), RejectReason: rows.invalid, Timestamp: b.arrival, File: &rows.types}
@@ -53,7 +58,7 @@ func (b *batcher) addArrow(body []byte) error {
 // arrowRowType returns the type of a stream's rows, or nil if addArrow will reject its schema.
 func arrowRowType(body []byte) *ingest.ValueType {
 	rows := arrowRows{body: body}
-	_, _ = rows.next() // reads the schema
+	_ = rows.open()
 	return rows.types.Row
 }
 
@@ -66,20 +71,45 @@ type arrowRows struct {
 	row     int
 	json    decode.JSONWriter
 	invalid string // why the current row must be rejected, or ""
+	// omitted is the length of the current row's values that are not in json, because they are invalid or too long.
+	omitted int
+	held    resource.Reservation // for json
+	refused error                // why held could not grow
+}
+
+// size returns the bytes of the current row so far.
+func (r *arrowRows) size() int { return len(r.json.Buf) + r.omitted }
+
+// reserve reports whether the row is within its limits and has the memory for n more bytes.
+func (r *arrowRows) reserve(n int) bool {
+	// The old and the new array coexist while the buffer grows.
+	if need := 2 * int64(len(r.json.Buf)+n); need > r.held.Held() && r.refused == nil {
+		r.refused = r.held.Set(need + need/4)
+	}
+	return r.refused == nil && r.size() <= maxRecordBytes
+}
+
+// recoverMalformed must be deferred, because the Arrow library does not validate offsets and lengths.
+func recoverMalformed(err *error) {
+	if recover() != nil {
+		*err = batchcodec.ErrMalformed
+	}
+}
+
+// open reads the schema.
+func (r *arrowRows) open() (err error) {
+	defer recoverMalformed(&err)
+	if r.reader, err = batchcodec.NewReader(r.body); err == nil {
+		r.types.Row, err = valueType(arrow.StructOf(r.reader.Schema().Fields()...))
+	}
+	return err
 }
 
 // next returns the next row as JSON, which is valid until the next call, or nil at the end.
 func (r *arrowRows) next() (_ []byte, err error) {
-	defer func() {
-		if recover() != nil { // The Arrow library does not validate offsets and lengths.
-			err = batchcodec.ErrMalformed
-		}
-	}()
+	defer recoverMalformed(&err)
 	if r.reader == nil {
-		if r.reader, err = batchcodec.NewReader(r.body); err != nil {
-			return nil, err
-		}
-		if r.types.Row, err = valueType(arrow.StructOf(r.reader.Schema().Fields()...)); err != nil {
+		if err := r.open(); err != nil {
 			return nil, err
 		}
 	}
@@ -89,9 +119,9 @@ func (r *arrowRows) next() (_ []byte, err error) {
 		}
 		r.batch, r.row = array.RecordToStructArray(r.reader.Record()), 0
 	}
-	r.json, r.invalid = decode.JSONWriter{Buf: r.json.Buf[:0], Typed: true}, ""
+	r.json, r.invalid, r.omitted = decode.JSONWriter{Buf: r.json.Buf[:0], Typed: true}, "", 0
 	r.writeValue(r.batch, r.row, arrow.Metadata{})
-	if r.row++; len(r.json.Buf) > maxRecordBytes {
+	if r.row++; r.size() > maxRecordBytes {
 		return nil, fmt.Errorf("a row is larger than %d bytes", maxRecordBytes)
 	}
 	return r.json.Buf, nil
@@ -103,8 +133,15 @@ var scalarTypes = []arrow.Type{
 	arrow.BINARY, arrow.LARGE_BINARY, arrow.FIXED_SIZE_BINARY, arrow.DATE32, arrow.DATE64, arrow.TIMESTAMP, arrow.TIME32, arrow.TIME64,
 }
 
+// maxFieldMetadata limits the metadata entries of a field, which putScalar searches for each value.
+const maxFieldMetadata = 64
+
 // valueType describes an Arrow type to the decoder. It fails if writeValue does not support the type.
 func valueType(t arrow.DataType) (_ *ingest.ValueType, err error) {
+	tooMany := func(f arrow.Field) bool { return f.Metadata.Len() > maxFieldMetadata }
+	if nested, ok := t.(arrow.NestedType); ok && slices.ContainsFunc(nested.Fields(), tooMany) {
+		return nil, fmt.Errorf("a field has more than %d metadata entries", maxFieldMetadata)
+	}
 	out := &ingest.ValueType{}
 	switch t := t.(type) {
 	case *arrow.StructType:
@@ -157,14 +194,35 @@ func (r *arrowRows) writeValue(a arrow.Array, i int, meta arrow.Metadata) {
 		elem := a.DataType().(arrow.ListLikeType).ElemField()
 		r.writeItems("[]", from, to, func(k int) { r.writeValue(a.ListValues(), k, elem.Metadata) })
 	default:
-		r.invalid = cmp.Or(r.invalid, putScalar(w, a, i, meta))
+		if length, encoded := valueLength(a, i); length > maxRecordBytes || !r.reserve(encoded) {
+			r.omitted += length
+		} else if why := putScalar(w, a, i, meta); why != "" {
+			r.invalid, r.omitted = cmp.Or(r.invalid, why), r.omitted+length
+		}
 	}
+}
+
+// valueLength returns the length of a[i] and about that of its JSON, or zeros if the type has a fixed size.
+func valueLength(a arrow.Array, i int) (length, encoded int) {
+	switch a := a.(type) {
+	case interface{ Value(int) string }:
+		s := a.Value(i)
+		for k := range len(s) {
+			if s[k] < ' ' {
+				encoded += len("u0000")
+			}
+		}
+		return len(s), len(s) + encoded
+	case interface{ Value(int) []byte }:
+		return len(a.Value(i)), 2 * len(a.Value(i))
+	}
+	return 0, 0
 }
 
 func (r *arrowRows) writeItems(brackets string, from, to int64, writeItem func(int)) {
 	w := &r.json
 	w.Buf = append(w.Buf, brackets[0])
-	for k := from; k < to && len(w.Buf) <= maxRecordBytes; k++ {
+	for k := from; k < to && r.reserve(0); k++ {
 		w.Buf = decode.AppendComma(w.Buf, k > from)
 		writeItem(int(k))
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/apache/arrow/go/v17/arrow/memory"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
@@ -74,4 +76,36 @@ func TestArrow(t *testing.T) {
 		body[i] ^= 0x7f
 		_ = decode(body)
 	}
+}
+
+func TestArrowExpansionIsLimited(t *testing.T) {
+	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Name: "a", Type: schema.Text}}}, Config: &schema.TableConfig{}}
+	f := func(a arrow.Array, metadata int, want string) {
+		t.Helper()
+		keys := make([]string, metadata)
+		s := arrow.NewSchema([]arrow.Field{{Name: "a", Type: a.DataType(), Metadata: arrow.NewMetadata(keys, keys)}}, nil)
+		var stream bytes.Buffer
+		if err := ipc.NewWriter(&stream, ipc.WithSchema(s)).Write(array.NewRecord(s, []arrow.Array{a}, 1)); err != nil {
+			t.Fatal(err)
+		}
+		before := testutil.AllocatedBytes()
+		_, err := Decode(t.Context(), resource.NewAccount(1<<20), table, table.Schema, nil, "arrow", stream.Bytes(),
+			func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error { return nil }, func(int32, string, []byte) {})
+		if allocated := testutil.AllocatedBytes() - before; err == nil || !strings.Contains(err.Error(), want) || allocated > 16<<20 {
+			t.Errorf("got %v after allocating %d MiB, want %q", err, allocated>>20, want)
+		}
+	}
+	text := func(s string, n int) arrow.Array {
+		b := array.NewStringBuilder(memory.DefaultAllocator)
+		b.Append(strings.Repeat(s, n))
+		return b.NewArray()
+	}
+	f(text("a", 1), maxFieldMetadata+1, "metadata entries")
+	f(text("\x01", maxRecordBytes+1), 0, "a row is larger")
+	f(text("\xff", maxRecordBytes+1), 0, "a row is larger")
+	f(text("\x01", 1<<20), 0, "out of memory")
+	nulls := array.NewListBuilder(memory.DefaultAllocator, arrow.Null)
+	nulls.Append(true)
+	nulls.ValueBuilder().AppendNulls(2_000_000)
+	f(nulls.NewArray(), 0, "out of memory")
 }

@@ -3,12 +3,15 @@ package mathfn
 import (
 	"errors"
 	"math"
+	"math/big"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -131,5 +134,21 @@ func TestRoundedQuotient(t *testing.T) {
 	}
 	if scaledRuns == 0 {
 		t.Error("the scaled form never ran")
+	}
+}
+
+// The statement cannot be canceled during a call.
+func TestLogarithmNearOneIsFast(t *testing.T) {
+	nearOne := func(last int64) column.Numeric {
+		return kernel.AddNumeric(column.Numeric{Coef: big.NewInt(1)}, column.Numeric{Coef: big.NewInt(last), Scale: 16383})
+	}
+	start := testutil.CPUTime()
+	for i := range int64(4) {
+		if got, err := logNumeric(nearOne(1), nearOne(i+1)); err != nil || got.Cmp(column.Numeric{Coef: big.NewInt(i + 1)}) != 0 {
+			t.Errorf("got %v, %v, want %d", got.Float64(), err, i+1)
+		}
+	}
+	if used := testutil.CPUTime() - start; used > 3*time.Second && !testutil.RaceEnabled {
+		t.Errorf("took %v of CPU time", used)
 	}
 }

@@ -87,6 +87,9 @@ func computeLn2(prec uint) *big.Float {
 func bigLn(x *big.Float, prec uint) *big.Float {
 	mant := new(big.Float).SetPrec(prec)
 	exp := x.MantExp(mant)
+	if exp == 1 { // converges at once just above 1, where callers ask for the most digits
+		return mantissaLn(x, prec)
+	}
 	l := mantissaLn(mant, prec)
 	if exp == 0 {
 		return l
@@ -98,7 +101,7 @@ func bigLn(x *big.Float, prec uint) *big.Float {
 	return l.Add(l, doublings.Mul(doublings, ln2))
 }
 
-// mantissaLn returns the natural logarithm of m, which must be between 1/2 and 1. It starts from a
+// mantissaLn returns the natural logarithm of m, which must be between 1/2 and 2. It starts from a
 // float64 estimate and applies Halley's method, which triples the number of correct bits in each
 // step.
 func mantissaLn(m *big.Float, prec uint) *big.Float {
@@ -176,13 +179,16 @@ func logNumeric(base, n column.Numeric) (column.Numeric, error) {
 	}
 	wb, wn := lnWeight(base), lnWeight(n)
 	scale := resultScale(minDigits-(wn-wb), base, n)
-	// Compute the logarithms to the precision of the result plus guard digits.
-	prec := precision(scale + wn - wb + 16 + max(-wb, 0) + max(-wn, 0))
-	den := bigLn(bigFloat(base, prec), prec)
+	// Compute the logarithms to the precision of the result plus guard digits. A logarithm near 0 loses its
+	// leading zeros.
+	ln := func(x column.Numeric, weight int) *big.Float {
+		prec := precision(max(scale+wn-wb, 0) + 16 + max(-weight, 0))
+		return bigLn(bigFloat(x, prec), prec)
+	}
 	if base.Cmp(column.Numeric{Coef: big.NewInt(1)}) == 0 {
 		return n, pgtype.ErrDivZero
 	}
-	return fromBigFloat(den.Quo(bigLn(bigFloat(n, prec), prec), den), scale), nil
+	return fromBigFloat(new(big.Float).Quo(ln(n, wn), ln(base, wb)), scale), nil
 }
 
 func expNumeric(n column.Numeric) (column.Numeric, error) {

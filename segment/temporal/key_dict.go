@@ -76,6 +76,13 @@ func (k *keyDict) Cardinality(col int) int {
 	return k.cols[col].len()
 }
 
+// TextBytes returns the total length of the distinct values of a variable-length key column.
+func (k *keyDict) TextBytes(col int) int64 {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return int64(len(k.cols[col].text.Items))
+}
+
 // Values returns a copy of the distinct values of a key column as type t, indexed by dictionary
 // code. The result may include values that no key uses.
 func (k *keyDict) Values(col int, t schema.Type) (*column.Vector, error) {

@@ -2,6 +2,7 @@ package temporal
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
@@ -68,10 +69,7 @@ func (e *keyEncoder) codes(dst []uint32, col segment.Column, i int, c *dictionar
 	}
 	d := col.Dictionary()
 	if d == nil || col.Nulls() != nil {
-		if err := col.Read(from, n, buf); err != nil {
-			return dst, err
-		}
-		return c.appendCodes(dst, buf.Flatten())
+		return c.readCodes(dst, col, from, n, buf)
 	}
 	if known := len(e.dicts[i]); known < d.Len() {
 		err := d.Values().Each(known, d.Len(), func(_ int, v *column.Vector) (err error) {
@@ -88,6 +86,22 @@ func (e *keyEncoder) codes(dst []uint32, col segment.Column, i int, c *dictionar
 	col.ReadIDs(from, ids)
 	for j, id := range ids {
 		ids[j] = table[id]
+	}
+	return dst, nil
+}
+
+// readCodes appends the codes of the values of the documents [from, from+n) to dst. Keys can be long, so it reads about
+// a megabyte at a time. It fails if they become so much longer that one read does not fit in the heap.
+func (d *dictionary) readCodes(dst []uint32, col segment.Column, from uint32, n int, buf *column.Vector) (_ []uint32, err error) {
+	const firstRows, readBytes, maxGrowth = 16, 1 << 20, 16
+	for rows := min(n, firstRows); n > 0; rows = min(n, maxGrowth*rows, 1+rows*readBytes/(1+len(buf.Data))) {
+		if err := resource.Abortable(func() error { return col.Read(from, rows, buf) }); err != nil {
+			return dst, err
+		}
+		if dst, err = d.appendCodes(dst, buf.Flatten()); err != nil {
+			return dst, err
+		}
+		from, n = from+uint32(rows), n-rows
 	}
 	return dst, nil
 }

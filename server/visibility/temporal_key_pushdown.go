@@ -80,20 +80,29 @@ func onlyColumn(e plan.Expr) int {
 // matchingCodes returns the sorted dictionary codes of the key column's values that satisfy cond.
 // It returns nil if cond cannot be pushed down.
 func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) ([]uint32, error) {
+	if err := ctx.Canceled(); err != nil {
+		return nil, err
+	}
 	keys, typ := t.Keys(), leaf.Cols[at].Type
 	if values := equalTo(cond, typ); values != nil {
 		codes := []uint32{}
-		for _, v := range values {
-			if code, found := keys.Code(key, v); found {
+		for i := range values.N {
+			if code, found := keys.Code(key, values.Value(i)); found {
 				codes = append(codes, code)
 			}
 		}
 		slices.Sort(codes)
 		return slices.Compact(codes), nil
 	}
-	if keys.Cardinality(key) > maxEvaluatedKeys {
+	// The index may be on disk, but the copy of its values is not. The copy briefly exists twice while it grows.
+	bytes := 2 * keys.TextBytes(key)
+	if keys.Cardinality(key) > maxEvaluatedKeys || ctx.Memory.UnderPressure(bytes) {
 		return nil, nil
 	}
+	if err := ctx.Memory.Reserve(bytes); err != nil {
+		return nil, err
+	}
+	defer ctx.Memory.Release(bytes)
 	vals, err := keys.Values(key, typ)
 	if err != nil {
 		return nil, err
@@ -114,22 +123,22 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 
 // equalTo returns the constants of "column = constant" or "column IN (constants)", provided that
 // equal values of type t have the same dictionary code. Otherwise it returns nil.
-func equalTo(cond plan.Expr, t schema.Type) (values []column.Value) {
+func equalTo(cond plan.Expr, t schema.Type) (values *column.Vector) {
 	var arg plan.Expr
 	switch c := cond.(type) {
 	case *plan.In:
-		for i := 0; i < c.List.N && !c.Negated; i++ {
-			arg, values = c.Arg, append(values, c.List.Value(i))
+		if c.List.N > 0 && !c.Negated {
+			arg, values = c.Arg, c.List
 		}
 	case *plan.Call:
 		if c.Fn.Name != "=" || len(c.Args) != 2 {
 			return nil
 		}
 		if k, ok := c.Args[1].(*plan.Const); ok && !k.Value.Null {
-			arg, values = c.Args[0], []column.Value{k.Value}
+			arg, values = c.Args[0], column.NewConst(k.Value, 1)
 		}
 	}
-	if _, isCol := arg.(*plan.ColRef); !isCol || !scan.SameValues(t, values[0].Type) || t.ID == schema.TypeChar {
+	if _, isCol := arg.(*plan.ColRef); !isCol || !scan.SameValues(t, values.Type) || t.ID == schema.TypeChar {
 		return nil
 	}
 	return values

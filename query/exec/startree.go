@@ -47,7 +47,7 @@ func (q *query) computedDimensions(segs []segment.Segment) map[plan.Expr]string 
 		!slices.ContainsFunc(segs, stores) {
 		return nil
 	}
-	return startree.ComputedKeys(q.Leaf)
+	return startree.ComputedKeys(q.Ctx, q.Leaf)
 }
 
 // starTree returns a star-tree plan if one covers the leaf and is estimated to be cheaper than a

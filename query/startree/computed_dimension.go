@@ -78,12 +78,13 @@ func computedKey(e plan.Expr, cols []plan.LeafCol) (key string, ok bool) {
 func isJSON(t schema.Type) bool { return t == schema.JSON || t == schema.JSONB }
 
 // ComputedKeys returns the keys of the expressions of an aggregating leaf that segments may store as
-// computed dimensions.
-func ComputedKeys(leaf *plan.Leaf) map[plan.Expr]string {
+// computed dimensions. It can call sqlerr.Abort.
+func ComputedKeys(ctx *fn.Context, leaf *plan.Leaf) map[plan.Expr]string {
 	keys := map[plan.Expr]string{}
 	for _, root := range plan.NodeExprs(leaf) {
 		plan.Walk(root, func(e plan.Expr) bool {
 			if key, ok := computedKey(e, leaf.Cols); ok {
+				plan.Charge(ctx, len(key)) // the key of each enclosing expression repeats a constant
 				keys[e] = key
 			}
 			return true

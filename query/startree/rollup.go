@@ -1,6 +1,7 @@
 package startree
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,7 +16,15 @@ import (
 
 // Rollup returns the table that a query aggregates and a star-tree configuration that covers the
 // query. The error explains why no tree can.
-func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeConfig, error) {
+func Rollup(ctx *fn.Context, root plan.Node) (table *schema.Table, tree *schema.StarTreeConfig, err error) {
+	err = plan.Interruptible(ctx, func() (err error) {
+		table, tree, err = rollupOf(ctx, root)
+		return err
+	})
+	return table, tree, err
+}
+
+func rollupOf(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeConfig, error) {
 	leaf := plan.OnlyLeaf(root)
 	switch {
 	case leaf == nil:
@@ -120,6 +129,13 @@ func (r *rollup) dimensions(e plan.Expr) (out []dimensionRef) {
 	return out
 }
 
+// compiler returns a Compiler that stops with the statement. It has a memory limit of its own, so that the tree does not
+// depend on how much memory is free.
+func (r *rollup) compiler() Compiler {
+	plan.Charge(r.ctx, 0)
+	return Compiler{ctx: r.ctx.Context, memory: fn.Background(context.Background(), fn.Postgres).Memory}
+}
+
 // computedText returns the SQL of e if e can be a computed dimension and the SQL compiles back to it.
 func (r *rollup) computedText(e plan.Expr) (string, bool) {
 	// A timestamptz literal, such as the origin of time_bucket, is a cast until the query runs.
@@ -136,7 +152,7 @@ func (r *rollup) computedText(e plan.Expr) (string, bool) {
 		return "", false
 	}
 	text := r.sqlOf(e)
-	x, err := Compiler{}.CompileStarTreeDimension(r.table, text)
+	x, err := r.compiler().CompileStarTreeDimension(r.table, text)
 	return text, err == nil && x.Key == key
 }
 
@@ -197,7 +213,7 @@ func (r *rollup) metric(call *plan.AggCall) {
 		return // every star-tree stores count(*) implicitly
 	}
 	m := r.metricFor(call)
-	met, err := Compiler{}.compile(r.table, &m)
+	met, err := r.compiler().compile(r.table, &m)
 	if err == nil {
 		if key, ok := metricKey(call, r.leaf.Cols); !ok || key != met.key {
 			err = errNoKey
@@ -233,7 +249,15 @@ func (r *rollup) metricFor(call *plan.AggCall) schema.StarTreeMetric {
 
 // Covers reports whether star-tree t has all dimensions and metrics that leaf needs. Like Rollup,
 // it assumes that a predicate on an untruncated time column accepts or rejects whole segments.
+//
+// It returns false if ctx is canceled or the leaf is too large to examine.
 func Covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
+	var ok bool
+	err := plan.Interruptible(ctx, func() error { ok = covers(ctx, t, leaf); return nil })
+	return ok && err == nil
+}
+
+func covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 	if !leaf.Aggregate || len(leaf.Joins) > 0 || leaf.Sample != nil || leaf.Temporal != nil {
 		return false
 	}

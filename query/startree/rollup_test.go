@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -80,4 +82,18 @@ func TestRollup(t *testing.T) {
 	f("SELECT shop FROM sales", "is not an aggregate query")
 	f("SELECT shop, array_agg(pieces ORDER BY pieces) FROM sales GROUP BY 1", "")
 	f("SELECT a.shop, count(*) FROM sales a JOIN sales b USING (shop) GROUP BY 1", "")
+}
+
+// The key of each of the nested calls repeats the constant.
+func TestMatchingIsCharged(t *testing.T) {
+	key := strings.Repeat("lower(", 50) + "doc->>'" + strings.Repeat("x", 100_000) + "'" + strings.Repeat(")", 50)
+	root := planned(t, "SELECT count(*) FROM sales GROUP BY "+key)
+	limited := func() *fn.Context { return &fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)} }
+	if _, _, err := startree.Rollup(limited(), root); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("Rollup: got %.100v, want SQLSTATE 53200", err)
+	}
+	err := resource.Abortable(func() error { startree.ComputedKeys(limited(), plan.OnlyLeaf(root)); return nil })
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("ComputedKeys: got %v, want SQLSTATE 53200", err)
+	}
 }

@@ -128,6 +128,11 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 			numbered(20, "g# int GENERATED ALWAYS AS (z"+strings.Repeat("+z", 100)+") STORED") + "); UPDATE g SET " + numbered(1500, "c# = 1"),
 		"hashed columns":  "SELECT DISTINCT *" + shared,
 		"escaped columns": "SELECT *" + shared,
+		"compared constants": where + "i < ANY ('{0" + strings.Repeat(",0", 300_000) + "}') OR " +
+			strings.ReplaceAll(numbered(5000, "i < ANY ('{#}')"), ",", " AND"),
+		"nested zone casts": "SET TimeZone = 'Europe/Paris'; SELECT count(*) FROM numbers WHERE " + strings.Repeat("CASE WHEN (", 17) + "current_date + n::int" +
+			strings.Repeat(")::timestamptz = (SELECT now() FROM numbers LIMIT 1) THEN current_date + n::int END", 17) + " IS NULL",
+		"sort keys in a stage": "SET exchange = on; SELECT n FROM numbers ORDER BY " + numbered(20_000, "n || '#'"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openSession(t, e, session.Options{})

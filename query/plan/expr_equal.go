@@ -97,6 +97,7 @@ func equalKeys(a, b []SortKey) bool {
 
 // equalValue compares constants by their encoding: the same type, the same bits.
 func equalValue(a, b column.Value) bool {
+	pollValues(&a, &b)
 	if a.Type != b.Type || a.Null != b.Null {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -82,12 +83,20 @@ func Recover(err *error) {
 // outside Interruptible.
 func Poll() {
 	if slowPlanners.Load() > 0 {
-		pollSample()
+		pollSample(1)
 	}
 }
 
-func pollSample() {
-	if rand.Uint32()%pollsPerCheck != 0 {
+// pollValues is Poll for a step that reads two constants, which can take as long as millions of other steps.
+func pollValues(a, b *column.Value) {
+	const bytesPerStep = 64
+	if slowPlanners.Load() > 0 {
+		pollSample(1 + (fn.ValueBytes(*a)+fn.ValueBytes(*b))/bytesPerStep)
+	}
+}
+
+func pollSample(steps int) {
+	if int(rand.Uint32()%pollsPerCheck) >= steps {
 		return
 	}
 	start := time.Since(clockStart)

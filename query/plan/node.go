@@ -406,9 +406,11 @@ var BarrierOffset = &Const{Value: column.IntValue(schema.Int64, 0)}
 
 // ColumnRefs returns references to all output columns of n.
 func ColumnRefs(n Node) []Expr {
-	out := make([]Expr, len(n.Columns()))
-	for i := range out {
-		out[i] = ColumnRef(n, i)
+	cols := n.Columns() // some operators build the list for each call
+	out := make([]Expr, len(cols))
+	for i, c := range cols {
+		Poll()
+		out[i] = &ColRef{Index: i, Name: c.Name, Typ: c.Type}
 	}
 	return out
 }

@@ -67,7 +67,7 @@ func (d *distributor) readsCodes(n plan.Node) bool {
 			return false
 		}
 		l := port.Input.(*plan.Leaf)
-		key := plan.ColumnRefs(l)[col : col+1]
+		key := []plan.Expr{plan.ColumnRef(l, col)}
 		// To merge several dictionaries of unique strings is almost to sort the strings.
 		if l.ColumnOf(key[0]) != nil && l.Temporal == nil && (d.servers == 1 || d.servers*costmodel.GroupCount(d.est.Cardinality(l), key) < d.rows(l)) {
 			return true

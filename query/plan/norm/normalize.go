@@ -6,6 +6,7 @@ package norm
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -35,8 +36,31 @@ func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) (bytes int64) {
 	own.Memory = ctx.Memory.OpenScratch() // a filter is normalized for each outer row, so its constants must not add up
 	defer own.Memory.Close()
 	z := Normalizer{Ctx: &own, Dialect: ctx.Dialect, Stable: true, Rules: l.Rules}
-	l.Filter = z.OnlyTrueOrNil(z.Expr(l.Filter))
+	normalize := func() error {
+		l.Filter = z.OnlyTrueOrNil(z.Expr(l.Filter))
+		return nil
+	}
+	if isSmall(l.Filter) {
+		_ = normalize()
+	} else if err := plan.Interruptible(&own, normalize); err != nil {
+		sqlerr.Abort(err)
+	}
 	return own.Memory.Used()
+}
+
+// isSmall reports whether e is too small to be worth the stack trace that plan.Interruptible takes.
+func isSmall(e plan.Expr) bool {
+	left := 256 * plan.NodeBytes
+	return !plan.Contains(e, func(x plan.Expr) bool {
+		switch x := x.(type) {
+		case *plan.Const:
+			left -= fn.ValueBytes(x.Value)
+		case *plan.In:
+			left -= fn.ValueBytes(column.Value{List: x.List})
+		}
+		left -= plan.NodeBytes
+		return left < 0
+	})
 }
 
 // OnlyTrue simplifies a predicate in a context, such as WHERE, that treats FALSE and NULL alike.

@@ -1,11 +1,14 @@
 package norm_test
 
 import (
+	"context"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -71,5 +74,27 @@ func TestUnwrapZoneCastIsSound(t *testing.T) {
 				t.Fatalf("%s: %s became %s, differs at %v", zone, plan.ExprString(e), plan.ExprString(n), v.I)
 			}
 		}
+	}
+}
+
+func TestNormalizeFilterIsInterrupted(t *testing.T) {
+	// The operands have the same hash, so that merging compares all pairs.
+	or := &plan.Or{}
+	for i := range 20_000 {
+		var e plan.Expr = &plan.ColRef{Index: i, Typ: schema.Bool}
+		for range 5 {
+			e = &plan.IsNull{Arg: e}
+		}
+		or.Args = append(or.Args, plan.NewIn(e, []column.Value{column.BoolValue(true), column.BoolValue(false)}, false))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	err := func() (err error) {
+		defer sqlerr.RecoverAbort(&err)
+		norm.NormalizeFilter(&fn.Context{Context: ctx}, &plan.Leaf{Filter: or})
+		return nil
+	}()
+	if sqlerr.Code(err) != sqlerr.QueryCanceled {
+		t.Errorf("got %v, want SQLSTATE 57014", err)
 	}
 }

@@ -92,8 +92,7 @@ func (z *Normalizer) unwrapZoneCast(e *plan.Call, c *plan.Cast, k column.Value) 
 	if isUTC(z.Ctx.Zone) {
 		return compare(e.Fn.Name, local)
 	}
-	if plan.Contains(c.Arg, plan.IsVolatileCall) {
-		// The added comparisons would evaluate the volatile operand more than once.
+	if plan.Contains(c.Arg, mustNotBeCopied) {
 		return nil
 	}
 	const margin = 24 * 3600 * 1_000_000
@@ -110,6 +109,13 @@ func (z *Normalizer) unwrapZoneCast(e *plan.Call, c *plan.Cast, k column.Value) 
 		return nil
 	}
 	return &plan.And{Args: out}
+}
+
+// mustNotBeCopied reports whether unwrapZoneCast must not repeat an operand that contains e. A volatile call would be
+// evaluated more than once. A condition or a subquery may hold such copies itself, so each level would triple the size.
+func mustNotBeCopied(e plan.Expr) bool {
+	_, isSubquery := e.(*plan.Subquery)
+	return isSubquery || e.Type() == schema.Bool || plan.IsVolatileCall(e)
 }
 
 func isUTC(zone string) bool {

@@ -76,7 +76,7 @@ type Runner interface {
 	// returns true.
 	ExportSnapshot(ctx *fn.Context, include func(table uint32) bool) (*snapshot.Snapshot, error)
 	// Rows estimates how many rows a leaf scans: those of the segments that remain after pruning.
-	Rows(leaf *plan.Leaf) int64
+	Rows(ctx *fn.Context, leaf *plan.Leaf) int64
 	// Explain returns the EXPLAIN lines that show how a scan of a hybrid table is split at the time
 	// boundary into OFFLINE and REALTIME scans.
 	Explain(leaf *plan.Leaf) []string

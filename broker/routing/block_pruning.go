@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/treemap"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
@@ -29,13 +30,13 @@ type pruner struct {
 // matches calls f for each segment that may match the leaf's filter and is not in a bucket of skip.
 // Segments with statistics (sealed) come first, by partition and position, and consuming segments last.
 // During a call for a sealed segment, p is at that segment.
-func (p *pruner) matches(lst *listing, leaf *plan.Leaf, skip BucketSet, f func(seg *pb.Segment, sealed bool)) {
+func (p *pruner) matches(ctx *fn.Context, lst *listing, leaf *plan.Leaf, skip BucketSet, f func(seg *pb.Segment, sealed bool)) {
 	if p.ranges == nil {
 		p.ranges = p.currentRange
 	}
 	for _, part := range lst.partitions {
 		if root := treemap.Root(part.sealed); root != nil && !skip.Has(part.bucket()) {
-			p.descend(root, leaf, f)
+			p.descend(ctx, root, leaf, f)
 		}
 	}
 	p.block, p.segs = nil, nil
@@ -46,19 +47,19 @@ func (p *pruner) matches(lst *listing, leaf *plan.Leaf, skip BucketSet, f func(s
 	}
 }
 
-func (p *pruner) descend(n *segmentNode, leaf *plan.Leaf, f func(seg *pb.Segment, sealed bool)) {
+func (p *pruner) descend(ctx *fn.Context, n *segmentNode, leaf *plan.Leaf, f func(seg *pb.Segment, sealed bool)) {
 	segs, children := treemap.Contents(n)
 	p.block, p.segs, p.at = blockOf(n), segs, -1
-	if !pruning.CanMatch(leaf, p.ranges) {
+	if !pruning.CanMatch(ctx, leaf, p.ranges) {
 		return
 	}
 	for i, seg := range segs {
-		if p.at = i; pruning.CanMatch(leaf, p.ranges) {
+		if p.at = i; pruning.CanMatch(ctx, leaf, p.ranges) {
 			f(seg, true)
 		}
 	}
 	for _, child := range children {
-		p.descend(child, leaf, f)
+		p.descend(ctx, child, leaf, f)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -49,10 +50,12 @@ func hashesKeys(t *clusterview.Table) bool {
 // PlaceBuckets is like Place, but reassigns whole buckets of the leaf's table, which must exist in
 // st. It uses the segments that the buckets have in st, so it succeeds even if a merge has replaced
 // the segments that were first routed.
-func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets BucketSet, avoid []string) (parts []Assignment, unserved []string) {
+func (r *Router) PlaceBuckets(
+	ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf, buckets BucketSet, avoid []string,
+) (parts []Assignment, unserved []string) {
 	var current Assignment
 	lst := r.listings.of(st, leaf.Table.ID)
-	new(pruner).matches(lst, leaf, BucketSet{}, func(seg *pb.Segment, _ bool) {
+	new(pruner).matches(ctx, lst, leaf, BucketSet{}, func(seg *pb.Segment, _ bool) {
 		if buckets.Has(schema.BucketOfPartition(seg.Partition)) {
 			current.add(lst.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
 		}

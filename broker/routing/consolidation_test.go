@@ -12,7 +12,7 @@ import (
 
 func consolidated(t *testing.T, r *Router, st *clusterview.State) *Route {
 	t.Helper()
-	out, err := r.RouteConsolidated(st, leafOf(nil))
+	out, err := r.RouteConsolidated(nil, st, leafOf(nil))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func randomSegment(rng *rand.Rand, g *plantest.RandomFilters, servers []string) 
 func survivors(st *clusterview.State, leaf *plan.Leaf) (names []string, rows int64) {
 	for name, seg := range st.Tables[1].Segments {
 		stats := statsOf(seg)
-		if clusterstate.Visible(seg) && (seg.Rows > 0 || !isCommitted(seg)) && (stats == nil || pruning.CanMatch(leaf, pruning.StatsRanges(stats))) {
+		if clusterstate.Visible(seg) && (seg.Rows > 0 || !isCommitted(seg)) && (stats == nil || pruning.CanMatch(nil, leaf, pruning.StatsRanges(stats))) {
 			names, rows = append(names, name), rows+int64(seg.Rows)
 		}
 	}
@@ -120,7 +120,7 @@ func TestUpdatedListingsEqualNewOnes(t *testing.T) {
 						read = append(read, asg.Segments...)
 					}
 					slices.Sort(read)
-					if names, rows := survivors(st, leaf); !slices.Equal(read, names) || asked.Rows(st, leaf) != rows || got.Total-got.Pruned != len(names) {
+					if names, rows := survivors(st, leaf); !slices.Equal(read, names) || asked.Rows(nil, st, leaf) != rows || got.Total-got.Pruned != len(names) {
 						t.Fatalf("seed %d, step %d, %s:\ngot  %v\nwant %v", seed, step, plan.ExprString(filter), read, names)
 					}
 					pruned += got.Pruned
@@ -147,7 +147,7 @@ func TestCostFollowsTheChange(t *testing.T) {
 			st = changed(st, false, ranged("s00400", 400, 400))
 			r.Statistics(st, 1, nil).Column(3)
 			r.Servers(st, []uint32{1})
-			if spans := r.Spans(st, leaf, &leaf.Cols[0], route(t, r, st, leaf).Parts); len(spans) != 1 || spans[0].Min != 500 {
+			if spans := r.Spans(nil, st, leaf, &leaf.Cols[0], route(t, r, st, leaf).Parts); len(spans) != 1 || spans[0].Min != 500 {
 				t.Errorf("spans %v", spans)
 			}
 		})
@@ -156,7 +156,7 @@ func TestCostFollowsTheChange(t *testing.T) {
 		}
 		var p pruner
 		p.ranges = func(c *plan.LeafCol) pruning.Range { ranges++; return p.currentRange(c) }
-		p.matches(r.listings.of(st, 1), leaf, BucketSet{}, func(*pb.Segment, bool) {})
+		p.matches(nil, r.listings.of(st, 1), leaf, BucketSet{}, func(*pb.Segment, bool) {})
 		return ranges, allocs
 	}
 	fewRanges, fewAllocs := cost(1000)
@@ -196,7 +196,7 @@ func BenchmarkRouteAfterChange(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
 				st = changed(st, false, &pb.Segment{Name: "s00400", TableId: 1, Status: pb.SegmentStatus_SEGMENT_DURABLE, Rows: 10, ColumnStats: stats})
-				if _, err := r.Route(st, leaf); err != nil {
+				if _, err := r.Route(nil, st, leaf); err != nil {
 					b.Fatal(err)
 				}
 			}

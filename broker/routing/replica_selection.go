@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -56,7 +57,7 @@ func (lst *listing) routingTables(st *clusterview.State, id uint32, h *Health) *
 
 // routeAll sets t.unpruned and t.samples.
 func (t *routingTables) routeAll() {
-	rs := newReplicaSelector(t, &plan.Leaf{}, BucketSet{})
+	rs := newReplicaSelector(nil, t, &plan.Leaf{}, BucketSet{})
 	defer rs.release()
 	for _, at := range rs.alternatives() {
 		t.unpruned = append(t.unpruned, rs.route(at, t.index))
@@ -112,11 +113,11 @@ var replicaSelectors = sync.Pool{New: func() any { return new(replicaSelector) }
 
 // newReplicaSelector returns a selector for the segments that may match the leaf's filter and are not
 // in a bucket of skip. The caller must release it.
-func newReplicaSelector(t *routingTables, leaf *plan.Leaf, skip BucketSet) *replicaSelector {
+func newReplicaSelector(ctx *fn.Context, t *routingTables, leaf *plan.Leaf, skip BucketSet) *replicaSelector {
 	rs := replicaSelectors.Get().(*replicaSelector)
 	rs.tables, rs.segs, rs.sealed, rs.load = t, rs.segs[:0], 0, resized(rs.load, len(t.ranks))
 	clear(rs.load)
-	rs.pruner.matches(t.listing, leaf, skip, func(seg *pb.Segment, sealed bool) {
+	rs.pruner.matches(ctx, t.listing, leaf, skip, func(seg *pb.Segment, sealed bool) {
 		if rs.segs = append(rs.segs, seg); sealed {
 			rs.sealed++
 		}

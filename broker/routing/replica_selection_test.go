@@ -28,7 +28,7 @@ func everywhere(servers ...string) func(int) []string { return func(int) []strin
 
 func route(t *testing.T, r *Router, st *clusterview.State, leaf *plan.Leaf) *Route {
 	t.Helper()
-	out, err := r.Route(st, leaf)
+	out, err := r.Route(nil, st, leaf)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestRouteAllocations(t *testing.T) {
 	f := func(name string, leaf *plan.Leaf, most float64) {
 		t.Helper()
 		n := testing.AllocsPerRun(100, func() {
-			if _, err := r.Route(st, leaf); err != nil {
+			if _, err := r.Route(nil, st, leaf); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -213,7 +213,7 @@ func BenchmarkRoute(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := r.Route(st, c.leaf); err != nil {
+				if _, err := r.Route(nil, st, c.leaf); err != nil {
 					b.Fatal(err)
 				}
 			}

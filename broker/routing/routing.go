@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -112,18 +113,18 @@ func (r *Router) health() *Health {
 }
 
 // Route prunes the visible segments of the leaf's table and assigns each remaining segment to
-// exactly one server.
-func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
-	return r.route(st, leaf, false)
+// exactly one server. It fails if ctx, which may be nil, is canceled during pruning.
+func (r *Router) Route(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
+	return r.route(ctx, st, leaf, false)
 }
 
 // RouteConsolidated is like Route, but assigns a small scan to few servers, because each request has a
 // fixed cost. It suits a leaf whose work is proportional to the rows that it scans.
-func (r *Router) RouteConsolidated(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
-	return r.route(st, leaf, true)
+func (r *Router) RouteConsolidated(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
+	return r.route(ctx, st, leaf, true)
 }
 
-func (r *Router) route(st *clusterview.State, leaf *plan.Leaf, consolidate bool) (*Route, error) {
+func (r *Router) route(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf, consolidate bool) (*Route, error) {
 	id := leaf.Table.ID
 	if st.Tables[id] == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", leaf.Table.Name)
@@ -132,8 +133,11 @@ func (r *Router) route(st *clusterview.State, leaf *plan.Leaf, consolidate bool)
 	tables := lst.routingTables(st, id, r.health())
 	smallTable := consolidate && tables.canConsolidate(lst.segments, lst.rows)
 	if skip := lst.key.prune(leaf); leaf.Filter != nil || !skip.Empty() || smallTable {
-		rs := newReplicaSelector(tables, leaf, skip)
+		rs := newReplicaSelector(ctx, tables, leaf, skip)
 		defer rs.release()
+		if err := ctx.Canceled(); err != nil {
+			return nil, err
+		}
 		if len(rs.segs) < lst.segments || smallTable {
 			choices := rs.alternatives()
 			at := choices[r.leastLoaded(lst, choices)]
@@ -183,7 +187,7 @@ func (r *Router) busiest(lst *listing, at []int32) (load float64) {
 }
 
 // Rows returns the number of sealed rows in the segments that survive pruning.
-func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
+func (r *Router) Rows(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	if st.Tables[leaf.Table.ID] == nil {
 		return 0
 	}
@@ -191,7 +195,7 @@ func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	if leaf.Filter == nil {
 		return lst.rows
 	}
-	new(pruner).matches(lst, leaf, lst.key.prune(leaf), func(seg *pb.Segment, _ bool) { rows += int64(seg.Rows) })
+	new(pruner).matches(ctx, lst, leaf, lst.key.prune(leaf), func(seg *pb.Segment, _ bool) { rows += int64(seg.Rows) })
 	return rows
 }
 

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -88,7 +89,7 @@ func TestRoute(t *testing.T) {
 
 	f := func(filter plan.Expr, want string) {
 		t.Helper()
-		r, err := (&Router{}).Route(st, leafOf(filter))
+		r, err := (&Router{}).Route(nil, st, leafOf(filter))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +107,7 @@ func TestRoute(t *testing.T) {
 
 	rows := func(filter plan.Expr, want int64) {
 		t.Helper()
-		if got := (&Router{}).Rows(st, leafOf(filter)); got != want {
+		if got := (&Router{}).Rows(nil, st, leafOf(filter)); got != want {
 			t.Errorf("%d rows, want %d", got, want)
 		}
 	}
@@ -118,7 +119,7 @@ func TestRoute(t *testing.T) {
 func TestRouteUnknownTable(t *testing.T) {
 	leaf := leafOf(nil)
 	leaf.Table = &schema.Table{ID: 2, Name: "other"}
-	_, err := (&Router{}).Route(stateOf(nil), leaf)
+	_, err := (&Router{}).Route(nil, stateOf(nil), leaf)
 	var se *sqlerr.Error
 	if !errors.As(err, &se) || se.Code != sqlerr.UndefinedTable || !strings.Contains(se.Message, "other") {
 		t.Errorf("err = %v", err)
@@ -128,7 +129,7 @@ func TestRouteUnknownTable(t *testing.T) {
 func TestDamagedStatisticsPruneNothing(t *testing.T) {
 	seg := ranged("r", 1, 2)
 	seg.ColumnStats = seg.ColumnStats[:len(seg.ColumnStats)-1]
-	r, err := (&Router{}).Route(stateOf([]string{"a"}, seg), leafOf(equals(t, 999)))
+	r, err := (&Router{}).Route(nil, stateOf([]string{"a"}, seg), leafOf(equals(t, 999)))
 	if err != nil || r.Pruned != 0 || len(r.Parts) != 1 {
 		t.Errorf("route %+v, %v", r, err)
 	}
@@ -142,11 +143,11 @@ func TestStatisticsFollowTheChecksum(t *testing.T) {
 	fresh := ranged("r", 900, 1000)
 	fresh.Crc = 2
 	for _, seg := range []*pb.Segment{old, fresh} {
-		if _, err := r.Route(stateOf([]string{"a"}, seg), leafOf(equals(t, 999))); err != nil {
+		if _, err := r.Route(nil, stateOf([]string{"a"}, seg), leafOf(equals(t, 999))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	route, err := r.Route(stateOf([]string{"a"}, fresh), leafOf(equals(t, 999)))
+	route, err := r.Route(nil, stateOf([]string{"a"}, fresh), leafOf(equals(t, 999)))
 	if err != nil || len(route.Parts) != 1 {
 		t.Errorf("route %+v, %v", route, err)
 	}
@@ -158,7 +159,7 @@ func TestDeadReplicasAreTheLastResort(t *testing.T) {
 	f := func(want string, alive ...string) {
 		t.Helper()
 		r := &Router{Health: silent(slices.DeleteFunc([]string{"a", "b", "c"}, func(i string) bool { return slices.Contains(alive, i) })...)}
-		route, err := r.Route(stateOf([]string{"a", "b"}, seg), leafOf(nil))
+		route, err := r.Route(nil, stateOf([]string{"a", "b"}, seg), leafOf(nil))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,7 +188,7 @@ func TestEverySegmentExactlyOnce(t *testing.T) {
 			})
 		}
 		st := stateOf(known, segs...)
-		r, err := (&Router{}).Route(st, leafOf(nil))
+		r, err := (&Router{}).Route(nil, st, leafOf(nil))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -230,7 +231,7 @@ func TestPlace(t *testing.T) {
 func TestPlaceRemembersConsuming(t *testing.T) {
 	was := &pb.Segment{Name: "c", Replicas: []string{"a"}, Status: pb.SegmentStatus_SEGMENT_CONSUMING}
 	r := &Router{}
-	route, err := r.Route(stateOf([]string{"a"}, was), leafOf(nil))
+	route, err := r.Route(nil, stateOf([]string{"a"}, was), leafOf(nil))
 	if err != nil || len(route.Parts) != 1 || !slices.Equal(route.Parts[0].Consuming, []string{"c"}) {
 		t.Fatalf("%+v, %v", route, err)
 	}
@@ -306,7 +307,7 @@ func TestPruningIsSound(t *testing.T) {
 			}}
 		}
 		seg := ranged("r", slices.Min(values), slices.Max(values))
-		r, err := (&Router{}).Route(stateOf([]string{"a"}, seg), leafOf(calls[key]))
+		r, err := (&Router{}).Route(nil, stateOf([]string{"a"}, seg), leafOf(calls[key]))
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -317,5 +318,17 @@ func TestPruningIsSound(t *testing.T) {
 	})
 	if pruned == 0 {
 		t.Error("nothing was ever pruned")
+	}
+}
+
+func TestCancellationEndsPruning(t *testing.T) {
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	ctx, st, leaf := &fn.Context{Context: canceled}, stateOf([]string{"a"}, ranged("r", 1, 50)), leafOf(equals(t, 999))
+	if _, err := (&Router{}).Route(ctx, st, leaf); sqlerr.Code(err) != sqlerr.QueryCanceled {
+		t.Errorf("got %v, want SQLSTATE 57014", err)
+	}
+	if rows := (&Router{}).Rows(ctx, st, leaf); rows != 10 {
+		t.Errorf("got %d rows, so the filter was still evaluated", rows)
 	}
 }

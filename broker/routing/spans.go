@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -21,11 +22,11 @@ type Span struct {
 
 // Spans returns the value range of a column in each of the assigned segments for which the range is
 // known. It returns nothing for a column that a row policy protects.
-func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
+func (r *Router) Spans(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
 	if col.Protected {
 		return nil
 	}
-	r.eachSealed(st, leaf, parts, func(instance string, seg *pb.Segment, p *pruner) {
+	r.eachSealed(ctx, st, leaf, parts, func(instance string, seg *pb.Segment, p *pruner) {
 		b := p.currentRange(col)
 		if k := b.Type.Kind(); b.HasRange && (k == schema.KindInt32 || k == schema.KindInt64) {
 			out = append(out, Span{instance, b.Min.I, b.Max.I, int64(seg.Rows), b.HasNulls})
@@ -36,9 +37,9 @@ func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol
 
 // Partitioned reports whether the segments' partition metadata proves that no value of col occurs
 // in more than one of the assignments.
-func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) bool {
+func (r *Router) Partitioned(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) bool {
 	known, segments := map[string][]*segment.Partitions{}, 0
-	r.eachSealed(st, leaf, parts, func(instance string, _ *pb.Segment, p *pruner) {
+	r.eachSealed(ctx, st, leaf, parts, func(instance string, _ *pb.Segment, p *pruner) {
 		if c := p.segmentColumn(col.ID); c.partitions != nil && !c.hasNulls {
 			known[instance] = append(known[instance], c.partitions)
 			segments++
@@ -59,7 +60,7 @@ func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.L
 
 // eachSealed calls f for each segment of parts that has statistics, with a pruner that is at the
 // segment. parts must have been routed for the leaf.
-func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, seg *pb.Segment, p *pruner)) {
+func (r *Router) eachSealed(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, seg *pb.Segment, p *pruner)) {
 	at := map[string]string{}
 	for i := range parts {
 		for _, name := range parts[i].Segments {
@@ -68,7 +69,7 @@ func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assi
 	}
 	var p pruner
 	lst, leaf := r.listings.of(st, leaf.Table.ID), leaf.ForPruning()
-	p.matches(lst, leaf, lst.key.prune(leaf), func(seg *pb.Segment, sealed bool) {
+	p.matches(ctx, lst, leaf, lst.key.prune(leaf), func(seg *pb.Segment, sealed bool) {
 		if instance := at[seg.Name]; instance != "" && sealed {
 			f(instance, seg, &p)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -121,8 +122,8 @@ func readsWholeBuckets(parts []routing.Assignment) bool {
 }
 
 // send returns the destination of the rows of one of the scan's assignments. s.to must be set.
-func (s *scan) send(part int) *plan.Send {
-	all := s.to.send()
+func (s *scan) send(ctx *fn.Context, part int) *plan.Send {
+	all := s.to.send(ctx)
 	if s.receivers == nil {
 		return all
 	}

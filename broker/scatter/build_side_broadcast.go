@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/exchange"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -55,7 +56,7 @@ func (s *encodedBuildSides) whole(l *plan.Leaf, i int) ([]byte, error) {
 
 // encoder returns a function that encodes the join build sides for one server's request within a
 // byte limit. It returns nil if the leaf has no joins.
-func (l *leafRun) encoder(asg *routing.Assignment) func(limit int) ([][]byte, error) {
+func (l *leafRun) encoder(ctx *fn.Context, asg *routing.Assignment) func(limit int) ([][]byte, error) {
 	if len(l.leaf.Joins) == 0 {
 		return nil
 	}
@@ -66,7 +67,7 @@ func (l *leafRun) encoder(asg *routing.Assignment) func(limit int) ([][]byte, er
 				out = append(out, nil) // this build side arrives from other servers
 				continue
 			}
-			raw, err := l.encodeBuildSide(asg, i)
+			raw, err := l.encodeBuildSide(ctx, asg, i)
 			if err != nil {
 				return nil, err
 			}
@@ -83,7 +84,7 @@ func (l *leafRun) encoder(asg *routing.Assignment) func(limit int) ([][]byte, er
 }
 
 // encodeBuildSide encodes the rows of build side i that may match rows in the segments of asg.
-func (l *leafRun) encodeBuildSide(asg *routing.Assignment, i int) ([]byte, error) {
+func (l *leafRun) encodeBuildSide(ctx *fn.Context, asg *routing.Assignment, i int) ([]byte, error) {
 	t := l.leaf.Joins[i].Table
 	rows := t.Rows()
 	if !asg.Buckets.Empty() && l.buildBuckets(i) != nil {
@@ -95,7 +96,7 @@ func (l *leafRun) encodeBuildSide(asg *routing.Assignment, i int) ([]byte, error
 		}
 		return batchcodec.Encode(reduce.Take(rows, keep))
 	}
-	if keep, ok := filterBuildRows(t, l.spansOfKeys(asg, &l.leaf.Joins[i])); ok {
+	if keep, ok := filterBuildRows(t, l.spansOfKeys(ctx, asg, &l.leaf.Joins[i])); ok {
 		return batchcodec.Encode(reduce.Take(rows, keep))
 	}
 	return l.sides.whole(l.leaf, i)
@@ -104,7 +105,7 @@ func (l *leafRun) encodeBuildSide(asg *routing.Assignment, i int) ([]byte, error
 // spansOfKeys returns, for each join key column, the sorted disjoint ranges of its values in one
 // server's assigned segments, or nil if they are unknown. The segments' min/max statistics do not
 // apply to temporal tables, whose periods are computed at query time.
-func (l *leafRun) spansOfKeys(asg *routing.Assignment, j *plan.LeafJoin) [][]plan.Interval {
+func (l *leafRun) spansOfKeys(ctx *fn.Context, asg *routing.Assignment, j *plan.LeafJoin) [][]plan.Interval {
 	if j.NullAware || asg.Uncommitted || len(asg.Consuming) > 0 || l.leaf.Temporal != nil {
 		return nil
 	}
@@ -118,7 +119,7 @@ func (l *leafRun) spansOfKeys(asg *routing.Assignment, j *plan.LeafJoin) [][]pla
 			out[k] = l.sharedOnly.shared
 			continue
 		}
-		if found := l.src.router.Spans(l.src.st, l.leaf, &l.leaf.Cols[c.Index], []routing.Assignment{*asg}); len(found) == len(asg.Segments) {
+		if found := l.src.router.Spans(ctx, l.src.st, l.leaf, &l.leaf.Cols[c.Index], []routing.Assignment{*asg}); len(found) == len(asg.Segments) {
 			out[k] = mergeSpans(found)
 		}
 	}

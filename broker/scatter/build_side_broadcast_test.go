@@ -62,7 +62,7 @@ func TestSpansOfKeys(t *testing.T) {
 			leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}}, Temporal: temporal}
 			l := &leafRun{leaf: leaf, src: tableSource{st: st, router: g.sc.router}}
 			asg.Instance, asg.Segments = "a", []string{"s1"}
-			got := l.spansOfKeys(&asg, &plan.LeafJoin{Keys: []plan.Expr{key}, NullAware: nullAware})
+			got := l.spansOfKeys(nil, &asg, &plan.LeafJoin{Keys: []plan.Expr{key}, NullAware: nullAware})
 			if want == nil && got != nil || want != nil && (len(got) != 1 || !slices.Equal(got[0], want)) {
 				t.Errorf("%s: %v, want %v", name, got, want)
 			}

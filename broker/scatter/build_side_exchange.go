@@ -21,12 +21,12 @@ func (r *runner) BuildsHashTables() bool {
 }
 
 // ExchangesBuildSide implements rel.Leaves.
-func (r *runner) ExchangesBuildSide(leaf *plan.Leaf, j *plan.LeafJoin) bool {
+func (r *runner) ExchangesBuildSide(ctx *fn.Context, leaf *plan.Leaf, j *plan.LeafJoin) bool {
 	build := j.Build.(*plan.Leaf)
 	if !r.BuildsHashTables() && r.Exchanging([]uint32{leaf.Table.ID, build.Table.ID}) < 2 {
 		return false // relaying the rows costs nothing within a process
 	}
-	if r.opt.NoExchange || r.opt.AllowPartial || j.FewRows || r.buildRows(build) < minExchangeBuildRows {
+	if r.opt.NoExchange || r.opt.AllowPartial || j.FewRows || r.buildRows(ctx, build) < minExchangeBuildRows {
 		return false
 	}
 	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})
@@ -41,8 +41,8 @@ func (r *runner) ExchangesBuildSide(leaf *plan.Leaf, j *plan.LeafJoin) bool {
 // buildRows estimates how many rows a build side scans. For a bucketed table it adds the rows of
 // consuming segments, which r.Rows omits. They can be a large share, because each bucket has a
 // consuming segment.
-func (r *runner) buildRows(build *plan.Leaf) int64 {
-	rows := r.Rows(build)
+func (r *runner) buildRows(ctx *fn.Context, build *plan.Leaf) int64 {
+	rows := r.Rows(ctx, build)
 	if t := r.pinned().Tables[build.Table.ID]; build.Filter == nil && routing.BucketKeyOf(t) != nil {
 		for b := range t.Buckets() {
 			if seg := b.Segment(); seg != nil {

@@ -61,7 +61,7 @@ func (l *leafRun) failover(
 	if asg.Uncommitted && len(asg.Segments) == 0 {
 		return l.failoverOwnWrites(st, asg, tried, cause)
 	}
-	parts, missing, gone := l.place(st, asg, tried)
+	parts, missing, gone := l.place(ctx, st, asg, tried)
 	switch {
 	case gone && l.r.opt.AllowPartial && l.emitted():
 		l.recordMissingSegments(asg.Segments)
@@ -98,7 +98,7 @@ func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, asg routing.Assig
 		if ctx.Err() != nil {
 			return nil, st, l.interrupted(ctx, ctx.Err())
 		}
-		parts, missing, gone := l.place(st, asg, []string{asg.Instance})
+		parts, missing, gone := l.place(ctx, st, asg, []string{asg.Instance})
 		switch {
 		case gone && l.emitted():
 			// The scan can no longer be routed again, but a replica that is catching up may soon

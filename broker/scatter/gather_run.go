@@ -376,7 +376,7 @@ func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 	}
 	f.Stage.Senders = append(f.Stage.Senders, finalSenders...)
 	for _, t := range s.to {
-		send := t.send()
+		send := t.send(r.ctx)
 		switch {
 		case t.by != nil && t.by.Mode == plan.Local:
 			send.To = send.To[receiver : receiver+1]

@@ -135,7 +135,7 @@ func (r *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupP
 		return []*scan{s}, nil
 	}
 	s.pushdown = pushdown
-	rest, parts, err := run.splitShared(a)
+	rest, parts, err := run.splitShared(ctx, a)
 	if err != nil || len(parts) == 0 {
 		return []*scan{s}, err
 	}
@@ -154,7 +154,7 @@ func (t *target) depth() int {
 }
 
 // send returns the instructions for sending rows to the target.
-func (t *target) send() *plan.Send {
+func (t *target) send(ctx *fn.Context) *plan.Send {
 	if s, by := t.stage, t.by; s != nil {
 		send := &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split, Heavy: by.Heavy, SampleKeys: by.SampleKeys}
 		if t.finalized {
@@ -180,7 +180,7 @@ func (t *target) send() *plan.Send {
 			var spans [][][]plan.Interval
 			for i := range s.parts {
 				t.sides.To = append(t.sides.To, plan.Receiver{Instance: s.parts[i].Instance, Stage: s.inputsOf(i)})
-				spans = append(spans, s.run.spansOfKeys(&s.parts[i], join))
+				spans = append(spans, s.run.spansOfKeys(ctx, &s.parts[i], join))
 			}
 			t.sides.Filters = append(t.sides.Filters, buildFilters(join, spans)...)
 		}
@@ -234,7 +234,7 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	var shared int
 	f.ReadWatermarks, shared = s.run.marks(r.st, asg)
 	if s.to != nil {
-		send := *s.send(part)
+		send := *s.send(r.ctx, part)
 		send.Servers, f.Sends = len(r.servers), []*plan.Send{&send}
 	}
 	f.OnStart = func(positions []plan.ReadPosition) {

@@ -39,7 +39,7 @@ func (r *gatherRun) runScattered(s *scattered) {
 			r.fail("", err, false)
 			return
 		}
-		f, send := r.r.baseFragment(r.ctx, r.st), s.to.send()
+		f, send := r.r.baseFragment(r.ctx, r.st), s.to.send(r.ctx)
 		if s.to.by.Mode == plan.Local {
 			send.To = send.To[server : server+1]
 		}

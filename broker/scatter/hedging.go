@@ -103,7 +103,7 @@ func (l *leafRun) runHedge(ctx *fn.Context, asg *routing.Assignment, pushdown *p
 	}
 	avoid := append(slices.Clip(tried), asg.Instance)
 	st := l.r.s.view.State()
-	parts, missing, gone := l.place(st, *asg, avoid)
+	parts, missing, gone := l.place(ctx, st, *asg, avoid)
 	_, stuck := untried(parts, avoid)
 	if gone || len(missing)+len(stuck) > 0 || l.anyUnfit(st, parts, why) || !r.enter() {
 		return

@@ -118,7 +118,7 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	}
 	switch {
 	case l.positions:
-		return l.routeConsuming(st)
+		return l.routeConsuming(ctx, st)
 	case l.r.opt.ForReceipt && (l.leaf.Temporal == nil || readsExpiredEvents(l.leaf.Temporal)):
 		return nil, sqlerr.New(sqlerr.ObjectNotInState,
 			"cannot issue a receipt: the query reads raw events of table %q, so its result is not reproducible",
@@ -137,7 +137,7 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 		return nil, err
 	}
 	l.src = *src
-	route, err := l.routeSource()
+	route, err := l.routeSource(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -151,18 +151,18 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 }
 
 // routeSource routes the leaf in l.src. Later routes in l.src avoid the failed servers too.
-func (l *leafRun) routeSource() (*routing.Route, error) {
+func (l *leafRun) routeSource(ctx *fn.Context) (*routing.Route, error) {
 	l.src.router = l.src.router.Avoiding(l.src.st, l.leaf.Table.ID, l.avoid)
 	if l.consolidate {
-		return l.src.router.RouteConsolidated(l.src.st, l.leaf.ForPruning())
+		return l.src.router.RouteConsolidated(ctx, l.src.st, l.leaf.ForPruning())
 	}
-	return l.src.router.Route(l.src.st, l.leaf.ForPruning())
+	return l.src.router.Route(ctx, l.src.st, l.leaf.ForPruning())
 }
 
 // routeConsuming routes the leaf to its consuming segments only.
-func (l *leafRun) routeConsuming(st *clusterview.State) (*routing.Route, error) {
+func (l *leafRun) routeConsuming(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
 	l.src = tableSource{st: st, router: l.r.s.router, index: st.Index}
-	route, err := l.src.router.Route(st, l.leaf.ForPruning())
+	route, err := l.src.router.Route(ctx, st, l.leaf.ForPruning())
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +247,7 @@ func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, asg *routing.
 	f := l.r.baseFragment(ctx, st)
 	f.Leaf, f.Segments, f.Consuming, f.Pushdown = l.leaf, asg.Segments, asg.Consuming, pushdown
 	f.Fence.Index, f.Fence.DeleteIndex, f.Snapshot = l.src.index, l.src.deleteIndex, l.src.cut
-	f.EncodeBuildSides = l.encoder(asg)
+	f.EncodeBuildSides = l.encoder(ctx, asg)
 	own := l.ownWrites()
 	if asg.Uncommitted {
 		f.UncommittedBlocks = ownBlocks(l.blocksOf(asg))
@@ -310,7 +310,7 @@ func (l *leafRun) recordReply(a *reply) {
 	l.tally.queried = append(l.tally.queried, a.instance)
 	l.tally.responded = append(l.tally.responded, a.instance)
 	if l.r.opt.Trace {
-		l.tally.lines = append(l.tally.lines, traceLines(a)...)
+		l.tally.lines = append(l.tally.lines, l.r.limitTrace(traceLines(a))...)
 	}
 	a.stats.Segments, a.stats.ReadWatermarks = nil, nil
 	l.tally.stats.Merge(&a.stats)

@@ -39,7 +39,7 @@ func (r *runner) Finished(ctx *fn.Context, leaf *plan.Leaf) bool {
 		return false
 	}
 	src := tableSource{st: r.pinned(), router: r.s.router}
-	route, err := src.router.Route(src.st, parts[0].ForPruning())
+	route, err := src.router.Route(ctx, src.st, parts[0].ForPruning())
 	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(ctx, &src, parts[0], route.Parts) != nil)
 }
 
@@ -86,13 +86,13 @@ func (s *Scatter) groupPartitioning(ctx *fn.Context, src *tableSource, leaf *pla
 			continue
 		}
 		col := &leaf.Cols[at]
-		if src.router.Partitioned(src.st, leaf, col, parts) {
+		if src.router.Partitioned(ctx, src.st, leaf, col, parts) {
 			return &groupPartitioning{col: at}
 		}
 		if !isIntegerExpr(e) {
 			continue
 		}
-		spans := src.router.Spans(src.st, leaf, col, parts)
+		spans := src.router.Spans(ctx, src.st, leaf, col, parts)
 		shared, ok := sharedValues(spans, s.eager)
 		if ok && len(spans) == segmentsOf(parts) && (len(shared) == 0 || rows >= minPartitionWiseRows || s.eager) {
 			return &groupPartitioning{at, shared}
@@ -140,7 +140,7 @@ func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts
 	if len(a.shared) == 0 {
 		return l.parts(ctx, st, parts, l.pushdown)
 	}
-	rest, others, err := l.splitShared(a)
+	rest, others, err := l.splitShared(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -164,14 +164,14 @@ func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts
 
 // splitShared excludes the groups that span servers from l.leaf. It returns a second leafRun, with
 // its server assignments, that reads only those groups.
-func (l *leafRun) splitShared(a *groupPartitioning) (*leafRun, []routing.Assignment, error) {
+func (l *leafRun) splitShared(ctx *fn.Context, a *groupPartitioning) (*leafRun, []routing.Assignment, error) {
 	own, common, err := l.leaf.SplitByRanges(a.col, a.shared)
 	if err != nil || len(a.shared) == 0 {
 		return nil, nil, err
 	}
 	l.leaf = own
 	rest := &leafRun{r: l.r, leaf: common, emit: l.deliver, until: l.until, src: l.src, sharedOnly: a}
-	route, err := l.src.router.Route(l.src.st, common)
+	route, err := l.src.router.Route(ctx, l.src.st, common)
 	if err != nil {
 		return nil, nil, err
 	}

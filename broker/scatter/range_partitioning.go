@@ -48,7 +48,7 @@ func (r *gatherRun) largestScan(s *stage) (rows int64) {
 	}
 	for _, scan := range r.scans {
 		if scan.to != nil && slices.Contains(feeding, scan.to.stage) {
-			rows = max(rows, scan.run.src.router.Rows(scan.run.src.st, scan.run.leaf))
+			rows = max(rows, scan.run.src.router.Rows(r.ctx, scan.run.src.st, scan.run.leaf))
 		}
 	}
 	return rows
@@ -84,7 +84,7 @@ func (r *gatherRun) spans(ctx *fn.Context, p *plan.Redistribute, key int) (out [
 		if col == nil {
 			return nil
 		}
-		out = append(out, scan.run.src.router.Spans(scan.run.src.st, scan.run.leaf, col, scan.parts)...)
+		out = append(out, scan.run.src.router.Spans(ctx, scan.run.src.st, scan.run.leaf, col, scan.parts)...)
 	}
 	slices.SortFunc(out, func(a, b routing.Span) int { return cmp.Or(cmp.Compare(a.Min, b.Min), cmp.Compare(a.Max, b.Max)) })
 	if !nearlyDisjoint(out) {

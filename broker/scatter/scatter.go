@@ -178,6 +178,8 @@ type runner struct {
 	repeated []uint32
 	// done, if not nil, receives the statistics of build sides that servers exchange.
 	done func(n plan.Node, s rel.Stats)
+	// traceBytes is the length of all lines that were passed to limitTrace.
+	traceBytes atomic.Int64
 
 	mu        sync.Mutex // guards the fields below
 	counted   []uint32   // tables whose rate limit has admitted this query
@@ -230,13 +232,13 @@ func (r *runner) Stats() leaf.Stats {
 }
 
 // Rows implements leaf.Runner.
-func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
+func (r *runner) Rows(ctx *fn.Context, leaf *plan.Leaf) (rows int64) {
 	parts, err := r.splitHybrid(leaf)
 	if err != nil {
 		return 0 // this is only an estimate; executing the scan reports the error
 	}
 	for _, part := range parts {
-		rows += r.s.router.Rows(r.pinned(), part)
+		rows += r.s.router.Rows(ctx, r.pinned(), part)
 	}
 	return rows
 }

@@ -37,13 +37,13 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 	if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, src.st); err != nil {
 		return nil, err
 	}
-	route, err := l.routeSource()
+	route, err := l.routeSource(ctx)
 	if now := l.r.s.view.State(); err == nil && len(route.Unserved) > 0 && l.sameHistory(now) {
 		// Some segments have no server. A snapshot can list segments that have since been replaced,
 		// and replaced segments do not follow their bucket to another server. Read the current
 		// segments instead, which hold the same history.
 		l.src.st, l.src.router = now, l.r.s.router
-		route, err = l.routeSource()
+		route, err = l.routeSource(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -60,9 +60,11 @@ func (l *leafRun) sameHistory(st *clusterview.State) bool {
 }
 
 // place reassigns the segments of asg for a retry or a hedge. See Router.Place.
-func (l *leafRun) place(st *clusterview.State, asg routing.Assignment, avoid []string) (parts []routing.Assignment, unserved []string, gone bool) {
+func (l *leafRun) place(
+	ctx *fn.Context, st *clusterview.State, asg routing.Assignment, avoid []string,
+) (parts []routing.Assignment, unserved []string, gone bool) {
 	if l.leaf.Temporal != nil && l.sameHistory(st) {
-		parts, unserved = l.r.s.router.PlaceBuckets(st, l.leaf.ForPruning(), asg.Buckets, avoid)
+		parts, unserved = l.r.s.router.PlaceBuckets(ctx, st, l.leaf.ForPruning(), asg.Buckets, avoid)
 	} else {
 		parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, asg, avoid)
 	}

@@ -25,7 +25,7 @@ func (s *Scatter) timePartitioning(ctx *fn.Context, src *tableSource, leaf *plan
 		!s.eager && !leaf.ManyGroups && !slices.ContainsFunc(leaf.Aggs, func(c plan.AggCall) bool { return c.Spec.CollectsValues() }) {
 		return nil
 	}
-	spans := src.router.Spans(src.st, leaf, &leaf.Cols[ref.Index], parts)
+	spans := src.router.Spans(ctx, src.st, leaf, &leaf.Cols[ref.Index], parts)
 	floor := func(x int64) int64 { return x - (x%width+width)%width }
 	for i, span := range spans {
 		if span.Min < -maxTimeMicros || span.Max > maxTimeMicros {

@@ -7,6 +7,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
+// maxTraceBytes limits the trace of one query. A correlated subquery adds lines for every outer row.
+const maxTraceBytes = 16 << 20
+
+// limitTrace returns the lines that still fit in the query's trace, and a note in place of the first that does not.
+func (r *runner) limitTrace(lines []string) []string {
+	for i, line := range lines {
+		size := int64(len(line))
+		switch total := r.traceBytes.Add(size); {
+		case total-size > maxTraceBytes:
+			return lines[:i]
+		case total > maxTraceBytes:
+			return append(lines[:i], "(further lines about servers and segments are omitted)")
+		}
+	}
+	return lines
+}
+
 // traceLines formats one server's execution statistics for EXPLAIN ANALYZE.
 func traceLines(a *reply) []string {
 	st := &a.stats

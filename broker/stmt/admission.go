@@ -80,7 +80,7 @@ func (env *Env) BindAndAdmit(ex *Execution, p *Prepared, params []column.Value) 
 
 // estimate returns the number of rows that the leaves below n will scan.
 func (ex *Execution) estimate(n plan.Node) (rows int64) {
-	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) { rows += ex.Runner.Rows(l) })
+	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) { rows += ex.Runner.Rows(ex.FnCtx, l) })
 	return rows
 }
 

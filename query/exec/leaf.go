@@ -36,6 +36,8 @@ type query struct {
 	// coded has an entry for each output column that is returned as dictionary codes instead of
 	// strings. The key is the column's position.
 	coded map[int]segmentCodes
+	// traceBytes is the size of the details in stats.Segments.
+	traceBytes int
 }
 
 // operator consumes the rows that pass a leaf's filter.
@@ -65,7 +67,7 @@ func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 func (e *Engine) runLeaf(
 	ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, parts []*cacheEntry, opt Options, emit func(*column.Batch) error,
 ) (stats.Leaf, leafCost, error) {
-	q := newQuery(e, ctx, dropUnselectiveTopN(leaf, segs, opt.MemoryLimit), opt)
+	q := newQuery(e, ctx, dropUnselectiveTopN(ctx, leaf, segs, opt.MemoryLimit), opt)
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
@@ -318,7 +320,7 @@ func (q *query) collectSegments() {
 			}
 		}
 		if q.opt.Trace {
-			l.Segments = append(l.Segments, sp.finishTrace(q.method()))
+			l.Segments = append(l.Segments, q.finishTrace(sp))
 		}
 	}
 }

@@ -58,6 +58,7 @@ func (q *query) prepareRemote(segs []segment.Segment) *remoteLeaf {
 		if r == nil || !filter.CanMatch(q.Task, seg) {
 			continue
 		}
+		q.AbortIfCanceled()
 		if l == nil {
 			l = q.newRemoteLeaf(r)
 		}
@@ -121,7 +122,7 @@ func (l *remoteLeaf) needs(q *query, seg segment.Segment) segment.Needs {
 	treed, _ := r.(segment.StarTreeIndexed)
 	n := segment.Needs{Trees: q.Leaf.Aggregate && q.joins == nil && treed != nil && len(treed.StarTrees()) > 0}
 	for _, cond := range conditions(leaf.Filter) {
-		if cols := scan.ColumnsOf(cond); n.Trees || !holdsByBounds(leaf, cond, cols, m) {
+		if cols := scan.ColumnsOf(cond); n.Trees || !q.holdsByBounds(leaf, cond, cols, m) {
 			searched = append(searched, cols...)
 		}
 	}
@@ -193,8 +194,8 @@ func (q *query) onDemandBytes(seg segment.Segment, n *segment.Needs) (bytes int6
 
 // holdsByBounds reports whether min/max metadata proves a predicate on one integer column for all
 // rows, as is common for time ranges. The filter then need not fetch the column.
-func holdsByBounds(leaf *plan.Leaf, cond plan.Expr, cols []int, m *segment.Metadata) bool {
-	return len(cols) == 1 && isInteger(leaf.Cols[cols[0]].Type.Kind()) && pruning.MustMatch(leaf, cond, pruning.MetadataRanges(m))
+func (q *query) holdsByBounds(leaf *plan.Leaf, cond plan.Expr, cols []int, m *segment.Metadata) bool {
+	return len(cols) == 1 && isInteger(leaf.Cols[cols[0]].Type.Kind()) && pruning.MustMatch(q.Ctx, leaf, cond, pruning.MetadataRanges(m))
 }
 
 // reads reports whether seg is remote and not pruned by metadata.

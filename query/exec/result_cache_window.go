@@ -30,7 +30,7 @@ func (r *cachedRun) window() *cachedRun {
 	for i, s := range r.sealed {
 		ranges := pruning.MetadataRanges(s.Metadata())
 		for c, cond := range conds {
-			if (!r.leaf.HasPolicy || isTimeBound(r.leaf, cond)) && pruning.MustMatch(r.leaf, cond, ranges) {
+			if (!r.leaf.HasPolicy || isTimeBound(r.leaf, cond)) && pruning.MustMatch(r.ctx, r.leaf, cond, ranges) {
 				held[i] |= 1 << c
 			}
 		}

@@ -91,26 +91,37 @@ func (sp *segPlan) work() float64 {
 	return w + sp.Work()
 }
 
-// finishTrace completes the trace after the run.
-func (sp *segPlan) finishTrace(method string) stats.Segment {
+// maxTraceBytes limits the details in the trace of one scan, which repeats the filter for each segment.
+const maxTraceBytes = 8 << 20
+
+// finishTrace completes the trace of a segment after the run.
+func (q *query) finishTrace(sp *segPlan) stats.Segment {
 	var t stats.Segment
 	t.Name, t.Docs = sp.Meta.Name, int64(sp.Docs)
 	t.Matched, t.Time = sp.matched.Load(), time.Duration(sp.nanos.Load())
-	t.Method = method
+	t.Method = q.method()
 	if sp.tree != nil {
 		t.Docs, t.StarTree = int64(sp.tree.raw.Docs), fmt.Sprintf("star-tree %d", sp.tree.number)
-		t.Method = t.StarTree + ", " + method
+		t.Method = t.StarTree + ", " + t.Method
+	}
+	if sp.FromMetadata {
+		t.Method = "metadata"
+	}
+	if q.traceBytes > maxTraceBytes || q.Ctx.Canceled() != nil {
+		t.Method += ", details omitted"
+		return t
 	}
 	if sp.tree != nil {
 		t.Filter = sp.tree.trace(sp)
 	} else {
 		t.Filter = sp.Trace()
 	}
-	if sp.FromMetadata {
-		t.Method = "metadata"
-	}
 	if sp.SubColumns != nil {
 		t.Method += ", " + sp.SubColumns.String()
+	}
+	q.traceBytes += len(t.Method)
+	for _, f := range t.Filter {
+		q.traceBytes += len(f.Predicate) + len(f.Method)
 	}
 	return t
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -53,7 +54,7 @@ const (
 // dropUnselectiveTopN returns leaf without its top-N if that would retain a large share of the rows,
 // as with a deep OFFSET. The Sort above the leaf is faster than large heaps, and it can spill.
 // memoryLimit is in bytes, or 0 if it is unknown.
-func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment, memoryLimit int64) *plan.Leaf {
+func dropUnselectiveTopN(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, memoryLimit int64) *plan.Leaf {
 	// The segment sizes do not bound the output of a join.
 	if leaf.Aggregate || len(leaf.OrderBy) == 0 || leaf.Limit < largeTopN || len(leaf.Joins) > 0 {
 		return leaf
@@ -62,7 +63,7 @@ func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment, memoryLimit in
 	// rows, and they may be expensive or fail on other rows.
 	for _, e := range leaf.Output {
 		_, isColumn := e.(*plan.ColRef)
-		if !isColumn && !slices.ContainsFunc(leaf.OrderBy, func(k plan.SortKey) bool { return plan.SameExpr(e, k.Expr) }) {
+		if ctx.Canceled() != nil || !isColumn && !slices.ContainsFunc(leaf.OrderBy, func(k plan.SortKey) bool { return plan.SameExpr(e, k.Expr) }) {
 			return leaf
 		}
 	}

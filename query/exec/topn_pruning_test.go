@@ -95,7 +95,7 @@ func TestUnselectiveTopNReturnsAllRows(t *testing.T) {
 
 	computed := &plan.Leaf{Cols: leafCols(), Limit: largeTopN, OrderBy: []plan.SortKey{{Expr: ref(colInt)}},
 		Output: []plan.Expr{ref(colInt), &plan.Cast{Arg: ref(colInt), Typ: schema.Int16}}}
-	if dropUnselectiveTopN(computed, []segment.Segment{seg}, 0) != computed {
+	if dropUnselectiveTopN(nil, computed, []segment.Segment{seg}, 0) != computed {
 		t.Error("dropped a top-N whose output can fail")
 	}
 }

@@ -48,7 +48,7 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 // broker. Inside a subquery they never do, so that the broker can cache the build side across runs.
 func (b *builder) sendsSide(n *plan.Leaf, j *plan.LeafJoin) bool {
 	build, ok := j.Build.(*plan.Leaf)
-	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.ExchangesBuildSide(n, j)
+	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.ExchangesBuildSide(b.q.Ctx, n, j)
 }
 
 // near reports whether n is a table scan without joins that runs in this process and is too cheap

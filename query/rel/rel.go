@@ -37,7 +37,7 @@ type Leaves interface {
 	// *plan.Leaf. It returns true if servers should send those rows directly to each other instead
 	// of through the broker. The leaf passed to RunLeaf or RunGroups then has plan.LeafJoin.From
 	// set.
-	ExchangesBuildSide(leaf *plan.Leaf, j *plan.LeafJoin) bool
+	ExchangesBuildSide(ctx *fn.Context, leaf *plan.Leaf, j *plan.LeafJoin) bool
 	// BuildsHashTables reports whether servers build join hash tables themselves, so that
 	// plan.LeafJoin.Table only needs to carry the rows.
 	BuildsHashTables() bool
@@ -71,7 +71,7 @@ func (NoServers) RunGather(*fn.Context, *Gathering, func(*column.Batch) error) e
 }
 
 // ExchangesBuildSide implements Leaves.
-func (NoServers) ExchangesBuildSide(*plan.Leaf, *plan.LeafJoin) bool { return false }
+func (NoServers) ExchangesBuildSide(*fn.Context, *plan.Leaf, *plan.LeafJoin) bool { return false }
 
 // BuildsHashTables implements Leaves.
 func (NoServers) BuildsHashTables() bool { return false }

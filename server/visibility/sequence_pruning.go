@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
@@ -17,9 +18,10 @@ import (
 // lower bound on their sequence numbers.
 type sequencePruner struct{}
 
-func (sequencePruner) Apply(_ context.Context, in Scan) (Scan, error) {
+func (sequencePruner) Apply(ctx context.Context, in Scan) (Scan, error) {
+	fctx := &fn.Context{Context: ctx}
 	in.Segments = slices.DeleteFunc(slices.Clone(in.Segments), func(seg segment.Segment) bool {
-		return !isUncommitted(seg) && !pruning.CanMatch(in.Leaf, func(c *plan.LeafCol) pruning.Range {
+		return !isUncommitted(seg) && !pruning.CanMatch(fctx, in.Leaf, func(c *plan.LeafCol) pruning.Range {
 			if c.Pseudo != segment.SeqColumnName {
 				return pruning.Unbounded
 			}

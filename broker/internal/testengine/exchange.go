@@ -65,7 +65,7 @@ func (r *runner) ExplainGather(*plan.Gather) []string {
 }
 
 // ExchangesBuildSide implements rel.Leaves.
-func (r *runner) ExchangesBuildSide(*plan.Leaf, *plan.LeafJoin) bool { return r.spread() }
+func (r *runner) ExchangesBuildSide(*fn.Context, *plan.Leaf, *plan.LeafJoin) bool { return r.spread() }
 
 // BuildsHashTables implements rel.Leaves.
 func (r *runner) BuildsHashTables() bool { return false }

@@ -37,7 +37,7 @@ func (r *runner) Stats() leaf.Stats {
 func (*runner) Stale() []string { return nil }
 
 // Rows implements leaf.Runner.
-func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
+func (r *runner) Rows(_ *fn.Context, leaf *plan.Leaf) (rows int64) {
 	segs, _ := r.c.snapshot(leaf.Table.ID)
 	for _, seg := range segs {
 		rows += int64(seg.NumDocs())

@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -156,7 +157,7 @@ func (flt *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pr
 	args = cheapFirst(args)
 	for i, a := range args {
 		p, err := flt.predicates(ctx, a, neg)
-		if err != nil {
+		if err = cmp.Or(err, ctx.Canceled()); err != nil { // merging the operands of p can be slow too
 			return nil, err
 		}
 		if c, ok := p.(predConst); ok {
@@ -298,6 +299,11 @@ func addPredicate(args []predicate, p predicate, and bool) []predicate {
 			args = addPredicate(args, q, and)
 		}
 		return args
+	}
+	// Without this shortcut, each level of a nested condition would compare all pairs of its operands.
+	_, isIDs := p.(*IDs)
+	if _, isRange := p.(*predRange); !isIDs && !(isRange && and) {
+		return append(args, p)
 	}
 	for i, q := range args {
 		if m := mergePredicates(q, p, and); m != nil {

@@ -37,7 +37,7 @@ func PrunedBy(t *scan.Task, seg segment.Segment) (*segment.IndexType, error) {
 				return nil, fmt.Errorf("segment %s: %w", seg.Metadata().Name, err)
 			}
 		}
-		if !pruning.CanMatch(leaf, indexRanges(leaf, meta, indexes)) {
+		if !pruning.CanMatch(t.Ctx, leaf, indexRanges(leaf, meta, indexes)) {
 			return typ, nil
 		}
 	}
@@ -72,5 +72,5 @@ func indexRanges(leaf *plan.Leaf, m *segment.Metadata, indexes []segment.Pruning
 
 // CanMatch reports whether a segment may hold a row that passes the filter.
 func CanMatch(t *scan.Task, seg segment.Segment) bool {
-	return pruning.CanMatch(t.LeafFor(seg), pruning.MetadataRanges(t.MetadataFor(seg)))
+	return pruning.CanMatch(t.Ctx, t.LeafFor(seg), pruning.MetadataRanges(t.MetadataFor(seg)))
 }

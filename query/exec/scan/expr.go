@@ -21,9 +21,10 @@ type Expr struct {
 	measured []int // the array columns among Cols whose elements are not needed
 	// col is the index of the referenced column if the expression is just a column reference, and
 	// -1 if it computes a value.
-	col      int
-	Volatile bool
-	side     atomic.Pointer[ExprPlan]
+	col       int
+	Volatile  bool
+	isSortKey bool // set by Task.AddExpr
+	side      atomic.Pointer[ExprPlan]
 
 	splitOnce sync.Once
 	split     *splitExpr // Expr with its single-column subexpressions extracted, or nil

@@ -96,8 +96,7 @@ func (seg *Segment) PlanExprs(rows float64) {
 // rowsEvaluated estimates for how many of the matching rows x is computed. Under a LIMIT, an output
 // is computed only for the returned rows, unless the sort or a join may also read it.
 func rowsEvaluated(leaf *plan.Leaf, x *Expr, matching float64) float64 {
-	if leaf.Aggregate || leaf.Limit < 0 || len(leaf.Joins) > 0 ||
-		slices.ContainsFunc(leaf.OrderBy, func(k plan.SortKey) bool { return k.Expr == x.Expr }) {
+	if leaf.Aggregate || leaf.Limit < 0 || len(leaf.Joins) > 0 || x.isSortKey {
 		return matching
 	}
 	const minRows = 1024 // small dictionaries are always cheap to evaluate

@@ -35,7 +35,7 @@ func (t *Task) PlanSubColumns(segs []segment.Segment, computed map[plan.Expr]str
 	}
 	plans := make([]*subcolumn.Plan, len(segs))
 	err := t.Helpers.Parallel(len(segs), max(consuming, 1), func(_, i int) (err error) {
-		if pruning.CanMatch(t.Leaf, pruning.MetadataRanges(segs[i].Metadata())) {
+		if pruning.CanMatch(t.Ctx, t.Leaf, pruning.MetadataRanges(segs[i].Metadata())) {
 			plans[i], err = planner.Plan(segs[i])
 		}
 		return cmp.Or(pool.Canceled(t.Ctx), err)

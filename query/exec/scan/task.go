@@ -1,8 +1,10 @@
 package scan
 
 import (
+	"slices"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -44,15 +46,26 @@ func NewTask(ctx *fn.Context, leaf *plan.Leaf, h *pool.Helpers, pool *pool.Buffe
 	return t
 }
 
-// AddExpr registers an expression that is read per row and returns its index.
+// AddExpr registers an expression that is read per row and returns its index. The calls for all
+// expressions take quadratic time, so it calls sqlerr.Abort once the statement is canceled.
 func (t *Task) AddExpr(e plan.Expr) int {
+	t.AbortIfCanceled()
 	for i, x := range t.Exprs {
 		if x.Expr == e || sameColumn(x.Expr, e) {
 			return i
 		}
 	}
-	t.Exprs = append(t.Exprs, NewExpr(e))
+	x := NewExpr(e)
+	x.isSortKey = slices.ContainsFunc(t.Leaf.OrderBy, func(k plan.SortKey) bool { return k.Expr == e })
+	t.Exprs = append(t.Exprs, x)
 	return len(t.Exprs) - 1
+}
+
+// AbortIfCanceled calls sqlerr.Abort if the statement is canceled. It is for the loops that prepare a scan.
+func (t *Task) AbortIfCanceled() {
+	if err := t.Ctx.Canceled(); err != nil {
+		sqlerr.Abort(err)
+	}
 }
 
 func sameColumn(a, b plan.Expr) bool {

@@ -187,7 +187,7 @@ func FuzzDecodeFragment(f *testing.F) {
 		if err != nil {
 			t.Fatalf("encoded again: %v", err)
 		}
-		pruning.CanMatch(h.Leaf, func(*plan.LeafCol) pruning.Range { return pruning.Unbounded })
+		pruning.CanMatch(nil, h.Leaf, func(*plan.LeafCol) pruning.Range { return pruning.Unbounded })
 		planprint.Explain(h.Leaf, planprint.ExplainOptions{})
 	})
 }

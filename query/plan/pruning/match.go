@@ -88,8 +88,11 @@ func MetadataRanges(s *segment.Metadata) RangeFunc {
 
 // CanMatch reports whether a row within the ranges may pass the filter of the
 // leaf. It is sound: false means that no row passes.
-func CanMatch(l *plan.Leaf, ranges RangeFunc) bool {
-	if l.Filter == nil {
+//
+// Callers test a filter of any size against every segment. So that they end soon, CanMatch and
+// MustMatch prove nothing once ctx is canceled. ctx may be nil.
+func CanMatch(ctx *fn.Context, l *plan.Leaf, ranges RangeFunc) bool {
+	if l.Filter == nil || ctx.Canceled() != nil {
 		return true
 	}
 	m := matcher{cols: l.Cols, ranges: ranges}
@@ -98,9 +101,9 @@ func CanMatch(l *plan.Leaf, ranges RangeFunc) bool {
 
 // MustMatch reports whether every row within the ranges passes a condition over
 // the columns of the leaf. It is sound: true means that all do.
-func MustMatch(l *plan.Leaf, cond plan.Expr, ranges RangeFunc) bool {
+func MustMatch(ctx *fn.Context, l *plan.Leaf, cond plan.Expr, ranges RangeFunc) bool {
 	m := matcher{cols: l.Cols, ranges: ranges}
-	return m.outcomes(cond) == canTrue
+	return ctx.Canceled() == nil && m.outcomes(cond) == canTrue
 }
 
 // outcome is a set of truth values that a condition may have.
@@ -216,8 +219,9 @@ func (m *matcher) in(e *plan.In) outcome {
 	var out outcome
 	// all tracks whether a row can differ from every list value, so that IN can fail to match.
 	all := true
+	r := m.ranges(&m.cols[c.Index])
 	for i := range e.List.N {
-		o := m.compare("=", c, e.List.Value(i))
+		o := r.compare("=", c.Typ, e.List.Value(i))
 		out |= o & (canTrue | canNull)
 		all = all && o&canFalse != 0
 		if o&canTrue != 0 && o&canFalse != 0 {
@@ -226,7 +230,7 @@ func (m *matcher) in(e *plan.In) outcome {
 	}
 	if all || e.List.N == 0 {
 		out |= miss
-		if m.ranges(&m.cols[c.Index]).HasNulls {
+		if r.HasNulls {
 			out |= canNull
 		}
 	}
@@ -259,18 +263,20 @@ func (m *matcher) call(e *plan.Call) outcome {
 
 // compare returns the outcomes of column op constant.
 func (m *matcher) compare(op string, c *plan.ColRef, k column.Value) outcome {
-	if k.Null {
-		return canNull
-	}
 	r := m.ranges(&m.cols[c.Index])
-	if r.AllNull {
+	return r.compare(op, c.Typ, k)
+}
+
+// compare returns the outcomes of value op k for the values in r, which the query reads as type t.
+func (r *Range) compare(op string, t schema.Type, k column.Value) outcome {
+	if k.Null || r.AllNull {
 		return canNull
 	}
 	var out outcome
 	if r.HasNulls {
 		out = canNull
 	}
-	if !r.HasRange || !plan.SameOrder(c.Typ, k.Type) || !plan.SameOrder(c.Typ, r.Type) {
+	if !r.HasRange || !plan.SameOrder(t, k.Type) || !plan.SameOrder(t, r.Type) {
 		return out | canTrue | canFalse
 	}
 	o := rangeOutcomes(op, segment.Compare(r.Min, k), segment.Compare(r.Max, k))

@@ -42,7 +42,7 @@ func TestCanMatchIsSound(t *testing.T) {
 		for i := range rows {
 			rows[i] = g.Row()
 		}
-		if CanMatch(leaf, rangesOf(g.Cols, rows)) {
+		if CanMatch(nil, leaf, rangesOf(g.Cols, rows)) {
 			continue
 		}
 		pruned++
@@ -66,7 +66,7 @@ func TestMustMatchIsSound(t *testing.T) {
 		for i := range rows {
 			rows[i] = g.Row()
 		}
-		if !MustMatch(leaf, leaf.Filter, rangesOf(g.Cols, rows)) {
+		if !MustMatch(nil, leaf, leaf.Filter, rangesOf(g.Cols, rows)) {
 			continue
 		}
 		held++
@@ -87,7 +87,7 @@ func TestCanMatchWithoutKnowledge(t *testing.T) {
 		e := g.Condition(2)
 		leaf := &plan.Leaf{Cols: g.Cols, Filter: e}
 		row := g.Row()
-		if v := plantest.Truth(t, e, row); !v.Null && v.I != 0 && !CanMatch(leaf, func(*plan.LeafCol) Range { return Unbounded }) {
+		if v := plantest.Truth(t, e, row); !v.Null && v.I != 0 && !CanMatch(nil, leaf, func(*plan.LeafCol) Range { return Unbounded }) {
 			t.Fatalf("pruned without statistics: %s", plan.ExprString(e))
 		}
 	}

@@ -222,6 +222,11 @@ var ExecutionShapes = []Shape{
 	{"pushed IN list", 100_000, func(n int) string {
 		return "SELECT count(*) FROM (" + each(250, "SELECT n + # n FROM numbers", " UNION ALL ") + ") t WHERE n IN (" + each(n, "#", ",") + ")"
 	}},
+	repeated("top-N keys", 60_000, "SELECT n FROM numbers ORDER BY %s LIMIT 1", "n + #", ","),
+	repeated("sort keys in a stage", 30_000, "SET exchange = on; SELECT %s FROM numbers ORDER BY %s", "n || '#'", ",", "#", ","),
+	repeated("compared constants", 5000, "SELECT 1 FROM numbers WHERE n < ANY ('{%s}') OR %s", each(200, "0", ","), ",", "n < ANY ('{#}')", " AND "),
+	repeated("nested zone casts", 30, "SET TimeZone = 'Europe/Paris'; SELECT 1 FROM numbers WHERE %s current_date + n::int %s IS NULL",
+		"CASE WHEN (", "", ")::timestamptz = (SELECT now() FROM numbers LIMIT 1) THEN current_date + n::int END", ""),
 	repeated("many stages", 40, "SET exchange = on; %s",
 		"(SELECT DISTINCT * FROM ("+each(100, "SELECT DISTINCT n + # FROM numbers", " UNION ALL ")+") t)", " UNION ALL "),
 	sized("maximum of a joined value", 1_000_000,

@@ -127,6 +127,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.peers = peer.NewPool(env, api.QueryDialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))
 	s.keys = pkindex.NewSet(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.QuarantineCorrupt(segs, cause) })
+	s.keys.Secret = cfg.Secret
 	s.writes = writelog.NewStore(env, blockstore.NewReader(cfg.DeepStore, cfg.Keys))
 	s.feeds = feed.New(env, s.peers, cfg.Keys)
 	s.feeds.Blocks = s.writes.Reader

@@ -159,6 +159,9 @@ func (s *saver) head(x *Index) ([]byte, mark, error) {
 func (r *Rule) id() uint64 {
 	text := fmt.Appendf(nil, "{Key:%v First:%t Compare:%d Deleted:%d float:%t ttl:%v deletedTTL:%v}",
 		r.Key, r.First, r.Compare, r.Deleted, r.float, r.ttl, r.deletedTTL)
+	if r.Seed != 0 {
+		text = fmt.Appendf(text, " seed:%d", r.Seed)
+	}
 	if r.Truncates {
 		text = append(text, " truncates"...)
 	}

@@ -144,7 +144,7 @@ func (rs *restorer) head(n []uint64) error {
 	}
 	x := rs.x
 	if n[1] != x.rule.id() {
-		return fmt.Errorf("the primary key checkpoint was written with a different upsert configuration")
+		return fmt.Errorf("the primary key checkpoint was written with a different upsert configuration or hash seed")
 	}
 	x.begin, x.next, x.dead.base = n[2], n[3], n[6]
 	x.values.highest, x.values.any, x.values.first = int64(n[4]), n[5] != 0, n[3]

@@ -38,12 +38,14 @@ func mix(x uint64) uint64 {
 // hasher computes the key hashes of a batch of rows, one column at a time.
 type hasher struct{ a, b []uint64 }
 
-func (h *hasher) reset(n int) {
+func (h *hasher) reset(n int, seed uint64) {
 	if cap(h.a) < n {
 		h.a, h.b = make([]uint64, n), make([]uint64, n)
 	}
 	h.a, h.b = h.a[:n], h.b[:n]
-	clear(h.a)
+	for i := range h.a {
+		h.a[i] = seed
+	}
 	clear(h.b)
 }
 
@@ -57,6 +59,10 @@ func (h *hasher) add(i int, a, b uint64) {
 }
 
 func (h *hasher) number(i int, x uint64) { h.add(i, x, mix(x^silver)) }
+
+// digest is like add, for hashes in which a writer can cause collisions. Values that differ only in b must not
+// compete for the same slot.
+func (h *hasher) digest(i int, a, b uint64) { h.add(i, mix(h.a[i]^a)+b, b) }
 
 // column mixes one key column into the row hashes.
 func (h *hasher) column(v *column.Vector) {
@@ -95,13 +101,13 @@ func (h *hasher) column(v *column.Vector) {
 				continue
 			}
 			text := v.Bytes(i)
-			h.add(i, xxhash.Sum64(text), uint64(crc32c.Sum(text)))
+			h.digest(i, xxhash.Sum64(text), uint64(crc32c.Sum(text)))
 		}
 	default: // equal decimals and intervals can have different representations
 		first, second := segment.NewCellHasher(0), segment.NewCellHasher(1)
 		for i := range v.N {
 			x := v.Value(i)
-			h.add(i, first.Value(x), second.Value(x))
+			h.digest(i, first.Value(x), second.Value(x))
 		}
 	}
 }

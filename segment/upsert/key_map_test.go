@@ -56,7 +56,7 @@ func TestHashes(t *testing.T) {
 	v.Append(column.IntValue(schema.Int64, nullHash))
 	v.AppendNull()
 	var h hasher
-	h.reset(2)
+	h.reset(2, 0)
 	h.column(v)
 	if h.at(0) == h.at(1) {
 		t.Error("a number has the hash of NULL")
@@ -104,4 +104,36 @@ func TestKeysBeyondMemory(t *testing.T) {
 		}
 	}
 	t.Error("no error for keys that fit neither in memory nor on disk")
+}
+
+// unmix is the inverse of mix.
+func unmix(x uint64) uint64 {
+	x = (x ^ x>>31 ^ x>>62) * 0x319642b2d24d8ec3
+	x = (x ^ x>>27 ^ x>>54) * 0x96de1b173f119089
+	return x ^ x>>30 ^ x>>60
+}
+
+// More than spareSlots keys at the end of a shard would double the directory until memory runs out.
+func TestChosenKeysAreSpread(t *testing.T) {
+	const keys = 2 * spareSlots
+	inOneSlot := func(seed uint64, add func(h *hasher, i int)) (n int) {
+		var h hasher
+		h.reset(keys, seed)
+		for i := range keys {
+			if add(&h, i); h.a[i]>>32 == h.a[0]>>32 {
+				n++
+			}
+		}
+		return n
+	}
+	adjacent := func(h *hasher, i int) { h.number(i, unmix(^uint64(i))) }
+	if known, unknown := inOneSlot(0, adjacent), inOneSlot(7, adjacent); known != keys || unknown != 1 {
+		t.Errorf("%d numbers share a slot with the expected seed, and %d with another", known, unknown)
+	}
+	if n := inOneSlot(7, func(h *hasher, i int) { h.digest(i, 1, uint64(i)) }); n != 1 {
+		t.Errorf("%d strings with the same xxHash share a slot", n)
+	}
+	if (&Rule{Seed: 7}).id() == (&Rule{Seed: 8}).id() {
+		t.Error("a checkpoint is valid for another seed")
+	}
 }

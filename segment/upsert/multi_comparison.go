@@ -60,7 +60,7 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 
 // priors locates each row's previous version by arrival order.
 func (m *Merger) priors(x *Index, rows *column.Batch) (old []uint64) {
-	m.keys.reset(rows.N)
+	m.keys.reset(rows.N, x.rule.Seed)
 	for _, c := range m.at.keys {
 		m.keys.column(rows.Cols[c])
 	}

@@ -87,7 +87,7 @@ func (x *Index) Overlay(
 func (x *Index) versionsBefore(end uint64, segs []segment.Segment) (rows []uint64, watermark int64, err error) {
 	var b batch
 	for _, seg := range segs {
-		r, err := newReader(seg, &Rule{Key: x.rule.Key})
+		r, err := newReader(seg, &Rule{Key: x.rule.Key, Seed: x.rule.Seed})
 		if err != nil {
 			return nil, 0, err
 		}

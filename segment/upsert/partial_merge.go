@@ -214,6 +214,12 @@ func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value,
 	default:
 		old = was.Value(r.old)
 	}
+	if m.OnOverflow == FailBatch && old.List != nil && fresh.List != nil && (how == schema.Append || how == schema.Union) {
+		// Any number of statements can merge their uncommitted rows at once.
+		const elementBytes = 32 // two copies, and the sort order of UNION
+		out.AbortIfCanceled()
+		defer out.ReserveScratch(elementBytes * (old.List.N + fresh.List.N))()
+	}
 	merged := r.merged(how, old, fresh)
 	if err := segment.CheckMerged(&m.fields[field], how, old, merged); err != nil && m.OnOverflow != GrowArray {
 		out.Append(old)
@@ -253,7 +259,7 @@ func (r *priorRow) merged(how schema.Strategy, old, fresh column.Value) column.V
 // find stores the location of each incoming row's previous version in m.before. It returns the
 // sequence numbers of the previous versions that must be read from segments.
 func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
-	m.keys.reset(rows.N)
+	m.keys.reset(rows.N, x.rule.Seed)
 	for _, c := range m.at.keys {
 		m.keys.column(rows.Cols[c])
 	}

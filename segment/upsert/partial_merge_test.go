@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
@@ -205,4 +207,20 @@ func textOf(v column.Value) string {
 		return fmt.Sprint(v.F)
 	}
 	return fmt.Sprint(v.I)
+}
+
+func TestUnionOfUncommittedRowsObeysLimits(t *testing.T) {
+	typ, elements := schema.Int64, column.NewConst(column.IntValue(schema.Int64, 1), 100_000).Flatten()
+	typ.List = true
+	rows, canceled := column.NewConst(column.Value{Type: typ, List: elements}, 2), make(chan struct{})
+	close(canceled)
+	for want, memory := range map[string]*resource.Account{
+		sqlerr.OutOfMemory:   resource.NewAccount(4 << 20),
+		sqlerr.QueryCanceled: resource.NewPool(1<<30).Open(canceled, 0, func(error) {}),
+	} {
+		m := Merger{Memory: memory, fields: []schema.Field{{Type: typ}}, strategies: []schema.Strategy{schema.Union}, before: []priorRow{{}, {kind: inBatch}}}
+		if err := resource.Abortable(func() error { m.column(0, rows, nil); return nil }); sqlerr.Code(err) != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
 }

@@ -18,11 +18,13 @@ type reader struct {
 	seqs             segment.Column // stored sequence numbers; nil if they count up from first
 	first, end       uint64         // rows [first, end)
 	maxRows          uint32         // of a batch
+	seed             uint64         // see Rule.Seed
 }
 
 func newReader(seg segment.Segment, rule *Rule) (*reader, error) {
 	m := seg.Metadata()
 	r := &reader{seg: seg, first: m.FirstSeq, end: m.FirstSeq + uint64(seg.NumDocs()), keys: make([]segment.Column, len(rule.Key)), maxRows: batchRows}
+	r.seed = rule.Seed
 	var err error
 	open := func(id uint32) (c segment.Column) {
 		if err == nil && id != 0 {
@@ -119,7 +121,7 @@ func (r *reader) readRows(from uint64, b *batch) error {
 	}
 	n := len(b.seqs)
 	b.end = b.seqs[n-1] + 1
-	b.keys.reset(n)
+	b.keys.reset(n, r.seed)
 	for _, c := range r.keys {
 		if c == nil {
 			for i := range n {

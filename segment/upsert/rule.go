@@ -2,6 +2,7 @@ package upsert
 
 import (
 	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -21,6 +22,9 @@ type Rule struct {
 	Deleted uint32
 	// Truncates makes a deleted row whose key is NULL delete all rows before it.
 	Truncates bool
+	// Seed randomizes the hashes of keys, and must be unknown to those who write rows: a few keys with adjacent hashes
+	// make the key map grow without bound. Checkpoints and key samples are valid only for the same seed.
+	Seed uint64
 
 	float bool // Compare is a float column
 	// ttl is how far a key's comparison value can trail the watermark before the key expires.
@@ -36,6 +40,9 @@ func UndoRetention(t *schema.Table) time.Duration {
 	return time.Hour
 }
 
+// processSeed is the default Rule.Seed.
+var processSeed = rand.Uint64()
+
 // RuleOf returns the rule of t, or nil if t uses neither upsert nor deduplication.
 func RuleOf(t *schema.Table) *Rule {
 	cfg := t.Config
@@ -49,7 +56,7 @@ func RuleOf(t *schema.Table) *Rule {
 		}
 		return t.Schema.Fields[i].Type, t.Schema.Fields[i].ID
 	}
-	r := &Rule{Truncates: t.AppliesTruncate()}
+	r := &Rule{Truncates: t.AppliesTruncate(), Seed: processSeed}
 	for _, name := range t.Schema.PrimaryKey {
 		_, key := id(name)
 		r.Key = append(r.Key, key)

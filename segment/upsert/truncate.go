@@ -11,7 +11,7 @@ import "time"
 // truncateKey returns the hash of the key of TRUNCATE markers.
 func (r *Rule) truncateKey() hash {
 	var h hasher
-	h.reset(1)
+	h.reset(1, r.Seed)
 	for range r.Key {
 		h.null(0)
 	}

@@ -3,6 +3,8 @@ package pkindex
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -97,7 +99,7 @@ func (part *Partition) reset() {
 	if part.closed {
 		return
 	}
-	next := upsert.New(*upsert.RuleOf(part.def), part.begin, part.find, part.owner.segments.Memory.Arena)
+	next := upsert.New(part.rule(), part.begin, part.find, part.owner.segments.Memory.Arena)
 	part.mu.Lock()
 	old := part.x
 	part.x, part.file.pending = next, part.file.End > 0
@@ -392,4 +394,12 @@ func (part *Partition) NotReadyError(segments []string) error {
 		Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index",
 			part.id.Partition, part.def.Name),
 	}
+}
+
+// rule returns the rule of the partition's index. Its seed is derived from the cluster secret, so that checkpoints
+// survive a restart, and controllers can compare the key samples of different servers.
+func (part *Partition) rule() upsert.Rule {
+	rule, sum := *upsert.RuleOf(part.def), sha256.Sum256([]byte("seed of primary key hashes "+part.owner.Secret))
+	rule.Seed = binary.LittleEndian.Uint64(sum[:])
+	return rule
 }

@@ -76,7 +76,7 @@ func ReplacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
 // immutable, so they are indexed without blocking consumers and queries.
 func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uint64) error {
 	part.work.Lock()
-	x := upsert.New(*upsert.RuleOf(part.def), part.begin, part.find, part.owner.segments.Memory.Arena)
+	x := upsert.New(part.rule(), part.begin, part.find, part.owner.segments.Memory.Arena)
 	part.work.Unlock()
 	defer func() { x.Close() }() // closes the old index after a successful swap
 	if err := part.advance(ctx, x, sealed); err != nil {

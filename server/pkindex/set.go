@@ -49,6 +49,8 @@ type Set struct {
 	// MaxIndexLagRows is the maximum number of rows that a query indexes inline to catch up a
 	// lagging index. Tests lower it before the server starts.
 	MaxIndexLagRows uint64
+	// Secret is the cluster secret. It must be set before the first index is created.
+	Secret string
 
 	env       *instance.Env
 	segments  *segstore.Set
@@ -98,8 +100,7 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	if t == nil {
 		return nil
 	}
-	rule := upsert.RuleOf(t)
-	if rule == nil {
+	if upsert.RuleOf(t) == nil {
 		return nil
 	}
 	id := instance.PartitionID{Table: t.ID, Partition: partition}
@@ -109,7 +110,7 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	if part == nil {
 		part = &Partition{env: s.env, owner: s, id: id, def: t, begin: firstSeq(id)}
 		part.purged.Store(purgedIndex(s.env.View.State().Tables[t.ID], partition))
-		part.x = upsert.New(*rule, part.begin, part.find, part.owner.segments.Memory.Arena)
+		part.x = upsert.New(part.rule(), part.begin, part.find, part.owner.segments.Memory.Arena)
 		if s.m == nil {
 			s.m = map[instance.PartitionID]*Partition{}
 		}

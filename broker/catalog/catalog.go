@@ -38,7 +38,7 @@ func New(src Source) *Catalog {
 		if c.virtual[d.Schema] == nil {
 			c.virtual[d.Schema] = map[string]*plan.Virtual{}
 		}
-		c.virtual[d.Schema][d.Name] = c.virtualOf(d)
+		c.virtual[d.Schema][d.Name] = chargeScans(d, c.virtualOf(d))
 		c.defs[d.OID] = d
 	}
 	return c
@@ -76,16 +76,18 @@ func (c *Catalog) scan(ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	if live := liveRelations[key]; live != nil {
 		privileges := sessionPrivileges(ctx)
 		if seesAllRows(privileges, d) {
-			return live(c, ctx, d)
+			return generate(ctx, d, func() (*column.Batch, error) { return live(c, ctx, d) })
 		}
 		if err := mayScan(privileges, d); err != nil {
 			return nil, err
 		}
-		rows, err := live(c, ctx, d)
-		if err != nil {
-			return nil, err
-		}
-		return c.visibleRows(privileges, d, rows), nil
+		return generate(ctx, d, func() (*column.Batch, error) {
+			rows, err := live(c, ctx, d)
+			if err != nil {
+				return nil, err
+			}
+			return c.visibleRows(privileges, d, rows), nil
+		})
 	}
 	build := tableRelations[key]
 	if build == nil {

@@ -59,7 +59,7 @@ func newCommitsRelation(d *relationDef, log func() commitlog.Log, access func(ct
 		}
 		ordered, r := *v, relation{d, log, access, descending}
 		ordered.Where, ordered.Find = r.scan, r.find
-		return &ordered
+		return chargeScans(d, &ordered)
 	}
 	return v
 }

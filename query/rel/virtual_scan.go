@@ -56,8 +56,11 @@ func (v *virtualScan) Next() (*column.Batch, error) {
 		v.read = true
 	}
 	for {
-		if b := v.scan.Next(); b != nil || v.batches == nil {
+		if b := v.scan.Next(); b != nil {
 			return b.Attached(v.rt.Ctx.Memory), nil
+		}
+		if v.scan = (batchScan{}); v.batches == nil { // a finished scan must not keep its rows
+			return nil, nil
 		}
 		b, err := v.batches()
 		if b == nil || err != nil {

@@ -314,3 +314,11 @@ func TestLockTimeoutCoversThrottledRetries(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusIsComputedOnce(t *testing.T) {
+	var h Holder
+	h.listed.Store(&lockList{held: []*pb.Lock{{Key: 1}, {Key: 2}}})
+	if first, second := h.Status(), h.Status(); len(first) != 2 || &first[0] != &second[0] {
+		t.Errorf("got the separate lists %v and %v", first, second)
+	}
+}

@@ -2,6 +2,7 @@ package locks
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -32,11 +33,15 @@ var modeNames = map[clusterstate.TableLockMode]string{
 type lockList struct {
 	held, requested []*pb.Lock
 	waitStart       time.Time
+
+	// Every scan of a session table asks for the status, while it holds the lock that statements need to start.
+	once   sync.Once
+	status []Status
 }
 
 // Status lists the locks of the session, without waiting for a request that is in progress. As in
-// PostgreSQL, the row locks of a table appear as one RowShareLock on that table.
-func (h *Holder) Status() (out []Status) {
+// PostgreSQL, the row locks of a table appear as one RowShareLock on that table. The caller must not modify the result.
+func (h *Holder) Status() []Status {
 	if h == nil {
 		return nil
 	}
@@ -44,6 +49,11 @@ func (h *Holder) Status() (out []Status) {
 	if list == nil {
 		return nil
 	}
+	list.once.Do(func() { list.status = list.describe() })
+	return list.status
+}
+
+func (list *lockList) describe() (out []Status) {
 	seen := map[Status]bool{}
 	for i, l := range slices.Concat(list.held, list.requested) {
 		s := Status{Table: l.TableId, Key: l.Key, Pair: l.KeyPair, Mode: modeNames[modeOf(l)]}

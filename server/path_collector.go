@@ -26,6 +26,8 @@ import (
 const (
 	maxPerSegment = 1000
 	maxPerTable   = 5000
+	// bytesPerPath limits the total length of the paths, for each one that the limits above allow.
+	bytesPerPath = 256
 )
 
 // maxParsedRows is the row count of the largest sealed segment whose json columns are parsed to
@@ -51,6 +53,7 @@ type pathCount struct {
 type pathCounts struct {
 	list  []pathCount
 	index map[typedPath]int
+	bytes int // of the paths in list
 }
 
 func (c *pathCounts) add(p pathCount, limit int) {
@@ -62,7 +65,8 @@ func (c *pathCounts) add(p pathCount, limit int) {
 	if c.index == nil {
 		c.index = map[typedPath]int{}
 	}
-	if len(c.list) < limit {
+	if len(c.list) < limit && c.bytes < limit*bytesPerPath {
+		c.bytes += len(p.path)
 		c.index[p.typedPath], c.list = len(c.list), append(c.list, p)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -89,5 +90,29 @@ func TestPathLimitKeepsCountingKnownPaths(t *testing.T) {
 	f.ingest(t, `{"k0": 1, "late": 1}`)
 	if got := f.counts(t, "seg"); len(got) != maxPerSegment || got["$.k0 number"] != 2 {
 		t.Errorf("got %d paths and %d rows with k0, want %d and 2", len(got), got["$.k0 number"], maxPerSegment)
+	}
+}
+
+func TestLongPathsAreLimitedInBytes(t *testing.T) {
+	var c pathCounts
+	for i := range maxPerSegment {
+		c.add(pathCount{typedPath: typedPath{path: fmt.Sprintf("%*d", 10*bytesPerPath, i)}}, maxPerSegment)
+	}
+	if len(c.list) != maxPerSegment/10 {
+		t.Errorf("%d paths are cached, want %d", len(c.list), maxPerSegment/10)
+	}
+}
+
+func TestLongDocumentsAreCountedInSmallBatches(t *testing.T) {
+	const rows, rowBytes = 200, 300_000
+	f := newFixture(t)
+	for i := range rows {
+		f.ingest(t, fmt.Sprintf(`["%*d"]`, rowBytes, i))
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	got := f.counts(t, "seg")["$ array"]
+	if runtime.ReadMemStats(&after); got != rows || after.TotalAlloc-before.TotalAlloc >= rows*rowBytes {
+		t.Errorf("counted %d rows with %d bytes", got, after.TotalAlloc-before.TotalAlloc)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -153,17 +154,24 @@ func TextStats(ctx context.Context, seg segment.Segment, id uint32, limit int) (
 	return c.stats(), err
 }
 
+// maxStatsBatchBytes limits a batch of several documents, which can be thousands of times as large as their column.
+const maxStatsBatchBytes = 4 << 20
+
 // eachRow calls f with each non-NULL value of a column.
 func eachRow(ctx context.Context, seg segment.Segment, id uint32, f func([]byte) error) error {
 	col, err := openColumn(seg, id)
 	var v column.Vector
-	step := uint32(batchRows)
-	if err == nil && col.Dictionary() != nil {
-		step = 1 // a batch of repeated documents can be thousands of times as large as their column
-	}
-	for from, n := uint32(0), seg.NumDocs(); from < n && err == nil; from += step {
-		if err = ctx.Err(); err == nil {
-			err = col.Read(from, int(min(step, n-from)), &v)
+	step, memory := uint32(batchRows), resource.NewAccount(maxStatsBatchBytes)
+	for from, n := uint32(0), seg.NumDocs(); from < n && err == nil; from += uint32(v.N) {
+		if err = ctx.Err(); err != nil {
+			break
+		}
+		if step > 1 {
+			v.SetAccount(memory)
+		}
+		err = resource.Abortable(func() error { return col.Read(from, int(min(step, n-from)), &v) })
+		if step > 1 && err != nil { // an error that is not due to the size recurs for a single row
+			v, err, step, memory = column.Vector{}, nil, max(step/8, 1), resource.NewAccount(maxStatsBatchBytes)
 		}
 		for i := 0; i < v.N && err == nil; i++ {
 			if !v.IsNull(i) {

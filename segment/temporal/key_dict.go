@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
@@ -76,12 +75,12 @@ func (k *keyDict) Cardinality(col int) int {
 	return k.cols[col].len()
 }
 
-// Values returns a copy of the distinct values of a key column as type t, indexed by dictionary
-// code. The result may include values that no key uses.
-func (k *keyDict) Values(col int, t schema.Type) (*column.Vector, error) {
+// ReadValues replaces the contents of dst with a batch of the distinct values of a key column, in the order of their
+// dictionary codes, starting at from. The batch may include values that no key uses.
+func (k *keyDict) ReadValues(col, from int, dst *column.Vector) error {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	return k.cols[col].values(t)
+	return k.cols[col].values(from, dst)
 }
 
 // Code returns the code of a value of a key column.

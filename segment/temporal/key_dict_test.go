@@ -98,3 +98,18 @@ func TestChosenWordsDoNotCollide(t *testing.T) {
 		t.Errorf("%d keys have %d hashes", keys, len(hashes))
 	}
 }
+
+func TestLongValuesAreReadInSmallBatches(t *testing.T) {
+	const keys = 20
+	k, batch := newKeyDict(&offheap.Allocator{}, 1), column.New(schema.Text, 0)
+	for i := range keys {
+		if _, err := k.cols[0].add(&column.Value{Type: schema.Text, B: make([]byte, 100_000+i)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for from := 0; from < keys; from += batch.N {
+		if err := k.ReadValues(0, from, batch); err != nil || batch.N > 3 || len(batch.Bytes(0)) != 100_000+from {
+			t.Fatalf("from code %d: %d values, error %v", from, batch.N, err)
+		}
+	}
+}

@@ -126,21 +126,23 @@ func (d *dictionary) findEach(v *column.Vector, dst []uint32) {
 	}
 }
 
-// values returns a copy of all values, by code.
-func (d *dictionary) values(t schema.Type) (*column.Vector, error) {
-	out := column.New(t, d.len())
-	for i := range d.len() {
+// values implements keyDict.ReadValues.
+func (d *dictionary) values(from int, out *column.Vector) error {
+	const batchRows, batchBytes = 4096, 256 << 10
+	t := out.Type
+	out.Reset(t)
+	for i := from; i < d.len() && out.N < batchRows && len(out.Data) < batchBytes; i++ {
 		if uint32(i)+1 == d.null {
 			out.AppendNull()
 			continue
 		}
 		switch t.Kind() {
 		case schema.KindBytes:
-			out.AppendString(string(d.textOf(uint32(i))))
+			out.Append(column.BytesValue(t, d.textOf(uint32(i))))
 		case schema.KindDecimal:
 			n, err := column.ParseNumeric(string(d.textOf(uint32(i))))
 			if err != nil {
-				return nil, err
+				return err
 			}
 			out.AppendNumeric(n)
 		case schema.KindFloat32, schema.KindFloat64:
@@ -149,7 +151,7 @@ func (d *dictionary) values(t schema.Type) (*column.Vector, error) {
 			out.Append(column.IntValue(t, int64(d.words.Items[i])))
 		}
 	}
-	return out, nil
+	return nil
 }
 
 // errKeyType is returned for a key column of an unsupported type.

@@ -1,9 +1,11 @@
 package visibility
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -91,25 +93,30 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 		slices.Sort(codes)
 		return slices.Compact(codes), nil
 	}
-	if keys.Cardinality(key) > maxEvaluatedKeys {
+	n := keys.Cardinality(key)
+	if n > maxEvaluatedKeys {
 		return nil, nil
-	}
-	vals, err := keys.Values(key, typ)
-	if err != nil {
-		return nil, err
 	}
 	prog, err := eval.Compile(cond, nil)
 	if err != nil {
 		return nil, err
 	}
-	in, set := &column.Batch{N: vals.N, Cols: make([]*column.Vector, len(leaf.Cols))}, column.NewBitmap(vals.N)
-	in.Cols[at] = vals
-	if err := prog.Filter(ctx, in, nil, set); err != nil {
-		// Skip the pushdown instead of failing, because other predicates may exclude the values
-		// that caused the error.
-		return nil, nil
+	// The dictionary is off-heap, and can be larger than the memory.
+	codes, vals := []uint32{}, column.NewCharged(ctx.Memory, typ, 0)
+	for from := 0; from < n; from += vals.N {
+		if err := cmp.Or(ctx.Canceled(), resource.Abortable(func() error { return keys.ReadValues(key, from, vals) })); err != nil {
+			return nil, err
+		}
+		in, set := &column.Batch{N: vals.N, Cols: make([]*column.Vector, len(leaf.Cols))}, column.NewBitmap(vals.N)
+		in.Cols[at] = vals
+		if err := prog.Filter(ctx, in, nil, set); err != nil {
+			// Skip the pushdown instead of failing, because other predicates may exclude the values
+			// that caused the error.
+			return nil, nil
+		}
+		codes = append(codes, set.Positions(uint32(from), nil)...)
 	}
-	return set.Positions(0, []uint32{}), nil
+	return codes, nil
 }
 
 // equalTo returns the constants of "column = constant" or "column IN (constants)", provided that

@@ -113,7 +113,7 @@ func New(cfg Config) *Handler {
 	if cfg.DecodeRecords != nil {
 		h.mux.HandleFunc("POST /v1/tables/{table}/rows", h.postRows)
 	}
-	h.mux.HandleFunc("GET /queries", h.list)
+	h.mux.HandleFunc("GET /queries", h.withMemory(h.list))
 	h.mux.HandleFunc("GET /debug/timeBoundary/{table}", h.timeBoundary)
 	h.mux.HandleFunc("DELETE /query/{id}", h.cancel)
 	h.mux.HandleFunc("GET /responseStore/{id}/results", h.withMemory(h.withStored(h.getStoredPage)))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -325,6 +326,10 @@ func TestListAndCancel(t *testing.T) {
 		}
 		return nil
 	})
+	short := newHandler(t, testengine.New(t), func(c *Config) { c.Engine, c.Memory = h.cfg.Engine, resource.NewPool(64) })
+	if status, raw := call(short, "GET", "/queries", nil); !strings.Contains(string(raw), "out of memory") {
+		t.Errorf("the list is not charged: status %d, %s", status, raw)
+	}
 	for id, sql := range running {
 		if sql != "SELECT * FROM stuck" {
 			t.Errorf("running %s", sql)

@@ -5,17 +5,25 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // list serves Pinot's GET /queries. Non-administrators see only their own statements.
 func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
-	out := map[string]string{}
+	out, size := map[string]string{}, 0
 	seesAll, owner := !h.reader(r), h.owner(r)
 	for _, q := range h.cfg.Engine.Running() {
 		if seesAll || q.Owner == owner {
 			out[q.ID] = q.SQL
+			size += len(q.SQL)
 		}
+	}
+	// An escape takes up to six bytes, in a buffer that doubles and that stays until the client has read it.
+	const bytesPerCharacter = 12
+	if err := httpmemory.Of(r.Context()).Account().Reserve(bytesPerCharacter * int64(size)); err != nil {
+		httpError(w, statusOf(err), errorText(err))
+		return
 	}
 	writeJSON(w, http.StatusOK, out)
 }

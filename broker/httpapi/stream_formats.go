@@ -134,7 +134,7 @@ const groupRows, groupBytes = 1 << 17, 32 << 20
 const columnWriterBytes = 128 << 10
 
 // rowGroups ends the row groups of a Parquet file by their uncompressed size, and charges the
-// statement for the largest one.
+// statement for the largest one and for the footer.
 type rowGroups struct {
 	*columnar.ParquetWriter
 	memory   *resource.Account
@@ -146,7 +146,7 @@ func (g *rowGroups) Add(cols []*column.Vector, rows int) (err error) {
 	for _, v := range cols {
 		g.buffered += int64(fn.TextBytes(v, 0, rows))
 	}
-	if more := g.buffered + int64(len(cols))*columnWriterBytes - g.charge.Total(); more > 0 {
+	if more := g.buffered + g.FooterBytes() + int64(len(cols))*columnWriterBytes - g.charge.Total(); more > 0 {
 		if g.charge, err = g.memory.Charge(g.charge, resource.Growth{Added: more}); err != nil {
 			return err
 		}

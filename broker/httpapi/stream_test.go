@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,6 +13,10 @@ import (
 	"github.com/apache/arrow/go/v17/parquet/file"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/columnar"
 )
 
 // accept posts a query with the given Accept header.
@@ -183,5 +188,17 @@ func TestRowLines(t *testing.T) {
 	var e struct{ Position int }
 	if err := json.Unmarshal(w.Body.Bytes(), &e); err != nil || w.Code != http.StatusBadRequest || e.Position != 15 {
 		t.Errorf("status %d, %s", w.Code, w.Body)
+	}
+}
+
+func TestParquetFooterIsCharged(t *testing.T) {
+	p, err := columnar.NewParquet(io.Discard, []columnar.Column{{Name: "n", Type: schema.Int64}}, 1)
+	g := rowGroups{ParquetWriter: p, memory: resource.NewAccount(0)}
+	const groups = 200
+	for i := 0; i < groups && err == nil; i++ {
+		err = g.Add([]*column.Vector{column.NewConst(column.IntValue(schema.Int64, 1), 1).Flatten()}, 1)
+	}
+	if err != nil || g.charge.Total() < columnWriterBytes+groups*500 {
+		t.Errorf("%d bytes are charged, error %v", g.charge.Total(), err)
 	}
 }

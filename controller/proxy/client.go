@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
@@ -131,7 +132,9 @@ func (c *Client) CallInstance(r *http.Request, method string, in *pb.Instance, p
 		return api.Errorf(http.StatusBadGateway, "could not reach %s: %v", in.Id, err)
 	}
 	defer res.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes))
+	const copies = 3 // the growing buffer and the decoded value
+	body := httpmemory.Of(r.Context()).Body(res.Body, func(part []byte) int64 { return copies * int64(len(part)) })
+	raw, err := io.ReadAll(io.LimitReader(body, maxResponseBytes))
 	if err != nil {
 		return api.Errorf(http.StatusBadGateway, "%s: %v", in.Id, err)
 	}

@@ -20,9 +20,20 @@ type ParquetWriter struct {
 	cols      []Column
 	groupRows int
 
-	group  file.BufferedRowGroupWriter // nil between row groups
-	filled int                         // rows in group
+	group       file.BufferedRowGroupWriter // nil between row groups
+	filled      int                         // rows in group
+	footerBytes int64
 }
+
+const (
+	// maxBoundBytes is the length of the longest minimum or maximum that the statistics of a column include.
+	maxBoundBytes = 256
+	// chunkMetadataBytes estimates the memory that the footer takes for one column of a row group, without its name.
+	chunkMetadataBytes = 1 << 10
+)
+
+// FooterBytes estimates the memory of the file's footer, which grows with each row group until Close writes it.
+func (p *ParquetWriter) FooterBytes() int64 { return p.footerBytes }
 
 // stickyErrorWriter records the first write error and reports success, because the Parquet library
 // panics on write errors. It has no Close method, so the library cannot close the output.
@@ -40,7 +51,8 @@ func (w *stickyErrorWriter) Write(b []byte) (int, error) {
 
 // NewParquet returns a writer for a new Parquet file with at most groupRows rows per row group.
 func NewParquet(w io.Writer, cols []Column, groupRows int64) (*ParquetWriter, error) {
-	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryDefault(true))
+	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryDefault(true),
+		parquet.WithMaxStatsSize(maxBoundBytes))
 	fields := make(pq.FieldList, len(cols))
 	for i, c := range cols {
 		var err error
@@ -87,6 +99,9 @@ func (p *ParquetWriter) Add(cols []*column.Vector, rows int) error {
 func (p *ParquetWriter) write(cols []*column.Vector, from, to int) error {
 	if p.group == nil {
 		p.group = p.w.AppendBufferedRowGroup()
+		for _, c := range p.cols {
+			p.footerBytes += int64(chunkMetadataBytes + 2*len(c.Name))
+		}
 	}
 	for i, v := range cols {
 		chunk, err := p.group.Column(i)

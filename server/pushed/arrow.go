@@ -3,6 +3,7 @@ package pushed
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
@@ -26,66 +28,103 @@ const maxArrowText, maxArrowExpansion = 1 << 30, 1024
 // addArrow adds each row of an Arrow IPC stream as a record in typed JSON, as the S3
 // source does for Parquet. Paths, unnesting and unknown fields therefore work as in other formats.
 func (b *batcher) addArrow(body []byte) error {
-	rows := arrowRows{body: body}
-	limit := min(maxArrowText, maxArrowExpansion*len(body))
-	budget := limit
-	for line := int32(1); ; line++ {
-		text, err := rows.next()
-		if errors.Is(err, batchcodec.ErrMalformed) {
-			return invalidBody("the Arrow IPC stream is corrupt or uses an unsupported feature (dictionaries, unions, "+
-				"view types or buffer compression): %w", err)
-		} else if err != nil {
-			return invalidBody("invalid Arrow IPC stream: %w", err)
-		}
-		if text == nil {
-			return nil
-		}
-		if budget -= len(text); budget < 0 {
-			return invalidBody("the Arrow IPC stream exceeds the limit of %d bytes when decoded; split it into smaller requests", limit)
-		}
-		record := ingest.Record{Value: bytes.Clone(text), RejectReason: rows.invalid, Timestamp: b.arrival, File: &rows.types}
-		if err := b.addRecord(record, line); err != nil {
+	rows, buffers := arrowRows{ctx: b.ctx, body: body}, resource.Reservation{Account: b.held.Account}
+	defer func() { buffers.Account.Release(buffers.Held()) }()
+	for {
+		var records []ingest.Record
+		var err error
+		canceled := arrowSlots.Run(b.ctx, buffers.Account.User(), func() {
+			before := rows.produced
+			if records, err = rows.nextRecords(); err == nil {
+				err = buffers.Set(int64(cap(rows.json.Buf) + rows.produced - before))
+			}
+		})
+		if err = cmp.Or(canceled, context.Cause(b.ctx), err); err != nil || len(records) == 0 {
 			return err
 		}
+		for _, record := range records {
+			b.position++
+			record.Timestamp = b.arrival
+			if err := b.addRecord(record, b.position); err != nil {
+				return err
+			}
+		}
 	}
+}
+
+// arrowSlots bounds the time and the memory of conversions to JSON, whose size is known only afterwards.
+var arrowSlots resource.UserSlots
+
+// nextRecords returns the next few rows, or none at the end.
+func (r *arrowRows) nextRecords() (records []ingest.Record, _ error) {
+	const maxRecords = 256
+	limit := min(maxArrowText, maxArrowExpansion*len(r.body))
+	for end := r.produced + batchBytes; r.produced < end && len(records) < maxRecords; {
+		text, err := r.next()
+		if errors.Is(err, batchcodec.ErrMalformed) {
+			return nil, invalidBody("the Arrow IPC stream is corrupt or uses an unsupported feature (dictionaries, unions, "+
+				"view types or buffer compression): %w", err)
+		} else if err != nil {
+			return nil, invalidBody("invalid Arrow IPC stream: %w", err)
+		}
+		if text == nil {
+			break
+		}
+		if r.produced += len(text); r.produced > limit {
+			return nil, invalidBody("the Arrow IPC stream exceeds the limit of %d bytes when decoded; split it into smaller requests", limit)
+		}
+		records = append(records, ingest.Record{Value: bytes.Clone(text), RejectReason: r.invalid, File: &r.types})
+	}
+	return records, nil
 }
 
 // arrowRowType returns the type of a stream's rows, or nil if addArrow will reject its schema.
 func arrowRowType(body []byte) *ingest.ValueType {
 	rows := arrowRows{body: body}
-	_, _ = rows.next() // reads the schema
+	_ = rows.open() // addArrow reports the error
 	return rows.types.Row
 }
 
 // arrowRows iterates over the rows of an untrusted stream.
 type arrowRows struct {
-	body    []byte
-	reader  *ipc.Reader
-	types   ingest.FileInfo
-	batch   *array.Struct
-	row     int
-	json    decode.JSONWriter
-	invalid string // why the current row must be rejected, or ""
+	ctx      context.Context
+	produced int // bytes of JSON so far
+	body     []byte
+	reader   *ipc.Reader
+	types    ingest.FileInfo
+	batch    *array.Struct
+	row      int
+	json     decode.JSONWriter
+	invalid  string // why the current row must be rejected, or ""
+}
+
+// recoverMalformed turns a panic into an error, because the Arrow library does not validate offsets and lengths.
+func recoverMalformed(err *error) {
+	if recover() != nil {
+		*err = batchcodec.ErrMalformed
+	}
+}
+
+// open reads the schema.
+func (r *arrowRows) open() (err error) {
+	defer recoverMalformed(&err)
+	if r.reader, err = batchcodec.NewReader(r.body); err == nil {
+		r.types.Row, err = valueType(arrow.StructOf(r.reader.Schema().Fields()...))
+	}
+	return err
 }
 
 // next returns the next row as JSON, which is valid until the next call, or nil at the end.
 func (r *arrowRows) next() (_ []byte, err error) {
-	defer func() {
-		if recover() != nil { // The Arrow library does not validate offsets and lengths.
-			err = batchcodec.ErrMalformed
-		}
-	}()
+	defer recoverMalformed(&err)
 	if r.reader == nil {
-		if r.reader, err = batchcodec.NewReader(r.body); err != nil {
-			return nil, err
-		}
-		if r.types.Row, err = valueType(arrow.StructOf(r.reader.Schema().Fields()...)); err != nil {
+		if err := r.open(); err != nil {
 			return nil, err
 		}
 	}
 	for r.batch == nil || r.row >= r.batch.Len() {
-		if !r.reader.Next() {
-			return nil, r.reader.Err()
+		if r.ctx.Err() != nil || !r.reader.Next() {
+			return nil, cmp.Or(r.ctx.Err(), r.reader.Err())
 		}
 		r.batch, r.row = array.RecordToStructArray(r.reader.Record()), 0
 	}
@@ -94,7 +133,7 @@ func (r *arrowRows) next() (_ []byte, err error) {
 	if r.row++; len(r.json.Buf) > maxRecordBytes {
 		return nil, fmt.Errorf("a row is larger than %d bytes", maxRecordBytes)
 	}
-	return r.json.Buf, nil
+	return r.json.Buf, r.ctx.Err()
 }
 
 // scalarTypes lists the types that putScalar supports, other than integers.
@@ -131,7 +170,7 @@ func valueType(t arrow.DataType) (_ *ingest.ValueType, err error) {
 }
 
 // writeValue appends a[i] to r.json. meta belongs to the field of a. It stops early once the row is longer
-// than maxRecordBytes.
+// than maxRecordBytes, or the request is canceled.
 func (r *arrowRows) writeValue(a arrow.Array, i int, meta arrow.Metadata) {
 	w := &r.json
 	if a.DataType().ID() == arrow.NULL || a.IsNull(i) {
@@ -164,7 +203,7 @@ func (r *arrowRows) writeValue(a arrow.Array, i int, meta arrow.Metadata) {
 func (r *arrowRows) writeItems(brackets string, from, to int64, writeItem func(int)) {
 	w := &r.json
 	w.Buf = append(w.Buf, brackets[0])
-	for k := from; k < to && len(w.Buf) <= maxRecordBytes; k++ {
+	for k := from; k < to && len(w.Buf) <= maxRecordBytes && r.ctx.Err() == nil; k++ {
 		w.Buf = decode.AppendComma(w.Buf, k > from)
 		writeItem(int(k))
 	}

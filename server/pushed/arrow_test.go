@@ -2,6 +2,7 @@ package pushed
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"testing"
 
@@ -11,7 +12,9 @@ import (
 	"github.com/apache/arrow/go/v17/arrow/memory"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
@@ -73,5 +76,30 @@ func TestArrow(t *testing.T) {
 		body := bytes.Clone(stream.Bytes())
 		body[i] ^= 0x7f
 		_ = decode(body)
+	}
+}
+
+// The stream has a few hundred bytes, and its row takes 5 MB as JSON.
+func TestArrowConversionObeysLimits(t *testing.T) {
+	fields := arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.ListOf(arrow.Null)}}, nil)
+	record := array.NewRecordBuilder(memory.DefaultAllocator, fields)
+	list := record.Field(0).(*array.ListBuilder)
+	list.Append(true)
+	list.ValueBuilder().AppendNulls(1_000_000)
+	var stream bytes.Buffer
+	w := ipc.NewWriter(&stream, ipc.WithSchema(fields))
+	w.Write(record.NewRecord())
+	w.Close()
+	body := append(stream.Bytes(), make([]byte, 8<<10)...)
+
+	b := &batcher{ctx: t.Context(), held: resource.Reservation{Account: resource.NewAccount(1 << 20)}}
+	if err := b.addArrow(body); sqlerr.Code(err) != sqlerr.OutOfMemory || len(b.records) > 0 {
+		t.Errorf("%d records wait for the decoder, error %v", len(b.records), err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	rows, items := arrowRows{ctx: ctx}, 0
+	defer cancel()
+	if rows.writeItems("[]", 0, 100, func(int) { items++; cancel() }); items != 1 {
+		t.Errorf("%d items of a canceled request were converted", items)
 	}
 }

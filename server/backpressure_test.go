@@ -68,6 +68,20 @@ func TestWaitingConsumerHoldsNoDecodingMemory(t *testing.T) {
 	})
 }
 
+func TestSmallWriteIsVisibleDuringPause(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		conn, resume := startBacklog(t)
+		for _, statement := range []string{
+			"SET statement_timeout = '5s'", "CREATE TABLE u (n int)", "INSERT INTO u VALUES (1)", "TABLE u", "INSERT INTO u VALUES (2)", "TABLE u",
+		} {
+			if _, err := conn.Exec(t.Context(), statement); err != nil {
+				t.Fatalf("%s: %v", statement, err)
+			}
+		}
+		resume()
+	})
+}
+
 func TestQueryWaitsForSealedBacklog(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		conn, resume := startBacklog(t)
@@ -139,7 +153,7 @@ func TestPausedOwnerDoesNotWaitForOtherOwners(t *testing.T) {
 			c.srv.segments.Memory.Held.Add(1 << 30)
 			c.srv.segments.Memory.Pending.Add(1 << 30)
 		}
-		f.exec("INSERT INTO t VALUES ('late')")
+		f.exec("INSERT INTO t VALUES (repeat('late', 1000000))")
 		awaitResult(t, f.conn, "SELECT count(*) FROM t", "501\n")
 	})
 }

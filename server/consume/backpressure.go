@@ -29,7 +29,7 @@ func (c *Consumer) mustWaitForMemory() bool {
 
 // waitForMemory pauses the consumer briefly if it must wait, and reports whether it did.
 func (c *Consumer) waitForMemory(ctx context.Context) bool {
-	if !c.mustWaitForMemory() {
+	if !c.mustWaitForMemory() || !c.blockRefused && c.overdraftLeft() > 0 {
 		return false
 	}
 	c.pauseForMemory(ctx)
@@ -51,13 +51,17 @@ func (c *Consumer) waitToRefetch(ctx context.Context) bool {
 func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
 		if writelog.MayBeLarge(b) || c.merger != nil { // merged rows can inherit values of any size
-			release, err := instance.AcquireSlot(ctx, c.svc.blockSlots)
+			slots := c.svc.blockSlots
+			if c.merger != nil {
+				slots = c.svc.mergeSlots
+			}
+			release, err := instance.AcquireSlot(ctx, slots)
 			if err != nil {
 				return nil, err
 			}
 			defer release()
 		}
-		if c.blockRefused = c.svc.segments.Memory.MustPause(c.owner) && c.canWaitForMemory(); c.blockRefused {
+		if c.blockRefused = !c.admitBlock(b); c.blockRefused {
 			return b, errMemory
 		}
 	} else if len(b.Records) > 0 && !c.completion.catchingUp() && c.mustWaitForMemory() {
@@ -65,6 +69,32 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 	}
 	defer func() { c.h.Account(c.live.Bytes()) }()
 	return c.appendPrefix(ctx, b)
+}
+
+// tableOverdraft is the size of the SQL writes that an administrator's table can take during a pause. All such tables
+// have the same owner, so a user who fills one would otherwise stall the queries of everyone who writes to another.
+// Other owners get no overdraft, because they can create any number of tables.
+const tableOverdraft = 2 << 20
+
+// overdraftLeft returns the bytes that c may still append during the current pause.
+func (c *Consumer) overdraftLeft() int {
+	if c.owner != "" || c.merger != nil || !schema.IsWritePartition(c.seg.Partition) {
+		return 0
+	}
+	return tableOverdraft/int(c.table.Buckets()) - c.overdrawn
+}
+
+// admitBlock reports whether a block can be appended now, and counts it toward the overdraft if it needs that.
+func (c *Consumer) admitBlock(b *ingest.RawBatch) bool {
+	if !c.svc.segments.Memory.MustPause(c.owner) {
+		c.overdrawn = 0
+		return true
+	}
+	if size := writelog.MaxDecodedBytes(b); size <= c.overdraftLeft() {
+		c.overdrawn += size
+		return true
+	}
+	return !c.canWaitForMemory()
 }
 
 // canWaitForMemory reports whether a build or a seal can free memory while c waits. A segment that the controller

@@ -52,6 +52,7 @@ type Consumer struct {
 	pendingSkip  *offsetSkip // offsets to skip before the next segment, or nil
 	stopped      bool        // consumption has stopped because the stream lacks the next offset
 	blockRefused bool        // the next block has been fetched before, but had to wait for memory
+	overdrawn    int         // bytes appended during the current pause; see tableOverdraft
 	stops        stopReporter
 	failedResume int64 // timestamp of an operator's resume request that could not be applied
 

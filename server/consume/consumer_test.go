@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/feed"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -169,6 +170,19 @@ func TestBatchThatInheritsALongValueIsSplit(t *testing.T) {
 		c := startReplicaOf(t, "a", "", def, records)
 		if last := c.out.Rows.Cols[1]; len(last.Data) > 64<<20 || len(last.Bytes(last.N-1)) != 2_000_000 {
 			t.Errorf("the last batch has %d bytes in %d rows", len(last.Data), last.N)
+		}
+	})
+}
+
+func TestMergingTableTakesNoBlockSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Service{blockSlots: make(chan struct{}, 1), mergeSlots: make(chan struct{})}
+		c := &Consumer{svc: s}
+		c.merger, c.seg = &upsert.Merger{}, &pb.Segment{Partition: clusterstate.WritePartitions(0, 1)[0].Id}
+		at := ingest.Offset(clusterstate.WriteOffset(0))
+		go c.appendWithinLimit(t.Context(), &ingest.RawBatch{Records: []ingest.Record{{}}, Next: at, Offset: func(int) ingest.Offset { return at }})
+		if synctest.Wait(); len(s.blockSlots) > 0 {
+			t.Error("the table holds the slot of the other tables")
 		}
 	})
 }

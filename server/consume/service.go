@@ -60,7 +60,8 @@ type Service struct {
 	feeds    *feed.Service
 	copied   sync.Map // time of the last attempt to copy a journal, by segment name
 	// blockSlots limits the large blocks that are being appended, and so by how much they can exceed the memory limit.
-	blockSlots chan struct{}
+	// Tables that merge rows use mergeSlots instead, because a small block of theirs can hold a slot for many seconds.
+	blockSlots, mergeSlots chan struct{}
 
 	mu        sync.Mutex
 	tables    map[uint32]*tableRuntime
@@ -74,7 +75,7 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Se
 	return &Service{
 		CatchUpTime: catchUpTime, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
 		tables: map[uint32]*tableRuntime{}, consumers: map[string]*Consumer{}, byTable: map[uint32][]*Consumer{},
-		blockSlots: make(chan struct{}, resource.Cores()),
+		blockSlots: make(chan struct{}, resource.Cores()), mergeSlots: make(chan struct{}, resource.Cores()),
 	}
 }
 

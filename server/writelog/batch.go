@@ -16,8 +16,11 @@ func CountRows(b *ingest.RawBatch) int {
 // MayBeLarge reports whether the rows of a fetched block could take much memory. A block stores a repeated
 // value once, so each row can be as large as the whole block.
 func MayBeLarge(b *ingest.RawBatch) bool {
-	return CountRows(b)*len(b.Records[0].Value) >= largeBlockBytes
+	return MaxDecodedBytes(b) >= largeBlockBytes
 }
+
+// MaxDecodedBytes estimates the size of the rows of b if each of them repeats all values of the block.
+func MaxDecodedBytes(b *ingest.RawBatch) int { return CountRows(b) * len(b.Records[0].Value) }
 
 // SplitAt divides a batch of a write partition before row n, which must not be the first.
 func SplitAt(b *ingest.RawBatch, n int) (first, second *ingest.RawBatch) {

@@ -34,10 +34,11 @@ func TestKeyPushdownObeysLimits(t *testing.T) {
 	}
 	leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Type: schema.Text}}, Filter: &plan.IsNull{Arg: &plan.ColRef{Typ: schema.Text}, Negated: true}}
 	ctx, cancel := context.WithCancel(t.Context())
-	for limit, pushed := range map[int64]bool{16 << 20: true, 1 << 20: false} {
-		if keys, err := matchingKeys(&fn.Context{Context: ctx, Memory: resource.NewAccount(limit)}, leaf, table); err != nil || (keys != nil) != pushed {
-			t.Errorf("limit %d: got %v, %v", limit, keys, err)
-		}
+	if keys, err := matchingKeys(&fn.Context{Context: ctx, Memory: resource.NewAccount(16 << 20)}, leaf, table); err != nil || keys == nil {
+		t.Errorf("got %v, %v", keys, err)
+	}
+	if _, err := matchingKeys(&fn.Context{Context: ctx, Memory: resource.NewAccount(1 << 19)}, leaf, table); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
 	cancel()
 	if _, err := matchingKeys(&fn.Context{Context: ctx}, leaf, table); sqlerr.Code(err) != sqlerr.QueryCanceled {

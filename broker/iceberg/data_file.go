@@ -140,7 +140,7 @@ func (d *dataFile) describe(fld *field, m typeMapping, chunk *pqmeta.ColumnChunk
 		return nil
 	}
 	d.lower[fld.ID] = m.bound(signedZero(m, s.EncodeMin(), true), false)
-	if up := m.bound(signedZero(m, s.EncodeMax(), false), true); up != nil {
+	if up := m.bound(signedZero(m, s.EncodeMax(), false), true); len(up) > 0 { // a maximum that the footer omits reads as empty
 		d.upper[fld.ID] = up
 	}
 	return nil

@@ -80,7 +80,7 @@ func (m typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err err
 			_, err = to.WriteBatch(values, l.Def, l.Rep)
 		}
 	case *file.ByteArrayColumnChunkWriter:
-		_, err = to.WriteBatch(texts(v, l.At), l.Def, l.Rep)
+		err = columnar.WriteByteArrays(to, texts(v, l.At), l)
 	}
 	return err
 }

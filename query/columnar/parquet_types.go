@@ -92,7 +92,7 @@ func writeColumn(to file.ColumnChunkWriter, c Column, v *column.Vector) (err err
 	case *file.FixedLenByteArrayColumnChunkWriter:
 		_, err = to.WriteBatch(decimals(l, to.Descr().TypeLength()), l.Def, l.Rep)
 	case *file.ByteArrayColumnChunkWriter:
-		_, err = to.WriteBatch(byteArrays(l), l.Def, l.Rep)
+		err = WriteByteArrays(to, byteArrays(l), l)
 	default:
 		err = fmt.Errorf("column %q: unexpected Parquet writer %T", c.Name, to)
 	}

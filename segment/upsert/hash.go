@@ -107,6 +107,10 @@ func (h *hasher) column(v *column.Vector) {
 		first, second := segment.NewCellHasher(0), segment.NewCellHasher(1)
 		for i := range v.N {
 			x := v.Value(i)
+			if x.Null { // must agree with Rule.truncateKey
+				h.null(i)
+				continue
+			}
 			h.digest(i, first.Value(x), second.Value(x))
 		}
 	}

@@ -242,6 +242,7 @@ func (x *exprBinder) subLink(s *pg.SubLink, position wherePosition) (plan.Expr, 
 		q.ValueColumns()
 		cols = q.VisibleCols()
 		if s.SubLinkType == pg.SubLinkType_ARRAY_SUBLINK {
+			q.KeepElementOrder()
 			t, err := typecheck.ArrayOf(cols[0].Typ, loc)
 			return &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: q, Typ: t, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, err
 		}

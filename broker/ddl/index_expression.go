@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/segment/indextype"
@@ -20,6 +21,10 @@ import (
 func (t *Table) expressionIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex, error) {
 	if x.WhereClause == nil && !slices.ContainsFunc(x.IndexParams, func(n *pg.Node) bool { return n.GetIndexElem().Expr != nil }) {
 		return nil, nil
+	}
+	const maxParts = 32 // as in PostgreSQL; checking the parts cannot be canceled
+	if len(x.IndexParams) > maxParts {
+		return nil, sqlerr.New("54011", "cannot use more than %d columns in an index", maxParts)
 	}
 	out := &schema.UniqueIndex{Name: name}
 	for _, n := range x.IndexParams {

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"sync"
@@ -158,6 +159,16 @@ func (p *Port) end(from *stream, err error) {
 		p.err = err
 	}
 	p.changed.Broadcast()
+}
+
+// Await implements rel.Source. The port applies no backpressure meanwhile, because it is not being read.
+func (p *Port) Await() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.senders > 0 && !p.closed && p.err == nil && p.ctx.Err() == nil {
+		p.changed.Wait()
+	}
+	return cmp.Or(context.Cause(p.ctx), p.err)
 }
 
 // Next returns the next batch, which belongs to the caller; nil when all senders are done.

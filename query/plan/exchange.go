@@ -25,7 +25,7 @@ const MaxBufferedRowBytes = 2 << 20
 // Redistribute sends its input to the servers that run the stage above it, which extends to the
 // next Redistribute or Gather. The input is a Leaf, a Scatter, another stage, or a CTEScan. The plan of that
 // CTE is a stage, which runs once for the Gather and sends its rows to each of its scans. A Redistribute can
-// also be the build side of a LeafJoin, or the plan of a Subquery in a stage.
+// also be the build side of a LeafJoin, or the input of a Materialize in a stage.
 type Redistribute struct {
 	Input Node // produces the rows to shuffle; nil in the plan sent to a receiving server
 	Mode  ExchangeMode
@@ -171,25 +171,11 @@ func Ports(n Node) []*Redistribute {
 			inputs = append(inputs, r)
 			continue
 		}
-		EachExpr(op, func(e Expr) {
-			Walk(e, func(x Expr) bool {
-				if q, ok := x.(*Subquery); ok && q.Port() != nil {
-					subqueries = append(subqueries, q.Port())
-				}
-				return true
-			})
-		})
+		for _, sub := range Subplans(op) {
+			subqueries = append(subqueries, Ports(sub)...)
+		}
 	}
 	return append(inputs, subqueries...)
-}
-
-// Port returns the broadcast of a Scatter from which a stage reads the rows of q, or nil.
-//
-// The stage reads that port while it is reading another. That cannot deadlock, because the broker has all
-// rows of a Scatter before the exchange starts.
-func (q *Subquery) Port() *Redistribute {
-	r, _ := q.Plan.(*Redistribute)
-	return r
 }
 
 // Operators lists the operators of the stage rooted at n in preorder, down to and including the

@@ -132,7 +132,7 @@ const (
 	SubqueryArray // ARRAY(plan)
 )
 
-// Subquery is a subquery inside an expression; it is evaluated by the broker.
+// Subquery is a subquery inside an expression. RunsOnce determines where it is evaluated.
 type Subquery struct {
 	Kind SubqueryKind
 	Plan Node

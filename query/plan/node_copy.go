@@ -83,6 +83,10 @@ func CopyNode(n Node) Node {
 	case *DivideStates:
 		c := *n
 		return &c
+	case *Materialize:
+		c := *n
+		c.Keys, c.Values = slices.Clone(n.Keys), slices.Clone(n.Values)
+		return &c
 	case *Scatter:
 		c := *n
 		return &c

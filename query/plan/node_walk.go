@@ -93,6 +93,12 @@ func eachExprSlot(n Node, f func(*Expr)) {
 		keys(n.SampleKeys)
 	case *RangePartition:
 		keys(n.Keys)
+	case *Materialize:
+		list(n.Keys)
+		one(&n.Order)
+		list(n.Values)
+		one(&n.Low)
+		one(&n.High)
 	case *GapFill:
 		one(&n.Width)
 		one(&n.Zone)
@@ -152,6 +158,8 @@ func EachInput(n Node, f func(in *Node) error) error {
 		if n.Summaries != nil {
 			return two(&n.Input, &n.Summaries)
 		}
+		return f(&n.Input)
+	case *Materialize:
 		return f(&n.Input)
 	case *Scatter:
 		return f(&n.Input)

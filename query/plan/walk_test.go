@@ -58,7 +58,7 @@ func emptyOperators() []plan.Node {
 		&plan.Leaf{}, &plan.MergeAgg{}, &plan.Aggregate{}, &plan.Filter{}, &plan.Project{}, &plan.Sort{},
 		&plan.Limit{}, &plan.Distinct{}, &plan.Join{}, &plan.SetOp{}, &plan.Values{}, &plan.VirtualScan{},
 		&plan.FunctionScan{}, &plan.CTEScan{}, &plan.Window{}, &plan.GapFill{}, &plan.Gather{}, &plan.Redistribute{},
-		&plan.RangePartition{}, &plan.Scatter{}, &plan.EncodedRows{}, &plan.DivideStates{},
+		&plan.RangePartition{}, &plan.Scatter{}, &plan.EncodedRows{}, &plan.DivideStates{}, &plan.Materialize{},
 	}
 }
 

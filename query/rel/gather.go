@@ -86,6 +86,8 @@ func (g *gather) Close() {
 type Source interface {
 	// Next returns the next batch, which belongs to the caller; nil at the end.
 	Next() (*column.Batch, error)
+	// Await returns once all rows have arrived. It must be called before Next.
+	Await() error
 	// KeepCodes allows Next to return the given string columns as int32 codes. It must be called before Next.
 	KeepCodes(columns []int)
 	// Dictionary returns the sorted values that the codes of a column index, or nil if the column is

@@ -58,6 +58,10 @@ func (r *restartable) restart(cause error) (bool, error) {
 	if r.operator.Close(); r.isRoot {
 		q.closeAllFiles()
 		clear(q.ctes)
+		for _, index := range q.indexes {
+			index.free()
+		}
+		clear(q.indexes)
 	}
 	// Reserve returns the freed memory to the pool, which servers in this process share.
 	if err := q.Mem.Reserve(0); err != nil {
@@ -127,6 +131,9 @@ func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 		}
 		return nil
 	})
+	if _, isLeaf := out.(*plan.Leaf); !isLeaf {
+		plan.ReplaceSubplans(out, func(sub plan.Node) plan.Node { return withRowsFromLeaves(sub, ctes) })
+	}
 	switch out := out.(type) {
 	case *plan.Redistribute:
 		out.FinalPort = 0 // only a MergeAgg reads such a port, and their numbers must have no gaps

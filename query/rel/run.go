@@ -20,8 +20,8 @@ type query struct {
 	stop context.CancelFunc
 	env  Env
 	ctes map[*plan.CTE]*cteState
-	// received has the results of the subqueries that a stage reads from ports, which can be read only once.
-	received map[*plan.Redistribute]*subResult
+	// indexes has the rows of each Materialize. An operator may compile a subquery twice, but a port can be read only once.
+	indexes map[*plan.Materialize]*rowIndex
 	// prefetchers is the number of prefetchers that the query and all its forks have created.
 	prefetchers *atomic.Int32
 	// forks are the copies of this query that prefetcher goroutines use. top is the context from
@@ -53,9 +53,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		ctx = &own
 	}
 	q := &query{queryRuntime: newQueryRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
-	if q.statesOnly, q.prefetchers = new(atomic.Bool), new(atomic.Int32); len(env.Ports) > 0 {
-		q.received = map[*plan.Redistribute]*subResult{}
-	}
+	q.statesOnly, q.prefetchers = new(atomic.Bool), new(atomic.Int32)
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may be closed from several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {
@@ -69,6 +67,9 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	op, err := b.Build(root)
 	if err == nil && env.Replan != nil {
 		op = &restartable{operator: op, builder: &b, next: env.Replan, isRoot: true}
+	}
+	if err == nil && len(env.Ports) > 0 {
+		err = awaitSubplanInputs(root, env.Ports)
 	}
 	if err == nil {
 		err = resource.Abortable(op.Open)
@@ -212,6 +213,8 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 		return b.receive(n)
 	case *plan.DivideStates:
 		return b.divideStates(n)
+	case *plan.Materialize:
+		return b.materialize(n)
 	case *plan.EncodedRows:
 		return &encodedRows{rt: b.Runtime(), node: n}, nil
 	case *plan.RangePartition:

@@ -83,14 +83,20 @@ func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 		return n, nil
 	}
 	out := plan.CopyWithHints(n)
+	if m, ok := out.(*plan.Materialize); ok {
+		m.Input, err = s.resolveScatter(m.Input)
+		return m, err
+	}
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr {
-		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		return plan.RewriteUp(e, func(x plan.Expr) plan.Expr {
 			switch q, ok := x.(*plan.Subquery); {
-			case !ok || err != nil || q.Correlated:
-			case q.Port() != nil:
-				x, err = deferError(q, s.scatterOf(q.Port()).run())
-			default:
+			case !ok || err != nil:
+			case q.RunsOnce():
 				x, err = s.h.resolveExpr(q, true)
+			default:
+				resolved := *q
+				resolved.Plan, err = s.resolveStage(q.Plan)
+				x = &resolved
 			}
 			return x
 		})
@@ -104,8 +110,23 @@ func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 	})
 }
 
-func (s *senders) scatterOf(port *plan.Redistribute) *scatter {
-	return s.scatters[slices.IndexFunc(s.scatters, func(sc *scatter) bool { return sc.node == port.Input })]
+// resolveScatter returns the input of a Materialize, and computes its rows if they come from the broker. A data error
+// counts only if an outer row needs these rows, so the result is then an operator that raises it.
+func (s *senders) resolveScatter(input plan.Node) (plan.Node, error) {
+	port, _ := input.(*plan.Redistribute)
+	i := slices.IndexFunc(s.scatters, func(sc *scatter) bool { return port != nil && sc.node == port.Input })
+	if i < 0 {
+		return input, nil
+	}
+	cause := s.scatters[i].run()
+	if _, isData := plan.DeferError(cause); !isData {
+		return input, cause
+	}
+	row := plan.ColumnRefs(input)
+	for i := range row {
+		row[i], _ = deferError(row[i], cause)
+	}
+	return &plan.Values{Rows: [][]plan.Expr{row}, Out: input.Columns()}, nil
 }
 
 func (s *senders) close() {

@@ -41,6 +41,8 @@ func readsTable(n plan.Node) bool {
 	switch n.(type) {
 	case *plan.Leaf, *plan.VirtualScan:
 		return true
+	case *plan.Materialize:
+		return false
 	}
 	for _, in := range n.Inputs() {
 		if readsTable(in) {

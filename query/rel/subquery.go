@@ -91,17 +91,11 @@ func (s *subquery) once() (*subResult, error) {
 	if s.done != nil && s.doneAt == s.epoch.now() {
 		return s.done, nil
 	}
-	port := s.node.Port()
-	if r := s.q.received[port]; r != nil { // an operator may compile an expression twice
-		return r, nil
-	}
 	r, err := s.run(nil, 0)
 	if err != nil {
 		return nil, err
 	}
-	if s.done, s.doneAt = r, s.epoch.now(); port != nil {
-		s.q.received[port] = r
-	}
+	s.done, s.doneAt = r, s.epoch.now()
 	return r, nil
 }
 

@@ -199,3 +199,30 @@ func nestedQuery(r *rand.Rand) *Syntax {
 		seq("SELECT o.k, (SELECT sum(l.n) FROM", inner, oneOf(r, "", " LEFT"), " JOIN LATERAL (SELECT count(*) n", innermost(),
 			oneOf(r, "", " GROUP BY x.s"), ") l ON l.n <> o.v WHERE i.k = o.k)", outer))
 }
+
+// materializedQuery generates subqueries that no join can replace, because they are volatile, can fail, or need sorted rows.
+func materializedQuery(r *rand.Rand) *Syntax {
+	value := func() *Syntax {
+		where := seq(" WHERE ", oneOf(r, "", "i.k = o.k AND ", "i.s = o.s AND i.k = o.v AND ", "i.k = o.v + 1 AND ", "upper(i.s) = upper(o.s) AND "),
+			oneOf(r, "i.v < o.v", "o.s <= i.s", "i.v BETWEEN o.k - 1 AND o.v", "o.v > 1", "o.v <> 0 AND i.v = 4 / o.v", "i.v >= o.k * 0.5",
+				"i.v IN (SELECT k FROM tb LIMIT 99) = (o.v > 1)", "i.v <= (SELECT count(*) FROM td x WHERE x.k = o.k AND x.v > i.k)"))
+		from := seq(" FROM ", oneOf(r, anyRows(r), "tb", "c"), " i", oneOf(r, seq(), seq(),
+			seq(oneOf(r, "", " LEFT", " RIGHT"), " JOIN ", oneOf(r, "td", "c", "(SELECT * FROM tc WHERE s = o.s)"), " z ON z.k = i.v", oneOf(r, "", " AND z.v <> o.v"))), where)
+		const volatile, sorted = " AND random() < 2", " FROM (SELECT k, v, s FROM tb ORDER BY v DESC, s, k LIMIT 50) i"
+		return oneOf(r,
+			seq("(SELECT ", oneOf(r, "count(*)", "max(i.s)", "count(DISTINCT i.v)"), from, volatile, ")"),
+			seq("(SELECT i.v", from, " ORDER BY 1, random() LIMIT 1)"),
+			seq("(SELECT DISTINCT sum(i.v) OVER ()", from, ")"),
+			seq("CASE WHEN o.k > 1 THEN (SELECT sum(i.v * o.k)", from, ") END"),
+			seq("CASE WHEN o.k > 99 THEN (SELECT k FROM (SELECT k, max(s) s, sum(1 / (v - v)) v FROM tb GROUP BY k LIMIT 9) i", where, ") END"),
+			seq("o.v NOT IN (SELECT i.v", from, volatile, oneOf(r, "", " EXCEPT SELECT k FROM td"), ")"),
+			seq("ARRAY(SELECT i.v", sorted, oneOf(r, seq(), seq(" WHERE i.k = o.k AND i.s >= o.s", volatile)), ")"))
+	}
+	outer := " FROM " + oneOf(r, anyRows(r), anyRows(r), "c", "(SELECT * FROM ta ORDER BY k, v, s LIMIT 9)") + " o"
+	return seq("WITH c AS MATERIALIZED (SELECT k, v, s FROM tc) ", oneOf(r,
+		seq("SELECT o.k, ", value(), ", ", value(), outer),
+		seq("SELECT o.s, count(", value(), ")", outer, " GROUP BY ", oneOf(r, "1", "ROLLUP (1)")),
+		seq("SELECT o.k, rank() OVER (ORDER BY o.k), ", value(), outer),
+		seq("SELECT pg_get_userbyid(o.k), ", value(), outer),
+		seq("SELECT o.v, b.v", outer, oneOf(r, " LEFT", " RIGHT", " FULL"), " JOIN td b ON b.k = o.k AND ((", value(), ") IS NULL) = b.f")))
+}

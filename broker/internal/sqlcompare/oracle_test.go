@@ -128,7 +128,7 @@ func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 	if seed%3 == 2 {
 		r := rand.New(rand.NewPCG(seed, 71))
 		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery,
-			lateralQuery, lateralQuery, correlatedQuery, correlatedQuery, nestedQuery, nestedQuery, groupedSetQuery)(r)
+			lateralQuery, lateralQuery, correlatedQuery, correlatedQuery, nestedQuery, nestedQuery, materializedQuery, materializedQuery, groupedSetQuery)(r)
 	}
 	if seed%16 == 12 {
 		return d.grammar(rand.New(rand.NewPCG(seed, 73)), 0).rowReport()

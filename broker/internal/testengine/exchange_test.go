@@ -113,6 +113,10 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 		"SELECT n, count(*) FROM a WHERE n = 1 OR k IN (SELECT k + n FROM b ORDER BY 1 LIMIT 700) AND random() < 2 GROUP BY n",
 		"SELECT time_bucket_gapfill(2, n) x, s, locf(sum(d)) FROM a WHERE k < 900 GROUP BY x, s",
 		"SELECT b.k, l.* FROM b, LATERAL (SELECT n, count(*) FROM a WHERE a.k = b.k AND a.n <= b.n GROUP BY n) l",
+		// The rows of these subqueries are materialized in several blocks, which spill under the memory limit.
+		"SELECT k, (SELECT max(a.s || a.d) FROM a WHERE a.n = b.n AND a.k BETWEEN b.k - 40 AND b.k AND random() < 2) FROM b",
+		"SELECT k, (SELECT count(a.s) FROM a WHERE a.d >= b.d AND random() < 2) FROM b WHERE k < 99",
+		"WITH c AS MATERIALIZED (SELECT * FROM a) SELECT k, (SELECT sum(i.d) FROM c i WHERE i.s = c.s AND random() < 2) FROM c WHERE n = 1",
 	}
 	want := make([][]string, len(statements))
 	for i, sql := range statements {

@@ -148,7 +148,7 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 		if n.CTE.Plan != nil {
 			return e.Cardinality(n.CTE.Plan)
 		}
-	case *plan.Gather, *plan.Scatter:
+	case *plan.Gather, *plan.Scatter, *plan.Materialize: // the filter above a Materialize accounts for its conditions
 		return e.Cardinality(n.Inputs()[0])
 	case *plan.Redistribute:
 		if n.Mode == plan.KeySample {

@@ -27,6 +27,12 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		return nil
 	})
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return plan.RewriteUp(e, a.subquery) })
+	plan.ReplaceSubplans(out, func(sub plan.Node) plan.Node {
+		if startsScans(sub) {
+			return sub
+		}
+		return a.node(sub)
+	})
 	switch out := out.(type) {
 	case *plan.CTEScan:
 		out.CTE = a.cte(out.CTE)
@@ -39,13 +45,13 @@ func (a *assembler) node(n plan.Node) plan.Node {
 		if out.Mark { // NeedsExchanges must ask for this plan even if the broker runs all of it
 			a.exchanges++
 		}
+	case *plan.Materialize: // likewise
+		a.exchanges++
 	case *plan.Gather:
-		a.connectSubqueries(out.Input)
 		numberPorts(out.Input)
 	case *plan.Redistribute:
 		a.exchanges++
 		if _, onBroker := out.Input.(*plan.Scatter); !onBroker && !isLeaf(out.Input) {
-			a.connectSubqueries(out.Source())
 			numberPorts(out.Source())
 		}
 	}
@@ -65,23 +71,6 @@ func (a *assembler) limitStage(n plan.Node, rows int64) {
 		if float64(rows)*rowWidth(n.Columns()) <= plan.MaxBufferedRowBytes {
 			n.Input = &plan.Limit{Input: n.Input, Count: bigint(rows)}
 		}
-	}
-}
-
-// connectSubqueries gives a stage a port for each ANY or ALL subquery that the broker computes.
-func (a *assembler) connectSubqueries(stage plan.Node) {
-	connect := func(e plan.Expr) plan.Expr {
-		q, ok := e.(*plan.Subquery)
-		if !ok || q.Arg == nil || q.Correlated || q.Port() != nil {
-			return e
-		}
-		out := *q
-		out.Plan = &plan.Redistribute{Input: &plan.Scatter{Input: q.Plan}, Mode: plan.Broadcast, Out: q.Plan.Columns()}
-		a.exchanges++
-		return &out
-	}
-	for _, n := range plan.Operators(stage) {
-		plan.ReplaceExprs(n, func(e plan.Expr) plan.Expr { return plan.RewriteUp(e, connect) })
 	}
 }
 
@@ -124,7 +113,7 @@ func (a *assembler) cte(c *plan.CTE) *plan.CTE {
 // subquery gives e its cheapest plan if it is a subquery that runs once.
 func (a *assembler) subquery(e plan.Expr) plan.Expr {
 	q, ok := e.(*plan.Subquery)
-	if !ok || !runsOnce(q) {
+	if !ok || !q.RunsOnce() {
 		return e
 	}
 	if a.subqueries[q] == nil {
@@ -135,11 +124,6 @@ func (a *assembler) subquery(e plan.Expr) plan.Expr {
 		a.subqueries[q] = &out
 	}
 	return a.subqueries[q]
-}
-
-// runsOnce reports whether the result of q is independent of the row for which it is needed.
-func runsOnce(q *plan.Subquery) bool {
-	return !q.Correlated && !q.PerCall && !plan.IsCorrelated(q.Plan)
 }
 
 // eachSubquery calls f for the subqueries in the expressions of one operator.

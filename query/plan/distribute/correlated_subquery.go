@@ -27,7 +27,7 @@ func (d *distributor) withLateralJoins(n plan.Node) []*placement {
 			return nil
 		}
 		// Without its guards, the join would compute q for all rows, however few need it.
-		if join.Residual = d.guardOf(n, q); plan.CanFail(join.Residual) || len(d.onServers(join)) == 0 {
+		if join.Residual = guardOf(n, q); plan.CanFail(join.Residual) || len(d.onServers(join)) == 0 {
 			return nil
 		}
 		input, results[q] = join, cast(plan.ColumnRef(join, len(join.Out)-1), q.Typ)
@@ -63,7 +63,7 @@ func (d *distributor) withoutSubqueryInJoin(n plan.Node) []*placement {
 		return d.onServersOrGathered(&plan.Filter{Input: &bare, Cond: plan.Conjoin(conds[first:])})
 	}
 	bare.Residual = nil
-	if bare.KeysToResidual(); len(bare.LeftKeys) > 0 || plan.CanFail(bare.Residual) {
+	if bare.KeysToResidual(); len(bare.LeftKeys) > 0 || plan.CanFail(bare.Residual) || isVolatile(j.Right) {
 		return nil
 	}
 	matches := &plan.Filter{Input: j.Right, Cond: referenceMap(func(r reference) reference {
@@ -89,7 +89,7 @@ func (d *distributor) scanningSubqueries(n plan.Node) (out []*plan.Subquery) {
 	switch n.(type) {
 	case *plan.Filter, *plan.Project, *plan.Aggregate:
 		eachSubquery(n, func(q *plan.Subquery) {
-			if q.Correlated && d.rescanCost(q.Plan) > 0 && !slices.Contains(out, q) && d.mayJoinSubqueries(n.Inputs()[0]) {
+			if q.Correlated && startsScans(q.Plan) && !slices.Contains(out, q) && d.mayJoinSubqueries(n.Inputs()[0]) {
 				out = append(out, q)
 			}
 		})
@@ -104,7 +104,7 @@ const maxLateralJoins = 4
 // is true if the query evaluates q for every row.
 func asLateralJoin(q *plan.Subquery, input plan.Node, needed bool) *plan.Join {
 	// The join reads all rows of q for all outer rows, so it must not raise an error that the query avoids.
-	if q.PerCall || (!needed || q.Kind != plan.SubqueryScalar && q.Kind != plan.SubqueryArray) && canFail(q.Plan, nil) {
+	if q.PerCall || !canDecorrelate(q.Plan) || (!needed || q.Kind != plan.SubqueryScalar && q.Kind != plan.SubqueryArray) && canFail(q.Plan, nil) {
 		return nil
 	}
 	var value plan.Node
@@ -131,13 +131,7 @@ func asLateralJoin(q *plan.Subquery, input plan.Node, needed bool) *plan.Join {
 
 // quantify returns a plan whose one row has the value of the ANY or ALL subquery q, or nil.
 func quantify(q *plan.Subquery) plan.Node {
-	operand := plan.Rewrite(q.Arg, func(e plan.Expr) plan.Expr {
-		if c, ok := e.(*plan.ColRef); ok {
-			return &plan.OuterRef{Depth: 1, Index: c.Index, Typ: c.Typ}
-		}
-		return e
-	})
-	compare := &plan.Call{Fn: q.Op, Args: []plan.Expr{operand, plan.ColumnRef(q.Plan, 0)}, Typ: schema.Bool}
+	compare := &plan.Call{Fn: q.Op, Args: []plan.Expr{deeper.expr(q.Arg, 0), plan.ColumnRef(q.Plan, 0)}, Typ: schema.Bool}
 	if plan.CanFail(compare) {
 		return nil
 	}
@@ -225,7 +219,7 @@ func isAlwaysEvaluated(n plan.Node, q *plan.Subquery) (found bool) {
 
 // guardOf returns a condition on the input of the operator n, or nil. n needs its subquery q only for the rows that satisfy
 // it. The condition leaves out the guards that start scans themselves.
-func (d *distributor) guardOf(n plan.Node, q *plan.Subquery) plan.Expr {
+func guardOf(n plan.Node, q *plan.Subquery) plan.Expr {
 	var common []plan.Expr // the guards of all occurrences of q
 	seen := false
 	visit := func(e plan.Expr, guards []plan.Expr) {
@@ -250,8 +244,11 @@ func (d *distributor) guardOf(n plan.Node, q *plan.Subquery) plan.Expr {
 		}
 		plan.EachExpr(withoutArgs, func(e plan.Expr) { walkGuarded(e, nil, visit) })
 	}
-	startsScans := func(e plan.Expr) bool { s, ok := e.(*plan.Subquery); return ok && d.rescanCost(s.Plan) > 0 }
-	return plan.Conjoin(slices.DeleteFunc(common, func(g plan.Expr) bool { return plan.Contains(g, startsScans) }))
+	scansPerRow := func(e plan.Expr) bool {
+		s, ok := e.(*plan.Subquery)
+		return ok && !s.RunsOnce() && readsRelations(s.Plan)
+	}
+	return plan.Conjoin(slices.DeleteFunc(common, func(g plan.Expr) bool { return plan.Contains(g, scansPerRow) }))
 }
 
 // walkGuarded calls f for each node of e, with the conditions under which CASE, AND and OR need its value. guards

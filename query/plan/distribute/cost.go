@@ -18,17 +18,18 @@ const (
 	exchangeCostPerServer = 3e5
 	requestCost           = 1e5 // the broker's part of a scan on one server
 
-	byteCost      = 1   // encoding and sending a byte, or receiving and decoding it
-	partitionCost = 30  // choosing a row's receiver and copying the row
-	gatherCost    = 30  // buffering a row on the broker, and taking its fingerprint for a retry
-	exprCost      = 4   // evaluating an expression or updating an aggregate
-	callCost      = 50  // running the right side of a lateral join for one row
-	subplanCost   = 500 // running a correlated subquery for one row
-	replayCost    = 1   // testing a cached row in such a run
-	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
-	cacheMissCost = 80  // the same in a table with more than cachedKeys keys, in addition
-	sortCost      = 100 // sorting a row
-	rangeCost     = 130 // keeping a row until the bounds of the ranges are known, and finding its range
+	byteCost      = 1    // encoding and sending a byte, or receiving and decoding it
+	partitionCost = 30   // choosing a row's receiver and copying the row
+	gatherCost    = 30   // buffering a row on the broker, and taking its fingerprint for a retry
+	exprCost      = 4    // evaluating an expression or updating an aggregate
+	callCost      = 50   // running the right side of a lateral join for one row
+	subplanCost   = 500  // running a correlated subquery without tables for one row
+	memoCost      = 100  // looking for the cached result of a correlated subquery
+	reopenCost    = 2000 // opening one operator of a subquery over tables, and passing a small batch through it
+	hashCost      = 10   // finding a row in a hash table, in addition to 1 per byte of its key
+	cacheMissCost = 80   // the same in a table with more than cachedKeys keys, in addition
+	sortCost      = 100  // sorting a row
+	rangeCost     = 130  // keeping a row until the bounds of the ranges are known, and finding its range
 	// In addition to sortCost: a Sort by keys of more than 16 bytes, and reordering a window's input if
 	// it cannot be divided into partitions that fit in the cache.
 	wideKeyCost       = 300
@@ -131,48 +132,81 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 	return first.rows * exprCost
 }
 
-// chargeSubqueries adds to p what the broker does for the subqueries of its operator: it starts their scans for each
-// row, or computes and broadcasts the rows of ANY and ALL. It returns the work of evaluating the subqueries for in.
+// chargeSubqueries returns the work of evaluating the subqueries and the lateral input of the operator of p for in. On the
+// broker, it also charges p for computing the rows of ANY, ALL and arrays.
 func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work float64) {
 	if len(in) == 0 {
 		return 0
 	}
+	if j, ok := p.node.(*plan.Join); ok && j.Lateral && readsRelations(j.Right) {
+		work += in[0].rows * d.oneRun(j.Right).cost
+	}
 	eachSubquery(p.node, func(q *plan.Subquery) {
 		switch {
-		case q.Correlated && d.rescanCost(q.Plan) == 0:
+		case q.Correlated && !readsRelations(q.Plan):
 			work += in[0].rows * subplanCost
-		case q.Correlated: // the broker caches the result for each outer value
+		case q.Correlated: // the result for each outer value is cached
 			runs, outer := in[0].rows, plan.ColumnRefs(in[0].node)
-			if columns := outerColumns(q.Plan); len(columns) > 0 && slices.Max(columns) < len(outer) {
+			if columns := outerColumns(q.Plan); len(columns) > 0 && slices.Max(columns) < len(outer) && !isVolatile(q.Plan) {
 				runs = costmodel.GroupCount(d.est.Cardinality(in[0].node), pick(outer, columns))
 			}
-			if guard := d.guardOf(p.node, q); guard != nil {
+			if guard := guardOf(p.node, q); guard != nil {
 				runs = min(runs, in[0].rows*d.est.Selectivity(d.est.Cardinality(in[0].node), guard))
 			}
-			p.cost += runs * d.rescanCost(q.Plan)
-		case q.Arg != nil && runsOnce(q):
+			work += in[0].rows*memoCost + runs*d.oneRun(q.Plan).cost
+		case returnsManyValues(q) && q.RunsOnce():
 			rows := d.placements(q.Plan)[0]
-			work += in[0].rows * lookupCost(exprsWidth([]plan.Expr{q.Arg}), rows.rows)
-			if p.cost += rows.cost + rows.buildCost(); !p.onBroker() && !d.opt.Always {
-				p.cost += scatterCost + rows.transferCost()*(d.servers+1)
+			if work += in[0].rows * lookupCost(rowWidth(q.Plan.Columns()), rows.rows); p.onBroker() { // otherwise a connector charges the rows
+				p.cost += rows.cost + rows.buildCost()
 			}
 		}
 	})
 	return work
 }
 
-// rescanCost returns the cost of reading tables in one run of n, a subquery or the right side of a lateral join. The
-// broker sends requests for the scans that depend on the outer row, and replays the rows of the others.
-func (d *distributor) rescanCost(n plan.Node) (cost float64) {
-	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
-		if plan.IsCorrelated(l) {
-			cost += requestCost * d.servers
-		} else if plan.IsCorrelated(n) {
-			cost += subplanCost + d.rows(l)*replayCost
+// The shares of a key's rows that are assumed to satisfy one bound, and two bounds. They are PostgreSQL's defaults.
+const oneBoundShare, twoBoundsShare = 1.0 / 3, 0.005
+
+// oneRun returns the rows and the cost of one run of the subplan n.
+func (d *distributor) oneRun(n plan.Node) *placement {
+	p := &placement{node: n, rows: d.rows(n), cost: reopenCost}
+	if m, ok := n.(*plan.Materialize); ok {
+		p.rows /= costmodel.GroupCount(d.est.Cardinality(m), m.Keys)
+		if m.Low != nil && m.High != nil {
+			p.rows *= twoBoundsShare
+		} else if m.Low != nil || m.High != nil {
+			p.rows *= oneBoundShare
 		}
-	})
-	return cost
+		return p
+	}
+	if isLeaf(n) && plan.IsCorrelated(n) {
+		p.cost += requestCost * d.servers
+	} else if startsScans(n) && isInvariant(n) { // the broker replays these rows
+		return p
+	}
+	var in []*placement
+	for _, input := range n.Inputs() {
+		in = append(in, d.oneRun(input))
+		p.cost += in[len(in)-1].cost
+	}
+	if len(in) == 0 || isLeaf(n) {
+		in = []*placement{{rows: 1}}
+	} else if len(in) == 1 {
+		p.rows = min(p.rows, in[0].rows)
+	}
+	runs := in[0].rows
+	if j, ok := n.(*plan.Join); ok && j.Lateral {
+		p.rows, p.cost = runs*max(in[1].rows, 1), p.cost+(runs-1)*in[1].cost
+	}
+	for _, sub := range plan.Subplans(n) {
+		p.cost += runs * d.oneRun(sub).cost
+	}
+	p.cost += work(n, p.rows, in)
+	return p
 }
+
+// readsRelations reports whether the subplan n reads more than its outer rows.
+func readsRelations(n plan.Node) bool { return startsScans(n) || anyOperator(n, isMaterialize) }
 
 func joinWork(n *plan.Join, rows float64, in []*placement) float64 {
 	left, right, output := in[0].rows, in[1].rows, rows*(exprCost+rowWidth(n.Out)/4)

@@ -127,7 +127,13 @@ func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
 				visit(n.CTE, g)
 			}
 		}
-		eachSubquery(n, func(q *plan.Subquery) { visit(q.Plan, nil) })
+		eachSubquery(n, func(q *plan.Subquery) {
+			if q.RunsOnce() || isLeaf(n) {
+				visit(q.Plan, nil)
+			} else {
+				visit(q.Plan, g)
+			}
+		})
 		for _, in := range n.Inputs() {
 			if _, isStage := in.(*plan.Redistribute); isLeaf(n) && !isStage {
 				visit(in, nil) // the broker runs this build side

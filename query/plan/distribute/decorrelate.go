@@ -80,6 +80,8 @@ func canDecorrelate(n plan.Node) bool {
 	switch n := n.(type) {
 	case *plan.Filter, *plan.Project, *plan.Aggregate:
 		mayNest = true
+	case *plan.Materialize:
+		return false
 	case *plan.CTEScan:
 		return !n.CTE.Correlated
 	case *plan.Join:
@@ -102,13 +104,18 @@ func canNest(n plan.Node) bool { return !slices.ContainsFunc(plan.Operators(n), 
 
 // variesByRow reports whether the node e is a volatile call or a correlated subquery.
 func variesByRow(e plan.Expr) bool {
-	return plan.IsVolatileCall(e) || isSubquery(e) && !runsOnce(e.(*plan.Subquery))
+	return plan.IsVolatileCall(e) || isSubquery(e) && !e.(*plan.Subquery).RunsOnce()
 }
 
-// mayJoinSubqueries reports whether access control allows joins to replace the scans for each row of outer. Under a policy,
-// statistics have no bounds, so a range that selects a few outer rows would be mistaken for a large part of its table.
+// mayJoinSubqueries reports whether access control allows joins to replace the scans for each row of outer.
 func (d *distributor) mayJoinSubqueries(outer plan.Node) bool {
-	return !d.opt.HidesAboveScans && (!d.opt.HasHiddenData || d.opt.Always || !isSelectedByRange(outer))
+	return !d.opt.HidesAboveScans && d.trustsEstimateOf(outer)
+}
+
+// trustsEstimateOf reports whether the estimated size of outer may justify reading the whole input of a subquery. Under a policy,
+// statistics have no bounds, so a range that selects a few outer rows would be mistaken for a large part of its table.
+func (d *distributor) trustsEstimateOf(outer plan.Node) bool {
+	return !d.opt.HasHiddenData || d.opt.Always || !isSelectedByRange(outer)
 }
 
 // isSelectedByRange reports whether an inequality in the filter of a scan can reduce the rows of n. It does not search CTEs.
@@ -263,11 +270,9 @@ func (u *decorrelator) toValues(in plan.Node) referenceMap {
 
 // splitLeaf returns an equivalent of n, a leaf or its MergeAgg, in which the leaf does not read the outer row, or nil.
 func splitLeaf(n plan.Node) plan.Node {
-	l, ok := n.(*plan.Leaf)
-	if !ok {
-		if l, ok = n.Inputs()[0].(*plan.Leaf); !ok {
-			return nil
-		}
+	l := leafOf(n)
+	if l == nil {
+		return nil
 	}
 	correlatedTime := false
 	l.Temporal.EachExpr(func(e *plan.Expr) { correlatedTime = correlatedTime || readsOuterRow(*e) })
@@ -289,10 +294,7 @@ func splitLeaf(n plan.Node) plan.Node {
 		merge.Input = &bare
 		return splitter.node(&merge)
 	}
-	if l.Aggregate {
-		return nil
-	}
-	return splitter.rows(&bare)
+	return splitter.node(&bare)
 }
 
 // splitFilter returns the conjuncts that stay in the filter of l, and those that must wait for the outer row, because

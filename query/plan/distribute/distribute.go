@@ -64,7 +64,7 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 // hasWorkToMove is a cheap test that spares simple plans the search.
 func hasWorkToMove(n plan.Node) bool {
 	found := false
-	eachSubquery(n, func(q *plan.Subquery) { found = found || runsOnce(q) && hasWorkToMove(q.Plan) })
+	eachSubquery(n, func(q *plan.Subquery) { found = found || q.RunsOnce() && hasWorkToMove(q.Plan) })
 	if found {
 		return true
 	}
@@ -102,8 +102,8 @@ type distributor struct {
 	memo    map[plan.Node][]*placement
 	single  map[plan.Node]*placement // the results of onOneServer
 	ctes    map[*plan.CTE]*sharedCTE // by plan.CTE.Identity
-	// inSubplan is true while isFunctionOfRow checks expressions.
-	inSubplan bool
+	// subplanDepth is the nesting of the operator that canSendSubplan is checking.
+	subplanDepth int
 	// decorrelations counts the attempts of decorrelate since its outermost running call began.
 	decorrelations int
 }
@@ -171,7 +171,7 @@ func (d *distributor) placements(n plan.Node) []*placement {
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
 		list = slices.Concat(list, d.withJoinedIn(n), d.withMarkJoin(n), d.withLateralJoins(n), d.withProjectedOperands(n), d.withProjectedKeys(n),
-			d.withoutSubqueryInJoin(n))
+			d.withoutSubqueryInJoin(n), d.withMaterializedScans(n))
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}
@@ -284,7 +284,7 @@ func (d *distributor) onBroker(n plan.Node) *placement {
 	for i, input := range n.Inputs() {
 		if j, ok := n.(*plan.Join); ok && j.Lateral && i == 1 {
 			// The right side of a lateral join runs once per row, so an exchange would not pay off there.
-			in = append(in, &placement{node: input, cost: d.rows(j.Left) * d.rescanCost(input)})
+			in = append(in, &placement{node: input})
 		} else {
 			in = append(in, d.placements(input)[0])
 		}

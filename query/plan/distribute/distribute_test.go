@@ -277,11 +277,27 @@ func TestNestedSubqueriesOnServers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		explained := plantest.ExplainText(distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4}))
-		if !strings.Contains(explained, "Gather") || strings.Contains(explained, "outer1") {
+		root, rescans := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4}), false
+		plan.EachLeaf(root, map[*plan.CTE]bool{}, func(l *plan.Leaf) { rescans = rescans || plan.IsCorrelated(l) })
+		explained := plantest.ExplainText(root)
+		if onBroker, _, found := strings.Cut(explained, "Gather"); !found || rescans || strings.Contains(onBroker, "outer1") {
 			t.Errorf("%s:\n%s", text, explained)
 		}
 	}
+}
+
+func TestMaterializedScans(t *testing.T) {
+	f := func(value string, parts ...string) {
+		t.Helper()
+		checkPlan(t, "select "+value+" from customer", parts...)
+	}
+	const anyClerk = "(select o_clerk from orders where o_custkey = c_custkey order by random() limit 1)"
+	f(anyClerk, "Gather", "SubPlan", "Search Key: o_custkey", "Hash Key: o_custkey", "Scan on orders", "Redistribute", "Scan on customer")
+	f("(select o_clerk from orders where o_orderkey between c_custkey - 1 and c_custkey)", "Gather", "Materialize", "From:", "To:", "Broadcast")
+	f("(select l_tax from lineitem join orders on l_orderkey = o_orderkey and l_suppkey > c_nationkey where o_custkey = c_custkey order by random() limit 1)",
+		"Gather", "Lateral", "Search Key: o_custkey", "Search Key: l_orderkey")
+	// A few scans are cheaper than reading the whole table.
+	checkPlan(t, "select "+anyClerk+" from customer where c_custkey = 5", "Scan on orders", "o_custkey = outer1")
 }
 
 // The latest row of each key is too much for a build side that passes through the broker.
@@ -324,7 +340,8 @@ func TestDeeplyNestedSubqueries(t *testing.T) {
 	}
 }
 
-func TestSubqueriesStayOnTheBrokerIfScansReturnHiddenData(t *testing.T) {
+// The order of the result would show how hidden values were partitioned or sorted.
+func TestSubqueriesDoNotReorderHiddenData(t *testing.T) {
 	c, s := plantest.TPCH()
 	for _, text := range []string{
 		"select exists (select from orders where o_orderkey between c_custkey and c_nationkey), count(*) from customer group by 1",
@@ -337,7 +354,9 @@ func TestSubqueriesStayOnTheBrokerIfScansReturnHiddenData(t *testing.T) {
 		}
 		for _, hidden := range []bool{false, true} {
 			root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, HasHiddenData: true, HidesAboveScans: hidden})
-			if explained := plantest.ExplainText(root); strings.Contains(explained, "Gather") == hidden {
+			explained := plantest.ExplainText(root)
+			reorders := strings.Contains(explained, "Hash Key") || strings.Contains(explained, "Sort Key") || strings.Contains(explained, "Mark Join")
+			if reorders == hidden {
 				t.Errorf("hidden = %v:\n%s", hidden, explained)
 			}
 		}

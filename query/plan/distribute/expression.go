@@ -49,9 +49,9 @@ func (d *distributor) needsStage(e plan.Expr) bool {
 	case *plan.Let, *plan.Variable:
 		return true
 	case *plan.OuterRef:
-		return d.inSubplan && e.Depth == 1
+		return d.subplanDepth > 0
 	case *plan.Subquery:
-		return !d.inSubplan && d.canSend(e)
+		return d.canSend(e)
 	case *plan.Call:
 		if plan.IsRandomCall(e) {
 			f, _ := plan.ResolveExact(e.Fn.Name, plan.ExprTypes(e.Args), d.opt.Dialect)
@@ -64,9 +64,9 @@ func (d *distributor) needsStage(e plan.Expr) bool {
 
 // canSend reports whether a stage can contain the subquery q. There are three ways:
 //
-//   - The broker computes its one value first, and sends it with the stage. An array could exceed a message.
-//   - The broker computes the rows of ANY or ALL first, and broadcasts them (see connectSubqueries).
-//   - The server runs a correlated subquery, if that reads only the row.
+//   - The broker computes its one value first, and sends it with the stage.
+//   - The rows of ANY, ALL or an array are broadcast (see connector.throughPort).
+//   - The server runs a correlated subquery, if that starts no scans.
 func (d *distributor) canSend(q *plan.Subquery) bool {
 	if q.Arg != nil {
 		compare := &plan.Call{Fn: q.Op, Args: []plan.Expr{q.Arg, plan.ColumnRef(q.Plan, 0)}}
@@ -75,12 +75,12 @@ func (d *distributor) canSend(q *plan.Subquery) bool {
 		}
 	}
 	switch {
-	case q.Correlated:
-		return !q.PerCall && d.isFunctionOfRow(q.Plan)
-	case !runsOnce(q) || !canRunEarly(q.Plan, map[plan.Node]bool{}):
+	case !q.RunsOnce():
+		return !q.PerCall && d.canSendSubplan(q.Plan)
+	case !canRunEarly(q.Plan, map[plan.Node]bool{}):
 		return false
-	case q.Arg == nil:
-		return !q.Typ.List
+	case !returnsManyValues(q):
+		return true
 	}
 	return d.opt.Always || d.rows(q.Plan)*rowWidth(q.Plan.Columns()) <= maxBroadcastBytes
 }
@@ -104,50 +104,53 @@ func canRunEarly(n plan.Node, seen map[plan.Node]bool) bool {
 	return !hasExpr(n, plan.HasSideEffects) && !slices.ContainsFunc(inputs, func(in plan.Node) bool { return !canRunEarly(in, seen) })
 }
 
-// isFunctionOfRow reports whether a server can run n, a subquery or the right side of a lateral join, from the outer
-// row alone: n is a short chain of operators over a function such as unnest, or over a short VALUES list.
-func (d *distributor) isFunctionOfRow(n plan.Node) bool {
-	defer func(was bool) { d.inSubplan = was }(d.inSubplan)
-	d.inSubplan = true
-	for range maxSubplanDepth {
-		if slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return !d.stageSafe(e) }) {
-			return false
-		}
-		switch n := n.(type) {
-		case *plan.Values:
-			return len(n.Rows) <= maxConstantRows
-		case *plan.FunctionScan:
-			return norm.ServerCanCall(n.Call, d.opt.Dialect) || plan.IsRecordCall(n.Call)
-		case *plan.Aggregate:
-			if slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Params != nil }) {
-				return false
-			}
-		case *plan.Filter, *plan.Project, *plan.Sort, *plan.Limit, *plan.Distinct:
-		default:
-			return false
-		}
-		n = n.Inputs()[0]
+// canSendSubplan reports whether a server can run n, a correlated subquery or the right side of a lateral join.
+func (d *distributor) canSendSubplan(n plan.Node) bool {
+	d.subplanDepth++
+	defer func() { d.subplanDepth-- }()
+	if d.subplanDepth > maxSubplanDepth || slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return !d.stageSafe(e) }) {
+		return false
 	}
-	return false
+	hasParams, ok := func(c plan.AggCall) bool { return c.Params != nil }, false
+	switch n := n.(type) {
+	case *plan.Materialize:
+		return canRunEarly(n.Input, map[plan.Node]bool{})
+	case *plan.Values:
+		return len(n.Rows) <= maxConstantRows
+	case *plan.FunctionScan:
+		return norm.ServerCanCall(n.Call, d.opt.Dialect) || plan.IsRecordCall(n.Call)
+	case *plan.Aggregate:
+		ok = !slices.ContainsFunc(n.Aggs, hasParams)
+	case *plan.MergeAgg:
+		ok = n.GroupingSets == nil && !slices.ContainsFunc(n.Aggs, hasParams)
+	case *plan.Window:
+		ok = !slices.ContainsFunc(n.Calls, func(c plan.WindowCall) bool { return c.Agg != nil && hasParams(*c.Agg) })
+	case *plan.SetOp:
+		ok = plan.SameTypes(n.Left.Columns(), n.Out) && plan.SameTypes(n.Right.Columns(), n.Out)
+	case *plan.Filter, *plan.Project, *plan.Sort, *plan.Limit, *plan.Distinct, *plan.Join:
+		ok = true
+	}
+	return ok && !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !d.canSendSubplan(in) })
 }
 
 const (
 	// maxConstantRows limits the VALUES lists that are sent to every server as part of a stage.
 	maxConstantRows = 1000
-	maxSubplanDepth = 8
+	// maxSubplanDepth limits the nesting within a subplan, in addition to maxDepth.
+	maxSubplanDepth = 64
 )
 
 // isConstant reports whether each server can compute the same rows of n by itself.
 func (d *distributor) isConstant(n plan.Node) bool {
-	return len(n.Columns()) > 0 && d.isFunctionOfRow(n) && !plan.IsCorrelated(n) && !planHasExpr(n, plan.IsVolatileCall)
+	// A join or a window may spill on only some servers, and a LIMIT above it would then keep different rows.
+	mayDiffer := func(n plan.Node) bool {
+		_, isWindow := n.(*plan.Window)
+		return isWindow || len(n.Inputs()) > 1 || hasExpr(n, isSubquery)
+	}
+	return len(n.Columns()) > 0 && !anyOperator(n, mayDiffer) && d.canSendSubplan(n) && isInvariant(n)
 }
 
 // hasExpr reports whether f is true for a node of the expressions of the operator n.
 func hasExpr(n plan.Node, f func(plan.Expr) bool) bool {
 	return slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, f) })
-}
-
-// planHasExpr is like hasExpr, but includes the inputs of n.
-func planHasExpr(n plan.Node, f func(plan.Expr) bool) bool {
-	return hasExpr(n, f) || slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return planHasExpr(in, f) })
 }

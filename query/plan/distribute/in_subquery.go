@@ -79,7 +79,7 @@ func joinableIn(n plan.Node) (out []*plan.Subquery) {
 		return nil
 	}
 	eachSubquery(n, func(q *plan.Subquery) {
-		if q.Kind != plan.SubqueryAny || q.Op.Name != "=" || !runsOnce(q) || slices.Contains(out, q) {
+		if q.Kind != plan.SubqueryAny || q.Op.Name != "=" || !q.RunsOnce() || slices.Contains(out, q) {
 			return
 		}
 		t, cols := q.Arg.Type(), q.Plan.Columns()

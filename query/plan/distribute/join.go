@@ -168,9 +168,9 @@ func (d *distributor) shuffleHeavy(p *placement, keys []plan.Expr, heavy plan.He
 	return out
 }
 
-// lateralJoin expands each row on the server that has it, if the right side needs only that row.
+// lateralJoin expands each row on the server that has it, if the right side starts no scans.
 func (d *distributor) lateralJoin(n *plan.Join) (out []*placement) {
-	if !d.isFunctionOfRow(n.Right) {
+	if !d.canSendSubplan(n.Right) {
 		return d.decorrelate(n)
 	}
 	for _, left := range d.onServers(n.Left) {
@@ -321,11 +321,8 @@ func (d *distributor) mayHoist(l *plan.Leaf, join int) bool {
 // hoist moves the first join for which from returns true, and all later joins, out of a leaf. n is that
 // leaf or its MergeAgg. The result is nil if there is no such join.
 func hoist(n plan.Node, from func(l *plan.Leaf, join int) bool) plan.Node {
-	l, ok := n.(*plan.Leaf)
-	if m, merges := n.(*plan.MergeAgg); merges {
-		l, ok = m.Input.(*plan.Leaf)
-	}
-	if !ok || len(l.Joins) == 0 || !l.Aggregate && (l.Limit >= 0 || l.First != nil) || plan.IsCorrelated(l) {
+	l := leafOf(n)
+	if l == nil || len(l.Joins) == 0 || !l.Aggregate && (l.Limit >= 0 || l.First != nil) || plan.IsCorrelated(l) {
 		return nil
 	}
 	for i := range l.Joins {
@@ -334,6 +331,15 @@ func hoist(n plan.Node, from func(l *plan.Leaf, join int) bool) plan.Node {
 		}
 	}
 	return nil
+}
+
+// leafOf returns n if it is a leaf, its input if it is the MergeAgg of a leaf, and otherwise nil.
+func leafOf(n plan.Node) *plan.Leaf {
+	if m, merges := n.(*plan.MergeAgg); merges {
+		n = m.Input
+	}
+	l, _ := n.(*plan.Leaf)
+	return l
 }
 
 // fromTables reports whether all sources of a plan are table scans.

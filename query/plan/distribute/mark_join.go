@@ -61,7 +61,7 @@ func correlatedFilter(n plan.Node) *plan.Filter {
 	return nil
 }
 
-// newMarkJoin returns a mark join of outer with the input of f, and an expression over it that tells whether f has a row.
+// newMarkJoin returns a mark join of outer with the input of f, and an expression over it that is true if f has a row.
 func newMarkJoin(outer plan.Node, f *plan.Filter) (*plan.Join, plan.Expr) {
 	join := newJoin(plan.JoinAnti, outer, f.Input)
 	exists := join.AddMark()

@@ -13,13 +13,16 @@ type reference struct{ depth, index int }
 // change CTEs.
 type referenceMap func(reference) reference
 
+// deeper moves an expression or a plan into one more subplan.
+var deeper referenceMap = func(r reference) reference { return reference{r.depth + 1, r.index} }
+
 // expr returns a renumbered copy of e, which is nested in level subqueries or lateral joins of the operator.
 func (m referenceMap) expr(e plan.Expr, level int) plan.Expr {
 	return plan.RewriteUp(e, func(x plan.Expr) plan.Expr {
 		from := reference{depth: -1}
 		switch x := x.(type) {
 		case *plan.Subquery:
-			if !runsOnce(x) {
+			if !x.RunsOnce() {
 				q := *x
 				q.Plan, q.Correlated = m.node(x.Plan, level+1), x.Correlated || level == 0
 				return &q
@@ -72,7 +75,10 @@ func outerColumns(n plan.Node) (columns []int) {
 	return columns
 }
 
-// readsOuterRow does not search the subqueries of e.
+// readsOuterRow reports whether e may read an outer row. It assumes that any correlated subquery does.
 func readsOuterRow(e plan.Expr) bool {
-	return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*plan.OuterRef); return ok })
+	return plan.Contains(e, func(x plan.Expr) bool {
+		_, isOuter := x.(*plan.OuterRef)
+		return isOuter || isSubquery(x) && variesByRow(x)
+	})
 }

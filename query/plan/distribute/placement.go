@@ -107,6 +107,9 @@ func (d *distributor) place(n plan.Node, rows float64, in ...*placement) *placem
 	default:
 		p.cost += cost
 	}
+	if len(in) > 0 {
+		(&connector{d, p, in[0]}).connect(p.node, 0)
+	}
 	return p
 }
 

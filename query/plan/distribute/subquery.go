@@ -81,7 +81,7 @@ func isEmptyRow(n plan.Node) bool {
 
 // canJoin reports whether q, a subquery of n, reads a large shared CTE and can become a join.
 func (d *distributor) canJoin(n plan.Node, q *plan.Subquery) bool {
-	if len(d.ctes) == 0 || q.Kind != plan.SubqueryScalar || !runsOnce(q) || !hasOneRow(q.Plan) || len(q.Plan.Columns()) != 1 || q.Plan.Columns()[0].Type != q.Typ {
+	if len(d.ctes) == 0 || q.Kind != plan.SubqueryScalar || !q.RunsOnce() || !hasOneRow(q.Plan) || len(q.Plan.Columns()) != 1 || q.Plan.Columns()[0].Type != q.Typ {
 		return false
 	}
 	worthwhile := false
@@ -141,7 +141,7 @@ func (s *errorSearch) operator(n plan.Node) bool {
 func (s *errorSearch) expr(e plan.Expr) (found bool) {
 	plan.Walk(e, func(x plan.Expr) bool {
 		if c, ok := x.(*plan.Call); ok && c.Fn.Name == plan.AnyPrefix+"=" && !plan.NodeCanFail(c) {
-			if q, ok := c.Args[1].(*plan.Subquery); ok && q.Kind == plan.SubqueryArray && q.Typ.More == 0 && runsOnce(q) && isRepeatable(q.Plan) {
+			if q, ok := c.Args[1].(*plan.Subquery); ok && q.Kind == plan.SubqueryArray && q.Typ.More == 0 && q.RunsOnce() && isRepeatable(q.Plan) {
 				found = found || s.expr(c.Args[0]) || s.operator(q.Plan)
 				return false
 			}

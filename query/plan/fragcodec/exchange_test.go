@@ -63,6 +63,7 @@ func stagesOf(root plan.Node) (out []*plan.Fragment) {
 }
 
 var exchangedSQL = []string{
+	"select (select (select l_tax from lineitem where l_orderkey = o_orderkey and l_suppkey between c_nationkey and o_custkey) from orders where o_custkey = c_custkey) from customer",
 	"select o_orderkey, sum(l_quantity) from orders join lineitem on l_orderkey = o_orderkey group by o_orderkey having sum(l_quantity) > 300 order by 2 desc limit 10",
 	"select l_partkey, l_suppkey, count(*), avg(l_discount) from lineitem group by 1, 2",
 	"select o_orderpriority, count(distinct l_suppkey) from orders left join lineitem on l_orderkey = o_orderkey and l_shipdate > o_orderdate where o_totalprice > 5 group by 1",

@@ -33,6 +33,7 @@ const (
 	tagSubquery
 	tagLet
 	tagVariable
+	tagDistantOuterRef // an outer reference with a depth of more than 1
 )
 
 // maxExprDepth bounds the nesting of a decoded expression.
@@ -50,9 +51,9 @@ type encoder struct {
 	err error
 	// inStage is true in the operators of a stage. Only they can evaluate subqueries and variables.
 	inStage bool
-	// correlated is true in a subquery or the right side of a lateral join, where outer references are valid.
-	correlated bool
-	variables  []*plan.Variable // of the enclosing Lets, from the outermost
+	// level is the number of enclosing subqueries and right sides of lateral joins, whose outer rows are in scope.
+	level     int
+	variables []*plan.Variable // of the enclosing Lets, from the outermost
 }
 
 func (enc *encoder) typ(t schema.Type) { enc.dst = column.AppendType(enc.dst, t) }
@@ -89,10 +90,12 @@ func (enc *encoder) expr(e plan.Expr) {
 		enc.byte(tagColRef)
 		enc.uvarint(uint64(e.Index))
 	case *plan.OuterRef:
-		if !enc.correlated || e.Depth != 1 {
+		if e.Depth > enc.level {
 			enc.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
 		}
-		enc.byte(tagOuterRef)
+		if enc.tag(e.Depth > 1, tagDistantOuterRef, tagOuterRef); e.Depth > 1 {
+			enc.uvarint(uint64(e.Depth))
+		}
 		enc.uvarint(uint64(e.Index))
 	case *plan.Const:
 		enc.byte(tagConst)
@@ -198,9 +201,9 @@ type decoder struct {
 	dialect fn.Dialect
 	cols    []plan.LeafCol
 	depth   int
-	// These fields correspond to those of encoder. outer has the columns that outer references read.
+	// These fields correspond to those of encoder. outer has the columns of each outer row, the nearest last.
 	inStage   bool
-	outer     []plan.LeafCol
+	outer     [][]plan.LeafCol
 	variables []*plan.Variable
 }
 
@@ -343,7 +346,9 @@ func (d *decoder) expr() plan.Expr {
 	case tagColRef:
 		return d.colRef()
 	case tagOuterRef:
-		return d.outerRef()
+		return d.outerRef(1)
+	case tagDistantOuterRef:
+		return d.outerRef(int(d.uint32()))
 	case tagConst:
 		return &plan.Const{Value: d.value()}
 	case tagCall:
@@ -383,13 +388,13 @@ func (d *decoder) colRef() plan.Expr {
 	return &plan.ColRef{Index: int(i), Name: c.Name, Typ: c.Type}
 }
 
-func (d *decoder) outerRef() plan.Expr {
-	i := d.uvarint()
-	if i >= uint64(len(d.outer)) {
-		d.fail("outer column index %d is out of range for %d columns", i, len(d.outer))
+func (d *decoder) outerRef(depth int) plan.Expr {
+	i := int(d.uint32())
+	if depth < 1 || depth > len(d.outer) || i >= len(d.outer[len(d.outer)-depth]) {
+		d.fail("outer column %d at depth %d is out of range", i, depth)
 		return plan.NullExpr
 	}
-	return &plan.OuterRef{Depth: 1, Index: int(i), Typ: d.outer[i].Type}
+	return &plan.OuterRef{Depth: depth, Index: i, Typ: d.outer[len(d.outer)-depth][i].Type}
 }
 
 func (d *decoder) boolean() plan.Expr {

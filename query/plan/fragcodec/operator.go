@@ -36,6 +36,7 @@ const (
 	tagDivideStates
 	tagMarkJoin
 	tagNotInMarkJoin
+	tagMaterialize
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -117,6 +118,8 @@ func (enc *encoder) node(n plan.Node) {
 		}
 		enc.specs(n.Aggs)
 		enc.uvarint(uint64(n.Parts))
+	case *plan.Materialize:
+		enc.materialize(n)
 	case *plan.EncodedRows:
 		enc.byte(tagEncodedRows)
 		enc.columns(n.Out)
@@ -276,6 +279,8 @@ func (d *decoder) node() plan.Node {
 		return d.gapFill()
 	case tagDivideStates:
 		return d.divideStates()
+	case tagMaterialize:
+		return d.materialize()
 	case tagEncodedRows:
 		return &plan.EncodedRows{Out: d.columns(), Data: d.take(d.length(1))}
 	default:

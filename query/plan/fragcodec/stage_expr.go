@@ -39,10 +39,20 @@ func (enc *encoder) stageExpr(e plan.Expr) bool {
 
 // subplan appends the plan of a subquery, or the right side of a lateral join.
 func (enc *encoder) subplan(n plan.Node) {
-	correlated, variables := enc.correlated, enc.variables
-	enc.correlated, enc.variables = true, nil
+	variables := enc.variables
+	enc.level, enc.variables = enc.level+1, nil
 	enc.node(n)
-	enc.correlated, enc.variables = correlated, variables
+	enc.level, enc.variables = enc.level-1, variables
+}
+
+func (enc *encoder) materialize(n *plan.Materialize) {
+	enc.byte(tagMaterialize)
+	enc.node(n.Input)
+	enc.exprs(n.Keys)
+	enc.optional(n.Order)
+	enc.exprs(n.Values)
+	enc.optional(n.Low)
+	enc.optional(n.High)
 }
 
 func (d *decoder) stageExpr(tag byte) plan.Expr {
@@ -93,8 +103,22 @@ func (d *decoder) subquery() plan.Expr {
 // subplan decodes a plan whose outer references read the given columns.
 func (d *decoder) subplan(outer []plan.LeafCol) plan.Node {
 	cols, enclosing, variables := d.cols, d.outer, d.variables
-	d.outer, d.variables = outer, nil
+	d.outer, d.variables = append(d.outer, outer), nil
 	n := d.node()
 	d.cols, d.outer, d.variables = cols, enclosing, variables
+	return n
+}
+
+func (d *decoder) materialize() plan.Node {
+	n := &plan.Materialize{Input: d.input(), Keys: d.exprs(), Order: d.optional()}
+	d.cols = nil
+	n.Values, n.Low, n.High = d.exprs(), d.optional(), d.optional()
+	matches := func(key, value plan.Expr) bool {
+		return value == nil || key != nil && plan.SameOrder(key.Type(), value.Type())
+	}
+	if d.err != nil || !slices.EqualFunc(n.Keys, n.Values, matches) || !matches(n.Order, n.Low) || !matches(n.Order, n.High) {
+		d.fail("the values of a search do not match its keys")
+		return invalidNode
+	}
 	return n
 }

@@ -236,6 +236,8 @@ func describe(n plan.Node) string {
 		return "Gather"
 	case *plan.DivideStates:
 		return [...]string{"Summarize Percentiles", "Trim Percentiles", "Split Distinct Sets"}[n.Step]
+	case *plan.Materialize:
+		return "Materialize"
 	case *plan.Scatter:
 		return "Scatter from Broker"
 	case *plan.RangePartition:
@@ -322,6 +324,13 @@ func detailLines(n plan.Node) []string {
 		}
 	case *plan.RangePartition:
 		d.add("Sort Key: %s", plan.KeysString(n.Keys))
+	case *plan.Materialize:
+		for i := range n.Keys {
+			d.add("Search Key: %s = %s", plan.ExprString(n.Keys[i]), plan.ExprString(n.Values[i]))
+		}
+		d.expr("Sort Key", n.Order)
+		d.expr("From", n.Low)
+		d.expr("To", n.High)
 	case *plan.VirtualScan:
 		d.expr("Filter", n.Filter)
 	case *plan.FunctionScan:

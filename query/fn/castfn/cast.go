@@ -199,6 +199,8 @@ func scalarConversion(from, to schema.Type) (converter, error) {
 		return oidConversion(from, to), nil
 	case from.ID == schema.TypeInet && to.ID == schema.TypeCIDR:
 		return castToNetwork, nil
+	case from.ID == schema.TypeInet && to.IsText() && to.ID != schema.TypeName:
+		return castInetToText, nil
 	case from.ID == schema.TypeMacaddr8 && to.ID == schema.TypeMacaddr:
 		return castToShortMAC, nil
 	case from.ID == schema.TypeMoney && to.ID == schema.TypeNumeric:
@@ -257,6 +259,15 @@ func castToText(c *castArgs) error {
 		c.out.Offsets = append(c.out.Offsets, uint32(len(c.out.Data)))
 		c.out.N++
 		return nil
+	})
+}
+
+// castInetToText includes the prefix length even for a single host, as PostgreSQL's cast does. The output function omits it.
+func castInetToText(c *castArgs) error {
+	return c.each(func(i int) error {
+		b, err := pgtype.FitText(textio.FormatInet(nil, schema.Type{ID: schema.TypeCIDR}, c.v.Bytes(i)), c.to)
+		c.out.AppendBytes(b)
+		return err
 	})
 }
 

@@ -243,8 +243,8 @@ func registerConcat(r *fn.Registry) {
 		vectorizeConcat(r.Row(signature, func(c *fn.Call, i int) error { return PutConcat(c, c.Bytes(0, i), c.Bytes(1, i)) }))
 	}
 	printed := func(c *fn.Call, i int) error {
-		castArg(c, 0, i)
-		castArg(c, 1, i)
+		c.Out.Data = appendCast(c.Out.Data, c, 0, i)
+		c.Out.Data = appendCast(c.Out.Data, c, 1, i)
 		return c.EndRow()
 	}
 	r.Row("||(text,anynonarray) text stable", printed)
@@ -286,14 +286,16 @@ func AppendArgText(c *fn.Call, k, i int) {
 	c.Out.Data = textio.FormatText(c.Out.Data, c.Ctx, c.Args[k], i)
 }
 
-// castArg appends an argument to c.Out.Data as CAST(x AS text) would format it. Unlike
-// AppendArgText, it formats booleans as "true" and "false".
-func castArg(c *fn.Call, k, i int) {
-	if v := c.Args[k]; v.Kind() == schema.KindBool {
-		c.Out.Data = strconv.AppendBool(c.Out.Data, c.Bool(k, i))
-		return
+// appendCast appends an argument as CAST(x AS text) would format it. Unlike AppendArgText, it
+// formats booleans as "true" and "false", and always includes the prefix length of an address.
+func appendCast(dst []byte, c *fn.Call, k, i int) []byte {
+	switch v := c.Args[k]; {
+	case v.Kind() == schema.KindBool:
+		return strconv.AppendBool(dst, c.Bool(k, i))
+	case v.Type == schema.Type{ID: schema.TypeInet}:
+		return textio.FormatInet(dst, schema.Type{ID: schema.TypeCIDR}, c.Bytes(k, i))
 	}
-	AppendArgText(c, k, i)
+	return textio.FormatText(dst, c.Ctx, c.Args[k], i)
 }
 
 func concatWS(c *fn.Call, i int) error {
@@ -347,13 +349,13 @@ func registerTextTransforms(r *fn.Registry) {
 	r.Row("quote_ident(text) text", func(c *fn.Call, i int) error { return c.PutStr(pgtype.QuoteIdent(c.Str(0, i))) })
 	r.Row("quote_literal(text) text", func(c *fn.Call, i int) error { return c.PutStr(quoteLiteral(c.Str(0, i))) })
 	r.Row("quote_literal(any) text stable", func(c *fn.Call, i int) error {
-		return c.PutStr(quoteLiteral(textio.FormatValue(c.Ctx, c.Args[0].Value(i))))
+		return c.PutStr(quoteLiteral(string(appendCast(nil, c, 0, i))))
 	})
 	r.Row("quote_nullable(any) text stable null", func(c *fn.Call, i int) error {
 		if c.IsNull(0, i) {
 			return c.PutStr("NULL")
 		}
-		return c.PutStr(quoteLiteral(textio.FormatValue(c.Ctx, c.Args[0].Value(i))))
+		return c.PutStr(quoteLiteral(string(appendCast(nil, c, 0, i))))
 	})
 	r.Row("overlay(text,text,int4) text", func(c *fn.Call, i int) error {
 		return overlay(c, i, int64(pgtype.RuneCount(c.Bytes(1, i))))

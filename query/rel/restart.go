@@ -58,10 +58,7 @@ func (r *restartable) restart(cause error) (bool, error) {
 	if r.operator.Close(); r.isRoot {
 		q.closeAllFiles()
 		clear(q.ctes)
-		for _, index := range q.indexes {
-			index.free()
-		}
-		clear(q.indexes)
+		q.freeIndexes()
 	}
 	// Reserve returns the freed memory to the pool, which servers in this process share.
 	if err := q.Mem.Reserve(0); err != nil {

@@ -40,6 +40,18 @@ func (q *query) closeAllFiles() {
 	}
 }
 
+// freeIndexes releases the materialized rows of the query and its forks, whose operators must have been closed.
+func (q *query) freeIndexes() {
+	for _, index := range q.indexes {
+		index.free()
+	}
+	clear(q.indexes)
+	for _, f := range q.forks {
+		f.freeIndexes()
+		_ = f.Mem.Reserve(0) // releasing cannot fail
+	}
+}
+
 // Run starts executing a plan and returns its result rows. The plan's parameters must already be
 // bound.
 func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {

@@ -83,10 +83,6 @@ func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 		return n, nil
 	}
 	out := plan.CopyWithHints(n)
-	if m, ok := out.(*plan.Materialize); ok {
-		m.Input, err = s.resolveScatter(m.Input)
-		return m, err
-	}
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr {
 		return plan.RewriteUp(e, func(x plan.Expr) plan.Expr {
 			switch q, ok := x.(*plan.Subquery); {
@@ -103,6 +99,10 @@ func (s *senders) resolveStage(n plan.Node) (_ plan.Node, err error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if m, ok := out.(*plan.Materialize); ok {
+		m.Input, err = s.resolveScatter(m.Input)
+		return m, err
 	}
 	return out, plan.EachInput(out, func(in *plan.Node) (err error) {
 		*in, err = s.resolveStage(*in)

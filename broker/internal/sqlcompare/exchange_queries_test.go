@@ -205,6 +205,7 @@ func materializedQuery(r *rand.Rand) *Syntax {
 	value := func() *Syntax {
 		where := seq(" WHERE ", oneOf(r, "", "i.k = o.k AND ", "i.s = o.s AND i.k = o.v AND ", "i.k = o.v + 1 AND ", "upper(i.s) = upper(o.s) AND "),
 			oneOf(r, "i.v < o.v", "o.s <= i.s", "i.v BETWEEN o.k - 1 AND o.v", "o.v > 1", "o.v <> 0 AND i.v = 4 / o.v", "i.v >= o.k * 0.5",
+				"i.v = (SELECT max(x.v) FROM td x WHERE x.k = o.k)", "i.v > o.v - (SELECT min(k) FROM tb)",
 				"i.v IN (SELECT k FROM tb LIMIT 99) = (o.v > 1)", "i.v <= (SELECT count(*) FROM td x WHERE x.k = o.k AND x.v > i.k)"))
 		from := seq(" FROM ", oneOf(r, anyRows(r), "tb", "c"), " i", oneOf(r, seq(), seq(),
 			seq(oneOf(r, "", " LEFT", " RIGHT"), " JOIN ", oneOf(r, "td", "c", "(SELECT * FROM tc WHERE s = o.s)"), " z ON z.k = i.v", oneOf(r, "", " AND z.v <> o.v"))), where)

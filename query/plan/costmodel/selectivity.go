@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -252,4 +253,46 @@ func boundSelectivity(card *Cardinality, c *plan.Call) float64 {
 		return 1 - below
 	}
 	return below
+}
+
+// BandSelectivity estimates the fraction of rows whose key is between two bounds that read an outer row.
+func BandSelectivity(card *Cardinality, key, low, high plan.Expr) float64 {
+	const unknownWidth = 0.005 // PostgreSQL's default
+	low, from := splitOffset(low)
+	high, to := splitOffset(high)
+	ref, isCol := comparedColumn(key)
+	if !isCol || ref.Index >= len(card.Cols) || !plan.SameExpr(low, high) {
+		return unknownWidth
+	}
+	col := &card.Cols[ref.Index]
+	if !col.ranged || col.hi <= col.lo {
+		return unknownWidth
+	}
+	return min(max(to-from, 0)/(col.hi-col.lo)+1/card.DistinctOf(ref.Index), 1)
+}
+
+// splitOffset returns e as the sum of base and a constant, in the units of numberOf. It ignores casts.
+func splitOffset(e plan.Expr) (base plan.Expr, offset float64) {
+	if cast, ok := e.(*plan.Cast); ok {
+		return splitOffset(cast.Arg)
+	}
+	c, ok := e.(*plan.Call)
+	if !ok || len(c.Args) != 2 || c.Fn.Name != "+" && c.Fn.Name != "-" {
+		return e, 0
+	}
+	k, ok := c.Args[1].(*plan.Const)
+	if !ok {
+		return e, 0
+	}
+	step, _ := numberOf(k.Value)
+	if iv := k.Value.Iv; k.Value.Type.ID == schema.TypeInterval {
+		step = (30*float64(iv.Months)+float64(iv.Days))*plan.DayMicros + float64(iv.Micros)
+	} else if c.Typ == schema.Date {
+		step *= plan.DayMicros
+	}
+	if c.Fn.Name == "-" {
+		step = -step
+	}
+	base, offset = splitOffset(c.Args[0])
+	return base, offset + step
 }

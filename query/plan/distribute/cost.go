@@ -164,18 +164,15 @@ func (d *distributor) chargeSubqueries(p *placement, in []*placement) (work floa
 	return work
 }
 
-// The shares of a key's rows that are assumed to satisfy one bound, and two bounds. They are PostgreSQL's defaults.
-const oneBoundShare, twoBoundsShare = 1.0 / 3, 0.005
-
 // oneRun returns the rows and the cost of one run of the subplan n.
 func (d *distributor) oneRun(n plan.Node) *placement {
 	p := &placement{node: n, rows: d.rows(n), cost: reopenCost}
 	if m, ok := n.(*plan.Materialize); ok {
 		p.rows /= costmodel.GroupCount(d.est.Cardinality(m), m.Keys)
 		if m.Low != nil && m.High != nil {
-			p.rows *= twoBoundsShare
+			p.rows *= costmodel.BandSelectivity(d.est.Cardinality(m), m.Order, m.Low, m.High)
 		} else if m.Low != nil || m.High != nil {
-			p.rows *= oneBoundShare
+			p.rows *= costmodel.RangeSelectivity
 		}
 		return p
 	}

@@ -312,7 +312,7 @@ func (d *distributor) scan(l *plan.Leaf) *placement {
 	p := &placement{node: out, share: 1 / d.servers, open: true, rows: d.rows(l)}
 	for i := range l.Joins {
 		build := d.buildSide(l, l.Joins[i].Build)
-		out.Joins[i].Build, p.cost = build.node, p.cost+build.cost
+		out.Joins[i].Build, p.cost = build.node, p.cost+build.cost+d.repeatedHashingCost(l, i)
 	}
 	if !l.Aggregate && len(l.OrderBy) > 0 { // each server returns its own top N
 		p.rows = min(p.rows*d.servers, d.est.AfterJoins(l).Rows)

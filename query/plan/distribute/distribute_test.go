@@ -155,6 +155,8 @@ func TestDistributedJoins(t *testing.T) {
 		t.Helper()
 		checkPlan(t, text, parts...)
 	}
+	// A build side that is as large as the probe side is shuffled, although it would fit in a broadcast.
+	f("select count(*) from partsupp a join partsupp b on a.ps_partkey = b.ps_availqty and a.ps_availqty = b.ps_partkey", "Gather", "Hash Join", "Redistribute")
 	// A stage sends its groups to the leaf that probes them.
 	f("select count(*) from lineitem join (select ps_partkey k, avg(ps_availqty) q from partsupp group by 1) s on l_partkey = k and l_quantity < q",
 		"on lineitem", "Broadcast", "Merge Aggregate")
@@ -296,6 +298,12 @@ func TestMaterializedScans(t *testing.T) {
 	f("(select o_clerk from orders where o_orderkey between c_custkey - 1 and c_custkey)", "Gather", "Materialize", "From:", "To:", "Broadcast")
 	f("(select l_tax from lineitem join orders on l_orderkey = o_orderkey and l_suppkey > c_nationkey where o_custkey = c_custkey order by random() limit 1)",
 		"Gather", "Lateral", "Search Key: o_custkey", "Search Key: l_orderkey")
+	f("(select o_clerk from orders where o_orderkey = (select max(s_suppkey) from supplier where s_nationkey = c_nationkey) and o_custkey <> c_custkey)",
+		"Search Key: o_orderkey")
+	// The outer keys filter the scan, in case they are even fewer than expected.
+	checkPlan(t, "select "+anyClerk+" from customer where c_name like '%77%'", "Materialize", "Scan on orders", "Semi", "join input")
+	// Servers count the rows of a wide band faster in their segments.
+	f("(select count(*) + random() from orders where o_orderkey between c_custkey and c_custkey + 5000000)", "on orders", "outer1")
 	// A few scans are cheaper than reading the whole table.
 	checkPlan(t, "select "+anyClerk+" from customer where c_custkey = 5", "Scan on orders", "o_custkey = outer1")
 }

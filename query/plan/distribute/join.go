@@ -3,6 +3,7 @@ package distribute
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -312,11 +313,36 @@ func (d *distributor) canStreamBuild(build plan.Node) bool {
 }
 
 // mayHoist reports whether a join could be cheaper in a stage, because the broker would have to compute
-// or relay a large build side.
+// or relay a large build side, or because every server would hash it.
 func (d *distributor) mayHoist(l *plan.Leaf, join int) bool {
 	build := l.Joins[join].Build
-	return !plan.IsPlainScan(build) && d.placements(build)[0].cost > exchangeCost && len(d.onServers(build)) > 0
+	if plan.IsPlainScan(build) {
+		return d.repeatedHashingCost(l, join) > 0
+	}
+	return d.placements(build)[0].cost > exchangeCost && len(d.onServers(build)) > 0
 }
+
+// repeatedHashingCost returns the cost of hashing the keys of a join in a leaf, if a shuffle may divide that work. It is 0 if a
+// shuffle would move more rows than the broadcast, or if the leaf is likely to avoid the work: a single integer key often indexes an
+// array, or has ranges that keep the join local. So do the buckets of a temporal table.
+func (d *distributor) repeatedHashingCost(l *plan.Leaf, join int) float64 {
+	j := &l.Joins[join]
+	if len(j.Keys) == 0 || len(j.Keys) == 1 && j.Keys[0].Type().Kind() != schema.KindBytes || j.NullAware || l.Temporal != nil || d.opt.HasHiddenData {
+		return 0
+	}
+	build := d.rows(j.Build)
+	if !plan.IsPlainScan(j.Build) || build < minShuffledBuildRows {
+		return 0
+	}
+	probe, _ := firstJoins(l, join)
+	if d.rows(probe)+build >= build*d.servers {
+		return 0
+	}
+	return (build + d.rows(probe)/d.servers) * lookupCost(exprsWidth(j.Keys), build)
+}
+
+// minShuffledBuildRows is the size from which hashing a build side takes longer than a few exchanges.
+const minShuffledBuildRows = 5 * exchangeCost / cacheMissCost
 
 // hoist moves the first join for which from returns true, and all later joins, out of a leaf. n is that
 // leaf or its MergeAgg. The result is nil if there is no such join.

@@ -25,7 +25,7 @@ func (d *distributor) withMaterializedScans(n plan.Node) []*placement {
 	if slices.ContainsFunc(subplansOf(out), startsScans) {
 		return nil
 	}
-	return slices.Concat(d.placements(out), d.withPartitionedOuterRows(out))
+	return slices.Concat(d.placements(out), d.withReducedInput(out))
 }
 
 // subplansOf returns the subplans of the operator n.
@@ -58,8 +58,8 @@ func replaceInputs(n plan.Node, f func(plan.Node) plan.Node) {
 
 // anyOperator reports whether f is true for an operator that runs whenever the subplan n does.
 func anyOperator(n plan.Node, f func(plan.Node) bool) bool {
-	return f(n) || !isMaterialize(n) &&
-		slices.ContainsFunc(append(plan.Subplans(n), n.Inputs()...), func(in plan.Node) bool { return anyOperator(in, f) })
+	below := func(in plan.Node) bool { return anyOperator(in, f) }
+	return f(n) || slices.ContainsFunc(plan.Subplans(n), below) || !isMaterialize(n) && slices.ContainsFunc(n.Inputs(), below)
 }
 
 func isMaterialize(n plan.Node) bool {
@@ -192,7 +192,17 @@ func comparisonsBelow(p *plan.Project, conds []comparison) (out []comparison) {
 // canSearch reports whether a Materialize can use c. It computes the key for all rows, and the value one more time.
 func (d *distributor) canSearch(c comparison) bool {
 	return norm.LeafSafe(c.key, d.opt.Dialect) && !plan.CanFail(c.key) && plan.Contains(c.key, isColumn) &&
-		plan.SameOrder(c.key.Type(), c.value.Type()) && !plan.Contains(c.value, isSubquery) && !plan.Contains(c.value, plan.IsVolatileCall)
+		plan.SameOrder(c.key.Type(), c.value.Type()) && !plan.Contains(c.value, variesWithinRun)
+}
+
+// variesWithinRun reports whether two evaluations of the node e for the same outer rows may differ.
+func variesWithinRun(e plan.Expr) bool {
+	q, ok := e.(*plan.Subquery)
+	if !ok {
+		return plan.IsVolatileCall(e)
+	}
+	nests := anyOperator(q.Plan, func(n plan.Node) bool { return hasExpr(n, isSubquery) })
+	return nests || !isRepeatable(q.Plan) || isVolatile(q.Plan) || len(outerColumns(q.Plan)) > 0
 }
 
 // searchingJoin is withoutScans for a join with one much larger input, which a hash join would read for each outer
@@ -256,8 +266,9 @@ func (d *distributor) materialize(n plan.Node, conds []comparison, ordered bool)
 			m.Order, m.Low, m.High = r.key, r.low, r.high
 		}
 	}
+	plan.ReplaceSubplans(m, func(sub plan.Node) plan.Node { return d.withoutScans(sub, nil) })
 	switch {
-	case ordered:
+	case ordered: // only the broker may number the rows, because an exchange below the window would mix the branches of a UNION ALL
 		m.Input = numberRows(n, nil, nil)
 		m.Order, d.memo[m.Input] = plan.ColumnRef(m, len(n.Columns())), []*placement{d.onBroker(m.Input)}
 	case len(n.Columns()) == 0: // an exchange needs a column

@@ -8,42 +8,60 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// withPartitionedOuterRows returns the placements of n in which its outer rows are partitioned by the values for which
-// its largest Materialize searches. Each server then needs only a part of that input.
-func (d *distributor) withPartitionedOuterRows(n plan.Node) []*placement {
-	if j, ok := n.(*plan.Join); ok && !j.Lateral || d.servers < 2 {
+// withReducedInput returns the placements of n in which each server gets only a part of the input of its largest
+// Materialize. The outer rows are partitioned by the values that they search for. If they search for few of its keys, these
+// values also become a runtime filter of that input.
+func (d *distributor) withReducedInput(n plan.Node) []*placement {
+	outer := d.onServers(n.Inputs()[0])
+	if j, ok := n.(*plan.Join); ok && !j.Lateral || len(outer) == 0 {
 		return nil
 	}
-	var keys []plan.Expr
-	most := 0.0
-	var visit func(n plan.Node, level int)
-	visit = func(n plan.Node, level int) {
-		if m, ok := n.(*plan.Materialize); ok {
-			values := slices.DeleteFunc(d.outerValues(m, level), func(e plan.Expr) bool { return e == nil })
-			if len(values) > 0 && d.rows(m) > most {
-				keys, most = values, d.rows(m)
-			}
-			return
+	var largest *plan.Materialize
+	var keys, values []plan.Expr
+	n = mapMaterialized(n, 0, func(m *plan.Materialize, level int) {
+		all := d.outerValues(m, level)
+		at := slices.DeleteFunc(firstColumns(len(all)), func(i int) bool { return all[i] == nil })
+		if len(at) > 0 && (largest == nil || d.rows(m.Input) > d.rows(largest.Input)) {
+			largest, keys, values = m, pick(m.Keys, at), pick(all, at)
 		}
-		subplans := subplansOf(n)
-		for _, sub := range subplans {
-			visit(sub, level+1)
-		}
-		for _, in := range n.Inputs() {
-			if level > 0 && !slices.Contains(subplans, in) {
-				visit(in, level)
-			}
-		}
-	}
-	visit(n, 0)
-	partitioned := d.partitioned(d.onServers(n.Inputs()[0]), keys)
-	if len(partitioned) == 0 {
+	})
+	if largest == nil {
 		return nil
 	}
-	input, out := plan.CopyWithHints(n.Inputs()[0]), plan.CopyWithHints(n)
-	d.memo[input] = append([]*placement{{node: input, rows: partitioned[0].rows, cost: math.Inf(1)}}, partitioned...)
-	replaceInputs(out, func(plan.Node) plan.Node { return input })
-	return d.enumerate(out)[1:]
+	placeOver := func(outer []*placement) []*placement {
+		out := plan.CopyWithHints(n)
+		replaceInputs(out, func(in plan.Node) plan.Node { return d.placedAs(in, d.partitioned(outer, values)...) })
+		return d.enumerate(out)[1:]
+	}
+	list := placeOver(outer)
+	if in := d.onServers(largest.Input); len(in) > 0 && !canFail(largest.Input, nil) {
+		if filtered, shared := d.filterByKeys(in[0], outer[0], keys, values); filtered != nil {
+			largest.Input = d.placedAs(largest.Input, filtered) // the placements in list have their own copies
+			list = append(list, placeOver([]*placement{shared})...)
+		}
+	}
+	return list
+}
+
+// mapMaterialized returns a copy of the operator n and of its subplans. It calls f with the copy of each Materialize, and the
+// number of subplans that enclose it. level is that number for n.
+func mapMaterialized(n plan.Node, level int, f func(m *plan.Materialize, level int)) plan.Node {
+	out := plan.CopyWithHints(n)
+	replaceSubplans(out, func(sub plan.Node) plan.Node { return mapMaterialized(sub, level+1, f) })
+	if m, ok := out.(*plan.Materialize); ok {
+		f(m, level)
+	} else if level > 0 {
+		replaceInputs(out, func(in plan.Node) plan.Node { return mapMaterialized(in, level, f) })
+	}
+	return out
+}
+
+// placedAs returns a copy of n that has only the given placements, which are on the servers.
+func (d *distributor) placedAs(n plan.Node, placements ...*placement) plan.Node {
+	out := plan.CopyWithHints(n)
+	// Every operator needs a placement on the broker. Its cost keeps this one out of the plan.
+	d.memo[out] = append([]*placement{{node: out, rows: placements[0].rows, cost: math.Inf(1)}}, placements...)
+	return out
 }
 
 // outerValues returns m.Values as expressions over the outer row that is level subplans further out. An entry is nil if
@@ -90,6 +108,7 @@ func (c *connector) throughPort(e plan.Expr) plan.Expr {
 	if !ok || !q.RunsOnce() || !returnsManyValues(q) {
 		return e
 	}
+	// Correlated keeps the broker from computing the subquery. It reads no outer row, so each server still runs it only once.
 	out := *q
 	out.Correlated, out.Plan = true, c.d.materialize(q.Plan, nil, q.Kind == plan.SubqueryArray)
 	return &out
@@ -99,9 +118,9 @@ func returnsManyValues(q *plan.Subquery) bool { return q.Arg != nil || q.Typ.Lis
 
 func (c *connector) subplan(n plan.Node, level int) plan.Node {
 	out := plan.CopyWithHints(n)
+	c.connect(out, level)
 	m, ok := out.(*plan.Materialize)
 	if !ok {
-		c.connect(out, level)
 		replaceInputs(out, func(in plan.Node) plan.Node { return c.subplan(in, level) })
 		return out
 	}

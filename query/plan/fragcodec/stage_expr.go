@@ -80,8 +80,8 @@ func (d *decoder) stageExpr(tag byte) plan.Expr {
 func (d *decoder) subquery() plan.Expr {
 	q := &plan.Subquery{Kind: plan.SubqueryKind(d.byte()), Correlated: d.bool(), Typ: d.typ(), Plan: d.subplan(d.cols), Arg: d.optional()}
 	cols, valid := q.Plan.Columns(), false
-	switch {
-	case d.err != nil:
+	switch _, isPort := q.Plan.(*plan.Redistribute); {
+	case d.err != nil || isPort: // only a Materialize can read a port repeatedly
 	case q.Kind == plan.SubqueryExists:
 		valid = q.Arg == nil && q.Typ == schema.Bool
 	case len(cols) == 0:

@@ -3,7 +3,6 @@ package session_test
 import (
 	"fmt"
 	"runtime"
-	"strconv"
 	"strings"
 	"testing"
 	"unsafe"
@@ -26,7 +25,7 @@ func TestSessionBudget(t *testing.T) {
 			s.OnTermination(func(why error) { ended = why })
 			text, runs := shape.Text(shape.Size/16), 0
 			for ; err == nil && ended == nil && runs < 1000; runs++ {
-				_, err = ask(s, strings.ReplaceAll(text, "@", strconv.Itoa(runs)))
+				_, err = ask(s, hostile.ForRun(text, runs))
 			}
 			if sqlerr.Code(err) != sqlerr.OutOfMemory && sqlerr.Code(ended) != sqlerr.OutOfMemory {
 				t.Fatalf("after %d runs: %v, want SQLSTATE 53200", runs, err)

@@ -95,14 +95,14 @@ func randomFlood(rng *rand.Rand) flood {
 		return hostile.Pick(rng, protocolFloods())
 	case 1:
 		r := hostile.Pick(rng, hostile.Requests)
-		req, _ := http.NewRequest(r.Method, "http://127.0.0.1"+strings.ReplaceAll(r.Path, "@", "0"), strings.NewReader(text(r.Shape)))
+		req, _ := http.NewRequest(r.Method, "http://127.0.0.1"+hostile.ForRun(r.Path, 0), strings.NewReader(text(r.Shape)))
 		req.SetBasicAuth("guest", Password)
 		var data bytes.Buffer
 		req.Write(&data)
 		return flood{r.Name, r.Listener, bytes.Repeat(data.Bytes(), 3)}
 	}
 	shape := hostile.Pick(rng, slices.Concat(hostile.PlanningShapes, hostile.ExecutionShapes, hostile.SessionShapes))
-	query := &pgproto3.Query{String: strings.ReplaceAll(text(shape), "@", "0")}
+	query := &pgproto3.Query{String: hostile.ForRun(text(shape), 0)}
 	return messages(shape.Name, 3, query)
 }
 

@@ -222,7 +222,7 @@ func (a *attack) runRequests(rng *rand.Rand) func(context.Context) {
 	return func(ctx context.Context) {
 		for n := 0; retry.Sleep(ctx, time.Second); n++ {
 			r := hostile.Pick(rng, hostile.Requests)
-			body, path := r.Random(rng), strings.ReplaceAll(r.Path, "@", strconv.Itoa(n))
+			body, path := r.Random(rng), hostile.ForRun(r.Path, n)
 			a.begin(-1, r.Name, body)
 			if err := a.send(ctx, "guest", r.Method, "http://"+a.addr(r.Listener)+path, "", body); err != nil {
 				a.fail(ctx, "%s: %v", r.Name, err)
@@ -268,9 +268,10 @@ func (a *attack) begin(attacker int, name, text string) {
 // runShape runs a text once, or repeatedly for a second if it has a placeholder for a number. The
 // process may reject the text or end the session, but must respond, and must not report a bug.
 func runShape(ctx context.Context, conn *pgconn.PgConn, text string) error {
-	err := execWithin(ctx, conn, strings.ReplaceAll(text, "@", "0"))
-	for i, start := 1, time.Now(); err == nil && strings.Contains(text, "@") && time.Since(start) < time.Second; i++ {
-		err = execWithin(ctx, conn, strings.ReplaceAll(text, "@", strconv.Itoa(i)))
+	first := hostile.ForRun(text, 0)
+	err := execWithin(ctx, conn, first)
+	for i, start := 1, time.Now(); err == nil && first != text && time.Since(start) < time.Second; i++ {
+		err = execWithin(ctx, conn, hostile.ForRun(text, i))
 	}
 	var rejected *pgconn.PgError
 	if errors.As(err, &rejected) && (rejected.Code == sqlerr.InternalError || rejected.Code == sqlerr.SyntaxError) || pgconn.Timeout(err) {

@@ -19,6 +19,9 @@ type Shape struct {
 // Random returns the text for a size between a sixteenth of s.Size and s.Size.
 func (s Shape) Random(rng *rand.Rand) string { return s.Text(max(s.Size>>rng.IntN(5), 2)) }
 
+// ForRun replaces the placeholder {run} in a text or a path with n, so that each run creates different objects.
+func ForRun(text string, n int) string { return strings.ReplaceAll(text, "{run}", strconv.Itoa(n)) }
+
 // each joins n copies of item with sep. In copy i, # stands for i and ¤ for i-1.
 func each(n int, item, sep string) string {
 	if !strings.ContainsAny(item, "#¤") {
@@ -247,27 +250,28 @@ var ExecutionShapes = []Shape{
 }
 
 // SessionShapes leave memory behind in the session. A client can run each text many times, with a
-// different number in place of @.
+// different number in place of {run}; see ForRun.
 var SessionShapes = []Shape{
-	{"prepared statements", 1_000_000, func(n int) string { return "PREPARE s@ AS SELECT '" + strings.Repeat("a", n) + "'" }},
-	repeated("prepared plans", 100, "PREPARE s@ AS SELECT %s", "repeat('#', 20000)", ","),
-	repeated("cursors", 100, "DECLARE c@ CURSOR WITH HOLD FOR SELECT %s", "repeat('#', 2000)", ","),
-	sized("open queries", 1000, "BEGIN; DECLARE c@ CURSOR FOR SELECT repeat('x', 10000) || i FROM generate_series(1, #) i ORDER BY 1; MOVE c@"),
+	{"prepared statements", 1_000_000, func(n int) string { return "PREPARE s{run} AS SELECT '" + strings.Repeat("a", n) + "'" }},
+	repeated("prepared plans", 100, "PREPARE s{run} AS SELECT %s", "repeat('#', 20000)", ","),
+	repeated("cursors", 100, "DECLARE c{run} CURSOR WITH HOLD FOR SELECT %s", "repeat('#', 2000)", ","),
+	sized("open queries", 1000, "BEGIN; DECLARE c{run} CURSOR FOR SELECT repeat('x', 10000) || i FROM generate_series(1, #) i ORDER BY 1; MOVE c{run}"),
 	repeated("cursors over expressions", 1000,
-		"BEGIN; DECLARE c@ NO SCROLL CURSOR FOR SELECT %s FROM generate_series(1, 5000::bigint) i; MOVE c@", "i + #", ","),
-	repeated("cursors over scans", 1000, "BEGIN; DECLARE c@ NO SCROLL CURSOR FOR SELECT %s FROM numbers; MOVE c@", "n + #", ","),
-	repeated("cursors over joins", 200, "BEGIN; DECLARE c@ NO SCROLL CURSOR FOR SELECT * FROM %s; MOVE c@", "generate_series(1, 2) t#", ","),
-	repeated("cursors in scripts", 1_000_000, "DECLARE c@ CURSOR WITH HOLD FOR SELECT 1; /* %s */", "aa", ""),
-	repeated("plans in scripts", 1_000_000, "PREPARE s@ AS SELECT n AS n@ FROM numbers; /* %s */", "aa", ""),
-	repeated("padded clauses", 280, "PREPARE s@ AS /* %s */ %s", strings.Repeat("a", 700), "", "SELECT 1 FROM numbers QUALIFY rank() OVER () > 1", " UNION ALL "),
-	sized("settings", 1000, "SELECT count(set_config('s@.n' || i, repeat('x', 10000), false)) FROM generate_series(1, #) i"),
+		"BEGIN; DECLARE c{run} NO SCROLL CURSOR FOR SELECT %s FROM generate_series(1, 5000::bigint) i; MOVE c{run}", "i + #", ","),
+	repeated("cursors over scans", 1000, "BEGIN; DECLARE c{run} NO SCROLL CURSOR FOR SELECT %s FROM numbers; MOVE c{run}", "n + #", ","),
+	repeated("cursors over joins", 200, "BEGIN; DECLARE c{run} NO SCROLL CURSOR FOR SELECT * FROM %s; MOVE c{run}", "generate_series(1, 2) t#", ","),
+	repeated("cursors in scripts", 1_000_000, "DECLARE c{run} CURSOR WITH HOLD FOR SELECT 1; /* %s */", "aa", ""),
+	repeated("plans in scripts", 1_000_000, "PREPARE s{run} AS SELECT n AS n{run} FROM numbers; /* %s */", "aa", ""),
+	repeated("padded clauses", 280, "PREPARE s{run} AS /* %s */ %s", strings.Repeat("a", 700), "", "SELECT 1 FROM numbers QUALIFY rank() OVER () > 1",
+		" UNION ALL "),
+	sized("settings", 1000, "SELECT count(set_config('s{run}.n' || i, repeat('x', 10000), false)) FROM generate_series(1, #) i"),
 	sized("savepoints", 1_000_000, "BEGIN; SELECT set_config('a.b', repeat('x', #), false) IS NULL; SAVEPOINT s"),
-	sized("notifications", 1000, "BEGIN; SELECT count(pg_notify('c@', repeat('x', 7000) || i)) FROM generate_series(1, #) i"),
-	repeated("channels", 2000, "%s", "LISTEN c@_#", ";"),
-	repeated("temporary tables", 1000, "CREATE TEMP TABLE t@ (%s)", "c# int", ","),
-	repeated("local catalogs", 1000, "CREATE TEMP TABLE t@ (%s); SELECT count(*) FROM information_schema.columns", "c# int", ","),
-	repeated("compiled constraints", 1000, "CREATE TEMP TABLE t@ (c text, %s); INSERT INTO t@ VALUES ('')", "CHECK (c <> repeat('#', 12000))", ","),
-	{"temporary views", 20_000, func(n int) string { return "CREATE TEMP VIEW v@ AS SELECT '" + strings.Repeat("a", n) + "' a" }},
+	sized("notifications", 1000, "BEGIN; SELECT count(pg_notify('c{run}', repeat('x', 7000) || i)) FROM generate_series(1, #) i"),
+	repeated("channels", 2000, "%s", "LISTEN c{run}_#", ";"),
+	repeated("temporary tables", 1000, "CREATE TEMP TABLE t{run} (%s)", "c# int", ","),
+	repeated("local catalogs", 1000, "CREATE TEMP TABLE t{run} (%s); SELECT count(*) FROM information_schema.columns", "c# int", ","),
+	repeated("compiled constraints", 1000, "CREATE TEMP TABLE t{run} (c text, %s); INSERT INTO t{run} VALUES ('')", "CHECK (c <> repeat('#', 12000))", ","),
+	{"temporary views", 20_000, func(n int) string { return "CREATE TEMP VIEW v{run} AS SELECT '" + strings.Repeat("a", n) + "' a" }},
 }
 
 // Request is a Shape whose text is the body of an HTTP request that needs no privileges.
@@ -276,7 +280,7 @@ type Request struct {
 	Shape
 }
 
-// Requests are expensive to decode or to keep. As in SessionShapes, @ in a path stands for any number.
+// Requests are expensive to decode or to keep. As in SessionShapes, {run} in a path stands for any number.
 var Requests = []Request{
 	{"broker", "POST", "/query/sql", repeated("many parameters", 7_000_000, `{"sql": "SELECT 1", "parameters": [%s]}`, "1", ",")},
 	{"broker", "POST", "/query/sql", repeated("deep parameter", 5000, `{"sql": "SELECT $1::text[]", "parameters": [%s "%s" %s]}`,
@@ -293,11 +297,11 @@ var Requests = []Request{
 	{"controller", "POST", "/sql", repeated("proxied CTEs", 50_000, `{"sql": "WITH %s SELECT 1"}`, "c# AS (TABLE t#)", ",")},
 	{"controller", "POST", "/sql", repeated("proxied SQL", 1_900_000, `{"sql": "SELECT %s"}`, "n+n", ",")},
 	{"controller", "PUT", "/v1/dashboards/d", repeated("many panels", 2_000_000, `{"panels": [%s]}`, "{}", ",")},
-	{"controller", "PUT", "/v1/dashboards/d@", repeated("dashboards", 40, `{"title": "t", "panels": [%s]}`,
+	{"controller", "PUT", "/v1/dashboards/d{run}", repeated("dashboards", 40, `{"title": "t", "panels": [%s]}`,
 		`{"title": "p", "sql": "SELECT '`+strings.Repeat("a", 32_000)+`'"}`, ",")},
 	{"controller", "PUT", "/v1/dashboards/d0", repeated("replaced dashboard", 40, `{"title": "t", "panels": [%s]}`,
 		`{"title": "p", "sql": "SELECT '`+strings.Repeat("<", 16_000)+`'"}`, ",")},
-	{"controller", "PUT", "/v1/savedQueries/q@", repeated("saved queries", 32_000, `{"title": "t", "sql": "SELECT '%s'"}`, "<", "")},
+	{"controller", "PUT", "/v1/savedQueries/q{run}", repeated("saved queries", 32_000, `{"title": "t", "sql": "SELECT '%s'"}`, "<", "")},
 	{"controller", "GET", "/v1/dashboards/d0", sized("dashboard", 1, "")},
 	{"controller", "GET", "/v1/savedQueries", sized("list of saved queries", 1, "")},
 }

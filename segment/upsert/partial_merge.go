@@ -108,12 +108,8 @@ func (m *Merger) Erased(field int, is func(column.Value) bool) {
 // Merge merges rows with their previous versions. x must have indexed all earlier rows, so that the
 // batch starts at x.Next(). Every row can inherit a long value, so Merge calls sqlerr.Abort if
 // m.Memory is exhausted. It does not change x, and the caller may retry with fewer rows.
+// Other goroutines may read x meanwhile, but must not advance it.
 func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.err != nil {
-		return rows, x.err
-	}
 	m.rejected = map[int]error{}
 	for {
 		out, old, err := m.mergeOnce(x, rows)
@@ -151,16 +147,12 @@ func (m *Merger) reject(x *Index, rows column.Batch, old []uint64, i int) (colum
 // mergeOnce returns the merged rows, and the sequence numbers of their previous versions in segments. The rows are
 // valid only if none has overflowed.
 func (m *Merger) mergeOnce(x *Index, rows column.Batch) (column.Batch, []uint64, error) {
-	find := m.find
-	if m.multiComparison {
-		find = m.findMultiComparison
-	}
 	defer func() { // an idle merger must not keep long values
 		for k := range m.erased {
 			m.erased[k].was, m.erased[k].merged = nil, nil
 		}
 	}()
-	old, err := find(x, &rows)
+	old, err := m.lookUp(x, &rows)
 	if err != nil || !slices.ContainsFunc(m.before, func(r priorRow) bool { return r.kind != noPrior }) {
 		return rows, old, err
 	}
@@ -176,6 +168,20 @@ func (m *Merger) mergeOnce(x *Index, rows column.Batch) (column.Batch, []uint64,
 		out.Cols[i] = m.column(i, rows.Cols[i], was)
 	}
 	return out, old, nil
+}
+
+// lookUp calls find or findMultiComparison under the index's lock. Merging the values must not hold that lock: it can
+// take seconds, and both queries and the server's reconcile loop would wait.
+func (m *Merger) lookUp(x *Index, rows *column.Batch) ([]uint64, error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch {
+	case x.err != nil:
+		return nil, x.err
+	case m.multiComparison:
+		return m.findMultiComparison(x, rows)
+	}
+	return m.find(x, rows)
 }
 
 // Overflows lists, in ascending order, the rows of the last merged batch that RejectRow has replaced.

@@ -224,3 +224,28 @@ func TestUnionOfUncommittedRowsObeysLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesAreMergedWithoutTheIndexLock(t *testing.T) {
+	def := &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
+		{ID: 1, Name: "k", Type: schema.Text}, {ID: 2, Name: "s", Type: schema.Text},
+	}}, Config: &schema.TableConfig{Upsert: &schema.UpsertConfig{Partial: true, Default: schema.Ignore}}}
+	live, err := mutable.New(mutable.Config{Name: "s", Table: def})
+	if err != nil {
+		t.Fatal(err)
+	}
+	x, v := New(*RuleOf(def), 0, nil, nil), column.NewConst(column.TextValue("a"), 1).Flatten()
+	defer x.Close()
+	row, unlocked := column.Batch{N: 1, Cols: []*column.Vector{v, v}}, false
+	x.find = func(uint64) segment.Segment {
+		if unlocked = x.mu.TryLock(); unlocked {
+			x.mu.Unlock()
+		}
+		return live.Snapshot()
+	}
+	if err := errors.Join(live.Append(&row), live.Commit(mutable.Commit{}), x.IndexRows(live.Snapshot(), time.Now())); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := NewMerger(def).Merge(x, row); err != nil || !unlocked {
+		t.Errorf("got the error %v; the index was unlocked: %t", err, unlocked)
+	}
+}

@@ -74,8 +74,12 @@ func (a *appender) position() ingest.Position {
 	return ingest.Position{Stream: a.seg.Stream, Offset: a.next, Mark: a.mark}
 }
 
+// errSplit means that a batch was too large to merge, and that the next fetches return its halves. A batch can take
+// a dozen attempts, between which the consumer must give up its slots to other tables.
+var errSplit = errors.New("the batch was split")
+
 // appendPrefix appends as much of a batch as can be decoded and merged at once, and returns that part. The
-// rest is queued as separate batches, so the segment can end between them.
+// rest is queued as separate batches, so the segment can end between them. It can fail with errSplit.
 func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	start := time.Now()
 	b, err := a.reader.Decode(ctx, a.dec, b, &a.out)
@@ -91,7 +95,8 @@ func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*inges
 	case sqlerr.Code(err) == sqlerr.OutOfMemory && size > 1:
 		first, rest := splitAt(b, size/2)
 		a.reader.Unread(rest)
-		return a.appendPrefix(ctx, first)
+		a.reader.Unread(first)
+		return nil, errSplit
 	case err != nil:
 		return b, fmt.Errorf("segment %s: could not merge upserts: %w", a.seg.Name, err)
 	}

@@ -171,6 +171,11 @@ func TestBatchThatInheritsALongValueIsSplit(t *testing.T) {
 		if last := c.out.Rows.Cols[1]; len(last.Data) > 64<<20 || len(last.Bytes(last.N-1)) != 2_000_000 {
 			t.Errorf("the last batch has %d bytes in %d rows", len(last.Data), last.N)
 		}
+		// The consumer is idle now. One attempt must not keep its slots until a part fits.
+		b := &ingest.RawBatch{Records: slices.Repeat([]ingest.Record{{Value: []byte(records[1])}}, 100), Offset: func(int) ingest.Offset { return c.next }}
+		if n, err := (segmentSink{c}).Append(t.Context(), b); n != 0 || err != nil {
+			t.Errorf("the first attempt appended %d records: %v", n, err)
+		}
 	})
 }
 

@@ -129,7 +129,7 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 		if err != nil {
 			return r.replayError(err)
 		}
-		if _, err := r.appendPrefix(ctx, truncateBatch(b, end)); err != nil {
+		if _, err := r.appendPrefix(ctx, truncateBatch(b, end)); err != nil && !errors.Is(err, errSplit) {
 			return err
 		}
 	}

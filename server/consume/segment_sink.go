@@ -106,6 +106,9 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		return 0, err
 	}
 	err = c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendWithinLimit(ctx, b); return err })
+	if errors.Is(err, errSplit) {
+		return 0, nil
+	}
 	if errors.Is(err, errMemory) {
 		c.reader.Unread(b)
 		c.pauseForMemory(ctx)

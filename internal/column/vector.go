@@ -276,17 +276,26 @@ func (v *Vector) AppendFrom(src *Vector, i int) {
 	v.Append(src.Value(i))
 }
 
-// AppendAll appends the rows of src, which has the same kind.
+// AppendAll appends the rows of src, which has the same kind. While it copies a long vector, it calls AbortIfCanceled.
 func (v *Vector) AppendAll(src *Vector) {
-	// Fast path for embeddings.
-	if src.Kind() == schema.KindFloat32 && v.Kind() == schema.KindFloat32 && !src.Const && !src.HasNulls() && len(v.Nulls) == 0 {
-		v.Grow(src.N, 0)
-		v.Float32s = append(v.Float32s, src.Float32s[:src.N]...)
-		v.N += src.N
-		return
-	}
-	for i := range src.N {
-		v.Append(src.Value(i))
+	const stepRows = copyStepBytes / 8
+	v.Grow(src.N, 0)
+	// Extend would also copy the undefined values of NULLs, and inherit the account of nested elements.
+	bulk := src.Kind() == v.Kind() && v.Kind() != schema.KindList && !src.HasNulls()
+	for from, n := 0, src.N; from < n; from += stepRows {
+		if from > 0 {
+			v.AbortIfCanceled()
+		}
+		to := min(from+stepRows, n)
+		if bulk {
+			part := src.Slice(from, to)
+			part.SetAccount(nil)
+			v.Extend(part)
+			continue
+		}
+		for i := from; i < to; i++ {
+			v.Append(src.Value(i))
+		}
 	}
 }
 

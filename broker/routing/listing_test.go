@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"
@@ -201,5 +203,14 @@ func BenchmarkRouteAfterChange(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestCanceledStatementVisitsNoSegments(t *testing.T) {
+	st, r, leaf := stateOf([]string{"a", "b"}, replicated(10, everywhere("a", "b"))...), &Router{}, leafOf(nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if spans := r.Spans(&fn.Context{Context: ctx}, st, leaf, &leaf.Cols[0], route(t, r, st, leaf).Parts); len(spans) > 0 {
+		t.Errorf("got %d spans", len(spans))
 	}
 }

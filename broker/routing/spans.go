@@ -59,8 +59,11 @@ func (r *Router) Partitioned(ctx *fn.Context, st *clusterview.State, leaf *plan.
 }
 
 // eachSealed calls f for each segment of parts that has statistics, with a pruner that is at the
-// segment. parts must have been routed for the leaf.
+// segment. parts must have been routed for the leaf. It visits nothing if ctx is canceled.
 func (r *Router) eachSealed(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, seg *pb.Segment, p *pruner)) {
+	if ctx.Canceled() != nil { // callers try each of thousands of keys
+		return
+	}
 	at := map[string]string{}
 	for i := range parts {
 		for _, name := range parts[i].Segments {

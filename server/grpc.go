@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/exchange"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -38,14 +39,26 @@ func checkVersion(v uint32) error {
 	return nil
 }
 
+// decodeFragment fails with a gRPC status. It can be canceled, because it compiles each call of filterMv.
+func decodeFragment(ctx context.Context, raw []byte) (f *plan.Fragment, err error) {
+	err = plan.Interruptible(&fn.Context{Context: ctx}, func() (err error) { f, err = fragcodec.Decode(raw); return err })
+	switch {
+	case ctx.Err() != nil:
+		return nil, status.FromContextError(ctx.Err()).Err()
+	case err != nil:
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	return f, nil
+}
+
 // Execute implements pb.ServerServer.
 func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServer[pb.QueryChunk]) error {
 	if err := checkVersion(r.ProtocolVersion); err != nil {
 		return err
 	}
-	f, err := fragcodec.Decode(r.Fragment)
+	f, err := decodeFragment(stream.Context(), r.Fragment)
 	if err != nil {
-		return status.Error(codes.InvalidArgument, err.Error())
+		return err
 	}
 	f.BuildSides = r.BuildSides
 	f.Fence = plan.Fence{Cluster: r.ClusterId, Index: r.PlanIndex, DeleteIndex: r.DeleteIndex}
@@ -219,9 +232,9 @@ func (g grpcServer) ReadBucket(r *pb.ReadBucketRequest, out grpc.ServerStreaming
 		return api.ToStatus(api.Errorf(api.ErrFenced.Code, "server %s belongs to cluster %q, but the caller belongs to cluster %q",
 			g.s.env.Instance.Id, own, r.ClusterId))
 	}
-	f, err := fragcodec.Decode(r.Fragment)
+	f, err := decodeFragment(out.Context(), r.Fragment)
 	if err != nil {
-		return status.Error(codes.InvalidArgument, err.Error())
+		return err
 	}
 	rows := &resultStream{ServerStreamingServer: out}
 	return api.ToStatus(g.s.feeds.ReadBucket(out.Context(), f.Leaf, schema.Bucket(r.Bucket), r.Index, rows.put))

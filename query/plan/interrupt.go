@@ -143,7 +143,7 @@ func ChargeNode(ctx *fn.Context, e Expr) {
 		bytes += fn.ValueBytes(e.Value)
 	case *Call:
 		if predicate, ok := strings.CutPrefix(e.Fn.Name, FilterMVPrefix); ok {
-			bytes += int(sql.ParseBytes(predicate)) // a server compiles each copy, outside the statement's limits
+			bytes += int(sql.ParseBytes(predicate)) // a server compiles each copy, outside the statement's memory limit
 		}
 	}
 	Charge(ctx, bytes)

@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -31,9 +32,9 @@ func (x *exprBinder) filterMV(f *pg.FuncCall) (plan.Expr, error) {
 }
 
 // FilterMVFunc compiles the FILTERMV function whose name is plan.FilterMVPrefix followed by a
-// predicate. It has no limits, because a broker has compiled the function within those of its statement.
+// predicate. Inside plan.Interruptible, it has the limits of that call.
 func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
-	return filterMVFunc(&fn.Context{Context: context.Background()}, name, list)
+	return filterMVFunc(cmp.Or(plan.Current(), &fn.Context{Context: context.Background()}), name, list)
 }
 
 // filterMVFunc uses only the cancellation and the memory account of limits, so that brokers and servers
@@ -79,8 +80,8 @@ func constantBytes(e plan.Expr) (n int) {
 	return n
 }
 
-// bindsRepeatedly reports whether binding a predicate could take exponential time. FilterMVFunc has
-// no statement context, so it could not be canceled.
+// bindsRepeatedly reports whether binding a predicate could take exponential time. A server binds it
+// without a memory limit.
 func bindsRepeatedly(cond *pg.Node) (found bool) {
 	sqltree.Walk(cond.ProtoReflect(), func(m protoreflect.Message) {
 		switch n := m.Interface().(type) {

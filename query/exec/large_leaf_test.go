@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -52,5 +53,26 @@ func TestPreparingManySortKeysIsInterrupted(t *testing.T) {
 	_, err := New(Config{}).RunLeaf(&fn.Context{Context: ctx}, leaf, []segment.Segment{bigSegment(10)}, Options{}, func(*column.Batch) error { return nil })
 	if used := testutil.CPUTime() - start; sqlerr.Code(err) != sqlerr.QueryCanceled || used > 4*time.Second {
 		t.Errorf("got %v after %v of CPU time", err, used)
+	}
+}
+
+func TestPlansOfSegmentsAreCharged(t *testing.T) {
+	var exprs []plan.Expr
+	for range 1000 {
+		exprs = append(exprs, call(compareFunc("=", schema.Int32), refA, refA))
+	}
+	run := func(segments int, output []plan.Expr, filter plan.Expr) error {
+		ctx, leaf := testContext(), &plan.Leaf{Cols: twoCols, Output: output, Limit: 1, Filter: filter}
+		ctx.Memory = resource.NewAccount(4 << 20)
+		_, err := New(Config{}).RunLeaf(ctx, leaf, slices.Repeat([]segment.Segment{bigSegment(10)}, segments), Options{}, func(*column.Batch) error { return nil })
+		return err
+	}
+	for _, err := range []error{run(300, exprs, nil), run(300, exprs[:1], &plan.Or{Args: exprs})} {
+		if sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("got %v, want SQLSTATE 53200", err)
+		}
+	}
+	if err := run(20_000, exprs[:20], &plan.Or{Args: exprs[:10]}); err != nil {
+		t.Errorf("an ordinary query: %v", err)
 	}
 }

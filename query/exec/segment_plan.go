@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/probe"
@@ -28,6 +29,9 @@ type segPlan struct {
 	// late are fetched for the rows that have matched (see deferredRows).
 	remote      segment.Remote
 	early, late []int
+
+	// memory pays for the plan for as long as it is reachable, because a scan in waves drops its plans.
+	memory resource.Buffers
 
 	matched atomic.Int64
 	nanos   atomic.Int64
@@ -57,11 +61,21 @@ func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
 	sp.Filter = &alloc.filter
 	sp.PlanExprs(sp.Rows())
 	// Try star-trees first, because building the filter may read indexes.
-	if tree, err := q.starTree(sp); tree != nil || err != nil {
-		return tree, err
+	tree, err := q.starTree(sp)
+	if tree != nil {
+		sp = tree
+	} else if err == nil {
+		err = sp.Build()
 	}
-	return sp, sp.Build()
+	if err != nil {
+		return nil, err
+	}
+	return sp, sp.memory.Cover(q.Mem.Account, alloc.filter.PlanBytes()-freePlanBytes)
 }
+
+// freePlanBytes is the part of a segment's plan that is not charged. An ordinary query thus needs no higher
+// memory_limit for a table with very many segments.
+const freePlanBytes = 4 << 10
 
 // blocks returns the blocks of the segment that may contain matching rows. If joined is set,
 // adjacent blocks with few matches may be coalesced.

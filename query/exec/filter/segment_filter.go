@@ -2,6 +2,7 @@ package filter
 
 import (
 	"slices"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -29,6 +30,8 @@ type Filter struct {
 	applied []stats.Filter
 	// bitmaps is the number of bitmaps that reserveBitmap has counted.
 	bitmaps int
+	// operands is the number of predicates that reserveBitmaps has seen.
+	operands int
 }
 
 // unchargedBitmaps is the number of bitmaps that the filter of one segment can hold without a
@@ -37,6 +40,7 @@ const unchargedBitmaps = 64
 
 // reserveBitmaps accounts for the bitmaps of predicates that the filter keeps.
 func (flt *Filter) reserveBitmaps(kept []predicate) error {
+	flt.operands += len(kept)
 	for _, p := range kept {
 		var size int64
 		switch p := p.(type) {
@@ -60,6 +64,12 @@ func (flt *Filter) reserveBitmap(bytes int64) error {
 		return nil
 	}
 	return flt.Task.Mem.Reserve(bytes)
+}
+
+// PlanBytes estimates the memory of the segment's columns, expression plans and predicates, without their bitmaps.
+func (flt *Filter) PlanBytes() int64 {
+	const operandBytes = 160 // a predicate and its filterNode
+	return int64(len(flt.Cols)*int(unsafe.Sizeof(scan.Column{})) + len(flt.Exprs)*int(unsafe.Sizeof(scan.ExprPlan{})) + flt.operands*operandBytes)
 }
 
 // Rows estimates the rows that pass the filter.

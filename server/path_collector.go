@@ -5,12 +5,14 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -71,11 +73,18 @@ func (c *pathCounts) add(p pathCount, limit int) {
 	}
 }
 
+// memoryBytes estimates the memory of the counts, or of a request's copies of them.
+func (c *pathCounts) memoryBytes() int64 {
+	const entryBytes = 128
+	return int64(c.bytes + entryBytes*len(c.list))
+}
+
 // segmentCounts holds the JSON path counts of one column in one segment. rows is the number of rows
 // counted so far.
 type segmentCounts struct {
 	pathCounts
-	rows uint32
+	rows   uint32
+	cached int64 // the bytes that pathCollector.added includes
 }
 
 // segmentPaths holds the counts of a segment's columns.
@@ -89,7 +98,18 @@ type segmentPaths struct {
 // pathCollector caches the counts of each segment. A call of Rows that times out thus leaves less work
 // for the next one. The zero value is ready, and it is safe for concurrent use.
 type pathCollector struct {
-	cache sync.Map // *segmentPaths by segment name
+	cache sync.Map     // *segmentPaths by segment name
+	added atomic.Int64 // bytes since the cache was last emptied
+}
+
+// noteGrowth empties the cache if the growth of counts takes it beyond its limit.
+func (c *pathCollector) noteGrowth(counts *segmentCounts) {
+	size := counts.memoryBytes()
+	if c.added.Add(size-counts.cached) > resource.Process().Caches/2 {
+		c.added.Store(0)
+		c.cache.Clear()
+	}
+	counts.cached = size
 }
 
 // forget discards the counts of a segment that has left this server.
@@ -99,9 +119,13 @@ func (c *pathCollector) forget(segment string) { c.cache.Delete(segment) }
 type tableColumn struct{ table, column string }
 
 // Rows returns the rows of clusterstate.SystemJSONPaths for the named segments.
-func (c *pathCollector) Rows(ctx context.Context, st *clusterview.State, segments *segstore.Set, names []string) (*column.Batch, error) {
+func (c *pathCollector) Rows(ctx context.Context, pool *resource.Pool, st *clusterview.State, segments *segstore.Set, names []string) (*column.Batch, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	memory := pool.Open(ctx.Done(), pool.Size()/2, cancel)
+	defer memory.Close()
 	bySegment, err := inspectSegments(ctx, segments, names, func(ctx context.Context, h *segstore.Handle) (map[tableColumn][]pathCount, error) {
-		return c.countSegment(ctx, st.Tables[h.TableID], segments, h)
+		return c.countSegment(ctx, memory, st.Tables[h.TableID], segments, h)
 	})
 	if err != nil {
 		return nil, err
@@ -129,7 +153,9 @@ func (c *pathCollector) Rows(ctx context.Context, st *clusterview.State, segment
 }
 
 // countSegment returns the paths of each JSON column of a segment. t is nil if the table was dropped.
-func (c *pathCollector) countSegment(ctx context.Context, t *clusterview.Table, segments *segstore.Set, h *segstore.Handle) (map[tableColumn][]pathCount, error) {
+func (c *pathCollector) countSegment(
+	ctx context.Context, memory *resource.Account, t *clusterview.Table, segments *segstore.Set, h *segstore.Handle,
+) (map[tableColumn][]pathCount, error) {
 	g := t.Segment(h.Name)
 	if g == nil || t.Def == nil {
 		return nil, nil
@@ -154,6 +180,10 @@ func (c *pathCollector) countSegment(ctx context.Context, t *clusterview.Table, 
 			if err := paths.update(ctx, segments, h, f.ID); err != nil {
 				return nil, err
 			}
+		}
+		c.noteGrowth(paths.columns[f.ID])
+		if err := memory.Reserve(paths.columns[f.ID].memoryBytes()); err != nil {
+			return nil, err
 		}
 		list := slices.Clone(paths.columns[f.ID].list)
 		for i := range list {

@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -50,7 +52,7 @@ func (f *fixture) ingest(t *testing.T, docs ...string) {
 // counts returns the row counts of a segment, by path and type.
 func (f *fixture) counts(t *testing.T, segment string) map[string]int64 {
 	t.Helper()
-	b, err := f.collector.Rows(t.Context(), f.state, f.segments, []string{segment})
+	b, err := f.collector.Rows(t.Context(), nil, f.state, f.segments, []string{segment})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,5 +116,17 @@ func TestLongDocumentsAreCountedInSmallBatches(t *testing.T) {
 	got := f.counts(t, "seg")["$ array"]
 	if runtime.ReadMemStats(&after); got != rows || after.TotalAlloc-before.TotalAlloc >= rows*rowBytes {
 		t.Errorf("counted %d rows with %d bytes", got, after.TotalAlloc-before.TotalAlloc)
+	}
+}
+
+func TestPathCountsObeyMemoryLimits(t *testing.T) {
+	f := newFixture(t)
+	f.ingest(t, `{"a": 1}`)
+	f.collector.added.Store(resource.Process().Caches / 2)
+	if _, err := f.collector.Rows(t.Context(), resource.NewPool(100), f.state, f.segments, []string{"seg"}); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
+	}
+	if _, cached := f.collector.cache.Load("seg"); cached {
+		t.Error("the cache has grown beyond its limit")
 	}
 }

@@ -26,7 +26,7 @@ func (s *Server) SystemTable(ctx context.Context, name string, segments ...strin
 	case clusterstate.SystemConsumers:
 		return s.consumers.ConsumerRows(), nil
 	case clusterstate.SystemJSONPaths:
-		return s.jsonPaths.Rows(ctx, s.env.View.State(), s.segments, segments)
+		return s.jsonPaths.Rows(ctx, s.env.Memory, s.env.View.State(), s.segments, segments)
 	case clusterstate.SystemStreamReads:
 		return s.streamReads(), nil
 	case clusterstate.SystemRemoteReads:

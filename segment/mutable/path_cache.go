@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -42,7 +43,16 @@ const (
 type pathCache struct {
 	mu    sync.Mutex
 	paths []*cachedPath
-	bytes atomic.Int64
+	bytes *atomic.Int64 // outlives the segment, for its cleanup
+}
+
+// allPathBytes is the memory of all path caches in the process. One query can fill those of any number of segments,
+// faster than seals free them.
+var allPathBytes atomic.Int64
+
+func (c *pathCache) grow(bytes int64) {
+	c.bytes.Add(bytes)
+	allPathBytes.Add(bytes)
 }
 
 // cachedPath holds the values at one path for a prefix of the segment's rows.
@@ -79,7 +89,7 @@ func (c *pathCache) path(parent uint32, keys []string, indexed bool, maxBytes in
 	}
 	slot := len(c.paths)
 	// A path takes memory for every row, even if few documents have it.
-	if slot < maxCachedPaths && (maxBytes == 0 || c.bytes.Load() < maxBytes) {
+	if slot < maxCachedPaths && (maxBytes == 0 || c.bytes.Load() < maxBytes) && allPathBytes.Load() < resource.Process().Consuming {
 		c.paths = append(c.paths, nil)
 	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
 		return nil
@@ -103,7 +113,7 @@ func (c *pathCache) tryEvict(p *cachedPath) bool {
 		return false
 	}
 	p.broken = true
-	c.bytes.Add(-p.held)
+	c.grow(-p.held)
 	return true
 }
 
@@ -224,7 +234,7 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 				held += w.heldBytes()
 			}
 		}
-		cache.bytes.Add(held - p.held)
+		cache.grow(held - p.held)
 		p.held = held
 	}
 	return nil

@@ -154,3 +154,47 @@ func TestRestartingMinionUsesUpItsAttempt(t *testing.T) {
 		t.Errorf("the subtask is %+v, want one failed attempt", got)
 	}
 }
+
+func TestOwnersTakeTurnsAtMerges(t *testing.T) {
+	f := newSubtaskFixture(t)
+	beginMerges := func(owner string) {
+		create := &pb.CreateTable{Table: &pb.Table{
+			Name: owner, Type: "OFFLINE", ConfigJson: []byte(`{"tableName":"` + owner + `","tableType":"OFFLINE"}`),
+			Schema: clusterstate.MustParseSchema(`{"schemaName":"` + owner + `","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
+		}}
+		for _, cmd := range []*pb.Command{
+			{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: owner, Admin: true, ScramVerifier: "v"}}}},
+			{Owner: owner, Body: &pb.Command_CreateTable{CreateTable: create}},
+		} {
+			if _, err := f.node.cluster.Propose(t.Context(), cmd); err != nil {
+				t.Fatal(err)
+			}
+		}
+		table := f.node.State().TableByName(owner)
+		job, _ := tasks.Job(schema.TaskMerge, table, "", tasks.Plan{Subtasks: []tasks.Subtask{{Table: table.Id}, {Table: table.Id}}})
+		if _, err := f.node.jobs.Begin(t.Context(), job); err != nil {
+			t.Fatal(err)
+		}
+	}
+	reportAfter := func(d time.Duration, a *pb.SubtaskAttempt, wantLost bool) {
+		t.Helper()
+		f.ahead.Add(int64(d))
+		res, err := f.node.ReportSubtask(t.Context(), &pb.ReportSubtaskRequest{InstanceId: subtaskMinion, Load: a.Load, Status: pb.SubtaskStatus_SUBTASK_RUNNING})
+		if err != nil || res.Lost != wantLost {
+			t.Fatalf("got %v, %v, want lost = %t", res, err, wantLost)
+		}
+	}
+	beginMerges("slow")
+	reportAfter(2*tasks.MaxTurn, f.lease()[0], false) // the fixture's table belongs to administrators
+	f.build()
+	slow := f.lease()[0]
+	reportAfter(2*tasks.MaxTurn, slow, false) // only its own owner waits
+	beginMerges("other")
+	reportAfter(0, slow, false) // an idle minion may take the new task
+	reportAfter(2*time.Minute, slow, true)
+	next := f.lease()[0]
+	if next.Table.Name != "other" {
+		t.Fatalf("table %s has the next turn", next.Table.Name)
+	}
+	reportAfter(tasks.MaxTurn/2, next, false)
+}

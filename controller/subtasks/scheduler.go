@@ -74,7 +74,7 @@ func (s *Scheduler) LeaseSubtasks(ctx context.Context, r *pb.LeaseSubtasksReques
 	if !s.Cluster.Synced() || s.Liveness.Leases.SinceHeartbeat(r.InstanceId) > s.Lease {
 		return out, nil
 	}
-	for _, begin := range tasks.Next(s.Cluster.State(), r, s.Now()) {
+	for _, begin := range s.Leases.Next(s.Cluster.State(), r, s.Now()) {
 		if len(out.Attempts) >= int(r.Free) {
 			break
 		}
@@ -200,12 +200,18 @@ func (s *Scheduler) ReportSubtask(ctx context.Context, r *pb.ReportSubtaskReques
 		return &pb.ReportSubtaskResponse{Lost: true}, nil
 	}
 	s.Leases.Renew(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
+	s.Leases.RecordTurn(s.Cluster.State().Owner(l.TableId), s.Now())
 	return s.handleReport(ctx, l, r)
 }
 
 func (s *Scheduler) handleReport(ctx context.Context, l *pb.Load, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error) {
 	var err error
 	switch r.Status {
+	case pb.SubtaskStatus_SUBTASK_RUNNING:
+		if !l.Built && s.Leases.MustYield(s.Cluster.State(), l, s.Now()) {
+			reason := fmt.Sprintf("the subtask exceeded %v while another table owner was waiting; use smaller segments or cheaper indexes", tasks.MaxTurn)
+			return &pb.ReportSubtaskResponse{Lost: true}, s.failAttempt(ctx, l, reason)
+		}
 	case pb.SubtaskStatus_SUBTASK_BUILT:
 		if len(r.Segments) > 0 && tasks.EncryptionChanged(s.Cluster.State(), l) {
 			_, err = s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})

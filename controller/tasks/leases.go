@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Lease is how long a worker may go without reporting before its subtask is reassigned.
@@ -35,6 +36,7 @@ type Leases struct {
 	mu       sync.Mutex // guards the fields below
 	since    time.Time
 	attempts map[uint64]*attemptState // state of each subtask attempt, by the ID of its pb.Load
+	turns    map[string]time.Time     // when a worker last worked for each table owner
 }
 
 // attemptState is what the leader tracks in memory about one attempt at a subtask.
@@ -50,7 +52,7 @@ type attemptState struct {
 func (l *Leases) Begin(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.since, l.attempts = now, nil
+	l.since, l.attempts, l.turns = now, nil, nil
 }
 
 // attempt returns the state of an attempt, creating it if necessary. l.mu must be held.
@@ -138,7 +140,8 @@ func (l *Leases) Expired(st *state.State, job *pb.Job, now time.Time) (out []*pb
 
 // Next returns candidate commands that assign subtasks to a worker, in priority order. They include
 // attempts that the worker owns but is not running, for example after a lost response.
-func Next(st *state.State, r *pb.LeaseSubtasksRequest, now time.Time) (begin []*pb.BeginSwap) {
+// Table owners take turns: the one for whom no worker has worked for longest comes first.
+func (l *Leases) Next(st *state.State, r *pb.LeaseSubtasksRequest, now time.Time) (begin []*pb.BeginSwap) {
 	var urgent, others []*pb.BeginSwap
 	for job := range st.Jobs() {
 		t := ByName(job.Kind)
@@ -164,7 +167,48 @@ func Next(st *state.State, r *pb.LeaseSubtasksRequest, now time.Time) (begin []*
 			}
 		}
 	}
+	turns := map[uint32]time.Time{}
+	for _, b := range others {
+		if _, ok := turns[b.TableId]; !ok {
+			turns[b.TableId] = l.lastTurn(st.Owner(b.TableId))
+		}
+	}
+	slices.SortStableFunc(others, func(a, b *pb.BeginSwap) int { return turns[a.TableId].Compare(turns[b.TableId]) })
 	return append(urgent, others...)
+}
+
+// MaxTurn limits a merge or a refresh while another table owner waits. Servers give a reindex as much time.
+const MaxTurn = 30 * time.Minute
+
+// RecordTurn notes that a worker is working for a table owner.
+func (l *Leases) RecordTurn(owner string, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.turns == nil {
+		l.turns = map[string]time.Time{}
+	}
+	maps.DeleteFunc(l.turns, func(_ string, at time.Time) bool { return now.Sub(at) > 24*time.Hour })
+	l.turns[owner] = now
+}
+
+func (l *Leases) lastTurn(owner string) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.turns[owner]
+}
+
+// MustYield reports whether a running attempt has exceeded MaxTurn while another owner waits for a worker. The
+// tables of administrators are exempt.
+func (l *Leases) MustYield(st *state.State, load *pb.Load, now time.Time) bool {
+	kind, owner := st.JobByNumber(load.Job).GetKind(), st.Owner(load.TableId)
+	if kind != schema.TaskMerge && kind != schema.TaskRefresh || owner == "" || now.Sub(time.UnixMicro(load.CreatedMicros)) < MaxTurn {
+		return false
+	}
+	since := now.Add(-time.Minute) // an idle worker would have taken a subtask that was ready then
+	return slices.ContainsFunc(l.Next(st, &pb.LeaseSubtasksRequest{Kinds: Names()}, since), func(b *pb.BeginSwap) bool {
+		other := st.Owner(b.TableId)
+		return b.TableId != 0 && other != owner && l.lastTurn(other).Before(since) && st.JobByNumber(b.Job).CreatedMicros < since.UnixMicro()
+	})
 }
 
 func (s *Subtask) begin(job *pb.Job, number int, worker string) *pb.BeginSwap {

@@ -255,7 +255,7 @@ func (s *sim) lease(worker string) {
 			return
 		}
 	}
-	for _, begin := range Next(s.st, r, s.now) {
+	for _, begin := range s.leases.Next(s.st, r, s.now) {
 		l := &pb.Load{}
 		if err := s.apply(&pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}}, l); err != nil {
 			continue

@@ -96,6 +96,8 @@ func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, p
 }
 
 func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params []column.Value) (err error) {
+	// Not resource.Abortable: an insert copies its rows into a group commit, and an abort would leave the rows of
+	// other sessions misaligned.
 	defer sqlerr.RecoverAbort(&err) // defaults and constraints are evaluated outside package rel
 	if p.Unplanned {
 		if err := s.env.Reprepare(ctx, p); err != nil {

@@ -87,6 +87,14 @@ func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []sc
 }
 
 func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
+	// A statement's parts are planned separately, so the limits of planning must also apply to their sum. A plain
+	// query has one part, which is usually cached.
+	if parsed.Node.GetSelectStmt() == nil || syntax.WritesInWith(parsed.Node) {
+		planning, done := s.beginPlanning(ctx, "")
+		defer done()
+		defer func(outer *fn.Context) { s.env.Planning = outer }(s.env.Planning)
+		ctx, s.env.Planning = planning.Context, planning
+	}
 	before := s.env.PlannedBytes
 	p, err := s.prepareByKind(ctx, parsed, types)
 	if err != nil {

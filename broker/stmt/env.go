@@ -60,6 +60,8 @@ type Env struct {
 	// internal names that user SQL cannot refer to. It is nil outside such a statement.
 	CTERelations map[string]*plan.Relation
 	Spare        ReusableBatch
+	// Planning has the limits of the statement that Host.Prepare is preparing, unless it is a plain query.
+	Planning *fn.Context
 	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
 	PlannedBytes int64
 	// LookupBytes is the size of the plans that PrepareLookup has cached since it last emptied its cache.

@@ -34,10 +34,8 @@ type truncatePlan struct {
 func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.TruncateStmt) error {
 	known := env.Txn.CatalogIndex()
 	var tables []*schema.Table
-	lookups, done := env.BeginPlanning(ctx, "") // each name can take a search of the whole search path
-	defer done()
 	for _, r := range n.Relations {
-		if err := lookups.Canceled(); err != nil {
+		if err := env.Planning.Canceled(); err != nil { // each name can take a search of the whole search path
 			return err
 		}
 		t, err := dml.ResolveTarget(ctx, env, p, r.GetRangeVar(), access.Truncate, nil)

@@ -73,11 +73,9 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	var which []*pg.Node
 	var values [][]*pg.Node
 	exhausted := map[pg.MergeMatchKind]bool{}
-	planning, done := env.BeginPlanning(ctx, "")
-	defer done()
 	for i, w := range n.MergeWhenClauses {
 		const bytesPerColumn = 2 << 10 // a clause expands to a CASE expression for each column of the table
-		if err := cmp.Or(planning.Canceled(), planning.Memory.Reserve(bytesPerColumn*int64(len(t.Schema.Fields)))); err != nil {
+		if err := cmp.Or(env.Planning.Canceled(), env.Planning.Memory.Reserve(bytesPerColumn*int64(len(t.Schema.Fields)))); err != nil {
 			return err
 		}
 		c := qualifyWithSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)

@@ -66,13 +66,9 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
 	types := slices.Clone(p.DeclaredTypes)
 	var known []*pg.Node // the earlier CTEs, which the next CTE or the main statement may reference
-	// Each part is planned separately, so the limits of planning must also apply to their sum.
-	planning, done := env.BeginPlanning(ctx, "")
-	defer done()
-	ctx = planning.Context
-	held, before := resource.Reservation{Account: planning.Memory}, env.PlannedBytes
+	held, before := resource.Reservation{Account: env.Planning.Memory}, env.PlannedBytes
 	for i, n := range with.Ctes {
-		if err := cmp.Or(planning.Canceled(), held.Set(env.PlannedBytes-before)); err != nil {
+		if err := cmp.Or(env.Planning.Canceled(), held.Set(env.PlannedBytes-before)); err != nil {
 			return err
 		}
 		cte := n.GetCommonTableExpr()

@@ -54,9 +54,7 @@ func prepareConflict(
 	ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar,
 	c *pg.OnConflictClause, implicit *implicitUpsert,
 ) (conflictHandler, error) {
-	planning, done := env.BeginPlanning(ctx, "")
-	defer done()
-	keys, index, err := arbiters(planning.Context, t, c)
+	keys, index, err := arbiters(ctx, t, c)
 	if err != nil || len(keys) == 0 {
 		return rejectDuplicates{}, err
 	}

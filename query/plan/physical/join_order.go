@@ -66,7 +66,8 @@ type joinKey struct {
 	lookupRows float64 // estimated rows that a lookup of one key value returns; 0 if it needs a full scan
 }
 
-// orderer searches for the cheapest order of an inner join.
+// orderer searches for the cheapest order of an inner join. Estimates can overflow to infinity or NaN, so every
+// search for a minimum accepts its first candidate without a comparison.
 type orderer struct {
 	rows       []float64 // output rows of each item
 	reads      []float64 // rows scanned for each item
@@ -154,7 +155,7 @@ func (o *orderer) greedy() *joinTree {
 				// whichever pair is chosen.
 				cost, _ := o.cost(left[i], left[k])
 				cost -= left[i].cost + left[k].cost
-				if keyed && !withKey || keyed == withKey && cost < least {
+				if probe == build || keyed && !withKey || keyed == withKey && cost < least {
 					probe, build, least, withKey = i, k, cost, keyed
 				}
 			}
@@ -233,9 +234,9 @@ func (o *orderer) size(set itemSet) float64 {
 	if n, ok := o.memo[set]; ok {
 		return n
 	}
-	last, least := 0, math.Inf(1)
+	last, least := -1, math.Inf(1)
 	for s := set; s != 0; s &= s - 1 {
-		if i := bits.TrailingZeros64(uint64(s)); o.rows[i] < least {
+		if i := bits.TrailingZeros64(uint64(s)); last < 0 || o.rows[i] < least {
 			last, least = i, o.rows[i]
 		}
 	}

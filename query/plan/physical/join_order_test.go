@@ -1,6 +1,8 @@
 package physical
 
 import (
+	"math"
+	"slices"
 	"testing"
 )
 
@@ -59,5 +61,18 @@ func TestRefineImprovesGreedyOrder(t *testing.T) {
 	}
 	if greedy, refined := o.greedy(), o.order(); refined.set != greedy.set || refined.cost >= greedy.cost {
 		t.Errorf("greedy: %+v, refined: %+v", greedy, refined)
+	}
+}
+
+func TestOverflowingEstimatesLoseNoTable(t *testing.T) {
+	const n = maxExhaustiveItems + 2
+	for _, estimate := range []float64{1e200, math.Inf(1), math.NaN()} {
+		rows := slices.Repeat([]float64{estimate}, n)
+		o := &orderer{rows: rows, reads: rows, leaves: make([]int, n)}
+		for _, order := range []func() *joinTree{o.order, o.lookupOrder} {
+			if set := order().set; set != 1<<n-1 {
+				t.Fatalf("with %g rows each, the join covers the set %b of %d tables", estimate, set, n)
+			}
+		}
 	}
 }

@@ -179,7 +179,7 @@ func (o *orderer) lookupChain(first int) *joinTree {
 			if tree.set&(1<<i) != 0 {
 				continue
 			}
-			if cost, out := o.lookupCost(tree.set, rows, i); cost < least {
+			if cost, out := o.lookupCost(tree.set, rows, i); next < 0 || cost < least {
 				next, least, becomes = i, cost, out
 			}
 		}

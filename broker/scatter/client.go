@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -133,7 +134,7 @@ func (e *missingError) Behind() string {
 
 // Execute implements Server.
 func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-	req, err := r.request(queryID, f)
+	req, err := r.request(ctx, queryID, f)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
@@ -141,8 +142,12 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 }
 
 // request encodes a fragment and its build sides.
-func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
-	raw, err := fragcodec.Encode(f)
+func (r *remote) request(ctx context.Context, queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
+	var raw []byte
+	err := r.withMemory(ctx, encodingCopies*constantBytes(f), func() (err error) {
+		raw, err = fragcodec.Encode(f)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +180,11 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([]plan.ReadPosition), emit func(*column.Batch) error) (st stats.Leaf, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := r.c.Execute(ctx, req)
+	var stream grpc.ServerStreamingClient[pb.QueryChunk]
+	err := r.withMemory(ctx, proto.Size(req), func() (err error) {
+		stream, err = r.c.Execute(ctx, req)
+		return err
+	})
 	if err != nil {
 		return st, r.classifyError(err)
 	}

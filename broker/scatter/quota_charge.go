@@ -65,7 +65,7 @@ var fragmentSeq atomic.Uint64
 func (r *remote) executeCharged(
 	ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error, charge func(*stats.Leaf),
 ) (stats.Leaf, error) {
-	req, err := r.request(queryID+"/"+strconv.FormatUint(fragmentSeq.Add(1), 10), f)
+	req, err := r.request(ctx, queryID+"/"+strconv.FormatUint(fragmentSeq.Add(1), 10), f)
 	if err != nil {
 		return stats.Leaf{}, err
 	}

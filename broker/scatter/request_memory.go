@@ -1,0 +1,61 @@
+package scatter
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+const (
+	// encodingCopies is how often the encoder of a fragment copies a constant, as its buffers grow.
+	encodingCopies = 3
+	// minReservedBytes keeps typical requests from waiting for requestSlots.
+	minReservedBytes = 1 << 20
+)
+
+// requestSlots makes large requests take turns, so that a statement does not reserve memory for all servers at once.
+var requestSlots resource.UserSlots
+
+// withMemory reserves n bytes while encode copies a request. A statement pays for its constants and build sides
+// once, but each request has its own copy. gRPC does not report when it has sent that copy, so the reservation ends
+// early. Later reservations still fail if unsent requests fill the heap.
+func (r *remote) withMemory(ctx context.Context, n int, encode func() error) (err error) {
+	if n < minReservedBytes {
+		return encode()
+	}
+	canceled := requestSlots.Run(ctx, r.memory.User(), func() {
+		memory := r.memory.Pool().OpenFor(r.memory.User(), ctx.Done(), 0, func(error) {}) // encode cannot be interrupted
+		defer memory.Close()
+		if err = memory.Reserve(int64(n)); err == nil {
+			err = encode()
+		}
+	})
+	return cmp.Or(canceled, err)
+}
+
+// constantBytes estimates the size of the constants in f.
+func constantBytes(f *plan.Fragment) (n int) {
+	operators := []plan.Node{f.Leaf}
+	if f.Stage != nil {
+		operators = plan.Operators(f.Stage.Root)
+	}
+	add := func(e plan.Expr) bool {
+		switch e := e.(type) {
+		case *plan.Const:
+			n += fn.ValueBytes(e.Value)
+		case *plan.In:
+			n += fn.ValueBytes(column.Value{List: e.List})
+		case *plan.Subquery:
+			operators = append(operators, plan.Operators(e.Plan)...)
+		}
+		return true
+	}
+	for i := 0; i < len(operators); i++ {
+		plan.EachExpr(operators[i], func(e plan.Expr) { plan.Walk(e, add) })
+	}
+	return n
+}

@@ -115,7 +115,7 @@ func (flt *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate
 			return flt.similarPredicate(e, neg)
 		}
 		if plan.IsGuard(e) && !neg {
-			return connect(flt.guardedPredicates(ctx, e.Args), true), nil
+			return flt.guardedPredicates(ctx, e.Args)
 		}
 		if cond, is, ok := truthCompared(e); ok {
 			return flt.predicates(ctx, cond, neg != !is)

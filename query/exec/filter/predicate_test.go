@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -64,5 +65,26 @@ func TestCastStaysAfterPatternMatch(t *testing.T) {
 	cast := compareWithInt(t, &plan.Cast{Arg: &plan.ColRef{Typ: schema.Text}, Typ: schema.Int32}, ">", 5)
 	if !slices.Equal(cheapFirst([]plan.Expr{guard, cast, lookup}), []plan.Expr{lookup, guard, cast}) {
 		t.Error("want the lookup, then the pattern match, then the cast")
+	}
+}
+
+// expiringContext is canceled after a number of checks.
+type expiringContext struct {
+	context.Context
+	checks int
+}
+
+func (c *expiringContext) Err() error {
+	if c.checks--; c.checks < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+func TestPlanningOfGuardIsCanceled(t *testing.T) {
+	guard := plan.Guarded(slices.Repeat([]plan.Expr{textCondition(t, "~", "a")}, 100))
+	flt := Filter{Segment: &scan.Segment{Cols: []*scan.Column{{}}}}
+	if _, err := flt.predicates(&fn.Context{Context: &expiringContext{t.Context(), 10}}, guard, false); err == nil {
+		t.Error("all predicates were planned after the cancellation")
 	}
 }

@@ -23,9 +23,13 @@ import (
 type predGuarded struct{ inner predicate }
 
 // guardedPredicates plans the operands of a guard.
-func (flt *Filter) guardedPredicates(ctx *fn.Context, conds []plan.Expr) (out []predicate) {
+func (flt *Filter) guardedPredicates(ctx *fn.Context, conds []plan.Expr) (predicate, error) {
+	var out []predicate
 	// The rewriting of JSON paths can turn an operand into a conjunction.
 	for _, c := range plan.Conjuncts(&plan.And{Args: conds}) {
+		if err := ctx.Canceled(); err != nil {
+			return nil, err
+		}
 		x := scan.NewExpr(c)
 		inner := flt.guardedLookup(ctx, c, x)
 		switch inner {
@@ -36,7 +40,7 @@ func (flt *Filter) guardedPredicates(ctx *fn.Context, conds []plan.Expr) (out []
 		}
 		out = append(out, &predGuarded{inner})
 	}
-	return out
+	return connect(out, true), nil
 }
 
 // guardedLookup resolves a guarded predicate with an index, or returns nil. An inverted index serves only

@@ -31,12 +31,18 @@ func sign(x float64) int {
 	return 0
 }
 
+// orientExact avoids big.Rat, whose reduction of fractions is slow for extreme exponents. A pass over the edges of a
+// geometry cannot be canceled.
 func orientExact(a, b, c Point) int {
-	diff := func(x, y float64) *big.Rat {
-		return new(big.Rat).Sub(new(big.Rat).SetFloat64(x), new(big.Rat).SetFloat64(y))
+	if !finite(a) || !finite(b) || !finite(c) {
+		panic("geo: a computed point has overflowed") // big.Float would compare infinities and give a wrong answer
 	}
-	l := new(big.Rat).Mul(diff(a.X, c.X), diff(b.Y, c.Y))
-	return l.Cmp(new(big.Rat).Mul(diff(a.Y, c.Y), diff(b.X, c.X)))
+	const exactBits = 2 * (1025 + 1074) // a product of two differences, whose bits range from 2^1024 to 2^-1074
+	diff := func(x, y float64) *big.Float {
+		return new(big.Float).SetPrec(exactBits).Sub(big.NewFloat(x), big.NewFloat(y))
+	}
+	l := new(big.Float).Mul(diff(a.X, c.X), diff(b.Y, c.Y))
+	return l.Cmp(new(big.Float).Mul(diff(a.Y, c.Y), diff(b.X, c.X)))
 }
 
 // between reports whether c is on the closed segment from a to b. The three points must be

@@ -30,6 +30,9 @@ func (b *builder) lateral(n *plan.Join) (operator, error) {
 	if j := matchUnnest(n); j != nil {
 		return b.unnest(n, j)
 	}
+	if rows := matchValues(n); rows != nil {
+		return b.lateralValues(n, rows)
+	}
 	switch n.Kind {
 	case plan.JoinInner, plan.JoinCross, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti:
 	default:

@@ -6,6 +6,7 @@ package costmodel
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -83,13 +84,28 @@ func NewEstimator(of plan.StatisticsOf, z *norm.Normalizer) *Estimator {
 	return &Estimator{stats: of, z: z, memo: map[plan.Node]*Cardinality{}, Sizes: TableSizes{}}
 }
 
+// MaxEstimate keeps the products of estimates finite, so that costs can be compared.
+const MaxEstimate = 1e100
+
+// LimitGroups records that the given columns of n have at most the given number of distinct combinations.
+func (e *Estimator) LimitGroups(n plan.Node, columns []int, groups float64) {
+	card := e.copyOf(n)
+	for _, i := range columns {
+		card.Cols[i].Distinct = min(card.DistinctOf(i), groups)
+		groups = max(groups/card.Cols[i].Distinct, 1)
+	}
+	e.memo[n] = card
+}
+
 // Cardinality returns the estimate for an operator. The caller must not modify it.
 func (e *Estimator) Cardinality(n plan.Node) *Cardinality {
 	if card := e.memo[n]; card != nil {
 		return card
 	}
 	card := e.estimate(n)
-	card.Rows = max(card.Rows, 1)
+	if card.Rows = max(card.Rows, 1); card.Rows > MaxEstimate || math.IsNaN(card.Rows) {
+		card.Rows = MaxEstimate
+	}
 	for len(card.Cols) < len(n.Columns()) {
 		card.Cols = append(card.Cols, columnEstimate{})
 	}
@@ -139,6 +155,9 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 		}
 		return l
 	case *plan.Values:
+		if plan.IsCorrelated(n) { // like the results of a lateral function
+			return &Cardinality{Rows: float64(len(n.Rows)), Cols: slices.Repeat([]columnEstimate{{isElement: true}}, len(n.Out))}
+		}
 		return &Cardinality{Rows: float64(len(n.Rows))}
 	case *plan.CTE:
 		if n.Plan != nil {

@@ -123,7 +123,8 @@ func (d *distributor) mergeBySet(m *plan.MergeAgg, rows float64, partial *placem
 	p := d.place(bySet, min(rows*d.servers, partial.rows*float64(len(sets))), partial)
 	keyed := numberAsKey(bySet)
 	p = d.place(keyed, p.rows, p)
-	p.valuesCost = partial.valuesCost * float64(len(sets))
+	// The finest set keeps all repeated values and the coarsest none, so assume that half of them remain.
+	p.valuesCost = (partial.valuesCost - partial.repeatedValuesCost/2) * float64(len(sets))
 	p = d.shuffle(p, plan.ColumnRefs(keyed)[:n+1])
 	if p.valuesCost > 0 {
 		p.share = max(p.share, 1/float64(len(sets))) // one server merges all values of a grand total

@@ -178,6 +178,8 @@ func (d *distributor) oneRun(n plan.Node) *placement {
 	}
 	if isLeaf(n) && plan.IsCorrelated(n) {
 		p.cost += requestCost * d.servers
+	} else if s, ok := n.(*plan.CTEScan); ok && canInline(s) { // one of its scans computes the CTE
+		p.cost += d.oneRun(s.CTE.Plan).cost / d.ctes[s.CTE.Identity()].references
 	} else if startsScans(n) && isInvariant(n) { // the broker replays these rows
 		return p
 	}
@@ -198,7 +200,7 @@ func (d *distributor) oneRun(n plan.Node) *placement {
 	for _, sub := range plan.Subplans(n) {
 		p.cost += runs * d.oneRun(sub).cost
 	}
-	p.cost += work(n, p.rows, in)
+	p.rows, p.cost = min(p.rows, costmodel.MaxEstimate), min(p.cost+work(n, p.rows, in), costmodel.MaxEstimate)
 	return p
 }
 
@@ -270,6 +272,7 @@ func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, k
 			if aggs[i].Spec.CountsDistinct() && isDense && groups*distinct <= maxBitsPerValue*values {
 				cost = bitmapValueCost
 			}
+			p.repeatedValuesCost += cost * (d.partialGroups(in.Rows, values) - d.partialGroups(in.Rows, distinct))
 			cost *= d.partialGroups(in.Rows, values)
 			if p.valuesCost += cost; aggs[i].Spec.CountsDistinct() && !isDense {
 				p.hasSparseSets = p.hasSparseSets || cost > exchangeCost

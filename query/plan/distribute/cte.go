@@ -178,3 +178,36 @@ func (d *distributor) readsStage(n plan.Node) bool {
 	}
 	return slices.ContainsFunc(n.Inputs(), d.readsStage)
 }
+
+// withInlinedCTEs returns the placements of n in which each scan of a correlated CTE has its own copy of the CTE's plan, or
+// nil. Only the broker could share such a CTE among its scans.
+func (d *distributor) withInlinedCTEs(n plan.Node) []*placement {
+	if len(d.ctes) == 0 || isLeaf(n) {
+		return nil
+	}
+	const maxCopies = 8
+	copies := 0
+	var inline func(n plan.Node) plan.Node
+	inline = func(n plan.Node) plan.Node {
+		if s, ok := n.(*plan.CTEScan); ok && copies <= maxCopies && canInline(s) {
+			copies++
+			return referenceMap(func(r reference) reference { return reference{r.depth + s.Up, r.index} }).node(s.CTE.Plan, 1)
+		}
+		if isMaterialize(n) {
+			return n
+		}
+		out := plan.CopyWithHints(n)
+		replaceSubplans(out, inline)
+		replaceInputs(out, inline)
+		return out
+	}
+	out := plan.CopyWithHints(n)
+	if replaceSubplans(out, inline); copies == 0 || copies > maxCopies {
+		return nil
+	}
+	return d.placements(out)
+}
+
+func canInline(s *plan.CTEScan) bool {
+	return s.CTE.Correlated && !s.CTE.Recursive && canDuplicate(s.CTE.Plan) && plan.SameTypes(s.Out, s.CTE.Plan.Columns())
+}

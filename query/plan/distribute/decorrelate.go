@@ -490,6 +490,7 @@ func (u *decorrelator) aggregate(a *plan.Aggregate, in plan.Node) plan.Node {
 		}
 	}
 	a.GroupBy = slices.Concat(a.GroupBy, values)
+	u.d.est.LimitGroups(a.Input, positions(values, plan.ColumnRefs(in)), u.d.rows(u.values))
 	refs := plan.ColumnRefs(a)
 	return project(groups, slices.Concat(refs[:keys], refs[results:][:width-keys], refs[keys:first]))
 }

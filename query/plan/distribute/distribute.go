@@ -171,7 +171,7 @@ func (d *distributor) placements(n plan.Node) []*placement {
 	} else if list = d.withJoinedSubquery(n); list == nil {
 		list = d.enumerate(n)
 		list = slices.Concat(list, d.withJoinedIn(n), d.withMarkJoin(n), d.withLateralJoins(n), d.withProjectedOperands(n), d.withProjectedKeys(n),
-			d.withoutSubqueryInJoin(n), d.withMaterializedScans(n))
+			d.withoutSubqueryInJoin(n), d.withMaterializedScans(n), d.withInlinedCTEs(n))
 		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
 			list = append(list, d.placements(hoisted)...)
 		}

@@ -201,8 +201,12 @@ func variesWithinRun(e plan.Expr) bool {
 	if !ok {
 		return plan.IsVolatileCall(e)
 	}
-	nests := anyOperator(q.Plan, func(n plan.Node) bool { return hasExpr(n, isSubquery) })
-	return nests || !isRepeatable(q.Plan) || isVolatile(q.Plan) || len(outerColumns(q.Plan)) > 0
+	return !canDuplicate(q.Plan) || len(outerColumns(q.Plan)) > 0
+}
+
+// canDuplicate reports whether two copies of n return the same rows. Copies of nested subqueries could multiply, so n must have none.
+func canDuplicate(n plan.Node) bool {
+	return !anyOperator(n, func(n plan.Node) bool { return hasExpr(n, isSubquery) }) && isRepeatable(n) && !isVolatile(n)
 }
 
 // searchingJoin is withoutScans for a join with one much larger input, which a hash join would read for each outer

@@ -36,7 +36,9 @@ type placement struct {
 
 	rows       float64
 	valuesCost float64 // cost of merging the values that the rows' partial states have collected
-	cost       float64
+	// repeatedValuesCost is the part of valuesCost for values that another group on the same server has too.
+	repeatedValuesCost float64
+	cost               float64
 }
 
 func (p *placement) onBroker() bool { return p.share == 0 }

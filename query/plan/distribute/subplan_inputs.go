@@ -131,7 +131,7 @@ func (c *connector) subplan(n plan.Node, level int) plan.Node {
 		if in.onBroker() || in.replicated {
 			share = 1
 		}
-		c.op.cost += in.rows * sortCost * share
+		c.op.cost += in.rows * (sortCost + partitionCost) * min(share+sharedCPUWeight, 1)
 	}
 	return m
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// DivideStates is a step by which servers share the merging of a single group, whose aggregates collect values.
-// The columns of Input are the partial states of Aggs. As in a MergeAgg, only the Spec of each call matters.
+// DivideStates is a step by which servers share the merging of a large group, whose aggregates collect values.
+// The columns of Input are the partial states of Aggs. For SplitSets, group keys may precede them.
+// As in a MergeAgg, only the Spec of each call matters.
 type DivideStates struct {
 	Step  StateStep
 	Input Node
@@ -29,9 +30,12 @@ const (
 	// TrimPercentiles removes the values that cannot be the result from the state of each exact percentile.
 	TrimPercentiles
 	// SplitSets divides the set of each distinct count by value, and prepends the number of the part. All other
-	// states go to part 0, which has a row even if the input has none.
+	// states go to part 0. Without group keys, that part has a row even if the input has none.
 	SplitSets
 )
+
+// Groups returns the number of group keys.
+func (n *DivideStates) Groups() int { return len(n.Input.Columns()) - len(StateColumns(n.Aggs)) }
 
 // Columns implements Node.
 func (n *DivideStates) Columns() (out []OutCol) {

@@ -17,7 +17,8 @@ type divideStates struct {
 	node             *plan.DivideStates
 	input, summaries operator
 	calls            []dividedCall    // the aggregates that the step changes
-	empty            []*column.Vector // one row with the empty states of all aggregates
+	empty            []*column.Vector // one row with the current group keys and the empty states of all aggregates
+	groups           int
 
 	started bool
 	buffers resource.Buffers // charge for the summaries
@@ -33,7 +34,7 @@ type dividedCall struct {
 }
 
 func (b *builder) divideStates(n *plan.DivideStates) (_ operator, err error) {
-	d := &divideStates{rt: b.Runtime(), node: n}
+	d := &divideStates{rt: b.Runtime(), node: n, groups: n.Groups(), empty: make([]*column.Vector, n.Groups())}
 	for _, c := range n.Aggs {
 		if n.Step == plan.SplitSets && c.Spec.CountsDistinct() || n.Step != plan.SplitSets && c.Spec.CanTrim() {
 			d.calls = append(d.calls, dividedCall{spec: c.Spec, column: len(d.empty)})
@@ -88,7 +89,7 @@ func (d *divideStates) Next() (_ *column.Batch, err error) {
 
 // start does what precedes the first row of the input.
 func (d *divideStates) start() error {
-	if d.node.Step == plan.SplitSets {
+	if d.node.Step == plan.SplitSets && d.groups == 0 {
 		return d.convert(&column.Batch{N: 1, Cols: d.empty})
 	}
 	if d.summaries == nil {
@@ -116,6 +117,7 @@ func (d *divideStates) start() error {
 func (d *divideStates) convert(row *column.Batch) error {
 	out := d.rt.newOutput(typesOf(d.node.Columns()))
 	others := slices.Clone(row.Cols) // the states that pass unchanged
+	copy(d.empty, row.Cols[:d.groups])
 	decoded := resource.Reservation{Account: d.rt.Ctx.Memory}
 	defer decoded.Set(0)
 	for i, c := range d.calls {

@@ -136,11 +136,11 @@ func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 		out.FinalPort = 0 // only a MergeAgg reads such a port, and their numbers must have no gaps
 	case *plan.CTEScan:
 		if ctes[out.CTE] == nil {
-			ctes[out.CTE] = &plan.CTE{Name: out.CTE.Name, Plan: statesFromRows(withRowsFromLeaves(out.CTE.Plan, ctes)), Out: out.CTE.Out}
+			ctes[out.CTE] = &plan.CTE{Name: out.CTE.Name, Plan: statesFromRows(withRowsFromLeaves(out.CTE.Plan, ctes), 0), Out: out.CTE.Out}
 		}
 		out.CTE = ctes[out.CTE]
 	case *plan.DivideStates:
-		out.Input = statesFromRows(out.Input)
+		out.Input = statesFromRows(out.Input, out.Groups())
 	case *plan.MergeAgg:
 		if rows := aggregateRows(out); rows != nil {
 			return rows
@@ -153,11 +153,11 @@ func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 	return out
 }
 
-// statesFromRows returns n, unless n receives the states of leaves without keys that collect values. It then returns
-// a partial aggregation of their rows, which can spill its states.
-func statesFromRows(n plan.Node) plan.Node {
-	if leaves := leavesOf(n); leaves != nil && len(leaves[0].GroupBy) == 0 {
-		if rows := aggregateRows(&plan.MergeAgg{Input: n, Out: n.Columns()}); rows != nil {
+// statesFromRows returns n, unless n receives the states of leaves that collect values, and have the given number of
+// keys. It then returns a partial aggregation of their rows, which can spill its states.
+func statesFromRows(n plan.Node, groups int) plan.Node {
+	if leaves := leavesOf(n); leaves != nil && len(leaves[0].GroupBy) == groups {
+		if rows := aggregateRows(&plan.MergeAgg{Input: n, Groups: groups, Out: n.Columns()}); rows != nil {
 			rows.Partial = true
 			return rows
 		}

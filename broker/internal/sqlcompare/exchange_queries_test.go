@@ -92,7 +92,7 @@ func gapFillQuery(r *rand.Rand) *Syntax {
 		seq("SELECT b, count(*) FROM (", filled, ") g GROUP BY 1"))
 }
 
-// oneGroupQuery generates percentiles and distinct counts without GROUP BY.
+// oneGroupQuery generates percentiles and distinct counts without GROUP BY, or with grouping sets.
 func oneGroupQuery(r *rand.Rand) *Syntax {
 	var calls []*Syntax
 	for range 1 + r.IntN(4) {
@@ -107,7 +107,10 @@ func oneGroupQuery(r *rand.Rand) *Syntax {
 	}
 	group := seq("SELECT ", commaList(calls), " FROM ", oneOf(r, "ta", "tb", "tc WHERE k > 9", "td WHERE k + v > 9",
 		"ta JOIN (SELECT k FROM tb) b USING (k)", "(SELECT * FROM ta UNION ALL SELECT * FROM td) u"))
-	return oneOf(r, group, group, seq("SELECT o.k, g.* FROM tb o, (", group, ") g"))
+	sets := seq("SELECT k, f, grouping(k, f), count(DISTINCT s), count(DISTINCT t || u) FILTER (WHERE v > 1), ",
+		oneOf(r, "count(*)", "avg(n)", "min(s)", "sum(DISTINCT v)"), " FROM ", oneOf(r, "ta", "tc WHERE k > 9", "td WHERE k + v > 9", "ta JOIN (SELECT k FROM tb) b USING (k)"),
+		" GROUP BY ", oneOf(r, "ROLLUP (k, f)", "CUBE (k, f)", "GROUPING SETS (k, f, (), ())", "k, ROLLUP (f)"))
+	return oneOf(r, group, group, sets, seq("SELECT o.k, g.* FROM tb o, (", group, ") g"))
 }
 
 // lateralQuery generates a lateral or correlated subquery that scans tables, and that package rewrite does not decorrelate.

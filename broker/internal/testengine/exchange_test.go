@@ -82,6 +82,7 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 		"SELECT count(*), max(c) FROM (SELECT count(*) OVER (PARTITION BY k) c FROM a WHERE n % 20 > 15) x",
 		"SELECT count(*), count(DISTINCT s) FILTER (WHERE n > 3), sum(d) FROM a",
 		"SELECT n, k % 3, count(DISTINCT s), avg(d) FROM a GROUP BY ROLLUP (1, 2)",
+		"SELECT n % 2, count(DISTINCT s || k), count(DISTINCT d), count(*), min(s) FROM a GROUP BY ROLLUP (1)",
 		"SELECT s, n, sum(d) FROM a GROUP BY s, ROLLUP (n)",
 		"SELECT c, count(*) FROM (SELECT k, count(*) c FROM a GROUP BY k) x GROUP BY c",
 		"SELECT s, array_agg(k ORDER BY k) FROM a GROUP BY s",

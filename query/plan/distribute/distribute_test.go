@@ -197,6 +197,10 @@ func TestOperatorsThatNeedHelp(t *testing.T) {
 		"Gather", "NOT IN", "NOT IN", "spread over the servers", "copied to every server")
 	f("select median(l_extendedprice * l_tax) from lineitem", "Merge Aggregate", "Gather", "Trim Percentiles", "Broadcast", "Summarize Percentiles")
 	f("select count(distinct l_comment), count(distinct l_comment || l_shipmode) from lineitem", "Gather", "Merge Aggregate", "Split Distinct Sets")
+	f("select count(distinct l_comment), count(distinct l_comment || l_shipmode) from lineitem group by rollup (l_linestatus)", "Gather", "Split Distinct Sets")
+	f("select k, x, count(*) from lineitem, lateral (values ('tax', l_tax), ('discount', l_discount)) v (k, x) group by 1, 2", "Gather", "Lateral")
+	f("select max((with o as (select o_totalprice p from orders where o_custkey = c_custkey) select count(*) from o where p > (select avg(p) from o))) from customer",
+		"Gather", "Scan on orders")
 	f("select time_bucket_gapfill('1 day', l_shipdate) d, l_suppkey, locf(sum(l_tax)) from lineitem group by 1, 2", "Gather", "Window", "Gap Fill", "Broadcast", "Distinct")
 	f("select l_orderkey from lineitem order by random() limit 5", "Sort", "Gather", "Sort", "random()")
 	f("select * from (select row_number() over (partition by l_partkey order by random()) n from lineitem) s where n = 1", "Gather", "Window", "Redistribute", "random()")

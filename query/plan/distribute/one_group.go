@@ -3,6 +3,8 @@ package distribute
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -23,10 +25,18 @@ import (
 // stateStepWeight is the cost of a plan.DivideStates relative to that of merging the same states.
 const stateStepWeight = 0.3
 
+// splitStateCost is the cost of splitting a row of states, apart from its values.
+const splitStateCost = 3000
+
 // mergeOneGroup returns placements on the broker of the final aggregation m over states, in which the servers do
 // most of the merging. split allows dividing the sets of distinct counts. m.Input is ignored.
 func (d *distributor) mergeOneGroup(m *plan.MergeAgg, states *placement, split bool) (out []*placement) {
-	if m.Groups > 0 || m.GroupingSets != nil || d.servers < 2 || !d.opt.Always && states.valuesCost < exchangeCost {
+	switch {
+	case d.servers < 2 || !d.opt.Always && states.valuesCost < exchangeCost:
+		return nil
+	case m.GroupingSets != nil:
+		return d.splitGroupingSets(m, states)
+	case m.Groups > 0:
 		return nil
 	}
 	inputs := []*placement{states}
@@ -34,13 +44,16 @@ func (d *distributor) mergeOneGroup(m *plan.MergeAgg, states *placement, split b
 		trimmed := d.trimPercentiles(m.Aggs, states, share)
 		inputs, out = append(inputs, trimmed), append(out, d.place(m, 1, d.gather(trimmed)))
 	}
-	countsDistinct := func(c plan.AggCall) bool { return c.Spec.CountsDistinct() }
-	if split && (states.hasSparseSets || d.opt.Always && slices.ContainsFunc(m.Aggs, countsDistinct)) {
+	if split && d.hasSetsToSplit(m, states) {
 		for _, p := range inputs {
 			out = append(out, d.splitSets(m, p))
 		}
 	}
 	return out
+}
+
+func (d *distributor) hasSetsToSplit(m *plan.MergeAgg, states *placement) bool {
+	return states.hasSparseSets || d.opt.Always && slices.ContainsFunc(m.Aggs, func(c plan.AggCall) bool { return c.Spec.CountsDistinct() })
 }
 
 // percentileShare estimates the fraction of the cost of merging aggs that is due to exact percentiles.
@@ -66,16 +79,21 @@ func (d *distributor) trimPercentiles(aggs []plan.AggCall, states *placement, sh
 	return out
 }
 
-// splitSets returns the placement of m in which each server merges one part of the sets of the distinct counts.
-func (d *distributor) splitSets(m *plan.MergeAgg, states *placement) *placement {
+// exchangeParts returns states after an exchange in which each server gets one part of the sets of the distinct counts.
+func (d *distributor) exchangeParts(aggs []plan.AggCall, states *placement) *placement {
 	parts := int(d.servers)
-	split := d.place(&plan.DivideStates{Step: plan.SplitSets, Aggs: m.Aggs, Parts: parts}, states.rows*d.servers, states)
-	part := plan.ColumnRef(split.node, 0)
-	received := d.exchange(split, plan.Range, []plan.Expr{part})
+	split := d.place(&plan.DivideStates{Step: plan.SplitSets, Aggs: aggs, Parts: parts}, states.rows*d.servers, states)
+	received := d.exchange(split, plan.Range, []plan.Expr{plan.ColumnRef(split.node, 0)})
 	received.node.(*plan.Redistribute).Ranges = parts
 	received.share, received.valuesCost = 1/d.servers, states.valuesCost
+	return received
+}
 
-	merge := &plan.MergeAgg{Groups: 1, Aggs: m.Aggs, Pushdown: plan.AllGroups(), Out: slices.Concat(split.node.Columns()[:1], m.Out)}
+// splitSets returns the placement of m in which each server merges one part of the sets of the distinct counts.
+func (d *distributor) splitSets(m *plan.MergeAgg, states *placement) *placement {
+	received := d.exchangeParts(m.Aggs, states)
+	part := plan.ColumnRef(received.node, 0)
+	merge := &plan.MergeAgg{Groups: 1, Aggs: m.Aggs, Pushdown: plan.AllGroups(), Out: slices.Concat(received.node.Columns()[:1], m.Out)}
 	combine, result := &plan.Aggregate{}, &plan.Project{Out: m.Out}
 	for i, c := range m.Aggs {
 		call := mustAggregate("any_value", plan.ColumnRef(merge, 1+i))
@@ -86,4 +104,32 @@ func (d *distributor) splitSets(m *plan.MergeAgg, states *placement) *placement 
 		result.Exprs = append(result.Exprs, cast(plan.ColumnRef(combine, i), m.Out[i].Type))
 	}
 	return d.place(result, 1, d.place(combine, 1, d.gather(d.place(merge, d.servers, received))))
+}
+
+// splitGroupingSets is like splitSets for grouping sets, whose grand total is one group too. Each server computes all groups
+// from its part, and the broker adds their counts. The other results must be NULL on all servers but that of part 0.
+func (d *distributor) splitGroupingSets(m *plan.MergeAgg, states *placement) []*placement {
+	if m.Groups == 0 || !d.hasSetsToSplit(m, states) || slices.ContainsFunc(m.Aggs, dependsOnOrder) || d.opt.Dialect != fn.Postgres {
+		return nil
+	}
+	n, received := m.Groups, d.exchangeParts(m.Aggs, states)
+	if !d.opt.Always {
+		received.cost += states.rows * splitStateCost
+	}
+	in, setNumber := plan.ColumnRefs(received.node)[1:], plan.OutCol{Name: "grouping set", Type: schema.Int32}
+	merge := &plan.Aggregate{
+		GroupBy: in[:n], Aggs: merging(m.Aggs, in[n:]), GroupingSets: m.GroupingSets, NumberSets: true,
+		Out: append(slices.Clone(m.Out[:n+len(m.Aggs)]), setNumber),
+	}
+	refs := plan.ColumnRefs(merge)
+	combine := &plan.Aggregate{GroupBy: append(refs[:n:n], refs[len(refs)-1]), Out: append(m.Out[:n:n], setNumber)}
+	for i, c := range m.Aggs {
+		call := mustAggregate("any_value", refs[n+i])
+		if c.Spec.Name == "count" {
+			call = mustAggregate("sum", call.Args...)
+		}
+		combine.Aggs, combine.Out = append(combine.Aggs, call), append(combine.Out, plan.OutCol{Name: m.Out[n+i].Name, Type: call.Spec.ResultType()})
+	}
+	combined := d.place(combine, states.rows, d.gather(d.place(merge, received.rows, received)))
+	return []*placement{d.place(restoreColumns(&plan.MergeAgg{Groups: n + 1, Out: combine.Out}, m), combined.rows, combined)}
 }

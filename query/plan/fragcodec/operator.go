@@ -375,7 +375,7 @@ func (d *decoder) divideStates() plan.Node {
 	n.Aggs, n.Parts = d.aggs(), int(d.uint32())
 	summaries := plan.DivideStates{Step: plan.SummarizePercentiles, Aggs: n.Aggs}
 	if d.err != nil || n.Step > plan.SplitSets || (n.Parts > 0) != (n.Step == plan.SplitSets) || n.Parts > maxRanges ||
-		!plan.SameTypes(n.Input.Columns(), plan.StateColumns(n.Aggs)) ||
+		n.Groups() < 0 || n.Groups() > 0 && n.Step != plan.SplitSets || !plan.SameTypes(n.Input.Columns()[n.Groups():], plan.StateColumns(n.Aggs)) ||
 		n.Summaries != nil && !plan.SameTypes(n.Summaries.Columns(), summaries.Columns()) {
 		d.fail("invalid step %d over partial aggregation states", n.Step)
 		return invalidNode

@@ -188,10 +188,15 @@ func TestOwnersTakeTurnsAtMerges(t *testing.T) {
 	reportAfter(2*tasks.MaxTurn, f.lease()[0], false) // the fixture's table belongs to administrators
 	f.build()
 	slow := f.lease()[0]
+	second, err := f.node.LeaseSubtasks(t.Context(), &pb.LeaseSubtasksRequest{InstanceId: subtaskMinion, Kinds: tasks.Names(), Free: 1, Running: []uint64{slow.Load}})
+	if err != nil {
+		t.Fatal(err)
+	}
 	reportAfter(2*tasks.MaxTurn, slow, false) // only its own owner waits
 	beginMerges("other")
 	reportAfter(0, slow, false) // an idle minion may take the new task
 	reportAfter(2*time.Minute, slow, true)
+	reportAfter(0, second.Attempts[0], false) // one free worker is enough
 	next := f.lease()[0]
 	if next.Table.Name != "other" {
 		t.Fatalf("table %s has the next turn", next.Table.Name)

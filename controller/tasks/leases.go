@@ -198,7 +198,7 @@ func (l *Leases) lastTurn(owner string) time.Time {
 }
 
 // MustYield reports whether a running attempt has exceeded MaxTurn while another owner waits for a worker. The
-// tables of administrators are exempt.
+// tables of administrators are exempt. That owner then counts as served for a minute, so that only one attempt yields to it.
 func (l *Leases) MustYield(st *state.State, load *pb.Load, now time.Time) bool {
 	kind, owner := st.JobByNumber(load.Job).GetKind(), st.Owner(load.TableId)
 	if kind != schema.TaskMerge && kind != schema.TaskRefresh || owner == "" || now.Sub(time.UnixMicro(load.CreatedMicros)) < MaxTurn {
@@ -207,7 +207,11 @@ func (l *Leases) MustYield(st *state.State, load *pb.Load, now time.Time) bool {
 	since := now.Add(-time.Minute) // an idle worker would have taken a subtask that was ready then
 	return slices.ContainsFunc(l.Next(st, &pb.LeaseSubtasksRequest{Kinds: Names()}, since), func(b *pb.BeginSwap) bool {
 		other := st.Owner(b.TableId)
-		return b.TableId != 0 && other != owner && l.lastTurn(other).Before(since) && st.JobByNumber(b.Job).CreatedMicros < since.UnixMicro()
+		waits := b.TableId != 0 && other != owner && l.lastTurn(other).Before(since) && st.JobByNumber(b.Job).CreatedMicros < since.UnixMicro()
+		if waits {
+			l.RecordTurn(other, now.Add(-time.Second)) // still ahead of the owner who yields
+		}
+		return waits
 	})
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +42,11 @@ func checkVersion(v uint32) error {
 
 // decodeFragment fails with a gRPC status. It can be canceled, because it compiles each call of filterMv.
 func decodeFragment(ctx context.Context, raw []byte) (f *plan.Fragment, err error) {
-	err = plan.Interruptible(&fn.Context{Context: ctx}, func() (err error) { f, err = fragcodec.Decode(raw); return err })
+	if bytes.Contains(raw, []byte(plan.FilterMVPrefix)) { // Interruptible takes microseconds
+		err = plan.Interruptible(&fn.Context{Context: ctx}, func() (err error) { f, err = fragcodec.Decode(raw); return err })
+	} else {
+		f, err = fragcodec.Decode(raw)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return nil, status.FromContextError(ctx.Err()).Err()

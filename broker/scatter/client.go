@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -72,7 +71,7 @@ func (d *Dialer) Server(st *clusterview.State, instance string) (Server, error) 
 		}
 		d.conns[inst.GrpcAddr] = c
 	}
-	return &remote{c: pb.NewServerClient(c), inst: inst}, nil
+	return &remote{conn: c, c: pb.NewServerClient(c), inst: inst}, nil
 }
 
 // closeGone closes the connections to servers that are no longer in the cluster.
@@ -107,6 +106,7 @@ func (d *Dialer) Close() error {
 
 // remote implements Server over gRPC.
 type remote struct {
+	conn grpc.ClientConnInterface
 	c    pb.ServerClient
 	inst *pb.Instance
 	// memory is the account of the statement that receives the batches, or nil.
@@ -180,11 +180,7 @@ func (r *remote) request(ctx context.Context, queryID string, f *plan.Fragment) 
 func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([]plan.ReadPosition), emit func(*column.Batch) error) (st stats.Leaf, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var stream grpc.ServerStreamingClient[pb.QueryChunk]
-	err := r.withMemory(ctx, proto.Size(req), func() (err error) {
-		stream, err = r.c.Execute(ctx, req)
-		return err
-	})
+	stream, err := r.send(ctx, req)
 	if err != nil {
 		return st, r.classifyError(err)
 	}

@@ -24,7 +24,7 @@ func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit fun
 	defer func() { err = explainOutOfMemory(f, err) }()
 	defer sqlerr.RecoverAbort(&err) // the caller must record the end of the request
 	if far, ok := srv.(*remote); ok {
-		srv = &remote{c: far.c, inst: far.inst, memory: ctx.Memory}
+		srv = &remote{conn: far.conn, c: far.c, inst: far.inst, memory: ctx.Memory}
 	}
 	quota := r.opt.Charge
 	if quota == nil || f.Leaf == nil {

@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"context"
 
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -35,6 +39,19 @@ func (r *remote) withMemory(ctx context.Context, n int, encode func() error) (er
 		}
 	})
 	return cmp.Or(canceled, err)
+}
+
+// send is like r.c.Execute, but reserves memory for the encoded request. It connects first, because a server that hangs
+// must not occupy requestSlots.
+func (r *remote) send(ctx context.Context, req *pb.QueryRequest) (grpc.ServerStreamingClient[pb.QueryChunk], error) {
+	stream, err := r.conn.NewStream(ctx, &grpc.StreamDesc{StreamName: "Execute", ServerStreams: true}, pb.Server_Execute_FullMethodName, grpc.StaticMethod())
+	if err != nil {
+		return nil, err
+	}
+	if err := r.withMemory(ctx, proto.Size(req), func() error { return stream.SendMsg(req) }); err != nil {
+		return nil, err
+	}
+	return &grpc.GenericClientStream[pb.QueryRequest, pb.QueryChunk]{ClientStream: stream}, stream.CloseSend()
 }
 
 // constantBytes estimates the size of the constants in f.

@@ -1,8 +1,11 @@
 package scatter
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -11,6 +14,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
+
+// dialingConn calls its function for each new stream, which is not usable.
+type dialingConn struct {
+	grpc.ClientConnInterface
+	dial func()
+}
+
+func (c dialingConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	c.dial()
+	return nil, nil
+}
 
 func TestLargeRequestsReserveMemory(t *testing.T) {
 	pool := resource.NewPool(8 << 20)
@@ -27,8 +41,13 @@ func TestLargeRequestsReserveMemory(t *testing.T) {
 	if err := encode(4 << 20); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Fatalf("large constant: got %v", err)
 	}
+	connected := false
+	r.conn = dialingConn{dial: func() { connected = true }}
 	req := &pb.QueryRequest{BuildSides: [][]byte{make([]byte, 9<<20)}}
 	if _, err := r.receive(t.Context(), req, nil, nil); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Fatalf("large build side: got %v", err)
+	}
+	if !connected {
+		t.Error("the request took its turn before it had a connection")
 	}
 }

@@ -48,7 +48,7 @@ func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) (bytes int64) {
 	return own.Memory.Used()
 }
 
-// isSmall reports whether e is too small to be worth the stack trace that plan.Interruptible takes.
+// isSmall reports whether e is so small that normalizing it takes less time than entering plan.Interruptible.
 func isSmall(e plan.Expr) bool {
 	left := 256 * plan.NodeBytes
 	return !plan.Contains(e, func(x plan.Expr) bool {

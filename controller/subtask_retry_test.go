@@ -184,20 +184,24 @@ func TestOwnersTakeTurnsAtMerges(t *testing.T) {
 			t.Fatalf("got %v, %v, want lost = %t", res, err, wantLost)
 		}
 	}
+	leaseBeside := func(running *pb.SubtaskAttempt) *pb.SubtaskAttempt {
+		res, err := f.node.LeaseSubtasks(t.Context(), &pb.LeaseSubtasksRequest{InstanceId: subtaskMinion, Kinds: tasks.Names(), Free: 1, Running: []uint64{running.Load}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return res.Attempts[0]
+	}
 	beginMerges("slow")
 	reportAfter(2*tasks.MaxTurn, f.lease()[0], false) // the fixture's table belongs to administrators
 	f.build()
 	slow := f.lease()[0]
-	second, err := f.node.LeaseSubtasks(t.Context(), &pb.LeaseSubtasksRequest{InstanceId: subtaskMinion, Kinds: tasks.Names(), Free: 1, Running: []uint64{slow.Load}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	second := leaseBeside(slow)
 	reportAfter(2*tasks.MaxTurn, slow, false) // only its own owner waits
 	beginMerges("other")
 	reportAfter(0, slow, false) // an idle minion may take the new task
 	reportAfter(2*time.Minute, slow, true)
-	reportAfter(0, second.Attempts[0], false) // one free worker is enough
-	next := f.lease()[0]
+	reportAfter(0, second, false) // one free worker is enough
+	next := leaseBeside(second)
 	if next.Table.Name != "other" {
 		t.Fatalf("table %s has the next turn", next.Table.Name)
 	}

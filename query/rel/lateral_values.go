@@ -44,11 +44,27 @@ func matchValues(n *plan.Join) (rows [][]plan.Expr) {
 	}
 	for _, row := range listedRows(n.Right) {
 		row, _ = plan.RewriteList(row, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, overLeft) })
-		if rows = append(rows, row); !ok || !slices.Equal(plan.ExprTypes(row), typesOf(n.Right.Columns())) {
+		if rows = append(rows, row); !ok || slices.ContainsFunc(row, mayOutgrowRow) || !slices.Equal(plan.ExprTypes(row), typesOf(n.Right.Columns())) {
 			return nil
 		}
 	}
 	return rows
+}
+
+// mayOutgrowRow reports whether e can be much larger than the row that it reads, whose size determines that of a batch.
+func mayOutgrowRow(e plan.Expr) bool {
+	const maxLabelBytes = 256
+	switch e := e.(type) {
+	case *plan.ColRef:
+		return false
+	case *plan.Const:
+		return fn.ValueBytes(e.Value) > maxLabelBytes
+	case *plan.Cast:
+		if plan.IsText(e.Typ) {
+			return mayOutgrowRow(e.Arg)
+		}
+	}
+	return e.Type().Kind() == schema.KindBytes || e.Type().Kind() == schema.KindList
 }
 
 // listedRows returns the rows of VALUES, of a SELECT without FROM, or of a UNION ALL of these. It returns nil for other plans.
@@ -81,10 +97,11 @@ func (b *builder) lateralValues(n *plan.Join, rows [][]plan.Expr) (_ operator, e
 		}
 		l.rows = append(l.rows, programs)
 	}
+	op := b.instrument(n.Right, l)
 	if n.Residual != nil {
-		return b.filterOver(l, n.Residual)
+		return b.filterOver(op, n.Residual)
 	}
-	return l, nil
+	return op, nil
 }
 
 func (l *lateralValues) Open() error {

@@ -71,7 +71,7 @@ func rowFunctionQuery(r *rand.Rand) *Syntax {
 		seq("SELECT k, x", from, ", jsonb_to_record(jsonb_build_object('x', v, 'y', s)) f (y text, x int)"),
 		seq("SELECT k, x", from, ", json_to_recordset(json_build_array(json_build_object('x', v), '{}'::json)) f (x int)"),
 		seq("SELECT k, x", from, ", abs(v - 2) x"),
-		seq("SELECT k, x + length(y) x", from, oneOf(r, "", " LEFT"), " JOIN LATERAL (", oneOf(r, "VALUES (a.k, a.s), (NULL, 'n'), (a.v + 1, a.s || 'v')",
+		seq("SELECT k, x + length(y) x", from, oneOf(r, "", " LEFT"), " JOIN LATERAL (", oneOf(r, "VALUES (a.k, a.s), (NULL, 'n'), (a.v + 1, a.v::text)",
 			"SELECT a.k, 'k' UNION ALL SELECT 7, a.s"), ") f (x, y) ON ", oneOf(r, "true", "x < v", "x = v")),
 		seq("SELECT k, x", from, oneOf(r, "", " LEFT"), " JOIN LATERAL (", oneOf(r, "VALUES (a.k), (a.v)", "SELECT sum(e)"+elements+" HAVING min(e) > 0",
 			"SELECT DISTINCT e"+elements+" ORDER BY 1 LIMIT 2"), ") f (x) ON true"),

@@ -281,6 +281,16 @@ func TestDecorrelationKeepsOrderAndErrors(t *testing.T) {
 	}
 }
 
+func TestWideLateralValues(t *testing.T) {
+	ask := connectAs(t, New(t), "u")
+	ask("SET memory_limit = '32MB'")
+	for _, wide := range []string{"repeat('a', 100000)", "lpad(i::text, 100000)"} {
+		if got := ask("SELECT max(length(x)) FROM generate_series(1, 500) i, LATERAL (VALUES (i::text), (" + wide + ")) v (x)"); got != "100000" {
+			t.Errorf("%s: got %s", wide, got)
+		}
+	}
+}
+
 // connectAs opens a session, and returns a function that runs a statement in it and returns one line per row.
 func connectAs(t *testing.T, c *Cluster, user string) func(sql string) string {
 	t.Helper()

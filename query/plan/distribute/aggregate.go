@@ -115,6 +115,9 @@ func spillingMerge(m *plan.MergeAgg, partial plan.Node) plan.Node {
 // partial groups of every set, and these are shuffled with the number of their set as one more key. An
 // aggregation without keys counts as one empty set, whose row thus ends up on exactly one server.
 func (d *distributor) mergeBySet(m *plan.MergeAgg, rows float64, partial *placement) []*placement {
+	if d.opt.Always && d.canSplitGroupingSets(m, partial) {
+		return nil // one server would merge all values of a grand total
+	}
 	n, sets, refs := m.Groups, m.GroupingSets, plan.ColumnRefs(partial.node)
 	if sets == nil {
 		sets = [][]int{{}}

@@ -585,3 +585,16 @@ func TestLateralSubqueriesRunOnServers(t *testing.T) {
 		checkPlan(t, "select max(x) from customer, lateral ("+subquery+") o (x)", "Gather", "outer values")
 	}
 }
+
+// Two copies of the CTE could round their sums differently, so that none equals the maximum.
+func TestCTEWithFloatingPointSumsRunsOnce(t *testing.T) {
+	checkPlan(t, "select (with o as (select sum(o_totalprice::float8) p from orders where o_custkey = c_custkey group by o_clerk) "+
+		"select count(*) from o where p = (select max(p) from o)) from customer", "CTE Scan on o\n", "CTE Scan on o")
+}
+
+func TestForcedExchangesSplitGroupingSets(t *testing.T) {
+	root := plantest.Distributed(t, "select count(distinct n_name), count(distinct n_comment) from nation group by rollup (n_regionkey)", true)
+	if explained := plantest.ExplainText(root); !strings.Contains(explained, "Split Distinct Sets") {
+		t.Error(explained)
+	}
+}

@@ -104,9 +104,15 @@ func isRepeatable(n plan.Node) bool {
 	case *plan.Distinct:
 		ok = n.On == nil
 	case *plan.Aggregate:
-		ok = !slices.ContainsFunc(n.Aggs, dependsOnOrder)
+		ok = !slices.ContainsFunc(n.Aggs, variesWithOrder)
 	case *plan.MergeAgg:
-		ok = !slices.ContainsFunc(n.Aggs, dependsOnOrder)
+		ok = !slices.ContainsFunc(n.Aggs, variesWithOrder)
 	}
 	return ok && !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !isRepeatable(in) })
+}
+
+// variesWithOrder reports whether the result of c can depend on the order of its rows, if only by the rounding of a sum.
+func variesWithOrder(c plan.AggCall) bool {
+	t := c.Spec.ResultType()
+	return dependsOnOrder(c) || (t == schema.Float32 || t == schema.Float64) && (c.Spec.Name == "sum" || c.Spec.Name == "avg")
 }

@@ -107,9 +107,9 @@ func (d *distributor) splitSets(m *plan.MergeAgg, states *placement) *placement 
 }
 
 // splitGroupingSets is like splitSets for grouping sets, whose grand total is one group too. Each server computes all groups
-// from its part, and the broker adds their counts. The other results must be NULL on all servers but that of part 0.
+// from its part, and the broker adds their counts.
 func (d *distributor) splitGroupingSets(m *plan.MergeAgg, states *placement) []*placement {
-	if m.Groups == 0 || !d.hasSetsToSplit(m, states) || slices.ContainsFunc(m.Aggs, dependsOnOrder) || d.opt.Dialect != fn.Postgres {
+	if !d.canSplitGroupingSets(m, states) {
 		return nil
 	}
 	n, received := m.Groups, d.exchangeParts(m.Aggs, states)
@@ -132,4 +132,9 @@ func (d *distributor) splitGroupingSets(m *plan.MergeAgg, states *placement) []*
 	}
 	combined := d.place(combine, states.rows, d.gather(d.place(merge, received.rows, received)))
 	return []*placement{d.place(restoreColumns(&plan.MergeAgg{Groups: n + 1, Out: combine.Out}, m), combined.rows, combined)}
+}
+
+// canSplitGroupingSets requires that any aggregate but a count is NULL without input, because only the server of part 0 gets its states.
+func (d *distributor) canSplitGroupingSets(m *plan.MergeAgg, states *placement) bool {
+	return m.Groups > 0 && d.hasSetsToSplit(m, states) && !slices.ContainsFunc(m.Aggs, dependsOnOrder) && d.opt.Dialect == fn.Postgres
 }

@@ -1,6 +1,8 @@
 package jsonfn_test
 
 import (
+	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -12,8 +14,36 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
+// nestedFilters returns a path that evaluates the given one n times, each time in a filter of the previous one.
+func nestedFilters(path string, n int) string {
+	return strings.Repeat(path+" ? (exists(", n) + "$" + strings.Repeat("))", n)
+}
+
+func TestJSONPathSplitsContainersOnce(t *testing.T) {
+	members := make([]string, 2000)
+	for i := range members {
+		members[i] = fmt.Sprintf(`"%04d": [1]`, i)
+	}
+	document := column.BytesValue(schema.JSONB, []byte(`{"a": {`+strings.Join(members, ", ")+"}}"))
+	for _, path := range []string{"$.a[0]", "$.keyvalue().value"} {
+		nested := column.BytesValue(schema.Type{ID: schema.TypeJSONPath}, []byte(nestedFilters(path+".*", 200)))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := fntest.Call(t, jsonfn.Register, "jsonb_path_exists", document, nested)
+		if runtime.ReadMemStats(&after); err != nil || after.TotalAlloc-before.TotalAlloc > 30<<20 {
+			t.Errorf("%s: allocated %d bytes: %v", path, after.TotalAlloc-before.TotalAlloc, err)
+		}
+	}
+}
+
 func TestJSONPathLimits(t *testing.T) {
+	deep, long := strings.Repeat("[", 1000)+strings.Repeat("]", 1000), `{"a": "`+strings.Repeat("x", 100_000)+`"}`
 	for _, c := range []struct{ document, path, code string }{
+		{deep, nestedFilters("$.**{990}", 30), sqlerr.StatementTooComplex},
+		{deep, "$.**{0 to 30} ? (exists($.**{990})).size()", ""},
+		{long, nestedFilters("$.keyvalue()", 1000), sqlerr.OutOfMemory},
+		{long, nestedFilters("$.a.string()", 1000), sqlerr.OutOfMemory},
+		{long, "$" + strings.Repeat("[0,0]", 10) + ".keyvalue().size()", ""},
 		{"1", "$" + strings.Repeat("+$", textio.MaxJSONPathBytes), sqlerr.StatementTooComplex},
 		{"1", "$" + strings.Repeat("+$", 1000), ""},
 		{"1", "$" + strings.Repeat("[0,0,0,0,0,0,0,0]", 12), sqlerr.OutOfMemory},

@@ -40,6 +40,7 @@ type item struct {
 	text []byte // canonical jsonb, so members are in jsonb's order
 	key  []byte // the quoted key, if the item is the value of an object member
 	// children caches the elements or member values. Only the containers that a path enters are split.
+	// A copy of a container must share them, because they are charged once for the document.
 	children []item
 	datetime *datetime // set by .datetime() and related methods; text is then a JSON string
 }
@@ -112,8 +113,10 @@ type pathEvaluator struct {
 	inPredicate bool
 	// foreignObjects counts the objects outside the document to which .keyvalue() has given an id.
 	foreignObjects int
-	// held is the size in bytes of the sequences in use. reserved is the part of its peak that has been
-	// charged to the statement.
+	// descent is the number of levels that all running .** steps have entered together.
+	descent int
+	// held is the size in bytes of the sequences and computed items in use. reserved is the part of its
+	// peak that has been charged to the statement.
 	held, reserved int
 }
 
@@ -126,12 +129,7 @@ func (e *pathEvaluator) collect(s *textio.PathStep, it *item, unwrap bool) (item
 	const itemBytes = 96
 	add := func(it *item) error {
 		items = append(items, it)
-		if e.held += itemBytes + len(it.text); e.held-e.reserved <= fn.SmallBytes {
-			return nil
-		}
-		more := e.held - e.reserved
-		e.reserved = e.held
-		return e.call.Reserve(more)
+		return e.hold(itemBytes + len(it.text))
 	}
 	err = e.eval(s, it, func(it *item) error {
 		if unwrap {
@@ -140,6 +138,24 @@ func (e *pathEvaluator) collect(s *textio.PathStep, it *item, unwrap bool) (item
 		return add(it)
 	})
 	return items, err
+}
+
+func (e *pathEvaluator) hold(bytes int) error {
+	if e.held += bytes; e.held-e.reserved <= fn.SmallBytes {
+		return nil
+	}
+	more := e.held - e.reserved
+	e.reserved = e.held
+	return e.call.Reserve(more)
+}
+
+// emitComputed emits an item that has its own text, which stays in memory while all later steps run.
+func (e *pathEvaluator) emitComputed(it *item, emit emitFunc) error {
+	defer func() { e.held -= len(it.text) }()
+	if err := e.hold(len(it.text)); err != nil {
+		return err
+	}
+	return emit(it)
 }
 
 // releaseTo ends the use of the sequences that were collected since e.held had the given value.
@@ -240,7 +256,7 @@ func (e *pathEvaluator) eval(s *textio.PathStep, it *item, emit emitFunc) error 
 		if err != nil {
 			return err
 		}
-		return next(result)
+		return e.emitComputed(result, next)
 	}
 	t, err := e.test(s, it)
 	if err != nil {
@@ -278,6 +294,7 @@ func (e *pathEvaluator) elements(s *textio.PathStep, it *item, emit emitFunc) er
 	case e.path.Strict:
 		return e.mismatch(codeArrayNotFound, "jsonpath array accessor can only be applied to an array")
 	default:
+		it.split() // see item.children
 		elements = []item{*it}
 	}
 	if s.Op == textio.PathElements {
@@ -326,6 +343,10 @@ func (e *pathEvaluator) subscript(s *textio.PathStep, it *item, last int) (int, 
 	return int(index), nil
 }
 
+// maxDescent limits pathEvaluator.descent, because a stack overflow ends the process. Each nested filter can
+// start again at $, so the depth of the document is not a limit.
+const maxDescent = 20_000
+
 // descend evaluates .** in document order. The level {last} selects the scalars below the item.
 func (e *pathEvaluator) descend(s *textio.PathStep, it *item, level int, emit emitFunc) error {
 	isLeaf := level > 0 && it.kind() != "array" && it.kind() != "object"
@@ -343,6 +364,11 @@ func (e *pathEvaluator) descend(s *textio.PathStep, it *item, level int, emit em
 	if err := e.call.CountSteps(len(it.text) / 16); err != nil {
 		return err
 	}
+	if e.descent >= maxDescent {
+		return sqlerr.New(sqlerr.StatementTooComplex, "jsonpath descends more than %d levels deep", maxDescent)
+	}
+	e.descent++
+	defer func() { e.descent-- }()
 	return e.each(it.split(), func(child *item) error { return e.descend(s, child, level+1, emit) })
 }
 

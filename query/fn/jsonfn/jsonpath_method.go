@@ -40,7 +40,7 @@ func (e *pathEvaluator) method(s *textio.PathStep, it *item, emit emitFunc) erro
 		if err != nil {
 			return err
 		}
-		return emit(result)
+		return e.emitComputed(result, emit)
 	})
 }
 
@@ -57,7 +57,11 @@ func (e *pathEvaluator) keyValues(object *item, emit emitFunc) error {
 		id = len(e.root.text) + e.foreignObjects
 	}
 	return e.each(object.split(), func(m *item) error {
-		return emit(&item{text: fmt.Appendf(nil, `{"id": %d, "key": %s, "value": %s}`, id, m.key, m.text)})
+		pair := &item{text: fmt.Appendf(nil, `{"id": %d, "key": %s, "value": %s}`, id, m.key, m.text)}
+		if children := m.split(); children != nil {
+			pair.member("value").children = children
+		}
+		return e.emitComputed(pair, emit)
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // MaxJSONPathBytes bounds the text of a jsonpath, and with it the depth of the recursion that parses,
-// prints and evaluates the path.
+// prints and evaluates the path, except for .**.
 const MaxJSONPathBytes = 32 << 10
 
 // CompileJSONPath parses a jsonpath. It fails with 54001 if the path is too long and with 42601

@@ -119,3 +119,21 @@ func TestPanicFailsOnlyTheQuery(t *testing.T) {
 		t.Errorf("got %v, want an internal error", err)
 	}
 }
+
+// Another goroutine that reads the session while set_config changes it would end the process.
+func TestSessionIsReadByOneGoroutine(t *testing.T) {
+	regclass := schema.Type{ID: schema.TypeRegclass}
+	plain := &plan.Call{Fn: &fn.Func{}, Typ: schema.Text}
+	for name, call := range map[string]*plan.Call{
+		"plain":             plain,
+		"session function":  {Fn: &fn.Func{NeedsSession: true}, Typ: schema.Text},
+		"regclass column":   {Fn: &fn.Func{SetCols: []fn.SetCol{{Type: regclass}}}, Typ: schema.Text},
+		"regclass argument": {Fn: &fn.Func{}, Args: []plan.Expr{&plan.Const{Value: column.IntValue(regclass, 1)}}, Typ: schema.Text},
+	} {
+		prefetched := new(builder).independent(&plan.Join{Left: leafWithSides(0), Right: &plan.FunctionScan{Call: call}})
+		w := windows{rt: newQueryRuntime(testContext(), nil), node: &plan.Window{Calls: []plan.WindowCall{{Args: []plan.Expr{call}}}}}
+		if want := call == plain; prefetched != want || w.parallelSafe() != want {
+			t.Errorf("%s: prefetched %t, parallel window %t, want %t", name, prefetched, w.parallelSafe(), want)
+		}
+	}
+}

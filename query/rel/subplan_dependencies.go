@@ -37,7 +37,7 @@ func (w *walker) node(n plan.Node, level int) {
 	case *plan.VirtualScan:
 		w.session = true
 	case *plan.FunctionScan:
-		w.session = w.session || n.Call.Fn.NeedsSession
+		w.session = w.session || readsSession(n.Call)
 		w.volatile = w.volatile || plan.IsVolatileCall(n.Call)
 		w.sideEffects = w.sideEffects || plan.HasSideEffects(n.Call)
 	case *plan.Join:
@@ -115,16 +115,22 @@ func (w *walker) nearest() int {
 	return depth
 }
 
+// readsSession reports whether evaluating the node e, or using its value, may read the state of the session. Any function
+// that parses or prints a type such as regclass does so, even without fn.Func.NeedsSession.
+func readsSession(e plan.Expr) bool {
+	c, isCall := e.(*plan.Call)
+	return norm.IsReg(e.Type().ID) ||
+		isCall && (c.Fn.NeedsSession || slices.ContainsFunc(c.Fn.SetCols, func(col fn.SetCol) bool { return norm.IsReg(col.Type.ID) }))
+}
+
 func (w *walker) expr(e plan.Expr, level int) {
+	w.session = w.session || readsSession(e)
 	switch e := e.(type) {
 	case *plan.OuterRef:
 		w.ref(outerKey{e.Depth - level + 1, e.Index})
 	case *plan.Call:
 		w.volatile = w.volatile || e.Fn.Volatility == fn.Volatile
 		w.sideEffects = w.sideEffects || plan.HasSideEffects(e)
-		w.session = w.session || e.Fn.NeedsSession
-	case *plan.Cast:
-		w.session = w.session || norm.IsReg(e.Typ.ID) || norm.IsReg(e.Arg.Type().ID)
 	case *plan.Subquery:
 		w.node(e.Plan, level+1)
 	}

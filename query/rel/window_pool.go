@@ -48,10 +48,12 @@ func newWindowPool(owner *windows, source windowSource) *windowPool {
 }
 
 // parallelSafe reports whether worker goroutines can evaluate the window functions, which requires
-// expressions that use no statement or session state. That is the same condition as for evaluation
-// on servers, so it uses norm.LeafSafe.
+// expressions that use no statement or session state. norm.LeafSafe alone would accept a session function
+// with constant arguments, which remains in the plan if it could not be folded.
 func (w *windows) parallelSafe() bool {
-	return !slices.ContainsFunc(plan.NodeExprs(w.node), func(e plan.Expr) bool { return !norm.LeafSafe(e, w.rt.Ctx.Dialect) })
+	return !slices.ContainsFunc(plan.NodeExprs(w.node), func(e plan.Expr) bool {
+		return !norm.LeafSafe(e, w.rt.Ctx.Dialect) || plan.Contains(e, readsSession)
+	})
 }
 
 // fork returns a copy of w without input for use on another goroutine.

@@ -149,3 +149,27 @@ func TestGroupOrderIsIndependentOfHiddenValues(t *testing.T) {
 		t.Errorf("the order of %d groups depends on the hidden value", len(first))
 	}
 }
+
+// The results of index lookups are charged, by an amount that does not depend on what they have found.
+func TestGuardedLookupsAreCharged(t *testing.T) {
+	const rows = 80_000
+	shown, who := column.New(schema.Bool, rows), column.New(schema.Text, rows)
+	for i := range rows {
+		shown.Append(column.BoolValue(i%2 == 0))
+		who.Append(column.BytesValue(schema.Text, fmt.Append(nil, i%10)))
+	}
+	seg := testseg.New("s", rows, testseg.Col{ID: 1, Vec: shown}, testseg.Col{ID: 2, Vec: who, Dict: true, Inverted: true})
+	equals, err := plan.ResolveExact("=", []schema.Type{schema.Text, schema.Text}, fn.Postgres)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, guess := range []string{"1", "absent"} {
+		cond := &plan.Call{Fn: equals, Args: []plan.Expr{whoRef, &plan.Const{Value: column.BytesValue(schema.Text, []byte(guess))}}, Typ: schema.Bool}
+		for lookups, fits := range map[int]bool{100: true, 2000: false} {
+			leaf := guardedLeaf(&plan.And{Args: slices.Repeat([]plan.Expr{cond}, lookups)})
+			if _, _, err := runLeaf(t, joinEngines()[0], leaf, []segment.Segment{seg}, Options{MemoryLimit: 8 << 20}); (err == nil) != fits {
+				t.Errorf("%d lookups of %q: %v", lookups, guess, err)
+			}
+		}
+	}
+}

@@ -32,6 +32,12 @@ func (flt *Filter) guardedPredicates(ctx *fn.Context, conds []plan.Expr) (predic
 		}
 		x := scan.NewExpr(c)
 		inner := flt.guardedLookup(ctx, c, x)
+		if inner != nil {
+			// Charge a bit per row, because the real size of the result depends on hidden rows.
+			if err := flt.reserveBitmap(int64(flt.Docs) / 8); err != nil {
+				return nil, err
+			}
+		}
 		switch inner {
 		case nil:
 			inner = &predExpr{x: x, src: c, fallible: true}

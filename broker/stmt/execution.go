@@ -56,6 +56,7 @@ type Execution struct {
 	Runner          leaf.Runner
 	Stats           *leaf.Stats // set when all rows have been read
 	RowCount        int64       // rows returned so far
+	CascadeDepth    int         // referential actions that are running
 	Err             error
 	Watch           *authz.Watch
 	hidesAboveScans bool // see compiler.Query.HidesAboveScans

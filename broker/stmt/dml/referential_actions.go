@@ -261,6 +261,10 @@ func (up *updatePlan) action(ref *freedKey) string {
 	return ref.Key.OnUpdate
 }
 
+// maxCascadeDepth keeps a cascade from overflowing the stack, which would end the process. Each level takes about
+// 3 kB of Go's 512 MB, so a memory limit of several gigabytes does not prevent that.
+const maxCascadeDepth = 100_000
+
 // runAction executes a referential action as a nested UPDATE or DELETE. next are the new key
 // values, or nil if the keys are deleted. It skips the rows in deleted.
 func runAction(
@@ -268,6 +272,11 @@ func runAction(
 	next []*column.Vector, deleted *pendingDeletes,
 ) error {
 	// A cascade nests one statement for each row in a chain of references.
+	if ex.CascadeDepth >= maxCascadeDepth {
+		return sqlerr.New(sqlerr.StatementTooComplex, "referential actions are nested more than %d levels deep", maxCascadeDepth)
+	}
+	ex.CascadeDepth++
+	defer func() { ex.CascadeDepth-- }()
 	const statementBytes, columnBytes = 16 << 10, 512
 	level := int64(statementBytes + columnBytes*len(ref.Table.Schema.Fields))
 	if err := ex.Memory.Reserve(level); err != nil {

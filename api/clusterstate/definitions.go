@@ -75,32 +75,44 @@ type Catalog interface {
 // Changing the result therefore requires a new command version.
 func CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
 	out := Definitions{}
-	readsTemporal := map[uint32]bool{}
+	var temporal, covered []uint32
 	for t := range c.Tables() {
 		if t.Temporal && t.Pending == nil {
-			out[t.Id], readsTemporal[t.Id] = &pb.Definition{Id: t.Id, Kind: KindTable, Name: t.Name, Body: tableBody(t)}, true
+			out[t.Id], temporal = &pb.Definition{Id: t.Id, Kind: KindTable, Name: t.Name, Body: tableBody(t)}, append(temporal, t.Id)
 		}
 	}
-	used := map[uint32]bool{}
-	for size := -1; size != len(out)+len(readsTemporal); { // iterate to a fixed point
-		size = len(out) + len(readsTemporal)
-		for o := range c.Objects() {
-			if !MayBeCovered(o) {
-				continue
-			}
-			if slices.ContainsFunc(o.Uses, func(id uint32) bool { return readsTemporal[id] }) {
-				readsTemporal[o.Id] = true
-			}
-			if out[o.Id] != nil || o.Kind == KindView && !readsTemporal[o.Id] && !used[o.Id] && recorded[o.Id] == nil {
-				continue
-			}
-			out[o.Id] = &pb.Definition{Id: o.Id, Kind: o.Kind, Name: o.Name, Body: objectBody(o)}
-			for _, id := range o.Uses {
-				used[id] = true
-			}
+	objects, uses, usedBy := map[uint32]*pb.SQLObject{}, map[uint32][]uint32{}, map[uint32][]uint32{}
+	for o := range c.Objects() {
+		if !MayBeCovered(o) {
+			continue
+		}
+		objects[o.Id], uses[o.Id] = o, o.Uses
+		for _, id := range o.Uses {
+			usedBy[id] = append(usedBy[id], o.Id)
+		}
+		if o.Kind != KindView || recorded[o.Id] != nil {
+			covered = append(covered, o.Id)
+		}
+	}
+	covered = append(covered, Reachable(usedBy, temporal...)...)
+	for _, id := range Reachable(uses, covered...) {
+		if o := objects[id]; o != nil {
+			out[id] = &pb.Definition{Id: id, Kind: o.Kind, Name: o.Name, Body: objectBody(o)}
 		}
 	}
 	return out
+}
+
+// Reachable returns the start nodes of a graph and all nodes that edges lead to from them, sorted.
+func Reachable(edges map[uint32][]uint32, start ...uint32) []uint32 {
+	seen := map[uint32]bool{}
+	for queue := slices.Clone(start); len(queue) > 0; queue = queue[1:] {
+		if id := queue[0]; !seen[id] {
+			seen[id] = true
+			queue = append(queue, edges[id]...)
+		}
+	}
+	return slices.Sorted(maps.Keys(seen))
 }
 
 // MayBeCovered reports whether o is of a kind that CoveredDefinitions can return.

@@ -3,7 +3,6 @@ package history
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -80,8 +79,8 @@ func relatedTables(env *stmt.Env, tag *clusterstate.Tag) ([]uint32, error) {
 			usedBy[used] = append(usedBy[used], id)
 		}
 	}
-	readers := reachable(usedBy, tag.Table)
-	return slices.DeleteFunc(reachable(uses, readers...), func(id uint32) bool {
+	readers := clusterstate.Reachable(usedBy, tag.Table)
+	return slices.DeleteFunc(clusterstate.Reachable(uses, readers...), func(id uint32) bool {
 		rel := env.Catalog().ByID(id)
 		return id == tag.Table || rel == nil || !rel.Table.Model().KeepsHistory()
 	}), nil
@@ -152,18 +151,6 @@ func dependenciesAt(env *stmt.Env, commit uint64) (map[uint32][]uint32, error) {
 		uses[id] = object.Uses(body.Refs)
 	}
 	return uses, nil
-}
-
-// reachable returns the start nodes of a graph and all nodes that edges lead to from them, sorted.
-func reachable(edges map[uint32][]uint32, start ...uint32) []uint32 {
-	seen := map[uint32]bool{}
-	for queue := slices.Clone(start); len(queue) > 0; queue = queue[1:] {
-		if id := queue[0]; !seen[id] {
-			seen[id] = true
-			queue = append(queue, edges[id]...)
-		}
-	}
-	return slices.Sorted(maps.Keys(seen))
 }
 
 // validTimeOf evaluates a valid time and formats it independently of session settings. If typ is

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -22,6 +23,9 @@ type objectCatalog struct {
 	// Tags accumulate, while other objects are few. These maps divide byID, so that DDL need not visit
 	// the tags: tags is keyed by clusterstate.TagKey, and others by ID. A tag is never renamed.
 	tags, others sortedMap[*pb.SQLObject]
+	// One log entry can change thousands of objects while all writes wait, so it must not scan others for each
+	// of them. byName indexes others by objectNameKey, and byUse by each used ID. Both keys end with the object's ID.
+	byName, byUse sortedMap[*pb.SQLObject]
 }
 
 // relationKinds are the object kinds that share a namespace with tables.
@@ -48,16 +52,41 @@ func (objs *objectCatalog) Get(id uint32) *pb.SQLObject {
 
 // Restore stores an object without notifying watchers.
 func (objs *objectCatalog) Restore(o *pb.SQLObject) {
-	objs.byID.Set(key32(o.GetId()), o)
-	index, key := objs.indexOf(o)
-	index.Set(key, o)
+	if old := objs.Get(o.GetId()); old != nil {
+		objs.eachKey(old, (*sortedMap[*pb.SQLObject]).Delete)
+	}
+	objs.eachKey(o, func(m *sortedMap[*pb.SQLObject], key string) { m.Set(key, o) })
 }
 
-func (objs *objectCatalog) indexOf(o *pb.SQLObject) (index *sortedMap[*pb.SQLObject], key string) {
+// eachKey calls f with each map and key under which o is stored.
+func (objs *objectCatalog) eachKey(o *pb.SQLObject, f func(m *sortedMap[*pb.SQLObject], key string)) {
+	id := key32(o.GetId())
+	f(&objs.byID, id)
 	if o.GetKind() == clusterstate.KindTag {
-		return &objs.tags, clusterstate.TagKey(o.Name)
+		f(&objs.tags, clusterstate.TagKey(o.Name))
+		return
 	}
-	return &objs.others, key32(o.GetId())
+	f(&objs.others, id)
+	f(&objs.byName, objectNameKey(o.GetKind(), o.GetName())+id)
+	for _, used := range o.GetUses() {
+		f(&objs.byUse, key32(used)+id)
+	}
+}
+
+// objectNameKey returns the same key for all names that are equal according to strings.EqualFold.
+func objectNameKey(kind, name string) string {
+	smallestCase := func(r rune) rune {
+		for unicode.SimpleFold(r) > r {
+			r = unicode.SimpleFold(r)
+		}
+		return unicode.SimpleFold(r)
+	}
+	return kind + "\x00" + strings.Map(smallestCase, name) + "\x00"
+}
+
+// dependents iterates over the objects that use a table or object, in ID order.
+func (objs *objectCatalog) dependents(id uint32) iter.Seq[*pb.SQLObject] {
+	return valuesWithPrefix(objs.byUse, key32(id))
 }
 
 // Set stores an object without validating it.
@@ -72,7 +101,7 @@ func (objs *objectCatalog) Named(kind, name string) *pb.SQLObject {
 		o, _ := objs.tags.Get(clusterstate.TagKey(name))
 		return o
 	}
-	for o := range objs.ExceptTags() {
+	for o := range valuesWithPrefix(objs.byName, objectNameKey(kind, name)) {
 		if o.Kind == kind && strings.EqualFold(o.Name, name) {
 			return o
 		}
@@ -105,9 +134,7 @@ func (objs *objectCatalog) Delete(e logEntry, c *pb.DeleteObject) (proto.Message
 }
 
 func (objs *objectCatalog) drop(e logEntry, o *pb.SQLObject) {
-	objs.byID.Delete(key32(o.Id))
-	index, key := objs.indexOf(o)
-	index.Delete(key)
+	objs.eachKey(o, (*sortedMap[*pb.SQLObject]).Delete)
 	c := objectChange(o)
 	c.Deleted = true
 	e.Emit(c)
@@ -125,8 +152,8 @@ func droppedWith(o *pb.SQLObject, to uint32) bool {
 
 // CheckUnused fails if a dependent object prevents dropping id.
 func (objs *objectCatalog) CheckUnused(id uint32, what string) error {
-	for o := range objs.ExceptTags() {
-		if !droppedWith(o, id) && slices.Contains(o.Uses, id) {
+	for o := range objs.dependents(id) {
+		if !droppedWith(o, id) {
 			return apierr.Conflict("cannot drop %s because %s %s depends on it", what, o.Kind, o.Name)
 		}
 	}
@@ -135,8 +162,8 @@ func (objs *objectCatalog) CheckUnused(id uint32, what string) error {
 
 // OwnedBy returns the objects that DropDependents would drop, each after its owner.
 func (objs *objectCatalog) OwnedBy(id uint32) (owned []*pb.SQLObject) {
-	for o := range objs.ExceptTags() {
-		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
+	for o := range objs.dependents(id) {
+		if droppedWith(o, id) {
 			owned = append(append(owned, o), objs.OwnedBy(o.Id)...)
 		}
 	}
@@ -145,8 +172,8 @@ func (objs *objectCatalog) OwnedBy(id uint32) (owned []*pb.SQLObject) {
 
 // DropDependents drops the objects owned by a table or object.
 func (objs *objectCatalog) DropDependents(e logEntry, id uint32) {
-	for o := range objs.ExceptTags() { // the map is copy-on-write, so the loop may modify it
-		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
+	for o := range objs.dependents(id) { // the map is copy-on-write, so the loop may modify it
+		if droppedWith(o, id) {
 			objs.drop(e, o)
 		}
 	}

@@ -20,3 +20,20 @@ func TestDeleteFollowsDependencies(t *testing.T) {
 		t.Errorf("dropping a view with a comment: %v, comment %v", err, objs.Get(3))
 	}
 }
+
+func TestObjectLookupsUseCurrentIndexes(t *testing.T) {
+	objs, e := &objectCatalog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	objs.Set(e, &pb.SQLObject{Id: 3, Kind: "view", Name: "old", Uses: []uint32{1}})
+	objs.Set(e, &pb.SQLObject{Id: 3, Kind: "view", Name: "οδος", Uses: []uint32{2}})
+	objs.Set(e, &pb.SQLObject{Id: 4, Kind: "comment", Uses: []uint32{3}})
+	objs.others = sortedMap[*pb.SQLObject]{} // a scan now finds nothing
+	if objs.Named("view", "old") != nil || objs.CheckUnused(1, "") != nil {
+		t.Error("the replaced version is still indexed")
+	}
+	if objs.Named("view", "ΟΔΟΣ") == nil || objs.CheckUnused(2, "") == nil || len(objs.OwnedBy(3)) != 1 {
+		t.Error("the current version is not indexed")
+	}
+	if _, err := objs.Delete(e, &pb.DeleteObject{Id: 3}); err != nil || objs.byName.Len()+objs.byUse.Len() > 0 {
+		t.Errorf("dropping the view left %d names and %d uses: %v", objs.byName.Len(), objs.byUse.Len(), err)
+	}
+}

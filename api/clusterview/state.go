@@ -217,7 +217,7 @@ type builder struct {
 	ownTables                          map[uint32]bool
 	ownParts                           map[*Table]bool // tables whose Partitions map is already a mutable copy
 	ownTableMap, ownInstances, ownUser bool
-	ownGaps                            bool
+	ownGaps, ownObjects                bool
 	// unlinked is true if commits that a cloned or restored table inherits may have changed, so
 	// that relink must rebuild the commit histories.
 	unlinked bool
@@ -229,7 +229,9 @@ func (b *builder) objectChanged(o *pb.SQLObject, deleted bool) {
 		b.Tags = b.Tags.with(o, deleted)
 		return
 	}
-	b.Objects = maps.Clone(b.Objects) // rarely changes, so clone on every change
+	if !b.ownObjects {
+		b.Objects, b.ownObjects = maps.Clone(b.Objects), true
+	}
 	if b.Objects == nil {
 		b.Objects = map[uint32]*pb.SQLObject{}
 	}

@@ -323,3 +323,14 @@ func TestGapDeletionMatchesGeneration(t *testing.T) {
 		t.Errorf("got gaps %v, want that of generation 0", st.Gaps)
 	}
 }
+
+func TestEventCopiesObjectsOnce(t *testing.T) {
+	var changes []*pb.Change
+	for id := range uint32(1000) {
+		changes = append(changes, &pb.Change{Entity: &pb.Change_Object{Object: &pb.SQLObject{Id: id}}})
+	}
+	st := newState().With(changes[:1])
+	if n := testing.AllocsPerRun(1, func() { st.With(changes) }); n > 500 || len(st.Objects) != 1 {
+		t.Errorf("%v allocations, and the earlier state has %d objects", n, len(st.Objects))
+	}
+}

@@ -128,6 +128,8 @@ var PlanningShapes = []Shape{
 var ExecutionShapes = []Shape{
 	sized("JSON descent", 1_000_000,
 		`SET dialect = pinot; SELECT jsonPathExists(concat(repeat('{"k":', #), '1', repeat('}', #)), '$..absent')`),
+	repeated("nested descents", 700, "SELECT (repeat('[', 9000) || repeat(']', 9000))::jsonb @? '%s $ %s'", "$.**{8990} ? (exists(", "", "))", ""),
+	repeated("nested copies", 900, `SELECT ('{"a":[' || repeat('1,', 500000) || '1]}')::jsonb @? '%s $ %s'`, "$.keyvalue().value ? (exists(", "", "))", ""),
 	sized("JSON_MATCH pattern", 1_000_000, `SELECT json_match('{"a":"' || repeat('a', #) || '"}', $$REGEXP_LIKE("$.a", '$$ || repeat('a*', 10000) || $$b')$$)`),
 	sized("JSON_MATCH negations", 30,
 		`SELECT json_match('{"a":[1,2,3]}', repeat('NOT ("$.a[*]" = 1 AND "$.a[*]" = 2 OR NOT ', #) || '"$.b" = 1' || repeat(')', #))`),
@@ -141,6 +143,9 @@ var ExecutionShapes = []Shape{
 	sized("cached patterns", 1000, "SELECT count(*) FROM generate_series(1, #) i WHERE 'a' ~ (repeat('a{250}', 100) || i)"),
 	sized("EXECUTE argument", 1<<40, "PREPARE p(bigint) AS SELECT $1; EXECUTE p((SELECT count(*) FROM generate_series(1, #)))"),
 	sized("search path", 10_000_000, "SELECT set_config('search_path', repeat('a,', #), false) IS NULL; TABLE missing"),
+	sized("names during set_config", 200_000, "SELECT count(set_config('search_path', 'public,a' || i, false)) FROM generate_series(1, #) i"+
+		strings.Repeat(" UNION ALL SELECT count(r) FROM (TABLE numbers LIMIT 1) a, "+
+			`json_to_recordset(('[' || repeat('{"r":"numbers"},', #) || '{}]')::json) t(r regclass)`, 3)),
 	sized("long setting", 20_000_000, "SELECT set_config('system_time', repeat('1 ', #), false) IS NULL"),
 	sized("long date", 20_000_000, "SELECT repeat('1 ', #)::date"),
 	sized("long interval", 20_000_000, "SELECT repeat('1 ', #)::interval"),

@@ -330,6 +330,9 @@ func (d *distributor) repeatedHashingCost(l *plan.Leaf, join int) float64 {
 	if len(j.Keys) == 0 || len(j.Keys) == 1 && j.Keys[0].Type().Kind() != schema.KindBytes || j.NullAware || l.Temporal != nil || d.opt.HasHiddenData {
 		return 0
 	}
+	if len(l.Joins) > 1 { // the other joins may have to leave the leaf too, or reduce its keys to a few
+		return 0
+	}
 	build := d.rows(j.Build)
 	if !plan.IsPlainScan(j.Build) || build < minShuffledBuildRows {
 		return 0

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
@@ -86,5 +88,14 @@ func TestPlanningOfGuardIsCanceled(t *testing.T) {
 	flt := Filter{Segment: &scan.Segment{Cols: []*scan.Column{{}}}}
 	if _, err := flt.predicates(&fn.Context{Context: &expiringContext{t.Context(), 10}}, guard, false); err == nil {
 		t.Error("all predicates were planned after the cancellation")
+	}
+}
+
+// The size of the bitmap shows how many hidden rows match.
+func TestBuildingGuardedLookupChargesNothing(t *testing.T) {
+	flt := &Filter{Segment: &scan.Segment{Docs: 10, Task: &scan.Task{Ctx: &fn.Context{Context: t.Context()}}}}
+	b := filterBuilder{flt: flt}
+	if _, err := b.build(&predGuarded{&predDocs{docs: roaring.BitmapOf(1, 2)}}, 10); err != nil || flt.bitmaps > 0 {
+		t.Errorf("counted %d bitmaps: %v", flt.bitmaps, err)
 	}
 }

@@ -94,7 +94,9 @@ func looksUpElements(c *scan.Column, e plan.Expr) bool {
 func (b *filterBuilder) buildGuarded(p *predGuarded, rows float64) (filterNode, error) {
 	perRow, ok := p.inner.(*predExpr)
 	if !ok {
+		b.flt.prepaid = true // by guardedPredicates
 		index, err := b.build(p.inner, rows)
+		b.flt.prepaid = false
 		return &guardedIndexNode{index}, err
 	}
 	x := &guardedExprNode{exprNode: b.buildExpr(perRow)}

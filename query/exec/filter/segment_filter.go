@@ -30,6 +30,8 @@ type Filter struct {
 	applied []stats.Filter
 	// bitmaps is the number of bitmaps that reserveBitmap has counted.
 	bitmaps int
+	// prepaid is true while buildGuarded builds a lookup, whose real size must not affect the charge.
+	prepaid bool
 	// operands is the number of predicates that reserveBitmaps has seen.
 	operands int
 }
@@ -57,6 +59,9 @@ func (flt *Filter) reserveBitmaps(kept []predicate) error {
 }
 
 func (flt *Filter) reserveBitmap(bytes int64) error {
+	if flt.prepaid {
+		return nil
+	}
 	if bytes == 0 {
 		return nil
 	}

@@ -69,6 +69,7 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, rs *resumer, 
 		err := prepare(run)
 		if err == nil {
 			err = run.run(ctx)
+			until = until.Add(run.queued) // the routes may have become stale meanwhile
 		}
 		if err == nil {
 			run.reportStats()
@@ -161,6 +162,10 @@ func (r *gatherRun) canRetry(err error) bool {
 func (r *gatherRun) interrupted(ctx context.Context, err error) error {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) && !timedOut(ctx, err) {
 		return err
+	}
+	if r.queued > 0 && r.releaseSlots == nil {
+		return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout").
+			WithDetail("The statement was waiting for other distributed statements of the same user.")
 	}
 	if len(r.scanning) == 0 { // the scans are done, but stages are running
 		return timeoutError(r.servers)

@@ -49,6 +49,9 @@ type gatherRun struct {
 	ordered   bool
 	delivered []chan struct{}
 
+	queued       time.Duration // how long the attempt has waited for its slots
+	releaseSlots func()
+
 	ctx    *fn.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -121,6 +124,10 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 			}
 		}
 	}
+	if err := r.acquireSlots(ctx); err != nil {
+		return err
+	}
+	defer r.releaseSlots()
 	r.ctx, r.cancel = withCancel(ctx)
 	defer r.cancel()
 	r.begin()
@@ -132,6 +139,19 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 		return r.exchangeErr
 	}
 	return r.flushBuffered()
+}
+
+// maxFragmentsPerUser limits the stages and scans of exchanges that a broker runs for one user on each server. One statement
+// can have hundreds, and thousands keep a server from answering other users and pings.
+const maxFragmentsPerUser = 512
+
+// acquireSlots waits until the attempt fits into maxFragmentsPerUser. The attempt keeps its slots only until its first
+// output. Until then it depends on servers alone. Afterwards, it may wait for a client or an operator that in turn waits for slots.
+func (r *gatherRun) acquireSlots(ctx *fn.Context) (err error) {
+	start := time.Now()
+	r.releaseSlots, err = r.r.s.fragmentSlots.Acquire(ctx, ctx.User, len(r.stages)+len(r.scans))
+	r.queued = time.Since(start)
+	return err
 }
 
 // addIdleServers adds servers that scan nothing, until the largest exchange has the receivers that it can use. They
@@ -498,6 +518,7 @@ func (r *gatherRun) bufferLimit() int64 {
 // flushBuffered emits the buffered batches. The caller holds r.out, unless all goroutines have
 // exited.
 func (r *gatherRun) flushBuffered() error {
+	r.releaseSlots()
 	held := r.buffered
 	r.streaming, r.buffered = true, nil
 	for _, p := range held {

@@ -99,6 +99,43 @@ func TestGather(t *testing.T) {
 	})
 }
 
+func TestGatherWaitsForFragmentSlots(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		g, all := twoReplicas(t)
+		g.exchangers()
+		release, _ := g.sc.fragmentSlots.Acquire(t.Context(), "", maxFragmentsPerUser-2) // the plan has three fragments
+		time.AfterFunc(time.Minute, release)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, _, err := g.gather(ctx, leaf.Options{}); sqlerr.Code(err) != sqlerr.QueryCanceled || strings.Contains(err.Error(), "server") {
+			t.Errorf("got %v, want a timeout that blames no server", err)
+		}
+		if got, _, err := g.gather(t.Context(), leaf.Options{}); err != nil || got != all {
+			t.Errorf("after the wait: got %q, %v", got, err)
+		}
+	})
+}
+
+// The client of a cursor may run another statement before it reads further rows.
+func TestGatherHoldsNoSlotsWhileItEmits(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		g, all := twoReplicas(t)
+		g.exchangers()
+		g.sc.fragmentSlots.PerUser = 1
+		l := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: []plan.OutCol{{Type: schema.Text}}}
+		n := &plan.Gather{Input: &plan.Distinct{Input: &plan.Redistribute{Input: l, Keys: plan.ColumnRefs(l), Out: l.Out}}}
+		outer := &rel.Gathering{Node: n, Resolved: plan.Resolved{Leaves: map[*plan.Leaf]*plan.Leaf{l: l}}}
+		var got string
+		err := g.sc.NewRunner(leaf.Options{}).RunGather(&fn.Context{Context: t.Context()}, outer, func(*column.Batch) (err error) {
+			got, _, err = g.gather(t.Context(), leaf.Options{})
+			return err
+		})
+		if err != nil || got != all {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
 // A replica that scans nothing runs stages if the exchange is large enough. A server of other tables never does.
 func TestGatherAddsIdleServers(t *testing.T) {
 	for receivers, want := range map[int]int{0: 1, 2: 2, 4: 3} {

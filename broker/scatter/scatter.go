@@ -63,27 +63,28 @@ type Servers interface {
 // Scatter executes the leaves (table scans) of query plans on the servers. It is safe for
 // concurrent use.
 type Scatter struct {
-	view        *clusterview.View
-	router      *routing.Router
-	servers     Servers
-	fleet       *peers.Fleet
-	snapshots   snapshotCache
-	quotas      quotas
-	sampler     columnSampler
-	meter       *metering.Meter
-	watermarks  readWatermarks
-	streamSizes streamSizes
-	progress    progressMonitor
-	gathers     atomic.Uint64 // counter that gives each exchange attempt a unique number
-	eager       bool
-	awaitBlocks func(context.Context, []*pb.WriteBlock) error
+	view          *clusterview.View
+	router        *routing.Router
+	servers       Servers
+	fleet         *peers.Fleet
+	snapshots     snapshotCache
+	quotas        quotas
+	sampler       columnSampler
+	meter         *metering.Meter
+	watermarks    readWatermarks
+	streamSizes   streamSizes
+	progress      progressMonitor
+	gathers       atomic.Uint64      // counter that gives each exchange attempt a unique number
+	fragmentSlots resource.UserSlots // see maxFragmentsPerUser
+	eager         bool
+	awaitBlocks   func(context.Context, []*pb.WriteBlock) error
 
 	closedTime closedTime
 }
 
 // New returns a Scatter that queries the servers in the given view of the cluster. reg may be nil.
 func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Scatter {
-	s := &Scatter{view: view, servers: servers}
+	s := &Scatter{view: view, servers: servers, fragmentSlots: resource.UserSlots{PerUser: maxFragmentsPerUser}}
 	s.fleet = peers.New(s.ping, reg)
 	s.router = &routing.Router{Health: s.fleet.Health, Load: s.fleet.Load}
 	return s

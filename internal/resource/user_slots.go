@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"sync"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // UserSlots limits work that can be neither interrupted nor throttled, such as a pass of the SQL parser.
@@ -18,26 +20,38 @@ type UserSlots struct {
 }
 
 type slotSet struct {
-	taken   chan struct{} // a FIFO semaphore
-	callers int           // running or waiting
+	taken   *semaphore.Weighted
+	callers int // running or waiting
 }
 
 // Run waits for one of the user's slots and calls work, which must not call Run. If ctx ends first, Run
 // returns its cause instead.
 func (s *UserSlots) Run(ctx context.Context, user string, work func()) error {
-	slots := s.count(user, 1)
-	defer s.count(user, -1)
-	select {
-	case slots.taken <- struct{}{}:
-		defer func() { <-slots.taken }()
-	case <-ctx.Done():
-	}
-	if err := context.Cause(ctx); err != nil {
+	release, err := s.Acquire(ctx, user, 1)
+	if err != nil {
 		return err
 	}
+	defer release()
 	work()
 	return nil
 }
+
+// Acquire waits in FIFO order for n of the user's slots, or for all of them if there are fewer. The caller must call
+// release, and may do so repeatedly. If ctx ends first, Acquire returns its cause.
+func (s *UserSlots) Acquire(ctx context.Context, user string, n int) (release func(), err error) {
+	slots := s.count(user, 1)
+	weight := int64(min(n, s.size()))
+	if slots.taken.Acquire(ctx, weight) != nil {
+		s.count(user, -1)
+		return nil, context.Cause(ctx)
+	}
+	return sync.OnceFunc(func() {
+		slots.taken.Release(weight)
+		s.count(user, -1)
+	}), nil
+}
+
+func (s *UserSlots) size() int { return cmp.Or(s.PerUser, Cores()) }
 
 // count adds n callers to a user's slots, which exist only while they have any.
 func (s *UserSlots) count(user string, n int) *slotSet {
@@ -48,7 +62,7 @@ func (s *UserSlots) count(user string, n int) *slotSet {
 		if s.byUser == nil {
 			s.byUser = map[string]*slotSet{}
 		}
-		slots = &slotSet{taken: make(chan struct{}, cmp.Or(s.PerUser, Cores()))}
+		slots = &slotSet{taken: semaphore.NewWeighted(int64(s.size()))}
 		s.byUser[user] = slots
 	}
 	if slots.callers += n; slots.callers == 0 {

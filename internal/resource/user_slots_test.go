@@ -35,3 +35,29 @@ func TestUserSlots(t *testing.T) {
 		}
 	})
 }
+
+func TestAcquireSeveralSlots(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		slots := UserSlots{PerUser: 10}
+		acquire := func(n int, want error) func() {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			release, err := slots.Acquire(ctx, "ann", n)
+			if !errors.Is(err, want) {
+				t.Fatalf("%d slots: error %v, want %v", n, err, want)
+			}
+			return release
+		}
+		first, second := acquire(4, nil), acquire(6, nil)
+		acquire(1, context.DeadlineExceeded)
+		first()
+		first()
+		acquire(5, context.DeadlineExceeded)
+		second()
+		acquire(1000, nil)()
+		if len(slots.byUser) > 0 {
+			t.Errorf("idle users have slots: %v", slots.byUser)
+		}
+	})
+}

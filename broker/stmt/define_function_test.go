@@ -16,6 +16,10 @@ func TestFunctionDefinitions(t *testing.T) {
 		create function g() returns int language sql as 'select missing' => 42703
 		create function g(a int default 1, b int) returns int language sql as 'select 1' => 42P13
 		create function g() returns int language plpgsql as 'begin end' => 0A000
+		create function calls_f() returns int language sql as 'select f(1) + public.f(2)'
+		select calls_f() => 23
+		create or replace function f(a int, b int default 10) returns int language sql as 'select calls_f()' => 0A000
+		drop function calls_f
 		create or replace function f(a int, b int default 10) returns date language sql as 'select current_date' => 42P13
 		create or replace function f(a text) returns table (x text) language sql as 'select a'
 		create function g() returns int language sql as 'select' => 42P13

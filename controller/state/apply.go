@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -37,11 +38,11 @@ func (r *Result) Err() error {
 // modifies s. A rejected command changes no entity, and a recently used idempotency key returns the
 // cached result. Call cmdversion.Check first.
 func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
-	return s.apply(index, cmd, (*tx).checkForeignKeys)
+	return s.apply(index, cmd, func(t *tx) error { return cmp.Or(t.checkForeignKeys(), t.objects.CheckAcyclic(t.replaced)) })
 }
 
 // ApplyPart is like Apply, for one command of a batch that is still being assembled. It skips the
-// validation of foreign key definitions, which need to be consistent only after the whole batch.
+// validation of foreign keys and dependency cycles, which need to be consistent only after the whole batch.
 func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, func(*tx) error { return nil })
 }
@@ -109,6 +110,7 @@ type tx struct {
 	own       map[uint32]uint64 // number of rows that this command has inserted, by table ID
 	refers    []string          // tables referenced by foreign keys that the command defines
 	lost      []string          // tables whose unique keys were changed or dropped
+	replaced  []uint32          // existing objects whose dependencies have changed
 }
 
 func newTx(s *State, index uint64, cmd *pb.Command) *tx {

@@ -23,8 +23,9 @@ type objectCatalog struct {
 	// Tags accumulate, while other objects are few. These maps divide byID, so that DDL need not visit
 	// the tags: tags is keyed by clusterstate.TagKey, and others by ID. A tag is never renamed.
 	tags, others sortedMap[*pb.SQLObject]
-	// One log entry can change thousands of objects while all writes wait, so it must not scan others for each
-	// of them. byName indexes others by objectNameKey, and byUse by each used ID. Both keys end with the object's ID.
+	// One log entry can change thousands of objects while all writes wait, so it must not scan the catalog for each
+	// of them. These maps index all objects but tags: byName by objectNameKey, and byUse by each used ID. Both keys
+	// end with the object's ID.
 	byName, byUse sortedMap[*pb.SQLObject]
 }
 
@@ -158,6 +159,30 @@ func (objs *objectCatalog) CheckUnused(id uint32, what string) error {
 		}
 	}
 	return nil
+}
+
+// CheckAcyclic fails if a cycle of dependencies can be reached from the given objects. Brokers check each statement,
+// but two transactions can each add half of a cycle. It visits every object at most once.
+func (objs *objectCatalog) CheckAcyclic(ids []uint32) error {
+	onPath := map[uint32]bool{} // has an entry for each visited object
+	var visit func(ids []uint32) error
+	visit = func(ids []uint32) error {
+		for _, id := range ids {
+			o := objs.Get(id)
+			if cyclic, visited := onPath[id]; cyclic {
+				return apierr.Conflict("%s %q would depend on itself, because a dependency was modified concurrently", o.Kind, o.Name)
+			} else if visited {
+				continue
+			}
+			onPath[id] = true
+			if err := visit(o.GetUses()); err != nil {
+				return err
+			}
+			onPath[id] = false
+		}
+		return nil
+	}
+	return visit(ids)
 }
 
 // OwnedBy returns the objects that DropDependents would drop, each after its owner.

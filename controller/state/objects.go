@@ -58,6 +58,8 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	}
 	if old == nil {
 		next.CreatedMicros = t.cmd.TimeMicros
+	} else if !slices.Equal(old.Uses, next.Uses) {
+		t.replaced = append(t.replaced, next.Id)
 	}
 	if next.Id == 0 {
 		next.Id = t.nextTableID

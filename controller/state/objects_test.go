@@ -121,3 +121,20 @@ func TestAllocateSequence(t *testing.T) {
 	m.must(deleteTable("t")) // also drops the sequence, which table t owns
 	m.rejected(api.ErrNotFound, "dropped", draw(1))
 }
+
+func TestDependencyCyclesAreRejected(t *testing.T) {
+	m := newMachine(t)
+	view := func(name string, uses ...string) *pb.Command {
+		old := m.st.objects.Named("view", name)
+		o := &pb.SQLObject{Id: old.GetId(), Kind: "view", Name: name}
+		for _, used := range uses {
+			o.Uses = append(o.Uses, m.st.objects.Named("view", used).Id)
+		}
+		return putObject(o, old.GetVersion())
+	}
+	m.must(view("a"))
+	m.must(view("b", "a"))
+	m.must(view("c", "b"))
+	m.rejected(api.ErrConflict, `view "a" would depend on itself`, view("a", "c"))
+	m.must(view("c", "a", "b")) // two paths to one view are not a cycle
+}

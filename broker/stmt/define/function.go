@@ -60,8 +60,8 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 	if old != nil && !c.Replace {
 		return tag, sqlerr.New(ddl.DuplicateFunction, "function %q already exists with same argument types", at.Base)
 	}
-	if old != nil && slices.Contains(object.Uses(rec.Refs), old.Id) {
-		return tag, sqlerr.Unsupported("a recursive function")
+	if old != nil && closesCycle(env, old.Id, object.Uses(rec.Refs)) {
+		return tag, sqlerr.Unsupported("a recursive function").WithDetail("A function depends on every overload of the functions that it calls.")
 	}
 	if old != nil {
 		if err := checkSameResult(old, def); err != nil {

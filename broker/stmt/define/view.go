@@ -72,8 +72,7 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 	case old.Object == nil || old.Object.Kind != catalog.KindView:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a view", at.Base)
 	}
-	if slices.Contains(refs, old.ID) ||
-		slices.ContainsFunc(env.Catalog().Dependents(old.ID), func(o *pb.SQLObject) bool { return slices.Contains(refs, o.Id) }) {
+	if closesCycle(env, old.ID, refs) {
 		return tag, sqlerr.New(ddl.InvalidDefinition, "infinite recursion detected in view %q", at.Base)
 	}
 	if err := checkViewColumns(env.Catalog().Columns(old), def.Columns); err != nil {
@@ -82,6 +81,12 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 	next := ddl.CopyObject(old.Object, old.Object.Name)
 	next.Uses, next.Owner = refs, env.Authz.User
 	return tag, object.Put(ctx, env, ex, next, def, sqlerr.SerializationFailure)
+}
+
+// closesCycle reports whether an object would depend on itself if it used the given objects.
+func closesCycle(env *stmt.Env, id uint32, uses []uint32) bool {
+	return slices.Contains(uses, id) ||
+		slices.ContainsFunc(env.Catalog().Dependents(id), func(o *pb.SQLObject) bool { return slices.Contains(uses, o.Id) })
 }
 
 // viewDefinition is the analyzed query of a new view.

@@ -262,7 +262,7 @@ func (up *updatePlan) action(ref *freedKey) string {
 }
 
 // maxCascadeDepth keeps a cascade from overflowing the stack, which would end the process. Each level takes about
-// 3 kB of Go's 512 MB, so a memory limit of several gigabytes does not prevent that.
+// 3 kB of a stack of at most 512 MB, so a memory limit of several gigabytes does not prevent that.
 const maxCascadeDepth = 100_000
 
 // runAction executes a referential action as a nested UPDATE or DELETE. next are the new key

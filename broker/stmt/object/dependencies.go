@@ -66,7 +66,8 @@ func (rec *Recorder) Functions(schemaName, name string) []*plan.Function {
 	list := rec.Catalog.Functions(schemaName, name)
 	for _, f := range list {
 		ref := catalog.Ref{Schema: schemaName, Name: name, ID: catalog.ObjectID(f.OID)}
-		if !slices.ContainsFunc(rec.Refs, func(r catalog.Ref) bool { return r.ID == ref.ID }) {
+		// Each spelling of the name needs its own reference.
+		if !slices.ContainsFunc(rec.Refs, func(r catalog.Ref) bool { return r.ID == ref.ID && r.Schema == schemaName && r.Name == name }) {
 			rec.Refs = append(rec.Refs, ref)
 		}
 	}

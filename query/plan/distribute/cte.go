@@ -156,7 +156,13 @@ func (d *distributor) asCTE(name string, p *placement) (scan plan.Node, cost flo
 // fixPlacement makes p, which is on the servers and not partitioned by any key, the only usable placement of n.
 func (d *distributor) fixPlacement(n plan.Node, p *placement) {
 	p.by = nil
-	d.memo[n] = []*placement{{node: n, rows: p.rows, cost: math.Inf(1)}, p}
+	d.restrictPlacements(n, p)
+}
+
+// restrictPlacements leaves n with only the given placements, which are on the servers.
+func (d *distributor) restrictPlacements(n plan.Node, placements ...*placement) {
+	// Every operator needs a placement on the broker. Its cost keeps this one out of the plan.
+	d.memo[n] = append([]*placement{{node: n, rows: placements[0].rows, cost: math.Inf(1)}}, placements...)
 }
 
 // withCost returns copies of placements that cost more by the given amount.
@@ -179,8 +185,8 @@ func (d *distributor) readsStage(n plan.Node) bool {
 	return slices.ContainsFunc(n.Inputs(), d.readsStage)
 }
 
-// withInlinedCTEs returns the placements of n in which each scan of a correlated CTE has its own copy of the CTE's plan, or
-// nil. Only the broker could share such a CTE among its scans.
+// withInlinedCTEs gives each scan of a correlated CTE its own copy of the CTE's plan, because servers cannot share such
+// a CTE. It returns the resulting placements of n, or nil if n has no such scans or too many.
 func (d *distributor) withInlinedCTEs(n plan.Node) []*placement {
 	if len(d.ctes) == 0 || isLeaf(n) {
 		return nil

@@ -54,13 +54,9 @@ func (m referenceMap) node(n plan.Node, level int) plan.Node {
 	out := plan.CopyNode(n)
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return m.expr(e, level) })
 	if j, ok := out.(*plan.Join); ok && j.Lateral {
-		j.Left, j.Right = m.node(j.Left, level), m.node(j.Right, level+1)
-		return j
+		j.Right = m.node(j.Right, level+1)
 	}
-	_ = plan.EachInput(out, func(in *plan.Node) error { // the function returns no error
-		*in = m.node(*in, level)
-		return nil
-	})
+	replaceInputs(out, func(in plan.Node) plan.Node { return m.node(in, level) })
 	return out
 }
 

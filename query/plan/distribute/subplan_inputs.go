@@ -1,7 +1,6 @@
 package distribute
 
 import (
-	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -59,8 +58,7 @@ func mapMaterialized(n plan.Node, level int, f func(m *plan.Materialize, level i
 // placedAs returns a copy of n that has only the given placements, which are on the servers.
 func (d *distributor) placedAs(n plan.Node, placements ...*placement) plan.Node {
 	out := plan.CopyWithHints(n)
-	// Every operator needs a placement on the broker. Its cost keeps this one out of the plan.
-	d.memo[out] = append([]*placement{{node: out, rows: placements[0].rows, cost: math.Inf(1)}}, placements...)
+	d.restrictPlacements(out, placements...)
 	return out
 }
 
@@ -71,7 +69,7 @@ func (d *distributor) outerValues(m *plan.Materialize, level int) []plan.Expr {
 	for i, value := range m.Values {
 		value = plan.Rewrite(value, func(e plan.Expr) plan.Expr {
 			if r, ok := e.(*plan.OuterRef); ok && r.Depth == level {
-				return &plan.ColRef{Index: r.Index, Name: nameOf(r), Typ: r.Typ}
+				return &plan.ColRef{Index: r.Index, Typ: r.Typ}
 			}
 			return e
 		})

@@ -23,12 +23,13 @@ run_pages() {
 
 python3 examples/answers.py
 run_pages README.md docs/getting-started/{quickstart,connect-clients}.md
-run_pages docs/concepts/{tables-and-segments,ingestion-guarantees,indexes}.md
+run_pages docs/concepts/{tables-and-segments,ingestion-guarantees,indexes,consistency-and-transactions}.md
 run_pages docs/ingestion/{kafka,files,insert-and-copy,http,rejected-records}.md
 run_pages docs/ingestion/{transforms,upsert-dedup-cdc,backfill-and-replay}.md
 run_pages docs/querying/{http-api,joins,window-functions,time-series,json,json-text-geospatial}.md \
-  docs/querying/{vectors,materialized-views,explain-and-tuning,endpoints}.md docs/operations/query-log.md
-run_pages docs/operations/{troubleshooting,monitoring,upgrade,scaling-and-rebalancing}.md \
+  docs/querying/{vectors,materialized-views,time-travel,explain-and-tuning,endpoints}.md \
+  docs/operations/query-log.md docs/migration/pinot-compatibility.md
+run_pages docs/operations/{troubleshooting,monitoring,upgrade,scaling-and-rebalancing,high-availability}.md \
   docs/operations/{schema-changes,retention-and-tiering,deleting-data,compaction,workload-management}.md
 run_pages docs/operations/backup-restore.md
 run_pages docs/security/authorization.md

@@ -313,7 +313,7 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	}
 }
 
-// Retention waits a limited time for RealtimeToOfflineSegmentsTask to move expired rows to the
+// Retention waits for RealtimeToOfflineSegmentsTask to move expired rows to the
 // OFFLINE table before it deletes them.
 func TestExpiredRowsAreMovedFirst(t *testing.T) {
 	testutil.VirtualTime(t, testExpiredRowsAreMovedFirst)
@@ -362,7 +362,7 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 			t.Errorf("may go: %v, %v, want %v", got, err, want)
 		}
 	}
-	f(names[0])
+	f()
 	mark := fmt.Sprintf(`{"watermarkMs":%d}`, (now-14*day)/1000)
 	if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{
 		SetTaskWatermark: &pb.TaskWatermark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark},

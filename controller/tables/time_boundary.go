@@ -330,8 +330,7 @@ func (b *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 }
 
 // withoutUnmoved filters names, the segments about to expire. It omits those that
-// RealtimeToOfflineSegmentsTask has not processed yet, unless they are older than twice the
-// retention period.
+// RealtimeToOfflineSegmentsTask has not processed yet, because they have the only copy of their rows.
 func (b *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
@@ -341,11 +340,11 @@ func (b *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, er
 		return names, nil
 	}
 	until, _ := tasks.MovedUntil(tab)
-	st, last := b.Cluster.State(), b.Now().Add(-2*def.Config.Retention).UnixMicro()
+	st := b.Cluster.State()
 	kept := len(names)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, newest, ok := clusterstate.SegmentTimes(def, st.Segment(name))
-		return ok && newest >= until && newest > last
+		return ok && newest >= until
 	})
 	if kept -= len(names); kept > 0 {
 		b.Log.Warn("expired segments are retained until their rows have been moved to the OFFLINE table", "table", tab.Name, "segments", kept)

@@ -3,6 +3,10 @@ package node
 import (
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
 // If a privacy rule transforms the key of a temporal table, rows are matched by the transformed
@@ -31,4 +35,19 @@ func TestTreatedKey(t *testing.T) {
 		"already has a value for that valid time")
 	c.expectInt(`SELECT count(*) FROM cut WHERE zip = '10' AND note = 'first'`, 1)
 	c.exec(`ALTER TABLE cut RENAME zip TO area`)
+}
+
+func TestConfigKeepsErasedDigests(t *testing.T) {
+	c := &s3Cluster{batchCluster: sharedCluster(t)}
+	c.conn = c.connect()
+	erased := func(name string, id int64) string {
+		digest := privacy.Digest(column.IntValue(schema.Int64, id))
+		return `(config = '{"ingestionConfig":{"privacyConfigs":[{"columnName":"` + name + `","erased":["` + digest + `"]}]}}')`
+	}
+	c.exec(`CREATE TABLE forgotten (id bigint, n int) WITH ` + erased("id", 1))
+	c.exec(`ALTER TABLE forgotten RENAME id TO person`)
+	c.exec(`ALTER TABLE forgotten DROP n`)
+	if _, err := c.conn.Exec(t.Context(), `ALTER TABLE forgotten SET `+erased("person", 2)); err == nil || !strings.Contains(err.Error(), "lacks digests") {
+		t.Errorf("replacing a digest: %v", err)
+	}
 }

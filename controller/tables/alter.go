@@ -28,6 +28,8 @@ import (
 type ChangeOptions struct {
 	// AllowDrop allows the schema to lack columns that the table has.
 	AllowDrop bool
+	// ForgetErasures allows the config to lack digests of erased values that the table has.
+	ForgetErasures bool
 	// rowsValidated means that the broker has checked the existing rows, so columns may become
 	// notNull.
 	rowsValidated bool
@@ -52,11 +54,11 @@ type ChangeOptions struct {
 }
 
 // CheckConfig rejects config changes that an existing table does not support.
-func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
+func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig, o *ChangeOptions) error {
 	if err := pinotconf.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", apierr.OneLine(err))
 	}
-	if err := checkKeyPrivacy(def, next); err != nil {
+	if err := cmp.Or(checkKeyPrivacy(def, next), o.checkErasuresKept(def.Config, next)); err != nil {
 		return err
 	}
 	if err := mgr.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
@@ -96,6 +98,29 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 			return api.Errorf(http.StatusUnprocessableEntity,
 				"table config: ingestionConfig.privacyConfigs: "+
 					"cannot change the privacy treatment of column %q because it is part of the primary key; create a new table", column)
+		}
+	}
+	return nil
+}
+
+// checkErasuresKept rejects a config that would let ingestion bring erased rows back. A config file or an earlier
+// version of the table does not have the digests of later erasures.
+func (o *ChangeOptions) checkErasuresKept(old, next *schema.TableConfig) error {
+	if o.ForgetErasures {
+		return nil
+	}
+	kept := map[string]int{} // counts instead of names, because a column may have been renamed
+	for _, rule := range next.Ingestion.Privacy {
+		for _, digest := range rule.Erased {
+			kept[digest]++
+		}
+	}
+	for _, rule := range old.Ingestion.Privacy {
+		for _, digest := range rule.Erased {
+			if kept[digest]--; kept[digest] < 0 {
+				return apierr.Conflict("table config: ingestionConfig.privacyConfigs lacks digests of values that were erased from column %q, "+
+					`so they could be ingested again; copy "erased" from the current config, or remove it with "alluvium apply --force"`, rule.Column)
+			}
 		}
 	}
 	return nil
@@ -242,7 +267,8 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "partitionBy"})
 		return err
 	}
-	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config), mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention)); err != nil {
+	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config, &ChangeOptions{}),
+		mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention)); err != nil {
 		return err
 	}
 	if err := mgr.CheckHybrid([]*Definition{d}); err != nil {
@@ -308,7 +334,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if o.addsVersioning {
 		def.Config.Temporal = d.Config.Temporal // exempts it from the checks of a changed config
 	}
-	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
+	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config, &o); err != nil {
 		return nil, err
 	}
 	if err := cmp.Or(o.state, mgr.Cluster.State()).CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention); err != nil {

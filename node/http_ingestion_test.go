@@ -246,3 +246,20 @@ func TestHTTPIngestionIdempotencyAcrossBrokers(t *testing.T) {
 	rowsRequest{table: "plain", body: `{"id":"x"}`}.expect(t, brokers[0], "422 ")
 	awaitAnswer(t, conn, "SELECT encode(record, 'escape') FROM system.ingestion_errors", `{"id":"x"}`)
 }
+
+func TestShortResponseHasSnapshotTrailer(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	run(t, connect(t, n), "CREATE TABLE t AS SELECT 1 AS id")
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+n.Addr("broker-addr")+"/v1/query", strings.NewReader(`{"sql": "TABLE t"}`))
+	req.SetBasicAuth("admin", testPassword)
+	req.Header.Set("Accept", "text/csv")
+	res, err := httpClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if body, err := io.ReadAll(res.Body); err != nil || res.Trailer.Get("Alluvium-Snapshot") == "" {
+		t.Errorf("body %q, trailers %v, error %v", body, res.Trailer, err)
+	}
+}

@@ -74,6 +74,8 @@ func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []stri
 	if id := res.QueryID(); id != "" {
 		h.Set("Alluvium-Query-Id", id)
 	}
+	// Unless a trailer is announced, net/http sends a short response with a Content-Length and without trailers.
+	h.Set("Trailer", "Alluvium-Snapshot")
 	early := res.Stale()
 	for _, w := range slices.Concat(warnings, early) {
 		h.Add("Alluvium-Warning", w)

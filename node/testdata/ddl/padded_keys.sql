@@ -9,3 +9,14 @@ INSERT INTO padded VALUES ('a ') ON CONFLICT DO NOTHING
 > INSERT 0 0
 DROP TABLE padded
 > DROP TABLE
+-- Nor do they distinguish groups, if an expression combines different lengths.
+CREATE TABLE padded (a char(2), b char(4))
+> CREATE TABLE
+INSERT INTO padded VALUES ('a', NULL), (NULL, 'a')
+> INSERT 0 2
+SELECT count(DISTINCT coalesce(a, b)) * count(DISTINCT coalesce(a, 'a')) * count(DISTINCT greatest(a, b)) FROM padded
+> 1
+SELECT count(DISTINCT x) FROM (VALUES ('a'::char(2)), ('a'::char(3))) v (x)
+> 1
+DROP TABLE padded
+> DROP TABLE

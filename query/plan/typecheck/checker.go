@@ -248,6 +248,10 @@ func (tc *Checker) CommonType(list []plan.Expr, what string, locs func(int) int)
 		if err != nil {
 			return nil, t, err
 		}
+		if t == (schema.Type{ID: schema.TypeChar}) {
+			// Grouping and sorting compare bytes, so values of different lengths must lose their padding.
+			x = &plan.Cast{Arg: &plan.Cast{Arg: x, Typ: schema.Text}, Typ: t}
+		}
 		out[i] = x
 	}
 	return out, t, nil

@@ -291,3 +291,23 @@ func TestHTTPIngestionFailsIfMergedArrayIsTooLarge(t *testing.T) {
 	rowsRequest{table: "t", body: body}.expect(t, n, "54000")
 	awaitAnswer(t, conn, "SELECT cardinality(a) FROM t", "1")
 }
+
+// The strategies must agree with SQL's operators, including their errors, for each way of storing a number.
+func TestNumericStrategies(t *testing.T) {
+	t.Parallel()
+	conn := connect(t, startSecuredNode(t, nil))
+	for typ, large := range map[string]string{
+		"smallint": "-30000", "int": "2e9", "bigint": "-9e18", "real": "3e38", "float8": "1e308",
+		"numeric(4,2)": "60", "numeric(30,2)": "6e27", "numeric": "9e37",
+	} {
+		run(t, conn, fmt.Sprintf(`CREATE TABLE t (id int PRIMARY KEY, total %s, low %[1]s, high %[1]s) WITH (mode = partial_upsert,
+			config = '{"upsertConfig":{"partialUpsertStrategies":{"total":"INCREMENT","low":"MIN","high":"MAX"}}}')`, typ),
+			"INSERT INTO t VALUES (1, 1.5, 2, 2), (2, "+large+", 0, 0)", "INSERT INTO t VALUES (1, 2.25, 1, 1), (1, -1, 3, 3)")
+		awaitAnswer(t, conn, fmt.Sprintf("SELECT (total = 1.5::%s + 2.25::%[1]s - 1 AND low = 1 AND high = 3)::text FROM t WHERE id = 1", typ), "true")
+		_, err := conn.Exec(t.Context(), "INSERT INTO t VALUES (2, "+large+")")
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "22003" {
+			t.Errorf("%s: got %v, want 22003", typ, err)
+		}
+		run(t, conn, "DROP TABLE t")
+	}
+}

@@ -10,51 +10,58 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// MergeValues combines an old and a new value using a partial-upsert strategy. If one value is
-// NULL, the result is the other value, except with ForceOverwrite.
-func MergeValues(how schema.Strategy, old, fresh column.Value) column.Value {
+// MergeValues combines an old and a new value of f using a partial-upsert strategy. If one value is
+// NULL, the result is the other value, except with ForceOverwrite. It fails with 22003 if a sum does not fit f.
+func MergeValues(f *schema.Field, how schema.Strategy, old, fresh column.Value) (column.Value, error) {
 	switch {
 	case how == schema.ForceOverwrite:
-		return fresh
+		return fresh, nil
 	case fresh.Null:
-		return old
+		return old, nil
 	case old.Null:
-		return fresh
+		return fresh, nil
 	}
 	switch how {
 	case schema.Ignore:
-		return old
+		return old, nil
 	case schema.Increment:
-		return saturatingAdd(old, fresh)
+		sum, fits := add(f.Type, old, fresh)
+		if !fits {
+			return old, sqlerr.New(sqlerr.NumericOutOfRange, "the partial upsert strategy %s would overflow column %q of type %s", how, f.Name, f.Type)
+		}
+		return sum, nil
 	case schema.Max, schema.Min:
 		if c := Compare(old, fresh); c > 0 && how == schema.Max || c < 0 && how == schema.Min {
-			return old
+			return old, nil
 		}
 	case schema.Append, schema.Union:
-		return MergeLists(how, old, fresh)
+		return MergeLists(how, old, fresh), nil
 	}
-	return fresh
+	return fresh, nil
 }
 
-// saturatingAdd returns a+b, clamping integers to the range of their type.
-func saturatingAdd(a, b column.Value) column.Value {
-	out := a
-	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
-	if a.Type.ID == schema.TypeInt16 {
-		lo, hi = math.MinInt16, math.MaxInt16
-	} else if a.Type.Kind() == schema.KindInt32 {
-		lo, hi = math.MinInt32, math.MaxInt32
+// add returns the sum of two values of type t, and whether a column of that type can store it.
+func add(t schema.Type, a, b column.Value) (sum column.Value, fits bool) {
+	sum = column.Value{Type: t, I: a.I + b.I, F: a.F + b.F}
+	precision, scale := t.Digits()
+	switch kind := t.Kind(); {
+	case kind == schema.KindDecimal:
+		n := column.AddNumeric(a.Numeric(), b.Numeric())
+		sum = column.NumericValue(t, n)
+		return sum, !sum.D.IsWide() && (precision == 0 || n.IsSpecial() || n.WholeDigits() <= precision-scale)
+	case t.IsScaled():
+		return sum, column.Int128From(sum.I).DigitCount() <= precision
+	case kind == schema.KindFloat32 || kind == schema.KindFloat64:
+		if kind == schema.KindFloat32 {
+			sum.F = float64(float32(a.F) + float32(b.F))
+		}
+		return sum, !math.IsInf(sum.F, 0) || math.IsInf(a.F, 0) || math.IsInf(b.F, 0)
+	case t.ID == schema.TypeInt16:
+		return sum, sum.I == int64(int16(sum.I))
+	case kind == schema.KindInt32:
+		return sum, sum.I == int64(int32(sum.I))
 	}
-	out.F = a.F + b.F
-	switch {
-	case b.I > 0 && a.I > hi-b.I:
-		out.I = hi
-	case b.I < 0 && a.I < lo-b.I:
-		out.I = lo
-	default:
-		out.I = a.I + b.I
-	}
-	return out
+	return sum, (sum.I < a.I) == (b.I < 0)
 }
 
 // MergeLists returns the same as calling MergeValues with Append or Union for one list after another, but does not

@@ -235,15 +235,6 @@ func TestTruncateBounds(t *testing.T) {
 	f("a", "\xff\xff\xff\xff", "", "", false)
 }
 
-func TestIncrementSaturatesSmallint(t *testing.T) {
-	for n, want := range map[int64]int64{30_000: math.MaxInt16, -30_000: math.MinInt16, 2: 4} {
-		v := column.IntValue(schema.Int16, n)
-		if got := MergeValues(schema.Increment, v, v).I; got != want {
-			t.Errorf("%d + %d = %d, want %d", n, n, got, want)
-		}
-	}
-}
-
 // Comparing each element with all earlier ones would take minutes.
 func TestUnionOfLongLists(t *testing.T) {
 	const n = 100_000

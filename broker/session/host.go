@@ -29,7 +29,7 @@ func (s *Session) assemble() {
 		Services: s.eng.services, Host: host{s}, Settings: s.settings, Txn: s.txn, Authz: s.authz,
 		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit, Internal: o.internal,
 	}
-	s.txn.SearchKeys, s.txn.CheckArrays, s.txn.AwaitTableLocks = s.env.SearchKeys, s.env.CheckArrays, s.awaitTableLocks
+	s.txn.SearchKeys, s.txn.CheckMerges, s.txn.AwaitTableLocks = s.env.SearchKeys, s.env.CheckMerges, s.awaitTableLocks
 }
 
 // host implements stmt.Host, without adding its methods to the API that front ends see.

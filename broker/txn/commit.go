@@ -111,11 +111,11 @@ type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
 
-// checkAndSend sends a commit once its merged rows have passed CheckArrays.
+// checkAndSend sends a commit once its merged rows have passed CheckMerges.
 func (tx *Txn) checkAndSend(ctx context.Context, s *WriteSet) error {
 	if sizes := s.mergedBytes(); sizes != nil {
 		for _, table := range slices.Sorted(maps.Keys(sizes)) { // a fixed order prevents deadlocks
-			release, err := tx.CheckArrays(ctx, s, table, sizes[table])
+			release, err := tx.CheckMerges(ctx, s, table, sizes[table])
 			if err != nil {
 				return unsentError{err}
 			}

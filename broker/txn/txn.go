@@ -51,9 +51,9 @@ type Txn struct {
 	// SearchKeys finds concurrent writes to the keys that the transaction has read from a temporal
 	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch
-	// CheckArrays fails if a partial upsert of the rows that s adds to a table would grow an array beyond
-	// segment.MaxMergedArrayBytes. bytes is the size of those rows. On success, the caller must call release after the commit.
-	CheckArrays func(ctx context.Context, s *WriteSet, table uint32, bytes int64) (release func(), _ error)
+	// CheckMerges fails if a partial upsert of the rows that s adds to a table would overflow a sum or
+	// an array. bytes is the size of those rows. On success, the caller must call release after the commit.
+	CheckMerges func(ctx context.Context, s *WriteSet, table uint32, bytes int64) (release func(), _ error)
 	// AwaitTableLocks acquires table locks for the transaction, waiting for them if necessary.
 	AwaitTableLocks func(ctx context.Context, tables []locks.Table) error
 	// Locks is nil until the session requests a lock. It is atomic because SQL functions can

@@ -106,7 +106,7 @@ func TestRowSetMapsRowsToOwnBlocks(t *testing.T) {
 func TestCommitOnceAfterFailedArrayCheck(t *testing.T) {
 	for _, merged := range []bool{false, true} {
 		tx, checked := txn.New(txn.Config{Writer: &fakeWriter{err: txn.ErrDuplicateRequest}}, settings.New()), false
-		tx.CheckArrays = func(context.Context, *txn.WriteSet, uint32, int64) (func(), error) {
+		tx.CheckMerges = func(context.Context, *txn.WriteSet, uint32, int64) (func(), error) {
 			checked = true
 			return nil, sqlerr.New(sqlerr.ConnectionFailure, "the servers are down")
 		}

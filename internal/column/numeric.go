@@ -51,6 +51,15 @@ func (n Numeric) Checked() (Numeric, error) {
 	return Numeric{}, ErrNumericOverflow
 }
 
+// AddNumeric adds numerics of any length; the result has the larger scale.
+func AddNumeric(a, b Numeric) Numeric {
+	if a.IsSpecial() || b.IsSpecial() {
+		return Special(a.Sign() + b.Sign())
+	}
+	scale := max(a.Scale, b.Scale)
+	return Numeric{Coef: new(big.Int).Add(a.Scaled(scale), b.Scaled(scale)), Scale: scale}
+}
+
 // WholeDigits returns the number of digits before the point. It is negative below 0.1: for 0.001 it
 // is -2.
 func (n Numeric) WholeDigits() int { return DigitCount(n.Coef) - n.Scale }

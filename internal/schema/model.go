@@ -120,9 +120,9 @@ func (t *Table) Model() Model {
 // Source returns the source of the table's config.
 func (t *Table) Source() Source { return t.Config.Source() }
 
-// GrowsArrays reports whether servers merge a column of t with the strategy Append or Union.
-func (t *Table) GrowsArrays() bool {
-	return t.MergesRows() && slices.ContainsFunc(t.MergedBy(), func(s Strategy) bool { return s == Append || s == Union })
+// MergeCanFail reports whether servers merge a column of t with a strategy whose result can overflow.
+func (t *Table) MergeCanFail() bool {
+	return t.MergesRows() && slices.ContainsFunc(t.MergedBy(), func(s Strategy) bool { return s == Append || s == Union || s == Increment })
 }
 
 // MergesRows reports whether servers merge each new row with its key's previous row. That is the

@@ -95,7 +95,7 @@ func (a *decimalSum) add(g uint32, v *column.Vector, i int, n int64) error {
 }
 
 func (a *decimalSum) addWide(g uint32, x column.Numeric) error {
-	sum, err := kernel.AddNumeric(a.total(g), x).Checked()
+	sum, err := column.AddNumeric(a.total(g), x).Checked()
 	if err != nil {
 		return overflow(err)
 	}

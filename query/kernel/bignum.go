@@ -9,15 +9,6 @@ import (
 // MaxResultScale is the maximum scale of a non-terminating result, as in PostgreSQL.
 const MaxResultScale = 1000
 
-// AddNumeric adds numerics of any length; the result has the larger scale.
-func AddNumeric(a, b column.Numeric) column.Numeric {
-	if a.IsSpecial() || b.IsSpecial() {
-		return column.Special(a.Sign() + b.Sign())
-	}
-	scale := max(a.Scale, b.Scale)
-	return column.Numeric{Coef: new(big.Int).Add(a.Scaled(scale), b.Scaled(scale)), Scale: scale}
-}
-
 // MulNumeric multiplies numerics. The result's scale is the sum of the scales, capped at
 // column.MaxNumericScale.
 func MulNumeric(a, b column.Numeric) column.Numeric {

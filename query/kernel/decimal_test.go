@@ -46,7 +46,7 @@ func TestDecimalsMatchArbitraryPrecision(t *testing.T) {
 			}
 		}
 		got, err := AddDecimal(a, b)
-		check("sum", got, err == nil, AddNumeric(x, y))
+		check("sum", got, err == nil, column.AddNumeric(x, y))
 		got, err = MulDecimal(a, b)
 		check("product", got, err == nil, MulNumeric(x, y))
 		got, err = a.Rescale(uint8(scale))

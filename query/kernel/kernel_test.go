@@ -470,7 +470,7 @@ func TestDecimalsLikeNumerics(t *testing.T) {
 			}
 		}
 		sum, err := AddDecimal(a, b)
-		check("+", sum, err, AddNumeric(x, y))
+		check("+", sum, err, column.AddNumeric(x, y))
 		product, err := MulDecimal(a, b)
 		check("*", product, err, MulNumeric(x, y))
 		up, err := a.Rescale(b.Scale)

@@ -2,6 +2,7 @@ package upsert
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -19,6 +20,8 @@ type Merger struct {
 	// Memory pays for the previous and the merged values. It may be nil.
 	Memory     *resource.Account
 	OnOverflow OverflowAction
+	// CanSplit says that the caller can retry with fewer rows, which allows ErrManyOverflows.
+	CanSplit bool
 
 	fields     []schema.Field
 	strategies []schema.Strategy // merge strategy per field; "" keeps the incoming value
@@ -38,18 +41,25 @@ type Merger struct {
 	rejected map[int]error
 }
 
-// OverflowAction says what becomes of a row that grows an array beyond segment.MaxMergedArrayBytes.
+// OverflowAction says what becomes of a row that overflows a sum, or grows an array beyond segment.MaxMergedArrayBytes.
 type OverflowAction uint8
 
 const (
 	// FailBatch makes Merge return the error. It is for rows that are not committed yet.
 	FailBatch OverflowAction = iota
-	// GrowArray ignores the limit. It is for acknowledged writes, which were checked before their commit.
+	// GrowArray ignores the limit on arrays. It is for acknowledged writes, which were checked before their commit.
+	// If concurrent commits overflow a sum together, there is no value to store, so it acts like RejectRow.
 	GrowArray
 	// RejectRow replaces the row with a copy of its previous version. It is for stream records. Dropping
 	// the row is not possible, because a commit may have numbered it already.
 	RejectRow
 )
+
+// ErrManyOverflows means that a batch must be split. Each rejected row repeats the merge, which takes quadratic time.
+var ErrManyOverflows = errors.New("too many rows of the batch overflow")
+
+// maxRemergedRows limits the product of a batch's rows and its rejected rows.
+const maxRemergedRows = 1 << 18
 
 // erasureFilter identifies the rows of erased data subjects by one column.
 type erasureFilter struct {
@@ -65,7 +75,7 @@ type priorRow struct {
 	row  uint64 // the previous version's sequence number (inSegment) or batch index (inBatch)
 	old  int    // for inSegment, its index among the rows read from segments
 	late bool   // the incoming row is rejected or older than the previous version, whose values are kept
-	// overflow says why an array could not grow, or is nil. It names the first such column.
+	// overflow says why a value could not be merged, or is nil. It names the first such column.
 	overflow error
 }
 
@@ -119,8 +129,10 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 			return out, err
 		case m.OnOverflow == FailBatch:
 			return rows, m.before[i].overflow
+		case m.CanSplit && len(m.rejected)*rows.N > maxRemergedRows:
+			return rows, ErrManyOverflows
 		}
-		// Later rows of the key must be merged again. Few rows can overflow before m.Memory is exhausted.
+		// Later rows of the key must be merged again.
 		if rows, err = m.reject(x, rows, old, i); err != nil {
 			return rows, err
 		}
@@ -207,7 +219,7 @@ func (m *Merger) column(field int, fresh, was *column.Vector) *column.Vector {
 }
 
 // appendMerged appends the merged value of the batch's next row to out, which holds those of the earlier rows.
-// If an array would grow too large, it appends the previous value and returns the reason.
+// If the value would overflow, it appends the previous value and returns the reason.
 func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value, was *column.Vector) error {
 	var old column.Value
 	r, how := &m.before[out.N], m.strategies[field]
@@ -226,8 +238,11 @@ func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value,
 		out.AbortIfCanceled()
 		defer out.ReserveScratch(elementBytes * (old.List.N + fresh.List.N))()
 	}
-	merged := r.merged(how, old, fresh)
-	if err := segment.CheckMerged(&m.fields[field], how, old, merged); err != nil && m.OnOverflow != GrowArray {
+	merged, err := r.merged(&m.fields[field], how, old, fresh)
+	if err == nil && m.OnOverflow != GrowArray {
+		err = segment.CheckMerged(&m.fields[field], how, old, merged)
+	}
+	if err != nil {
 		out.Append(old)
 		return err
 	}
@@ -252,14 +267,14 @@ func (m *Merger) mergeErasedFields(rows *column.Batch, i int) {
 	}
 }
 
-func (r *priorRow) merged(how schema.Strategy, old, fresh column.Value) column.Value {
+func (r *priorRow) merged(f *schema.Field, how schema.Strategy, old, fresh column.Value) (column.Value, error) {
 	switch {
 	case r.late:
-		return old
+		return old, nil
 	case how == "":
-		return fresh
+		return fresh, nil
 	}
-	return segment.MergeValues(how, old, fresh)
+	return segment.MergeValues(f, how, old, fresh)
 }
 
 // find stores the location of each incoming row's previous version in m.before. It returns the

@@ -36,7 +36,7 @@ func TestMerger(t *testing.T) {
 	add("1 2 - y 3 0.5 bc - -")
 	shows("2 1 b - - - - - 7", "1 2 a x 8 1 abc - -")
 	// Several updates of the same key in one batch are merged in order.
-	add("1 3 c - 1 2 - - -", "2 2 - y 2147483647 3 z - 1", "1 4 - - 1 - d - 9", "2 3 - - 5 - - - 1")
+	add("1 3 c - 1 2 - - -", "2 2 - y 2147483642 3 z - 1", "1 4 - - 1 - d - 9", "2 3 - - 5 - - - 1")
 	shows("1 4 c x 10 2 abcd - 9", "2 3 b y 2147483647 3 z - 1")
 	add("1 2 late - 100 - - - -") // out of order, so invisible
 	shows("1 4 c x 10 2 abcd - 9", "2 3 b y 2147483647 3 z - 1")

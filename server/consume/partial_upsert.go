@@ -69,6 +69,7 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch, canSplit b
 	defer a.merger.Memory.Close() // a closed account cannot abort the append
 	defer sqlerr.RecoverAbort(&err)
 	a.expandRuns(a.merger.Memory)
+	a.merger.CanSplit = canSplit
 	if a.merger.OnOverflow = upsert.RejectRow; b.Acknowledged {
 		a.merger.OnOverflow = upsert.GrowArray
 	}
@@ -76,8 +77,8 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch, canSplit b
 	return err
 }
 
-// listRejections returns the errors of a decoded and merged batch: its rejected records, and its rows whose arrays
-// could not grow. The segment stores them, so neither they nor their order may depend on where batches end.
+// listRejections returns the errors of a decoded and merged batch: its rejected records, and its rows whose values
+// would overflow. The segment stores them, so neither they nor their order may depend on where batches end.
 func (a *appender) listRejections(b *ingest.RawBatch) writelog.RejectedRecords {
 	if a.merger == nil || a.out.Rows.N == 0 {
 		return a.reader.Rejections(a.table, b, a.out.Rejected...)

@@ -130,7 +130,7 @@ func (u *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer [
 }
 
 // mergeAll returns the value of column c after the incoming rows have been merged into old. It calls
-// sqlerr.Abort if an array would grow too large.
+// sqlerr.Abort if the value would overflow.
 func (u *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
 	if how := u.strategies[c]; how == schema.Append || how == schema.Union {
 		lists := []column.Value{old}
@@ -155,7 +155,11 @@ func (u *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 	if u.strategies[c] == "" {
 		return fresh
 	}
-	return segment.MergeValues(u.strategies[c], old, fresh)
+	merged, err := segment.MergeValues(&u.fields[c], u.strategies[c], old, fresh)
+	if err != nil {
+		sqlerr.Abort(err)
+	}
+	return merged
 }
 
 // mergeIntoStored merges the incoming rows into the stored rows in found. It implements

@@ -411,9 +411,9 @@ func (w *tableWriter) finish() error {
 // ownCommit reports whether the rows must bypass group commit and the transaction's write buffer. A
 // commit to a temporal table records a single author and a single base commit for conflict
 // detection, so these rows cannot be combined with others. The keys of an upsert table reach the commit
-// only through takeChanges, and rejected records only through stage. Group commit would skip txn.Txn.CheckArrays.
+// only through takeChanges, and rejected records only through stage. Group commit would skip txn.Txn.CheckMerges.
 func (w *tableWriter) ownCommit() bool {
-	return w.read != nil || w.keysUnchecked || w.rejected.Count > 0 || (w.table.Model().KeepsHistory() || w.table.GrowsArrays()) && !w.env.Txn.DefersCommit()
+	return w.read != nil || w.keysUnchecked || w.rejected.Count > 0 || (w.table.Model().KeepsHistory() || w.table.MergeCanFail()) && !w.env.Txn.DefersCommit()
 }
 
 // setBase enables conflict detection for a write to a temporal table. It records the commit that

@@ -113,7 +113,7 @@ func seriesNumeric(ctx *fn.Context, args []column.Value) (*column.Batch, error) 
 		}
 		next, err := kernel.AddDecimal(x, by)
 		if err != nil {
-			rest := []column.Value{column.NumericValue(schema.Numeric, kernel.AddNumeric(column.NumericOf(x), column.NumericOf(by)))}
+			rest := []column.Value{column.NumericValue(schema.Numeric, column.AddNumeric(column.NumericOf(x), column.NumericOf(by)))}
 			return seriesWide(ctx, out, append(rest, column.DecimalValue(to), column.DecimalValue(by)))
 		}
 		x = next
@@ -152,7 +152,7 @@ func seriesWide(ctx *fn.Context, out *column.Vector, args []column.Value) (*colu
 				return nil, err
 			}
 		}
-		x = kernel.AddNumeric(x, by)
+		x = column.AddNumeric(x, by)
 	}
 	return fn.OneColumn(out), nil
 }

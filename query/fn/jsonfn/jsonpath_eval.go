@@ -425,9 +425,9 @@ func (e *pathEvaluator) arithmetic(s *textio.PathStep, it *item) (_ *item, err e
 	var result column.Numeric
 	switch a, b := numbers[0], numbers[1]; {
 	case s.Text == "+":
-		result = kernel.AddNumeric(a, b)
+		result = column.AddNumeric(a, b)
 	case s.Text == "-":
-		result = kernel.AddNumeric(a, pgtype.NegNumeric(b))
+		result = column.AddNumeric(a, pgtype.NegNumeric(b))
 	case s.Text == "*":
 		result = kernel.MulNumeric(a, b)
 	case b.Coef.Sign() == 0:

@@ -181,9 +181,9 @@ func exact(f func(x, y column.Numeric) column.Numeric) func(x, y column.Numeric)
 }
 
 var (
-	addNumeric = numericOp{kernel.AddDecimal, exact(kernel.AddNumeric)}
+	addNumeric = numericOp{kernel.AddDecimal, exact(column.AddNumeric)}
 	subNumeric = numericOp{subDecimal, exact(func(x, y column.Numeric) column.Numeric {
-		return kernel.AddNumeric(x, pgtype.NegNumeric(y))
+		return column.AddNumeric(x, pgtype.NegNumeric(y))
 	})}
 	mulNumeric = numericOp{kernel.MulDecimal, exact(kernel.MulNumeric)}
 	divNumeric = numericOp{divDecimal, func(x, y column.Numeric) (column.Numeric, error) {

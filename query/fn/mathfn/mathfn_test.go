@@ -140,7 +140,7 @@ func TestRoundedQuotient(t *testing.T) {
 // The statement cannot be canceled during a call.
 func TestLogarithmNearOneIsFast(t *testing.T) {
 	nearOne := func(last int64) column.Numeric {
-		return kernel.AddNumeric(column.Numeric{Coef: big.NewInt(1)}, column.Numeric{Coef: big.NewInt(last), Scale: 16383})
+		return column.AddNumeric(column.Numeric{Coef: big.NewInt(1)}, column.Numeric{Coef: big.NewInt(last), Scale: 16383})
 	}
 	start := testutil.CPUTime()
 	for i := range int64(4) {

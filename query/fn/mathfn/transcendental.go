@@ -132,7 +132,7 @@ func lnWeight(n column.Numeric) int {
 	one := column.Numeric{Coef: big.NewInt(1)}
 	l := lnFloat(n)
 	if l > -0.11 && l < 0.1 {
-		rest := kernel.AddNumeric(n, column.Numeric{Coef: big.NewInt(-1)})
+		rest := column.AddNumeric(n, column.Numeric{Coef: big.NewInt(-1)})
 		tenth := column.Numeric{Coef: big.NewInt(1), Scale: 1}
 		if abs := (column.Numeric{Coef: new(big.Int).Abs(rest.Coef), Scale: rest.Scale}); abs.Cmp(tenth) <= 0 {
 			if n.Cmp(one) == 0 {
@@ -270,7 +270,7 @@ func powReal(x, y, whole column.Numeric) (column.Numeric, error) {
 	x.Coef = new(big.Int).Abs(x.Coef)
 	l := y.Float64() * lnFloat(x)
 	// Very close to 1, lnFloat has no correct digits, so approximate ln x by x - 1.
-	switch rest := kernel.AddNumeric(x, column.Numeric{Coef: big.NewInt(-1)}); {
+	switch rest := column.AddNumeric(x, column.Numeric{Coef: big.NewInt(-1)}); {
 	case rest.Coef.Sign() == 0 && !neg:
 		return x.Rescale(resultScale(minDigits, x, y)), nil
 	case rest.Coef.Sign() == 0:

@@ -17,14 +17,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// CheckArrays implements txn.Txn.CheckArrays. In a table with a stream, servers merge rows after the commit, when
+// CheckMerges implements txn.Txn.CheckMerges. In a table with a stream, servers merge rows after the commit, when
 // it is too late to reject them. The commit therefore has them merged beforehand too.
 //
 // That check does not see concurrent commits, so together they can exceed segment.MaxMergedArrayBytes. To bound the
 // excess, a broker lets only that many bytes of a table be between their check and their commit.
-func (env *Env) CheckArrays(ctx context.Context, writes *txn.WriteSet, table uint32, bytes int64) (release func(), err error) {
+func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, table uint32, bytes int64) (release func(), err error) {
 	rel := env.Catalog().ByTableID(table)
-	if rel == nil || rel.Table == nil || !rel.Table.GrowsArrays() {
+	if rel == nil || rel.Table == nil || !rel.Table.MergeCanFail() {
 		return func() {}, nil
 	}
 	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
@@ -43,7 +43,7 @@ func (env *Env) CheckArrays(ctx context.Context, writes *txn.WriteSet, table uin
 	return leave, nil
 }
 
-// arrayWrites has a semaphore for each table with a commit in CheckArrays or after it. The zero value is ready to use.
+// arrayWrites has a semaphore for each table with a commit in CheckMerges or after it. The zero value is ready to use.
 type arrayWrites struct {
 	mu      sync.Mutex
 	byTable map[uint32]tableArrayWrites

@@ -46,11 +46,9 @@ type Controller interface {
 	// ReadAudit returns a page of the audit log, which includes every entry that was durable before
 	// the call.
 	ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error)
-	// Status returns the leader and the last heartbeat of each instance, without its segment reports.
-	Status(ctx context.Context) (*pb.StatusResponse, error)
-	// SelectedStatus is like Status, but reduces each heartbeat to the instance's state and the
+	// SelectedStatus returns the last heartbeat of each instance, reduced to the instance's state and the
 	// selected segment reports. Its cost does not depend on the number of other segments. With a nil
-	// selection, it is the same as Status.
+	// selection, the heartbeats are complete except that they have no segment reports.
 	SelectedStatus(ctx context.Context, only *pb.ReportSelection) (*pb.StatusResponse, error)
 	// LatestIndex returns a log index that covers everything committed before the call.
 	LatestIndex(ctx context.Context) (uint64, error)
@@ -59,8 +57,6 @@ type Controller interface {
 // Tasks is the interface through which minions lease subtasks. The controller implements it
 // directly, and Client over gRPC.
 type Tasks interface {
-	Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error)
-	Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error)
 	// LeaseSubtasks assigns subtasks to a worker.
 	LeaseSubtasks(ctx context.Context, r *pb.LeaseSubtasksRequest) (*pb.LeaseSubtasksResponse, error)
 	// ReportSubtask renews the lease of a subtask or reports its outcome.

@@ -46,7 +46,6 @@ const (
 // the leader, so the client sticks to one and fails over to the next. Calls are idempotent and are
 // retried until their context ends. Client is safe for concurrent use.
 type Client struct {
-	addrs   []string
 	conns   []*grpc.ClientConn
 	current atomic.Uint32 // counts failovers; calls go to conns[current%len(conns)]
 	// working is the highest failover count (see current) at which a call has succeeded. Watch uses
@@ -65,7 +64,7 @@ func Dial(addrs []string, secret string, more ...grpc.DialOption) (*Client, erro
 	if len(addrs) == 0 {
 		return nil, errors.New("no controller address was specified")
 	}
-	c := &Client{addrs: addrs}
+	c := &Client{}
 	for _, a := range addrs {
 		conn, err := grpc.NewClient("passthrough:///"+a, DialOptions(secret, more...)...)
 		if err != nil {
@@ -327,11 +326,6 @@ func (c *Client) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRo
 	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.UsageRows, error) {
 		return cc.ReadUsage(ctx, r)
 	})
-}
-
-// Status implements Controller.
-func (c *Client) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	return c.SelectedStatus(ctx, nil)
 }
 
 // SelectedStatus implements Controller.

@@ -93,11 +93,10 @@ func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) ca
 		}
 		for _, s := range heartbeat.Segments {
 			r.Segments[s.Name] = catalog.SegmentReport{
-				State:      s.State,
-				Rows:       int64(s.Rows),
-				Bytes:      int64(s.Bytes),
-				Superseded: int64(s.SupersededRows),
-				Error:      s.Error,
+				State: s.State,
+				Rows:  int64(s.Rows),
+				Bytes: int64(s.Bytes),
+				Error: s.Error,
 			}
 		}
 		out[heartbeat.InstanceId] = r

@@ -33,8 +33,6 @@ import (
 const (
 	DefaultLease         = 10 * time.Second
 	DefaultReassignGrace = 30 * time.Second
-	DefaultLoadExpiry    = 24 * time.Hour
-	DefaultRetiredKeep   = 15 * time.Minute
 )
 
 // Config configures a Controller.
@@ -104,10 +102,6 @@ type Config struct {
 	Meter *metering.Meter
 	// AuditSinks configures connections to audit log receivers.
 	AuditSinks sink.Options
-	// LoadExpiry is how long an uncommitted batch load may be idle; zero means DefaultLoadExpiry.
-	// RetiredKeep is how long replaced segments are retained for queries that read an older
-	// snapshot; zero means DefaultRetiredKeep. Cluster settings override both.
-	LoadExpiry, RetiredKeep time.Duration
 	// TasksPeriod is how often the leader looks for background work; zero means 20 s.
 	TasksPeriod time.Duration
 	// WholeCommits is the minimum number of recent commits to temporal tables whose full records
@@ -177,17 +171,11 @@ func (c *Config) setDefaults() {
 	if c.ReassignGrace == 0 {
 		c.ReassignGrace = DefaultReassignGrace
 	}
-	if c.LoadExpiry == 0 {
-		c.LoadExpiry = DefaultLoadExpiry
-	}
 	if c.TasksPeriod == 0 {
 		c.TasksPeriod = tasksPeriod
 	}
 	if c.WholeCommits == 0 {
 		c.WholeCommits = DefaultWholeCommits
-	}
-	if c.RetiredKeep == 0 {
-		c.RetiredKeep = DefaultRetiredKeep
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -338,7 +339,7 @@ func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 			t.Errorf("after %v the replaced segment is there: %v", after, got)
 		}
 	}
-	f(DefaultRetiredKeep-time.Second, true)
+	f(settings.DefaultSnapshotRetention-time.Second, true)
 	f(2*time.Second, false)
 	if l.visible() != 1 {
 		t.Error("the wrong segment was dropped")
@@ -362,7 +363,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	l.now.Add((DefaultLoadExpiry - time.Second).Microseconds())
+	l.now.Add((settings.DefaultLoadExpiry - time.Second).Microseconds())
 	keep()
 	if l.State().Load(load.ID).Status != pb.LoadStatus_LOAD_OPEN || len(l.objects()) != 2 {
 		t.Fatal("the load expired too early")
@@ -411,7 +412,7 @@ func testResumeResetsLoadExpiry(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	for range 2 {
-		l.now.Add((DefaultLoadExpiry - time.Second).Microseconds())
+		l.now.Add((settings.DefaultLoadExpiry - time.Second).Microseconds())
 		if again := l.begin("k", "append"); again.ID != load.ID || again.Version != l.State().TableByName("events").Version {
 			t.Fatalf("%+v, before %+v", again, load)
 		}

@@ -207,11 +207,6 @@ func (c *Controller) LatestIndex(ctx context.Context) (uint64, error) {
 	return c.cluster.LatestIndex(ctx)
 }
 
-// Status implements api.Controller.
-func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	return c.liveness.Status(ctx)
-}
-
 // SelectedStatus implements api.Controller.
 func (c *Controller) SelectedStatus(ctx context.Context, only *pb.ReportSelection) (*pb.StatusResponse, error) {
 	return c.liveness.SelectedStatus(ctx, only)

@@ -100,7 +100,7 @@ func (c *Controller) wireServices() {
 	c.loads = loads.New(loads.Config{
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Usage: c.usage,
 		Boundaries: c.boundaries, Encryption: c.encryption, Archive: c.archive, Log: c.log, UploadDir: c.uploadDir(),
-		Secret: cfg.Secret, DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, LoadExpiry: cfg.LoadExpiry,
+		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS,
 		Now: cfg.Now, TableNames: cfg.TableNames,
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
 		FindFiles: cfg.FindFiles, Rejected: obs.RejectedRecords(cfg.Registerer),
@@ -109,7 +109,7 @@ func (c *Controller) wireServices() {
 	c.gc = &gc.Collector{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
 		Loads: c.loads, Proxy: c.proxy, Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,
-		Lease: cfg.Lease, DeepStore: cfg.DeepStore, Keys: cfg.Keys, RetiredKeep: cfg.RetiredKeep,
+		Lease: cfg.Lease, DeepStore: cfg.DeepStore, Keys: cfg.Keys,
 		WholeCommits: cfg.WholeCommits, Now: cfg.Now,
 	}
 	c.subtasks = subtasks.New(subtasks.Config{
@@ -144,7 +144,7 @@ func (c *Controller) routes() []httpapi.Route {
 		(&tableapi.Handlers{
 			Cluster: c.cluster, Authz: c.authz, Jobs: c.jobs, Placement: c.placement, Reporter: c.reporter,
 			Boundaries: c.boundaries, Tables: c.tables, Encryption: c.encryption, Backups: c.backups,
-			Resolve: resolve, Log: c.log, UploadDir: c.uploadDir(), DeepStore: cfg.DeepStore, Keys: cfg.Keys,
+			Resolve: resolve, Log: c.log, UploadDir: c.uploadDir(), Keys: cfg.Keys,
 			KeyCheck: cfg.KeyCheck, TempFS: cfg.TempFS, Now: cfg.Now, PreviewRecord: cfg.PreviewRecord,
 			RenameColumns: cfg.RenameColumns, Suggest: cfg.Suggest,
 		}).Routes(),
@@ -176,7 +176,7 @@ func (c *Controller) routes() []httpapi.Route {
 			SQL: sqlProxy, Log: c.log, Started: c.started, Health: c.Health, PeriodicTasks: c.periodicTasks, ID: cfg.ID,
 			DataDir: cfg.DataDir, AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC,
 			AdvertiseRaft: cfg.AdvertiseRaft, Demo: cfg.Demo, Version: cfg.Version, Lease: cfg.Lease,
-			LoadExpiry: cfg.LoadExpiry, RetiredKeep: cfg.RetiredKeep, Now: cfg.Now, TableNames: cfg.TableNames,
+			Now: cfg.Now, TableNames: cfg.TableNames,
 			QueryOffset: cfg.QueryOffset,
 		}).Routes(),
 		httpapi.UnsupportedRoutes(),

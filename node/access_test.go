@@ -161,7 +161,7 @@ func TestSilentConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Status(ctx); err != nil {
+	if _, err := c.SelectedStatus(ctx, nil); err != nil {
 		t.Errorf("a role that knows the secret: %v", err)
 	}
 }

@@ -94,9 +94,6 @@ type JSONPaths interface {
 	Open(seg Segment, keys []string) JSONReader
 	// Inputs returns the ids of the columns that the reader of a path may read.
 	Inputs(keys []string) []uint32
-	// Stats returns the Keys and Counts of at most limit paths, the root first. It scans the data
-	// that is not in sub-columns.
-	Stats(ctx context.Context, seg Segment, limit int) ([]JSONPath, error)
 }
 
 // JSONReader reads the values at one path as jsonb, with NULL where the path is missing. The

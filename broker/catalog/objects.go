@@ -400,7 +400,7 @@ func (c *Catalog) function(o *object) *plan.Function {
 		return nil
 	}
 	f := FunctionOf(o.name, &o.Definition, stmt, &boundCatalog{c, o.Refs})
-	f.Schema, f.OID = o.namespace, tableOID(o.Id)
+	f.OID = tableOID(o.Id)
 	return f
 }
 

@@ -17,23 +17,6 @@ func (o Observation) Size(s *Segment) (rows, bytes int64, ok bool) {
 	return rows, bytes, ok
 }
 
-// LiveRows returns how many of a segment's stored rows are visible to queries. It subtracts the
-// larger of the deleted and superseded counts rather than their sum, because an upsert table's
-// superseded rows include its deleted rows.
-func (o Observation) LiveRows(s *Segment, stored int64) int64 {
-	hidden := s.Deleted
-	for _, id := range s.Servers {
-		// Use a replica's count of superseded rows only if its server is alive or the segment is
-		// sealed (ONLINE). The count for a consuming segment is provisional, and a dead server
-		// would never correct it.
-		in := o[id]
-		if r := in.Segments[s.Name]; in.responsive() || r.State == "ONLINE" {
-			hidden = max(hidden, r.Superseded)
-		}
-	}
-	return max(stored-hidden, 0)
-}
-
 // Serving returns the number of queryable replicas of a segment, and the replicas' errors. known is
 // false if the state of any replica's server is unknown.
 func (o Observation) Serving(s *Segment) (online int, known bool, errs []string) {
@@ -69,9 +52,7 @@ type InstanceReport struct {
 type SegmentReport struct {
 	State       string // ONLINE, CONSUMING, LOADING, …
 	Rows, Bytes int64
-	// Superseded counts the rows that an upsert or deduplication hides from queries.
-	Superseded int64
-	Error      string
+	Error       string
 }
 
 // known reports whether the leader knows the instance's state.

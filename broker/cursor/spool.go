@@ -28,8 +28,7 @@ type spool struct {
 
 // spoolBlock is a batch of rows.
 type spoolBlock struct {
-	first int64 // number of its first row
-	rows  int
+	first int64  // number of its first row
 	data  []byte // encoded rows; nil if they were spilled to the file
 	at    int64  // offset in the file
 	size  int
@@ -52,7 +51,7 @@ func (s *spool) add(b *column.Batch, first int64) error {
 	if err != nil {
 		return err
 	}
-	block := spoolBlock{first: first, rows: b.N, size: len(data)}
+	block := spoolBlock{first: first, size: len(data)}
 	if text := stmt.MaxTextBytes(b, 0, b.N); text > SpoolMemoryBytes {
 		// A batch above OutputBatchBytes has only one row, for which EncodingBytes is more accurate.
 		block.readBytes = 2*int64(len(data)) + max(int64(min(text, stmt.OutputBatchBytes)), stmt.EncodingBytes(b, 0))

@@ -27,7 +27,6 @@ const (
 	errorCancelled          = 503
 	errorQueryValidation    = 700
 	errorUnknownColumn      = 710
-	errorQueryPlanning      = 720
 )
 
 // codeBySQLState gives Pinot's error code for the SQLSTATEs whose two-character class is not enough

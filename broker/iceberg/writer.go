@@ -38,7 +38,6 @@ type Writer struct {
 
 // part is a partition that is being written.
 type part struct {
-	key    string
 	values []any
 	rows   *column.Batch // buffered rows that are not yet written to the file
 	file   *rowFile
@@ -140,7 +139,7 @@ func (w *Writer) append(ctx context.Context, key string, b *column.Batch, from, 
 				return err
 			}
 		}
-		p = &part{key: key, rows: b.EmptyLike(0)}
+		p = &part{rows: b.EmptyLike(0)}
 		for _, x := range w.layout.Partitions {
 			p.values = append(p.values, x.value(b.Cols[x.Column], from))
 		}

@@ -114,7 +114,7 @@ func TestUpdatedListingsEqualNewOnes(t *testing.T) {
 				for _, filter := range []plan.Expr{nil, g.Condition(1), g.Condition(2)} {
 					leaf := &plan.Leaf{Table: def, Cols: g.Cols, Filter: filter}
 					got, want := *route(t, asked, st, leaf), *route(t, fresh, st, leaf)
-					if got.Index = want.Index; !reflect.DeepEqual(got, want) {
+					if !reflect.DeepEqual(got, want) {
 						t.Fatalf("seed %d, step %d:\ngot  %+v\nwant %+v", seed, step, got, want)
 					}
 					read := slices.Clone(got.Unserved)

@@ -23,7 +23,6 @@ type routingTables struct {
 	listing     *listing
 	instances   map[string]*pb.Instance
 	health      *Health
-	index       uint64           // log index of the state for which it was created
 	serverIndex map[string]int32 // index of each instance in listing.servers
 	ranks       []HealthRank     // rank of each of listing.servers
 	// colocated holds the alternative choices of a server for each of listing.partitions. It is nil
@@ -44,7 +43,7 @@ func (lst *listing) routingTables(st *clusterview.State, id uint32, h *Health) *
 	if t := lst.routing; t != nil && t.health.sameFor(h, id) && reflect.ValueOf(t.instances).Pointer() == reflect.ValueOf(st.Instances).Pointer() {
 		return t
 	}
-	t := &routingTables{listing: lst, instances: st.Instances, health: h, index: st.Index, serverIndex: map[string]int32{}}
+	t := &routingTables{listing: lst, instances: st.Instances, health: h, serverIndex: map[string]int32{}}
 	for i, server := range lst.servers {
 		t.serverIndex[server], t.ranks = int32(i), append(t.ranks, h.Of(st.Instances[server]))
 	}
@@ -60,7 +59,7 @@ func (t *routingTables) routeAll() {
 	rs := newReplicaSelector(nil, t, &plan.Leaf{}, BucketSet{})
 	defer rs.release()
 	for _, at := range rs.alternatives() {
-		t.unpruned = append(t.unpruned, rs.route(at, t.index))
+		t.unpruned = append(t.unpruned, rs.route(at))
 		t.samples = append(t.samples, slices.Clone(at[:min(len(at), loadSampleSegments)]))
 	}
 }
@@ -336,9 +335,8 @@ func (rs *replicaSelector) fewestServers(at []int32, uses []int) {
 	}
 }
 
-// route returns the Route that reads each segment on its server in at. index is the log index of the
-// cluster state.
-func (rs *replicaSelector) route(at []int32, index uint64) *Route {
+// route returns the Route that reads each segment on its server in at.
+func (rs *replicaSelector) route(at []int32) *Route {
 	lst, used := rs.tables.listing, 0
 	for _, s := range at {
 		if s >= 0 {
@@ -348,7 +346,7 @@ func (rs *replicaSelector) route(at []int32, index uint64) *Route {
 		}
 	}
 	total := lst.segments + lst.empty
-	out := &Route{Index: index, Parts: make([]Assignment, 0, used), Total: total, Pruned: total - len(rs.segs), PrunedDocs: lst.rows - sumRows(rs.segs)}
+	out := &Route{Parts: make([]Assignment, 0, used), Total: total, Pruned: total - len(rs.segs), PrunedDocs: lst.rows - sumRows(rs.segs)}
 	// Each server's segment count is replaced by the index of its part.
 	names, part := make([]string, len(rs.segs)), rs.load
 	defer clear(part)

@@ -48,8 +48,6 @@ type Assignment struct {
 // Route assigns a leaf's segments to servers. Routes are shared between queries and must not be
 // modified.
 type Route struct {
-	// Index is the log index of the cluster state from which the route was computed.
-	Index uint64
 	Parts []Assignment // sorted by instance ID
 	// Pruned counts the segments that cannot match, and PrunedDocs their rows. Total counts all
 	// segments of the table.
@@ -144,7 +142,7 @@ func (r *Router) route(ctx *fn.Context, st *clusterview.State, leaf *plan.Leaf, 
 			if consolidate && tables.canConsolidate(len(rs.segs), sumRows(rs.segs)) {
 				rs.consolidate(at, r.Load)
 			}
-			out := rs.route(at, st.Index)
+			out := rs.route(at)
 			out.PrunedBuckets = skip
 			return out, nil
 		}

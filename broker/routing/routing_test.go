@@ -96,9 +96,6 @@ func TestRoute(t *testing.T) {
 		if got := show(r); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
-		if r.Index != 7 {
-			t.Errorf("index %d", r.Index)
-		}
 	}
 	f(nil, "a:d,r b:e,c unserved [h l] pruned 1/7")
 	f(equals(t, 150), "a:d b:e,c unserved [h l] pruned 2/7")

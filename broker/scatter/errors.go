@@ -27,19 +27,14 @@ type behindPartition interface{ Behind() string }
 // unserved is an error that lists segments for which no server is known.
 type unserved []string
 
-func (u unserved) Error() string             { return unavailable(u, nil).Error() }
+func (u unserved) Error() string             { return unavailable(u).Error() }
 func (u unserved) MissingSegments() []string { return u }
 
 const partialHint = "Use SET allow_partial = on to get a partial result from the available segments."
 
 // unavailable returns the client error for unreadable segments.
-func unavailable(names []string, cause error) error {
-	e := sqlerr.New(sqlerr.IOError, "%d segments are not available: %s", len(names), abbreviate(names)).
-		WithHint(partialHint)
-	if cause != nil {
-		e.WithDetail("%v", cause)
-	}
-	return e
+func unavailable(names []string) error {
+	return sqlerr.New(sqlerr.IOError, "%d segments are not available: %s", len(names), abbreviate(names)).WithHint(partialHint)
 }
 
 // abbreviate joins up to five names.
@@ -114,7 +109,7 @@ func outage(err error) error {
 	}
 	var miss missingSegments
 	if errors.As(err, &miss) {
-		return unavailable(miss.MissingSegments(), nil)
+		return unavailable(miss.MissingSegments())
 	}
 	return err
 }

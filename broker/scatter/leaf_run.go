@@ -166,7 +166,7 @@ func (l *leafRun) routeConsuming(ctx *fn.Context, st *clusterview.State) (*routi
 	if err != nil {
 		return nil, err
 	}
-	out := &routing.Route{Index: route.Index, Unserved: route.Unserved}
+	out := &routing.Route{Unserved: route.Unserved}
 	for _, asg := range route.Parts {
 		if len(asg.Consuming) > 0 {
 			out.Parts = append(out.Parts, routing.Assignment{

@@ -222,15 +222,14 @@ type sessionQuery struct {
 
 // RunningQuery identifies a running statement, so that it can be listed and canceled.
 type RunningQuery struct {
-	ID       string
-	PID      int32
-	User     string
-	Owner    string // see auth.Principal.SessionOwner
-	Database string
-	Remote   string
-	App      string
-	SQL      string
-	Start    time.Time
+	ID     string
+	PID    int32
+	User   string
+	Owner  string // see auth.Principal.SessionOwner
+	Remote string
+	App    string
+	SQL    string
+	Start  time.Time
 }
 
 func (e *Engine) begin(s *Session, q *stmt.Running) {
@@ -268,7 +267,7 @@ func (e *Engine) Running() []RunningQuery {
 	out := make([]RunningQuery, 0, len(queries))
 	for _, q := range queries {
 		out = append(out, RunningQuery{
-			ID: q.ID, PID: q.session.pid, User: q.session.opt.User, Owner: q.session.owner(), Database: q.session.opt.Database,
+			ID: q.ID, PID: q.session.pid, User: q.session.opt.User, Owner: q.session.owner(),
 			Remote: q.session.opt.Remote, App: q.App, SQL: syntax.ClipTo(q.Text, maxListedBytes), Start: q.Start,
 		})
 	}

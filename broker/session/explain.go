@@ -201,7 +201,7 @@ func addPlanDetails(env *stmt.Env, ex *stmt.Execution, ep *explainPlan, extra pl
 	}
 	learnt := extra.LeafLines
 	extra.LeafLines = func(l *plan.Leaf) []string {
-		lines := slices.Concat(subcolumn.Explain(ex.Ctx, l), define.RollupsOf(ex.Ctx, env, l), vectorIndexesOf(ex.Ctx, env, l), ex.Runner.Explain(l))
+		lines := slices.Concat(subcolumn.Explain(ex.Ctx, l), define.RollupsOf(ex.Ctx, env, l), vectorIndexesOf(env, l), ex.Runner.Explain(l))
 		if learnt != nil {
 			lines = append(lines, learnt(l)...)
 		}
@@ -351,7 +351,7 @@ func (ep *explainPlan) explainWrite(ctx context.Context, env *stmt.Env, ex *stmt
 }
 
 // vectorIndexesOf returns the EXPLAIN line for a leaf whose top-N uses an approximate vector index.
-func vectorIndexesOf(_ context.Context, env *stmt.Env, l *plan.Leaf) []string {
+func vectorIndexesOf(env *stmt.Env, l *plan.Leaf) []string {
 	n := plan.VectorsOf(l, env.Settings.Dialect(), env.Settings.ForServers()).First
 	if n == nil {
 		return nil

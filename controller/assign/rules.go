@@ -19,7 +19,6 @@ type Class struct {
 // Rules specify which servers may host the segments of one table. They are immutable.
 type Rules struct {
 	TableID uint32
-	Name    string // table name
 	// Rebalance is "on" or "off" for automatic rebalancing; "" uses the cluster setting.
 	Rebalance string
 	// Together is true if all segments of a partition must be on the same servers (see Unit). In
@@ -57,7 +56,7 @@ func RulesFor(typ schema.TableType, cfg *schema.TableConfig) *Rules {
 
 func rulesFor(def *schema.Table) *Rules {
 	cfg := def.Config
-	r := &Rules{TableID: def.ID, Name: def.Name, Rebalance: cfg.Placement.Rebalance, Together: cfg.Model().Versioned(), def: def}
+	r := &Rules{TableID: def.ID, Rebalance: cfg.Placement.Rebalance, Together: cfg.Model().Versioned(), def: def}
 	for _, class := range clusterstate.PlacementClasses(def) {
 		r.Classes = append(r.Classes, Class{PlacementClass: class})
 	}

@@ -59,11 +59,11 @@ const maxSegmentsPerCommand = 1000
 
 // snapshotRetention returns how long a table's replaced, truncated or deleted segments are retained
 // so that snapshots can still read them.
-func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
+func snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
 	if def, err := clusterstate.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
 		return *def.Config.SnapshotRetention
 	}
-	return settings.Duration(st, settings.SnapshotRetention, c.RetiredKeep)
+	return settings.Duration(st, settings.SnapshotRetention, settings.DefaultSnapshotRetention)
 }
 
 // purgedRetention is how long files with purged rows are retained for running queries.
@@ -81,7 +81,7 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 	late := newLateRowCheck(st, c.Liveness.Observe(ctx))
 	for seg := range st.RetiredSegments() {
 		if _, known := oldest[seg.TableId]; !known {
-			keep := c.snapshotRetention(st, st.Table(seg.TableId))
+			keep := snapshotRetention(st, st.Table(seg.TableId))
 			if st.Purging(seg.TableId) { // a purge invalidates older snapshots
 				keep = min(keep, purgedRetention)
 			} else {

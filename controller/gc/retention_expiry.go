@@ -63,7 +63,6 @@ type Collector struct {
 	Lease           time.Duration
 	DeepStore       objstore.Store
 	Keys            *keyring.Ring // nil if the cluster does not encrypt
-	RetiredKeep     time.Duration
 	WholeCommits    int
 	Now             func() time.Time
 

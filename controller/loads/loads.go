@@ -50,10 +50,8 @@ type Config struct {
 	Rejected       *prometheus.CounterVec // see obs.RejectedRecords
 	Log            *slog.Logger
 	UploadDir      string
-	Secret         string
 	DeepStore      objstore.Store
 	TempFS         vfs.FS
-	LoadExpiry     time.Duration
 	Now            func() time.Time
 	TableNames     func(sql string) ([]string, error)
 	BuildFile      func(ctx context.Context, l *FileLoad) (names, unused []string, err error)
@@ -229,7 +227,7 @@ func (mgr *Manager) Abort(ctx context.Context, a *pb.AbortLoad) (*pb.Load, error
 // The loads of a rewrite stay open for as long as its job.
 func (mgr *Manager) AbortIdle(ctx context.Context) error {
 	st := mgr.Cluster.State()
-	limit := settings.Duration(st, settings.LoadExpiry, mgr.LoadExpiry)
+	limit := settings.Duration(st, settings.LoadExpiry, settings.DefaultLoadExpiry)
 	oldest := mgr.Now().Add(-limit).UnixMicro()
 	for l := range st.Loads() {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || l.TouchedMicros > oldest || st.JobByNumber(l.Job).GetKind() == schema.TaskRewrite {

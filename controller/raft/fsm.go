@@ -174,9 +174,3 @@ func (n *Node) TransferLeadership() error {
 	}
 	return n.raft.LeadershipTransfer().Error()
 }
-
-// Changed returns the state and a channel that is closed when it changes.
-func (n *Node) Changed() (*state.State, <-chan struct{}) {
-	st, _, _, changed, _ := n.fsm.poll(0)
-	return st, changed
-}

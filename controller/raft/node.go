@@ -3,8 +3,7 @@
 // 2014). It provides the log and snapshot stores, the transport, recovery from corruption, and the
 // change stream for watchers. Package state interprets the commands.
 //
-// Lock order: diskGuard.writer, logStore.writing, termIndex.mu. fsm.mu may be acquired under
-// diskGuard.writer.
+// Lock order: diskGuard.writer, logStore.writing. fsm.mu may be acquired under diskGuard.writer.
 package raft
 
 import (
@@ -78,8 +77,6 @@ type Config struct {
 	// Dial connects to another node; nil means TCP. Tests use it to inject partitions.
 	Dial   func(addr string, timeout time.Duration) (net.Conn, error)
 	Logger *slog.Logger
-	// SnapshotEvery is the number of log entries between snapshots; zero means 8192.
-	SnapshotEvery uint64
 	// CompactBytes is the number of bytes of commands after which the log is compacted; zero means
 	// 256 MiB. The library counts only entries and retains thousands of them, which for large commands
 	// would be many gigabytes.
@@ -226,11 +223,6 @@ func raftConfig(cfg Config, logger hclog.Logger) *raft.Config {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = timeout, timeout
 	conf.LeaderLeaseTimeout = timeout / 2
 	conf.CommitTimeout = min(conf.CommitTimeout, timeout/2)
-	if cfg.SnapshotEvery > 0 {
-		conf.SnapshotThreshold = cfg.SnapshotEvery
-		conf.TrailingLogs = cfg.SnapshotEvery
-		conf.SnapshotInterval = timeout
-	}
 	return conf
 }
 

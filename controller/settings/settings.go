@@ -22,12 +22,19 @@ import (
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
-// Names of cluster settings. The durations override the defaults in controller.Config.
+// Names of cluster settings. ReassignGrace overrides the default in controller.Config.
 const (
 	ReassignGrace     = "alluvium.reassign.grace"
 	LoadExpiry        = "alluvium.load.expiry"
 	SnapshotRetention = "alluvium.snapshot.retention"
 	ImplausibleTime   = "alluvium.retention.implausible_time"
+)
+
+const (
+	// DefaultLoadExpiry is how long an uncommitted batch load may be idle.
+	DefaultLoadExpiry = 24 * time.Hour
+	// DefaultSnapshotRetention is how long replaced segments are retained for queries that read an older snapshot.
+	DefaultSnapshotRetention = 15 * time.Minute
 )
 
 // validators maps each cluster setting to its validator.

@@ -45,9 +45,8 @@ type definition struct {
 
 // Note is the outcome of a planning attempt, for diagnostics.
 type Note struct {
-	At       time.Time
-	Subtasks int
-	Error    string
+	At    time.Time
+	Error string
 }
 
 // NewPlanner returns an empty Planner.
@@ -177,8 +176,6 @@ func (p *Planner) plan(t *Type, s *Scope) *pb.Job {
 	note := Note{At: s.Now}
 	if err != nil {
 		note.Error = err.Error()
-	} else if job != nil {
-		note.Subtasks = int(job.Total)
 	}
 	p.notes[subject{t.Name, s.Table.GetId()}] = note
 	return job

@@ -66,8 +66,6 @@ type Scope struct {
 	Def   *schema.Table
 	// Settings is the table's task config, with any overrides from a manual request.
 	Settings schema.TaskConfig
-	// Manual is true if a user requested the task.
-	Manual bool
 	// Sealed reports whether all rows older than the time before are in sealed segments. It ignores
 	// stragglers that arrived after a row with a timestamp of at least late. Times are Unix
 	// microseconds. If Sealed is nil, the planner relies on segment metadata alone.

@@ -11,7 +11,6 @@ import (
 // Cursor reads the rows of one column in order. It keeps either the column's dictionary or one
 // chunk of raw values in memory.
 type Cursor struct {
-	col    Column
 	row    uint32
 	nulls  *roaring.Bitmap // the rows that are NULL; nil if there are none
 	values [][]byte
@@ -29,7 +28,7 @@ func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	if _, known := widths[col.Type]; !known {
 		return nil, unsupported("columns of type %s", col.Type)
 	}
-	c := &Cursor{col: col}
+	c := &Cursor{}
 	if s.Rows == 0 { // an empty segment has no indexes
 		return c, nil
 	}

@@ -3,7 +3,6 @@ package objstore
 import (
 	"context"
 	"io"
-	"time"
 )
 
 // Op names an operation of a Store.
@@ -26,7 +25,6 @@ type Call struct {
 	Op    Op
 	Key   string // the prefix, for List
 	Bytes int64  // written or read; 0 where unknown
-	Took  time.Duration
 	Err   error
 }
 
@@ -35,7 +33,7 @@ type Call struct {
 type Hooks struct {
 	// Before can abort the operation with an error, for fault injection.
 	Before func(ctx context.Context, op Op, key string) error
-	// After receives each completed operation, for metrics.
+	// After receives each completed operation.
 	After func(Call)
 }
 
@@ -50,7 +48,6 @@ type hooked struct {
 
 // do runs f between the hooks.
 func (h *hooked) do(ctx context.Context, op Op, key string, bytes int64, f func() error) error {
-	start := time.Now()
 	var err error
 	if h.hooks.Before != nil {
 		err = h.hooks.Before(ctx, op, key)
@@ -62,7 +59,7 @@ func (h *hooked) do(ctx context.Context, op Op, key string, bytes int64, f func(
 		bytes = 0
 	}
 	if h.hooks.After != nil {
-		h.hooks.After(Call{op, key, bytes, time.Since(start), err})
+		h.hooks.After(Call{op, key, bytes, err})
 	}
 	return err
 }

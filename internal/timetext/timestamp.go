@@ -4,12 +4,7 @@ import (
 	"time"
 )
 
-const (
-	microsPerSecond = int64(1_000_000)
-	microsPerMinute = 60 * microsPerSecond
-	microsPerHour   = 60 * microsPerMinute
-	microsPerDay    = 24 * microsPerHour
-)
+const microsPerSecond = int64(1_000_000)
 
 // civil is a calendar date and wall-clock time, before a time zone is applied.
 type civil struct {

@@ -163,7 +163,7 @@ func isInteger(k schema.Kind) bool { return k == schema.KindInt32 || k == schema
 
 // topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
-	// abbrev is an order-preserving 64-bit abbreviation of the first sort key (see order.AbbreviateKeys).
+	// abbrev is an order-preserving 64-bit abbreviation of the first sort key (see abbreviateKeys).
 	// key is compared only if the abbreviations are equal.
 	abbrev uint64
 	key    []byte

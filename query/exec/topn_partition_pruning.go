@@ -32,7 +32,7 @@ func (s *partitionTopSink) SkipBlock(seg *scan.Segment, b scan.Block) bool {
 	if !col.IsDict() || col.Values.N > maxPartitionCodes {
 		return false
 	}
-	best := uint64(lo) ^ 1<<63 // same encoding as order.AbbreviateKeys
+	best := uint64(lo) ^ 1<<63 // same encoding as abbreviateKeys
 	if s.op.order[0].Desc {
 		best = ^(uint64(hi) ^ 1<<63)
 	}

@@ -165,10 +165,10 @@ type View struct {
 
 // Function is a user-defined SQL function. The binder inlines its body.
 type Function struct {
-	Schema, Name string
-	OID          uint32
-	Args         []FunctionArg
-	Returns      schema.Type
+	Name    string
+	OID     uint32
+	Args    []FunctionArg
+	Returns schema.Type
 	// Set is true for a set-returning function. Its columns are Cols or, if Cols is empty, one
 	// column named after the function.
 	Set     bool

@@ -22,7 +22,6 @@ type spillingAccumulator struct {
 	values agg.Collector
 	rt     *queryRuntime
 	spec   *agg.Spec
-	groups int
 	parts  *spillPartitions // rows of the group and the evicted columns; nil until values spill
 	empty  int64            // size of the accumulator after the last eviction, in bytes
 }
@@ -43,12 +42,6 @@ func (rt *queryRuntime) aggLimits() agg.Limits {
 // minSpillBytes returns the size up to which a state stays in memory, because its partitions would
 // need larger buffers.
 func (rt *queryRuntime) minSpillBytes() int64 { return partitionCount * rt.BlockBytes() }
-
-// Grow implements accum.Accumulator.
-func (s *spillingAccumulator) Grow(n int) {
-	s.groups = max(s.groups, n)
-	s.Accumulator.Grow(n)
-}
 
 // mustSpill reports whether the values should spill instead of taking more bytes than the operator
 // has reserved. An eviction visits every group, so it waits until the values outweigh the groups.

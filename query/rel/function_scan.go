@@ -14,14 +14,13 @@ type functionScan struct {
 	args       []*eval.Program
 	scalar     *eval.Program // the compiled call of a scalar function; nil for a set-returning one
 	ordinality bool
-	types      []schema.Type
 	scan       batchScan
 	read       bool
 	held       int64
 }
 
 func (b *builder) functionScan(n *plan.FunctionScan) (operator, error) {
-	f := &functionScan{rt: b.Runtime(), call: n.Call, ordinality: n.Ordinality, types: typesOf(n.Out)}
+	f := &functionScan{rt: b.Runtime(), call: n.Call, ordinality: n.Ordinality}
 	var err error
 	if !n.Call.Fn.Set {
 		f.scalar, err = b.Compile(n.Call)

@@ -12,10 +12,7 @@ import (
 
 // AVX2 has only signed comparisons, so the unsigned test x-lo <= hi-lo is done by flipping the sign
 // bit of both sides.
-const (
-	sign32 = 1 << 31
-	sign64 = 1 << 63
-)
+const sign64 = 1 << 63
 
 func addBase32AVX2(dst []int32, src []uint32, base int32) {
 	b := archsimd.BroadcastInt32x8(base)

@@ -118,11 +118,6 @@ func (x *JSON) Options() segment.JSONOptions { return x.options }
 // Sizes returns the number of paths, terms and flattened records.
 func (x *JSON) Sizes() (paths, terms int, records uint32) { return x.paths.n, x.terms.n, x.total }
 
-// Path returns the key of a path and the number of its terms.
-func (x *JSON) Path(i int) (key string, terms int) {
-	return string(x.paths.at(i)), int(x.first[i+1] - x.first[i])
-}
-
 // Check validates the whole index.
 func (x *JSON) Check() error {
 	if err := x.paths.check(); err != nil {

@@ -115,7 +115,6 @@ type jsonNode struct {
 	element  *jsonNode
 	position *jsonNode         // synthetic path for array indexes
 	values   map[string]uint32 // maps a scalar's text to its term id
-	id       uint32
 }
 
 // NewJSONBuilder returns a builder.
@@ -126,7 +125,7 @@ func NewJSONBuilder(o segment.JSONOptions) *JSONBuilder {
 }
 
 func (b *JSONBuilder) node(key []byte, depth int, skip bool) *jsonNode {
-	n := &jsonNode{key: key, depth: depth, skip: skip, values: map[string]uint32{}, id: uint32(len(b.nodes))}
+	n := &jsonNode{key: key, depth: depth, skip: skip, values: map[string]uint32{}}
 	o := &b.options
 	n.skip = n.skip || depth > maxJSONDepth || o.MaxLevels > 0 && depth > o.MaxLevels || underAny(string(key), o.Exclude)
 	if len(o.Include) > 0 && !underAny(string(key), o.Include) {

@@ -52,12 +52,11 @@ func (c *Column) rowsOf(k int) int {
 	return min(segment.BlockRows, int(c.rows)-k*segment.BlockRows)
 }
 
-// span is the part of a requested row range within one block. at is its offset in that range.
+// span is the part of a requested row range within one block.
 type span struct {
 	part *part
 	from int
 	n    int
-	at   int
 }
 
 // next returns the part of the row range [from+at, from+n) that is in the same block as its first
@@ -65,7 +64,7 @@ type span struct {
 func (c *Column) next(from uint32, at, n int) span {
 	doc := int(from) + at
 	row := doc % segment.BlockRows
-	return span{c.part(doc / segment.BlockRows), row, min(n-at, segment.BlockRows-row), at}
+	return span{c.part(doc / segment.BlockRows), row, min(n-at, segment.BlockRows-row)}
 }
 
 // Dictionary implements segment.Column.

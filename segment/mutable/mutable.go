@@ -86,18 +86,6 @@ type Commit struct {
 	MaxEventMicros, MaxArrivalMicros int64
 }
 
-// Stats is the state of a segment as of the last commit.
-type Stats struct {
-	Rows                             uint32
-	Records, Rejected                uint64
-	NextOffset                       string
-	MaxEventMicros, MaxArrivalMicros int64 // 0 until known
-	// Bytes is the memory held, PackedBytes the estimated size of the sealed
-	// segment; both include rows not yet published.
-	Bytes, PackedBytes int64
-	Sealed             bool
-}
-
 // Segment is a consuming segment. Append, Commit and Seal must be called from a single goroutine.
 // All other methods are safe for concurrent use.
 type Segment struct {
@@ -403,16 +391,6 @@ func (s *Segment) PackedBytes() int64 { return s.packedBytes.Load() }
 
 // LargestColumnBytes returns the part of PackedBytes that the largest column takes.
 func (s *Segment) LargestColumnBytes() int64 { return s.columnBytes.Load() }
-
-// Stats returns the state as of the last commit.
-func (s *Segment) Stats() Stats {
-	st := s.state.Load()
-	return Stats{
-		Rows: st.rows, Records: st.records, Rejected: st.rejected, NextOffset: st.next,
-		MaxEventMicros: st.maxEvent, MaxArrivalMicros: st.maxArrival,
-		Bytes: s.Bytes(), PackedBytes: s.PackedBytes(), Sealed: s.sealed.Load(),
-	}
-}
 
 // Metadata describes the currently published rows.
 func (s *Segment) Metadata() *segment.Metadata { return s.state.Load().metadata() }

@@ -220,9 +220,9 @@ func TestSegmentMetadata(t *testing.T) {
 	if at.Cardinality != 15 || at.Encoding != segment.EncodingDict || at.Min.I != 0 || at.Max.I != 14000 {
 		t.Errorf("time column: %+v", at)
 	}
-	st := s.Stats()
+	st := s.Snapshot().Position()
 	if st.Rows != 15 || st.MaxEventMicros != 14000 || st.MaxArrivalMicros != 50 || st.NextOffset != "c" {
-		t.Errorf("stats: %+v", st)
+		t.Errorf("position: %+v", st)
 	}
 }
 
@@ -251,7 +251,7 @@ func TestSegmentSeal(t *testing.T) {
 	if err := s.Commit(Commit{}); !errors.Is(err, ErrSealed) {
 		t.Errorf("Commit: %v", err)
 	}
-	if s.Rows() != 3 || !s.Stats().Sealed {
+	if s.Rows() != 3 || !s.sealed.Load() {
 		t.Errorf("rows %d", s.Rows())
 	}
 }

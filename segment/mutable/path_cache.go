@@ -179,11 +179,6 @@ func (v viewPaths) Open(seg segment.Segment, keys []string) segment.JSONReader {
 // Inputs implements segment.JSONPaths.
 func (v viewPaths) Inputs([]string) []uint32 { return []uint32{v.st.cols[v.i].id} }
 
-// Stats implements segment.JSONPaths.
-func (v viewPaths) Stats(ctx context.Context, seg segment.Segment, limit int) ([]segment.JSONPath, error) {
-	return shred.TextStats(ctx, seg, v.st.cols[v.i].id, limit)
-}
-
 // snapshot returns a reader for a prefix of the sub-column w. rows is the length of the prefix, and
 // present is its number of non-NULL values.
 func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {

@@ -116,7 +116,7 @@ func TestRestoredEqualsOriginal(t *testing.T) {
 				}
 				checkColumn(t, r, col, ref.cols[i], int(v.NumDocs()))
 			}
-			if a, b := kept.Stats(), again.Stats(); a.Records != b.Records || a.Rejected != b.Rejected || a.NextOffset != b.NextOffset {
+			if a, b := kept.Snapshot().Position(), again.Snapshot().Position(); a.Records != b.Records || a.Rejected != b.Rejected || a.NextOffset != b.NextOffset {
 				t.Errorf("restored %+v, kept %+v", b, a)
 			}
 			bc := build.Config{Table: table}

@@ -116,7 +116,8 @@ func (c *pathCounter) stats() (out []segment.JSONPath) {
 	return out
 }
 
-// Stats implements segment.JSONPaths.
+// Stats returns the Keys and Counts of at most limit paths, the root first. It scans the data
+// that is not in sub-columns.
 func (d *Directory) Stats(ctx context.Context, seg segment.Segment, limit int) ([]segment.JSONPath, error) {
 	if d.Verbatim != 0 {
 		return TextStats(ctx, seg, d.Verbatim, limit)
@@ -144,7 +145,7 @@ func (d *Directory) Stats(ctx context.Context, seg segment.Segment, limit int) (
 }
 
 // TextStats computes path statistics for column id, which stores whole documents instead of
-// sub-columns. See segment.JSONPaths.Stats.
+// sub-columns. See Directory.Stats.
 func TextStats(ctx context.Context, seg segment.Segment, id uint32, limit int) ([]segment.JSONPath, error) {
 	c, t := newPathCounter(limit), seg.Metadata().Column(id).Type
 	err := eachRow(ctx, seg, id, func(doc []byte) error {

@@ -27,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/inspect"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
 // In these tests, "" stands for a NULL document or a missing value.
@@ -190,6 +191,13 @@ func typeOf(text string) segment.JSONType {
 	return types[1+strings.IndexByte(`"tfn[{`, text[0])]
 }
 
+func pathStats(t *testing.T, seg segment.Segment, limit int) []segment.JSONPath {
+	if dir, ok := seg.Metadata().Column(1).JSON.(*shred.Directory); ok {
+		return must(dir.Stats(t.Context(), seg, limit))
+	}
+	return must(shred.TextStats(t.Context(), seg, 1, limit))
+}
+
 // checkPath compares the reader, the sub-columns and the statistics of a path with want.
 func checkPath(t *testing.T, seg segment.Segment, keys, want []string) {
 	t.Helper()
@@ -198,7 +206,7 @@ func checkPath(t *testing.T, seg segment.Segment, keys, want []string) {
 	path, ok, err := paths.Lookup(t.Context(), keys)
 	check(err)
 	var stats segment.JSONPath
-	for _, p := range must(paths.Stats(t.Context(), seg, 1<<20)) {
+	for _, p := range pathStats(t, seg, 1<<20) {
 		if slices.Equal(p.Keys, keys) {
 			stats = p
 		}
@@ -362,7 +370,7 @@ func TestUnboundedKeysAndDepth(t *testing.T) {
 	if n := len(s.Metadata().Columns); n != 4 {
 		t.Errorf("got %d columns, want the parent, the shapes, the remainder and id", n)
 	}
-	if n := len(must(s.Metadata().Column(1).JSON.Stats(t.Context(), s, 50))); n != 50 {
+	if n := len(pathStats(t, s, 50)); n != 50 {
 		t.Errorf("got statistics of %d paths", n)
 	}
 }

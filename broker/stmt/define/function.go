@@ -31,7 +31,7 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 	if c.IsProcedure {
 		return tag, sqlerr.Unsupported("CREATE PROCEDURE")
 	}
-	def, err := functionDefinition(env, c)
+	def, err := functionDefinition(c)
 	if err != nil {
 		return tag, err
 	}
@@ -99,7 +99,7 @@ func checkSameResult(old *pb.SQLObject, def *catalog.Definition) error {
 	return nil
 }
 
-func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
+func functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
 	def := &catalog.Definition{Language: "sql"}
 	if err := functionOptions(c, def); err != nil {
 		return nil, err

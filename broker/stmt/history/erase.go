@@ -27,7 +27,7 @@ import (
 // checkKeyCondition checks that a predicate references only key columns, and does not depend on the
 // time or on session settings. Servers and other sessions evaluate it later and must select the
 // same keys.
-func checkKeyCondition(env *stmt.Env, ex *stmt.Execution, t *schema.Table, where string) error {
+func checkKeyCondition(ex *stmt.Execution, t *schema.Table, where string) error {
 	var words []string
 	now, foreign := ex.FnCtx.NowMicros, false
 	for _, ctx := range []fn.Context{
@@ -78,7 +78,7 @@ func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	ends := bucketEnds(env.Txn.Writer.Log().State, t)
-	if err := checkKeyCondition(env, ex, t, c.Where); err != nil {
+	if err := checkKeyCondition(ex, t, c.Where); err != nil {
 		return err
 	}
 	for o := range f.Objects() {

@@ -67,8 +67,8 @@ func (h *Handlers) clusterInfo(*http.Request) (any, error) {
 
 func (h *Handlers) getSettings(*http.Request) (any, error) {
 	out := map[string]string{
-		settings.ReassignGrace: h.Placement.Grace(h.Cluster.State()).String(), settings.LoadExpiry: h.LoadExpiry.String(),
-		settings.SnapshotRetention: h.RetiredKeep.String(),
+		settings.ReassignGrace: h.Placement.Grace(h.Cluster.State()).String(), settings.LoadExpiry: settings.DefaultLoadExpiry.String(),
+		settings.SnapshotRetention: settings.DefaultSnapshotRetention.String(),
 	}
 	for k, v := range h.Cluster.State().Settings() {
 		out[k] = v

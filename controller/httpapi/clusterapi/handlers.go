@@ -46,8 +46,6 @@ type Handlers struct {
 	Demo          bool
 	Version       string
 	Lease         time.Duration
-	LoadExpiry    time.Duration
-	RetiredKeep   time.Duration
 	Now           func() time.Time
 	TableNames    func(sql string) ([]string, error)
 	QueryOffset   func(sql string) int

@@ -143,7 +143,7 @@ func (h *Handlers) beginReencrypt(r *http.Request, id uint32) string {
 	def, err := clusterstate.DecodeTable(st.Table(id))
 	var job *pb.Job
 	if err == nil {
-		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], Manual: true}
+		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt]}
 		job, err = tasks.PlanJob(tasks.ByName(schema.TaskReencrypt), scope, httpapi.Requester(r))
 	}
 	if err == nil && job == nil {

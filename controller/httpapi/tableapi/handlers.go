@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/keyring"
@@ -38,7 +37,6 @@ type Handlers struct {
 
 	Log           *slog.Logger
 	UploadDir     string
-	DeepStore     objstore.Store
 	Keys          *keyring.Ring // encryption keys; nil if encryption is not configured
 	KeyCheck      time.Duration
 	TempFS        vfs.FS

@@ -134,7 +134,7 @@ func (h *Handlers) taskScope(r *http.Request, kind, table string, settings map[s
 	if t == nil || t.Plan == nil {
 		return nil, nil, apierr.NotFound("unknown task type %q; valid types: %s", kind, strings.Join(h.taskTypes(), ", "))
 	}
-	s := &tasks.Scope{State: h.Cluster.State(), Now: h.Now(), Manual: true, Settings: schema.TaskConfig{}, Sealed: h.Boundaries.SealedBefore}
+	s := &tasks.Scope{State: h.Cluster.State(), Now: h.Now(), Settings: schema.TaskConfig{}, Sealed: h.Boundaries.SealedBefore}
 	if t.Cluster != (table == "") {
 		if t.Cluster {
 			return nil, nil, apierr.Invalid("%s applies to the whole cluster and does not accept a table", kind)

@@ -22,7 +22,7 @@ func (op *Operator) countGroups(rows float64) bool {
 		return false
 	}
 	op.counts, op.Calls = c, nil
-	op.Keys, op.Outs = []*Key{k}, []Column{{typ: k.Type}}
+	op.Keys, op.Outs = []*Key{k}, []Column{{Key: 0}}
 	op.plan = planTable(op.Keys, rows)
 	op.partitionable = op.canPartition()
 	return true

@@ -14,7 +14,6 @@ import (
 // Column is an output group column: either a table key or an expression that is functionally
 // dependent on the keys.
 type Column struct {
-	typ  schema.Type
 	Key  int       // index of the key, or -1 for a column derived from the keys
 	expr plan.Expr // the GROUP BY expression; evaluated per group if Key is -1
 	cols []int     // leaf columns that expr reads, in ascending order
@@ -32,7 +31,7 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 		}
 	}
 	for _, e := range groupBy {
-		out := Column{typ: e.Type(), Key: -1, expr: e, cols: scan.ColumnsOf(e)}
+		out := Column{Key: -1, expr: e, cols: scan.ColumnsOf(e)}
 		c, isCol := e.(*plan.ColRef)
 		switch {
 		case isCol && op.sides.has(c.Index):

@@ -16,10 +16,7 @@ import (
 // LikePattern is a compiled LIKE pattern. It is safe for concurrent use.
 type LikePattern struct {
 	parts []likePart
-	// head and tail record that the first and last parts are anchored to the ends of the string.
-	// Both are always true, because a leading or trailing % produces an empty part.
-	head, tail bool
-	fold       bool
+	fold  bool
 }
 
 // longLikePart is a threshold on the length, in characters, of the part of a pattern between two %
@@ -40,7 +37,7 @@ type likePart struct {
 // CompileLike compiles a LIKE pattern. escape is the escape character, or 0 for none. If fold is
 // true, matching ignores case, as in ILIKE.
 func CompileLike(pattern string, escape rune, fold bool) (*LikePattern, error) {
-	p := &LikePattern{head: true, tail: true, fold: fold}
+	p := &LikePattern{fold: fold}
 	if fold {
 		pattern = strings.ToLower(pattern)
 	}

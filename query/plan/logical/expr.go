@@ -140,8 +140,6 @@ func AtLocation(e plan.Expr, loc int) plan.Expr {
 // OpInfo is a comparison operator whose overload has been resolved for the operand types.
 type OpInfo struct {
 	Fn *fn.Func
-	// Right is the type to which the right side must be cast.
-	Right schema.Type
 }
 
 // HasSubquery reports whether e contains a subquery.

@@ -20,9 +20,8 @@ import (
 type comparedRows struct {
 	query *logical.Query
 	body  *logical.SelectBody
-	rel   *logical.Relation // the subquery
-	cmp   plan.Expr         // the row comparison (a, b) op (x, y)
-	r     *logical.RecordExpr
+	rel   *logical.Relation   // the subquery
+	cmp   plan.Expr           // the row comparison (a, b) op (x, y)
 	row   *logical.RecordExpr // the subquery's row, (x, y)
 }
 
@@ -41,7 +40,6 @@ func (x *exprBinder) comparedRows(r *logical.RecordExpr, name string, q *logical
 	c := &comparedRows{
 		body: &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: rel}}}},
 		rel:  rel,
-		r:    r,
 		row:  &logical.RecordExpr{},
 	}
 	for i := range r.Fields {
@@ -162,7 +160,7 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 		shared = &logical.CTEDef{Name: "subquery", Cols: q.Cols, Query: q, Materialized: true}
 		another = func() (*logical.Query, error) { return shared.SelectAll(), nil }
 		q = shared.SelectAll()
-		// To define the CTE, logical.WithCTE later wraps the whole comparison in another subquery.
+		// To define the CTE, withCTE later wraps the whole comparison in another subquery.
 		// Prepare the fields of r to be evaluated inside that subquery.
 		fields, err := x.asOuterValues(r.Fields, loc)
 		if err != nil {
@@ -301,7 +299,7 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position w
 		Kind:   kind,
 		Query:  q,
 		Arg:    arg,
-		Op:     &logical.OpInfo{Fn: f, Right: castTo[1]},
+		Op:     &logical.OpInfo{Fn: f},
 		Typ:    schema.Bool,
 		Syntax: x.source().ComparableSyntax(s),
 		Scope:  x.sc,

@@ -6,9 +6,3 @@ export function problemOf(i: InstanceInfo): string {
   const problems = Object.entries(i.health).filter(([part, v]) => v !== "ok" && !/^(instance|table) /.test(part)); // instance and table problems are listed separately
   return problems.map(([part, v]) => `${part}: ${v}`).join("; ");
 }
-
-/** Formats the number of live instances: "3", or "2 of 3". */
-export function formatLiveCount(list: InstanceInfo[]): { text: string; all: boolean } {
-  const up = list.filter((i) => i.alive).length;
-  return { text: up === list.length ? String(up) : `${up} of ${list.length}`, all: up === list.length };
-}

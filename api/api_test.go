@@ -20,12 +20,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake is a controller that responds to heartbeats with a fixed lease, or with an error.
+// fake is a controller that responds to heartbeats with a fixed number, or with an error.
 type fake struct {
 	pb.UnimplementedControllerServer
-	lease int64
-	err   error
-	calls int
+	number uint64
+	err    error
+	calls  int
 	// within is sent as WatchEvent.WithinMillis, which promises the next event within that time.
 	// The fake never sends that event.
 	within uint32
@@ -33,14 +33,14 @@ type fake struct {
 
 func (f *fake) Heartbeat(context.Context, *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
 	f.calls++
-	return &pb.HeartbeatResponse{LeaseMillis: f.lease}, ToStatus(f.err)
+	return &pb.HeartbeatResponse{Acknowledged: f.number}, ToStatus(f.err)
 }
 
 func (f *fake) Watch(_ *pb.WatchRequest, s grpc.ServerStreamingServer[pb.WatchEvent]) error {
 	if f.err != nil {
 		return ToStatus(f.err)
 	}
-	if err := s.Send(&pb.WatchEvent{Index: uint64(f.lease), WithinMillis: f.within}); err != nil {
+	if err := s.Send(&pb.WatchEvent{Index: f.number, WithinMillis: f.within}); err != nil {
 		return err
 	}
 	<-s.Context().Done()
@@ -83,10 +83,10 @@ func client(t *testing.T, addrs ...string) *Client {
 
 func TestClientFailsOver(t *testing.T) {
 	away := &fake{err: ErrUnavailable}
-	c := client(t, closed(t), serve(t, away), serve(t, &fake{lease: 7}))
+	c := client(t, closed(t), serve(t, away), serve(t, &fake{number: 7}))
 	for range 3 {
 		res, err := c.Heartbeat(t.Context(), &pb.HeartbeatRequest{})
-		if err != nil || res.LeaseMillis != 7 {
+		if err != nil || res.Acknowledged != 7 {
 			t.Fatalf("heartbeat: %v, %v", res, err)
 		}
 	}
@@ -119,7 +119,7 @@ func TestClientDoesNotRetryErrors(t *testing.T) {
 }
 
 func TestClientWatch(t *testing.T) {
-	c := client(t, serve(t, &fake{err: ErrUnavailable}), serve(t, &fake{lease: 5}))
+	c := client(t, serve(t, &fake{err: ErrUnavailable}), serve(t, &fake{number: 5}))
 	stop := errors.New("stop")
 	f := func(ev *pb.WatchEvent) error {
 		if ev.Index != 5 {
@@ -137,7 +137,7 @@ func TestClientWatch(t *testing.T) {
 
 // The client fails over from a controller whose watch goes silent.
 func TestClientLeavesSilentController(t *testing.T) {
-	c := client(t, serve(t, &fake{lease: 5, within: 1}), serve(t, &fake{lease: 6}))
+	c := client(t, serve(t, &fake{number: 5, within: 1}), serve(t, &fake{number: 6}))
 	var seen []uint64
 	f := func(ev *pb.WatchEvent) error {
 		if seen = append(seen, ev.Index); ev.Index == 6 {

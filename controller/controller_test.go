@@ -168,7 +168,7 @@ func TestHeartbeatUnknown(t *testing.T) { testutil.VirtualTime(t, testHeartbeatU
 func testHeartbeatUnknown(t *testing.T) {
 	n := startSingleNode(t, nil)
 	res, err := n.Heartbeat(context.Background(), &pb.HeartbeatRequest{InstanceId: "nobody"})
-	if err != nil || !res.UnknownInstance || res.LeaseMillis != DefaultLease.Milliseconds() {
+	if err != nil || !res.UnknownInstance {
 		t.Errorf("heartbeat: %v, %v", res, err)
 	}
 }

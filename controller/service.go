@@ -24,11 +24,11 @@ func (c *Controller) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.R
 	if err := c.encryption.CheckInstance(r.GetInstance()); err != nil {
 		return nil, err
 	}
-	res, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
+	_, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
 	if err != nil {
 		return nil, err
 	}
-	return &pb.RegisterResponse{ClusterId: c.State().ClusterID, LeaseMillis: c.cfg.Lease.Milliseconds(), Index: res.Index}, nil
+	return &pb.RegisterResponse{}, nil
 }
 
 // Watch implements api.Controller. The messages in the events are shared with

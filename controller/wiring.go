@@ -43,7 +43,7 @@ func (c *Controller) wireServices() {
 		Dial: cfg.Dial, Version: cfg.Version, Now: cfg.Now,
 	})
 	c.liveness = members.NewTracker(members.Config{
-		Cluster: c.cluster, Log: c.log, ID: cfg.ID, AdvertiseGRPC: cfg.AdvertiseGRPC, Lease: cfg.Lease,
+		Cluster: c.cluster, Log: c.log, Lease: cfg.Lease,
 		ForgetAfter: cfg.ForgetAfter, DeepStoreURI: cfg.DeepStoreURI, Now: cfg.Now,
 		ArchivedIndex: func() uint64 { return c.archive.ArchivedIndex() },
 	})

@@ -6616,8 +6616,7 @@ func (x *CommitToken) GetContent() []byte {
 // recomputed from the records.
 type CommitRecords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"` // CommitRun.first of the run that these records belong to
-	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`    // an encoded PackedCommits
+	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"` // an encoded PackedCommits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6650,13 +6649,6 @@ func (x *CommitRecords) ProtoReflect() protoreflect.Message {
 // Deprecated: Use CommitRecords.ProtoReflect.Descriptor instead.
 func (*CommitRecords) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
-}
-
-func (x *CommitRecords) GetFirst() uint64 {
-	if x != nil {
-		return x.First
-	}
-	return 0
 }
 
 func (x *CommitRecords) GetData() []byte {
@@ -8731,9 +8723,6 @@ func (x *RegisterRequest) GetInstance() *Instance {
 
 type RegisterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	LeaseMillis   int64                  `protobuf:"varint,2,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`
-	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8768,27 +8757,6 @@ func (*RegisterResponse) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
-func (x *RegisterResponse) GetClusterId() string {
-	if x != nil {
-		return x.ClusterId
-	}
-	return ""
-}
-
-func (x *RegisterResponse) GetLeaseMillis() int64 {
-	if x != nil {
-		return x.LeaseMillis
-	}
-	return 0
-}
-
-func (x *RegisterResponse) GetIndex() uint64 {
-	if x != nil {
-		return x.Index
-	}
-	return 0
-}
-
 type SegmentReport struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -8796,7 +8764,6 @@ type SegmentReport struct {
 	Rows           uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
 	Bytes          uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Error          string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
-	Crc            uint32                 `protobuf:"varint,6,opt,name=crc,proto3" json:"crc,omitempty"`
 	Layout         string                 `protobuf:"bytes,7,opt,name=layout,proto3" json:"layout,omitempty"`                                        // hash of the served file's index config (schema.Table.Layout); "" for none
 	SupersededRows uint64                 `protobuf:"varint,8,opt,name=superseded_rows,json=supersededRows,proto3" json:"superseded_rows,omitempty"` // rows that an upsert or deduplication hides from queries
 	unknownFields  protoimpl.UnknownFields
@@ -8866,13 +8833,6 @@ func (x *SegmentReport) GetError() string {
 		return x.Error
 	}
 	return ""
-}
-
-func (x *SegmentReport) GetCrc() uint32 {
-	if x != nil {
-		return x.Crc
-	}
-	return 0
 }
 
 func (x *SegmentReport) GetLayout() string {
@@ -9399,7 +9359,6 @@ func (x *Usage) GetSegmentBytes() uint64 {
 
 type HeartbeatResponse struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	LeaseMillis     int64                  `protobuf:"varint,1,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`
 	UnknownInstance bool                   `protobuf:"varint,2,opt,name=unknown_instance,json=unknownInstance,proto3" json:"unknown_instance,omitempty"` // the controller does not know the instance, which must register again
 	Brokers         uint32                 `protobuf:"varint,30,opt,name=brokers,proto3" json:"brokers,omitempty"`                                       // number of live brokers, which share quotas
 	DeepStore       string                 `protobuf:"bytes,31,opt,name=deep_store,json=deepStore,proto3" json:"deep_store,omitempty"`                   // URI, with options, by which brokers open the deep store
@@ -9439,13 +9398,6 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
-}
-
-func (x *HeartbeatResponse) GetLeaseMillis() int64 {
-	if x != nil {
-		return x.LeaseMillis
-	}
-	return 0
 }
 
 func (x *HeartbeatResponse) GetUnknownInstance() bool {
@@ -10480,8 +10432,6 @@ func (x *ReportSelection) GetSupersededRows() bool {
 
 type StatusResponse struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
-	LeaderId           string                 `protobuf:"bytes,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	LeaderGrpc         string                 `protobuf:"bytes,2,opt,name=leader_grpc,json=leaderGrpc,proto3" json:"leader_grpc,omitempty"`
 	Index              uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	Heartbeats         []*HeartbeatRequest    `protobuf:"bytes,4,rep,name=heartbeats,proto3" json:"heartbeats,omitempty"` // not replicated, so only the leader returns them
 	HeartbeatAgeMillis []int64                `protobuf:"varint,5,rep,packed,name=heartbeat_age_millis,json=heartbeatAgeMillis,proto3" json:"heartbeat_age_millis,omitempty"`
@@ -10523,20 +10473,6 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
-}
-
-func (x *StatusResponse) GetLeaderId() string {
-	if x != nil {
-		return x.LeaderId
-	}
-	return ""
-}
-
-func (x *StatusResponse) GetLeaderGrpc() string {
-	if x != nil {
-		return x.LeaderGrpc
-	}
-	return ""
 }
 
 func (x *StatusResponse) GetIndex() uint64 {
@@ -20116,9 +20052,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vCommitToken\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x18\n" +
-	"\acontent\x18\x03 \x01(\fR\acontent\"9\n" +
-	"\rCommitRecords\x12\x14\n" +
-	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\acontent\x18\x03 \x01(\fR\acontent\"#\n" +
+	"\rCommitRecords\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"F\n" +
 	"\rPackedCommits\x125\n" +
 	"\x05pages\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.CommitPageR\x05pages\"B\n" +
@@ -20318,19 +20253,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"w\n" +
 	"\x0fRegisterRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x129\n" +
-	"\binstance\x18\x02 \x01(\v2\x1d.alluvium.cluster.v1.InstanceR\binstance\"j\n" +
-	"\x10RegisterResponse\x12\x1d\n" +
-	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12!\n" +
-	"\flease_millis\x18\x02 \x01(\x03R\vleaseMillis\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"\xcc\x01\n" +
+	"\binstance\x18\x02 \x01(\v2\x1d.alluvium.cluster.v1.InstanceR\binstance\"\x12\n" +
+	"\x10RegisterResponse\"\xba\x01\n" +
 	"\rSegmentReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
 	"\x04rows\x18\x03 \x01(\x04R\x04rows\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\x12\x10\n" +
-	"\x03crc\x18\x06 \x01(\rR\x03crc\x12\x16\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x16\n" +
 	"\x06layout\x18\a \x01(\tR\x06layout\x12'\n" +
 	"\x0fsuperseded_rows\x18\b \x01(\x04R\x0esupersededRows\"\x8c\x05\n" +
 	"\x0eConsumerReport\x12\x19\n" +
@@ -20391,9 +20321,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tdisk_used\x18\x03 \x01(\x04R\bdiskUsed\x12\x1d\n" +
 	"\n" +
 	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\x12#\n" +
-	"\rsegment_bytes\x18\x05 \x01(\x04R\fsegmentBytes\"\xe6\x02\n" +
-	"\x11HeartbeatResponse\x12!\n" +
-	"\flease_millis\x18\x01 \x01(\x03R\vleaseMillis\x12)\n" +
+	"\rsegment_bytes\x18\x05 \x01(\x04R\fsegmentBytes\"\xc3\x02\n" +
+	"\x11HeartbeatResponse\x12)\n" +
 	"\x10unknown_instance\x18\x02 \x01(\bR\x0funknownInstance\x12\x18\n" +
 	"\abrokers\x18\x1e \x01(\rR\abrokers\x12\x1d\n" +
 	"\n" +
@@ -20504,11 +20433,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\aReplica\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x18\n" +
-	"\asegment\x18\x02 \x01(\tR\asegment\"\xf3\x03\n" +
-	"\x0eStatusResponse\x12\x1b\n" +
-	"\tleader_id\x18\x01 \x01(\tR\bleaderId\x12\x1f\n" +
-	"\vleader_grpc\x18\x02 \x01(\tR\n" +
-	"leaderGrpc\x12\x14\n" +
+	"\asegment\x18\x02 \x01(\tR\asegment\"\xb5\x03\n" +
+	"\x0eStatusResponse\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12E\n" +
 	"\n" +
 	"heartbeats\x18\x04 \x03(\v2%.alluvium.cluster.v1.HeartbeatRequestR\n" +

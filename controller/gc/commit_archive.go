@@ -79,5 +79,5 @@ func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest)
 	case err != nil:
 		return nil, api.Errorf(http.StatusServiceUnavailable, "%s: %v", run.Object, err)
 	}
-	return &pb.CommitRecords{First: run.First, Data: records}, nil
+	return &pb.CommitRecords{Data: records}, nil
 }

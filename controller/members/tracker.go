@@ -18,13 +18,11 @@ import (
 type Config struct {
 	Cluster *proposer.Proposer
 
-	Log           *slog.Logger
-	ID            string
-	AdvertiseGRPC string
-	Lease         time.Duration
-	DeepStoreURI  string
-	ForgetAfter   time.Duration
-	Now           func() time.Time
+	Log          *slog.Logger
+	Lease        time.Duration
+	DeepStoreURI string
+	ForgetAfter  time.Duration
+	Now          func() time.Time
 	// ArchivedIndex returns, on the leader, the last log entry that is archived.
 	ArchivedIndex func() uint64
 }
@@ -64,8 +62,7 @@ func (t *Tracker) CountPeerBrokers(id string) (n uint32) {
 	return n
 }
 
-// Status returns the leader's identity and the latest heartbeats, without their segment reports. A
-// follower forwards the call.
+// Status returns the latest heartbeats, without their segment reports. A follower forwards the call.
 func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	return t.SelectedStatus(ctx, nil)
 }
@@ -80,7 +77,7 @@ func (t *Tracker) SelectedStatus(ctx context.Context, only *pb.ReportSelection) 
 		res, err := leader.Status(proposer.Forwarded(ctx), &pb.StatusRequest{Only: only})
 		return res, api.FromStatus(err)
 	}
-	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
+	res := &pb.StatusResponse{Index: t.Cluster.State().Index,
 		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.TermAge().Milliseconds(), ArchivedIndex: t.ArchivedIndex()}
 	observed := t.Leases.All()
 	for id, o := range observed {
@@ -186,7 +183,7 @@ func (t *Tracker) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.He
 func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
 	known := t.Cluster.State().Instance(r.InstanceId) != nil
 	res := &pb.HeartbeatResponse{
-		LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId), DeepStore: t.DeepStoreURI,
+		UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId), DeepStore: t.DeepStoreURI,
 	}
 	if known {
 		res.Acknowledged, res.SuspectObjects = t.Leases.record(r), t.Leases.takeSuspects(r.InstanceId)

@@ -322,3 +322,11 @@ func TestReplicationOfATable(t *testing.T) {
 func setReplication(n string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: clusterstate.SettingReplication, Value: n}}}
 }
+
+func TestHugeReplicationFactor(t *testing.T) {
+	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":9000000000000000000}`), "a", "b")
+	segs := []*pb.Segment{{Status: pb.SegmentStatus_SEGMENT_CONSUMING}}
+	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs, 0)); got != "[[a b]]" {
+		t.Errorf("servers of a new partition: %s", got)
+	}
+}

@@ -160,7 +160,9 @@ func (r *Rules) keyOf(seg *pb.Segment, now int64) groupKey {
 // not nil, seg stands for all segments in unit, which move together.
 func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segment) bool) {
 	remote := unit == nil && isRemote(seg)
-	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote, servers: make([]int32, 0, g.replication)}
+	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote}
+	// Rules.Check accepts any replication factor while the default tenant has no servers.
+	it.servers = make([]int32, 0, min(g.replication, len(g.c.servers)))
 	if remote {
 		it.bytes = 0 // the segment is read directly from the deep store, so a move copies nothing
 	}

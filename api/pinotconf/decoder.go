@@ -131,6 +131,7 @@ func (r *tableReader) readOthers(root *object) {
 	first := r.cfg.Stream
 	if len(r.others) >= schema.MaxTopics {
 		r.others[0].doc.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps", "a table can have at most %d streams", schema.MaxTopics)
+		return
 	}
 	for _, o := range r.others {
 		own := tableReader{cfg: &schema.TableConfig{}, typ: r.typ, stream: o}

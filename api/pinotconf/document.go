@@ -19,23 +19,22 @@ import (
 // maxDocumentBytes bounds a schema or table-config document.
 const maxDocumentBytes = 16 << 20
 
-// document accumulates errors and warnings while parsing, so that all are reported together.
+// document accumulates errors and warnings while parsing, so that they are reported together.
 type document struct {
-	errs     []error
-	warnings []string
+	errs, warnings messageList
 }
 
 func (d *document) fail(path, format string, args ...any) {
-	d.errs = append(d.errs, fmt.Errorf("%s: %s", path, fmt.Sprintf(format, args...)))
+	d.errs.add(path+": ", format, args...)
 }
 
 func (d *document) warn(path, format string, args ...any) {
-	d.warnings = append(d.warnings, path+": "+fmt.Sprintf(format, args...))
+	d.warnings.add(path+": ", format, args...)
 }
 
 func (d *document) result() ([]string, error) {
-	sort.Strings(d.warnings)
-	return d.warnings, errors.Join(d.errs...)
+	sort.Strings(d.warnings.messages)
+	return d.warnings.lines(), d.errs.err()
 }
 
 // object is a JSON object being parsed. done warns about keys that were not read, ignored or
@@ -74,6 +73,10 @@ func (d *document) object(path string, m map[string]any) *object {
 
 // at returns the path of a key.
 func (o *object) at(key string) string {
+	const maxKeyBytes = 256 // the path of each descendant repeats the key
+	if len(key) > maxKeyBytes {
+		key = strings.ToValidUTF8(key[:maxKeyBytes], "") + "…"
+	}
 	if strings.ContainsAny(key, ".[") {
 		key = "[" + strconv.Quote(key) + "]"
 		return o.path + key

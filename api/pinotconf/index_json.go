@@ -54,7 +54,7 @@ func (v *validator) pathIndexes(ix *schema.IndexingConfig) {
 		}
 		for _, p := range ix.JSONPaths[n] {
 			if _, err := jsonmatch.ParseKeys(p); err != nil {
-				v.fail("%s: %q: %w", key, n, err)
+				v.fail("%s: %q: %v", key, n, err)
 			}
 		}
 	}
@@ -115,7 +115,7 @@ func (v *validator) jsonIndexes(ix *schema.IndexingConfig) {
 	for n, c := range ix.JSON {
 		for _, p := range slices.Concat(c.IncludePaths, c.ExcludePaths) {
 			if _, err := jsonmatch.ParsePath(p); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
+				v.fail("%s: %q: %v", path, n, err)
 			}
 		}
 	}

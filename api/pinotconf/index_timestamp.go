@@ -38,7 +38,7 @@ func (v *validator) timestamps(ix *schema.IndexingConfig) {
 		v.columns(path, []string{n})
 		if i := v.schema.Index(n); i >= 0 {
 			if err := schema.CheckTimestampIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
+				v.fail("%s: %q: %v", path, n, err)
 			}
 		}
 	}

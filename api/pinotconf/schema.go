@@ -43,7 +43,7 @@ func CheckSchema(s *schema.Schema) error {
 		}
 		checkFieldSpec(o, f)
 	}
-	return errors.Join(append(d.errs, s.Validate())...)
+	return errors.Join(d.errs.err(), s.Validate())
 }
 
 // MatchByName gives the columns and constraints of s, a schema from a document, the IDs that those

@@ -1,7 +1,6 @@
 package pinotconf
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +11,7 @@ import (
 )
 
 // Validate checks a table config against the schema: every named column exists, once, and has a
-// type that suits its use. It reports all errors.
+// type that suits its use. It reports the errors together.
 func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	v := validator{schema: s}
 	ix := &cfg.Indexing
@@ -41,27 +40,17 @@ func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	v.buckets(cfg, s)
 	v.upsertColumns(cfg)
 	v.temporal(cfg)
-	slices.SortFunc(v.errs, func(a, b error) int { return compareText(a.Error(), b.Error()) })
-	return errors.Join(v.errs...)
-}
-
-func compareText(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
+	slices.Sort(v.errs.messages)
+	return v.errs.err()
 }
 
 type validator struct {
 	schema *schema.Schema
-	errs   []error
+	errs   messageList
 }
 
 func (v *validator) fail(format string, args ...any) {
-	v.errs = append(v.errs, fmt.Errorf(format, args...))
+	v.errs.add("", format, args...)
 }
 
 func (v *validator) buckets(cfg *schema.TableConfig, s *schema.Schema) {
@@ -120,6 +109,10 @@ func (v *validator) columns(path string, names []string) {
 
 // hint returns a "did you mean" suffix, or "".
 func (v *validator) hint(name string) string {
+	const maxHints = 10 // each one compares name with every column
+	if v.errs.full() || len(v.errs.messages) >= maxHints {
+		return ""
+	}
 	var names []string
 	for i := range v.schema.Fields {
 		names = append(names, v.schema.Fields[i].Name)
@@ -141,7 +134,7 @@ func (v *validator) indexedColumns(t *segment.IndexType, ix *schema.IndexingConf
 	for _, n := range names {
 		if i := v.schema.Index(n); i >= 0 {
 			if err := t.CheckColumn(&v.schema.Fields[i], ix); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
+				v.fail("%s: %q: %v", path, n, err)
 			}
 		}
 	}

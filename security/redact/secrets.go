@@ -121,13 +121,25 @@ func parts(v string) []string {
 const minRedacted = 3
 
 // Values redacts every occurrence of the given secrets in a string, including quoted occurrences
-// and those that differ in case.
+// and those that differ in case. It redacts the whole text if finding them would take too long.
 func Values(text string, secrets []string) string {
+	// maxSteps limits the product of the sizes of the text and the pattern, which a user can both choose.
+	const maxSteps = 1 << 23
+	fold := func(s string) string { return strings.ToLower(strings.ToUpper(s)) }
 	var forms []string
+	folded, steps := fold(text), 0
 	for _, v := range secrets {
-		if len(v) >= minRedacted {
-			quoted := strconv.Quote(v)
-			forms = append(forms, regexp.QuoteMeta(v), regexp.QuoteMeta(quoted[1:len(quoted)-1]))
+		if len(v) < minRedacted {
+			continue
+		}
+		quoted := strconv.Quote(v)
+		for _, form := range slices.Compact([]string{v, quoted[1 : len(quoted)-1]}) {
+			if steps += len(text); strings.Contains(folded, fold(form)) {
+				forms, steps = append(forms, regexp.QuoteMeta(form)), steps+len(text)*len(form)
+			}
+			if steps > maxSteps {
+				return HiddenSecret
+			}
 		}
 	}
 	if len(forms) == 0 {
@@ -159,12 +171,13 @@ func editSecrets(doc []byte, edit func(place, value string) (string, error)) ([]
 
 // secretEditor copies a document while replacing its secrets.
 type secretEditor struct {
-	doc    []byte
-	dec    *json.Decoder
-	edit   func(place, value string) (string, error)
-	out    []byte
-	copied int // bytes of doc already processed
-	depth  int
+	doc     []byte
+	dec     *json.Decoder
+	edit    func(place, value string) (string, error)
+	out     []byte
+	copied  int // bytes of doc already processed
+	depth   int
+	secrets int // number found so far
 }
 
 // rules control secret detection within a subtree.
@@ -174,10 +187,13 @@ type rules struct {
 	code   bool // string values are SQL expressions, which are not scanned for embedded secrets
 }
 
-// maxDepth bounds the nesting of a document.
-const maxDepth = 200
+// Limits on a document. Each secret is stored with its path, and Secrets.find can visit all of them.
+const maxDepth, maxPathBytes, maxSecrets = 200, 2048, 2000
 
 func (e *secretEditor) value(place string, r rules) error {
+	if len(place) > maxPathBytes {
+		return fmt.Errorf("the path of a value is longer than %d bytes", maxPathBytes)
+	}
 	before := e.dec.InputOffset()
 	tok, err := e.dec.Token()
 	if err != nil {
@@ -233,6 +249,9 @@ func (e *secretEditor) array(place string, r rules) error {
 // replace edits the value that the decoder has just read. before is an offset between the previous
 // token and that value.
 func (e *secretEditor) replace(place string, before int64) error {
+	if e.secrets++; e.secrets > maxSecrets {
+		return fmt.Errorf("the document has more than %d secrets", maxSecrets)
+	}
 	from, to := int(before), int(e.dec.InputOffset())
 	for strings.IndexByte(" \t\r\n:,", e.doc[from]) >= 0 {
 		from++

@@ -138,3 +138,18 @@ func FuzzHideSecrets(f *testing.F) {
 		RestoreSecrets(shown, secrets)
 	})
 }
+
+func TestWorkIsBounded(t *testing.T) {
+	long := strings.Repeat("a", 10_000)
+	for _, doc := range []string{`{"` + long + `": {"password": "x"}}`, `{"password": [` + strings.Repeat("1, ", maxSecrets) + `1]}`} {
+		if _, _, err := HideSecrets([]byte(doc)); err == nil {
+			t.Errorf("%.30s: no error", doc)
+		}
+	}
+	if got := Values("error: "+long, []string{long}); got != HiddenSecret {
+		t.Errorf("a long secret in a long text: got %.30s", got)
+	}
+	if got := Values(long, []string{long + "b"}); got != long {
+		t.Errorf("a long secret that does not occur: got %.30s", got)
+	}
+}

@@ -32,7 +32,7 @@ var rules = []rule{
 	{"internal/geo", nil},
 	{"query/fn/geofn/h3", nil},
 	{"internal/reference", nil},
-	{"query/sketch", []string{"internal/schema", "internal/column"}},
+	{"query/sketch", []string{"internal/schema", "internal/column", "internal/sqlerr"}},
 	{"security/privacy", []string{"internal/schema", "internal/column"}},
 	{"internal/timetext", nil},
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},

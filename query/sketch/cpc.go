@@ -7,6 +7,7 @@ import (
 	"github.com/apache/datasketches-go/cpc"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // Sizes of a CPC, as the base-2 logarithm of the number of rows in its bit matrix.
@@ -49,6 +50,10 @@ func (s *CPC) Add(v *column.Vector, i int) {
 const (
 	cpcFlagExceptions, cpcFlagWindow = 8, 16
 	cpcKind                          = "CPC sketch"
+	// maxCPCExceptions limits the exceptions of a sketch; see cpcExceptions. The library keeps them in a hash
+	// table that is ordered by row, which takes quadratic time for crafted ones and cannot be canceled.
+	// Hashed values cause fewer than one exception per 16 rows.
+	maxCPCExceptions = 1 << MaxLgK / 8
 )
 
 // cpcCoupons returns the coupon count (the number of set bits) from the header of an encoded
@@ -76,6 +81,9 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 		if listed = 0; b[5]&cpcFlagExceptions != 0 && len(b) >= 16 {
 			listed = int(le.Uint32(b[12:]))
 		}
+		if listed > maxCPCExceptions {
+			return nil, malformed(b, cpcKind)
+		}
 	}
 	if listed > 8*len(b) || coupons > 56<<lgK {
 		return nil, malformed(b, cpcKind)
@@ -100,6 +108,20 @@ func bitMatrix(s *cpc.CpcSketch) ([]uint64, error) {
 	return u.GetBitMatrix()
 }
 
+// cpcExceptions returns the offset of the window of 8 matrix columns that CPC stores explicitly, and the
+// number of exceptions that it lists: the clear bits before the window and the set bits after it.
+func cpcExceptions(rows []uint64) (offset, exceptions int) {
+	k, coupons := len(rows), 0
+	for _, row := range rows {
+		coupons += bits.OnesCount64(row)
+	}
+	offset = max(0, (8*coupons-19*k)/(8*k))
+	for _, row := range rows {
+		exceptions += bits.OnesCount64(row&^(0xff<<offset) ^ (1<<offset - 1))
+	}
+	return offset, exceptions
+}
+
 func checkCoupons(s *cpc.CpcSketch, want int) error {
 	rows, err := bitMatrix(s)
 	for _, row := range rows {
@@ -121,9 +143,16 @@ func (s *CPC) Merge(b []byte) error {
 	return safeDecode(b, cpcKind, func() error { return s.union.Update(other) })
 }
 
+// result calls sqlerr.Abort if crafted sketches have added up to too many exceptions.
 func (s *CPC) result() *cpc.CpcSketch {
 	if s.added != nil {
 		_ = s.union.Update(s.added)
+	}
+	if s.coupons > maxCPCExceptions {
+		rows, _ := s.union.GetBitMatrix()
+		if _, n := cpcExceptions(rows); n > maxCPCExceptions {
+			sqlerr.Abort(sqlerr.New(sqlerr.InvalidParameter, "%w: the bits of the merged CPC sketches do not come from hashed values", ErrMalformed))
+		}
 	}
 	result, _ := s.union.GetResult()
 	return result

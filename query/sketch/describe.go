@@ -3,7 +3,6 @@ package sketch
 import (
 	"fmt"
 	"math"
-	"math/bits"
 
 	"github.com/apache/datasketches-go/cpc"
 	"github.com/apache/datasketches-go/theta"
@@ -77,15 +76,9 @@ func DescribeCPC(encoded []byte) ([]byte, error) {
 		return nil, err
 	}
 	k, coupons := len(rows), int(state.NumCoupons)
-	offset, pairs := max(0, (8*coupons-19*k)/(8*k)), coupons
-	if state.WindowIsValid {
-		// CPC stores a window of 8 matrix columns explicitly, and lists the exceptions outside it
-		// as (row, column) pairs. Count them: the clear bits before the window and the set bits
-		// after it.
-		pairs = 0
-		for _, row := range rows {
-			pairs += bits.OnesCount64(row&^(0xff<<offset) ^ (1<<offset - 1))
-		}
+	offset, pairs := cpcExceptions(rows)
+	if !state.WindowIsValid {
+		pairs = coupons
 	}
 	errorConst := math.Ln2
 	if !state.MergeFlag {

@@ -25,6 +25,9 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 		return leaf, nil
 	}
 	table := st.Tables[leaf.Table.ID]
+	if table == nil { // routing reports that the table has been dropped
+		return leaf, nil
+	}
 	h := table.Horizon()
 	if h == nil {
 		return leaf, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Every node decodes definitions and parses the SQL in them, mostly outside any statement and its limits.
@@ -20,7 +21,28 @@ const (
 	maxDefinitionBytes = 16 << 20
 	// maxColumns is PostgreSQL's limit.
 	maxColumns = 1600
+	// maxOptionBytes is the text of the table options in one statement.
+	maxOptionBytes = 1 << 20
 )
+
+// CheckTableSize limits a table while a statement builds its definition. That work precedes the check of
+// privileges, and parts of it take quadratic time. It fails with SQLSTATE 54000 or 54011.
+func (az *Checker) CheckTableSize(columns, optionBytes int) error {
+	if err := checkTableSize(columns, optionBytes); err != nil && !az.Privileges().Can(access.Administer) {
+		return err
+	}
+	return nil
+}
+
+func checkTableSize(columns, optionBytes int) error {
+	if columns > maxColumns {
+		return sqlerr.New("54011", "tables and indexes can have at most %d columns", maxColumns)
+	}
+	if optionBytes > maxOptionBytes {
+		return sqlerr.New("54000", "the table options are longer than %d bytes", maxOptionBytes)
+	}
+	return nil
+}
 
 // definitionSize measures a DDL command. It treats every string as SQL, so that it covers a new kind of
 // stored expression without a change.
@@ -51,8 +73,9 @@ func (s *definitionSize) addJSON(doc []byte) {
 
 // checkDefinitionSize fails with SQLSTATE 54000, 54001 or 54011 if cmd exceeds the limits.
 func checkDefinitionSize(cmd *pb.Command) error {
-	if len(cmd.GetCreateTable().GetTable().GetSchema().GetColumns())+len(cmd.GetChangeTable().GetSchema().GetColumns()) > maxColumns {
-		return sqlerr.New("54011", "tables can have at most %d columns", maxColumns)
+	columns := len(cmd.GetCreateTable().GetTable().GetSchema().GetColumns()) + len(cmd.GetChangeTable().GetSchema().GetColumns())
+	if err := checkTableSize(columns, 0); err != nil {
+		return err
 	}
 	var size definitionSize
 	return protorange.Range(cmd.ProtoReflect(), func(path protopath.Values) error {

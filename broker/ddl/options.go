@@ -68,10 +68,6 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 	"avro_aliases":       (*Table).setAvroAliases,
 	"avro_reader_schema": func(t *Table, v string) error { t.config.Ingestion.Avro.ReaderSchema = v; return nil },
 	"config": func(t *Table, v string) error {
-		const copies = 4 // the config is decoded again to validate and to authorize it
-		if err := t.Literals.Memory.Reserve(copies * int64(fn.ParsedBytes([]byte(v)))); err != nil {
-			return err
-		}
 		var patch map[string]any
 		if err := json.Unmarshal([]byte(v), &patch); err != nil {
 			return badOption("config", v, "a JSON object")
@@ -271,6 +267,14 @@ func (t *Table) Set(list []*pg.Node) error {
 			return sqlerr.New(sqlerr.InvalidParameter, "option %q specified more than once", name)
 		}
 		values[name] = OptionText(d.Arg)
+		t.OptionBytes += len(name) + len(values[name])
+		if err := t.interrupted(); err != nil {
+			return err
+		}
+		const copies = 4 // options become JSON, which is decoded again to validate and to authorize it
+		if err := t.Literals.Memory.Reserve(copies * int64(fn.ParsedBytes([]byte(values[name])))); err != nil {
+			return err
+		}
 	}
 	first := func(name string) int {
 		return slices.Index([]string{"mode", "stream", "time_column"}, name)

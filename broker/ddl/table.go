@@ -46,6 +46,8 @@ type Table struct {
 	IsRelation func(name string) bool
 	// Interrupt, if not nil, is called between the clauses of a statement, and ends it with its error.
 	Interrupt func() error
+	// OptionBytes is the length of the options that Set has received. Set calls Interrupt before it applies them.
+	OptionBytes int
 	// Literals limits the time and the memory for parsing defaults. Its zero value imposes no limit.
 	Literals fn.Context
 	// Fills lists the columns whose values must be written to the existing rows.

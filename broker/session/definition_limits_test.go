@@ -29,11 +29,21 @@ func TestDefinitionLimits(t *testing.T) {
 	}
 	defer s.Close()
 	mustAsk(t, s, "CREATE TABLE s.widest ("+intColumns(1600)+")")
+	mustAsk(t, s, "CREATE TEMP TABLE own (c int)")
 	long := "'" + strings.Repeat("a", 1<<20) + "'"
 	for text, want := range map[string]string{
 		"CREATE TABLE s.t (LIKE s.widest, more int)":          "54011",
 		"CREATE VIEW s.v AS SELECT " + long + " a":            "54000",
 		"CREATE TABLE s.t (c text CHECK (c <> " + long + "))": "54000",
+
+		// The limits apply before the definition is built, which would report the invalid option.
+		"CREATE TABLE t (LIKE s.widest, more int) WITH (x = 1)":           "54011",
+		"CREATE TABLE t WITH (x = 1) AS SELECT " + numbered(1601, "1 c#"): "54011",
+		"CREATE TABLE t (c int) WITH (tiers = " + long + ")":              "54000",
+		"CREATE TABLE t WITH (config = " + long + ") AS SELECT 1":         "54000",
+
+		"CREATE INDEX ON own (" + numbered(1601, "c") + ")":                                     "54011",
+		"CREATE MATERIALIZED VIEW m WITH (refresh = manual, config = " + long + ") AS SELECT 1": "54000",
 	} {
 		if _, err := ask(s, text); sqlerr.Code(err) != want {
 			t.Errorf("%.40s: got %.200v, want SQLSTATE %s", text, err, want)

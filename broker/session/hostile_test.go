@@ -188,6 +188,7 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT count(*)" + shared + " JOIN LATERAL (SELECT j::text FROM generate_series(1, length(c0)) j LIMIT 1) l ON " +
 			strings.ReplaceAll(names, ",", " = j AND") + " = j", want: sqlerr.OutOfMemory},
 		{setup: "CREATE TABLE written (n int)", text: "INSERT INTO written VALUES ($20000000)", want: sqlerr.UndefinedParameter},
+		{text: "CREATE TABLE copied WITH (config = '[" + strings.Repeat("{},", 50_000) + "') AS SELECT 1", want: sqlerr.OutOfMemory},
 		{text: "CREATE INDEX wide ON written (" + numbered(33, "(n + #)") + ")", want: "54011"},
 		{text: "INSERT INTO written VALUES ($0)", want: sqlerr.UndefinedParameter},
 		{text: "UPDATE written SET n = $20000000", want: sqlerr.UndefinedParameter},

@@ -19,7 +19,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -53,7 +52,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	}
 	defer object.ReportNotices(ex, t)
 	setTakenNames(env, t, rel.Raw, rel.Table)
-	t.Interrupt, t.Literals = ctx.Err, fn.Context{Context: ctx, Memory: ex.Memory}
+	limitTable(ctx, env, ex, t)
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
 	t.Versioning = p.Parsed.Versioning()
 	setTakenNames(env, t, at.Raw, nil)
-	t.Interrupt, t.Literals = ctx.Err, fn.Context{Context: ctx, Memory: ex.Memory}
+	limitTable(ctx, env, ex, t)
 	if err := t.Create(c, like); err != nil {
 		return tag, err
 	}
@@ -55,6 +55,18 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 		return tag, err
 	}
 	return tag, createWithAttachments(ctx, env, ex, t, at, likeClauses(c))
+}
+
+// limitTable subjects the definition of t to the statement's memory limit, to its cancellation and to the
+// user's limits. A statement must call it before it adds columns or sets options.
+func limitTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table) {
+	t.Literals = fn.Context{Context: ctx, Memory: ex.Memory}
+	t.Interrupt = func() error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		return env.Authz.CheckTableSize(len(t.Schema.Fields), t.OptionBytes)
+	}
 }
 
 // likeClauses returns the LIKE clauses that copy catalog objects.

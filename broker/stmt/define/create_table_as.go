@@ -69,7 +69,7 @@ func createFromQuery(ctx context.Context, env *stmt.Env, ex *stmt.Execution, int
 			return "CREATE TABLE AS", err
 		}
 		t := ddl.New(into.Rel.Relname)
-		limitTemporary(ctx, ex, t)
+		limitTemporary(ctx, env, ex, t)
 		if err := fill(t); err != nil {
 			return "", err
 		}
@@ -90,6 +90,7 @@ func createFromQuery(ctx context.Context, env *stmt.Env, ex *stmt.Execution, int
 		return "CREATE TABLE AS", err
 	}
 	t := ddl.New(at.Raw)
+	limitTable(ctx, env, ex, t)
 	if err := fill(t); err != nil {
 		return "", err
 	}

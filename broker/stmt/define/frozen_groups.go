@@ -25,7 +25,9 @@ import (
 
 // defineFrozenGroups returns the definition of the table in which a new live view keeps the groups of the
 // expired rows of base. It also records them in v.def.
-func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *viewDefinition, base *schema.Table, options []*pg.Node) (*ddl.Table, error) {
+func defineFrozenGroups(
+	ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, v *viewDefinition, base *schema.Table, options []*pg.Node,
+) (*ddl.Table, error) {
 	// The view keeps data beyond the table's retention, and stops the expiry if its query fails.
 	if err := env.Authz.CheckOwner(base.ID, base.Name); err != nil {
 		return nil, err
@@ -50,7 +52,7 @@ func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *v
 	for _, c := range leaf.Cols {
 		d.BaseColumns = append(d.BaseColumns, c.ID)
 	}
-	t, err := newStorage(at, q.Columns)
+	t, err := newStorage(ctx, env, ex, at, q.Columns)
 	if err != nil {
 		return nil, err
 	}

@@ -78,6 +78,9 @@ func isNameTaken(env *stmt.Env, space, name string) bool {
 // createIndex executes CREATE INDEX.
 func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	x := p.Parsed.Node.GetIndexStmt()
+	if err := env.Authz.CheckTableSize(len(x.IndexParams)+len(x.IndexIncludingParams), 0); err != nil {
+		return "", err
+	}
 	return "CREATE INDEX", retryChange(ctx, env, ex, func(retried bool) error { return addIndex(ctx, env, ex, x, retried) })
 }
 

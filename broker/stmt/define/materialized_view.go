@@ -130,7 +130,7 @@ func createRollup(
 	if len(options) == 0 {
 		return create()
 	}
-	t, err := defineFrozenGroups(ctx, env, at, v, base, options)
+	t, err := defineFrozenGroups(ctx, env, ex, at, v, base, options)
 	if err != nil {
 		return err
 	}
@@ -153,8 +153,9 @@ func editRollups(env *stmt.Env, ex *stmt.Execution, table uint32, change func(*d
 
 // newStorage returns the definition of a storage table for the view at. It has the view's name, so
 // that metrics, logs, errors and the REST API need no translation.
-func newStorage(at object.Name, cols []plan.OutCol) (*ddl.Table, error) {
+func newStorage(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, cols []plan.OutCol) (*ddl.Table, error) {
 	t := ddl.New(at.Raw)
+	limitTable(ctx, env, ex, t)
 	for _, c := range cols {
 		if c.Type.ID == schema.TypeUnknown {
 			c.Type = schema.Text
@@ -190,7 +191,7 @@ func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at obj
 	for i, c := range v.def.Columns {
 		cols[i].Name = c.Name
 	}
-	t, err := newStorage(at, cols)
+	t, err := newStorage(ctx, env, ex, at, cols)
 	if err == nil {
 		err = t.Set(options)
 	}
@@ -252,6 +253,7 @@ func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 		return live, nil
 	}
 	edit, err := editHybrid(env, ex, rel.Storage(), func(t *ddl.Table) error {
+		limitTable(ctx, env, ex, t)
 		return setFrozenOptions(ctx, env, d, t, options)
 	})
 	if err != nil {

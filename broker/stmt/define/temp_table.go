@@ -38,14 +38,15 @@ func createTemporaryIndex(env *stmt.Env, ex *stmt.Execution, rel *catalog.Resolv
 // maxTemporaryColumns is PostgreSQL's limit. It bounds the memory of a batch of rows.
 const maxTemporaryColumns = 1600
 
-// limitTemporary ends the definition of t if the statement is canceled or t has too many columns.
-func limitTemporary(ctx context.Context, ex *stmt.Execution, t *ddl.Table) {
-	t.Literals = fn.Context{Context: ctx, Memory: ex.Memory}
+// limitTemporary is like limitTable, but also limits the columns of administrators.
+func limitTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table) {
+	limitTable(ctx, env, ex, t)
+	interrupt := t.Interrupt
 	t.Interrupt = func() error {
 		if len(t.Schema.Fields) > maxTemporaryColumns {
 			return sqlerr.New("54011", "temporary tables can have at most %d columns", maxTemporaryColumns)
 		}
-		return context.Cause(ctx)
+		return interrupt()
 	}
 }
 
@@ -56,7 +57,7 @@ func createTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *
 	}
 	t := ddl.New(c.Relation.Relname)
 	t.Temporary, t.UnenforcedKeys = true, !env.Settings.Bool("enforce_constraints")
-	limitTemporary(ctx, ex, t)
+	limitTemporary(ctx, env, ex, t)
 	if err := t.Create(c, like); err != nil {
 		return err
 	}
@@ -143,7 +144,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		return sqlerr.Unsupported("changing the type of a column of a temporary table").
 			WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
 	}
-	limitTemporary(ctx, ex, t)
+	limitTemporary(ctx, env, ex, t)
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}

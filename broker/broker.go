@@ -133,6 +133,8 @@ type Broker struct {
 	latest  *latestIndexFetcher
 	lease   lease
 
+	activitySlots resource.UserSlots // see activities
+
 	mu           sync.Mutex // guards the fields below
 	heartbeatErr error      // result of the last heartbeat
 	draining     bool

@@ -37,8 +37,17 @@ const activityTimeout = time.Second
 
 // activities lists the sessions of all brokers that respond. Behind a load balancer, the session
 // that a user wants to terminate may be on any broker.
-func (b *Broker) activities(ctx context.Context) []session.Activity {
-	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
+//
+// No statement is charged for encoding and decoding the lists, so each user fetches only a few at a time.
+// activities returns nil if ctx ends before it is the user's turn.
+func (b *Broker) activities(ctx context.Context, user string) []session.Activity {
+	release, err := b.activitySlots.Acquire(ctx, user, 1)
+	if err != nil {
+		return nil
+	}
+	defer release()
+	// A short statement timeout must not free the slot while the other brokers are still working.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), activityTimeout)
 	defer cancel()
 	out := b.engine.Activities()
 	var mu sync.Mutex

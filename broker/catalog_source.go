@@ -308,9 +308,9 @@ func (s *source) Queries() []catalog.Query {
 }
 
 // Sessions implements catalog.Source.
-func (s *source) Sessions(ctx context.Context) []catalog.Session {
+func (s *source) Sessions(ctx context.Context, user string) []catalog.Session {
 	var out []catalog.Session
-	for _, a := range s.b.activities(ctx) {
+	for _, a := range s.b.activities(ctx, user) {
 		out = append(out, catalog.Session{PID: a.PID, User: a.User, App: a.App, Client: a.Remote, State: a.State, Text: a.Query,
 			Opened: a.Opened, Started: a.Started, Changed: a.Change, TLS: a.TLS, Locks: a.Locks})
 	}

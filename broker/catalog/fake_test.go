@@ -178,7 +178,7 @@ func (f *fakeSource) Control() Control {
 func (f *fakeSource) Queries() []Query {
 	return []Query{{ID: "q1", PID: 1001, User: "admin", App: "psql", Client: "127.0.0.1:5000", Text: "select 1", Started: now}}
 }
-func (f *fakeSource) Sessions(context.Context) []Session {
+func (f *fakeSource) Sessions(context.Context, string) []Session {
 	encrypted := TLSStatusOf(&tls.ConnectionState{
 		Version: tls.VersionTLS13, CipherSuite: tls.TLS_AES_128_GCM_SHA256, PeerCertificates: []*x509.Certificate{{Subject: pkix.Name{CommonName: "admin"}}},
 	})

@@ -49,7 +49,7 @@ func activityRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 
 // visibleSessions returns the sessions that pg_stat_activity shows to the querying session.
 func (c *Catalog) visibleSessions(ctx *fn.Context) []Session {
-	return slices.DeleteFunc(slices.Clone(c.src.Sessions(ctx)), func(s Session) bool { return !seesSession(ctx, s.User, s.PID) })
+	return slices.DeleteFunc(slices.Clone(c.src.Sessions(ctx, ctx.User)), func(s Session) bool { return !seesSession(ctx, s.User, s.PID) })
 }
 
 // seesSession reports whether the querying session may know of the session with the given user and process ID.
@@ -111,7 +111,7 @@ func statGSSAPIRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch,
 // statDatabaseRows builds pg_stat_database. The counters that Alluvium does not keep are NULL.
 func statDatabaseRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "datid", "datname", "numbackends")
-	r.Add(oidDatabase, c.src.Database(), len(c.src.Sessions(ctx)))
+	r.Add(oidDatabase, c.src.Database(), len(c.src.Sessions(ctx, ctx.User)))
 	return r.Done(nil), nil
 }
 

@@ -74,8 +74,8 @@ type Source interface {
 	Gaps() []Gap
 	// Queries lists the running queries of this broker.
 	Queries() []Query
-	// Sessions lists the sessions of all brokers, including idle ones.
-	Sessions(ctx context.Context) []Session
+	// Sessions lists the sessions of all brokers, including idle ones. user is who asks, and does not filter the list.
+	Sessions(ctx context.Context, user string) []Session
 	// Rules returns the rules that block statements or assign them to workload classes.
 	Rules() *resource.Rules
 	// Control returns the configuration set by operators.

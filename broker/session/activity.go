@@ -41,13 +41,18 @@ type Activity struct {
 	Locks                   []locks.Status     `json:",omitzero"`
 }
 
+// maxAppBytes limits Activity.App, as in PostgreSQL. Brokers copy the list of sessions for each statement that reads it.
+const maxAppBytes = 63
+
 // Activities lists the sessions of this broker, ordered by process ID.
 func (e *Engine) Activities() []Activity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	out := make([]Activity, 0, len(e.sessions))
 	for _, s := range e.sessions {
-		out = append(out, s.activity())
+		a := s.activity()
+		a.App = syntax.ClipTo(a.App, maxAppBytes)
+		out = append(out, a)
 	}
 	slices.SortFunc(out, func(a, b Activity) int { return cmp.Compare(a.PID, b.PID) })
 	return out

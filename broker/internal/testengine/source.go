@@ -80,7 +80,7 @@ func (c *Cluster) Jobs() []catalog.Job { return nil }
 func (c *Cluster) Queries() []catalog.Query { return nil }
 
 // Sessions implements catalog.Source.
-func (c *Cluster) Sessions(context.Context) []catalog.Session { return nil }
+func (c *Cluster) Sessions(context.Context, string) []catalog.Session { return nil }
 
 // Rules implements catalog.Source.
 func (c *Cluster) Rules() *resource.Rules { return nil }

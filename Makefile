@@ -58,6 +58,14 @@ build:
 run: build
 	@$(BIN) standalone --demo --data-dir data
 
+# Writes the format fixtures of a new version. See test/formats/README.md.
+.PHONY: freeze
+freeze:
+	@test -f "test/formats/scripts/$(VERSION)/plain.sql" || { echo "VERSION must name a directory of test/formats/scripts"; exit 1; }
+	mkdir test/formats/testdata/$(VERSION)
+	$(GO_TEST) -short ./controller/state -freeze $(VERSION)
+	$(GO_TEST) -run TestFrozen ./ingest/bucket ./query/agg ./test/formats -freeze $(VERSION)
+
 modules:
 	@$(GO) list -deps ./cmd/alluvium 2>&1 > /dev/null | awk '!/^go: downloading/ { print } /^go: downloading/ && !n++ { print "Downloading Go modules" }'
 

@@ -21,8 +21,9 @@ import (
 // corrupt and replaces it, and deletes the files that the cluster state does not list.
 const (
 	formatFile = "FORMAT"
-	// storageFormat is the content of formatFile. It is never encrypted. Increment the number when
-	// stored data changes in a way that makes existing data unreadable.
+	// storageFormat is the content of formatFile. It is never encrypted. Release 0.1.0 has number 10.
+	// Increment it if an earlier release would misread or discard new data. The markers of earlier
+	// releases must then still be accepted, which test/formats checks.
 	storageFormat = "alluvium storage format 10"
 	// maxMarkerBytes limits how much of an unknown marker is read and quoted.
 	maxMarkerBytes = 64

@@ -38,6 +38,7 @@ func (m *machine) apply(cmd *pb.Command) *Result {
 	if cmd.TimeMicros == 0 {
 		cmd.TimeMicros = int64(m.index) * 1_000_000
 	}
+	m.recordForFixture(cmd)
 	next, res := m.st.Apply(m.index, cmd)
 	if next.Index != m.index {
 		m.t.Fatalf("index %d after command %d", next.Index, m.index)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -338,22 +337,6 @@ func TestLogCipher(t *testing.T) {
 		t.Errorf("in another place: %v; without a key: %v", moved, keyless)
 	}
 }
-
-// The encrypted files in testdata must stay readable by later releases.
-func TestFormatCompatibility(t *testing.T) {
-	ring, _ := keysIn(t)
-	for name, form := range map[string]Form{"whole": WriteOnce, "growing": Appendable} {
-		fsys, path := FS(ring, vfs.OS, always(form, "")), filepath.Join("testdata", name)
-		if *rewrite {
-			check(vfs.WriteFile(fsys, path, text(chunkBytes+5)))
-		}
-		if got, err := vfs.ReadFile(fsys, path); !bytes.Equal(got, text(chunkBytes+5)) {
-			t.Errorf("%s: %d bytes, %v", name, len(got), err)
-		}
-	}
-}
-
-var rewrite = flag.Bool("rewrite", false, "write the files of testdata anew")
 
 func FuzzRead(f *testing.F) {
 	ring, _ := keysIn(f)

@@ -44,6 +44,9 @@ func NewStream(n int) *Stream {
 	return s
 }
 
+// SetIdentity replaces the random identity, so that the stream can stand for one of an earlier process.
+func (s *Stream) SetIdentity(identity string) { s.update(func() { s.identity = identity }) }
+
 // Recreate replaces the stream with an empty one that has a new identity and n partitions.
 func (s *Stream) Recreate(n int) {
 	s.update(func() {

@@ -181,9 +181,9 @@ release-ui: ui
 	$(if $(NODE_PROBLEM),$(error A release includes the web console: $(NODE_PROBLEM)))
 
 # Writes archives, packages, bills of materials and checksums to dist/:
-# make release PLATFORMS=linux/arm64 VERSION=1.0.0
+# make release PLATFORMS=linux/arm64
 release: release-ui
-	scripts/build/release.sh $(PLATFORMS)
+	$(FAST_GC) scripts/build/release.sh $(PLATFORMS)
 
 # Builds the container image from a release binary: make image ARCH=arm64 IMAGE=registry/alluvium:1.0.0
 ARCH  ?= $(shell $(GO) env GOARCH)

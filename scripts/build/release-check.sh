@@ -7,7 +7,8 @@ cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
-export SOURCE_DATE_EPOCH VERSION=0.0.0-check
+VERSION=$(scripts/build/version.sh)
+export SOURCE_DATE_EPOCH VERSION
 arch=$(go env GOARCH)
 
 make release DIST="$work/first"

@@ -1,30 +1,28 @@
 #!/usr/bin/env bash
 # Builds a reproducible release in dist/: a binary, an archive and an SBOM per platform, deb and
 # rpm packages for Linux, and checksums.
-#   scripts/build/release.sh [PLATFORM…]     default: linux/amd64 linux/arm64 darwin/arm64
-# VERSION defaults to the commit's tag. DIST overrides the output directory, and PACKAGES the
+#   scripts/build/release.sh [PLATFORM…]     default: linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+# version.sh determines the version. DIST overrides the output directory, and PACKAGES the
 # package formats (possibly none). Requires GNU tar and the built console (make ui).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 umask 022
-[ $# -gt 0 ] || set -- linux/amd64 linux/arm64 darwin/arm64
+[ $# -gt 0 ] || set -- linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 [ -f controller/ui/dist/index.html ] || { echo "the web console is not built: run make ui" >&2; exit 1; }
 tar=$(command -v gtar || command -v tar)
 
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
-if [ -z "${VERSION:-}" ]; then
-  VERSION=$(git describe --tags --exact-match --match 'v[0-9]*' 2> /dev/null || echo "0.0.0-dev.$SOURCE_DATE_EPOCH.g$(git rev-parse --short=12 HEAD)")
-  git diff --quiet HEAD || VERSION+=.dirty
-fi
-export VERSION=${VERSION#v}
+VERSION=$(scripts/build/version.sh)
+export VERSION
 dist=${DIST:-dist}
 mkdir -p "$dist"
-rm -rf "$dist"/alluvium[_-]* "$dist"/linux_* "$dist"/darwin_* "$dist/SHA256SUMS"
+rm -rf "$dist"/alluvium[_-]* "$dist"/linux_* "$dist"/darwin_* "$dist"/SHA256SUMS*
 
 # build OS ARCH DIR builds independently of the host's C library, paths, settings and toolchain.
 build() {
   GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) GOFLAGS='' GOEXPERIMENT=simd CGO_ENABLED=0 GOOS=$1 GOARCH=$2 GOAMD64=v1 GOARM64=v8.0 \
-    go build -tags grpcnotrace -trimpath -buildvcs=false -ldflags "-s -w -X github.com/alluviumdb/alluvium/internal/obs.Version=$VERSION" -o "$3/alluvium" ./cmd/alluvium
+    go build -tags grpcnotrace -trimpath -buildvcs=false -gcflags=all=-dwarf=false \
+    -ldflags "-s -w -X github.com/alluviumdb/alluvium/internal/obs.linkedVersion=$VERSION" -o "$3/alluvium" ./cmd/alluvium
 }
 
 for platform; do

@@ -41,8 +41,13 @@ type AllOptions struct {
 	// Length is the duration of each throughput measurement. Freshness is probed for five times
 	// as long.
 	Length time.Duration
-	// Distributed configures the suite of the same name.
+	// Distributed and Pinot configure the suites of the same names.
 	Distributed DistributedOptions
+	Pinot       PinotOptions
+}
+
+func (all *AllOptions) freshness() FreshnessOptions {
+	return FreshnessOptions{Rate: 5000, Seconds: max(int(5*all.Length.Seconds()), 1), Kafka: all.Kafka}
 }
 
 // All runs every suite that the benchmark page reports, and logs its progress to log. It rewrites
@@ -80,7 +85,7 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 			continue
 		}
 		start, outcome := time.Now(), "ok"
-		if err := measureNamedSuite(ctx, results, name, &o); err != nil {
+		if err := measureNamedSuite(ctx, log, results, name, &o); err != nil {
 			outcome = "FAILED: " + err.Error()
 			errs = append(errs, fmt.Errorf("suite %s failed", name))
 		}
@@ -94,7 +99,7 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 
 // measureNamedSuite runs one suite. If the suite finishes, its results are recorded even if some of
 // its queries failed.
-func measureNamedSuite(ctx context.Context, rr *runResults, name string, o *AllOptions) error {
+func measureNamedSuite(ctx context.Context, log io.Writer, rr *runResults, name string, o *AllOptions) error {
 	var (
 		text strings.Builder
 		err  error
@@ -103,12 +108,14 @@ func measureNamedSuite(ctx context.Context, rr *runResults, name string, o *AllO
 	case "ingest":
 		err = Ingest(ctx, &text, IngestOptions{Rows: o.IngestRows, Partitions: 2, Kafka: o.Kafka})
 	case "freshness":
-		err = Freshness(ctx, &text, FreshnessOptions{Rate: 5000, Seconds: max(int(5*o.Length.Seconds()), 1), Kafka: o.Kafka})
+		err = Freshness(ctx, &text, o.freshness())
 	case "qps":
 		qps := QPSOptions{Rows: o.SSBRows, Clients: []int{32}, Length: o.Length, Alone: true, Cache: o.Cache}
 		err = measureQPS(ctx, &text, qps, []string{protoPrepared, protoHTTP})
 	case "distributed":
 		err = measureDistributed(ctx, &text, o)
+	case "pinot":
+		err = measurePinot(ctx, &text, log, o)
 	default:
 		return measureQuerySuite(ctx, rr, name, o)
 	}

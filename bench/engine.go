@@ -38,13 +38,18 @@ type dataset struct {
 	Segments int
 }
 
-// engine is a database under test. It is not safe for concurrent use.
-type engine interface {
-	name() string
+// queryTimer times queries that the process pid executes.
+type queryTimer interface {
 	pid() int
-	load(ctx context.Context, d *dataset) (LoadStats, error)
 	// run executes q runs times and returns each duration in milliseconds.
 	run(ctx context.Context, q *query, runs int) ([]float64, error)
+}
+
+// engine is a database under test. It is not safe for concurrent use.
+type engine interface {
+	queryTimer
+	name() string
+	load(ctx context.Context, d *dataset) (LoadStats, error)
 	// rows returns the result of q.check(), with nil for NULL.
 	rows(ctx context.Context, q *query) ([][]*string, error)
 	close()
@@ -61,7 +66,7 @@ func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
 
 // measure executes a query once to warm up and to measure its memory use. It then times as many
 // further executions as budget allows, but no more than runs.
-func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (meas Measurement, err error) {
+func measure(ctx context.Context, e queryTimer, q *query, runs int, budget time.Duration) (meas Measurement, err error) {
 	meter := proc.StartMeter(e.pid())
 	first, err := e.run(ctx, q, 1)
 	meas.PeakBytes, meas.AnonBytes = meter.Stop()

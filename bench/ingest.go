@@ -35,7 +35,9 @@ const ingestSchema = `{"schemaName":"bench_events",
 // ingestTable returns the config of a Kafka table with the given replication and flush threshold.
 func ingestTable(broker, topic string, copies, flushRows int) []byte {
 	return benchTable(copies, flushRows, fmt.Sprintf(`"streamType":"kafka",
-  "stream.kafka.topic.name":%q,"stream.kafka.broker.list":%q,"stream.kafka.decoder.class.name":"json",
+  "stream.kafka.topic.name":%q,"stream.kafka.broker.list":%q,
+  "stream.kafka.consumer.factory.class.name":"org.apache.pinot.plugin.stream.kafka30.KafkaConsumerFactory",
+  "stream.kafka.decoder.class.name":"org.apache.pinot.plugin.inputformat.json.JSONMessageDecoder",
   "stream.kafka.consumer.prop.auto.offset.reset":"smallest"`, topic, broker))
 }
 
@@ -56,11 +58,8 @@ func Ingest(ctx context.Context, w io.Writer, o IngestOptions) error {
 		return err
 	}
 	defer stop()
-	topic := fmt.Sprintf("bench-%d", time.Now().UnixNano())
-	if err := createTopic(ctx, broker, topic, o.Partitions); err != nil {
-		return err
-	}
-	if err := demo.Fill(ctx, []string{broker}, topic, o.Rows); err != nil {
+	topic, err := createBacklog(ctx, broker, o.Partitions, o.Rows)
+	if err != nil {
 		return err
 	}
 	s, err := startStore(ctx)
@@ -79,6 +78,15 @@ func Ingest(ctx context.Context, w io.Writer, o IngestOptions) error {
 	fmt.Fprintf(w, "| %s | %s | %d | %s | %s | %d | %d | %d |\n", brokerName(o.Kafka), report.WithCommas(rows), o.Partitions,
 		report.WithCommas(rows/wall.Seconds()), report.WithCommas(rows/cpu), idle>>20, peak>>20, s.startedIn.Milliseconds())
 	return nil
+}
+
+// createBacklog creates a topic with records for ingestSchema, and returns its name.
+func createBacklog(ctx context.Context, broker string, partitions, rows int) (string, error) {
+	topic := fmt.Sprintf("bench-%d", time.Now().UnixNano())
+	if err := createTopic(ctx, broker, topic, partitions); err != nil {
+		return "", err
+	}
+	return topic, demo.Fill(ctx, []string{broker}, topic, rows)
 }
 
 func brokerName(addr string) string {
@@ -202,13 +210,18 @@ func Freshness(ctx context.Context, w io.Writer, o FreshnessOptions) error {
 		return err
 	}
 	defer s.stop()
-	if err := s.post(ctx, "/schemas", []byte(ingestSchema)); err != nil {
+	if err := s.createTable(ctx, []byte(ingestSchema), stream.table); err != nil {
 		return err
 	}
-	if err := s.post(ctx, "/tables", stream.table); err != nil {
+	conn, err := s.connect(ctx)
+	if err != nil {
 		return err
 	}
-	lags, err := s.probe(ctx, stream, o)
+	defer conn.Close(ctx)
+	lags, err := stream.probe(ctx, o, func(mark string) (n int, err error) {
+		err = conn.QueryRow(ctx, `SELECT count(*) FROM bench_events WHERE "userID" = $1`, mark).Scan(&n)
+		return n, err
+	})
 	if err != nil {
 		return err
 	}
@@ -220,29 +233,26 @@ func Freshness(ctx context.Context, w io.Writer, o FreshnessOptions) error {
 	return nil
 }
 
+func markerRecord(mark string) []byte {
+	return fmt.Appendf(nil, `{"userID":%q,"price":1,"creationTimestamp":"2026-01-01 01:00:00"}`, mark)
+}
+
 // probe measures freshness under background load. It repeatedly sends a marker record and polls
-// until a query finds it, and returns the delay of each marker.
-func (s *store) probe(ctx context.Context, stream *probedStream, o FreshnessOptions) ([]time.Duration, error) {
-	conn, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close(ctx)
+// until count finds it, and returns the delay of each marker.
+func (stream *probedStream) probe(ctx context.Context, o FreshnessOptions, count func(mark string) (int, error)) (lags []time.Duration, err error) {
 	pctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	background := make(chan error, 1)
 	go func() { background <- stream.flow(pctx, o.Rate) }()
 	time.Sleep(stream.warmUp) // let the stream and the consumers warm up
-	var lags []time.Duration
 	for end := time.Now().Add(time.Duration(o.Seconds) * time.Second); time.Now().Before(end); {
-		mark := fmt.Sprintf("mark-%d", len(lags))
-		value := fmt.Appendf(nil, `{"userID":%q,"price":1,"creationTimestamp":"2026-01-01 01:00:00"}`, mark)
-		if err := stream.put(ctx, value); err != nil {
+		mark := fmt.Sprintf("mark-%d", time.Now().UnixNano())
+		if err := stream.put(ctx, markerRecord(mark)); err != nil {
 			return nil, err
 		}
 		acked := time.Now()
 		for n := 0; n == 0; {
-			if err := conn.QueryRow(ctx, `SELECT count(*) FROM bench_events WHERE "userID" = $1`, mark).Scan(&n); err != nil {
+			if n, err = count(mark); err != nil {
 				return nil, err
 			}
 			if n == 0 {

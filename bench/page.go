@@ -44,6 +44,7 @@ func (rr *runResults) UpdatedPage(path string) ([]byte, error) {
 		"ingest":      rr.Tables["ingest"],
 		"freshness":   rr.Tables["freshness"],
 		"qps":         rr.Tables["qps"],
+		"pinot":       rr.Tables["pinot"],
 		"distributed": rr.Tables["distributed"],
 	}
 	suites := rr.suites()

@@ -157,6 +157,13 @@ func (s *store) post(ctx context.Context, path string, body []byte) error {
 	return s.send(ctx, "POST", path, body, nil)
 }
 
+func (s *store) createTable(ctx context.Context, schema, config []byte) error {
+	if err := s.post(ctx, "/schemas", schema); err != nil {
+		return err
+	}
+	return s.post(ctx, "/tables", config)
+}
+
 // send calls the controller, and decodes the response into out unless out is nil.
 func (s *store) send(ctx context.Context, method, path string, body []byte, out any) error {
 	res, err := s.request(ctx, method, path, "application/json", bytes.NewReader(body))

@@ -11,7 +11,7 @@ import (
 
 // suiteNames lists the suites of All in the order in which they run. TPC-DS takes longest and
 // comes last, so that an interrupted run has finished as many suites as possible.
-var suiteNames = []string{"ingest", "freshness", "qps", "tpch", "flat", "ssb-joined", "hits", "distributed", "tpcds"}
+var suiteNames = []string{"ingest", "freshness", "qps", "tpch", "flat", "ssb-joined", "hits", "pinot", "distributed", "tpcds"}
 
 // Environment records what was measured, where and when.
 type Environment struct {
@@ -31,7 +31,7 @@ type runResults struct {
 	Environment Environment `json:"environment"`
 	// Queries holds the suites that compare Alluvium with its peers.
 	Queries map[string]*Result `json:"queries"`
-	// Tables holds the Markdown of the suites that measure only Alluvium.
+	// Tables holds the Markdown of the other suites.
 	Tables map[string]string `json:"tables"`
 }
 

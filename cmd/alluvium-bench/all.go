@@ -44,7 +44,7 @@ suites that finished. bench/scripts/bench.sh installs the peers, starts Kafka an
 	f := cmd.Flags()
 	f.StringVar(&o.Page, "page", "docs/benchmarks.md", "Markdown file to update; the chart is written next to it")
 	f.StringVar(&o.Commit, "commit", "unknown", "commit of the binary under test, to record on the page")
-	f.StringSliceVar(&o.Suites, "suites", nil, "suites to run: ingest, freshness, qps, tpch, flat, ssb-joined, hits, distributed, tpcds (default: all); "+
+	f.StringSliceVar(&o.Suites, "suites", nil, "suites to run: ingest, freshness, qps, tpch, flat, ssb-joined, hits, pinot, distributed, tpcds (default: all); "+
 		"the others keep their last results if the binary is unchanged")
 	f.DurationVar(&timeout, "timeout", 0, "stop after this long and keep the finished suites (default: no limit)")
 	addWorkloadFlags(f, &o, "tpch", "flat", "ssb-joined", "hits", "product", "bitemporal", "tpch:10", "product:30", "product:30:1GB")
@@ -52,6 +52,7 @@ suites that finished. bench/scripts/bench.sh installs the peers, starts Kafka an
 	f.DurationVar(&o.Length, "length", 3*time.Second, "duration of each queries-per-second measurement")
 	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	addPeerFlags(f, &o.Options)
+	addPinotFlags(f, &o.Pinot)
 	f.BoolVar(&quick, "quick", false, "use few rows and runs, to test the command rather than measure performance")
 	return cmd
 }
@@ -79,6 +80,31 @@ func benchDistributed() *cobra.Command {
 	return cmd
 }
 
+func benchPinot() *cobra.Command {
+	var o bench.AllOptions
+	cmd := &cobra.Command{
+		Use: "pinot", Short: "Compare queries, ingestion, memory and startup with an Apache Pinot cluster", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return bench.Pinot(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (required)")
+	f.IntVar(&o.SSBRows, "ssb-rows", 6_000_000, "number of rows in the SSB table")
+	f.IntVar(&o.IngestRows, "ingest-rows", 4_000_000, "number of records in the Kafka backlog")
+	f.IntVar(&o.Runs, "runs", 9, "maximum number of timed runs of each query in each of two passes")
+	f.DurationVar(&o.Budget, "budget", 500*time.Millisecond, "approximate time limit for those runs; 0 means no limit")
+	f.DurationVar(&o.Length, "length", 3*time.Second, "throughput is measured for three times this duration, and freshness for five times")
+	addPinotFlags(f, &o.Pinot)
+	return cmd
+}
+
+func addPinotFlags(f *pflag.FlagSet, o *bench.PinotOptions) {
+	f.StringVar(&o.Script, "pinot-script", "scripts/services/pinot.sh", "script that starts and stops Apache Pinot")
+	f.IntVar(&o.Port, "pinot-port", 21000, "first of the nine ports that Pinot listens on")
+	f.DurationVar(&o.WarmUp, "pinot-warm-up", time.Minute, "how long Pinot runs the queries, and then the lookups, before they are timed")
+}
+
 // addWorkloadFlags adds the flags for the sizes of the query workloads and of the clusters.
 func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions, defaultWorkloads ...string) {
 	f.Float64Var(&o.TPCHScale, "tpch-sf", 1, "TPC-H scale factor")
@@ -103,7 +129,7 @@ func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions, defaultWorkloads ..
 func useQuickSizes(cmd *cobra.Command) error {
 	for name, value := range map[string]string{
 		"tpch-sf": "0.01", "tpcds-sf": "0.1", "ssb-rows": "60000", "hits-rows": "20000", "ingest-rows": "100000",
-		"family-sf": "0.05", "runs": "1", "length": "200ms", "workloads": "tpch,flat,product:2:1GB",
+		"family-sf": "0.05", "runs": "1", "length": "200ms", "workloads": "tpch,flat,product:2:1GB", "pinot-warm-up": "1s",
 	} {
 		if cmd.Flags().Changed(name) {
 			continue

@@ -57,6 +57,6 @@ alluvium binary in the same directory as alluvium-bench.`,
 		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchSegments(), benchScale(),
 		benchRemote(), benchJSON(), benchLoad(), benchKfake(), benchFamilies(), benchFuzz(),
 	)
-	root.AddCommand(benchIsolation(), benchIdleTables(), benchTenants(), benchDistributed())
+	root.AddCommand(benchIsolation(), benchIdleTables(), benchTenants(), benchDistributed(), benchPinot())
 	return root
 }

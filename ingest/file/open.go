@@ -15,7 +15,6 @@ func Open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader,
 	case Parquet:
 		return openParquetReader(ctx, in, s, opt)
 	case Pinot:
-		in.Partitions = nil // partition directories do not apply to Pinot segments
 		return openPinot(ctx, in, s, opt)
 	}
 	f, err := openSequential(ctx, in, opt)

@@ -137,14 +137,21 @@ type pinotColumn struct {
 }
 
 func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
-	rows, err := newRowFiller(in, s, opt)
+	seg, err := OpenSegment(ctx, in, opt)
 	if err != nil {
 		return nil, err
 	}
-	r := &pinotReader{rows: rows, memory: newReservation(ctx, opt.pool)}
-	if r.seg, err = OpenSegment(ctx, in, opt); err != nil {
-		return nil, err
+	return ReadSegment(ctx, in, seg, s, opt)
+}
+
+// ReadSegment is like Open for the result of OpenSegment. It takes ownership of seg, even if it fails.
+func ReadSegment(ctx context.Context, in Input, seg *pinotseg.Segment, s *schema.Schema, opt Options) (Reader, error) {
+	in.Partitions = nil // partition directories do not apply to Pinot segments
+	rows, err := newRowFiller(in, s, opt)
+	if err != nil {
+		return nil, errors.Join(err, seg.Close())
 	}
+	r := &pinotReader{seg: seg, rows: rows, memory: newReservation(ctx, opt.pool)}
 	r.seg.Reserve = r.reserve
 	if err := r.resolve(&opt); err != nil {
 		return nil, errors.Join(err, r.Close())

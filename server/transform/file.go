@@ -29,8 +29,8 @@ func FileOptions(t *schema.Table, opt file.Options) file.Options {
 	return opt
 }
 
-// OpenFile is like file.Open but applies the table's transforms. Pinot segments are read unchanged,
-// because they were transformed when they were built.
+// OpenFile is like file.Open but applies the table's transforms. The rows of a Pinot segment were
+// transformed when it was built, so they only gain the derived columns that they lack.
 func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Options) (file.Reader, error) {
 	if in.Format == file.Pinot && privacy.RedactsRejected(t.Config) {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", file.ErrUnsupported)}
@@ -47,24 +47,32 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 	}
 	opt = FileOptions(t, opt)
 	opt.Decode.Scope = func() context.Context { return ctx }
-	if !ChangesFiles(t) || in.Format == file.Pinot {
+	if !ChangesFiles(t) {
 		return file.Open(ctx, in, s, opt)
 	}
-	r := &fileReader{path: in.Path, rejected: opt.Rejected}
-	var err error
-	if r.p, err = compileToRun(t.Config, s, opt.Decode, false); err != nil {
+	if in.Format == file.Pinot {
+		return openPinotSegment(ctx, in, t, opt)
+	}
+	p, err := compileToRun(t.Config, s, opt.Decode, false)
+	if err != nil {
 		if len(s.Checks) > 0 {
 			err = fmt.Errorf("%w; if a constraint is the cause, load the file with COPY", err)
 		}
 		return nil, err
 	}
+	return newFileReader(in, p, opt, func(s *schema.Schema, opt file.Options) (file.Reader, error) { return file.Open(ctx, in, s, opt) })
+}
+
+// newFileReader passes the rows of the reader that open returns through p.
+func newFileReader(in file.Input, p *pipeline, opt file.Options, open func(*schema.Schema, file.Options) (file.Reader, error)) (_ file.Reader, err error) {
+	r := &fileReader{p: p, path: in.Path, rejected: opt.Rejected}
 	if opt.Decode = r.p.readOptions; r.rejected != nil {
 		opt.Rejected = func(e *file.Error) {
 			r.gaps = append(r.gaps, e.Row)
 			r.rejected(r.p.redactRowError(e))
 		}
 	}
-	if r.Reader, err = file.Open(ctx, in, r.p.read, opt); err != nil {
+	if r.Reader, err = open(r.p.read, opt); err != nil {
 		return nil, err
 	}
 	return r, nil

@@ -20,6 +20,11 @@ func (x *exprBinder) operator(e *pg.A_Expr) (plan.Expr, error) {
 	if len(parts) > 1 && parts[0] != "pg_catalog" {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "operator does not exist: %s.%s", parts[0], name).At(loc)
 	}
+	if (name == "~~" || name == "!~~") && x.Pinot() && x.nested == 0 && !x.stmt.Built {
+		// Pinot's LIKE ignores case. Views, functions and the stored expressions of a built statement, such as
+		// CHECK constraints, must select the same rows in every session.
+		name += "*"
+	}
 	switch e.Kind {
 	case pg.A_Expr_Kind_AEXPR_IN:
 		return x.in(e, name)

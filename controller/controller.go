@@ -260,7 +260,7 @@ func (c *Controller) WaitReady(ctx context.Context) error {
 func (c *Controller) self() *pb.Instance {
 	in := &pb.Instance{
 		Id: c.cfg.ID, Role: pb.Role_ROLE_CONTROLLER, HttpAddr: c.cfg.AdvertiseHTTP, GrpcAddr: c.cfg.AdvertiseGRPC,
-		RaftAddr: c.cfg.AdvertiseRaft, ProtocolVersion: api.ProtocolVersion, Build: c.cfg.Version,
+		ProtocolVersion: api.ProtocolVersion, Build: c.cfg.Version,
 		Processor: simd.Processor(), Kernels: simd.Summary(),
 		CommandVersion: cmdversion.Newest, ClusterKey: c.cfg.Keys.ClusterKey(),
 	}

@@ -23,7 +23,7 @@ const (
 	formatFile = "FORMAT"
 	// storageFormat is the content of formatFile. It is never encrypted. Increment the number when
 	// stored data changes in a way that makes existing data unreadable.
-	storageFormat = "alluvium storage format 10"
+	storageFormat = "alluvium storage format 11"
 	// maxMarkerBytes limits how much of an unknown marker is read and quoted.
 	maxMarkerBytes = 64
 )

@@ -533,7 +533,6 @@ type Instance struct {
 	ProtocolVersion uint32                 `protobuf:"varint,9,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	Build           string                 `protobuf:"bytes,10,opt,name=build,proto3" json:"build,omitempty"`
 	JoinedMicros    int64                  `protobuf:"varint,11,opt,name=joined_micros,json=joinedMicros,proto3" json:"joined_micros,omitempty"`
-	RaftAddr        string                 `protobuf:"bytes,12,opt,name=raft_addr,json=raftAddr,proto3" json:"raft_addr,omitempty"`
 	CommandVersion  uint32                 `protobuf:"varint,13,opt,name=command_version,json=commandVersion,proto3" json:"command_version,omitempty"` // highest supported command version; 0 if it has never started
 	Processor       string                 `protobuf:"bytes,15,opt,name=processor,proto3" json:"processor,omitempty"`
 	Kernels         string                 `protobuf:"bytes,16,opt,name=kernels,proto3" json:"kernels,omitempty"` // SIMD instruction set in use
@@ -655,13 +654,6 @@ func (x *Instance) GetJoinedMicros() int64 {
 		return x.JoinedMicros
 	}
 	return 0
-}
-
-func (x *Instance) GetRaftAddr() string {
-	if x != nil {
-		return x.RaftAddr
-	}
-	return ""
 }
 
 func (x *Instance) GetCommandVersion() uint32 {
@@ -4871,7 +4863,6 @@ type RereadRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	FromSequence  uint64                 `protobuf:"varint,2,opt,name=from_sequence,json=fromSequence,proto3" json:"from_sequence,omitempty"`
-	FromText      string                 `protobuf:"bytes,3,opt,name=from_text,json=fromText,proto3" json:"from_text,omitempty"` // the start offset, formatted for display
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4918,13 +4909,6 @@ func (x *RereadRange) GetFromSequence() uint64 {
 		return x.FromSequence
 	}
 	return 0
-}
-
-func (x *RereadRange) GetFromText() string {
-	if x != nil {
-		return x.FromText
-	}
-	return ""
 }
 
 // Partition is a stream partition of a table.
@@ -7376,7 +7360,6 @@ type PartitionResume struct {
 	TimeMicros int64                  `protobuf:"varint,3,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	// The offset to skip to; empty to resume a stopped partition.
 	SkipTo        []byte `protobuf:"bytes,4,opt,name=skip_to,json=skipTo,proto3" json:"skip_to,omitempty"`
-	SkipToText    string `protobuf:"bytes,5,opt,name=skip_to_text,json=skipToText,proto3" json:"skip_to_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7437,13 +7420,6 @@ func (x *PartitionResume) GetSkipTo() []byte {
 		return x.SkipTo
 	}
 	return nil
-}
-
-func (x *PartitionResume) GetSkipToText() string {
-	if x != nil {
-		return x.SkipToText
-	}
-	return ""
 }
 
 // PartitionEnd is where a finished partition continues if its stream is re-created.
@@ -19427,7 +19403,7 @@ var File_pb_cluster_proto protoreflect.FileDescriptor
 
 const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x10pb/cluster.proto\x12\x13alluvium.cluster.v1\"\xfa\x04\n" +
+	"\x10pb/cluster.proto\x12\x13alluvium.cluster.v1\"\xdd\x04\n" +
 	"\bInstance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x19.alluvium.cluster.v1.RoleR\x04role\x12\x12\n" +
@@ -19440,8 +19416,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x10protocol_version\x18\t \x01(\rR\x0fprotocolVersion\x12\x14\n" +
 	"\x05build\x18\n" +
 	" \x01(\tR\x05build\x12#\n" +
-	"\rjoined_micros\x18\v \x01(\x03R\fjoinedMicros\x12\x1b\n" +
-	"\traft_addr\x18\f \x01(\tR\braftAddr\x12'\n" +
+	"\rjoined_micros\x18\v \x01(\x03R\fjoinedMicros\x12'\n" +
 	"\x0fcommand_version\x18\r \x01(\rR\x0ecommandVersion\x12\x1c\n" +
 	"\tprocessor\x18\x0f \x01(\tR\tprocessor\x12\x18\n" +
 	"\akernels\x18\x10 \x01(\tR\akernels\x12\x1a\n" +
@@ -19879,11 +19854,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rTaskWatermark\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\tR\x05value\"m\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\"P\n" +
 	"\vRereadRange\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12#\n" +
-	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\x12\x1b\n" +
-	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\xcb\x06\n" +
+	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\"\xcb\x06\n" +
 	"\tPartition\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
@@ -20116,15 +20090,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n" +
 	"\vtime_micros\x18\x03 \x01(\x03R\n" +
 	"timeMicros\x12\x1a\n" +
-	"\binstance\x18\x04 \x01(\tR\binstance\"\x9b\x01\n" +
+	"\binstance\x18\x04 \x01(\tR\binstance\"y\n" +
 	"\x0fPartitionResume\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\tR\asegment\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x1f\n" +
 	"\vtime_micros\x18\x03 \x01(\x03R\n" +
 	"timeMicros\x12\x17\n" +
-	"\askip_to\x18\x04 \x01(\fR\x06skipTo\x12 \n" +
-	"\fskip_to_text\x18\x05 \x01(\tR\n" +
-	"skipToText\"\x87\x01\n" +
+	"\askip_to\x18\x04 \x01(\fR\x06skipTo\"\x87\x01\n" +
 	"\fPartitionEnd\x12#\n" +
 	"\rnext_sequence\x18\x01 \x01(\x04R\fnextSequence\x12\x19\n" +
 	"\bnext_seq\x18\x02 \x01(\x04R\anextSeq\x12\x16\n" +

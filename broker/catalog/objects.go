@@ -71,10 +71,9 @@ type Definition struct {
 
 	Sequence *Sequence `json:"sequence,omitempty"`
 
-	Args     []Column `json:"args,omitempty"`
-	Returns  string   `json:"returns,omitempty"`
-	Set      bool     `json:"set,omitempty"`
-	Language string   `json:"language,omitempty"`
+	Args    []Column `json:"args,omitempty"`
+	Returns string   `json:"returns,omitempty"`
+	Set     bool     `json:"set,omitempty"`
 	// Published makes a function an Endpoint, whose responses may be reused for CacheTime.
 	Published bool          `json:"published,omitempty"`
 	CacheTime time.Duration `json:"cacheTime,omitempty"`

@@ -147,8 +147,7 @@ func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
 			continue
 		}
 		p = clone(p)
-		p.Resume = &pb.PartitionResume{Segment: seg.Name, From: "offset:" + m.OffsetText, TimeMicros: t.cmd.TimeMicros,
-			SkipTo: m.Offset, SkipToText: m.OffsetText}
+		p.Resume = &pb.PartitionResume{Segment: seg.Name, From: "offset:" + m.OffsetText, TimeMicros: t.cmd.TimeMicros, SkipTo: m.Offset}
 		t.setPartition(p)
 	}
 	if len(again) == 0 {

@@ -36,7 +36,7 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 			return nil, apierr.Conflict("partition %d of table %q is already being re-ingested by load %d", m.Partition, tab.Name, other)
 		}
 		t.requestSeal(seg, l.Id)
-		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence, FromText: m.OffsetText})
+		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence})
 	}
 	t.trimLoads(tab.Id)
 	t.work.SetLoad(l)

@@ -14,8 +14,6 @@ func putPosition(w *frame.Writer, at, before *mutable.Position) {
 	w.Text(at.Mark)
 	w.Uint(at.Records)
 	w.Uint(at.Rejected)
-	w.Int(at.MaxEventMicros)
-	w.Int(at.MaxArrivalMicros)
 	marks, errs := at.Marks[len(before.Marks):], at.Errors[len(before.Errors):]
 	w.Uint(uint64(len(marks)))
 	for _, m := range marks {
@@ -36,7 +34,7 @@ func putPosition(w *frame.Writer, at, before *mutable.Position) {
 func readPosition(r *frame.Reader, before mutable.Position) mutable.Position {
 	at := mutable.Position{
 		Rows: uint32(r.Uint()), NextOffset: r.Text(), Mark: r.Text(), Records: r.Uint(), Rejected: r.Uint(),
-		MaxEventMicros: r.Int(), MaxArrivalMicros: r.Int(), Marks: before.Marks, Errors: before.Errors,
+		Marks: before.Marks, Errors: before.Errors,
 	}
 	for range r.Count() {
 		at.Marks = append(at.Marks, segment.SeqMark{Offset: r.Text(), Seq: r.Uint()})

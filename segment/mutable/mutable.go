@@ -81,9 +81,6 @@ type Commit struct {
 	// Marks holds the commit's new entries for the segment's sparse mapping from stream offsets to
 	// row sequence numbers. MarkDue determines which records get an entry.
 	Marks []segment.SeqMark
-	// MaxEventMicros and MaxArrivalMicros are the latest event time and stream timestamp in the
-	// commit, or 0 if unknown. They are used to measure data freshness.
-	MaxEventMicros, MaxArrivalMicros int64
 }
 
 // Segment is a consuming segment. Append, Commit and Seal must be called from a single goroutine.
@@ -323,18 +320,16 @@ func (s *Segment) LastMark() segment.SeqMark { return s.marks[len(s.marks)-1] }
 // publish returns the state that results from applying commit c to prev.
 func (s *Segment) publish(prev *state, c Commit) *state {
 	st := &state{
-		seg:        s,
-		rows:       s.rows,
-		next:       c.NextOffset,
-		mark:       cmp.Or(c.Mark, prev.mark),
-		records:    prev.records + c.Records,
-		rejected:   prev.rejected + c.Rejected,
-		maxEvent:   max(prev.maxEvent, c.MaxEventMicros),
-		maxArrival: max(prev.maxArrival, c.MaxArrivalMicros),
-		marks:      s.marks,
-		errors:     s.errors,
-		cols:       make([]columnState, len(s.cols)),
-		views:      make([]atomic.Pointer[Column], len(s.cols)),
+		seg:      s,
+		rows:     s.rows,
+		next:     c.NextOffset,
+		mark:     cmp.Or(c.Mark, prev.mark),
+		records:  prev.records + c.Records,
+		rejected: prev.rejected + c.Rejected,
+		marks:    s.marks,
+		errors:   s.errors,
+		cols:     make([]columnState, len(s.cols)),
+		views:    make([]atomic.Pointer[Column], len(s.cols)),
 	}
 	for i, w := range s.cols {
 		st.cols[i] = w.state()

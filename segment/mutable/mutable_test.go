@@ -198,10 +198,9 @@ func TestSegmentMetadata(t *testing.T) {
 		t.Fatalf("metadata before the commit: %+v", m)
 	}
 	rowErr := segment.RowError{Partition: 1, Offset: "7", Reason: "bad"}
-	mustCommit(t, s, Commit{NextOffset: "b", Records: 12, Rejected: 2, Errors: []segment.RowError{rowErr},
-		MaxEventMicros: 9000, MaxArrivalMicros: 50})
+	mustCommit(t, s, Commit{NextOffset: "b", Records: 12, Rejected: 2, Errors: []segment.RowError{rowErr}})
 	mustAppend(t, s, demoBatch(10, 5))
-	mustCommit(t, s, Commit{NextOffset: "c", Records: 5, MaxEventMicros: 14000})
+	mustCommit(t, s, Commit{NextOffset: "c", Records: 5})
 
 	got := *s.Metadata()
 	if len(got.Columns) != 6 {
@@ -221,7 +220,7 @@ func TestSegmentMetadata(t *testing.T) {
 		t.Errorf("time column: %+v", at)
 	}
 	st := s.Snapshot().Position()
-	if st.Rows != 15 || st.MaxEventMicros != 14000 || st.MaxArrivalMicros != 50 || st.NextOffset != "c" {
+	if st.Rows != 15 || st.NextOffset != "c" {
 		t.Errorf("position: %+v", st)
 	}
 }

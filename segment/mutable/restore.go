@@ -9,20 +9,18 @@ import (
 
 // Position is a segment's stream position and counters as of one commit.
 type Position struct {
-	Rows                             uint32
-	NextOffset, Mark                 string
-	Records, Rejected                uint64
-	MaxEventMicros, MaxArrivalMicros int64
-	Marks                            []segment.SeqMark
-	Errors                           []segment.RowError
+	Rows              uint32
+	NextOffset, Mark  string
+	Records, Rejected uint64
+	Marks             []segment.SeqMark
+	Errors            []segment.RowError
 }
 
 // Position returns the position of the view.
 func (v *View) Position() Position {
 	st := v.st
 	return Position{
-		Rows: st.rows, NextOffset: st.next, Mark: st.mark, Records: st.records, Rejected: st.rejected,
-		MaxEventMicros: st.maxEvent, MaxArrivalMicros: st.maxArrival, Marks: st.marks, Errors: st.errors,
+		Rows: st.rows, NextOffset: st.next, Mark: st.mark, Records: st.records, Rejected: st.rejected, Marks: st.marks, Errors: st.errors,
 	}
 }
 
@@ -50,7 +48,7 @@ func (s *Segment) Restore(blocks []*Block, open []*Rows, at Position) error {
 	s.marks, s.errors = at.Marks, at.Errors
 	s.account()
 	s.state.Store(s.publish(&state{records: at.Records, rejected: at.Rejected}, Commit{
-		NextOffset: at.NextOffset, Mark: at.Mark, MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
+		NextOffset: at.NextOffset, Mark: at.Mark,
 	}))
 	return nil
 }

@@ -13,14 +13,13 @@ import (
 // state is the snapshot published by one commit and shared by its views. It is immutable except for
 // lazily computed fields.
 type state struct {
-	seg                  *Segment
-	rows                 uint32
-	next, mark           string
-	records, rejected    uint64
-	maxEvent, maxArrival int64
-	marks                []segment.SeqMark
-	errors               []segment.RowError
-	cols                 []columnState
+	seg               *Segment
+	rows              uint32
+	next, mark        string
+	records, rejected uint64
+	marks             []segment.SeqMark
+	errors            []segment.RowError
+	cols              []columnState
 
 	views []atomic.Pointer[Column]
 	once  sync.Once

@@ -123,7 +123,7 @@ func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
 	rejected.Add(a.rejections)
 	commit := mutable.Commit{
 		NextOffset: string(b.Next), Records: uint64(countNewRecords(b)), Rejected: uint64(rejected.Count),
-		Mark: b.Mark, Errors: rejected.List, Marks: marks, MaxArrivalMicros: streams.NewestArrival(b),
+		Mark: b.Mark, Errors: rejected.List, Marks: marks,
 	}
 	if err := a.live.Commit(commit); err != nil {
 		return err
@@ -185,7 +185,6 @@ func (a *appender) truncate(end *pb.Segment) (*mutable.View, error) {
 	}
 	earlier, err := all.Cut(mutable.Position{
 		Rows: uint32(end.Rows), NextOffset: string(end.EndOffset), Records: end.Records, Rejected: end.Rejected,
-		MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
 	})
 	if err != nil {
 		return nil, err

@@ -80,7 +80,7 @@ func (co *carryOver) moveTo(live *mutable.Segment) error {
 	}
 	return live.Commit(mutable.Commit{
 		NextOffset: at.NextOffset, Mark: at.Mark, Records: at.Records - co.end.Records, Rejected: at.Rejected - co.end.Rejected,
-		Errors: at.Errors[len(co.end.Errors):], Marks: co.marks, MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
+		Errors: at.Errors[len(co.end.Errors):], Marks: co.marks,
 	})
 }
 

@@ -350,7 +350,7 @@ func (r *Reader) Rejections(t *schema.Table, b *ingest.RawBatch, rejected ...ing
 func (r *Reader) Summarize(b *ingest.RawBatch, rows int, rejected writelog.RejectedRecords) BatchSummary {
 	s := BatchSummary{
 		Offset: r.FormatOffset(b.Next), Records: len(b.Records), Rows: rows, Rejected: rejected,
-		lag: b.Lag, lagMillis: b.LagMillis, backlog: IsBacklog(b), arrival: NewestArrival(b), fetchedAt: r.fetchedAt,
+		lag: b.Lag, lagMillis: b.LagMillis, backlog: IsBacklog(b), arrival: newestArrival(b), fetchedAt: r.fetchedAt,
 	}
 	for i := range b.Records {
 		if r := &b.Records[i]; r.Value == nil && r.RejectReason == "" {

@@ -41,8 +41,8 @@ func sampleOf(t *schema.Table, rec *ingest.Record) string {
 // IsBacklog reports whether a batch is far from the end of its partition.
 func IsBacklog(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.LagMillis > 10_000 }
 
-// NewestArrival returns the stream timestamp of a batch's last record in µs, or 0 if it has none.
-func NewestArrival(b *ingest.RawBatch) int64 {
+// newestArrival returns the stream timestamp of a batch's last record in µs, or 0 if it has none.
+func newestArrival(b *ingest.RawBatch) int64 {
 	if len(b.Records) == 0 {
 		return 0
 	}

@@ -100,7 +100,7 @@ func checkSameResult(old *pb.SQLObject, def *catalog.Definition) error {
 }
 
 func functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
-	def := &catalog.Definition{Language: "sql"}
+	def := &catalog.Definition{}
 	if err := functionOptions(c, def); err != nil {
 		return nil, err
 	}

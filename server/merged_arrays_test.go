@@ -95,17 +95,21 @@ func TestAcknowledgedArrayElementsSurvive(t *testing.T) {
 
 func TestOverflowingIncrementsAreRejected(t *testing.T) {
 	for _, writable := range []bool{false, true} {
-		testutil.VirtualTime(t, func(t *testing.T) {
-			f := startFeedCluster(t, 1)
-			f.exec(fmt.Sprintf(`CREATE TABLE fed (id int PRIMARY KEY, n smallint, total numeric) WITH (mode = partial_upsert, stream.writable = %t,
-				config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT","total":"INCREMENT"}}}', %s)`, writable, fedStream))
-			records := slices.Repeat([]string{`{"id":1,"n":10000,"total":1.25}`}, 600) // enough for upsert.ErrManyOverflows
-			f.first.stream.Add(0, append(records, `{"id":1,"n":7,"total":1}`)...)
-			awaitResult(t, f.conn, "SELECT n, total::text FROM fed", "30007 4.75\n")
-			awaitResult(t, f.conn, `SELECT DISTINCT 1 FROM system.ingestion_errors WHERE reason LIKE '%would overflow column "n"%'`, "1\n")
-			if writable {
-				expectCode(t, f.conn, "INSERT INTO fed VALUES (1, 10000)", "22003")
-			}
+		t.Run(fmt.Sprint("writable=", writable), func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) { testOverflowingIncrements(t, writable) })
 		})
+	}
+}
+
+func testOverflowingIncrements(t *testing.T, writable bool) {
+	f := startFeedCluster(t, 1)
+	f.exec(fmt.Sprintf(`CREATE TABLE fed (id int PRIMARY KEY, n smallint, total numeric) WITH (mode = partial_upsert, stream.writable = %t,
+		config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT","total":"INCREMENT"}}}', %s)`, writable, fedStream))
+	records := slices.Repeat([]string{`{"id":1,"n":10000,"total":1.25}`}, 600) // enough for upsert.ErrManyOverflows
+	f.first.stream.Add(0, append(records, `{"id":1,"n":7,"total":1}`)...)
+	awaitResult(t, f.conn, "SELECT n, total::text FROM fed", "30007 4.75\n")
+	awaitResult(t, f.conn, `SELECT DISTINCT 1 FROM system.ingestion_errors WHERE reason LIKE '%would overflow column "n"%'`, "1\n")
+	if writable {
+		expectCode(t, f.conn, "INSERT INTO fed VALUES (1, 10000)", "22003")
 	}
 }

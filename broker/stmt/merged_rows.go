@@ -2,6 +2,7 @@ package stmt
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,9 @@ func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, table uin
 	rel := env.Catalog().ByTableID(table)
 	if rel == nil || rel.Table == nil || !rel.Table.MergeCanFail() {
 		return func() {}, nil
+	}
+	if how := rel.Table.MergedBy(); !slices.Contains(how, schema.Append) && !slices.Contains(how, schema.Union) {
+		return func() {}, env.mergeUncommitted(ctx, rel.Table, writes) // the size of a commit does not bound a sum
 	}
 	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
 	leave, err := env.arrayWrites.admit(limited.Context, table, min(bytes, segment.MaxMergedArrayBytes))

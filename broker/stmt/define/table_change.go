@@ -245,7 +245,11 @@ func (c *tableChange) updateAttachments(ctx context.Context, table *schema.Table
 		if c.next.Schema.IndexID(was.ID) < 0 {
 			continue
 		}
-		f := &table.Schema.Fields[table.Schema.Index(was.Name)]
+		at := table.Schema.Index(was.Name)
+		if at < 0 {
+			return sqlerr.New(sqlerr.SerializationFailure, "column %q of table %q was changed concurrently", was.Name, catalog.BaseName(c.rel.Raw))
+		}
+		f := &table.Schema.Fields[at]
 		if f.ID != was.ID {
 			ids[was.ID] = f.ID
 			add(moveComment(c.env, c.rel.ID, was.ID, f.ID))

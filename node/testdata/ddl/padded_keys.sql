@@ -16,6 +16,8 @@ INSERT INTO padded VALUES ('a', NULL), (NULL, 'a')
 > INSERT 0 2
 SELECT count(DISTINCT coalesce(a, b)) * count(DISTINCT coalesce(a, 'a')) * count(DISTINCT greatest(a, b)) FROM padded
 > 1
+SELECT concat(CASE WHEN a = 'a' THEN a END, '.') FROM padded WHERE b IS NULL
+> a .
 SELECT count(DISTINCT x) FROM (VALUES ('a'::char(2)), ('a'::char(3))) v (x)
 > 1
 DROP TABLE padded

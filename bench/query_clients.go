@@ -124,6 +124,8 @@ type httpClient struct {
 	// head is the request up to the Content-Length value. options holds the queryOptions.
 	head, options string
 	body          []byte // response body
+	// closed is set if the server has ended the connection with its last response, as Pinot does after 256 requests.
+	closed bool
 }
 
 func newHTTPClient(j *loadJob) (*httpClient, error) {
@@ -146,6 +148,14 @@ func newHTTPClient(j *loadJob) (*httpClient, error) {
 }
 
 func (c *httpClient) query(key string) error {
+	if c.closed {
+		c.close()
+		next, err := newHTTPClient(c.job)
+		if err != nil {
+			return err
+		}
+		*c = *next
+	}
 	body, err := json.Marshal(map[string]string{"sql": c.job.text(key), "queryOptions": c.options})
 	if err != nil {
 		return err
@@ -184,6 +194,8 @@ func (c *httpClient) readResponse() (status string, err error) {
 			}
 		case "Transfer-Encoding":
 			chunked = value == "chunked"
+		case "Connection":
+			c.closed = value == "close"
 		}
 	}
 	c.body = c.body[:0]

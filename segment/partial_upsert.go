@@ -48,7 +48,7 @@ func add(t schema.Type, a, b column.Value) (sum column.Value, fits bool) {
 	case kind == schema.KindDecimal:
 		n := column.AddNumeric(a.Numeric(), b.Numeric())
 		sum = column.NumericValue(t, n)
-		return sum, !sum.D.IsWide() && (precision == 0 || n.IsSpecial() || n.WholeDigits() <= precision-scale)
+		return sum, !sum.D.IsWide() && (precision == 0 || n.IsSpecial() || n.Sign() == 0 || n.WholeDigits() <= precision-scale)
 	case t.IsScaled():
 		return sum, column.Int128From(sum.I).DigitCount() <= precision
 	case kind == schema.KindFloat32 || kind == schema.KindFloat64:

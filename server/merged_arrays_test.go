@@ -113,3 +113,57 @@ func testOverflowingIncrements(t *testing.T, writable bool) {
 		expectCode(t, f.conn, "INSERT INTO fed VALUES (1, 10000)", "22003")
 	}
 }
+
+// Another write commits between the check of an INSERT and its commit.
+func TestAcknowledgedIncrementsSurvive(t *testing.T) {
+	for _, c := range []struct{ typ, stored, racing, own, code, want string }{
+		{"smallint", "1", "1", "1", "", "3"},
+		{"smallint", "32000", "1", "1", "", "32002"},
+		{"smallint", "32766", "1", "1", "22003", "32767"},
+		{"int", "0", "-2147483648", "-1", "22003", "-2147483648"},
+		{"bigint", "0", "1", "9223372036854775807", "22003", "1"},
+		{"numeric(4,2)", "1", "98", "1", "22003", "99.00"},
+		{"numeric(20,20)", "0.5", "0.25", "-0.75", "", "0.00000000000000000000"},
+		{"numeric", "1", "1e-30", "1e10", "22003", "1.000000000000000000000000000001"},
+		{"real", "0", "3.4e38", "1e37", "22003", "3.4e+38"},
+	} {
+		for _, streamed := range []bool{false, true} {
+			t.Run(fmt.Sprint(c.typ, " ", c.stored, " streamed=", streamed), func(t *testing.T) {
+				testutil.VirtualTime(t, func(t *testing.T) {
+					f := startFeedCluster(t, 1)
+					f.exec(`CREATE TABLE fed (id int PRIMARY KEY, n ` + c.typ + `) WITH (mode = partial_upsert, buckets = 2, stream.writable = true,
+						config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}', ` + fedStream + ")")
+					insert := func(n string) string { return "INSERT INTO fed VALUES (1, " + n + ")" }
+					f.exec(insert(c.stored))
+					other := connectTo(t, &racingCommit{f.first.ctl, func() {
+						if streamed {
+							f.first.stream.Add(0, `{"id":1,"n":`+c.racing+`}`)
+							time.Sleep(2 * time.Second)
+						} else {
+							f.exec(insert(c.racing))
+						}
+					}}, f)
+					if c.code != "" {
+						expectCode(t, other, insert(c.own), c.code)
+					} else if _, err := other.Exec(t.Context(), insert(c.own)); err != nil {
+						t.Fatal(err)
+					}
+					awaitResult(t, f.conn, "SELECT n::text FROM fed", c.want+"\n")
+					awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors", "0\n")
+				})
+			})
+		}
+	}
+}
+
+func TestRecordWithManyOverflowsIsRejected(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		f.exec(`CREATE TABLE fed (id int PRIMARY KEY, n smallint) WITH (mode = partial_upsert, paths = 'n = $.items[*].n',
+			config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}', ` + fedStream + ")")
+		small := `{"id":1,"items":[{"n":1}]}`
+		f.first.stream.Add(0, small, `{"id":1,"items":[`+strings.Repeat(`{"n":30000},`, 1000)+`{"n":1}]}`, small)
+		awaitResult(t, f.conn, "SELECT n FROM fed", "2\n")
+		awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors WHERE reason LIKE 'too many rows overflow%'", "1\n")
+	})
+}

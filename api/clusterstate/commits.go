@@ -25,6 +25,9 @@ const (
 	// CodeLayoutSwitching means that a table accepts no rows because a rewrite is about to switch it to
 	// a new layout. See WritesBlockedUntil.
 	CodeLayoutSwitching = http.StatusUpgradeRequired
+	// CodeSumsDrifted means that concurrent commits have exceeded a pb.DriftLimit. The caller can check
+	// its sums again and resend the commit.
+	CodeSumsDrifted = http.StatusRequestedRangeNotSatisfiable
 	// CodeTokenReused means that the commit's idempotency token was already used for a commit with
 	// different changes.
 	CodeTokenReused = http.StatusLocked

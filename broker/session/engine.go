@@ -162,7 +162,7 @@ func New(cfg Config) *Engine {
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,
 		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
-		Admission: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
+		Admission: resource.NewAdmissionQueue(), MergeSlots: stmt.NewMergeSlots(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}
 	return e
 }

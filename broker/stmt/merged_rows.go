@@ -3,15 +3,16 @@ package stmt
 import (
 	"context"
 	"slices"
-	"sync"
+	"strconv"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -23,75 +24,95 @@ import (
 //
 // That check does not see concurrent commits, so together they can exceed segment.MaxMergedArrayBytes. To bound the
 // excess, a broker lets only that many bytes of a table be between their check and their commit.
-func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, table uint32, bytes int64) (release func(), err error) {
-	rel := env.Catalog().ByTableID(table)
+//
+// A sum has no room for an excess. As in the escrow method (O'Neil, 1986), the commit therefore states how far
+// concurrent commits may have moved the table's sums. If its own sums are far from their limits, that is far enough
+// for writers not to conflict. Otherwise, no other commit may come between the check and the commit.
+func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, rows txn.MergedRows) (check txn.MergeCheck, _ error) {
+	rel := env.Catalog().ByTableID(rows.Table)
 	if rel == nil || rel.Table == nil || !rel.Table.MergeCanFail() {
-		return func() {}, nil
+		return txn.MergeCheck{Release: func() {}}, nil
 	}
-	if how := rel.Table.MergedBy(); !slices.Contains(how, schema.Append) && !slices.Contains(how, schema.Union) {
-		return func() {}, env.mergeUncommitted(ctx, rel.Table, writes) // the size of a commit does not bound a sum
-	}
-	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
-	leave, err := env.arrayWrites.admit(limited.Context, table, min(bytes, segment.MaxMergedArrayBytes))
-	if done(); err != nil {
-		return nil, err
+	leave, err := env.admitMerges(ctx, rel.Table, rows)
+	if err != nil {
+		return check, err
 	}
 	defer func() {
-		if release == nil { // also after a panic
+		if check.Release == nil { // also after a panic
 			leave()
 		}
 	}()
-	if err := env.mergeUncommitted(ctx, rel.Table, writes); err != nil {
-		return nil, err
+	if rows.Drift > 0 {
+		// The query below sees at least this state.
+		check.Drift = &pb.DriftLimit{TableId: rows.Table, Seen: env.ClusterState().Tables[rows.Table].StreamState().GetSumDrift()}
 	}
-	return leave, nil
+	hasLargeSum, err := env.mergeUncommitted(ctx, rel.Table, writes)
+	if err != nil {
+		return check, err
+	}
+	if check.Drift != nil && !hasLargeSum && rows.Drift <= maxOwnDrift {
+		check.Drift.Allowed = maxConcurrentDrift
+	}
+	check.Release = leave
+	return check, nil
 }
 
-// arrayWrites has a semaphore for each table with a commit in CheckMerges or after it. The zero value is ready to use.
-type arrayWrites struct {
-	mu      sync.Mutex
-	byTable map[uint32]tableArrayWrites
+// These shares of segment.SumLimit add up to less than all of it, which leaves a margin for rounding.
+const (
+	largeSumShare      = 0.5
+	maxOwnDrift        = segment.FullDrift / 8
+	maxConcurrentDrift = segment.FullDrift / 4
+)
+
+// mergeSlots is the number of Services.MergeSlots of each table. A commit takes one for each byte of rows with arrays.
+const mergeSlots = segment.MaxMergedArrayBytes
+
+// NewMergeSlots returns the value for Services.MergeSlots.
+func NewMergeSlots() *resource.UserSlots { return &resource.UserSlots{PerUser: mergeSlots} }
+
+// admitMerges waits until the broker may check and commit rows. A contended commit excludes the table's other commits.
+func (env *Env) admitMerges(ctx context.Context, t *schema.Table, rows txn.MergedRows) (leave func(), _ error) {
+	slots := 1
+	if how := t.MergedBy(); rows.Contended {
+		slots = mergeSlots
+	} else if slices.Contains(how, schema.Append) || slices.Contains(how, schema.Union) {
+		slots = int(rows.Bytes)
+	}
+	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
+	defer done()
+	return env.MergeSlots.Acquire(limited.Context, t.Name, slots)
 }
 
-type tableArrayWrites struct {
-	bytes   *semaphore.Weighted
-	commits int // admitted or waiting
-}
-
-func (a *arrayWrites) admit(ctx context.Context, table uint32, bytes int64) (leave func(), _ error) {
-	inFlight := a.count(table, 1)
-	if inFlight.Acquire(ctx, bytes) != nil {
-		a.count(table, -1)
-		return nil, context.Cause(ctx)
-	}
-	return func() { inFlight.Release(bytes); a.count(table, -1) }, nil
-}
-
-// count adds n commits to a table, and returns its semaphore.
-func (a *arrayWrites) count(table uint32, n int) *semaphore.Weighted {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.byTable == nil {
-		a.byTable = map[uint32]tableArrayWrites{}
-	}
-	w := a.byTable[table]
-	if w.commits += n; w.bytes == nil {
-		w.bytes = semaphore.NewWeighted(segment.MaxMergedArrayBytes)
-	}
-	if a.byTable[table] = w; w.commits == 0 {
-		delete(a.byTable, table)
-	}
-	return w.bytes
-}
-
-// mergeUncommitted reads the latest rows of t together with writes. Any such query fails with 54000 if an array
-// grows too large (see upsert.Index.Overlay).
-func (env *Env) mergeUncommitted(ctx context.Context, t *schema.Table, writes *txn.WriteSet) error {
+// mergeUncommitted reads the rows that writes adds to t, merged with the latest committed rows. Any such query fails
+// if a sum or an array overflows (see upsert.Index.Overlay). It reports whether a sum exceeds largeSumShare.
+func (env *Env) mergeUncommitted(ctx context.Context, t *schema.Table, writes *txn.WriteSet) (hasLargeSum bool, _ error) {
 	opt := leaf.Options{Writes: writes}
 	if env.CatchUp != nil {
 		opt.CatchUp = func() (time.Duration, error) { return env.CatchUp(ctx, CatchUpBeforeWrite) }
 	}
-	count := sql.Select{Columns: []*pg.Node{sql.CountAll()}, From: sql.From(syntax.PermanentTableRef(t.Name, ""))}
-	_, err := env.runCommitCheck(ctx, new(sql.Builder).Statement(count.Node()), plan.OneTable{Table: t}, opt)
-	return err
+	query := sql.Select{Columns: []*pg.Node{sql.CountAll()}, From: sql.From(syntax.PermanentTableRef(t.Name, ""))}
+	tests := largeSumTests(t)
+	if len(tests) > 0 {
+		query.Where = []*pg.Node{sql.Op(sql.Column(segment.SeqColumnName), ">=", sql.Int(schema.FirstUncommittedSeq))}
+		query.Having = sql.Call("bool_or", sql.Or(tests...))
+	}
+	hasRow, err := env.runCommitCheck(ctx, new(sql.Builder).Statement(query.Node()), plan.OneTable{Table: t}, opt)
+	return hasRow && len(tests) > 0, err
+}
+
+// largeSumTests returns conditions of which one holds if a row of t has a sum that exceeds largeSumShare.
+func largeSumTests(t *schema.Table) (tests []*pg.Node) {
+	for i, how := range t.MergedBy() {
+		f := &t.Schema.Fields[i]
+		limit := segment.SumLimit(f.Type)
+		if how != schema.Increment || limit == 0 { // without a limit, all rows have segment.FullDrift
+			continue
+		}
+		size := sql.Call("abs", sql.Cast(sql.Column(f.Name), sql.TypeName("float8", false)))
+		tests = append(tests, sql.Op(size, ">", sql.String(strconv.FormatFloat(largeSumShare*limit, 'g', -1, 64))))
+		if precision, _ := f.Type.Digits(); f.Type.ID == schema.TypeNumeric && precision == 0 {
+			tests = append(tests, sql.Op(sql.Call("scale", sql.Column(f.Name)), ">", sql.Int(segment.MaxSumScale)))
+		}
+	}
+	return tests
 }

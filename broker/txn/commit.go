@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 
@@ -111,20 +110,6 @@ type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
 
-// checkAndSend sends a commit once its merged rows have passed CheckMerges.
-func (tx *Txn) checkAndSend(ctx context.Context, s *WriteSet) error {
-	if sizes := s.mergedBytes(); sizes != nil {
-		for _, table := range slices.Sorted(maps.Keys(sizes)) { // a fixed order prevents deadlocks
-			release, err := tx.CheckMerges(ctx, s, table, sizes[table])
-			if err != nil {
-				return unsentError{err}
-			}
-			defer release()
-		}
-	}
-	return tx.sendCommitWithRebases(ctx, s)
-}
-
 // CheckNoPendingCommit returns an error if the transaction has uncommitted writes to a temporal
 // table. CREATE TAG calls it before tagging the latest commit, because the tag would not include
 // these writes.
@@ -144,13 +129,16 @@ func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 // sendCommit asks the controllers to commit a write set. A transaction that consists only of DDL is
 // sent with DDLApplier.ApplyDDL, which revalidates the commands. Any other is sent with
 // Writer.Publish.
-func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet) error {
+func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet, limits []*pb.DriftLimit) error {
 	cmds := s.commands()
 	if len(cmds) == 0 {
 		return nil
 	}
 	if err := tx.addCommitInfo(s, cmds); err != nil {
 		return err
+	}
+	if first := slices.IndexFunc(cmds, func(c *pb.Command) bool { return c.GetCommitWrites() != nil }); first >= 0 {
+		cmds[first].GetCommitWrites().DriftLimits = limits
 	}
 	holder := tx.Locks.Load()
 	if err := holder.Check(); err != nil {

@@ -161,9 +161,9 @@ func (tx *Txn) addTemporalReads(s *WriteSet, info *pb.CommitInfo) {
 
 // sendCommitWithRebases calls sendCommit. If the controllers cannot rule out a conflict, it
 // revalidates the transaction's temporal reads against the latest commit and retries.
-func (tx *Txn) sendCommitWithRebases(ctx context.Context, s *WriteSet) error {
+func (tx *Txn) sendCommitWithRebases(ctx context.Context, s *WriteSet, limits []*pb.DriftLimit) error {
 	for rebases := 0; ; rebases++ {
-		err := tx.sendCommit(ctx, s)
+		err := tx.sendCommit(ctx, s, limits)
 		if !errors.Is(err, ErrKeysMayConflict) || rebases == maxRebases {
 			return err
 		}

@@ -52,8 +52,8 @@ type Txn struct {
 	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch
 	// CheckMerges fails if a partial upsert of the rows that s adds to a table would overflow a sum or
-	// an array. bytes is the size of those rows. On success, the caller must call release after the commit.
-	CheckMerges func(ctx context.Context, s *WriteSet, table uint32, bytes int64) (release func(), _ error)
+	// an array.
+	CheckMerges func(ctx context.Context, s *WriteSet, rows MergedRows) (MergeCheck, error)
 	// AwaitTableLocks acquires table locks for the transaction, waiting for them if necessary.
 	AwaitTableLocks func(ctx context.Context, tables []locks.Table) error
 	// Locks is nil until the session requests a lock. It is atomic because SQL functions can

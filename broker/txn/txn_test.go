@@ -106,9 +106,9 @@ func TestRowSetMapsRowsToOwnBlocks(t *testing.T) {
 func TestCommitOnceAfterFailedArrayCheck(t *testing.T) {
 	for _, merged := range []bool{false, true} {
 		tx, checked := txn.New(txn.Config{Writer: &fakeWriter{err: txn.ErrDuplicateRequest}}, settings.New()), false
-		tx.CheckMerges = func(context.Context, *txn.WriteSet, uint32, int64) (func(), error) {
+		tx.CheckMerges = func(context.Context, *txn.WriteSet, txn.MergedRows) (txn.MergeCheck, error) {
 			checked = true
-			return nil, sqlerr.New(sqlerr.ConnectionFailure, "the servers are down")
+			return txn.MergeCheck{}, sqlerr.New(sqlerr.ConnectionFailure, "the servers are down")
 		}
 		err := tx.CommitOnce(t.Context(), 1, []byte("key"), nil, func() error {
 			return tx.Apply(t.Context(), txn.Change{Table: 1, Block: &pb.WriteBlock{Rows: 1}, Merged: merged})

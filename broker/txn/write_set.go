@@ -87,19 +87,6 @@ type TableChanges struct {
 	Blocks    []*pb.WriteBlock
 }
 
-// mergedBytes returns the size of the blocks with Change.Merged by table ID, or nil if there are none.
-func (s *WriteSet) mergedBytes() (bytes map[uint32]int64) {
-	for i := range s.changes {
-		if c := &s.changes[i]; c.Merged {
-			if bytes == nil {
-				bytes = map[uint32]int64{}
-			}
-			bytes[c.Table] += int64(c.Block.Bytes)
-		}
-	}
-	return bytes
-}
-
 // Of returns what the transaction has written to a table.
 func (s *WriteSet) Of(table uint32) (out TableChanges) {
 	if s == nil {

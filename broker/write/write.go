@@ -38,6 +38,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/keyring"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 const (
@@ -162,6 +163,9 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	b := &pb.WriteBlock{
 		Id: clusterstate.BlockID(w.id, n), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
 		SchemaVersion: t.Schema.Version, RejectedBytes: uint32(len(tail)), Layout: uint32(t.BucketLayout),
+	}
+	if t.MergesRows() {
+		b.SumDrift = segment.SumDrift(t, rowblock.RunsOf(rows))
 	}
 	if t.Model().KeepsHistory() {
 		b.Digest = rowblock.Digest(rows)
@@ -357,7 +361,7 @@ func controllerError(err error) error {
 		return sqlerr.New("2BP01", "%w", err)
 	case clusterstate.CodeNoUniqueKey:
 		return sqlerr.New("42830", "%w", err)
-	case http.StatusConflict, http.StatusPreconditionFailed, clusterstate.CodeLockHeld, clusterstate.CodeLayoutSwitching:
+	case http.StatusConflict, http.StatusPreconditionFailed, clusterstate.CodeLockHeld, clusterstate.CodeLayoutSwitching, clusterstate.CodeSumsDrifted:
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: %w", err).WithHint("The transaction might succeed if retried.")
 	case http.StatusBadRequest:
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)

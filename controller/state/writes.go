@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -62,6 +63,12 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	}
 	if err := t.locks.CheckCommit(t.entry(), c, t.Table, t.Segment, t.checkReadSet); err != nil {
 		return err
+	}
+	for _, limit := range c.DriftLimits {
+		if t.Partition(limit.TableId, clusterstate.WritePartition).GetSumDrift()-limit.Seen > limit.Allowed && t.Table(limit.TableId) != nil {
+			return api.Errorf(clusterstate.CodeSumsDrifted,
+				"table %q: together with concurrent writes, the rows might overflow a column with the strategy INCREMENT", t.Table(limit.TableId).Name)
+		}
 	}
 	for _, w := range c.Tables {
 		if err := t.write(w); err != nil {
@@ -167,10 +174,15 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 	if err := t.advanceOffsets(tab, first, w); err != nil {
 		return err
 	}
+	var drift uint64
+	for _, b := range w.Blocks {
+		drift += b.SumDrift
+	}
+	first.SumDrift += drift
 	changed := make([]*pb.Partition, clusterstate.Buckets(tab))
 	if clusterstate.LayoutID(tab) == 0 {
 		changed[0] = first
-	} else if len(w.OffsetRanges) > 0 {
+	} else if len(w.OffsetRanges) > 0 || drift > 0 {
 		changed = append(changed, first)
 	}
 	for _, in := range w.Blocks {

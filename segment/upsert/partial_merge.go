@@ -20,8 +20,6 @@ type Merger struct {
 	// Memory pays for the previous and the merged values. It may be nil.
 	Memory     *resource.Account
 	OnOverflow OverflowAction
-	// CanSplit says that the caller can retry with fewer rows, which allows ErrManyOverflows.
-	CanSplit bool
 
 	fields     []schema.Field
 	strategies []schema.Strategy // merge strategy per field; "" keeps the incoming value
@@ -48,15 +46,16 @@ const (
 	// FailBatch makes Merge return the error. It is for rows that are not committed yet.
 	FailBatch OverflowAction = iota
 	// GrowArray ignores the limit on arrays. It is for acknowledged writes, which were checked before their commit.
-	// If concurrent commits overflow a sum together, there is no value to store, so it acts like RejectRow.
+	// They cannot overflow a sum (see pb.DriftLimit).
 	GrowArray
 	// RejectRow replaces the row with a copy of its previous version. It is for stream records. Dropping
 	// the row is not possible, because a commit may have numbered it already.
 	RejectRow
 )
 
-// ErrManyOverflows means that a batch must be split. Each rejected row repeats the merge, which takes quadratic time.
-var ErrManyOverflows = errors.New("too many rows of the batch overflow")
+// ErrManyOverflows means that a batch must be split or rejected. Each rejected row repeats the merge, which takes
+// quadratic time. If some rows cause this error, so does every batch that contains them.
+var ErrManyOverflows = errors.New("too many rows overflow their partial upsert strategy")
 
 // maxRemergedRows limits the product of a batch's rows and its rejected rows.
 const maxRemergedRows = 1 << 18
@@ -129,7 +128,7 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 			return out, err
 		case m.OnOverflow == FailBatch:
 			return rows, m.before[i].overflow
-		case m.CanSplit && len(m.rejected)*rows.N > maxRemergedRows:
+		case len(m.rejected)*rows.N > maxRemergedRows:
 			return rows, ErrManyOverflows
 		}
 		// Later rows of the key must be merged again.

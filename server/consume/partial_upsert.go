@@ -2,6 +2,7 @@ package consume
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -69,11 +70,15 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch, canSplit b
 	defer a.merger.Memory.Close() // a closed account cannot abort the append
 	defer sqlerr.RecoverAbort(&err)
 	a.expandRuns(a.merger.Memory)
-	a.merger.CanSplit = canSplit
 	if a.merger.OnOverflow = upsert.RejectRow; b.Acknowledged {
 		a.merger.OnOverflow = upsert.GrowArray
 	}
 	a.out.Rows, err = a.merger.Merge(x, a.out.Rows)
+	if errors.Is(err, upsert.ErrManyOverflows) && !canSplit { // a single record has been unnested
+		a.out.Rows, a.out.RecordRows = *a.out.Rows.Slice(0, 0), []uint32{0}
+		a.out.Rejected = []ingest.Rejected{{Reason: err.Error()}}
+		return nil
+	}
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -30,6 +31,7 @@ type encodedBlock struct {
 	data      []byte
 	digest    []byte
 	rows      int
+	sumDrift  uint64
 	keyHashes []uint32 // distinct hashes of the rows' primary keys, or empty; see pb.WriteBlock.KeyHashes
 }
 
@@ -47,21 +49,21 @@ type bucketRows struct {
 }
 
 // encodeRows encodes rows as one or more blocks.
-func encodeRows(rows rowblock.Runs) ([]*encodedBlock, error) {
+func encodeRows(t *schema.Table, rows rowblock.Runs) ([]*encodedBlock, error) {
 	n := rows.Len()
 	data, err := rowblock.AppendRuns(nil, n, rows)
 	if err != nil {
 		return nil, err
 	}
 	if len(data) <= maxBlockBytes || n == 1 {
-		return []*encodedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n}}, nil
+		return []*encodedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n, sumDrift: segment.SumDrift(t, rows)}}, nil
 	}
 	flat := flatten(rows, n)
-	first, err := encodeRows(rowblock.RunsOf(flat.Slice(0, n/2)))
+	first, err := encodeRows(t, rowblock.RunsOf(flat.Slice(0, n/2)))
 	if err != nil {
 		return nil, err
 	}
-	rest, err := encodeRows(rowblock.RunsOf(flat.Slice(n/2, n)))
+	rest, err := encodeRows(t, rowblock.RunsOf(flat.Slice(n/2, n)))
 	return append(first, rest...), err
 }
 
@@ -81,7 +83,7 @@ func (p *feedPart) setRows(t *schema.Table, rows rowblock.Runs, n int) (err erro
 	for b, rows := range split {
 		if rows.Len() < minBlockRows {
 			p.buckets[b].rows = rows
-		} else if p.buckets[b].blocks, err = encodeRows(rows); err != nil {
+		} else if p.buckets[b].blocks, err = encodeRows(t, rows); err != nil {
 			return err
 		}
 	}
@@ -124,6 +126,7 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 			SchemaVersion: f.table.Schema.Version,
 			Digest:        x.digest,
 			KeyHashes:     x.keyHashes,
+			SumDrift:      x.sumDrift,
 			Streamed:      true,
 		}
 		size += len(x.data)
@@ -183,7 +186,7 @@ func coalesce(t *schema.Table, parts []*feedPart, bucket schema.Bucket, hashKeys
 		if len(pending) > 1 {
 			rows = rowblock.Concat(pending...)
 		}
-		list, err := encodeRows(rows)
+		list, err := encodeRows(t, rows)
 		if len(list) == 1 && hashKeys {
 			list[0].keyHashes = rowblock.KeyHashes(rowblock.KeyColumns(t, flatten(rows, rows.Len())), clusterstate.MaxCommitKeys)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // Runner starts, steps and cancels jobs.
@@ -80,7 +81,11 @@ func (r *Runner) StepAll(ctx context.Context) error {
 
 // Step runs one step of a job and records the result, unless the job has changed meanwhile.
 func (r *Runner) Step(ctx context.Context, st *state.State, job *pb.Job, step StepFunc) error {
-	next, err := step(ctx, st, job)
+	var next *pb.AdvanceJob
+	err := safego.Call(func() (err error) { // each new leader would meet the same panic
+		next, err = step(ctx, st, job)
+		return err
+	})
 	if err != nil || next == nil {
 		return err
 	}

@@ -65,3 +65,20 @@ func TestStepSeesWhatEarlierStepsHaveChanged(t *testing.T) {
 		t.Errorf("the steps saw %v ended jobs (%v)", ended, err)
 	}
 }
+
+func TestPanicFailsOnlyItsStep(t *testing.T) {
+	r := &Runner{Cluster: proposertest.New(t), Log: slog.New(slog.DiscardHandler)}
+	steps := 0
+	r.Register("test", func(context.Context, *state.State, *pb.Job) (*pb.AdvanceJob, error) {
+		steps++
+		panic("a bug")
+	})
+	for _, subject := range []string{"a", "b"} {
+		if _, err := r.Begin(t.Context(), &pb.Job{Kind: "test", Subject: subject}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.StepAll(t.Context()); err == nil || steps != 2 {
+		t.Errorf("got %v after %d steps, want an error after 2", err, steps)
+	}
+}

@@ -76,7 +76,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		f.applyingSince.Store(&now)
 		defer f.applyingSince.Store(nil)
 	}
-	next, res := f.st.Apply(l.Index, cmd)
+	next, res := f.st.ApplyEntry(l.Index, cmd)
 	f.step(next, func(r *changeRing) { r.add(l.Index, res.Changes, res.Before, next.NumSegments()) })
 	f.countBytes(len(l.Data))
 	return res

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // Result is the outcome of applying a command.
@@ -39,6 +40,18 @@ func (r *Result) Err() error {
 // cached result. Call cmdversion.Check first.
 func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, func(t *tx) error { return cmp.Or(t.checkForeignKeys(), t.objects.CheckAcyclic(t.replaced)) })
+}
+
+// ApplyEntry is like Apply, for a committed log entry. It rejects a command that panics, which would otherwise stop
+// every controller, every restart and every restore. All replicas agree, because Apply is deterministic and leaves s
+// intact. A later release that fixes the panic must still reject that entry; see "Command versions" in DESIGN.md.
+func (s *State) ApplyEntry(index uint64, cmd *pb.Command) (next *State, res *Result) {
+	if err := safego.Call(func() error { next, res = s.Apply(index, cmd); return nil }); err != nil {
+		unchanged := newTx(s, index, cmd).State
+		// The result is not cached, because the ID in its message differs between replicas.
+		return &unchanged, &Result{Index: index, Code: http.StatusInternalServerError, Error: err.Error()}
+	}
+	return next, res
 }
 
 // ApplyPart is like Apply, for one command of a batch that is still being assembled. It skips the

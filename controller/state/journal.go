@@ -19,7 +19,7 @@ func (s *State) Replay(r io.Reader, accept func(*pb.Command) bool) (*State, erro
 	stopped := false
 	end, err := ReadJournal(r, s.ClusterID, s.Index, func(index uint64, cmd *pb.Command) {
 		if stopped = stopped || !accept(cmd); !stopped {
-			s, _ = s.Apply(index, cmd)
+			s, _ = s.ApplyEntry(index, cmd)
 		}
 	})
 	if err != nil {

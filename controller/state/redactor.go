@@ -77,7 +77,7 @@ func (r *Redactor) Command(index uint64, cmd *pb.Command) (*pb.Command, error) {
 func (r *Redactor) apply(s **State, index uint64, cmd *pb.Command) (res *Result) {
 	cmd = clone(cmd)
 	MapSecrets(cmd, r.open)
-	*s, res = (*s).Apply(index, cmd)
+	*s, res = (*s).ApplyEntry(index, cmd)
 	return res
 }
 

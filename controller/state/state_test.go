@@ -656,6 +656,14 @@ func TestSnapshotDamage(t *testing.T) {
 	}
 }
 
+func TestEntryThatPanicsIsRejected(t *testing.T) {
+	// No encoding decodes to a nil batch.
+	next, res := New().ApplyEntry(7, &pb.Command{Key: "key", Body: &pb.Command_Batch{}})
+	if _, applied := next.Applied("key"); applied || next.Index != 7 || res.Code != 500 {
+		t.Errorf("got %+v at index %d", res, next.Index)
+	}
+}
+
 func FuzzApply(f *testing.F) {
 	for _, cmd := range program(1, 30) {
 		raw, err := proto.Marshal(cmd)

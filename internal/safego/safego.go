@@ -19,13 +19,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
+// LogMessage is the message with which a recovered panic is logged. Tests of whole processes search for it.
+const LogMessage = "recovered from a panic"
+
 // Call runs f on the calling goroutine. It returns the error of f, or its panic as an error.
 func Call(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = sqlerr.Panic(p)
 			if cause := sqlerr.Cause(err); cause != "" { // sqlerr.Abort is an ordinary error
-				slog.Error("recovered from a panic", "err", err, "cause", cause)
+				slog.Error(LogMessage, "err", err, "cause", cause)
 			}
 		}
 	}()

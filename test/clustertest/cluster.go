@@ -26,6 +26,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -105,6 +106,7 @@ func Up(t *testing.T, env ...string) *Cluster {
 	c.env = append(os.Environ(), "CLUSTER_DIR="+c.Dir, "CLUSTER_BASE="+base, "CLUSTER_KAFKA=none", "ALLUVIUM_ADMIN_PASSWORD="+Password)
 	c.env = append(c.env, env...)
 	t.Cleanup(func() {
+		c.checkNoPanics(t)
 		if t.Failed() {
 			t.Log(c.describe())
 		}
@@ -127,6 +129,22 @@ func Up(t *testing.T, env ...string) *Cluster {
 	c.script(t, "up")
 	c.reload(t)
 	return c
+}
+
+// checkNoPanics fails the test if a process has recovered from a panic, which a retry can hide from clients.
+func (c *Cluster) checkNoPanics(t *testing.T) {
+	for _, name := range c.logFiles() {
+		raw, _ := os.ReadFile(name) // a test may have removed the process's disk
+		if _, rest, found := bytes.Cut(raw, []byte(safego.LogMessage)); found {
+			c.Errorf(t, "%s: %s%.4000s", name, safego.LogMessage, rest)
+		}
+	}
+}
+
+// logFiles searches the directory, to include the logs of processes that never became ready.
+func (c *Cluster) logFiles() []string {
+	names, _ := filepath.Glob(filepath.Join(c.Dir, "*", "log"))
+	return names
 }
 
 func repositoryRoot(t *testing.T) string {

@@ -37,9 +37,7 @@ func (c *Cluster) describe() string {
 		}
 		fmt.Fprintf(&out, "== GET %s\n%s\n", path, body[:min(len(body), describedBytes)])
 	}
-	// Search the directory, to include the logs of processes that never became ready.
-	logs, _ := filepath.Glob(filepath.Join(c.Dir, "*", "log"))
-	for _, name := range logs {
+	for _, name := range c.logFiles() {
 		if raw, err := os.ReadFile(name); err == nil {
 			fmt.Fprintf(&out, "== log of %s\n%s\n", filepath.Base(filepath.Dir(name)), raw[max(len(raw)-describedBytes, 0):])
 		}

@@ -28,6 +28,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/test/workload"
 )
@@ -160,6 +161,9 @@ func runSeed(t *testing.T, seed uint64, name string) (hash string, err error) {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, f)
 	}
 	out, err := cmd.CombinedOutput()
+	if err == nil && strings.Contains(string(out), safego.LogMessage) {
+		err = fmt.Errorf("VIOLATION: a node has %s", safego.LogMessage)
+	}
 	if err != nil {
 		return "", fmt.Errorf("%w\n%s\nThe log of the nodes is in %s", err, out, logPath)
 	}

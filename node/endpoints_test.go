@@ -94,6 +94,8 @@ func TestEndpointsIsolateTenants(t *testing.T) {
 
 	run(t, admin, "ALTER POLICY own ON calls USING (true)")
 	await("cache hit")
+	post("/v1/tables/calls/purge", `{"where": "tenant = 'a'"}`)
+	await(`{"total":40}`)
 	run(t, admin, "CREATE TABLE people (id int PRIMARY KEY) WITH SYSTEM VERSIONING", "INSERT INTO people VALUES (1), (2)", "GRANT SELECT ON people TO customer",
 		`CREATE OR REPLACE FUNCTION total() RETURNS bigint LANGUAGE sql SET endpoint.published = on SET endpoint.cache_time = '1h'
 			AS 'SELECT count(*) FROM people'`)

@@ -112,6 +112,9 @@ type State struct {
 	Settings map[string]string
 	Gaps     []*pb.Gap
 	Jobs     map[uint64]*pb.Job // long-running operations of the controller, by job number
+	// PurgeVersion increases whenever a purge job advances, which it does after it has removed rows.
+	// It is comparable only between states with the same TablesVersion.
+	PurgeVersion uint64
 	// Objects holds the SQL objects other than tables and tags, by ID.
 	Objects map[uint32]*pb.SQLObject
 	Tags    Tags
@@ -292,6 +295,9 @@ func (b *builder) change(c *pb.Change) {
 			b.Jobs = map[uint64]*pb.Job{}
 		}
 		put(b.Jobs, e.Job.Number, e.Job, c.Deleted)
+		if e.Job.Kind == clusterstate.JobPurge {
+			b.PurgeVersion = max(b.PurgeVersion, e.Job.Version)
+		}
 	case *pb.Change_Object:
 		b.objectChanged(e.Object, c.Deleted)
 	case *pb.Change_Commit:

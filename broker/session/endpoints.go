@@ -9,7 +9,6 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -98,8 +97,8 @@ type responseKey struct {
 	// catalog is the catalog version. It changes with every function, grant, policy, mask, role and
 	// stored setting, so the next call sees such a change.
 	catalog uint64
-	// erasures counts the ERASE commits of all tables, so that no erased row is served.
-	erasures        int
+	// purges changes with every purge or ERASE of any table, so that no removed row is served.
+	purges          uint64
 	text, arguments string
 }
 
@@ -136,7 +135,7 @@ func (s *Session) ResponseSlot(e *catalog.Endpoint, p *stmt.Prepared, arguments 
 	caller := fmt.Sprintf("%q %t %#v %#v", s.opt.User, s.opt.Reader, s.opt.Principal, s.opt.Author)
 	key := responseKey{caller: caller, catalog: p.CatalogVersion, text: p.Text(), arguments: arguments}
 	if w := s.txn.Writer; w != nil {
-		key.erasures = len(w.Erasures(&clusterstate.Tag{})) // a tag on all tables, before the first commit
+		key.purges = w.Log().State.PurgeVersion
 	}
 	return &ResponseSlot{session: s, call: p, key: key, now: s.eng.now(), maxAge: e.CacheTime}
 }

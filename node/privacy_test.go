@@ -1,9 +1,11 @@
 package node
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/privacy"
@@ -40,14 +42,42 @@ func TestTreatedKey(t *testing.T) {
 func TestConfigKeepsErasedDigests(t *testing.T) {
 	c := &s3Cluster{batchCluster: sharedCluster(t)}
 	c.conn = c.connect()
-	erased := func(name string, id int64) string {
-		digest := privacy.Digest(column.IntValue(schema.Int64, id))
-		return `(config = '{"ingestionConfig":{"privacyConfigs":[{"columnName":"` + name + `","erased":["` + digest + `"]}]}}')`
+	digest := func(id int64) string { return privacy.Digest(column.IntValue(schema.Int64, id)) }
+	setRule := func(rule string) string {
+		return `ALTER TABLE forgotten SET (config = '{"ingestionConfig":{"privacyConfigs":[` + rule + `]}}')`
 	}
-	c.exec(`CREATE TABLE forgotten (id bigint, n int) WITH ` + erased("id", 1))
+	expect := func(step string, kept bool) {
+		t.Helper()
+		_, config := c.try("GET", "/tables/forgotten", nil)
+		if strings.Contains(string(config), digest(1)) != kept || strings.Contains(string(config), digest(2)) != kept {
+			t.Fatalf("after %s: %s", step, config)
+		}
+	}
+	c.exec(`CREATE TABLE forgotten (id bigint, n int)`)
+	var versions struct{ Current int }
+	c.do("GET", "/v1/tables/forgotten/versions", nil, &versions)
+	_, original := c.try("GET", "/tableConfigs/forgotten", nil)
+	c.exec(setRule(`{"columnName":"id","erased":["` + digest(1) + `"]}`))
 	c.exec(`ALTER TABLE forgotten RENAME id TO person`)
-	c.exec(`ALTER TABLE forgotten DROP n`)
-	if _, err := c.conn.Exec(t.Context(), `ALTER TABLE forgotten SET `+erased("person", 2)); err == nil || !strings.Contains(err.Error(), "lacks digests") {
-		t.Errorf("replacing a digest: %v", err)
+	c.exec(setRule(`{"columnName":"person","erased":["` + digest(2) + `"]}`))
+	expect("ALTER TABLE", true)
+	for _, sql := range []string{setRule(`{"columnName":"person","treatment":"TRUNCATE","step":10}`), setRule("") + ", DROP person"} {
+		if _, err := c.conn.Exec(t.Context(), sql); err == nil || !strings.Contains(err.Error(), "could be ingested again") {
+			t.Errorf("%s: %v", sql, err)
+		}
 	}
+
+	c.do("POST", fmt.Sprint("/v1/tables/forgotten/rollback?version=", versions.Current), nil, nil)
+	expect("a rollback", true)
+	c.do("PUT", "/tables/forgotten", []byte(`{"tableName":"forgotten","tableType":"OFFLINE"}`), nil)
+	expect("PUT /tables", true)
+	c.do("PUT", "/tableConfigs/forgotten?force=true", original, nil)
+	expect("PUT /tableConfigs", true)
+	var applied rest.ApplyResult
+	c.do("POST", "/v1/apply?force=true", fmt.Appendf(nil, `{"documents":[{"source":"f","document":%s}]}`, original), &applied)
+	if expect("apply", true); applied.Changed {
+		t.Errorf("a file without the digests changes the table: %+v", applied)
+	}
+	c.do("PUT", "/tableConfigs/forgotten?forgetErasures=true", original, nil)
+	expect("forgetErasures", false)
 }

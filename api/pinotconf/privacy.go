@@ -69,3 +69,42 @@ func treatmentMismatch(p *schema.Protection, cfg *schema.TableConfig, s *schema.
 	}
 	return ""
 }
+
+// AddErased adds the Erased digests of rules to the privacyConfigs of a valid table config. It returns
+// nil if the config already has all of them.
+func AddErased(doc []byte, rules []schema.Protection) ([]byte, error) {
+	changed := false
+	doc, err := editObject(doc, func(root map[string]any) {
+		ingestion, _ := root["ingestionConfig"].(map[string]any)
+		if ingestion == nil {
+			ingestion = map[string]any{}
+		}
+		entries, _ := ingestion["privacyConfigs"].([]any)
+		for _, rule := range rules {
+			at := slices.IndexFunc(entries, func(e any) bool {
+				entry, _ := e.(map[string]any)
+				return entry["columnName"] == rule.Column
+			})
+			if at < 0 {
+				at, entries = len(entries), append(entries, map[string]any{"columnName": rule.Column})
+			}
+			entry := entries[at].(map[string]any)
+			erased, _ := entry["erased"].([]any)
+			known := make(map[any]bool, len(erased))
+			for _, digest := range erased {
+				known[digest] = true
+			}
+			for _, digest := range rule.Erased {
+				if !known[digest] {
+					erased, changed = append(erased, digest), true
+				}
+			}
+			entry["erased"] = erased
+		}
+		ingestion["privacyConfigs"], root["ingestionConfig"] = entries, ingestion
+	})
+	if !changed {
+		return nil, err
+	}
+	return doc, err
+}

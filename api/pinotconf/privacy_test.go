@@ -39,3 +39,16 @@ func TestInvalidPrivacyConfigs(t *testing.T) {
 	f(`"columnName":"id","treatment":"DROP"`, "cannot be NULL")
 	f(`"columnName":"id","erased":["hunter2"]`, "not plain values")
 }
+
+func TestAddErased(t *testing.T) {
+	const (
+		before = `{"ingestionConfig":{"privacyConfigs":[{"columnName":"id","erased":["a"]}]},"n":9007199254740993}`
+		after  = `{"ingestionConfig":{"privacyConfigs":[{"columnName":"id","erased":["a","b"]},{"columnName":"email","erased":["c"]}]},"n":9007199254740993}`
+	)
+	rules := []schema.Protection{{Column: "id", Erased: []string{"b"}}, {Column: "email", Erased: []string{"c"}}}
+	for config, want := range map[string]string{before: after, after: ""} {
+		if got, err := AddErased([]byte(config), rules); err != nil || string(got) != want {
+			t.Errorf("got %s, %v, want %s", got, err, want)
+		}
+	}
+}

@@ -259,7 +259,10 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig cannot be added or removed when restoring or cloning a table")
 	}
-	return d, errors.Join(bk.Tables.CheckConfig(ctx, was, d.Config, &tables.ChangeOptions{}), bk.Tables.CheckPlacement(ctx, d.Type, d.Config),
+	if err := bk.Tables.KeepErasures(m.Table, d, tables.ChangeOptions{}); err != nil {
+		return nil, err
+	}
+	return d, errors.Join(bk.Tables.CheckConfig(ctx, was, d.Config), bk.Tables.CheckPlacement(ctx, d.Type, d.Config),
 		tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
 }
 

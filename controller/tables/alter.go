@@ -28,7 +28,7 @@ import (
 type ChangeOptions struct {
 	// AllowDrop allows the schema to lack columns that the table has.
 	AllowDrop bool
-	// ForgetErasures allows the config to lack digests of erased values that the table has.
+	// ForgetErasures removes the digests of erased values that the config lacks; see KeepErasures.
 	ForgetErasures bool
 	// rowsValidated means that the broker has checked the existing rows, so columns may become
 	// notNull.
@@ -54,11 +54,11 @@ type ChangeOptions struct {
 }
 
 // CheckConfig rejects config changes that an existing table does not support.
-func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig, o *ChangeOptions) error {
+func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
 	if err := pinotconf.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", apierr.OneLine(err))
 	}
-	if err := cmp.Or(checkKeyPrivacy(def, next), o.checkErasuresKept(def.Config, next)); err != nil {
+	if err := checkKeyPrivacy(def, next); err != nil {
 		return err
 	}
 	if err := mgr.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
@@ -87,40 +87,11 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 	case schema.ModelUpsert:
 		key = def.Schema.PrimaryKey
 	}
-	ruleOf := func(cfg *schema.TableConfig, column string) schema.Protection {
-		if i := slices.IndexFunc(cfg.Ingestion.Privacy, func(p schema.Protection) bool { return p.Column == column }); i >= 0 {
-			return cfg.Ingestion.Privacy[i]
-		}
-		return schema.Protection{}
-	}
 	for _, column := range key {
-		if a, b := ruleOf(def.Config, column), ruleOf(next, column); a.Treatment != b.Treatment || a.Key != b.Key || a.Length != b.Length || a.Step != b.Step {
+		if !sameTreatment(privacyRule(def.Config, column), privacyRule(next, column)) {
 			return api.Errorf(http.StatusUnprocessableEntity,
 				"table config: ingestionConfig.privacyConfigs: "+
 					"cannot change the privacy treatment of column %q because it is part of the primary key; create a new table", column)
-		}
-	}
-	return nil
-}
-
-// checkErasuresKept rejects a config that would let ingestion bring erased rows back. A config file or an earlier
-// version of the table does not have the digests of later erasures.
-func (o *ChangeOptions) checkErasuresKept(old, next *schema.TableConfig) error {
-	if o.ForgetErasures {
-		return nil
-	}
-	kept := map[string]int{} // counts instead of names, because a column may have been renamed
-	for _, rule := range next.Ingestion.Privacy {
-		for _, digest := range rule.Erased {
-			kept[digest]++
-		}
-	}
-	for _, rule := range old.Ingestion.Privacy {
-		for _, digest := range rule.Erased {
-			if kept[digest]--; kept[digest] < 0 {
-				return apierr.Conflict("table config: ingestionConfig.privacyConfigs lacks digests of values that were erased from column %q, "+
-					`so they could be ingested again; copy "erased" from the current config, or remove it with "alluvium apply --force"`, rule.Column)
-			}
 		}
 	}
 	return nil
@@ -260,6 +231,9 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 	if err != nil {
 		return err
 	}
+	if err := mgr.KeepErasures(tab, d, ChangeOptions{}); err != nil {
+		return err
+	}
 	if was := def.Config.Encryption.Key; was != "" && d.Config.Encryption.Key == "" {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("the config has no encryptionConfig.key: the table switches from key %s to the cluster key", was))
 	}
@@ -267,7 +241,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "partitionBy"})
 		return err
 	}
-	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config, &ChangeOptions{}),
+	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config),
 		mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention)); err != nil {
 		return err
 	}
@@ -308,7 +282,7 @@ func sameTable(tab *pb.Table, d *Definition) error {
 }
 
 // PlanChange validates a new schema and config for a table. It returns the command that applies both
-// atomically, or nil for a no-op.
+// atomically, or nil for a no-op. It applies KeepErasures to d.
 func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition, o ChangeOptions) (*pb.Command, error) {
 	if err := sameTable(o.withNewName(tab), d); err != nil {
 		return nil, err
@@ -319,6 +293,9 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	}
 	old, err := clusterstate.DecodeSchema(tab.Schema)
 	if err != nil {
+		return nil, err
+	}
+	if err := mgr.KeepErasures(tab, d, o); err != nil {
 		return nil, err
 	}
 	if d, err = d.matchTo(tab.Schema); err != nil {
@@ -334,7 +311,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if o.addsVersioning {
 		def.Config.Temporal = d.Config.Temporal // exempts it from the checks of a changed config
 	}
-	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config, &o); err != nil {
+	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
 		return nil, err
 	}
 	if err := cmp.Or(o.state, mgr.Cluster.State()).CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention); err != nil {

@@ -123,7 +123,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 	if err != nil {
 		return err
 	}
-	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), next.Config, &o); err != nil {
+	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), next.Config); err != nil {
 		return err
 	}
 	counterpart := &pb.CounterpartConfig{ExpectedVersion: other.Version}

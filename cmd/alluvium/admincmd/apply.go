@@ -67,7 +67,7 @@ The exit status is 0 if nothing changed, 2 if something changed (or would change
 	f.BoolVar(&prune, "prune", false,
 		"delete objects that are not defined in the files. An object is deleted only if the files define at least one object of the same kind")
 	cli.AddYesFlag(cmd)
-	f.BoolVar(&force, "force", false, "allow dropping columns and the digests of erased values from existing tables")
+	f.BoolVar(&force, "force", false, "allow dropping columns from existing tables")
 	cmd.MarkFlagRequired("file")
 	return cmd
 }

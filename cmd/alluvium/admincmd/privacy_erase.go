@@ -1,7 +1,6 @@
 package admincmd
 
 import (
-	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -15,9 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/plural"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // receipt is the JSON output of `privacy erase`: what was erased and what may remain. It contains
@@ -185,60 +186,25 @@ func (t *target) eraseKeys(cmd *cobra.Command, c *rest.Client) (string, error) {
 }
 
 // addIngestionFilter adds the digests of the erased values to the table's privacyConfigs, so that
-// ingestion drops matching rows. It rereads the config after each write, because a concurrent
-// erasure may have overwritten it.
+// ingestion drops matching rows. The controller keeps the digests of concurrent erasures.
 func (t *target) addIngestionFilter(cmd *cobra.Command, c *rest.Client) error {
-	for range 5 {
-		tables, err := loadTables(cmd, c, t.def.Name)
-		if err != nil {
-			return err
-		}
-		at := slices.IndexFunc(tables, func(h *target) bool { return h.name == t.name })
-		if at < 0 {
-			return errors.New("the table no longer exists")
-		}
-		next, err := withErased(tables[at].config, t.digests)
-		if next == nil {
-			return err
-		}
-		if err := c.Do(cmd.Context(), "PUT", "/tables/"+url.PathEscape(t.name), next, nil); err != nil {
-			return err
-		}
+	var rules []schema.Protection
+	for _, name := range slices.Sorted(maps.Keys(t.digests)) {
+		rules = append(rules, schema.Protection{Column: name, Erased: []string{t.digests[name]}})
 	}
-	return errors.New("could not update the table config because of repeated concurrent updates")
-}
-
-// withErased adds the digests of erased values, keyed by column name, to a table config's
-// privacyConfigs. It returns the new config, or nil if the config already contains all the digests.
-func withErased(config []byte, digests map[string]string) ([]byte, error) {
-	var doc map[string]any
-	d := json.NewDecoder(bytes.NewReader(config))
-	d.UseNumber()
-	if err := d.Decode(&doc); err != nil {
-		return nil, err
+	tables, err := loadTables(cmd, c, t.def.Name) // t.config may be minutes old
+	if err != nil {
+		return err
 	}
-	ingestion, _ := doc["ingestionConfig"].(map[string]any)
-	if ingestion == nil {
-		ingestion = map[string]any{}
+	at := slices.IndexFunc(tables, func(h *target) bool { return h.name == t.name })
+	if at < 0 {
+		return errors.New("the table no longer exists")
 	}
-	rules, _ := ingestion["privacyConfigs"].([]any)
-	changed := false
-	for _, name := range slices.Sorted(maps.Keys(digests)) {
-		// The type assertions are safe because loadTables has validated the config.
-		at := slices.IndexFunc(rules, func(rule any) bool { return rule.(map[string]any)["columnName"] == name })
-		if at < 0 {
-			at, rules = len(rules), append(rules, map[string]any{"columnName": name})
-		}
-		rule := rules[at].(map[string]any)
-		if erased, _ := rule["erased"].([]any); !slices.Contains(erased, any(digests[name])) {
-			rule["erased"], changed = append(erased, digests[name]), true
-		}
+	next, err := pinotconf.AddErased(tables[at].config, rules)
+	if next == nil {
+		return err
 	}
-	if !changed {
-		return nil, nil
-	}
-	ingestion["privacyConfigs"], doc["ingestionConfig"] = rules, ingestion
-	return json.Marshal(doc)
+	return c.Do(cmd.Context(), "PUT", "/tables/"+url.PathEscape(t.name), next, nil)
 }
 
 func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*target, tables []string, deletes bool) error {

@@ -228,7 +228,7 @@ func (p *applyPlan) table(r *http.Request, name string, docs *documentSet) {
 		return
 	}
 	for i, t := range there {
-		o := tables.ChangeOptions{AllowDrop: p.drop, ForgetErasures: p.drop, Description: "applied from " + t.doc.Source}
+		o := tables.ChangeOptions{AllowDrop: p.drop, Description: "applied from " + t.doc.Source}
 		if i+1 < len(there) {
 			o.Other = there[i+1].Definition
 		}
@@ -466,6 +466,6 @@ func (h *Handlers) applyRoutes() []httpapi.Route {
 		In: ApplyRequest{}, Out: rest.ApplyResult{}, Handle: h.postApply, Params: [][2]string{
 			{"dryRun", "if true, show the differences without applying them"},
 			{"prune", "if true, delete objects that no document defines, for the kinds of object that appear in the documents"},
-			{"force", "if true, allow dropping columns and the digests of erased values from live tables"},
+			{"force", "if true, allow dropping columns from live tables"},
 		}}}
 }

@@ -72,7 +72,8 @@ func (h *Handlers) tableRoutes() []httpapi.Route {
 			Handle:  h.putTableConfigs,
 			Params: [][2]string{
 				{"dryRun", "if true, show the differences without applying them"},
-				{"force", "if true, allow dropping columns and the digests of erased values from the table"},
+				{"force", "if true, allow dropping columns from the table"},
+				{"forgetErasures", "if true, remove the digests of erased values that the config omits, so that they can be ingested again"},
 			},
 		},
 		{Method: "DELETE", Path: config, Summary: "Delete a table and its schema", Out: rest.Change{}, Handle: h.Resolve.ForTable(h.removeTableConfigs)},
@@ -288,7 +289,11 @@ func (h *Handlers) putTableConfigs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := tables.ChangeOptions{AllowDrop: force, ForgetErasures: force, Description: "schema and config"}
+	forget, err := httpapi.BoolParam(r, "forgetErasures", false)
+	if err != nil {
+		return nil, err
+	}
+	o := tables.ChangeOptions{AllowDrop: force, ForgetErasures: forget, Description: "schema and config"}
 	if len(list) > 1 {
 		if o.Other = list[1]; len(existing) == 1 {
 			return nil, apierr.Conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; "+

@@ -172,6 +172,9 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 	if err != nil {
 		return nil, err
 	}
+	if err := h.Tables.KeepErasures(tab, d, o); err != nil { // before the differences are computed
+		return nil, err
+	}
 	out := versionDiff{Table: tab.Name, From: tab.Version, DryRun: dryRun, Warnings: append([]string{}, d.Warnings...)}
 	now := &pb.TableVersion{Schema: tab.Schema, ConfigJson: tab.ConfigJson}
 	if out.Differences, err = diffDefinition(now, d.Stored, d.ConfigJSON); err != nil {

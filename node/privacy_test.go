@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
@@ -80,4 +81,25 @@ func TestConfigKeepsErasedDigests(t *testing.T) {
 	}
 	c.do("PUT", "/tableConfigs/forgotten?forgetErasures=true", original, nil)
 	expect("forgetErasures", false)
+}
+
+func TestPurgeRemovesDroppedColumns(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	c := newBatchCluster(t)
+	conn := c.connect()
+	for name, options := range map[string]string{"plain": "", "upserted": "WITH (mode = upsert)"} {
+		run(t, conn, "CREATE TABLE "+name+" (id int PRIMARY KEY, email text) "+options,
+			"INSERT INTO "+name+" VALUES (1, 'a'), (2, 'b'), (3, 'c')", "UPDATE "+name+" SET email = 'd' WHERE id = 3", "ALTER TABLE "+name+" DROP email")
+		var purge rest.PurgeResponse
+		c.do("POST", "/v1/tables/"+name+"/purge", []byte(`{"droppedColumns":["email"]}`), &purge)
+		testutil.EventuallyWithin(t, taskTimeout, func() error {
+			if _, job := c.try("GET", "/v1/jobs/"+purge.Job.ID, nil); !strings.Contains(string(job), "DELETING") {
+				return fmt.Errorf("the segments have not been rewritten: %s", job)
+			}
+			return nil
+		})
+		c.do("POST", "/v1/tables/"+name+"/rollback", nil, nil)
+		c.eventually("SELECT count(*) FROM "+name+" WHERE email IS NULL", 3)
+	}
 }

@@ -3,6 +3,8 @@ package clusterstate
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -100,6 +102,23 @@ func SchemaAt(t *pb.Table, version uint32) *pb.Schema {
 		}
 	}
 	return nil
+}
+
+// DroppedColumns returns the IDs of the columns that only older versions of a table's schema have, under
+// each name that they had, in lower case. Segments and backups may still store their values.
+func DroppedColumns(t *pb.Table) map[string][]uint32 {
+	current, dropped := map[uint32]bool{}, map[string][]uint32{}
+	for _, c := range t.GetSchema().GetColumns() {
+		current[c.Id] = true
+	}
+	for _, past := range t.GetSchemaHistory() {
+		for _, c := range past.Columns {
+			if name := strings.ToLower(c.Name); !current[c.Id] && !slices.Contains(dropped[name], c.Id) {
+				dropped[name] = append(dropped[name], c.Id)
+			}
+		}
+	}
+	return dropped
 }
 
 // currentNames maps the column names of a possibly older version of a table's schema to the current

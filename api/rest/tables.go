@@ -24,10 +24,14 @@ func (c *Client) Purge(ctx context.Context, table, where string, dryRun bool) (r
 }
 
 // PurgeForErasure is like Purge but returns the job's ID. filtered declares that the table already
-// filters out the matching rows during ingestion.
-func (c *Client) PurgeForErasure(ctx context.Context, table, where string, filtered bool) (string, error) {
+// filters out the matching rows during ingestion. The values of droppedColumns are removed from all rows.
+func (c *Client) PurgeForErasure(ctx context.Context, table, where string, filtered bool, droppedColumns ...string) (string, error) {
 	var res struct{ Job JobInfo }
-	err := c.Call(ctx, "POST", TablePath(table)+"/purge", map[string]any{"where": where, "filtered": filtered}, &res)
+	req := map[string]any{"where": where, "filtered": filtered}
+	if len(droppedColumns) > 0 {
+		req["droppedColumns"] = droppedColumns
+	}
+	err := c.Call(ctx, "POST", TablePath(table)+"/purge", req, &res)
 	return res.Job.ID, err
 }
 

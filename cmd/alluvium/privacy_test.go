@@ -116,7 +116,7 @@ func openShop(t *testing.T) *shop {
 	return s
 }
 
-var erasing = flag.Bool("erasing", false, "run TestPrivacy to its end, which waits for the files of five tables to be deleted")
+var erasing = flag.Bool("erasing", false, "run TestPrivacy to its end, which waits for the files of six tables to be deleted")
 
 func TestPrivacy(t *testing.T) {
 	testutil.Slow(t)
@@ -150,7 +150,12 @@ func TestPrivacy(t *testing.T) {
 	s.exec(`CREATE TABLE flags (email boolean, customer date)`, `CREATE TABLE scores (customer numeric)`)
 	s.privacy(1, `(?s)clicks_REALTIME +1 +SELECT.*not searched: table scores`, "find", "customer=4711")
 	s.exec(`CREATE TABLE former AS SELECT 4711 AS customer, '`+annsPage+`' AS page`, `CREATE TABLE unrelated AS SELECT 1 AS n`)
-	s.exec(`DROP TABLE scores, former, unrelated`)
+	s.exec(`ALTER TABLE former DROP customer`, `DROP TABLE scores, former, unrelated`)
+	s.exec(`CREATE TABLE letters AS SELECT 1 AS n, 'ann@example.org' AS email`, `ALTER TABLE letters DROP email`,
+		`ALTER TABLE quotas ADD phone text`, `ALTER TABLE quotas DROP phone`)
+	s.privacy(0, `dropped column "email" of table letters`, "find", "email=ann@example.org")
+	s.privacy(0, `will delete them: former`, "find", "customer=4711")
+	s.privacy(1, `quotas: its history has the dropped column "phone"`, "find", "phone=1")
 
 	ann := []string{"customer=4711", "email=ann@example.org"}
 	s.privacy(1, `no table has a column "client"`, "find", "client=1")
@@ -163,7 +168,7 @@ func TestPrivacy(t *testing.T) {
 	out := s.privacy(0, `"deletedBackups": \[\s+"monday"`, append([]string{"erase", "--yes", "--delete-backups"}, ann...)...)
 	var r struct{ Tables []json.RawMessage }
 	s.must(json.Unmarshal([]byte(out[strings.Index(out, "{"):]), &r))
-	if len(r.Tables) != 5 || strings.Contains(out, "ann@") {
+	if len(r.Tables) != 6 || strings.Contains(out, "ann@") {
 		t.Errorf("the receipt is %s", out)
 	}
 	s.expect("SELECT string_agg(table_name, ' ') FROM system.dropped_tables", "unrelated")

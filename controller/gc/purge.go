@@ -32,6 +32,8 @@ type PurgeParameters struct {
 	// They may hold personal data, but the predicate cannot match them because they never became
 	// rows.
 	Erasure bool `json:"erasure,omitempty"`
+	// DroppedColumns has the IDs of the dropped columns whose values the purge removes from all rows.
+	DroppedColumns []uint32 `json:"droppedColumns,omitempty"`
 }
 
 // purgeProgress is the progress of a purge job.

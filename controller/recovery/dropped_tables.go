@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -44,6 +45,12 @@ func (bk *Backups) ListDroppedTables(names []string) *pb.DroppedTableList {
 		}
 		for _, c := range d.Table.Schema.GetColumns() {
 			info.Columns = append(info.Columns, c.Name)
+		}
+		// An erasure must find these too, because UNDROP TABLE and a rollback would restore their values.
+		for _, name := range slices.Sorted(maps.Keys(clusterstate.DroppedColumns(d.Table))) {
+			if !slices.Contains(info.Columns, name) {
+				info.Columns = append(info.Columns, name)
+			}
 		}
 		if named {
 			info.Table = clusterstate.WithoutSecrets(d.Table)

@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/security/privacy"
 	"github.com/alluviumdb/alluvium/segment"
@@ -19,9 +20,10 @@ import (
 // purge rewrites segments without the rows that match a predicate.
 func purge(ctx context.Context, w *Work) error {
 	var how struct {
-		Where   string `json:"where"`
-		Now     int64  `json:"nowMicros"`
-		Erasure bool   `json:"erasure"`
+		Where          string   `json:"where"`
+		Now            int64    `json:"nowMicros"`
+		Erasure        bool     `json:"erasure"`
+		DroppedColumns []uint32 `json:"droppedColumns"`
 	}
 	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
@@ -34,14 +36,19 @@ func purge(ctx context.Context, w *Work) error {
 	if err != nil {
 		return fmt.Errorf("predicate: %w", err)
 	}
-	w.erasure = how.Erasure
+	for _, id := range how.DroppedColumns {
+		if c := clusterstate.ColumnOf(w.Attempt.Table.Schema, id); c != nil {
+			return fmt.Errorf("dropped column %q was restored during the purge", c.Name)
+		}
+	}
+	w.erasure, w.droppedColumns = how.Erasure, how.DroppedColumns
 	if rule := upsert.RuleOf(def); rule != nil {
 		return w.purgeKeys(ctx, *rule, cond)
 	}
 	var purged uint64
 	for i, seg := range w.Attempt.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "reading "+seg.Name)
-		n, err := w.rewrite(ctx, seg, seg.SchemaVersion, func(file segment.Segment) (*roaring.Bitmap, error) { return cond.Docs(ctx, file) })
+		n, err := w.rewrite(ctx, seg, w.purgedVersion(seg), func(file segment.Segment) (*roaring.Bitmap, error) { return cond.Docs(ctx, file) })
 		if err != nil {
 			return err
 		}
@@ -87,7 +94,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Attempt.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "writing "+seg.Name)
-		if gone[i].IsEmpty() && !w.mustDiscardRejected(pieces[i]) {
+		if gone[i].IsEmpty() && !w.mustDiscardRejected(pieces[i]) && !w.mustDiscardColumns(seg) {
 			w.Unchanged(seg.Name)
 			continue
 		}
@@ -95,7 +102,7 @@ func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, go
 			gone[i].Or(deleted)
 		}
 		pieces[i].Drop = gone[i]
-		if err := w.buildReplacement(ctx, seg, pieces[i], seg.SchemaVersion, true); err != nil {
+		if err := w.buildReplacement(ctx, seg, pieces[i], w.purgedVersion(seg), true); err != nil {
 			return err
 		}
 	}
@@ -106,4 +113,18 @@ func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, go
 // because the segment stores the contents of a rejected record.
 func (w *Work) mustDiscardRejected(piece build.MergeInput) bool {
 	return w.erasure && slices.ContainsFunc(piece.Metadata().Errors, func(e segment.RowError) bool { return e.Sample != privacy.Withheld })
+}
+
+// mustDiscardColumns reports whether a segment may store a dropped column that the purge removes.
+func (w *Work) mustDiscardColumns(seg *pb.Segment) bool {
+	stored := clusterstate.SchemaAt(w.Attempt.Table, seg.SchemaVersion)
+	return slices.ContainsFunc(w.droppedColumns, func(id uint32) bool { return stored == nil || clusterstate.ColumnOf(stored, id) != nil })
+}
+
+// purgedVersion returns the schema version with which a purge rewrites a segment.
+func (w *Work) purgedVersion(seg *pb.Segment) uint32 {
+	if w.mustDiscardColumns(seg) {
+		return w.Attempt.Table.SchemaVersion
+	}
+	return seg.SchemaVersion
 }

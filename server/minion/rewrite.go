@@ -46,7 +46,7 @@ func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, dro
 		if err != nil {
 			return 0, fmt.Errorf("segment %s: %w", seg.Name, err)
 		}
-		if found.IsEmpty() && !w.mustDiscardRejected(piece) {
+		if found.IsEmpty() && !w.mustDiscardRejected(piece) && !w.mustDiscardColumns(seg) {
 			w.Unchanged(seg.Name)
 			return 0, nil
 		}

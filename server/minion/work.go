@@ -54,6 +54,8 @@ type Work struct {
 	tmp int
 	// erasure is true if this subtask purges rows for an erasure request; see mustDiscardRejected.
 	erasure bool
+	// droppedColumns has the IDs of the dropped columns that a purge removes.
+	droppedColumns []uint32
 
 	mu          sync.Mutex // guards the fields below
 	note        string

@@ -52,6 +52,9 @@ type target struct {
 	// job list and the server log would otherwise retain the values.
 	hashed  struct{ query, job string }
 	digests map[string]string
+	// droppedColumns are the identifying columns that the table has dropped. The predicates are empty if it
+	// has no others.
+	droppedColumns []string
 }
 
 // search says where a person's rows can be.
@@ -95,7 +98,10 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 			for _, err := range t.buildPredicates(values, used) {
 				found.unsearched = append(found.unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}
-			if t.where != "" {
+			if err := found.addDroppedColumns(cmd, c, t, values, used); err != nil {
+				return nil, err
+			}
+			if t.where != "" || len(t.droppedColumns) > 0 {
 				found.targets = append(found.targets, t)
 			}
 		}
@@ -120,6 +126,27 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 		return nil, errors.New(strings.Join(found.unsearched, "; "))
 	}
 	return found, nil
+}
+
+// addDroppedColumns finds the dropped columns of t that are named in values. Segments still store
+// them, and a rollback or time travel can read them.
+func (s *search) addDroppedColumns(cmd *cobra.Command, c *rest.Client, t *target, values map[string]string, used map[string]bool) error {
+	var history struct{ DroppedColumns []string }
+	if err := c.Do(cmd.Context(), "GET", rest.TablePath(t.name)+"/versions", nil, &history); err != nil {
+		return err
+	}
+	for _, name := range history.DroppedColumns {
+		if values[name] == "" {
+			continue
+		}
+		used[name] = true
+		if t.def.Model().KeepsHistory() { // the hashes of its commits cover the column
+			s.unsearched = append(s.unsearched, fmt.Sprintf("table %s: its history has the dropped column %q; identify the person by a key column", t.name, name))
+		} else {
+			t.droppedColumns = append(t.droppedColumns, name)
+		}
+	}
+	return nil
 }
 
 // loadTables returns the OFFLINE and REALTIME tables of the given name, whichever exist. For a
@@ -234,6 +261,9 @@ func sqlName(name string) string {
 const withNullHandling = "SET enableNullHandling=true; "
 
 func (t *target) count(cmd *cobra.Command, c *rest.Client) (int64, error) {
+	if t.where == "" {
+		return 0, nil
+	}
 	rows, err := rest.Query[[1]int64](cmd.Context(), c, withNullHandling+"SELECT count(*) FROM "+t.from()+" WHERE "+t.hashed.query)
 	if err != nil || len(rows) != 1 {
 		return 0, fmt.Errorf("could not count rows in %s: %w", t.name, cmp.Or(err, errors.New("the query returned no result")))
@@ -251,6 +281,12 @@ func privacyFind(c *rest.Client) *cobra.Command {
 			}
 			l := cli.NewListing("table", "rows", "query")
 			for _, t := range found.targets {
+				for _, name := range t.droppedColumns {
+					cmd.PrintErrf("The dropped column %q of table %s was not searched, and `erase` will delete all of its values\n", name, t.name)
+				}
+				if t.where == "" {
+					continue
+				}
 				n, err := t.count(cmd, c)
 				if err != nil {
 					return err

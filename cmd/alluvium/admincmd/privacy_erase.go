@@ -53,6 +53,8 @@ type erasedTable struct {
 	// Filtered is true if the table now filters out the person's rows during ingestion, including
 	// replays.
 	Filtered bool `json:"filtered"`
+	// DroppedColumns are the dropped columns whose values the job removes from all rows.
+	DroppedColumns []string `json:"droppedColumns,omitempty"`
 }
 
 func privacyErase(c *rest.Client) *cobra.Command {
@@ -126,7 +128,7 @@ func (r *receipt) purgeDropped(cmd *cobra.Command, c *rest.Client, names []strin
 func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*target) {
 	erased, errs := make([]erasedTable, len(targets)), make([]error, len(targets))
 	for i, t := range targets {
-		erased[i] = erasedTable{Table: t.name, Digests: t.digests}
+		erased[i] = erasedTable{Table: t.name, Digests: t.digests, DroppedColumns: t.droppedColumns}
 		errs[i] = erased[i].begin(cmd, c, t)
 	}
 	for i, t := range targets {
@@ -156,7 +158,7 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *rest.Client, t *target) (err 
 		return err
 	}
 	cfg := t.def.Config
-	if cfg.Source().HasStream() || cfg.Batch != nil {
+	if t.where != "" && (cfg.Source().HasStream() || cfg.Batch != nil) {
 		if err := t.addIngestionFilter(cmd, c); err != nil {
 			return err
 		}
@@ -166,7 +168,7 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *rest.Client, t *target) (err 
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}
-	e.Job, err = c.PurgeForErasure(cmd.Context(), t.name, t.hashed.job, e.Filtered)
+	e.Job, err = c.PurgeForErasure(cmd.Context(), t.name, t.hashed.job, e.Filtered, t.droppedColumns...)
 	return err
 }
 

@@ -73,7 +73,9 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 	}
 	var purged []string
 	for _, t := range targets {
-		purged = append(purged, t.def.Name)
+		if t.where != "" {
+			purged = append(purged, t.def.Name)
+		}
 	}
 	views := dependentViews(rows, purged)
 	transforming, err := transformingViews(cmd, c, views, rows, targets)

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,6 +73,8 @@ type versionList struct {
 	Table    string        `json:"table"`
 	Current  uint32        `json:"current"`
 	Versions []versionInfo `json:"versions"`
+	// DroppedColumns has the lowercase names of the columns that only earlier versions have.
+	DroppedColumns []string `json:"droppedColumns,omitempty"`
 }
 
 type versionDoc struct {
@@ -96,6 +100,7 @@ func infoOfVersion(v *pb.TableVersion) versionInfo {
 
 func (h *Handlers) tableVersions(_ *http.Request, tab *pb.Table) (any, error) {
 	out := versionList{Table: tab.Name, Current: tab.Version, Versions: []versionInfo{}}
+	out.DroppedColumns = slices.Sorted(maps.Keys(clusterstate.DroppedColumns(tab)))
 	for v := range h.Cluster.State().TableVersions(tab.Id) {
 		out.Versions = append(out.Versions, infoOfVersion(v))
 	}

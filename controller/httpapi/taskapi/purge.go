@@ -38,6 +38,9 @@ type purgeRequest struct {
 	// ingestion. A partial upsert then cannot copy their values into a new row, so the table need
 	// not be paused during the purge.
 	Filtered bool `json:"filtered,omitempty"`
+	// DroppedColumns names dropped columns whose values are removed from all rows, because no predicate
+	// can read them. Where may then be empty.
+	DroppedColumns []string `json:"droppedColumns,omitempty"`
 }
 
 func (h *Handlers) postPurge(r *http.Request) (any, error) {
@@ -60,6 +63,19 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	if def.Model().KeepsHistory() {
 		return nil, apierr.Invalid("table %q is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
 	}
+	var columnIDs []uint32
+	dropped := clusterstate.DroppedColumns(tab)
+	for _, name := range req.DroppedColumns {
+		ids := dropped[strings.ToLower(name)]
+		if ids == nil {
+			return nil, apierr.Invalid("table %q has no dropped column %q", tab.Name, name)
+		}
+		columnIDs = append(columnIDs, ids...)
+	}
+	keepsRows := req.Where == "" && len(columnIDs) > 0
+	if keepsRows {
+		req.Where = "false"
+	}
 	if strings.TrimSpace(req.Where) == "" {
 		return nil, apierr.Invalid(`field "where" is required: specify a predicate for the rows to purge`)
 	}
@@ -76,10 +92,10 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		}
 		return h.countMatches(r, tab, req.Where)
 	}
-	if err := h.GC.CheckUpsertPurge(tab, def, req.Filtered); err != nil {
+	if err := h.GC.CheckUpsertPurge(tab, def, req.Filtered); err != nil && !keepsRows {
 		return nil, err
 	}
-	params, err := json.Marshal(gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.Filtered})
+	params, err := json.Marshal(gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.Filtered, DroppedColumns: columnIDs})
 	if err != nil {
 		return nil, err
 	}

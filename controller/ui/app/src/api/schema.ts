@@ -912,6 +912,7 @@ export interface ProblemInfo {
 }
 
 export interface PurgeRequest {
+  "droppedColumns"?: string[];
   "dryRun"?: boolean;
   "filtered"?: boolean;
   "where": string;
@@ -1558,6 +1559,7 @@ export interface VersionInfo {
 
 export interface VersionList {
   "current": number;
+  "droppedColumns"?: string[];
   "table": string;
   "versions": VersionInfo[];
 }
@@ -1799,7 +1801,7 @@ export interface Operations {
   /** Get the schema and config of a table */
   "GET /tableConfigs/{table}": { path: "table"; query: never; in: undefined; out: Combined };
   /** Atomically update the schema and config of a live table */
-  "PUT /tableConfigs/{table}": { path: "table"; query: "dryRun" | "force"; in: Combined; out: VersionDiff };
+  "PUT /tableConfigs/{table}": { path: "table"; query: "dryRun" | "force" | "forgetErasures"; in: Combined; out: VersionDiff };
   /** List tables */
   "GET /tables": { path: never; query: "type"; in: undefined; out: TableList };
   /** Create a table from an existing schema */

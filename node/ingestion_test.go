@@ -278,6 +278,16 @@ func TestDimensionTable(t *testing.T) {
 		write("few/a.csv", "id,wins\n")
 		c.eventually("SELECT count(*) FROM few", 0)
 	}
+
+	// Removed rows stay removed although their files still exist.
+	for _, table := range []string{"teams", "history"} {
+		run(t, conn, "TRUNCATE "+table)
+		status, raw := c.try("POST", "/tasks/schedule?taskType=SegmentGenerationAndPushTask&tableName="+table+"_OFFLINE", nil)
+		if status != http.StatusOK || strings.Contains(string(raw), "_load_") {
+			t.Errorf("%s is loaded again: %d %s", table, status, raw)
+		}
+		mustAnswer(t, conn, "SELECT count(*) FROM "+table, "0")
+	}
 }
 
 func TestErasureDiscardsRejectedRecords(t *testing.T) {

@@ -15478,17 +15478,19 @@ func (x *PutSetting) GetDeleted() bool {
 
 // BeginLoad opens a load, or returns the existing load with the same idempotency key.
 type BeginLoad struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Mode          LoadMode               `protobuf:"varint,3,opt,name=mode,proto3,enum=alluvium.cluster.v1.LoadMode" json:"mode,omitempty"`
-	FromTime      int64                  `protobuf:"varint,4,opt,name=from_time,json=fromTime,proto3" json:"from_time,omitempty"`
-	ToTime        int64                  `protobuf:"varint,5,opt,name=to_time,json=toTime,proto3" json:"to_time,omitempty"`
-	Files         []uint64               `protobuf:"fixed64,6,rep,packed,name=files,proto3" json:"files,omitempty"` // see Load.files
-	AllowReload   bool                   `protobuf:"varint,7,opt,name=allow_reload,json=allowReload,proto3" json:"allow_reload,omitempty"`
-	Replaces      []string               `protobuf:"bytes,90,rep,name=replaces,proto3" json:"replaces,omitempty"` // see Load.replaces
-	Announced     []string               `protobuf:"bytes,91,rep,name=announced,proto3" json:"announced,omitempty"`
-	Backfill      bool                   `protobuf:"varint,230,opt,name=backfill,proto3" json:"backfill,omitempty"` // a backfill of a stream table, validated by the proposer
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	TableId     uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Key         string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Mode        LoadMode               `protobuf:"varint,3,opt,name=mode,proto3,enum=alluvium.cluster.v1.LoadMode" json:"mode,omitempty"`
+	FromTime    int64                  `protobuf:"varint,4,opt,name=from_time,json=fromTime,proto3" json:"from_time,omitempty"`
+	ToTime      int64                  `protobuf:"varint,5,opt,name=to_time,json=toTime,proto3" json:"to_time,omitempty"`
+	Files       []uint64               `protobuf:"fixed64,6,rep,packed,name=files,proto3" json:"files,omitempty"` // see Load.files
+	AllowReload bool                   `protobuf:"varint,7,opt,name=allow_reload,json=allowReload,proto3" json:"allow_reload,omitempty"`
+	Replaces    []string               `protobuf:"bytes,90,rep,name=replaces,proto3" json:"replaces,omitempty"` // see Load.replaces
+	Announced   []string               `protobuf:"bytes,91,rep,name=announced,proto3" json:"announced,omitempty"`
+	Backfill    bool                   `protobuf:"varint,230,opt,name=backfill,proto3" json:"backfill,omitempty"` // a backfill of a stream table, validated by the proposer
+	// Location hashes of loaded files that have neither rows in the table nor a file in its input directories.
+	ForgetFiles   []uint64 `protobuf:"fixed64,8,rep,packed,name=forget_files,json=forgetFiles,proto3" json:"forget_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15591,6 +15593,13 @@ func (x *BeginLoad) GetBackfill() bool {
 		return x.Backfill
 	}
 	return false
+}
+
+func (x *BeginLoad) GetForgetFiles() []uint64 {
+	if x != nil {
+		return x.ForgetFiles
+	}
+	return nil
 }
 
 // StageSegment adds a file in the deep store to an open load.
@@ -20823,7 +20832,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"PutSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n" +
-	"\adeleted\x18\x03 \x01(\bR\adeleted\"\xb1\x02\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\"\xd4\x02\n" +
 	"\tBeginLoad\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x121\n" +
@@ -20834,7 +20843,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fallow_reload\x18\a \x01(\bR\vallowReload\x12\x1a\n" +
 	"\breplaces\x18Z \x03(\tR\breplaces\x12\x1c\n" +
 	"\tannounced\x18[ \x03(\tR\tannounced\x12\x1b\n" +
-	"\bbackfill\x18\xe6\x01 \x01(\bR\bbackfill\"Z\n" +
+	"\bbackfill\x18\xe6\x01 \x01(\bR\bbackfill\x12!\n" +
+	"\fforget_files\x18\b \x03(\x06R\vforgetFiles\"Z\n" +
 	"\fStageSegment\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x126\n" +
 	"\asegment\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\asegment\"^\n" +

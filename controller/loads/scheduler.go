@@ -184,16 +184,15 @@ func (mgr *Manager) loadBatch(ctx context.Context, b *batchTable) (*pb.Load, err
 	}
 	begin := &pb.BeginLoad{TableId: tab.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}
 	st := mgr.Cluster.State()
-	loaded := st.LoadedFiles(tab.Id, marksOf(files))
 	if def.Config.Batch.Refresh {
-		if isCurrentLoad(st, loaded) {
+		if isCurrentLoad(st, tab.Id, files) {
 			return nil, nil
 		}
 		begin.Mode = pb.LoadMode_LOAD_REPLACE_ALL
-	} else if files = newFiles(files, loaded); len(files) == 0 {
+	} else if files = newFiles(files, st.LoadedFiles(tab.Id, marksOf(files))); len(files) == 0 {
 		return nil, nil
 	}
-	begin.Files = marksOf(files)
+	begin.Files, begin.ForgetFiles = marksOf(files), st.ForgettableFiles(tab.Id, listed)
 	l, err := mgr.Begin(ctx, begin)
 	if err != nil {
 		return nil, err
@@ -211,20 +210,20 @@ func marksOf(files []BatchFile) (out []uint64) {
 	return out
 }
 
-// isCurrentLoad reports whether files are exactly the files of one load that has not been replaced.
-func isCurrentLoad(st *state.State, files []state.LoadedFile) bool {
-	l := st.Load(files[0].Load)
-	if len(l.GetFiles()) != 2*len(files) || slices.ContainsFunc(files, func(f state.LoadedFile) bool { return f.State != state.FileLoaded || f.Load != l.Id }) {
-		return false
-	}
-	// The file states alone are not enough: a file without rows keeps the state FileLoaded even
-	// after a later load has replaced all rows of the table. Look for such a load.
-	for later := range st.TableLoads(l.TableId) {
-		if later.Id > l.Id && later.Status == pb.LoadStatus_LOAD_COMMITTED && later.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
-			return false
+// isCurrentLoad reports whether files are exactly the files of one load that no later load has replaced.
+// It does not matter whether the rows still exist, because a refresh must not undo their removal.
+func isCurrentLoad(st *state.State, tableID uint32, files []BatchFile) (current bool) {
+	marks := slices.Sorted(slices.Values(marksOf(files))) // a content hash includes the location, so pairs need not be kept
+	for l := range st.TableLoads(tableID) {
+		switch {
+		case l.Status != pb.LoadStatus_LOAD_COMMITTED:
+		case len(l.Files) == len(marks) && slices.Equal(slices.Sorted(slices.Values(l.Files)), marks):
+			current = true
+		case l.Mode == pb.LoadMode_LOAD_REPLACE_ALL:
+			current = false
 		}
 	}
-	return true
+	return current
 }
 
 // newFiles returns the files that were never loaded. It skips modified files, which would duplicate

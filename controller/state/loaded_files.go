@@ -14,7 +14,7 @@ type FileState uint8
 // The states of a file.
 const (
 	FileNew FileState = iota
-	// FileLoaded is a file whose rows are in the table.
+	// FileLoaded is a file that must not be loaded again.
 	FileLoaded
 	// FileChanged is a file that has changed since it was loaded.
 	FileChanged
@@ -28,15 +28,17 @@ type LoadedFile struct {
 
 // LoadedFiles looks up files, given as pairs of location hash and content hash. A file counts as
 // loaded while any row of its load may be visible, so that incremental loads never duplicate rows.
+// In a table that appends the files of a directory, it also does after its rows have been removed.
 func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 	out := make([]LoadedFile, len(files)/2)
 	at := make(map[uint64][]int, len(out))
 	for i := range out {
 		at[files[2*i]] = append(at[files[2*i]], i)
 	}
-	visible := s.visibleLoads(tableID)
+	visible, remembers := s.visibleLoads(tableID), s.remembersFiles(tableID)
 	for l := range s.TableLoads(tableID) {
-		if l.Status != pb.LoadStatus_LOAD_COMMITTED || l.Segments > 0 && !visible[l.Id] {
+		counts := l.Segments == 0 || visible[l.Id] || remembers && hasLoadedFiles(l)
+		if l.Status != pb.LoadStatus_LOAD_COMMITTED || !counts {
 			continue
 		}
 		for k := 0; k+1 < len(l.Files); k += 2 {
@@ -51,6 +53,34 @@ func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 		}
 	}
 	return out
+}
+
+// remembersFiles reports whether a table appends the files of input directories. Its scheduled load would
+// bring removed rows back if the table forgot their files. A suspended schedule makes no difference.
+func (s *State) remembersFiles(tableID uint32) bool {
+	def, err := clusterstate.DecodeTable(s.Table(tableID))
+	return err == nil && def.Config.Batch != nil && !def.Config.Batch.Refresh
+}
+
+// hasLoadedFiles reports whether l has added the rows of input files. A pushed segment is not one.
+func hasLoadedFiles(l *pb.Load) bool {
+	return l.Status == pb.LoadStatus_LOAD_COMMITTED && len(l.Files) > 0 && l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS
+}
+
+// maxForgottenFiles limits the size of a BeginLoad command. It exceeds the files that a scheduled load adds.
+const maxForgottenFiles = 10_000
+
+// ForgettableFiles returns BeginLoad.ForgetFiles for a table whose input directories hold the files
+// with the listed location hashes. The state thus grows with the directories, not with the table's age.
+func (s *State) ForgettableFiles(tableID uint32, listed map[uint64]bool) (locations []uint64) {
+	for _, l := range s.expiredLoads(tableID) {
+		for file := range slices.Chunk(l.Files, 2) {
+			if !listed[file[0]] && len(locations) < maxForgottenFiles {
+				locations = append(locations, file[0])
+			}
+		}
+	}
+	return locations
 }
 
 // SegmentsOfFile returns the visible segments that hold the rows of one input file, identified by

@@ -66,7 +66,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	if _, err := t.replacedBy(l); err != nil {
 		return nil, err // fail before any segment is built
 	}
-	t.trimLoads(tab.Id)
+	t.trimLoads(tab.Id, c.ForgetFiles)
 	t.work.SetLoad(l)
 	return l, nil
 }
@@ -88,22 +88,53 @@ func openOrIntact(l *pb.Load) bool {
 	return l.Status == pb.LoadStatus_LOAD_OPEN || l.Status == pb.LoadStatus_LOAD_COMMITTED && !l.Superseded
 }
 
-// trimLoads deletes the records of a table's oldest finished loads. It keeps those that LoadedFiles
-// needs in order to recognize files that are already loaded.
-func (t *tx) trimLoads(tableID uint32) {
+// expiredLoads returns a table's oldest finished loads, whose records the next load deletes. It omits
+// the file loads that have visible rows, and the last one that replaced all rows, which a scheduled
+// refresh compares with its files.
+func (s *State) expiredLoads(tableID uint32) []*pb.Load {
 	var finished []*pb.Load
-	for l := range t.TableLoads(tableID) {
+	var lastRefresh *pb.Load
+	for l := range s.TableLoads(tableID) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Cleaned {
 			finished = append(finished, l)
 		}
+		if l.Status == pb.LoadStatus_LOAD_COMMITTED && l.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
+			lastRefresh = l
+		}
 	}
 	if len(finished) >= maxFinishedLoads && slices.ContainsFunc(finished, func(l *pb.Load) bool { return len(l.Files) > 0 }) {
-		visible := t.visibleLoads(tableID) // scans the table
-		finished = slices.DeleteFunc(finished, func(l *pb.Load) bool { return len(l.Files) > 0 && visible[l.Id] })
+		visible := s.visibleLoads(tableID) // scans the table
+		finished = slices.DeleteFunc(finished, func(l *pb.Load) bool { return len(l.Files) > 0 && (visible[l.Id] || l == lastRefresh) })
 	}
-	for len(finished) >= maxFinishedLoads {
-		t.work.DropLoad(finished[0])
-		finished = finished[1:]
+	return finished[:max(0, len(finished)-maxFinishedLoads+1)]
+}
+
+// trimLoads deletes the records of a table's expired loads. If the table remembers their files, it merges
+// them into the oldest record instead, without the files whose location hashes are in forget.
+func (t *tx) trimLoads(tableID uint32, forget []uint64) {
+	expired := t.expiredLoads(tableID)
+	remembers := slices.ContainsFunc(expired, hasLoadedFiles) && t.remembersFiles(tableID)
+	forget = slices.Sorted(slices.Values(forget))
+	var merged *pb.Load
+	for _, l := range expired {
+		t.work.DropLoad(l)
+		if !remembers || !hasLoadedFiles(l) {
+			continue
+		}
+		if merged == nil {
+			merged = clone(l)
+			merged.Files, merged.Superseded = nil, true
+		} else {
+			merged.Segments, merged.Rows, merged.Bytes = merged.Segments+l.Segments, merged.Rows+l.Rows, merged.Bytes+l.Bytes
+		}
+		for file := range slices.Chunk(l.Files, 2) {
+			if _, forgotten := slices.BinarySearch(forget, file[0]); !forgotten {
+				merged.Files = append(merged.Files, file...)
+			}
+		}
+	}
+	if len(merged.GetFiles()) > 0 {
+		t.work.SetLoad(merged)
 	}
 }
 

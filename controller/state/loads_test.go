@@ -311,3 +311,38 @@ func TestLoadedFiles(t *testing.T) {
 	m.must(commitOf(all.Id, 0))
 	f("[{0 0}]", 1, 10)
 }
+
+// A table that appends the files of a directory remembers them without their rows, in a bounded number
+// of records, until they leave the directory.
+func TestScheduledAppendRemembersFiles(t *testing.T) {
+	m := newMachine(t)
+	create := bareTable("t")
+	create.GetCreateTable().Table.ConfigJson = []byte(`{"tableName":"t","tableType":"OFFLINE",
+		"ingestionConfig":{"batchIngestionConfig":{"batchConfigMaps":[{"inputDirURI":"s3://b/in/","inputFormat":"csv"}]}}}`)
+	m.must(create)
+	tab, listed := m.st.TableByName("t"), map[uint64]bool{}
+	const files = 3 * maxFinishedLoads
+	for file := range uint64(files) {
+		name := fmt.Sprint("f", file)
+		cmd := begin(tab.Id, name, pb.LoadMode_LOAD_APPEND)
+		cmd.GetBeginLoad().Files, cmd.GetBeginLoad().ForgetFiles = []uint64{file, 1}, m.st.ForgettableFiles(tab.Id, listed)
+		l := m.load(cmd)
+		m.must(stage(l.Id, name, 1))
+		m.must(commitOf(l.Id, 1))
+		removal := m.load(begin(tab.Id, "remove-"+name, pb.LoadMode_LOAD_REPLACE_ALL))
+		m.must(commitOf(removal.Id, 0))
+		m.must(tidy(l.Id, removal.Id))
+		listed[file] = file != 7
+	}
+	if n := len(slices.Collect(m.st.TableLoads(tab.Id))); n > maxFinishedLoads+2 {
+		t.Errorf("the state has %d loads", n)
+	}
+	m.must(adoption("clone", m.manifestOf(tab)))
+	for _, name := range []string{"t", "clone"} {
+		for file, want := range listed {
+			if got := m.st.LoadedFiles(m.st.TableByName(name).Id, []uint64{file, 1})[0]; (got.State == FileLoaded) != want {
+				t.Fatalf("file %d of %s: %+v", file, name, got)
+			}
+		}
+	}
+}

@@ -167,7 +167,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 	} else if err := s.addWritten(m, seal); err != nil {
 		return nil, err
 	}
-	m.LoadedFiles = s.sourceFiles(m.Segments)
+	m.LoadedFiles = s.sourceFiles(tab.Id, m.Segments)
 	for g := range valuesWithPrefix(s.gaps, key32(tab.Id)) {
 		if !afterManifest(m, g) {
 			m.Gaps = append(m.Gaps, g)
@@ -188,13 +188,22 @@ func withoutHolds(h *pb.Horizon) *pb.Horizon {
 	return h
 }
 
-// sourceFiles returns the input files of the loads that contributed to segs.
-func (s *State) sourceFiles(segs []*pb.Segment) (files []uint64) {
+// sourceFiles returns the input files of the loads that contributed to segs, and those that the table
+// remembers although their rows have been removed.
+func (s *State) sourceFiles(tableID uint32, segs []*pb.Segment) (files []uint64) {
 	seen := map[uint64]bool{}
 	for _, seg := range segs {
 		for _, id := range originsOf(seg) {
 			if !seen[id] {
 				seen[id], files = true, append(files, s.Load(id).GetFiles()...)
+			}
+		}
+	}
+	if s.remembersFiles(tableID) {
+		visible := s.visibleLoads(tableID) // a visible load that is not in segs is newer than the manifest
+		for l := range s.TableLoads(tableID) {
+			if hasLoadedFiles(l) && !seen[l.Id] && !visible[l.Id] {
+				files = append(files, l.Files...)
 			}
 		}
 	}

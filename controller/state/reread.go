@@ -38,7 +38,7 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 		t.requestSeal(seg, l.Id)
 		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence})
 	}
-	t.trimLoads(tab.Id)
+	t.trimLoads(tab.Id, nil)
 	t.work.SetLoad(l)
 	return l, nil
 }

@@ -197,7 +197,12 @@ func (mgr *Manager) loadBatch(ctx context.Context, b *batchTable) (*pb.Load, err
 	if err != nil {
 		return nil, err
 	}
-	if _, _, _, err = mgr.BuildAndCommit(ctx, tab, l, &FileLoad{Files: files}); err != nil {
+	if l.TableVersion != tab.Version { // tab may lack the digests of an erasure; the new version is due at once
+		err = errors.New("the table was altered before the load began")
+	} else {
+		_, _, _, err = mgr.BuildAndCommit(ctx, tab, l, &FileLoad{Files: files})
+	}
+	if err != nil {
 		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // no effect if the load has already ended
 	}
 	return l, err

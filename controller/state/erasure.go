@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -18,6 +19,19 @@ func (t *tx) notePurged(replaced []*pb.Segment) {
 			t.setPartition(p)
 		}
 	}
+}
+
+// abortUnfilteredLoads aborts the open file loads of a table if purge is part of an erasure. They may use
+// a definition that lacks the new digests or has the dropped columns, and may commit after the purge.
+func (t *tx) abortUnfilteredLoads(purge *pb.Job) error {
+	var how struct { // see gc.PurgeParameters
+		Erasure        bool     `json:"erasure"`
+		DroppedColumns []uint32 `json:"droppedColumns"`
+	}
+	if json.Unmarshal(purge.Parameters, &how) == nil && (how.Erasure || len(how.DroppedColumns) > 0) {
+		return t.abortFileLoads(purge.TableId, "an erasure began while the load was in progress; repeat the load")
+	}
+	return nil
 }
 
 // fenceBlocks advances Partition.WipedIndex of the tables that were purged since their last wipe. The

@@ -33,6 +33,7 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 	case j.Kind == clusterstate.JobPurge:
 		t.purgeDroppedCopies(j)
 		t.dropRejected(j.TableId)
+		err = t.abortUnfilteredLoads(j)
 	case j.Kind == clusterstate.JobWipe:
 		t.fenceBlocks()
 		// A request may have raced with the purge, and no later event is certain to discard its records.

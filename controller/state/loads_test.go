@@ -346,3 +346,12 @@ func TestScheduledAppendRemembersFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestErasureAbortsOpenLoads(t *testing.T) {
+	m, tab := offline(t)
+	l := m.load(begin(tab, "a", pb.LoadMode_LOAD_APPEND))
+	m.must(stage(l.Id, "s", 1))
+	purge := &pb.Job{Kind: clusterstate.JobPurge, TableId: tab, Parameters: []byte(`{"erasure":true}`)}
+	m.must(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: purge}}})
+	m.rejected(api.ErrConflict, "an erasure began", commitOf(l.Id, 1))
+}

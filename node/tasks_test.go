@@ -163,3 +163,18 @@ func TestRowLockOutlastsMerge(t *testing.T) {
 	mustAnswer(t, conn, "COMMIT", "COMMIT")
 	awaitAnswer(t, other, "DELETE FROM moved_locks WHERE id = 1", "DELETE 1")
 }
+
+func TestRefreshKeepsDroppedColumnsInHistory(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	c := newBatchCluster(t)
+	conn := c.connect()
+	run(t, conn, "CREATE TABLE notes (id int PRIMARY KEY, n int, note text) WITH SYSTEM VERSIONING", "INSERT INTO notes VALUES (1, 1, 'kept')")
+	past := "SELECT note FROM notes FOR SYSTEM_TIME AS OF VERSION " + answer(conn, "SELECT count(*) FROM system.commits")
+	run(t, conn, "ALTER TABLE notes DROP note")
+	c.eventually("SELECT count(*) FROM system.segments WHERE table_name LIKE 'notes%' AND upper(state) = 'DURABLE'", 1)
+	run(t, conn, "CREATE INDEX ON notes USING inverted (n)")
+	mustAnswer(t, conn, past, "kept")
+	c.task("/v1/tasks", `{"type":"RefreshSegmentTask","table":"notes"}`)
+	mustAnswer(t, conn, past, "kept")
+}

@@ -33,7 +33,8 @@ func planRefresh(s *Scope) ([]Subtask, error) {
 		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
-		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || sharedFileHasOtherKey(seg, s.Def.Config.Encryption) {
+		oldSchema := seg.SchemaVersion != s.Table.SchemaVersion && !s.Table.Temporal // history keeps its schema
+		if oldSchema || layouts.at(seg) != layouts.now || sharedFileHasOtherKey(seg, s.Def.Config.Encryption) {
 			old = append(old, seg)
 		}
 	}

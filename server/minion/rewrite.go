@@ -11,11 +11,16 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// refresh rewrites segments with the table's current schema and config.
+// refresh rewrites segments with the table's current schema and config. A temporal table's segments keep
+// their schema, because earlier commits and their hashes include dropped columns and the old types.
 func refresh(ctx context.Context, w *Work) error {
 	for i, seg := range w.Attempt.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "writing "+seg.Name)
-		if _, err := w.rewrite(ctx, seg, w.Attempt.Table.SchemaVersion, nil); err != nil {
+		version := w.Attempt.Table.SchemaVersion
+		if w.Attempt.Table.Temporal {
+			version = seg.SchemaVersion
+		}
+		if _, err := w.rewrite(ctx, seg, version, nil); err != nil {
 			return err
 		}
 	}

@@ -11,11 +11,16 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// refresh rewrites segments with the table's current schema and config.
+// refresh rewrites segments with the table's current schema and config. A temporal table's segments keep
+// their schema, because earlier commits and their hashes include dropped columns and the old types.
 func refresh(ctx context.Context, w *Work) error {
 	for i, seg := range w.Attempt.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "writing "+seg.Name)
-		if _, err := w.rewrite(ctx, seg, w.Attempt.Table.SchemaVersion, nil); err != nil {
+		version := w.Attempt.Table.SchemaVersion
+		if w.Attempt.Table.Temporal {
+			version = seg.SchemaVersion
+		}
+		if _, err := w.rewrite(ctx, seg, version, nil); err != nil {
 			return err
 		}
 	}
@@ -46,7 +51,7 @@ func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, dro
 		if err != nil {
 			return 0, fmt.Errorf("segment %s: %w", seg.Name, err)
 		}
-		if found.IsEmpty() && !w.mustDiscardRejected(piece) {
+		if found.IsEmpty() && !w.mustDiscardRejected(piece) && !w.mustDiscardColumns(seg) {
 			w.Unchanged(seg.Name)
 			return 0, nil
 		}

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,6 +73,8 @@ type versionList struct {
 	Table    string        `json:"table"`
 	Current  uint32        `json:"current"`
 	Versions []versionInfo `json:"versions"`
+	// DroppedColumns has the lowercase names of the columns that only earlier versions have.
+	DroppedColumns []string `json:"droppedColumns,omitempty"`
 }
 
 type versionDoc struct {
@@ -96,6 +100,7 @@ func infoOfVersion(v *pb.TableVersion) versionInfo {
 
 func (h *Handlers) tableVersions(_ *http.Request, tab *pb.Table) (any, error) {
 	out := versionList{Table: tab.Name, Current: tab.Version, Versions: []versionInfo{}}
+	out.DroppedColumns = slices.Sorted(maps.Keys(clusterstate.DroppedColumns(tab)))
 	for v := range h.Cluster.State().TableVersions(tab.Id) {
 		out.Versions = append(out.Versions, infoOfVersion(v))
 	}
@@ -170,6 +175,9 @@ func diffSchemas(from, to *pb.Schema) ([]rest.Difference, error) {
 func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definition, o tables.ChangeOptions) (any, error) {
 	dryRun, err := httpapi.BoolParam(r, "dryRun", false)
 	if err != nil {
+		return nil, err
+	}
+	if err := h.Tables.KeepErasures(tab, d, o); err != nil { // before the differences are computed
 		return nil, err
 	}
 	out := versionDiff{Table: tab.Name, From: tab.Version, DryRun: dryRun, Warnings: append([]string{}, d.Warnings...)}

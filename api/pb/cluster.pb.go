@@ -2696,7 +2696,10 @@ type Segment struct {
 	// for rows that have no sequence number. Numbers start at 1, and 0 means none.
 	FirstRowNumber uint64 `protobuf:"varint,276,opt,name=first_row_number,json=firstRowNumber,proto3" json:"first_row_number,omitempty"`
 	// The JSON paths that get sub-columns first when the segment is built. Cleared once it is durable.
-	QueriedPaths  []*QueriedPath `protobuf:"bytes,600,rep,name=queried_paths,json=queriedPaths,proto3" json:"queried_paths,omitempty"`
+	QueriedPaths []*QueriedPath `protobuf:"bytes,600,rep,name=queried_paths,json=queriedPaths,proto3" json:"queried_paths,omitempty"`
+	// The segment may have rows from before the watermark of RealtimeToOfflineSegmentsTask that the task
+	// has not copied, and never will.
+	LateRows      bool `protobuf:"varint,602,opt,name=late_rows,json=lateRows,proto3" json:"late_rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3142,6 +3145,13 @@ func (x *Segment) GetQueriedPaths() []*QueriedPath {
 		return x.QueriedPaths
 	}
 	return nil
+}
+
+func (x *Segment) GetLateRows() bool {
+	if x != nil {
+		return x.LateRows
+	}
+	return false
 }
 
 // QueriedPath is a path of object keys that queries read in a json or jsonb column.
@@ -8742,6 +8752,7 @@ type SegmentReport struct {
 	Error          string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	Layout         string                 `protobuf:"bytes,7,opt,name=layout,proto3" json:"layout,omitempty"`                                        // hash of the served file's index config (schema.Table.Layout); "" for none
 	SupersededRows uint64                 `protobuf:"varint,8,opt,name=superseded_rows,json=supersededRows,proto3" json:"superseded_rows,omitempty"` // rows that an upsert or deduplication hides from queries
+	Remote         bool                   `protobuf:"varint,9,opt,name=remote,proto3" json:"remote,omitempty"`                                       // the server has no local file, and reads the segment from the deep store
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -8823,6 +8834,13 @@ func (x *SegmentReport) GetSupersededRows() uint64 {
 		return x.SupersededRows
 	}
 	return 0
+}
+
+func (x *SegmentReport) GetRemote() bool {
+	if x != nil {
+		return x.Remote
+	}
+	return false
 }
 
 type ConsumerReport struct {
@@ -19627,7 +19645,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\tR\x06change\x124\n" +
 	"\x06schema\x18\xa4\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\x8c\x0f\n" +
+	"configJson\"\xaa\x0f\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -19697,7 +19715,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\afile_of\x18\x84\x01 \x01(\tR\x06fileOf\x12\"\n" +
 	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\x12)\n" +
 	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\x12F\n" +
-	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\">\n" +
+	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\x12\x1c\n" +
+	"\tlate_rows\x18\xda\x04 \x01(\bR\blateRows\">\n" +
 	"\vQueriedPath\x12\x1b\n" +
 	"\tcolumn_id\x18\x01 \x01(\rR\bcolumnId\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\"\xe4\x02\n" +
@@ -20226,7 +20245,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0fRegisterRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x129\n" +
 	"\binstance\x18\x02 \x01(\v2\x1d.alluvium.cluster.v1.InstanceR\binstance\"\x12\n" +
-	"\x10RegisterResponse\"\xba\x01\n" +
+	"\x10RegisterResponse\"\xd2\x01\n" +
 	"\rSegmentReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -20234,7 +20253,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x16\n" +
 	"\x06layout\x18\a \x01(\tR\x06layout\x12'\n" +
-	"\x0fsuperseded_rows\x18\b \x01(\x04R\x0esupersededRows\"\x8c\x05\n" +
+	"\x0fsuperseded_rows\x18\b \x01(\x04R\x0esupersededRows\x12\x16\n" +
+	"\x06remote\x18\t \x01(\bR\x06remote\"\x8c\x05\n" +
 	"\x0eConsumerReport\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +

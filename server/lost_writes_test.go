@@ -286,3 +286,16 @@ func testLostWritesInBuckets(t *testing.T) {
 		t.Errorf("got %d rows and %d lost rows, %v", rows, lost, err)
 	}
 }
+
+func TestServedSegmentCannotBeAbandoned(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 100, "")
+		c.add(0, 0, 100)
+		c.awaitDurable(1)
+		time.Sleep(10 * time.Second) // for the next heartbeat
+		seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+		if code := c.status("DELETE", "/segments/events/"+seg.Name+"?lost=true", nil); code != 409 {
+			t.Errorf("status %d, want 409", code)
+		}
+	})
+}

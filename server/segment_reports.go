@@ -170,6 +170,7 @@ func (s *Server) segmentReport(st *clusterview.State, name string, h *segstore.H
 	case info.Local:
 		r.Layout = info.Layout
 	case info.Remote:
+		r.Remote = true
 		r.Layout = s.sealed.ReportedLayout(st.Tables[h.TableID], info.Summary)
 	}
 	return r

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -34,6 +35,18 @@ func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segme
 	return httpapi.Changed("Table "+tab.Name+" continues without the lost rows; see system.ingestion_gaps", nil), nil
 }
 
+// checkNotServed rejects abandoning a segment that a server still has, for example because its file
+// was recovered after the error that named it. A remote segment stays ONLINE when its object is lost.
+func (h *Handlers) checkNotServed(ctx context.Context, s *pb.Segment) error {
+	observed := h.Liveness.ObserveSegments(ctx, slices.Values([]*pb.Segment{s}))
+	for _, id := range s.Replicas {
+		if report := observed[id].LiveReport(s.Name); report.GetState() == "ONLINE" && !report.Remote && report.Error == "" {
+			return apierr.Conflict("cannot abandon segment %s because it is not lost: %s serves it", s.Name, id)
+		}
+	}
+	return nil
+}
+
 func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	tab, s, err := h.Resolve.Segment(r)
 	if err != nil {
@@ -47,6 +60,9 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 		return h.abandonWrites(r.Context(), tab, s)
 	}
 	if del.Lost {
+		if err := h.checkNotServed(r.Context(), s); err != nil {
+			return nil, err
+		}
 		del.Reason = "segment " + s.Name + " was lost and abandoned manually"
 	} else if err := gc.CheckOldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
 		return nil, err

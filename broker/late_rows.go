@@ -54,6 +54,9 @@ func newCoverage(boundary int64, segments []*pb.Segment) offlineCoverage {
 // or before the time boundary, in a segment that was sealed after the OFFLINE data for their time
 // was committed. A segment that was sealed earlier is part of the normal overlap of the two tables.
 func (c offlineCoverage) hasLateRows(g *pb.Segment) bool {
+	if g.LateRows && len(c.steps) > 0 {
+		return clusterstate.Visible(g)
+	}
 	if !g.HasTime || !clusterstate.Visible(g) || g.MinTime > c.boundary {
 		return false
 	}

@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -442,4 +445,63 @@ func testFutureOfflineRowsDoNotHideRealtimeRows(t *testing.T) {
 		}
 		return l.State().Table(offline.Id).Boundary.GetTime() == now-2*day-1
 	})
+}
+
+// Rows that RealtimeToOfflineSegmentsTask has missed exist only in the REALTIME table.
+func TestLateRowsDoNotExpire(t *testing.T) { testutil.VirtualTime(t, testLateRowsDoNotExpire) }
+
+func testLateRowsDoNotExpire(t *testing.T) {
+	l := newLoader(t)
+	offline, realtime := l.hybrid()
+	const day = 86_400_000_000
+	now := l.now.Load()
+	for partition := range uint32(4) {
+		propose(t, l, realtime.Id, partition)
+	}
+	st := l.State() // a private copy, so that no background job interferes
+	apply := func(cmd *pb.Command) uint64 {
+		t.Helper()
+		cmd.TimeMicros = now
+		next, res := st.Apply(st.Index+1, cmd)
+		if st = next; res.Code != 0 {
+			t.Fatal(res.Error)
+		}
+		return st.Index
+	}
+	seal := func(partition uint32, age int64) string {
+		name, at := consuming(l.testNode, realtime.Id, partition).Name, now-age*day
+		apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
+			InstanceId: loadServer, Segment: name, EndOffset: offset(9), Rows: 9, Records: 9}}}})
+		apply(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{
+			InstanceId: loadServer, Segment: name, HasTime: true, MinTime: at, MaxTime: at}}})
+		apply(&pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: "file:///" + name}}})
+		return name
+	}
+	swap := func(kind string, begin *pb.BeginSwap, out ...*pb.Segment) {
+		begin.Worker = "w"
+		begin.Job = apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: kind, TableId: begin.TableId}}}})
+		load := apply(&pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
+		apply(&pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{Load: load, Segments: out}}})
+		apply(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: load, Segments: uint64(len(out))}}})
+	}
+
+	moved := seal(0, 20)
+	seal(1, 20) // after the move was planned
+	swap(schema.TaskRealtimeToOffline, &pb.BeginSwap{TableId: offline.Id, Reads: []string{moved}, Watermarks: []*pb.TaskWatermark{
+		{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, (now-14*day)/1000)}}})
+	late, punctual := seal(2, 20), seal(3, 14)
+	merged := proto.CloneOf(st.Segment(late))
+	merged.Name, merged.Uri, merged.LateRows = "merged", "file:///merged", false
+	swap(schema.TaskMerge, &pb.BeginSwap{TableId: realtime.Id, Replaces: []string{late}}, merged)
+
+	def, err := clusterstate.DecodeTable(realtime)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := *def.Config
+	config.Retention, config.Tasks = 10*24*time.Hour, map[string]schema.TaskConfig{schema.TaskRealtimeToOffline: {}}
+	def = schema.NewTable(def.ID, def.Version, def.Name, def.Type, def.Schema, &config)
+	if names, kept := gc.Expired(st, def, time.UnixMicro(now), ""); !slices.Equal(names, []string{moved, punctual}) || len(kept) != 2 {
+		t.Errorf("expired %v, kept %v", names, kept)
+	}
 }

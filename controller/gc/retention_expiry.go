@@ -19,6 +19,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -175,6 +176,11 @@ func scanExpiry(st *state.State, def *schema.Table, now time.Time, policy string
 	// oldest first. Otherwise superseded rows could reappear.
 	together, stays := def.Model().Versioned(), map[uint32]bool{}
 	blocked := map[uint32]bool{} // partitions in which an older segment cannot expire and is listed in kept
+	lateCutoff := lateRowsCutoff(st, def, now)
+	expiresOffline := func(seg *pb.Segment) bool {
+		expires, _ := checkExpiry(def, seg, lateCutoff, policy)
+		return expires
+	}
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
@@ -192,6 +198,9 @@ func scanExpiry(st *state.State, def *schema.Table, now time.Time, policy string
 			if expires && blocked[seg.Partition] {
 				kept = append(kept, "an older segment of the partition cannot be expired")
 			}
+		case expires && seg.LateRows && !expiresOffline(seg):
+			kept = append(kept, "segment "+seg.Name+" has late rows that were not moved to the OFFLINE table; deleting the segment discards them")
+			stays[seg.Partition], blocked[seg.Partition] = true, true
 		case expires:
 			names = append(names, seg.Name)
 		case implausible != "":
@@ -202,6 +211,20 @@ func scanExpiry(st *state.State, def *schema.Table, now time.Time, policy string
 		}
 	}
 	return names, kept, now.UnixMicro() + wait
+}
+
+// lateRowsCutoff returns the retention cutoff for rows that RealtimeToOfflineSegmentsTask has missed, in
+// Unix microseconds. They are kept for as long as the OFFLINE table would have kept them.
+func lateRowsCutoff(st *state.State, def *schema.Table, now time.Time) int64 {
+	other := st.Counterpart(st.Table(def.ID))
+	if task := def.Config.Tasks[schema.TaskRealtimeToOffline]; other == nil || task == nil || task.Off() {
+		return math.MaxInt64
+	}
+	offline, err := clusterstate.DecodeTable(other)
+	if err != nil || offline.Config.Retention == 0 {
+		return math.MinInt64
+	}
+	return now.Add(-offline.Config.Retention).UnixMicro()
 }
 
 // checkExpiry reports whether a segment is older than the retention cutoff oldest. If the segment

@@ -253,6 +253,9 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := t.markMissedSegments(l); err != nil {
+		return nil, err
+	}
 	if err := t.setWatermarks(l.Watermarks); err != nil {
 		return nil, err
 	}
@@ -268,7 +271,12 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 		}
 		t.retire(seg)
 	}
+	late := l.Mode == pb.LoadMode_LOAD_SWAP && slices.ContainsFunc(replaced, (*pb.Segment).GetLateRows)
 	for _, seg := range slices.Collect(t.LoadSegments(l)) {
+		if late {
+			seg = clone(seg)
+			seg.LateRows = true
+		}
 		t.makeVisible(seg)
 	}
 	if kind := t.JobByNumber(l.Job).GetKind(); (kind == schema.TaskPurge || kind == schema.TaskErase) && len(replaced) > 0 {

@@ -163,6 +163,7 @@ func (t *tx) commit(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
 	seg.Status = pb.SegmentStatus_SEGMENT_COMMITTED
 	describeFile(seg, r)
 	seg.CommittedMicros = t.cmd.TimeMicros
+	seg.LateRows = t.startsBeforeWatermark(seg)
 	t.recordRereadCounts(seg, r)
 	t.setSegment(seg)
 	return seg

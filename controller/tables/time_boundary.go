@@ -20,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -110,7 +109,7 @@ func (b *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offlin
 	if err != nil {
 		return err
 	}
-	until, exact := tasks.MovedUntil(realtime)
+	until, exact := state.MovedUntil(realtime)
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
 	facts := boundaryInputs{
 		exact: exact && field.IsEpochBased(), moved: field.FromMicros(until) - 1,
@@ -339,7 +338,7 @@ func (b *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, er
 	if task := def.Config.Tasks[schema.TaskRealtimeToOffline]; task == nil || task.Off() {
 		return names, nil
 	}
-	until, _ := tasks.MovedUntil(tab)
+	until, _ := state.MovedUntil(tab)
 	st := b.Cluster.State()
 	kept := len(names)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -39,22 +40,6 @@ type MoveSettings struct {
 	RollUp bool              `json:"rollUp,omitempty"`
 	Sums   map[string]string `json:"aggregations,omitempty"`
 	Round  map[string]int64  `json:"round,omitempty"`
-}
-
-// MoveWatermark is the task's watermark, in Pinot's format.
-type MoveWatermark struct {
-	Watermark int64 `json:"watermarkMs"`
-}
-
-// MovedUntil returns the watermark of a REALTIME table in Unix microseconds. ok is false before the
-// first move.
-func MovedUntil(tab *pb.Table) (at int64, ok bool) {
-	var m MoveWatermark
-	raw := tab.GetTaskWatermarks()[schema.TaskRealtimeToOffline]
-	if raw == "" || json.Unmarshal([]byte(raw), &m) != nil {
-		return 0, false
-	}
-	return m.Watermark * 1000, true
 }
 
 var (
@@ -138,9 +123,9 @@ const strayBuckets = 32
 // window returns the next non-empty time range after the watermark or, on the first run, after the
 // existing OFFLINE rows.
 func (m *mover) window(offline *pb.Table) (from, to int64, ok bool) {
-	from, moved := MovedUntil(m.s.Table)
+	from, moved := state.MovedUntil(m.s.Table)
 	if !moved {
-		from = m.begin(offline)
+		from = m.s.State.FirstMoveStart(offline.Id, m.s.Def, m.s.Now)
 	}
 	first, ends := int64(math.MaxInt64), int64(math.MaxInt64)
 	for _, r := range m.sealed {
@@ -157,18 +142,6 @@ func (m *mover) window(offline *pb.Table) (from, to int64, ok bool) {
 		to = last
 	}
 	return max(start, from), to, true
-}
-
-// begin returns the end of the existing OFFLINE data, ignoring segments more than a day in the
-// future.
-func (m *mover) begin(offline *pb.Table) int64 {
-	from, latest := int64(0), m.s.Now.Add(24*time.Hour).UnixMicro()
-	for seg := range m.s.State.TableSegments(offline.Id) {
-		if _, newest, ok := clusterstate.SegmentTimes(m.s.Def, seg); ok && clusterstate.Visible(seg) && newest <= latest {
-			from = max(from, newest+max(m.field.Tick().Microseconds(), 1))
-		}
-	}
-	return from
 }
 
 func floorTo(at, width int64) int64 {

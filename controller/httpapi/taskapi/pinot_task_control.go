@@ -145,12 +145,12 @@ func (h *Handlers) putWatermark(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var mark tasks.MoveWatermark
+	var mark state.MoveWatermark
 	if json.Unmarshal(body, &mark) != nil || mark.Watermark <= 0 || mark.Watermark > h.Now().UnixMilli() {
 		return nil, apierr.Invalid("watermarkMs must be a time in the past, in milliseconds since 1970")
 	}
 	tab := h.Cluster.State().Counterpart(offline)
-	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
+	if until, moved := state.MovedUntil(tab); moved && until != mark.Watermark*1000 {
 		return nil, apierr.Conflict("cannot change the watermark: "+
 			"rows of %s up to time %d have already been moved to the OFFLINE table, so a change would duplicate or lose rows",
 			lookup.TypedName(tab), until/1000)

@@ -91,7 +91,7 @@ func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 			Path:   byTable + "/metadata",
 			Summary: "Set the time (watermark) from which RealtimeToOfflineSegmentsTask starts moving rows. " +
 				"The task assumes that rows older than the watermark are already in the OFFLINE table",
-			In:     tasks.MoveWatermark{},
+			In:     state.MoveWatermark{},
 			Out:    rest.Change{},
 			Handle: h.putWatermark,
 		},

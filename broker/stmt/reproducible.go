@@ -12,10 +12,11 @@ import (
 )
 
 // PlanAtCommit plans a query against the catalog definitions as of the given commit, and also
-// returns the IDs of the tables that the query reads. The plan sums floats exactly.
+// returns the IDs of the tables that the query reads. The plan sums floats exactly, and has the same
+// result on every processor.
 func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clusterview.State, commit uint64) (*Prepared, []uint32, error) {
 	opt := plan.Options{
-		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(), Statistics: env.Statistics, ExactFloatSums: true,
+		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(), Statistics: env.Statistics, ExactFloatSums: true, Portable: true,
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
 	}
 	past := env.Past.Attach(&opt, env.Catalog())

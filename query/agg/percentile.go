@@ -191,7 +191,7 @@ func percentileDisc(r ranking, p float64) (column.Value, error) {
 
 // percentileCont interpolates between the two values around the fraction.
 func percentileCont(r ranking, p float64) (column.Value, error) {
-	at := p * float64(r.N-1)
+	at := float64(p * float64(r.N-1)) // the conversion prevents a fused multiply-add
 	below, above := r.Around(int64(math.Floor(at)), int64(math.Ceil(at)))
 	if below.Type == schema.Interval {
 		step, err := pgtime.SubIntervals(above.Iv, below.Iv)

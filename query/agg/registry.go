@@ -381,6 +381,11 @@ func (s *Spec) FloatSum() bool {
 	return s.ID >= idCovarPop && s.ID <= idRegrSXY && s.ID != idRegrCount
 }
 
+// Approximate reports whether an aggregate of the PostgreSQL dialect estimates its result from a sketch.
+func (s *Spec) Approximate() bool {
+	return s.ID == idHLL || s.ID >= idApproxPercentile && s.ID <= idCPC
+}
+
 // DistinctInput reports whether the aggregate is duplicate-insensitive, either inherently or
 // because of DISTINCT. Callers may then pass each distinct value of a group only once.
 func (s *Spec) DistinctInput() bool {

@@ -188,7 +188,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	rewrite.Simplify(ctx, b.Query, rules)
 	rewrite.Decorrelate(b.Query, opt.Dialect, stats, trials, rules)
 	rewrite.PushJSONPaths(b.Query, opt.Dialect, rules)
-	p, err := physical.Build(ctx, b.Query, stats, rules)
+	p, err := physical.Build(ctx, b.Query, stats, rules, opt.Portable)
 	if err != nil {
 		return nil, err
 	}

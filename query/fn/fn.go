@@ -47,6 +47,10 @@ type Func struct {
 	NullCall bool
 	// NeedsSession marks functions that only a broker can evaluate.
 	NeedsSession bool
+	// ProcessorDependent marks functions whose result can differ between processors, because they use the
+	// transcendental functions of package math or arithmetic that the compiler may fuse. In x*y + z,
+	// writing float64(x*y) prevents fusion.
+	ProcessorDependent bool
 	// RetType, when not nil, computes the result type (modifiers, lists) from
 	// the argument types instead of Ret.
 	RetType func(args []schema.Type) schema.Type

@@ -136,6 +136,15 @@ func (r *Registry) Alias(name string, others ...string) {
 	}
 }
 
+// MarkProcessorDependent sets Func.ProcessorDependent on the overload of each named function whose first
+// argument has the given type. It panics if a name has no such overload.
+func (r *Registry) MarkProcessorDependent(first schema.Type, names ...string) {
+	for _, name := range names {
+		at := slices.IndexFunc(r.Base[name], func(o Overload) bool { return o.Args[0] == first })
+		r.Base[name][at].Func.ProcessorDependent = true
+	}
+}
+
 // AddPinot registers functions under a name in the Pinot dialect. PostgreSQL overloads of that name
 // are only used if none of them matches.
 func (r *Registry) AddPinot(name string, fns ...*Func) {

@@ -48,6 +48,8 @@ type Options struct {
 	// ExactFloatSums makes sums and averages of floats independent of the order of the rows. Other
 	// aggregates that add floats are then rejected.
 	ExactFloatSums bool
+	// Portable rejects operations whose results can differ between processors.
+	Portable bool
 	// SystemTime applies to temporal tables without a FOR SYSTEM_TIME clause; nil means the
 	// present. TableAt returns the schema that a temporal table had at a constant point in time. If
 	// TableAt is nil, the current schema is used.

@@ -55,7 +55,7 @@ func fillLine(out *column.Vector, position func(int) float64, at *column.Vector,
 		}
 		out.Float64s[i] = x
 		if length != 0 {
-			out.Float64s[i] = x + (y-x)*((position(i)-start)/length)
+			out.Float64s[i] = x + float64((y-x)*((position(i)-start)/length)) // the conversion prevents a fused multiply-add
 		}
 		out.Nulls.Clear(i)
 	}

@@ -16,7 +16,8 @@ type function struct {
 	compute func(r *run) (*column.Vector, error)
 	// framed is true if the function depends on the frame. nullable is true if it accepts IGNORE
 	// NULLS.
-	framed, nullable bool
+	framed, nullable   bool
+	processorDependent bool
 }
 
 var functions map[string]*function
@@ -34,7 +35,7 @@ func init() {
 		"first_value":   {resolve: valueOf(), compute: firstValue, framed: true, nullable: true},
 		"last_value":    {resolve: valueOf(), compute: lastValue, framed: true, nullable: true},
 		"nth_value":     {resolve: valueOf(schema.Int32), compute: nthValue, framed: true, nullable: true},
-		"anomaly_score": {resolve: resolveAnomalyScore, compute: anomalyScore},
+		"anomaly_score": {resolve: resolveAnomalyScore, compute: anomalyScore, processorDependent: true},
 		"interpolate":   {resolve: resolveInterpolate, compute: interpolate},
 	}
 }
@@ -47,6 +48,9 @@ func Names() []string { return slices.Sorted(maps.Keys(functions)) }
 
 // Framed reports whether the results of a function depend on the frame.
 func Framed(name string) bool { return functions[name].framed }
+
+// ProcessorDependent reports whether the results of a function can differ between processors.
+func ProcessorDependent(name string) bool { return functions[name].processorDependent }
 
 // SupportsIgnoreNulls reports whether a function supports IGNORE NULLS.
 func SupportsIgnoreNulls(name string) bool { return functions[name].nullable }

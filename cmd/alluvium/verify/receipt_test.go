@@ -247,3 +247,28 @@ func startKafka(t *testing.T, topic string) (broker string, producer *kgo.Client
 	t.Cleanup(producer.Close)
 	return broker, producer
 }
+
+func TestReceiptRejectsProcessorDependentResults(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run("CREATE TABLE g (id int, decay float8 GENERATED ALWAYS AS (exp(vt - vf)) STORED, " +
+		"vf date, vt date, PERIOD FOR valid (vf, vt), PRIMARY KEY (id, valid WITHOUT OVERLAPS)) WITH SYSTEM VERSIONING")
+	c.run(`
+		CREATE TABLE p (k int PRIMARY KEY, f float8, stored float8 GENERATED ALWAYS AS (exp(f)) STORED) WITH SYSTEM VERSIONING
+		INSERT INTO p VALUES (1, 2)
+		CREATE VIEW v AS SELECT sin(f) FROM p
+		CREATE FUNCTION grow(x float8) RETURNS float8 LANGUAGE sql AS 'SELECT exp(x)'
+		SELECT *, grow(1) FROM v
+		RECEIPT FOR SELECT exp(f) FROM p => 0A000
+		RECEIPT FOR SELECT k FROM p WHERE f < 2 ^ 0.3::float8 => 0A000
+		RECEIPT FOR SELECT ||/ f FROM p => 0A000
+		RECEIPT FOR SELECT * FROM v => 0A000
+		RECEIPT FOR SELECT grow(f) FROM p => 0A000
+		RECEIPT FOR SELECT decay FROM g => 0A000
+		RECEIPT FOR SELECT st_distance(st_point(f, f), st_point(0, 0)) FROM p => 0A000
+		RECEIPT FOR SELECT approx_percentile(f, 0.5) FROM p => 0A000
+		RECEIPT FOR SELECT anomaly_score(f) OVER (ORDER BY k) FROM p => 0A000
+		RECEIPT FOR SELECT k FROM p TABLESAMPLE BERNOULLI (50) REPEATABLE (1) => 0A000`)
+	c.receipt("SELECT stored, sqrt(f) * f + 1, exp(f::numeric), f::numeric ^ 0.3 FROM p")
+	c.receipt("SELECT id FROM g")
+}

@@ -136,6 +136,7 @@ func registerGeoMeasures(r *fn.Registry) {
 	related("st_contains(bytea,bytea) bool", geo.Contains)
 	related("st_within(bytea,bytea) bool", func(a, b *geo.Geometry, stop func() error) (bool, error) { return geo.Contains(b, a, stop) })
 	related("st_equals(bytea,bytea) bool", geo.Equal)
+	r.MarkProcessorDependent(schema.Bytea, "st_area", "st_distance", "st_contains", "st_within", "st_equals")
 }
 
 // SQLError attaches a SQLSTATE to an error from package geo.

@@ -119,11 +119,19 @@ func mantissaLn(m *big.Float, prec uint) *big.Float {
 }
 
 // lnFloat approximates the natural logarithm of a positive n, which may exceed the range of
-// float64.
+// float64. It determines the scale of results, so it must be the same on every processor. It therefore
+// avoids math.Log, and converts its products to prevent fused multiply-adds.
 func lnFloat(n column.Numeric) float64 {
 	digits := n.Coef.String()
-	lead, _ := strconv.ParseFloat(digits[:min(len(digits), 17)], 64) // a string of digits always parses
-	return math.Log(lead) + float64(len(digits)-min(len(digits), 17)-n.Scale)*math.Ln10
+	lead, _ := strconv.ParseFloat(digits[:1]+"."+digits[1:min(len(digits), 17)], 64) // always parses
+	doublings := math.Ilogb(lead)
+	m := math.Ldexp(lead, -doublings)
+	// ln m = 2 (z + z³/3 + z⁵/5 + …), and z is less than 1/3.
+	z, series := (m-1)/(m+1), 0.0
+	for k := 35.0; k > 0; k -= 2 {
+		series = float64(series*z*z) + 2/k
+	}
+	return float64(series*z) + float64(float64(doublings)*math.Ln2) + float64(float64(len(digits)-1-n.Scale)*math.Ln10)
 }
 
 // lnWeight estimates the decimal exponent of ln n, closely enough to choose the same result scale
@@ -141,7 +149,10 @@ func lnWeight(n column.Numeric) int {
 			return rest.WholeDigits() - 1
 		}
 	}
-	return int(math.Log10(math.Abs(l)))
+	if math.Abs(l) <= 0.1 {
+		return -1
+	}
+	return len(strconv.Itoa(int(math.Abs(l)))) - 1
 }
 
 func checkLog(n column.Numeric) error {

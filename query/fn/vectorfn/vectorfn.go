@@ -107,7 +107,7 @@ func dot(a, b []float32) (sum float64) {
 func squaredDistance(a, b []float32) (sum float64) {
 	for k := range a {
 		d := float64(a[k] - b[k])
-		sum += d * d
+		sum += float64(d * d) // the conversion prevents a fused multiply-add
 	}
 	return sum
 }

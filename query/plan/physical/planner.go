@@ -30,8 +30,10 @@ type Plan struct {
 }
 
 // Build converts a logical query, which it may modify, to operators in the dialect of ctx.
-func Build(ctx *fn.Context, q *logical.Query, stats plan.StatisticsOf, rules optrule.Config) (Plan, error) {
+// portable is plan.Options.Portable, for the generated columns that the planner binds.
+func Build(ctx *fn.Context, q *logical.Query, stats plan.StatisticsOf, rules optrule.Config, portable bool) (Plan, error) {
 	p := newPlanner(ctx, q, stats, rules)
+	p.portable = portable
 	root, err := p.query(q, nil)
 	return Plan{Root: root, Sizes: p.est.Sizes, HasLeafJoins: p.fused}, err
 }
@@ -57,6 +59,7 @@ type planner struct {
 	keys       []*plan.CTE // CTEs that supply the join keys for semi-join reductions
 	keyBuilds  []plan.Node // CTE scans of build sides that also supply the keys of a semi-join reduction
 	rules      optrule.Config
+	portable   bool
 }
 
 // query plans a query. outer links to the enclosing row, or is nil.

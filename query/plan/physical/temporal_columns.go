@@ -120,7 +120,7 @@ func (p *planner) periodColumn(t *schema.Table, f *schema.Field) (plan.Expr, err
 func (p *planner) bindOverTable(tree *sql.Builder, t *schema.Table, exprs ...*pg.Node) ([]logical.Target, error) {
 	q := sql.Select{Columns: exprs, From: sql.From(sql.Table("", "t", ""))}
 	ctx := &fn.Context{Context: p.ctx.Context, Dialect: fn.Postgres}
-	bound, err := sqlbind.Statement(ctx, tree.Statement(q.Node()), plan.Options{Catalog: plan.OneTable{Table: t}, Dialect: fn.Postgres})
+	bound, err := sqlbind.Statement(ctx, tree.Statement(q.Node()), plan.Options{Catalog: plan.OneTable{Table: t}, Dialect: fn.Postgres, Portable: p.portable})
 	if err != nil {
 		return nil, err
 	}

@@ -282,6 +282,9 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 		}
 	}
 	spec, castTo, err := agg.Resolve(name, plan.ExprTypes(args), distinct, x.Dialect)
+	if err == nil && x.opt.Portable && spec.Approximate() {
+		err = notPortable(name)
+	}
 	if err == nil && x.opt.ExactFloatSums {
 		spec, err = spec.WithExactFloatSum()
 	}

@@ -71,7 +71,7 @@ func (b *binder) param(n int, loc int) (plan.Expr, error) {
 
 func newBinder(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) *binder {
 	b := &binder{opt: opt, stmt: stmt}
-	b.Checker = typecheck.New(ctx, &opt, b.allowCall)
+	b.Checker = typecheck.New(ctx, &opt, b.checkCall)
 	return b
 }
 
@@ -168,6 +168,20 @@ func (b *binder) finish(q *logical.Query) error {
 		q.Limit = &plan.Const{Value: column.IntValue(schema.Int64, b.opt.DefaultLimit)}
 	}
 	return nil
+}
+
+// checkCall checks whether the statement may make a resolved call of a built-in function.
+func (b *binder) checkCall(call *plan.Call) error {
+	if b.opt.Portable && call.Fn.ProcessorDependent {
+		return notPortable(call.Fn.Name + " of floating-point values").
+			WithHint("For an exponential, a logarithm or a power, cast the arguments to numeric.")
+	}
+	return b.allowCall(call)
+}
+
+// notPortable returns the error for an operation that Options.Portable rejects.
+func notPortable(what string) *sqlerr.Error {
+	return sqlerr.Unsupported("an exactly reproducible " + what).WithDetail("The result can differ between processors.")
 }
 
 // source returns the statement that is currently being bound.

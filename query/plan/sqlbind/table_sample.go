@@ -29,6 +29,9 @@ func (b *binder) tableSample(r *pg.RangeTableSample, sc *scope) (logical.FromIte
 	if !ok || rel.Rel.Table == nil || rel.Rel.Table.Table == nil {
 		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "TABLESAMPLE clause can only be applied to tables").At(int(r.Location))
 	}
+	if b.opt.Portable {
+		return nil, nil, notPortable("TABLESAMPLE").At(int(r.Location))
+	}
 	s := &plan.Sample{}
 	method := r.Method[len(r.Method)-1].GetString_().GetSval()
 	switch method {

@@ -111,6 +111,8 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 		return sqlerr.Unsupported("FILTER for non-aggregate window functions").At(loc)
 	case len(f.AggOrder) > 0:
 		return sqlerr.Unsupported("ORDER BY in a window function").At(loc)
+	case x.opt.Portable && window.ProcessorDependent(w.Func):
+		return notPortable(w.Func).At(loc)
 	case w.IgnoreNulls && !window.SupportsIgnoreNulls(w.Func):
 		return sqlerr.New(sqlerr.WrongObjectType, "function %s does not accept IGNORE NULLS", w.Func).At(loc)
 	}

@@ -49,13 +49,25 @@ func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 	before := d.src.b.view.State()
 	res, err := callController(ctx, d.src.b.cfg.Controller.ApplyDDL, r)
 	if err != nil {
+		// Only a rejection is a definite failure. After a timeout or a cancellation, the command may be in the log.
+		if rejected := errors.As(err, new(*api.Error)) && !errors.Is(err, api.ErrUnavailable); !rejected && !r.Check {
+			err = unconfirmedDDLError(err)
+		}
 		return nil, err
 	}
 	if res.Index > 0 {
 		_, err = d.src.b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index && !st.HasPartialTables() })
+		if err != nil {
+			return res, unconfirmedDDLError(err)
+		}
 		d.src.b.view.WaitForNewSchemas(ctx, before)
 	}
-	return res, err
+	return res, nil
+}
+
+func unconfirmedDDLError(err error) error {
+	return sqlerr.New(sqlerr.TransactionUnknown, "could not confirm that the change was applied: %w", err).
+		WithHint("Check whether the change was applied before you retry.")
 }
 
 // AllocateSequence implements txn.DDLApplier.

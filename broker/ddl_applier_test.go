@@ -10,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -37,6 +39,18 @@ func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
 		}
 		if _, err := d.AllocateSequence(ctx, 1, 1); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
 			t.Errorf("AllocateSequence returned %v; the statement's context has the error %v", err, ctx.Err())
+		}
+	})
+}
+
+func TestUnansweredDDLHasUnknownOutcome(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		d := &ddlApplier{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}}
+		for check, want := range map[bool]string{false: sqlerr.TransactionUnknown, true: sqlerr.CannotConnectNow} {
+			_, err := d.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Check: check})
+			if got := sqlerr.Code(txn.DDLError(err, sqlerr.DuplicateTable)); got != want {
+				t.Errorf("Check = %v: got SQLSTATE %s, want %s", check, got, want)
+			}
 		}
 	})
 }

@@ -170,6 +170,9 @@ func (ex *Execution) ClientError(err error) error {
 	if ex.Ctx == nil || ex.Ctx.Err() == nil {
 		return err
 	}
+	if sqlerr.Code(err) == sqlerr.TransactionUnknown {
+		return err // a cancellation error would tell the client that nothing was committed
+	}
 	var named *sqlerr.Error
 	if errors.As(err, &named) && named.Code == sqlerr.QueryCanceled && named.Detail != "" {
 		// Keep this error, because its detail names the server that was too slow.

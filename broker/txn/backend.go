@@ -99,7 +99,7 @@ type HistoryPruner interface {
 // DDLApplier sends DDL to the controllers. It is safe for concurrent use.
 type DDLApplier interface {
 	// ApplyDDL validates commands and, unless r.Check is set, executes them. When it returns, this
-	// broker sees the change.
+	// broker sees the change. If the change may take effect despite an error, the SQLSTATE is 08007.
 	ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error)
 	// AllocateSequence allocates count values of the SQL sequence with the given ID, and returns
 	// the updated sequence. If the ID is 0, it instead reserves an ID for a new catalog object.
@@ -142,7 +142,7 @@ func RandomText() string {
 // DDLError converts a controller's error to a SQL error. whenTaken is the SQLSTATE for a conflict.
 func DDLError(err error, whenTaken string) error {
 	var e *api.Error
-	if err == nil || !errors.As(err, &e) {
+	if err == nil || !errors.As(err, &e) || sqlerr.Code(err) == sqlerr.TransactionUnknown {
 		return err
 	}
 	codes := map[int]string{
@@ -156,10 +156,7 @@ func DDLError(err error, whenTaken string) error {
 		code = sqlerr.SystemError
 	}
 	out := sqlerr.New(code, "%s", ddl.InSQLTerms(e.Message))
-	switch code {
-	case sqlerr.CannotConnectNow:
-		return out.WithHint("Check whether the change was applied before you retry.")
-	case sqlerr.SerializationFailure:
+	if code == sqlerr.SerializationFailure {
 		return out.WithHint("Another session made a conflicting change. Retry the statement or the whole transaction.")
 	}
 	return out

@@ -2,12 +2,10 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -177,8 +175,5 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet) error {
 		return err
 	}
 	_, err := tx.DDLApplier.ApplyDDL(ctx, tx.NewDDLRequest(cmds...))
-	if errors.Is(err, api.ErrUnavailable) {
-		return sqlerr.New(sqlerr.TransactionUnknown, "could not determine whether the transaction was committed: %w", err)
-	}
 	return DDLError(err, sqlerr.SerializationFailure)
 }

@@ -115,7 +115,7 @@ func (w *Writer) Erased(ctx context.Context, job uint64) (rows uint64, err error
 	})
 	switch j := st.Jobs[job]; {
 	case err != nil:
-		return 0, err
+		return 0, sqlerr.New(sqlerr.TransactionUnknown, "stopped waiting for the erasure, which continues: %w", err).WithHint("Watch the job in system.jobs.")
 	case j.GetStatus() == pb.JobStatus_JOB_FAILED || j.GetStatus() == pb.JobStatus_JOB_CANCELLED:
 		return 0, sqlerr.New(sqlerr.ObjectNotInState, "could not erase all rows: %s", j.Error).WithHint("Retry the statement.")
 	}

@@ -36,7 +36,7 @@ func rewriteLayout(ctx context.Context, env *stmt.Env, table *schema.Table, next
 	switch job, err := env.Txn.Writer.AwaitJob(ctx, res.Index); {
 	case err != nil:
 		// A rewrite can take hours, so it must not depend on a connection or on statement_timeout.
-		return sqlerr.New(sqlerr.QueryCanceled, "stopped waiting for job %s-%d, which continues to rewrite table %q", schema.TaskRewrite, res.Index, table.Name).
+		return sqlerr.New(sqlerr.TransactionUnknown, "stopped waiting for job %s-%d, which continues to rewrite table %q", schema.TaskRewrite, res.Index, table.Name).
 			WithHint("Watch the job in system.jobs.")
 	case job.GetStatus() != pb.JobStatus_JOB_DONE:
 		return sqlerr.New(sqlerr.ObjectNotInState, "could not change the buckets of table %q: %s", table.Name, job.GetError())

@@ -30,6 +30,21 @@ func OuterKeys(f *schema.Field) ([]string, error) {
 	return steps[0], nil
 }
 
+// CheckPaths returns an error if a field of s has an invalid path, or if the paths unnest independent arrays.
+func CheckPaths(s *schema.Schema) error {
+	var d jsonDecoder
+	d.root.at = &level{}
+	for _, f := range s.Fields {
+		if f.Path == "" || f.Path == schema.UnknownFieldsPath {
+			continue
+		}
+		if _, err := d.addPath(&f); err != nil {
+			return fmt.Errorf("column %q: %w", f.Name, err)
+		}
+	}
+	return nil
+}
+
 // pathSteps returns the keys of f's path, split at each [*]: a.b[*].c gives [[a b] [c]]. A field
 // without a path uses its name.
 func pathSteps(f *schema.Field) ([][]string, error) {

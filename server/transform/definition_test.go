@@ -51,3 +51,13 @@ func TestTreatedColumnInCheck(t *testing.T) {
 		t.Errorf("got %v, want a rejection", err)
 	}
 }
+
+func TestCheckPaths(t *testing.T) {
+	for path, valid := range map[string]bool{"$.a[*].y": true, "$.a[*].b[*]": true, "$.b[*].y": false, "$.a[0]": false} {
+		tab := table(t, "x:INT y:INT", "")
+		tab.Schema.Fields[0].Path, tab.Schema.Fields[1].Path = "$.a[*].x", path
+		if err := Check(tab); (err == nil) != valid {
+			t.Errorf("%s: got %v", path, err)
+		}
+	}
+}

@@ -104,10 +104,10 @@ func Check(t *schema.Table) error {
 		}
 		s, opt = p.read, p.readOptions
 	} else if !streamed || cfg.Stream.Decoder == "json" {
-		return nil
+		return decode.CheckPaths(s)
 	}
 	if !streamed {
-		return nil
+		return decode.CheckPaths(s)
 	}
 	_, err := decode.New(cfg.Stream.Decoder, s, opt)
 	return err

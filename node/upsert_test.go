@@ -159,8 +159,9 @@ func writeStates(t *testing.T, c *batchCluster, conn *pgx.Conn) states {
 		}
 	}
 	script(t, conn, "DROP TABLE parts")
-	if _, err := conn.Exec(t.Context(), "CREATE TABLE parts (k int PRIMARY KEY, gone boolean) WITH (mode = upsert, deleted_by = gone)"); err == nil {
-		t.Error("deleted_by was accepted without a stream")
+	if _, err := conn.Exec(t.Context(), "CREATE TABLE parts (k int PRIMARY KEY, gone boolean) WITH (mode = upsert, deleted_by = gone)"); err == nil ||
+		!strings.Contains(err.Error(), "deleted_by: applies only") {
+		t.Errorf("deleted_by without a stream: got %v", err)
 	}
 	return all
 }

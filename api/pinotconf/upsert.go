@@ -50,7 +50,7 @@ func (r *tableReader) configureSQLUpsert(o *object) {
 	r.cfg.UniqueKey = true
 	if u := r.cfg.Upsert; u != nil {
 		if u.Deleted != "" {
-			o.fail("upsertConfig.deleteRecordColumn", "applies only to tables with a stream; use DELETE instead")
+			o.doc.fail("upsertConfig.deleteRecordColumn", "applies only to tables with a stream; use DELETE instead")
 		}
 		if u.TTL > 0 || u.DeletedTTL > 0 {
 			o.doc.warn("upsertConfig.metadataTTL", "has no effect without a stream: keys are retained as long as their rows")
@@ -70,10 +70,10 @@ func (r *tableReader) checkColocation(o *object) {
 		o.fail("tierConfigs", "%s", why)
 	}
 	if _, own := p.Groups[schema.GroupsCompleted]; own {
-		o.fail("instanceAssignmentConfigMap."+schema.GroupsCompleted, "%s", why)
+		o.doc.fail("instanceAssignmentConfigMap."+schema.GroupsCompleted, "%s", why)
 	}
 	if p.CompletedTag != p.ConsumingTag {
-		o.fail("tenants.tagOverrideConfig", "%s", why)
+		o.doc.fail("tenants.tagOverrideConfig", "%s", why)
 	}
 }
 

@@ -224,6 +224,7 @@ func testPinotCluster(t *testing.T) {
 		{"POST", "/instances", `{"host":"c","port":2,"type":"server"}`, 409, "Server_c_2"},
 		{"POST", "/instances", `{"host":"c","port":2,"type":"controller"}`, 400, "/v1/controllers"},
 		{"POST", "/instances", `{"host":"c","port":2,"type":"broker","tags":["gold_OFFLINE"]}`, 400, "gold_OFFLINE"},
+		{"POST", "/instances", `{"host":"d","port":2,"type":"minion","grpcPort":3}`, 200, "have no effect"},
 		{"POST", "/instances", `{"host":"a/b","port":2,"type":"broker"}`, 400, "host"},
 		{"GET", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=consuming", "", 200, parts},
 		{"PUT", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=CONSUMING", parts, 200, parts},

@@ -32,7 +32,7 @@ type announced struct {
 	Type  string                     `json:"type" enum:"SERVER,BROKER,MINION"`
 	Tags  []string                   `json:"tags,omitempty"`
 	Pools map[string]json.RawMessage `json:"pools,omitempty"` // the instance's pool (failure domain) for each tag
-	// The following ports are accepted for compatibility with Pinot but ignored, because the
+	// The following ports are accepted for compatibility with Pinot with a warning, because the
 	// instance reports its ports at startup.
 	GRPCPort         int  `json:"grpcPort,omitempty"`
 	AdminPort        int  `json:"adminPort,omitempty"`
@@ -89,5 +89,9 @@ func (h *Handlers) registerInstance(r *http.Request) (any, error) {
 	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}}); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed("Added instance: "+in.Id, nil), nil
+	var warnings []string
+	if max(doc.GRPCPort, doc.AdminPort, doc.QueryServicePort, doc.QueryMailboxPort) > 0 {
+		warnings = []string{"grpcPort, adminPort, queryServicePort and queryMailboxPort have no effect: an instance reports its own ports when it starts"}
+	}
+	return httpapi.Changed("Added instance: "+in.Id, warnings), nil
 }

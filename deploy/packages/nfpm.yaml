@@ -13,6 +13,7 @@ rpm:
   buildhost: reproducible
 scripts:
   postinstall: deploy/packages/reload.sh
+  preremove: deploy/packages/stop.sh
   postremove: deploy/packages/reload.sh
 contents:
   - {src: "${FOLDER}/alluvium", dst: /usr/bin/alluvium, expand: true, file_info: {mode: 0755}}

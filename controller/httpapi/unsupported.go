@@ -16,7 +16,7 @@ var Unsupported = []struct {
 		"POST /cluster/configs/groovy/staticAnalyzerConfig",
 		"GET /cluster/configs/groovy/staticAnalyzerConfig/default",
 	}},
-	{"An upsert table uses about 20 bytes of memory per primary key. For actual memory usage, see the metric alluvium_server_keys_bytes.",
+	{"An upsert table uses about 23 bytes of memory per primary key. For actual memory usage, see the metric alluvium_server_keys_bytes.",
 		[]string{"POST /upsert/estimateHeapUsage", "GET /tables/{table}/validDocIdsMetadata"}},
 	{"Copying a table from another cluster is not supported. " +
 		"Instead, read the config from the source cluster with GET /tableConfigs/{table}, and send it to POST /tableConfigs on this cluster. " +

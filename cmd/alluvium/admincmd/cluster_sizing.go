@@ -48,7 +48,7 @@ const (
 const (
 	segmentRows, segmentBytes = 5_000_000, 200 << 20 // a segment is sealed at the first of these limits
 	partBytes                 = 16 << 20             // of a multipart upload
-	keyBytes                  = 20                   // in the primary-key index of an upsert table
+	keyBytes                  = 23                   // in the primary-key index of an upsert table
 	day, month                = 24 * 3600, 30 * day  // in seconds
 )
 

@@ -37,7 +37,7 @@ func TestSize(t *testing.T) {
 	f("--rows-per-second 10000 --queries-per-second 10 --query-kind heavy --query-covers 1d --retention 20m", "CPU per query 37 ms")
 	f("--rows-per-second 10000 --queries-per-second 50000 --query-kind lookup", "queries 8.8 cores", "2 brokers with 13 cores")
 	f("--rows-per-second 1 --partitions 1000 --retention 1000d", "segments 1,000,000", "housekeeping 7.27 USD")
-	f("--rows-per-second 1 --keys 1e9 --writes-per-second 10", "key memory per server 20 GB", "they can use 3 GB", "ingestion 157 USD")
+	f("--rows-per-second 1 --keys 1e9 --writes-per-second 10", "key memory per server 23 GB", "they can use 3 GB", "ingestion 157 USD")
 	f("--retention soon --busy 2 --query-kind odd --query-ms NaN", "--rows-per-second is required",
 		`--retention: "soon"`, "--busy must", "--query-kind must", "--query-ms must")
 }

@@ -106,7 +106,11 @@ func printSeekResult(m *rest.MovePlan, cmd *cobra.Command) error {
 	l := cli.NewListing("partition", "from", "to", "action", "records", "rows_replaced", "segments")
 	var notes []string
 	for _, p := range m.Moves {
-		l.Add(p.Name, p.From, p.To, p.Action, p.Records, p.Rows, len(p.Segments))
+		var records any // nil if unknown
+		if p.Records >= 0 {
+			records = p.Records
+		}
+		l.Add(p.Name, p.From, p.To, p.Action, records, p.Rows, len(p.Segments))
 		for _, text := range []string{p.Problem, p.Note} {
 			if text != "" {
 				notes = append(notes, "partition "+p.Name+": "+text)

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 )
@@ -23,5 +24,19 @@ func TestTablePauseWaitsForConsumers(t *testing.T) {
 	cmd.SetArgs([]string{"pause", "orders", "--controller", controller.URL})
 	if err := cmd.ExecuteContext(t.Context()); err != nil || polls.Load() != 2 {
 		t.Errorf("returned after %d polls, want 2; error: %v", polls.Load(), err)
+	}
+}
+
+func TestSeekPrintsUnknownRecordCount(t *testing.T) {
+	controller := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"moves": [{"action": "recommit", "records": -1}]}`)
+	}))
+	defer controller.Close()
+	var out strings.Builder
+	cmd := newTable(nil)
+	cmd.SetOut(&out)
+	cmd.SetArgs([]string{"seek", "orders", "smallest", "--dry-run", "--controller", controller.URL})
+	if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), "recommit  - ") {
+		t.Errorf("got %q, %v", &out, err)
 	}
 }

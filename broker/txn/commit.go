@@ -2,11 +2,9 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -165,8 +163,5 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet, limits []*pb.DriftLi
 		return err
 	}
 	_, err := tx.DDLApplier.ApplyDDL(ctx, tx.NewDDLRequest(cmds...))
-	if errors.Is(err, api.ErrUnavailable) {
-		return sqlerr.New(sqlerr.TransactionUnknown, "could not determine whether the transaction was committed: %w", err)
-	}
 	return DDLError(err, sqlerr.SerializationFailure)
 }

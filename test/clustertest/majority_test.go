@@ -53,7 +53,7 @@ func TestMajorityOfControllersDown(t *testing.T) {
 	defer rejected.Wait()
 	for sql, state := range map[string]string{
 		"INSERT INTO scratch VALUES (1)":                              "08007",
-		"DROP TABLE scratch":                                          "08007",
+		"DROP TABLE scratch":                                          "57P03", // it cannot get its lock
 		"DELETE FROM t WHERE id = 1":                                  "57P03",
 		"SET read_consistency = linearizable; SELECT count(*) FROM t": "57P03",
 	} {

@@ -239,6 +239,8 @@ func TestRowPositionsRevealNoHiddenValues(t *testing.T) {
 		} {
 			f.want(ann, sql, want)
 		}
+		run(t, f.admin, "ALTER TABLE pins RESET (sorted_by)")
+		f.want(ann, "SELECT count(ctid) FROM pins", want)
 		f.want(ann, "UPDATE pins SET code = 2 RETURNING code", "2")
 		f.want(ann, "SELECT code FROM pins FOR UPDATE", "2")
 		f.want(ann, "DELETE FROM pins RETURNING code", "2")
@@ -332,6 +334,11 @@ func TestMasksRevealNoValues(t *testing.T) {
 	f.want(f.admin, "CREATE MASK ids ON people (id) AS NULL", "ERROR 0A000")
 	run(t, f.admin, "ALTER TABLE people SET (sorted_by = name)")
 	f.want(ann, "SELECT id FROM people", "ERROR 42501")
+
+	// Segments keep their order when the setting changes.
+	run(t, f.admin, "ALTER TABLE people RESET (sorted_by)", "ALTER TABLE people RENAME id TO n")
+	f.want(ann, "SELECT n FROM people", "ERROR 42501")
+	f.want(f.admin, "CREATE MASK ids ON people (n) AS NULL", "ERROR 0A000")
 }
 
 // The dictionary of a consuming segment has values in the order of their first row, hidden or not.

@@ -62,6 +62,7 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	}
 	def := schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg)
 	def.BucketLayout, def.Visible().BucketLayout = LayoutID(t), LayoutID(t)
+	def.FormerSortColumns, def.Visible().FormerSortColumns = t.FormerSortColumns, t.FormerSortColumns
 	return def, nil
 }
 

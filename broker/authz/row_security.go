@@ -154,6 +154,11 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	if t := r.Definition(); t != nil {
 		err = g.addPolicies(x, o, t, target, r.Table == nil)
 	}
+	// CREATE MASK rejects a sort column, but the table's config can change afterwards.
+	if slices.ContainsFunc(slices.Concat(r.Definition().SortColumns(), r.Offline.SortColumns()), func(id uint32) bool { return x.Masks[id] != nil }) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s because it is or was sorted by a masked column", o.Name).
+			WithHint("The order of rows would reveal the column's values. The owner can drop the mask, or copy the rows to a new table in another order.")
+	}
 	if err == nil && r.ReadErr == nil { // an unpopulated view shows nothing to anyone
 		x.Replacement, err = g.substituteQuery(r.OID, x)
 	}
@@ -260,11 +265,6 @@ func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool
 func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
 	privileges := g.az.Privileges()
 	for id, p := range privileges.Masks(o) {
-		// CREATE MASK rejects the sort column, but the table's config can change afterwards.
-		if i := t.Schema.IndexID(id); i >= 0 && t.Config != nil && t.Schema.Fields[i].Name == t.Config.Indexing.SortedColumn {
-			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s because it is sorted by a masked column", o.Name).
-				WithHint("The order of rows would reveal the column's values. The owner can drop the mask or change sorted_by.")
-		}
 		rule, err := g.az.catalog().Rule(p, MaskText(p, t, g.az.Explaining != notExplained), t)
 		if err != nil {
 			return err

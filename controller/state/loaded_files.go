@@ -37,7 +37,7 @@ func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 	}
 	visible, remembers := s.visibleLoads(tableID), s.remembersFiles(tableID)
 	for l := range s.TableLoads(tableID) {
-		counts := l.Segments == 0 || visible[l.Id] || remembers && hasLoadedFiles(l)
+		counts := l.Segments == 0 && !l.Superseded || visible[l.Id] || outlivesSegments(l, remembers)
 		if l.Status != pb.LoadStatus_LOAD_COMMITTED || !counts {
 			continue
 		}
@@ -65,6 +65,40 @@ func (s *State) remembersFiles(tableID uint32) bool {
 // hasLoadedFiles reports whether l has added the rows of input files. A pushed segment is not one.
 func hasLoadedFiles(l *pb.Load) bool {
 	return l.Status == pb.LoadStatus_LOAD_COMMITTED && len(l.Files) > 0 && l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS
+}
+
+// outlivesSegments reports whether the files of l stay loaded once its segments are gone. remembers is the
+// result of remembersFiles.
+func outlivesSegments(l *pb.Load, remembers bool) bool {
+	return hasLoadedFiles(l) && (remembers || l.RowsMoved)
+}
+
+// noteMovedRows sets Load.RowsMoved for a segment that is leaving its table. UPDATE and ALTER TABLE delete
+// rows and insert them again, and the state cannot tell that from a DELETE.
+func (t *tx) noteMovedRows(seg *pb.Segment) {
+	if len(seg.DeleteBitmaps) == 0 || !clusterstate.Visible(seg) {
+		return
+	}
+	for _, id := range originsOf(seg) {
+		if l := t.Load(id); l != nil && hasLoadedFiles(l) {
+			t.setRowsMoved(l, true)
+		}
+	}
+}
+
+// forgetMovedRows clears Load.RowsMoved for a table that has lost all of its rows.
+func (t *tx) forgetMovedRows(tableID uint32) {
+	for _, l := range slices.Collect(t.TableLoads(tableID)) {
+		t.setRowsMoved(l, false)
+	}
+}
+
+func (t *tx) setRowsMoved(l *pb.Load, moved bool) {
+	if l.RowsMoved != moved {
+		l = clone(l)
+		l.RowsMoved, l.Superseded = moved, l.Superseded || !moved
+		t.work.SetLoad(l)
+	}
 }
 
 // maxForgottenFiles limits the size of a BeginLoad command. It exceeds the files that a scheduled load adds.

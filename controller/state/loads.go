@@ -118,7 +118,7 @@ func (t *tx) trimLoads(tableID uint32, forget []uint64) {
 	var merged *pb.Load
 	for _, l := range expired {
 		t.work.DropLoad(l)
-		if !remembers || !hasLoadedFiles(l) {
+		if !outlivesSegments(l, remembers) {
 			continue
 		}
 		if merged == nil {
@@ -126,6 +126,7 @@ func (t *tx) trimLoads(tableID uint32, forget []uint64) {
 			merged.Files, merged.Superseded = nil, true
 		} else {
 			merged.Segments, merged.Rows, merged.Bytes = merged.Segments+l.Segments, merged.Rows+l.Rows, merged.Bytes+l.Bytes
+			merged.RowsMoved = merged.RowsMoved || l.RowsMoved
 		}
 		for file := range slices.Chunk(l.Files, 2) {
 			if _, forgotten := slices.BinarySearch(forget, file[0]); !forgotten {
@@ -298,6 +299,9 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 			t.supersede(seg)
 		}
 		t.retire(seg)
+	}
+	if l.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
+		t.forgetMovedRows(l.TableId)
 	}
 	for _, seg := range slices.Collect(t.LoadSegments(l)) {
 		t.makeVisible(seg)

@@ -355,3 +355,37 @@ func TestErasureAbortsOpenLoads(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: purge}}})
 	m.rejected(api.ErrConflict, "an erasure began", commitOf(l.Id, 1))
 }
+
+// UPDATE and ALTER TABLE move rows out of a load's segments, which compaction then removes.
+func TestFilesOfMovedRowsStayLoaded(t *testing.T) {
+	m, tab := offline(t)
+	cmd := begin(tab, "a", pb.LoadMode_LOAD_APPEND)
+	cmd.GetBeginLoad().Files = []uint64{1, 10}
+	l := m.load(cmd)
+	m.must(stage(l.Id, "one", 1))
+	m.must(commitOf(l.Id, 1))
+	m.must(tidy(l.Id))
+	m.must(deleteRows(tab, "one", 0, 0))
+	removal := deleteSegments(tab, "one")
+	removal.GetDeleteSegments().Retain = true
+	m.must(removal)
+	for i := range maxFinishedLoads + 5 {
+		l := m.load(begin(tab, fmt.Sprint("more", i), pb.LoadMode_LOAD_APPEND))
+		m.must(abortOf(l.Id, 0))
+		m.must(tidy(l.Id))
+	}
+	f := func(table uint32, want FileState) {
+		t.Helper()
+		if got := m.st.LoadedFiles(table, []uint64{1, 10})[0].State; got != want {
+			t.Errorf("the file has state %d, want %d", got, want)
+		}
+	}
+	f(tab, FileLoaded)
+	m.must(adoption("clone", m.manifestOf(m.st.Table(tab))))
+	clone := m.st.TableByName("clone").Id
+	f(clone, FileLoaded)
+	for _, table := range []uint32{tab, clone} {
+		m.must(&pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: table, Truncate: true}}}}})
+		f(table, FileNew)
+	}
+}

@@ -151,6 +151,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 		LastBucket:    tab.LastBucket,
 		Layouts:       tab.Layouts,
 	}}
+	m.Table.FormerSortColumns = tab.FormerSortColumns
 	if tab.Temporal {
 		m.Table.Temporal, m.Table.Horizon = true, withoutHolds(seal.Horizon)
 		m.Table.Ancestors = append(slices.Clip(tab.Ancestors), &pb.Ancestor{TableId: tab.Id, Last: seal.Head})
@@ -199,12 +200,11 @@ func (s *State) sourceFiles(tableID uint32, segs []*pb.Segment) (files []uint64)
 			}
 		}
 	}
-	if s.remembersFiles(tableID) {
-		visible := s.visibleLoads(tableID) // a visible load that is not in segs is newer than the manifest
-		for l := range s.TableLoads(tableID) {
-			if hasLoadedFiles(l) && !seen[l.Id] && !visible[l.Id] {
-				files = append(files, l.Files...)
-			}
+	// A visible load that is not in segs is newer than the manifest.
+	visible, remembers := s.visibleLoads(tableID), s.remembersFiles(tableID)
+	for l := range s.TableLoads(tableID) {
+		if !seen[l.Id] && !visible[l.Id] && outlivesSegments(l, remembers) {
+			files = append(files, l.Files...)
 		}
 	}
 	return files
@@ -333,6 +333,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	for _, l := range tab.Layouts {
 		l.Index = 0
 	}
+	inheritSortColumns(tab, from)
 	tab.DuplicateKeysAccepted = from.DuplicateKeysAccepted
 	if GuardsKeys(from.Pause) { // the manifest has the added partitions, so discovery would not pause the table again
 		tab.Pause = from.Pause
@@ -384,6 +385,8 @@ func (t *tx) adoptFiles(tab *pb.Table, m *pb.Manifest) {
 	for seg := range t.LoadSegments(l) {
 		l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+seg.Rows, l.Bytes+seg.Bytes
 	}
+	// The manifest does not say which segments have the rows of which file, but only SQL can have moved any.
+	l.RowsMoved = l.Segments == 0 || t.written(tab.Id) > 0
 	t.work.SetLoad(l)
 }
 

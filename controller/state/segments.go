@@ -130,6 +130,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			t.retire(seg)
 			continue
 		}
+		t.noteMovedRows(seg)
 		t.dropSegment(seg)
 	}
 	t.clampBoundary(c.TableId, gone)

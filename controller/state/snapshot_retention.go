@@ -54,6 +54,7 @@ func (s *State) written(tableID uint32) (rows uint64) {
 
 // retire hides a segment from new queries but keeps it for snapshots.
 func (t *tx) retire(seg *pb.Segment) {
+	t.noteMovedRows(seg)
 	seg = clone(seg)
 	seg.RetiredMicros, seg.RetiredIndex, seg.RetiredWritten = t.cmd.TimeMicros, t.Index, t.written(seg.TableId)
 	t.setSegment(seg)

@@ -37,6 +37,7 @@ func (s *State) TableVersion(tableID, version uint32) *pb.TableVersion {
 func (t *tx) define(tab *pb.Table, change string) {
 	old := t.Table(tab.Id)
 	tab.Version = old.GetVersion() + 1
+	inheritSortColumns(tab, old)
 	t.setTable(tab)
 	t.markKeys(old, tab)
 	if old != nil && old.SchemaVersion != tab.SchemaVersion {
@@ -51,6 +52,25 @@ func (t *tx) define(tab *pb.Table, change string) {
 	for v := t.firstVersion(tab.Id); v.Version+maxVersions <= tab.Version; v = t.firstVersion(tab.Id) {
 		t.dropVersion(v)
 	}
+}
+
+// inheritSortColumns records in tab that it has the rows of from, in their order. from may be nil.
+func inheritSortColumns(tab, from *pb.Table) {
+	inherited := sortColumns(from)
+	if len(inherited) == 0 {
+		return
+	}
+	known := sortColumns(tab)
+	for _, id := range inherited {
+		if !slices.Contains(known, id) {
+			tab.FormerSortColumns = append(tab.FormerSortColumns, id)
+		}
+	}
+}
+
+func sortColumns(tab *pb.Table) []uint32 {
+	def, _ := clusterstate.DecodeTable(clusterstate.WithoutSecrets(tab)) // nil if there is no valid table
+	return def.SortColumns()
 }
 
 func (t *tx) firstVersion(tableID uint32) *pb.TableVersion {

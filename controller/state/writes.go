@@ -436,4 +436,5 @@ func (t *tx) truncate(tab *pb.Table) {
 			t.retire(seg)
 		}
 	}
+	t.forgetMovedRows(tab.Id)
 }

@@ -32,8 +32,22 @@ type Table struct {
 	Type    TableType
 	Schema  *Schema
 	Config  *TableConfig
+	// FormerSortColumns has the IDs of the columns by which earlier configs sorted the table. Rewriting a
+	// segment can preserve the order of its rows, so the list never shrinks.
+	FormerSortColumns []uint32 `json:"-"`
 	// visible is this table without its hidden columns, or nil if it has none. See Visible.
 	visible *Table
+}
+
+// SortColumns returns the IDs of the columns whose values may have determined the order of stored rows. t may be nil.
+func (t *Table) SortColumns() []uint32 {
+	if t == nil || t.Config == nil {
+		return nil
+	}
+	if i := t.Schema.Index(t.Config.Indexing.SortedColumn); i >= 0 && !slices.Contains(t.FormerSortColumns, t.Schema.Fields[i].ID) {
+		return append(slices.Clip(t.FormerSortColumns), t.Schema.Fields[i].ID)
+	}
+	return t.FormerSortColumns
 }
 
 // NameWithType is Pinot's physical table name, such as "events_REALTIME".

@@ -121,8 +121,8 @@ func checkMaskable(t *schema.Table, f *schema.Field, kind access.MaskKind) error
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot mask a valid time column because FOR VALID_TIME would reveal its values")
 	case x != nil && (f.Name == x.RowStart || f.Name == x.RowEnd):
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot mask a system time column because FOR SYSTEM_TIME would reveal its values")
-	case t.Config != nil && f.Name == t.Config.Indexing.SortedColumn:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot mask the column by which the table is sorted because the order of rows would reveal its values")
+	case slices.Contains(t.SortColumns(), f.ID):
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot mask a column by which the table is or was sorted because the order of rows would reveal its values")
 	case kind == access.MaskTruncate && (!f.Type.IsText() || f.Type.List), kind == access.MaskHash && authz.HashText(f.Type, "") == "NULL":
 		return sqlerr.New(sqlerr.DatatypeMismatch, "column %q of type %s cannot be masked AS %s", f.Name, f.Type, strings.ToUpper(string(kind))).
 			WithHint("AS (expression) and AS NULL work for all types.")

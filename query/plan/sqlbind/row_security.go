@@ -177,20 +177,16 @@ func (ri restrictedItem) checkPositions(uses logical.UseCounts) error {
 		return nil
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the row positions of table %s", rel.Table.Qualifier()).
-		WithDetail("Under a row policy, ctid, _row, $docId and TABLESAMPLE would reveal hidden values of the column by which the table is sorted.")
+		WithDetail("Under a row policy, ctid, _row, $docId and TABLESAMPLE would reveal hidden values of a column by which the table is or was sorted.")
 }
 
-// hidesSortedValues reports whether the table is sorted by one column, and a policy hides rows by another.
+// hidesSortedValues reports whether the table is or was sorted by one column, and a policy hides rows by another.
 func (ri restrictedItem) hidesSortedValues() bool {
 	stored := ri.item.Rel.Table
-	for _, t := range []*schema.Table{stored.Table, stored.Offline} {
-		if t == nil || t.Config == nil || t.Config.Indexing.SortedColumn == "" {
-			continue
-		}
-		sortedBy := t.Schema.Index(t.Config.Indexing.SortedColumn)
+	for _, sortedBy := range slices.Concat(stored.Table.SortColumns(), stored.Offline.SortColumns()) {
 		for _, rule := range slices.Concat(ri.Rows...) {
 			for id := range rule.Reads {
-				if t.Schema.IndexID(id) != sortedBy {
+				if id != sortedBy {
 					return true
 				}
 			}

@@ -65,7 +65,7 @@ type racingCommit struct {
 }
 
 func (c *racingCommit) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	if cmd.GetCommitWrites() != nil && c.before != nil {
+	if (cmd.GetCommitWrites() != nil || cmd.GetBatch() != nil) && c.before != nil {
 		c.before()
 		c.before = nil
 	}
@@ -154,6 +154,52 @@ func TestAcknowledgedIncrementsSurvive(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Another write commits between the check of a transaction and its commit, and the merged rows hide a large sum.
+func TestHiddenSumsAreChecked(t *testing.T) {
+	const insert = "INSERT INTO fed (id, at, n) VALUES "
+	for name, c := range map[string]struct{ config, own string }{
+		"widened": {"", insert + "(1, 30, 1); ALTER TABLE fed ALTER n TYPE bigint"},
+		"dropped": {"", insert + "(1, 30, 1); ALTER TABLE fed DROP n"},
+		"deleted": {"", "INSERT INTO fed VALUES (1, 10, true, NULL), (1, 30, false, 1)"},
+		"expired": {`"metadataTTL":20,`, "INSERT INTO fed SELECT i, 30 FROM generate_series(2, 1000) i; " + insert + "(1, 30, 1)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				f := startFeedCluster(t, 1)
+				f.exec(`CREATE TABLE fed (id int PRIMARY KEY, at bigint, gone bool, n smallint) WITH (mode = partial_upsert, compare_by = at, deleted_by = gone,
+					stream.writable = true, config = '{"upsertConfig":{` + c.config + `"defaultPartialUpsertStrategy":"INCREMENT",
+					"partialUpsertStrategies":{"gone":"OVERWRITE"}}}', ` + fedStream + ")")
+				f.exec(insert + "(1, 1, 32766)")
+				other := connectTo(t, &racingCommit{f.first.ctl, func() { f.exec(insert + "(1, 15, 1)") }}, f)
+				expectCode(t, other, c.own, "22003")
+			})
+		})
+	}
+}
+
+// overtakenCommits runs before ahead of every commit.
+type overtakenCommits racingCommit
+
+func (c *overtakenCommits) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	return (&racingCommit{c.Controller, c.before}).Propose(ctx, cmd)
+}
+
+func TestIncrementsWithRoomDoNotConflict(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		f.exec(`CREATE TABLE fed (id int PRIMARY KEY, n smallint, d numeric) WITH (mode = partial_upsert, stream.writable = true,
+			config = '{"upsertConfig":{"defaultPartialUpsertStrategy":"INCREMENT"}}', ` + fedStream + ")")
+		f.exec("INSERT INTO fed VALUES (1, 32000)")
+		other := connectTo(t, &overtakenCommits{f.first.ctl, func() { f.exec("INSERT INTO fed VALUES (1, 1)") }}, f)
+		for _, rows := range []string{"VALUES (1, 1)", "VALUES (2, 1, 1 / 3.0)", "SELECT i, 100 FROM generate_series(3, 1000) i"} {
+			if _, err := other.Exec(t.Context(), "INSERT INTO fed "+rows); err != nil {
+				t.Errorf("%s: %v", rows, err)
+			}
+		}
+		awaitResult(t, f.conn, "SELECT max(n) FROM fed", "32004\n")
+	})
 }
 
 func TestRecordWithManyOverflowsIsRejected(t *testing.T) {

@@ -2,6 +2,7 @@ package stmt
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -26,14 +29,20 @@ import (
 // excess, a broker lets only that many bytes of a table be between their check and their commit.
 //
 // A sum has no room for an excess. As in the escrow method (O'Neil, 1986), the commit therefore states how far
-// concurrent commits may have moved the table's sums. If its own sums are far from their limits, that is far enough
-// for writers not to conflict. Otherwise, no other commit may come between the check and the commit.
+// concurrent commits may have moved the table's sums, which is the room that its own sums have left.
 func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, rows txn.MergedRows) (check txn.MergeCheck, _ error) {
 	rel := env.Catalog().ByTableID(rows.Table)
-	if rel == nil || rel.Table == nil || !rel.Table.MergeCanFail() {
+	if rel == nil || rel.Table == nil {
 		return txn.MergeCheck{Release: func() {}}, nil
 	}
-	leave, err := env.admitMerges(ctx, rel.Table, rows)
+	t := rel.Table
+	if stored := env.ClusterState().Tables[rows.Table]; stored != nil && stored.Def != nil && stored.Def.Schema.Version < t.Schema.Version {
+		t = stored.Def // servers merge the rows before the transaction's ALTER TABLE widens or drops a column
+	}
+	if !t.MergeCanFail() {
+		return txn.MergeCheck{Release: func() {}}, nil
+	}
+	leave, err := env.admitMerges(ctx, t, rows)
 	if err != nil {
 		return check, err
 	}
@@ -46,23 +55,34 @@ func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, rows txn.
 		// The query below sees at least this state.
 		check.Drift = &pb.DriftLimit{TableId: rows.Table, Seen: env.ClusterState().Tables[rows.Table].StreamState().GetSumDrift()}
 	}
-	hasLargeSum, err := env.mergeUncommitted(ctx, rel.Table, writes)
+	isOwn := sql.Op(sql.Column(segment.SeqColumnName), ">=", sql.Int(schema.FirstUncommittedSeq))
+	used, err := env.largestSum(ctx, t, writes, isOwn)
 	if err != nil {
 		return check, err
 	}
-	if check.Drift != nil && !hasLargeSum && rows.Drift <= maxOwnDrift {
-		check.Drift.Allowed = maxConcurrentDrift
+	if check.Drift != nil && mayRestartSums(t.Config.Upsert, rows) {
+		stored, err := env.largestSum(ctx, t, nil, hasLargeSum(t))
+		if err != nil {
+			return check, err
+		}
+		used = max(used, stored, largeSumShare)
+	}
+	// The commit's drift counts twice: back from the merged sums to the stored ones, and forward from there.
+	if room := (1-used)*rowblock.FullDrift - 2*float64(rows.Drift) - roundingDrift; check.Drift != nil && room > 0 {
+		check.Drift.Allowed = uint64(room)
 	}
 	check.Release = leave
 	return check, nil
 }
 
-// These shares of segment.SumLimit add up to less than all of it, which leaves a margin for rounding.
-const (
-	largeSumShare      = 0.5
-	maxOwnDrift        = segment.FullDrift / 8
-	maxConcurrentDrift = segment.FullDrift / 4
-)
+// roundingDrift is a margin for the rounding errors in drifts and shares.
+const roundingDrift = rowblock.FullDrift >> 24
+
+// mayRestartSums reports whether rows may start a sum anew in their check, but continue it after their commit. A concurrent
+// row causes that if it is newer than a tombstone in rows, or if it keeps a key from expiring.
+func mayRestartSums(u *schema.UpsertConfig, rows txn.MergedRows) bool {
+	return u.TTL > 0 || (u.Compare != "" || len(u.Comparisons) > 0) && 0 < rows.Tombstones && rows.Tombstones < rows.Rows
+}
 
 // mergeSlots is the number of Services.MergeSlots of each table. A commit takes one for each byte of rows with arrays.
 const mergeSlots = segment.MaxMergedArrayBytes
@@ -83,36 +103,62 @@ func (env *Env) admitMerges(ctx context.Context, t *schema.Table, rows txn.Merge
 	return env.MergeSlots.Acquire(limited.Context, t.Name, slots)
 }
 
-// mergeUncommitted reads the rows that writes adds to t, merged with the latest committed rows. Any such query fails
-// if a sum or an array overflows (see upsert.Index.Overlay). It reports whether a sum exceeds largeSumShare.
-func (env *Env) mergeUncommitted(ctx context.Context, t *schema.Table, writes *txn.WriteSet) (hasLargeSum bool, _ error) {
+// largestSum returns the largest sum in the rows of t that match where, as a share of rowblock.SumLimit. The result can
+// be NaN. It merges writes, which may be nil, with the latest committed rows. Any such query fails if a sum or an array
+// overflows (see upsert.Index.Overlay).
+func (env *Env) largestSum(ctx context.Context, t *schema.Table, writes *txn.WriteSet, where *pg.Node) (share float64, _ error) {
 	opt := leaf.Options{Writes: writes}
 	if env.CatchUp != nil {
 		opt.CatchUp = func() (time.Duration, error) { return env.CatchUp(ctx, CatchUpBeforeWrite) }
 	}
 	query := sql.Select{Columns: []*pg.Node{sql.CountAll()}, From: sql.From(syntax.PermanentTableRef(t.Name, ""))}
-	tests := largeSumTests(t)
-	if len(tests) > 0 {
-		query.Where = []*pg.Node{sql.Op(sql.Column(segment.SeqColumnName), ">=", sql.Int(schema.FirstUncommittedSeq))}
-		query.Having = sql.Call("bool_or", sql.Or(tests...))
+	sums := limitedSums(t)
+	for _, f := range sums {
+		size := sql.Call("abs", sql.Cast(sql.Column(f.Name), sql.TypeName("float8", false)))
+		if tooFine := exceedsSumScale(f); tooFine != nil {
+			size = sql.Case(tooFine, sql.String("Infinity"), size)
+		}
+		query.Columns, query.Where = append(query.Columns, sql.Call("max", size)), []*pg.Node{where}
 	}
-	hasRow, err := env.runCommitCheck(ctx, new(sql.Builder).Statement(query.Node()), plan.OneTable{Table: t}, opt)
-	return hasRow && len(tests) > 0, err
+	err := env.runCommitCheck(ctx, new(sql.Builder).Statement(query.Node()), plan.OneTable{Table: t}, opt, func(b *column.Batch) {
+		for i, f := range sums {
+			if size := b.Cols[1+i].Value(0); !size.Null {
+				share = max(share, size.F/rowblock.SumLimit(f.Type))
+			}
+		}
+	})
+	return share, err
 }
 
-// largeSumTests returns conditions of which one holds if a row of t has a sum that exceeds largeSumShare.
-func largeSumTests(t *schema.Table) (tests []*pg.Node) {
+// limitedSums returns the INCREMENT columns of t that have a rowblock.SumLimit. With any other, all rows have rowblock.FullDrift.
+func limitedSums(t *schema.Table) (sums []*schema.Field) {
 	for i, how := range t.MergedBy() {
-		f := &t.Schema.Fields[i]
-		limit := segment.SumLimit(f.Type)
-		if how != schema.Increment || limit == 0 { // without a limit, all rows have segment.FullDrift
-			continue
-		}
-		size := sql.Call("abs", sql.Cast(sql.Column(f.Name), sql.TypeName("float8", false)))
-		tests = append(tests, sql.Op(size, ">", sql.String(strconv.FormatFloat(largeSumShare*limit, 'g', -1, 64))))
-		if precision, _ := f.Type.Digits(); f.Type.ID == schema.TypeNumeric && precision == 0 {
-			tests = append(tests, sql.Op(sql.Call("scale", sql.Column(f.Name)), ">", sql.Int(segment.MaxSumScale)))
+		if f := &t.Schema.Fields[i]; how == schema.Increment && rowblock.SumLimit(f.Type) > 0 {
+			sums = append(sums, f)
 		}
 	}
-	return tests
+	return sums
+}
+
+// exceedsSumScale returns the condition under which rowblock.SumLimit does not hold for f, or nil if it always does.
+func exceedsSumScale(f *schema.Field) *pg.Node {
+	if precision, _ := f.Type.Digits(); f.Type.ID != schema.TypeNumeric || precision != 0 {
+		return nil
+	}
+	return sql.Op(sql.Call("scale", sql.Column(f.Name)), ">", sql.Int(rowblock.MaxSumScale))
+}
+
+const largeSumShare = 0.25
+
+// hasLargeSum returns a condition that holds if a sum exceeds largeSumShare of its limit. It lets a query prune segments.
+func hasLargeSum(t *schema.Table) *pg.Node {
+	var tests []*pg.Node
+	for _, f := range limitedSums(t) {
+		bound := strconv.FormatFloat(math.Floor(largeSumShare*rowblock.SumLimit(f.Type)), 'f', 0, 64)
+		tests = append(tests, sql.Op(sql.Column(f.Name), ">", sql.String(bound)), sql.Op(sql.Column(f.Name), "<", sql.String("-"+bound)))
+		if tooFine := exceedsSumScale(f); tooFine != nil {
+			tests = append(tests, tooFine)
+		}
+	}
+	return sql.Or(tests...)
 }

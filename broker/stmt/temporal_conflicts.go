@@ -31,15 +31,17 @@ func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Ba
 			sql.Op(seq, ">=", sql.Int(int64(within.From))), sql.Op(seq, "<", sql.Int(int64(within.To)))),
 		Limit: sql.Int(1),
 	}
-	return env.runCommitCheck(ctx, b.Statement(sel.Node()), WithVirtual(plan.OneTable{Table: t}, v), leaf.Options{})
+	found := false
+	err := env.runCommitCheck(ctx, b.Statement(sel.Node()), WithVirtual(plan.OneTable{Table: t}, v), leaf.Options{}, func(*column.Batch) { found = true })
+	return found, err
 }
 
-// runCommitCheck runs a query on behalf of a commit, without privilege checks or admission control. It reports
-// whether the query has a row.
-func (env *Env) runCommitCheck(ctx context.Context, query *sql.Statement, tables plan.Catalog, opt leaf.Options) (bool, error) {
+// runCommitCheck runs a query on behalf of a commit, without privilege checks or admission control. It calls
+// read with the first rows, if there are any.
+func (env *Env) runCommitCheck(ctx context.Context, query *sql.Statement, tables plan.Catalog, opt leaf.Options, read func(*column.Batch)) error {
 	q, err := env.PlanIn(ctx, syntax.Unguarded(query), nil, true, tables)
 	if err != nil {
-		return false, err
+		return err
 	}
 	// BeginPlanning makes the query subject to cancellation and the statement timeout.
 	limited, done := env.BeginPlanning(ctx, "")
@@ -50,16 +52,21 @@ func (env *Env) runCommitCheck(ctx context.Context, query *sql.Statement, tables
 	ex.Runner = env.NewRunner(opt)
 	root, err := q.Bind(ex.FnCtx, nil)
 	if err != nil {
-		return false, err
+		return err
 	}
 	rows, err := env.RunPlan(ex, &Prepared{Query: q, keyLookup: true}, root, rel.Env{})
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer rows.Close()
 	for {
-		if b, err := rows.Next(); err != nil || b == nil || b.N > 0 {
-			return b != nil, err
+		b, err := rows.Next()
+		if err != nil || b == nil {
+			return err
+		}
+		if b.N > 0 {
+			read(b)
+			return nil
 		}
 	}
 }

@@ -15,9 +15,11 @@ import (
 
 // MergedRows describes the blocks with Change.Merged that a commit adds to one table.
 type MergedRows struct {
-	Table uint32
-	Bytes int64
-	Drift uint64 // see segment.SumDrift
+	Table      uint32
+	Bytes      int64
+	Drift      uint64 // see rowblock.SumDrift
+	Rows       uint64
+	Tombstones uint64 // see pb.WriteBlock
 	// Contended is true if concurrent commits have invalidated an earlier check of these rows.
 	Contended bool
 }
@@ -71,7 +73,10 @@ func (s *WriteSet) mergedRows() map[uint32]MergedRows {
 	for i := range s.changes {
 		if c := &s.changes[i]; c.Merged {
 			sum := byTable[c.Table]
-			byTable[c.Table] = MergedRows{Table: c.Table, Bytes: sum.Bytes + int64(c.Block.Bytes), Drift: sum.Drift + c.Block.SumDrift}
+			byTable[c.Table] = MergedRows{
+				Table: c.Table, Bytes: sum.Bytes + int64(c.Block.Bytes), Drift: sum.Drift + c.Block.SumDrift,
+				Rows: sum.Rows + c.Block.Rows, Tombstones: sum.Tombstones + c.Block.Tombstones,
+			}
 		}
 	}
 	return byTable

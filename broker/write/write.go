@@ -38,7 +38,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/keyring"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 const (
@@ -165,7 +164,10 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 		SchemaVersion: t.Schema.Version, RejectedBytes: uint32(len(tail)), Layout: uint32(t.BucketLayout),
 	}
 	if t.MergesRows() {
-		b.SumDrift = segment.SumDrift(t, rowblock.RunsOf(rows))
+		b.SumDrift = rowblock.SumDrift(t, rowblock.RunsOf(rows))
+	}
+	if b.SumDrift > 0 {
+		b.Tombstones = countTombstones(t, rows)
 	}
 	if t.Model().KeepsHistory() {
 		b.Digest = rowblock.Digest(rows)
@@ -376,4 +378,16 @@ func controllerError(err error) error {
 func ambiguousCommitError(err error) error {
 	return sqlerr.New(sqlerr.TransactionUnknown, "could not determine whether the transaction was committed: %w", err).
 		WithHint("No controller responded. Check whether the rows were written before you retry.")
+}
+
+// countTombstones returns how many rows of an upsert table delete their key.
+func countTombstones(t *schema.Table, rows *column.Batch) (n uint64) {
+	if i := t.Schema.Index(t.Config.TombstoneColumn()); i >= 0 {
+		for row := range rows.N {
+			if v := rows.Cols[i].Value(row); !v.Null && v.I != 0 {
+				n++
+			}
+		}
+	}
+	return n
 }

@@ -29,6 +29,13 @@ func KeyHashes(keys *column.Batch, limit int) []uint32 {
 	if keys.N > limit {
 		return nil
 	}
+	hashes := hashKeys(keys)
+	slices.Sort(hashes)
+	return slices.Compact(hashes)
+}
+
+// hashKeys is like KeyHashes, but returns one hash for each row.
+func hashKeys(keys *column.Batch) []uint32 {
 	hashes := make([]uint32, keys.N)
 	var key []byte
 	for i := range hashes {
@@ -38,8 +45,7 @@ func KeyHashes(keys *column.Batch, limit int) []uint32 {
 		}
 		hashes[i] = crc32c.Sum(key)
 	}
-	slices.Sort(hashes)
-	return slices.Compact(hashes)
+	return hashes
 }
 
 // appendHashInput appends the bytes to hash for v. It omits anything that can differ between equal

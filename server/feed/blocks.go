@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -56,7 +55,7 @@ func encodeRows(t *schema.Table, rows rowblock.Runs) ([]*encodedBlock, error) {
 		return nil, err
 	}
 	if len(data) <= maxBlockBytes || n == 1 {
-		return []*encodedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n, sumDrift: segment.SumDrift(t, rows)}}, nil
+		return []*encodedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n, sumDrift: rowblock.SumDrift(t, rows)}}, nil
 	}
 	flat := flatten(rows, n)
 	first, err := encodeRows(t, rowblock.RunsOf(flat.Slice(0, n/2)))

@@ -1,4 +1,4 @@
-package segment
+package rowblock
 
 import (
 	"math"
@@ -11,8 +11,8 @@ import (
 const FullDrift = 1 << 32
 
 // MaxSumScale is the largest scale for which SumLimit holds in an unconstrained numeric column. The digits before and
-// after the decimal point share 128 bits.
-const MaxSumScale = 18
+// after the decimal point share 128 bits. A quotient such as 1 / 3.0 has this scale.
+const MaxSumScale = 20
 
 // SumLimit returns a magnitude up to which the strategy INCREMENT cannot overflow type t, or 0 if it knows none.
 func SumLimit(t schema.Type) float64 {
@@ -48,12 +48,13 @@ func SumDrift(t *schema.Table, rows []column.Encoded) (drift uint64) {
 		if how != schema.Increment {
 			continue
 		}
-		typ := t.Schema.Fields[i].Type
-		values := column.New(rows[i].Values.Type, rows[i].N)
-		rows[i].AppendTo(values)
+		typ, values := t.Schema.Fields[i].Type, expandRuns(rows[i])
 		total := 0.0
 		for row := range values.N {
 			total += magnitude(typ, values.Value(row))
+		}
+		if total > negligibleShare*SumLimit(typ) {
+			total = largestKeyTotal(t, rows, typ, values)
 		}
 		share := total / SumLimit(typ)
 		if share >= 1 || math.IsNaN(share) {
@@ -62,6 +63,30 @@ func SumDrift(t *schema.Table, rows []column.Encoded) (drift uint64) {
 		drift = max(drift, uint64(share*FullDrift)+1)
 	}
 	return drift
+}
+
+// negligibleShare is the share of SumLimit below which a tighter bound is not worth grouping the rows by key.
+const negligibleShare = 1.0 / (1 << 16)
+
+// largestKeyTotal adds up the magnitudes of increments by the key of their row, and returns the largest total. A hash
+// collision can only raise the result.
+func largestKeyTotal(t *schema.Table, rows []column.Encoded, typ schema.Type, increments *column.Vector) (largest float64) {
+	keys := &column.Batch{N: increments.N}
+	for _, name := range t.Schema.PrimaryKey {
+		keys.Cols = append(keys.Cols, expandRuns(rows[t.Schema.Index(name)]))
+	}
+	totals := map[uint32]float64{}
+	for row, key := range hashKeys(keys) {
+		totals[key] += magnitude(typ, increments.Value(row))
+		largest = max(largest, totals[key])
+	}
+	return largest
+}
+
+func expandRuns(e column.Encoded) *column.Vector {
+	values := column.New(e.Values.Type, e.N)
+	e.AppendTo(values)
+	return values
 }
 
 // magnitude returns the absolute value of an increment of type t, or infinity if SumLimit does not hold for it.

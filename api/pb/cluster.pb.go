@@ -893,10 +893,11 @@ type Table struct {
 	Refresh *RefreshStatus `protobuf:"bytes,611,opt,name=refresh,proto3" json:"refresh,omitempty"` // unset unless the table belongs to a view that has been refreshed
 	// The table's past layouts and its current one, oldest first. It may be empty if the table has only
 	// had one. See clusterstate.Layouts.
-	Layouts       []*BucketLayout `protobuf:"bytes,700,rep,name=layouts,proto3" json:"layouts,omitempty"`
-	Rewrite       *Rewrite        `protobuf:"bytes,701,opt,name=rewrite,proto3" json:"rewrite,omitempty"` // the latest rewrite, which is in progress while its job is open
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Layouts           []*BucketLayout `protobuf:"bytes,700,rep,name=layouts,proto3" json:"layouts,omitempty"`
+	Rewrite           *Rewrite        `protobuf:"bytes,701,opt,name=rewrite,proto3" json:"rewrite,omitempty"`                                                        // the latest rewrite, which is in progress while its job is open
+	FormerSortColumns []uint32        `protobuf:"varint,702,rep,packed,name=former_sort_columns,json=formerSortColumns,proto3" json:"former_sort_columns,omitempty"` // column IDs; see schema.Table.FormerSortColumns
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Table) Reset() {
@@ -1128,6 +1129,13 @@ func (x *Table) GetLayouts() []*BucketLayout {
 func (x *Table) GetRewrite() *Rewrite {
 	if x != nil {
 		return x.Rewrite
+	}
+	return nil
+}
+
+func (x *Table) GetFormerSortColumns() []uint32 {
+	if x != nil {
+		return x.FormerSortColumns
 	}
 	return nil
 }
@@ -4502,6 +4510,8 @@ type Load struct {
 	Result        string           `protobuf:"bytes,87,opt,name=result,proto3" json:"result,omitempty"`                                    // task-specific JSON
 	Announced     []string         `protobuf:"bytes,90,rep,name=announced,proto3" json:"announced,omitempty"`                              // names reserved for the new segments of LOAD_REPLACE_SEGMENTS
 	SignedUploads []*SignedUpload  `protobuf:"bytes,23,rep,name=signed_uploads,json=signedUploads,proto3" json:"signed_uploads,omitempty"` // files that are not staged; kept until the load is cleaned
+	// UPDATE or ALTER TABLE may have moved rows of the load to segments that do not name it as an origin.
+	RowsMoved     bool `protobuf:"varint,24,opt,name=rows_moved,json=rowsMoved,proto3" json:"rows_moved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4751,6 +4761,13 @@ func (x *Load) GetSignedUploads() []*SignedUpload {
 		return x.SignedUploads
 	}
 	return nil
+}
+
+func (x *Load) GetRowsMoved() bool {
+	if x != nil {
+		return x.RowsMoved
+	}
+	return false
 }
 
 // SignedUpload is a file that a client may upload to the deep store with a presigned request.
@@ -5666,7 +5683,8 @@ type WriteBlock struct {
 	// the block into two that share their data. first_seq and rows then describe a part of that data.
 	SkippedRows   uint64 `protobuf:"varint,63,opt,name=skipped_rows,json=skippedRows,proto3" json:"skipped_rows,omitempty"`
 	Streamed      bool   `protobuf:"varint,64,opt,name=streamed,proto3" json:"streamed,omitempty"`                 // a feeder has read the rows from a stream, so no client has been told that they are stored
-	SumDrift      uint64 `protobuf:"varint,65,opt,name=sum_drift,json=sumDrift,proto3" json:"sum_drift,omitempty"` // how far the rows can move a sum of a partial upsert; see segment.SumDrift
+	SumDrift      uint64 `protobuf:"varint,65,opt,name=sum_drift,json=sumDrift,proto3" json:"sum_drift,omitempty"` // how far the rows can move a sum of a partial upsert; see rowblock.SumDrift
+	Tombstones    uint64 `protobuf:"varint,66,opt,name=tombstones,proto3" json:"tombstones,omitempty"`             // how many of the rows delete their key; only brokers set it, and only with sum_drift
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5823,6 +5841,13 @@ func (x *WriteBlock) GetStreamed() bool {
 func (x *WriteBlock) GetSumDrift() uint64 {
 	if x != nil {
 		return x.SumDrift
+	}
+	return 0
+}
+
+func (x *WriteBlock) GetTombstones() uint64 {
+	if x != nil {
+		return x.Tombstones
 	}
 	return 0
 }
@@ -19550,7 +19575,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\".alluvium.cluster.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\x9a\f\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xcb\f\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -19584,7 +19609,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04view\x18\xe2\x04 \x01(\v2\x1f.alluvium.cluster.v1.StoredViewR\x04view\x12=\n" +
 	"\arefresh\x18\xe3\x04 \x01(\v2\".alluvium.cluster.v1.RefreshStatusR\arefresh\x12<\n" +
 	"\alayouts\x18\xbc\x05 \x03(\v2!.alluvium.cluster.v1.BucketLayoutR\alayouts\x127\n" +
-	"\arewrite\x18\xbd\x05 \x01(\v2\x1c.alluvium.cluster.v1.RewriteR\arewrite\x1a:\n" +
+	"\arewrite\x18\xbd\x05 \x01(\v2\x1c.alluvium.cluster.v1.RewriteR\arewrite\x12/\n" +
+	"\x13former_sort_columns\x18\xbe\x05 \x03(\rR\x11formerSortColumns\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -19924,7 +19950,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\fR\x04rows\x12\x18\n" +
 	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x16\n" +
-	"\x06merged\x18\x06 \x01(\bR\x06merged\"\xf8\a\n" +
+	"\x06merged\x18\x06 \x01(\bR\x06merged\"\x97\b\n" +
 	"\x04Load\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x10\n" +
@@ -19961,7 +19987,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05built\x18V \x01(\bR\x05built\x12\x16\n" +
 	"\x06result\x18W \x01(\tR\x06result\x12\x1c\n" +
 	"\tannounced\x18Z \x03(\tR\tannounced\x12H\n" +
-	"\x0esigned_uploads\x18\x17 \x03(\v2!.alluvium.cluster.v1.SignedUploadR\rsignedUploads\"6\n" +
+	"\x0esigned_uploads\x18\x17 \x03(\v2!.alluvium.cluster.v1.SignedUploadR\rsignedUploads\x12\x1d\n" +
+	"\n" +
+	"rows_moved\x18\x18 \x01(\bR\trowsMoved\"6\n" +
 	"\fSignedUpload\x12\x10\n" +
 	"\x03uri\x18\x01 \x01(\tR\x03uri\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"T\n" +
@@ -20046,7 +20074,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x10\n" +
-	"\x03crc\x18\x04 \x01(\aR\x03crc\"\x9c\x04\n" +
+	"\x03crc\x18\x04 \x01(\aR\x03crc\"\xbc\x04\n" +
 	"\n" +
 	"WriteBlock\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -20069,7 +20097,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06layout\x18> \x01(\rR\x06layout\x12!\n" +
 	"\fskipped_rows\x18? \x01(\x04R\vskippedRows\x12\x1a\n" +
 	"\bstreamed\x18@ \x01(\bR\bstreamed\x12\x1b\n" +
-	"\tsum_drift\x18A \x01(\x04R\bsumDrift\"\xa2\x01\n" +
+	"\tsum_drift\x18A \x01(\x04R\bsumDrift\x12\x1e\n" +
+	"\n" +
+	"tombstones\x18B \x01(\x04R\n" +
+	"tombstones\"\xa2\x01\n" +
 	"\x0fRejectedRecords\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12=\n" +
 	"\arecords\x18\x02 \x03(\v2#.alluvium.cluster.v1.RejectedRecordR\arecords\x12\x14\n" +

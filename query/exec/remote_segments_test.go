@@ -111,6 +111,24 @@ func TestRemoteMetamorphic(t *testing.T) {
 	}
 }
 
+// A top-N reads its output after the cache has evicted the columns that it sorted by.
+func TestRemoteNullsSurviveEviction(t *testing.T) {
+	g := newGen(1)
+	rows := g.table(2000)
+	for i, row := range rows {
+		row[colLong] = column.Value{Type: schema.Int64, I: int64(i) * 1_000_000_007, Null: i%2 == 0}
+	}
+	table := g.storedTable()
+	table.Config.Indexing = schema.IndexingConfig{NoDictionary: []string{table.Schema.Fields[colLong].Name}}
+	far := newRemoteStore(t, 1<<10, store(t, table, "s", rows)[1])
+	leaf := &plan.Leaf{Cols: leafCols(), Output: []plan.Expr{ref(colLong)}, OrderBy: []plan.SortKey{{Expr: ref(colLong), NullsFirst: true}}, Limit: 2}
+	batches, _, err := runLeaf(t, parallelEngine(), leaf, far.views(t.Context()), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	compareTexts(t, "top-n", texts(batchRowsOf(batches)), []string{"NULL", "NULL"})
+}
+
 func checkRemoteRows(t *testing.T, g *gen, rows [][]column.Value, segs []segment.Segment) {
 	t.Helper()
 	leaf := &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Limit: -1, Output: []plan.Expr{g.key()}}

@@ -165,8 +165,9 @@ const entryOverhead = 512
 func (e *entry) size() int64 { return e.piece.Length + entryOverhead }
 
 // EvictionListener is implemented by decoded values that need a callback when their piece is evicted from
-// memory.
-type EvictionListener interface{ Clear() }
+// memory. A query may still read the value afterwards. Decoded values include types of libraries, so the method
+// needs a name that none of them has by accident.
+type EvictionListener interface{ OnBlockCacheEviction() }
 
 // trash collects the entries and files that were dropped under the lock, for cleanup after
 // unlocking.
@@ -185,7 +186,7 @@ func (c *Cache) unlock() {
 			continue
 		}
 		if f, ok := e.value.(EvictionListener); ok {
-			f.Clear()
+			f.OnBlockCacheEviction()
 		}
 	}
 	for _, name := range t.files {

@@ -155,6 +155,8 @@ func (v *View) openDictionary(c *Column, p *columnPieces, inBlocks bool) (err er
 	return err
 }
 
+var _ blockcache.EvictionListener = (*index.Dictionary)(nil)
+
 // openDictionary opens the whole dictionary of the column from s.
 func (p *columnPieces) openDictionary(s *Segment) (*index.Dictionary, error) {
 	c := p.blank(s, s.NumDocs())

@@ -77,6 +77,9 @@ func (d *Dictionary) Clear() {
 	}
 }
 
+// OnBlockCacheEviction implements blockcache.EvictionListener.
+func (d *Dictionary) OnBlockCacheEviction() { d.Clear() }
+
 // OpenDictionary opens a dictionary of n values of type t. It checks the order of fixed-width
 // values. For strings it checks only the offsets, to avoid reading the data; see CheckOrder.
 func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {

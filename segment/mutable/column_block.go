@@ -48,8 +48,13 @@ type values interface {
 
 const nullWords = segment.BlockRows / 64
 
-// nullWord returns a word of the null bitmap.
-func (p *part) nullWord(i int) uint64 { return atomic.LoadUint64(&p.nulls[i]) }
+// nullWord returns a word of the null bitmap. The bitmap of an open block may end after its last NULL.
+func (p *part) nullWord(i int) uint64 {
+	if i >= len(p.nulls) {
+		return 0
+	}
+	return atomic.LoadUint64(&p.nulls[i])
+}
 
 // isNull reports whether a row is NULL.
 func (p *part) isNull(row int) bool {

@@ -254,15 +254,21 @@ func (w *columnWriter) appendNulls(nulls column.Bitmap, from, n, at int) {
 		if !nulls.Get(from + i) {
 			continue
 		}
-		if w.nulls == nil {
-			w.nulls = make([]uint64, nullWords)
-			w.open = nil
-		}
 		row := at + i
+		if row>>6 >= len(w.nulls) {
+			w.growNulls(min(2*column.Words(at+n), nullWords))
+		}
 		word := &w.nulls[row>>6]
 		atomic.StoreUint64(word, *word|1<<(uint(row)&63))
 		w.nullsOpen++
 	}
+}
+
+// growNulls extends the open block's bitmap to the given length. Existing views keep the old array.
+func (w *columnWriter) growNulls(words int) {
+	grown := make([]uint64, words)
+	copy(grown, w.nulls)
+	w.nulls, w.open = grown, nil
 }
 
 // appendIDs appends dictionary IDs to the open block. It stores them as 16-bit integers until the
@@ -307,6 +313,9 @@ func (w *columnWriter) growWide(n int) {
 
 // closeBlock packs the full block and starts the next one. scratch must hold a block of IDs.
 func (w *columnWriter) closeBlock(scratch []uint32) {
+	if w.nulls != nil && len(w.nulls) < nullWords {
+		w.growNulls(nullWords)
+	}
 	p := &part{nulls: w.nulls, closed: true}
 	var held, packed int64
 	if w.raw != nil {

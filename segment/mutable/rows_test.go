@@ -47,8 +47,9 @@ func TestFirstRowTakesLittleMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustAppend(t, s, &column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(column.Value{Type: typ}, 1).Flatten()}})
+		mustAppend(t, s, &column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(column.NullValue(typ), 1).Flatten()}})
 		if s.Bytes() > 1<<10 {
-			t.Errorf("one value of type %v takes %d bytes", typ, s.Bytes())
+			t.Errorf("one value and one NULL of type %v take %d bytes", typ, s.Bytes())
 		}
 	}
 }

@@ -29,24 +29,37 @@ func (s *State) Owner(id uint32) string {
 	return acl.Owner
 }
 
-// ObjectOwner is like Owner. A comment, an index or a policy belongs to the owner of its relation.
-func (s *State) ObjectOwner(o *pb.SQLObject) string {
-	if len(o.Uses) > 0 && droppedWith(o, o.Uses[0]) {
-		return s.Owner(o.Uses[0])
+// CachedOwner returns a function like Owner that reads each ACL only once. Thousands of objects can belong to a
+// relation whose ACL is large.
+func (s *State) CachedOwner() func(id uint32) string {
+	owners := map[uint32]string{}
+	return func(id uint32) string {
+		if _, ok := owners[id]; !ok {
+			owners[id] = s.Owner(id)
+		}
+		return owners[id]
 	}
-	return s.Owner(o.Id)
+}
+
+// OwningID returns the ID whose owner owns o. A comment, an index or a policy belongs to the owner of its relation.
+func OwningID(o *pb.SQLObject) uint32 {
+	if len(o.Uses) > 0 && droppedWith(o, o.Uses[0]) {
+		return o.Uses[0]
+	}
+	return o.Id
 }
 
 // CatalogBytes estimates the memory of the definitions that a role owns, including earlier versions and
 // dropped tables. It visits every table and object, but no segments.
 func (s *State) CatalogBytes(owner string) (n int64) {
+	ownerOf := s.CachedOwner()
 	for tab := range s.Tables() {
-		if s.Owner(tab.Id) == owner {
+		if ownerOf(tab.Id) == owner {
 			n += tableBytes + activeColumnBytes*int64(len(tab.Schema.GetColumns())*int(clusterstate.Buckets(tab))) + s.storedBytes(tab)
 		}
 	}
 	for o := range s.ObjectsExceptTags() {
-		if s.ObjectOwner(o) == owner {
+		if ownerOf(OwningID(o)) == owner {
 			n += objectBytes + textCopies*int64(proto.Size(o))
 		}
 	}

@@ -18,14 +18,14 @@ const catalogShare = 16
 // checkCatalogSize rejects changes that grow an owner's definitions beyond the limit. Administrators
 // have no limit.
 func checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
-	owners := map[string]bool{}
+	owners, ownerOf := map[string]bool{}, after.CachedOwner()
 	for _, c := range changes {
 		switch {
 		case c.Deleted:
 		case c.GetTable() != nil:
-			owners[after.Owner(c.GetTable().Id)] = true
+			owners[ownerOf(c.GetTable().Id)] = true
 		case c.GetObject() != nil:
-			owners[after.ObjectOwner(c.GetObject())] = true
+			owners[ownerOf(state.OwningID(c.GetObject()))] = true
 		}
 	}
 	limit := resource.Process().Total / catalogShare

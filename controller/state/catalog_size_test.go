@@ -1,0 +1,21 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/security/access"
+)
+
+func TestCatalogBytesReadsEachACLOnce(t *testing.T) {
+	const comments = 1000
+	s := New()
+	s.objects.Restore(&pb.SQLObject{Id: access.ACLID(1), Kind: access.KindACL, Uses: []uint32{1}, Definition: []byte(`{"owner":"ann"}`)})
+	for i := range uint32(comments) {
+		s.objects.Restore(&pb.SQLObject{Id: 2 + i, Kind: "comment", Uses: []uint32{1}})
+	}
+	var size int64
+	if allocs := testing.AllocsPerRun(1, func() { size = s.CatalogBytes("ann") }); allocs >= comments || size < comments*objectBytes {
+		t.Errorf("got %d bytes with %v allocations", size, allocs)
+	}
+}

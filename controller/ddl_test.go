@@ -103,9 +103,15 @@ func testDefine(t *testing.T) {
 	}
 }
 
+// setMemory changes the memory of the process, from which limits are derived, until the test ends.
+func setMemory(t *testing.T, bytes int64) {
+	process := resource.Process
+	t.Cleanup(func() { resource.Process = process })
+	resource.Process = func() resource.Budget { return resource.Divide(bytes) }
+}
+
 func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
-	defer func(process func() resource.Budget) { resource.Process = process }(resource.Process)
-	resource.Process = func() resource.Budget { return resource.Divide(2 << 20) }
+	setMemory(t, 2<<20)
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
@@ -134,6 +140,43 @@ func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
 		}
 		if err := errors.Join(create("alluvium_operator", 100), create("", 101)); err != nil {
 			t.Errorf("other owners got %v", err)
+		}
+	})
+}
+
+// analyst is a predefined role that is not an administrator.
+const analyst = "alluvium_analyst"
+
+func temporalConfig(name string, buckets int) []byte {
+	return fmt.Appendf(nil, `{"tableName":%q,"tableType":"OFFLINE","buckets":%d,"temporalConfig":{"mode":"SYSTEM","keyColumns":["a"]}}`, name, buckets)
+}
+
+func createAsAnalyst(t *testing.T, n *testNode, name string, buckets int) error {
+	cmd := defined(name, false)
+	cmd.Owner, cmd.GetCreateTable().Table.ConfigJson = analyst, temporalConfig(name, buckets)
+	_, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{User: analyst, Commands: []*pb.Command{cmd}})
+	return err
+}
+
+func TestBucketsOfAnOwnerAreLimited(t *testing.T) {
+	setMemory(t, 32<<20) // enough for about 60 buckets
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("Server_a_1", 1))
+		register(t, n, &pb.Instance{Id: "minion", Role: pb.Role_ROLE_MINION})
+		rewrite := func(name string, buckets int) error {
+			tab := n.State().TableByName(name)
+			change := &pb.ChangeTable{TableId: tab.GetId(), ExpectedVersion: tab.GetVersion(), ConfigJson: temporalConfig(name, buckets), Rewrite: true}
+			_, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{User: analyst, Commands: []*pb.Command{{Body: &pb.Command_ChangeTable{ChangeTable: change}}}})
+			return err
+		}
+		if err := errors.Join(createAsAnalyst(t, n, "t1", 1), createAsAnalyst(t, n, "t2", 1), rewrite("t1", 40)); err != nil {
+			t.Fatal(err)
+		}
+		for what, err := range map[string]error{"a rewrite": rewrite("t2", 40), "a new table": createAsAnalyst(t, n, "t3", 40)} {
+			if !strings.Contains(fmt.Sprint(err), "PURGE DROPPED TABLE") {
+				t.Errorf("%s: got %v, want the limit", what, err)
+			}
 		}
 	})
 }

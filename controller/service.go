@@ -279,7 +279,11 @@ func (c *Controller) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 		if err != nil || layout == nil {
 			return &pb.ApplyDDLResponse{}, err
 		}
-		job, err := c.subtasks.BeginRewrite(ctx, tab, layout, r.User)
+		var job *pb.Job
+		err = c.tables.RewriteWithinLimit(ctx, tab, layout, r.User, func() (err error) {
+			job, err = c.subtasks.BeginRewrite(ctx, tab, layout, r.User)
+			return err
+		})
 		return &pb.ApplyDDLResponse{Index: job.GetNumber()}, err
 	}
 	return c.tables.ApplyDDL(ctx, r)

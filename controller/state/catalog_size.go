@@ -10,7 +10,9 @@ import (
 
 // Estimates of the memory that definitions take in a process that has all roles.
 const (
-	tableBytes, objectBytes = 16 << 10, 2 << 10
+	objectBytes = 2 << 10
+	// bucketBytes covers a bucket's partition, consumer, journal and metrics, and its share of the table.
+	bucketBytes = 32 << 10
 	// activeColumnBytes covers a column's rows in the system catalogs, or its buffers in one bucket.
 	activeColumnBytes = 1 << 10
 	// storedColumnBytes covers a column of a version that is only stored.
@@ -55,7 +57,7 @@ func (s *State) CatalogBytes(owner string) (n int64) {
 	ownerOf := s.CachedOwner()
 	for tab := range s.Tables() {
 		if ownerOf(tab.Id) == owner {
-			n += tableBytes + activeColumnBytes*int64(len(tab.Schema.GetColumns())*int(clusterstate.Buckets(tab))) + s.storedBytes(tab)
+			n += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab)
 		}
 	}
 	for o := range s.ObjectsExceptTags() {
@@ -69,6 +71,11 @@ func (s *State) CatalogBytes(owner string) (n int64) {
 		}
 	}
 	return n
+}
+
+// BucketBytes estimates the memory of one empty bucket of a table.
+func BucketBytes(tab *pb.Table) int64 {
+	return bucketBytes + activeColumnBytes*int64(len(tab.GetSchema().GetColumns()))
 }
 
 // storedBytes estimates the memory of all versions of a table's definition.

@@ -6,9 +6,12 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // catalogShare is the part of the controller's memory that the definitions of one owner may take. Every
@@ -28,17 +31,66 @@ func checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
 			owners[ownerOf(state.OwningID(c.GetObject()))] = true
 		}
 	}
-	limit := resource.Process().Total / catalogShare
 	for owner := range owners {
-		if owner == "" || after.User(owner).GetAdmin() {
+		if !isLimited(after, owner) {
 			continue
 		}
-		if size := after.CatalogBytes(owner); size > limit && size > before.CatalogBytes(owner) {
-			return api.Errorf(http.StatusInsufficientStorage, "the definitions of the objects that %q owns would take %s of memory, but the limit is %s: "+
-				"drop objects, and use PURGE DROPPED TABLE", owner, resource.Bytes(size), resource.Bytes(limit))
+		size := ownedBytes(after, owner)
+		if err := checkOwnedBytes(owner, size); err != nil && size > ownedBytes(before, owner) {
+			return err
 		}
 	}
 	return nil
+}
+
+// isLimited reports whether the limits of this file apply to a role. "" stands for the administrators.
+func isLimited(st *state.State, role string) bool { return role != "" && !st.User(role).GetAdmin() }
+
+func checkOwnedBytes(owner string, size int64) error {
+	if limit := resource.Process().Total / catalogShare; size > limit {
+		return api.Errorf(http.StatusInsufficientStorage, "the definitions of the objects that %q owns would take %s of memory, but the limit is %s: "+
+			"drop objects, and use PURGE DROPPED TABLE", owner, resource.Bytes(size), resource.Bytes(limit))
+	}
+	return nil
+}
+
+// ownedBytes estimates the memory of an owner's definitions, with the buckets that open rewrites will add.
+func ownedBytes(st *state.State, owner string) int64 {
+	n := st.CatalogBytes(owner)
+	for job := range st.Jobs() {
+		if tab := st.Table(job.TableId); tab != nil && job.Kind == schema.TaskRewrite && state.JobOpen(job) && st.Owner(tab.Id) == owner {
+			plan, _ := tasks.PlanOf(job) // a job without a readable plan adds nothing
+			n += addedBytes(tab, plan.Layout)
+		}
+	}
+	return n
+}
+
+// addedBytes estimates the memory of the buckets that a new layout adds to a table.
+func addedBytes(tab *pb.Table, layout *pb.BucketLayout) int64 {
+	return state.BucketBytes(tab) * max(int64(layout.GetBuckets())-int64(clusterstate.Buckets(tab)), 0)
+}
+
+// RewriteWithinLimit calls begin, which starts a user's rewrite of tab, unless the new layout would take the table's
+// owner beyond the limit.
+func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layout *pb.BucketLayout, user string, begin func() error) error {
+	st, added := mgr.Cluster.State(), addedBytes(tab, layout)
+	owner := st.Owner(tab.Id)
+	if added == 0 || !isLimited(st, user) || !isLimited(st, owner) {
+		return begin()
+	}
+	release, err := mgr.Commits.Acquire(ctx, user, 1)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := mgr.Cluster.CatchUp(ctx); err != nil {
+		return err
+	}
+	if err := checkOwnedBytes(owner, ownedBytes(mgr.Cluster.State(), owner)+added); err != nil {
+		return err
+	}
+	return begin()
 }
 
 // ProposeWithinLimit proposes any command. If it has definitions of a user other than an administrator, it
@@ -46,7 +98,7 @@ func checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
 // passed that check only alone.
 func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
 	user := definerOf(cmd)
-	if user == "" || mgr.Cluster.State().User(user).GetAdmin() {
+	if !isLimited(mgr.Cluster.State(), user) {
 		return mgr.Cluster.Propose(ctx, cmd)
 	}
 	ended := mgr.Commits.Run(ctx, user, func() {

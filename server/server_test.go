@@ -377,7 +377,8 @@ func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 		return c.srv.segments.Memory.Held.Load() == held
 	})
 	// Each partition may hold one ended segment, plus a consuming segment with at most one batch.
-	if most := 8 * limit; held > most {
+	const overhead = 4 << 10 // of an ended segment; see mutable.Segment.OverheadBytes
+	if most := 8*limit + 2*overhead; held > most {
 		t.Errorf("%d bytes are held, the limit is %d", held, limit)
 	}
 	c.srv.segments.Memory.Limit.Store(1 << 30)

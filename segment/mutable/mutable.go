@@ -375,6 +375,13 @@ func (s *Segment) Bytes() int64 {
 	return n
 }
 
+// OverheadBytes estimates the memory of the columns' writers, views and metadata, which Bytes omits. An empty
+// segment has it too, so sealing a consuming segment early does not reduce it.
+func (s *Segment) OverheadBytes() int64 {
+	const bytesPerColumn = 2 << 10
+	return bytesPerColumn * int64(len(s.cols))
+}
+
 // GrowingBytes returns the part of Bytes that is in arrays that still grow: those of the open block and the dictionaries.
 // An append can briefly need three times as much. It may replace all of those arrays with ones of twice the size,
 // while queries use the old ones until Commit.

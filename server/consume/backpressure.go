@@ -10,12 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
+
+// memoryPause is how long a consumer waits before it checks the memory again.
+const memoryPause = 50 * time.Millisecond
 
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
 	"it resumes when segments have been written to disk")
@@ -33,6 +37,18 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 		return false
 	}
 	c.pauseForMemory(ctx)
+	return true
+}
+
+// waitToComplete pauses the consumer briefly if its segment has ended without rows while builds are behind, and reports
+// whether it did. Each change of a table's columns ends a segment in every bucket, and no append holds back the empty
+// ones. Administrators' tables do not wait, for the reason given at tableOverdraft.
+func (c *Consumer) waitToComplete(ctx context.Context) bool {
+	end, m := c.endedSeg.Load(), &c.svc.segments.Memory
+	if end == nil || end.Rows > 0 || c.owner == "" || m.Pending.Load() == 0 || !m.MustPause(c.owner) {
+		return false
+	}
+	retry.Sleep(ctx, memoryPause) // the segment's end would interrupt the reader's Sleep
 	return true
 }
 
@@ -140,7 +156,7 @@ func (c *Consumer) pauseForMemory(ctx context.Context) {
 	c.progress.SetState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()
 	c.env.RequestReconcile()
-	c.reader.Sleep(ctx, 50*time.Millisecond)
+	c.reader.Sleep(ctx, memoryPause)
 }
 
 // SealLargest seals the largest consuming segment early if the total memory of consuming segments

@@ -191,3 +191,24 @@ func TestMergingTableTakesNoBlockSlot(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptySegmentsWaitForBuilds(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startReplica(t, "a", "", 0)
+		m := &c.svc.segments.Memory
+		earlier := c.svc.segments.NewHandle(c.env.View.State().Tables[c.seg.TableId], c.seg, segstore.StateBuilding)
+		c.owner = "ann"
+		earlier.AccountTo(c.owner, 2*m.Limit.Load())
+		earlier.Seal(c.live.Snapshot(), "")
+		end := proto.CloneOf(c.seg)
+		end.Status, end.EndOffset = pb.SegmentStatus_SEGMENT_ENDED, end.StartOffset
+		c.NotifyEnded(end)
+		if time.Sleep(time.Second); c.h.IsSealed() {
+			t.Fatal("the segment was sealed above the memory limit")
+		}
+		earlier.Drop()
+		if time.Sleep(time.Second); m.Pending.Load() < c.live.OverheadBytes() {
+			t.Errorf("%d bytes wait for a build, want at least %d", m.Pending.Load(), c.live.OverheadBytes())
+		}
+	})
+}

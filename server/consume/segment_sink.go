@@ -19,6 +19,9 @@ type segmentSink struct{ *Consumer }
 // is unreachable.
 func (c segmentSink) Start(ctx context.Context) (at ingest.Position, ready bool, err error) {
 	c.keys.TryAdvance(c.live) // index the restored rows even if no record arrives
+	if c.waitToComplete(ctx) {
+		return at, false, nil
+	}
 	if c.completeIfEnded() {
 		return at, false, streams.ErrDone
 	}
@@ -36,6 +39,9 @@ func (c segmentSink) Start(ctx context.Context) (at ingest.Position, ready bool,
 
 // Prepare implements streams.Sink. It ends the segment when that is due, and applies backpressure.
 func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err error) {
+	if c.waitToComplete(ctx) {
+		return 0, nil
+	}
 	if c.completeIfEnded() {
 		return 0, streams.ErrDone
 	}

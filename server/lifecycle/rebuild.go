@@ -115,7 +115,7 @@ func (s *Service) replay(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	h := s.newHandle(t, seg, segstore.StateBuilding)
 	h.Durable.Store(false) // the deep store does not have the file that will be built
 	h.Journal = j
-	h.AccountTo(owner, live.Bytes())
+	h.AccountTo(owner, live.Bytes()+live.OverheadBytes())
 	h.Seal(live.Snapshot(), "")
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepRebuild).Observe(time.Since(start).Seconds())
 	s.env.Log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))

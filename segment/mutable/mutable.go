@@ -352,6 +352,9 @@ func (s *Segment) Seal() {
 // Rows returns the number of published rows.
 func (s *Segment) Rows() uint32 { return s.state.Load().rows }
 
+// Records returns the number of source records that have been published.
+func (s *Segment) Records() uint64 { return s.state.Load().records }
+
 // Oldest returns the time of the oldest published row, in the units of segment.Metadata.MinTime. ok
 // is false if no row has a time.
 func (s *Segment) Oldest() (at int64, ok bool) {

@@ -24,6 +24,18 @@ const memoryPause = 50 * time.Millisecond
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
 	"it resumes when segments have been written to disk")
 
+// blockRecordBytes estimates the memory of a write block's record in the cluster state.
+const blockRecordBytes = 512
+
+// heldBytes returns the memory that sealing the segment would free. That includes the records of its write blocks,
+// which take far more than the rows of small writes. maxWriteBlocks limits them only for each table.
+func (c *Consumer) heldBytes() int64 {
+	if !schema.IsWritePartition(c.seg.Partition) {
+		return c.live.Bytes()
+	}
+	return c.live.Bytes() + blockRecordBytes*int64(c.live.Records())
+}
+
 // mustWaitForMemory reports whether consuming segments exceed the hard memory limit. The consumer of an empty
 // segment does not wait unless a segment build is pending, because waiting would free nothing.
 func (c *Consumer) mustWaitForMemory() bool {
@@ -83,7 +95,7 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 	} else if len(b.Records) > 0 && !c.completion.catchingUp() && c.mustWaitForMemory() {
 		return b, errMemory
 	}
-	defer func() { c.h.Account(c.live.Bytes()) }()
+	defer func() { c.h.Account(c.heldBytes()) }()
 	return c.appendPrefix(ctx, b)
 }
 
@@ -174,7 +186,7 @@ func (s *Service) SealLargest() {
 	consumers, bytes := map[string][]*Consumer{}, map[string]int64{}
 	for _, c := range s.All() {
 		consumers[c.owner] = append(consumers[c.owner], c)
-		bytes[c.owner] += c.live.Bytes()
+		bytes[c.owner] += c.heldBytes()
 	}
 	for owner, consuming := range bytes {
 		if m.MustPause(owner) && consuming > m.HeldBy(owner)/2 {
@@ -186,7 +198,7 @@ func (s *Service) SealLargest() {
 func (s *Service) sealLargestOf(consumers []*Consumer) {
 	var largest *Consumer
 	for _, c := range consumers {
-		if c.live.Rows() > 0 && (largest == nil || c.live.Bytes() > largest.live.Bytes()) {
+		if c.live.Rows() > 0 && (largest == nil || c.heldBytes() > largest.heldBytes()) {
 			largest = c
 		}
 	}

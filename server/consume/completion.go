@@ -72,7 +72,7 @@ func (c *Consumer) sealAt(end, next *pb.Segment, reason string) {
 	var carried *carryOver
 	if err == nil {
 		carried = c.carryOver(view.Position(), next)
-		c.h.Account(c.live.Bytes() + c.live.OverheadBytes())
+		c.h.Account(c.heldBytes() + c.live.OverheadBytes())
 		c.h.Seal(view, next.GetName())
 	} else {
 		c.env.Log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)

@@ -140,7 +140,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	c.h.Saved.Store(from.saved)
 	c.restoreNote(rows)
 	c.owner = s.env.OwnerOf(seg.TableId)
-	c.h.AccountTo(c.owner, live.Bytes())
+	c.h.AccountTo(c.owner, c.heldBytes())
 	c.initWatermark(rows)
 	if from.cold || from.refilling {
 		c.beginRefill(t, rows)

@@ -212,3 +212,13 @@ func TestEmptySegmentsWaitForBuilds(t *testing.T) {
 		}
 	})
 }
+
+func TestWriteBlocksCountAsMemory(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		stream := startReplica(t, "a", "", 1000)
+		writes := &Consumer{appender: appender{seg: &pb.Segment{Partition: clusterstate.WritePartition}, live: stream.live}}
+		if stream.svc.sealLargestOf([]*Consumer{stream, writes}); !writes.forced.Load() {
+			t.Errorf("write blocks take %d bytes, and the same rows from a stream %d", writes.heldBytes(), stream.heldBytes())
+		}
+	})
+}

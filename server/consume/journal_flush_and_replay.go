@@ -83,7 +83,7 @@ func (c *Consumer) adoptBlocks() {
 	c.journal.mu.Unlock()
 	if blocks != nil {
 		c.live.Adopt(blocks)
-		c.h.Account(c.live.Bytes())
+		c.h.Account(c.heldBytes())
 	}
 }
 

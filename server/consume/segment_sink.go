@@ -46,8 +46,8 @@ func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err er
 		return 0, streams.ErrDone
 	}
 	c.adoptBlocks()
-	c.h.Account(c.live.Bytes()) // queries grow the cache of JSON paths, even if no rows arrive
-	c.keys.TryAdvance(c.live)   // the primary-key index may have been locked after the last batch
+	c.h.Account(c.heldBytes()) // queries grow the cache of JSON paths, even if no rows arrive
+	c.keys.TryAdvance(c.live)  // the primary-key index may have been locked after the last batch
 	if c.reconnect.Swap(false) {
 		c.reader.Close()
 		return 0, nil

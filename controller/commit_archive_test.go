@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -112,4 +114,30 @@ func testEraseByNumbers(t *testing.T) {
 	if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits != "" {
 		t.Errorf("nothing was written, and ERASE waits until %s: %v", waits, err)
 	}
+}
+
+// commitRow commits one row to a temporal table.
+func commitRow(t *testing.T, n *testNode, tab *pb.Table, info *pb.CommitInfo) error {
+	block := &pb.WriteBlock{Id: fmt.Sprint("b", n.State().Index), Rows: 1, SchemaVersion: tab.SchemaVersion, Digest: []byte{1}, Data: []byte("rows")}
+	writes := &pb.CommitWrites{Info: info, Tables: []*pb.TableWrites{{TableId: tab.Id, Blocks: []*pb.WriteBlock{block}}}}
+	_, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: writes}})
+	return err
+}
+
+func TestLargeCommitsAreArchivedEarly(t *testing.T) {
+	setMemory(t, 1<<20) // enough for 12 commits
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		tab := temporalTable(t, n)
+		for range 30 {
+			if err := commitRow(t, n, tab, &pb.CommitInfo{Message: strings.Repeat("m", 4000)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := n.gc.ArchiveCommits(t.Context(), DefaultWholeCommits)
+		if left := len(slices.Collect(n.State().CommitLog().All())); err != nil || left < 5 || left > 12 {
+			t.Errorf("%d commits are not archived: %v", left, err)
+		}
+	})
 }

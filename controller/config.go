@@ -105,7 +105,7 @@ type Config struct {
 	// TasksPeriod is how often the leader looks for background work; zero means 20 s.
 	TasksPeriod time.Duration
 	// WholeCommits is the minimum number of recent commits to temporal tables whose full records
-	// stay in the cluster state instead of being archived; zero means DefaultWholeCommits.
+	// stay in the cluster state instead of being archived, if memory permits; zero means DefaultWholeCommits.
 	WholeCommits int
 	// Now is the clock; nil means time.Now. It is read when a Raft command is proposed, never when
 	// the command is applied, so that applying stays deterministic.

@@ -111,6 +111,32 @@ func (l *CommitLog) OldCommits(n, keep int) (list []*pb.Commit) {
 	return list
 }
 
+// commitBytes estimates the memory that archiving a commit frees in a process that has all roles.
+func commitBytes(c *pb.Commit) int64 {
+	const entryBytes, blockBytes = 512, 128
+	n := entryBytes + len(c.GetMessage())
+	for _, t := range c.GetTables() { // one for each bucket
+		n += entryBytes + blockBytes*len(t.GetBlocks())
+	}
+	return int64(n)
+}
+
+// ExcessCommits returns 0 if the unarchived commits take at most limit bytes. Otherwise it returns how many of the
+// oldest ones take half of that, so that runs do not become tiny. The latest commit is never among them.
+func (l *CommitLog) ExcessCommits(limit int64) (n int) {
+	if l.recordBytes <= limit {
+		return 0
+	}
+	var size int64
+	for c := range l.All() {
+		if size > limit/2 || c.Number == l.head {
+			break
+		}
+		n, size = n+1, size+commitBytes(c)
+	}
+	return n
+}
+
 // Archive replaces the oldest commits with a run, their compact archived form.
 func (l *CommitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, error) {
 	r := c.GetRun()
@@ -132,6 +158,7 @@ func (l *CommitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, er
 		return nil, apierr.Invalid("cannot archive commits %d to %d: the request must name the object that holds their records", r.First, r.Last)
 	}
 	for n := r.First; n <= r.Last; n++ {
+		l.recordBytes -= commitBytes(l.Commit(n))
 		l.commits.Delete(key64(n))
 	}
 	l.AddRun(r)

@@ -27,6 +27,8 @@ type CommitLog struct {
 	tokens     sortedMap[uint64] // commit numbers by idempotency token
 	lastChange sortedMap[uint64] // number of each table's latest commit, by table ID
 	head       uint64
+	// recordBytes is the sum of commitBytes over the unarchived commits.
+	recordBytes int64
 
 	// definitions holds the catalog definitions as of the latest commit, except for tags. Earlier
 	// states share the map, so it is never modified in place.
@@ -79,6 +81,7 @@ func (l *CommitLog) Commit(number uint64) *pb.Commit {
 func (l *CommitLog) Add(c *pb.Commit) {
 	l.commits.Set(key64(c.GetNumber()), c)
 	l.head = max(l.head, c.GetNumber())
+	l.recordBytes += commitBytes(c)
 	l.addDefinitions(c.GetDefinitions())
 	if c.GetToken() != "" && !c.GetStreamed() {
 		l.tokens.Set(c.GetToken(), c.GetNumber())

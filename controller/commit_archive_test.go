@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -138,6 +140,45 @@ func TestLargeCommitsAreArchivedEarly(t *testing.T) {
 		err := n.gc.ArchiveCommits(t.Context(), DefaultWholeCommits)
 		if left := len(slices.Collect(n.State().CommitLog().All())); err != nil || left < 5 || left > 12 {
 			t.Errorf("%d commits are not archived: %v", left, err)
+		}
+	})
+}
+
+func TestPermanentHistoryIsLimited(t *testing.T) {
+	setMemory(t, 4<<20)
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		tab, text := temporalTable(t, n), strings.Repeat("x", 4000)
+		commit := func(i int) error {
+			return commitRow(t, n, tab, &pb.CommitInfo{Author: analyst, Token: fmt.Sprint(i, text)})
+		}
+		define := func(i int) error {
+			put := &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindFunction, Name: fmt.Sprint("f", i), Definition: []byte(text)}}
+			_, err := n.Propose(t.Context(), &pb.Command{User: analyst, Body: &pb.Command_PutObject{PutObject: put}})
+			return err
+		}
+		rounds := 0
+		for rounds < 100 && errors.Join(define(rounds), commit(rounds), n.gc.ArchiveCommits(t.Context(), 4)) == nil {
+			rounds++
+		}
+		if rounds < 30 || rounds > 33 {
+			t.Fatalf("the log was full after %d rounds of 16 KiB, want 512 KiB", rounds)
+		}
+		for what, err := range map[string]error{"token": commit(100), "function": define(100), "table": createAsAnalyst(t, n, "t", 1)} {
+			if !strings.Contains(fmt.Sprint(err), "only administrators") {
+				t.Errorf("a new %s: got %v, want the limit", what, err)
+			}
+		}
+		if err := errors.Join(commit(0), commitRow(t, n, tab, &pb.CommitInfo{Author: analyst})); err != nil {
+			t.Errorf("a retry and a commit without a token: %v", err)
+		}
+		var snapshot bytes.Buffer
+		if _, err := n.State().WriteTo(&snapshot); err != nil {
+			t.Fatal(err)
+		}
+		if read, err := state.Read(&snapshot); err != nil || read.CommitLog().PermanentBytes() != n.State().CommitLog().PermanentBytes() {
+			t.Errorf("a snapshot does not restore the size: %v", err)
 		}
 	})
 }

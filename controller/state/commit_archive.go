@@ -43,10 +43,11 @@ func (l *CommitLog) AddRun(r *pb.CommitRun) {
 	// were applied when the individual commits were added.
 	if r.GetLast() > l.head {
 		l.addDefinitions(r.Definitions)
+		l.permanentBytes += definitionBytes(r.Definitions)
 	}
 	l.head = max(l.head, r.GetLast())
 	for _, k := range r.GetTokens() {
-		l.tokens.Set(k.Token, k.Number)
+		l.addToken(k.Token, k.Number)
 	}
 	for _, t := range r.GetTables() {
 		key := key32(t.GetTableId())

@@ -28,7 +28,8 @@ type CommitLog struct {
 	lastChange sortedMap[uint64] // number of each table's latest commit, by table ID
 	head       uint64
 	// recordBytes is the sum of commitBytes over the unarchived commits.
-	recordBytes int64
+	recordBytes    int64
+	permanentBytes int64 // see PermanentBytes
 
 	// definitions holds the catalog definitions as of the latest commit, except for tags. Earlier
 	// states share the map, so it is never modified in place.
@@ -82,15 +83,37 @@ func (l *CommitLog) Add(c *pb.Commit) {
 	l.commits.Set(key64(c.GetNumber()), c)
 	l.head = max(l.head, c.GetNumber())
 	l.recordBytes += commitBytes(c)
+	l.permanentBytes += definitionBytes(c.GetDefinitions())
 	l.addDefinitions(c.GetDefinitions())
 	if c.GetToken() != "" && !c.GetStreamed() {
-		l.tokens.Set(c.GetToken(), c.GetNumber())
+		l.addToken(c.GetToken(), c.GetNumber())
 	}
 	for _, t := range c.GetTables() {
 		if !onlyExpires(t) {
 			l.lastChange.Set(key32(t.GetTableId()), c.GetNumber())
 		}
 	}
+}
+
+// PermanentBytes estimates the memory of the log's definitions and idempotency tokens, which archiving does not free.
+func (l *CommitLog) PermanentBytes() int64 { return l.permanentBytes }
+
+// permanentEntryBytes estimates the memory of a recorded definition or token without its text.
+const permanentEntryBytes = 256
+
+func definitionBytes(list []*pb.Definition) (n int64) {
+	for _, d := range list {
+		n += permanentEntryBytes + 2*int64(len(d.GetName())+len(d.GetBody())) // commandResults or a view can have a copy
+	}
+	return n
+}
+
+// addToken indexes an idempotency token. It is idempotent.
+func (l *CommitLog) addToken(token string, number uint64) {
+	if _, known := l.tokens.Get(token); !known {
+		l.permanentBytes += permanentEntryBytes + 2*int64(len(token))
+	}
+	l.tokens.Set(token, number)
 }
 
 // onlyExpires reports whether a commit did nothing but expire history. Expiry runs in the

@@ -138,7 +138,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 		// checked the commit's preconditions.
 		return false, nil
 	}
-	if old, ok := t.commits.ByToken(info.Token); ok && !fromStream(c) {
+	if old, ok := t.commits.ByToken(info.Token); ok && !FromStream(c) {
 		if !t.commits.IsRetryOf(old, t.proposedTableCommits(c)) {
 			return false, api.Errorf(clusterstate.CodeTokenReused,
 				"idempotency token %q was already used by commit %d, which wrote different data", info.Token, old)
@@ -157,10 +157,10 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 			}
 		}
 	}
-	if err := t.commits.CheckReads(info, fromStream(c), t.Table); err != nil {
+	if err := t.commits.CheckReads(info, FromStream(c), t.Table); err != nil {
 		return false, err
 	}
-	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c)
+	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, FromStream(c)
 	t.newCommit.ImportedMicros = info.ImportedMicros
 	return false, nil
 }

@@ -13,8 +13,8 @@ import (
 // rejected unless its range starts where the previous one ended, so each record is committed
 // exactly once despite retries and competing servers.
 
-// fromStream reports whether a commit carries stream offsets.
-func fromStream(c *pb.CommitWrites) bool {
+// FromStream reports whether a commit carries stream offsets.
+func FromStream(c *pb.CommitWrites) bool {
 	return slices.ContainsFunc(c.Tables, func(w *pb.TableWrites) bool { return len(w.OffsetRanges) > 0 })
 }
 

@@ -76,6 +76,9 @@ func addedBytes(tab *pb.Table, layout *pb.BucketLayout) int64 {
 func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layout *pb.BucketLayout, user string, begin func() error) error {
 	st, added := mgr.Cluster.State(), addedBytes(tab, layout)
 	owner := st.Owner(tab.Id)
+	if err := checkHistorySize(st); err != nil && tab.Temporal && isLimited(st, user) {
+		return err
+	}
 	if added == 0 || !isLimited(st, user) || !isLimited(st, owner) {
 		return begin()
 	}
@@ -97,6 +100,9 @@ func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layou
 // first calls checkCatalogSize on the latest state, because each of the user's concurrent transactions has
 // passed that check only alone.
 func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
+	if err := checkNewTokens(mgr.Cluster.State(), cmd); err != nil {
+		return nil, err
+	}
 	user := definerOf(cmd)
 	if !isLimited(mgr.Cluster.State(), user) {
 		return mgr.Cluster.Propose(ctx, cmd)
@@ -124,7 +130,7 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 			_ = d.apply(part, user) // the proposal reports a conflict
 		}
 	}
-	return checkCatalogSize(before, d.st, d.changes)
+	return cmp.Or(checkCatalogSize(before, d.st, d.changes), checkNewDefinitions(before, d.st, d.changes))
 }
 
 // definerOf returns the user for whom cmd creates or changes a table or an object, or "".

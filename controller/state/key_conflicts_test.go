@@ -139,3 +139,22 @@ func TestDeleteRequiresCurrentForeignKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestKeysOfManyTablesAreLimited(t *testing.T) {
+	h := &keyHistory{T: t}
+	h.write(1, keysOf(0, 3), nil)
+	keys := &pb.KeyWrites{Hashes: make([]byte, 8*guaranteedKeys/2)}
+	for i := range uint32(1000) {
+		w := &pb.TableWrites{TableId: 100 + i, Keys: keys, Blocks: make([]*pb.WriteBlock, 1)}
+		h.keys.Record(logEntry{Command: &pb.Command{TimeMicros: int64(1 + i)}}, w, 0)
+	}
+	var weight int64
+	for k := range valuesWithPrefix(h.keys.records, "") {
+		weight += weightOfKeys(k)
+	}
+	if weight > maxSmallKeys || weight < maxSmallKeys-guaranteedKeys {
+		t.Errorf("the histories have a weight of %d, want just under %d", weight, maxSmallKeys)
+	}
+	h.write(1, keysOf(0, 3), api.ErrConflict)
+	h.write(1, keysOf(1, 4), nil)
+}

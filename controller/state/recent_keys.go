@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"iter"
+	"math"
 	"sort"
 	"time"
 
@@ -22,13 +23,17 @@ type recentKeys struct {
 	// weights holds the total weight of each history's records, and oversized repeats the entries
 	// that exceed guaranteedKeys. Both are derived from records.
 	weights, oversized sortedMap[uint64]
+	// smallWeight is the total weight of the histories that are not oversized.
+	smallWeight uint64
 }
 
 // Limits of the histories, as weights (see weightOfKeys). A transaction whose snapshot is older than
 // a history cannot be checked for conflicts and must retry.
 const (
-	// guaranteedKeys is how much each history retains regardless of its age.
+	// guaranteedKeys is how much each history retains regardless of its age, as long as the histories
+	// within that size hold at most maxSmallKeys together. A user can create thousands of tables.
 	guaranteedKeys = 1 << 17
+	maxSmallKeys   = 1 << 23
 	// Larger histories retain their records for keyRetention, so that large commits and long
 	// transactions can overlap. Together, they hold at most maxRecentKeys.
 	keyRetention  = 15 * time.Minute
@@ -106,6 +111,7 @@ func (r *recentKeys) Record(e logEntry, w *pb.TableWrites, written uint64) {
 		r.Restore(k)
 	}
 	r.trim(now)
+	r.trimSmall()
 }
 
 // trim evicts the oldest records of the oversized histories until the limits hold.
@@ -115,25 +121,58 @@ func (r *recentKeys) trim(now int64) {
 		var total uint64
 		for history, weight := range entriesWithPrefix(r.oversized, "") {
 			total += weight
-			for k := range valuesWithPrefix(r.records, history) {
-				if k.Evicted {
-					continue
-				}
-				if oldest == nil || k.TimeMicros < oldest.TimeMicros {
-					oldest = k
-				}
-				break
-			}
+			oldest = r.olderOf(oldest, history)
 		}
 		if oldest == nil || total <= maxRecentKeys && now-oldest.TimeMicros < keyRetention.Microseconds() {
 			return
 		}
-		// The marker of the previous eviction is the only record before oldest.
-		for k := range r.between(historyKey(oldest.TableId, oldest.Freed), 0, oldest.Position+1) {
-			r.remove(k)
-		}
-		r.Restore(&pb.WrittenKeys{TableId: oldest.TableId, Freed: oldest.Freed, Position: oldest.Position, Evicted: true})
+		r.evict(oldest)
 	}
+}
+
+// trimSmall evicts the oldest records of the histories that are not oversized until maxSmallKeys holds.
+func (r *recentKeys) trimSmall() {
+	const batchWeight = guaranteedKeys / 32 // each search visits every history, so it evicts at least this much
+	for r.smallWeight > maxSmallKeys {
+		var oldest *pb.WrittenKeys
+		for history, weight := range entriesWithPrefix(r.weights, "") {
+			if weight <= guaranteedKeys {
+				oldest = r.olderOf(oldest, history)
+			}
+		}
+		if oldest == nil {
+			return
+		}
+		last, weight := oldest, int64(0)
+		for k := range r.between(historyKey(oldest.TableId, oldest.Freed), oldest.Position, math.MaxUint64) {
+			if last, weight = k, weight+weightOfKeys(k); weight >= batchWeight {
+				break
+			}
+		}
+		r.evict(last)
+	}
+}
+
+// olderOf returns the older of a history's first record and other, which may be nil. It ignores eviction markers.
+func (r *recentKeys) olderOf(other *pb.WrittenKeys, history string) *pb.WrittenKeys {
+	for k := range valuesWithPrefix(r.records, history) {
+		if k.Evicted {
+			continue
+		}
+		if other == nil || k.TimeMicros < other.TimeMicros {
+			return k
+		}
+		break
+	}
+	return other
+}
+
+// evict replaces a record and all earlier ones of its history with a marker.
+func (r *recentKeys) evict(last *pb.WrittenKeys) {
+	for k := range r.between(historyKey(last.TableId, last.Freed), 0, last.Position+1) {
+		r.remove(k)
+	}
+	r.Restore(&pb.WrittenKeys{TableId: last.TableId, Freed: last.Freed, Position: last.Position, Evicted: true})
 }
 
 // Restore adds a record, such as one that Snapshot emitted.
@@ -154,6 +193,9 @@ func (r *recentKeys) remove(k *pb.WrittenKeys) {
 func (r *recentKeys) addWeight(k *pb.WrittenKeys, delta int64) {
 	history := historyKey(k.TableId, k.Freed)
 	weight, _ := r.weights.Get(history)
+	if weight <= guaranteedKeys {
+		r.smallWeight -= weight
+	}
 	if weight += uint64(delta); weight == 0 {
 		r.weights.Delete(history)
 	} else {
@@ -163,6 +205,7 @@ func (r *recentKeys) addWeight(k *pb.WrittenKeys, delta int64) {
 		r.oversized.Set(history, weight)
 	} else {
 		r.oversized.Delete(history)
+		r.smallWeight += weight
 	}
 }
 

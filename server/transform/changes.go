@@ -80,7 +80,16 @@ func (c *compiler) changeRules() *changeRules {
 
 // usesMetadata reports whether a value depends on anything but the source row.
 func (v *value) usesMetadata() bool {
-	return v.metadata || v.own != nil && v.own.usesMetadata() || slices.ContainsFunc(v.inputs, (*value).usesMetadata)
+	visited := map[*value]bool{} // values share inputs, so there can be exponentially many paths to one
+	var uses func(v *value) bool
+	uses = func(v *value) bool {
+		if v == nil || visited[v] {
+			return false
+		}
+		visited[v] = true
+		return v.metadata || uses(v.own) || slices.ContainsFunc(v.inputs, uses)
+	}
+	return uses(v)
 }
 
 // availability describes how the values that an event omits affect a pipeline value.
@@ -92,16 +101,20 @@ const (
 	unknown                // it depends on both omitted and new values
 )
 
-// availability determines whether v can be computed for a change event that lacks the record fields
-// in omitted. If not, the result says whether v keeps its stored value (unchanged) or cannot be
-// determined (unknown).
-func (v *value) availability(omitted []*value) availability {
-	if slices.Contains(omitted, v) || v.own != nil && v.own.availability(omitted) == unchanged {
+// availability determines whether v can be computed for a change event that lacks some record fields.
+// If not, the result says whether v keeps its stored value (unchanged) or cannot be determined
+// (unknown). known must list the omitted fields as unchanged, and caches the other results.
+func (v *value) availability(known map[*value]availability) (result availability) {
+	if a, ok := known[v]; ok {
+		return a
+	}
+	defer func() { known[v] = result }()
+	if v.own != nil && v.own.availability(known) == unchanged {
 		return unchanged
 	}
-	result := available
+	result = available
 	for i, in := range v.inputs {
-		a := in.availability(omitted)
+		a := in.availability(known)
 		if i > 0 && a != result || a != available && v.unnested {
 			return unknown
 		}
@@ -161,15 +174,15 @@ func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 // unchangedColumns returns the columns that keep their stored values when an event omits some values.
 func (r *changeRules) unchangedColumns(p *pipeline, read []int) (columns []int, reason string) {
 	const hint = "; set REPLICA IDENTITY FULL on the source table"
-	omitted := make([]*value, len(read))
-	for i, at := range read {
-		omitted[i] = p.levels[0].read[at]
+	known := map[*value]availability{}
+	for _, at := range read {
+		known[p.levels[0].read[at]] = unchanged
 	}
-	if p.filter != nil && p.filter.availability(omitted) != available {
+	if p.filter != nil && p.filter.availability(known) != available {
 		return nil, "cannot evaluate the filter because the change event omits an unchanged value that the filter needs" + hint
 	}
 	for col, c := range p.columns {
-		switch a := c.availability(omitted); {
+		switch a := c.availability(known); {
 		case a == available:
 		case a == unknown:
 			return nil, c.name + ": the column is computed from an unchanged value that is missing from the change event" + hint

@@ -64,3 +64,14 @@ func TestProtobufDuration(t *testing.T) {
 	tab.Config.Stream.Format.Schema = `syntax = "proto3"; import "google/protobuf/duration.proto"; message R { google.protobuf.Duration span = 1; }`
 	expect(t, tab, "\x0a\x05\x08\x5a\x10\xe8\x07", "00:01:30.000001")
 }
+
+func TestSharedInputsAreVisitedOnce(t *testing.T) {
+	field := &value{}
+	v := field
+	for range 100 {
+		v = &value{inputs: []*value{v, v}}
+	}
+	if v.usesMetadata() || v.availability(map[*value]availability{field: unchanged}) != unchanged {
+		t.Error("the value does not inherit the properties of its only field")
+	}
+}

@@ -222,3 +222,16 @@ func TestWriteBlocksCountAsMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestRenameDeletesTheOldMetrics(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startReplica(t, "a", "", 1)
+		table, def := c.env.View.State().Tables[c.seg.TableId], *c.rt.Def()
+		def.Name, def.Version = "former", 0
+		c.rt.SetDef(&def)
+		c.env.Metrics.Rows.WithLabelValues(def.Name).Inc()
+		if c.svc.EnsureTable(table); c.env.Metrics.Rows.DeleteLabelValues(def.Name) {
+			t.Error("the former name still has a series")
+		}
+	})
+}

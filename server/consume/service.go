@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/feed"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -86,7 +87,10 @@ func (s *Service) EnsureTable(t *clusterview.Table) {
 		return
 	}
 	if old := s.runtime(t.Def.ID); old != nil {
-		old.update(t.Def)
+		was := old.Def().Name
+		if old.update(t.Def); metrics.TableLabel(was) != metrics.TableLabel(t.Def.Name) {
+			s.env.Metrics.DeleteTable(was) // the consumers' reports miss a name that lasts less than a heartbeat
+		}
 		return
 	}
 	ctx, cancel := context.WithCancel(s.env.Ctx)

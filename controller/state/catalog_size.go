@@ -15,6 +15,8 @@ const (
 	bucketBytes = 32 << 10
 	// activeColumnBytes covers a column's rows in the system catalogs, or its buffers in one bucket.
 	activeColumnBytes = 1 << 10
+	// endedSegmentBytes covers the records and the task of a segment that waits for its build.
+	endedSegmentBytes = 8 << 10
 	// storedColumnBytes covers a column of a version that is only stored.
 	storedColumnBytes = 256
 	// textCopies is how often the roles and their caches hold the texts of a definition.
@@ -52,12 +54,12 @@ func OwningID(o *pb.SQLObject) uint32 {
 }
 
 // CatalogBytes estimates the memory of the definitions that a role owns, including earlier versions and
-// dropped tables. It visits every table and object, but no segments.
+// dropped tables. It visits every table and object, but no durable segments.
 func (s *State) CatalogBytes(owner string) (n int64) {
 	ownerOf := s.CachedOwner()
 	for tab := range s.Tables() {
 		if ownerOf(tab.Id) == owner {
-			n += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab)
+			n += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab) + s.backlogBytes(tab.Id)
 		}
 	}
 	for o := range s.ObjectsExceptTags() {
@@ -68,6 +70,17 @@ func (s *State) CatalogBytes(owner string) (n int64) {
 	for d := range s.DroppedTables() {
 		if s.tableOwner(d.Table) == owner {
 			n += objectBytes + s.storedBytes(d.Table) + int64(proto.Size(d))
+		}
+	}
+	return n
+}
+
+// backlogBytes estimates the memory of a table's segments that have yet to be built. Each change of its columns adds
+// one for every bucket, far faster than servers can build them.
+func (s *State) backlogBytes(tableID uint32) (n int64) {
+	for seg := range s.PendingSegments(tableID) {
+		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
+			n += endedSegmentBytes
 		}
 	}
 	return n

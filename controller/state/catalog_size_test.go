@@ -19,3 +19,14 @@ func TestCatalogBytesReadsEachACLOnce(t *testing.T) {
 		t.Errorf("got %d bytes with %v allocations", size, allocs)
 	}
 }
+
+func TestCatalogBytesCountsUnbuiltSegments(t *testing.T) {
+	h := newHistory(t)
+	before := h.st.CatalogBytes("")
+	for i, status := range []pb.SegmentStatus{pb.SegmentStatus_SEGMENT_ENDED, pb.SegmentStatus_SEGMENT_COMMITTED} {
+		h.st.segments.Set(&pb.Segment{Name: status.String(), TableId: h.a, Sequence: uint64(i), Status: status})
+	}
+	if grown := h.st.CatalogBytes("") - before; grown != endedSegmentBytes {
+		t.Errorf("got %d more bytes, want %d", grown, endedSegmentBytes)
+	}
+}

@@ -49,7 +49,8 @@ func isLimited(st *state.State, role string) bool { return role != "" && !st.Use
 func checkOwnedBytes(owner string, size int64) error {
 	if limit := resource.Process().Total / catalogShare; size > limit {
 		return api.Errorf(http.StatusInsufficientStorage, "the definitions of the objects that %q owns would take %s of memory, but the limit is %s: "+
-			"drop objects, and use PURGE DROPPED TABLE", owner, resource.Bytes(size), resource.Bytes(limit))
+			"drop objects and use PURGE DROPPED TABLE, or wait for the segment builds of recent ALTER TABLE statements",
+			owner, resource.Bytes(size), resource.Bytes(limit))
 	}
 	return nil
 }

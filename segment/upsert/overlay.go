@@ -239,6 +239,11 @@ func (s *scratchPartition) ingest(t *schema.Table, m *Merger, seg segment.Segmen
 // append adds rows to live, which becomes the last segment, and indexes them.
 func (s *scratchPartition) append(live *mutable.Segment, rows *column.Batch) error {
 	before := live.Bytes()
+	if live.Rows() == 0 {
+		if err := s.memory.Reserve(live.OverheadBytes()); err != nil {
+			return err
+		}
+	}
 	if err := live.Append(rows); err != nil {
 		return err
 	}

@@ -198,7 +198,7 @@ func (u *Uncommitted) buildSegment(
 	}
 	// reserve covers the rows so far and n more bytes. Rows that do not fit are of no use to the next statement.
 	reserve := func(n int64) error {
-		err := r.memory.Set(r.live.Bytes() + n)
+		err := r.memory.Set(r.live.Bytes() + r.live.OverheadBytes() + n)
 		if err != nil {
 			u.evict(blocks[0].ID, r, nil)
 		}

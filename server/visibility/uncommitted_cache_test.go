@@ -1,11 +1,16 @@
 package visibility
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
@@ -30,6 +35,24 @@ func TestUncommittedRowsReturnTheirMemory(t *testing.T) {
 		time.Sleep(uncommittedTTL + time.Second)
 		if pool.Used() != 30 {
 			t.Errorf("after the expiry: %d bytes are in use", pool.Used())
+		}
+	})
+}
+
+func TestColumnsOfUncommittedRowsAreCharged(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		u := NewUncommitted(&instance.Env{Config: instance.Config{Memory: resource.NewPool(1 << 20)}}, nil)
+		fields := slices.Repeat([]schema.Field{{ID: 1, Type: schema.Int32}}, 1600)
+		live, err := mutable.New(mutable.Config{Table: &schema.Table{Schema: &schema.Schema{Fields: fields}, Config: &schema.TableConfig{}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		reader := &uncommittedReader{cancel: func(error) {}, entries: map[string]*uncommittedRows{}}
+		defer u.release(reader)
+		cached := u.acquire("b", reader)
+		cached.live, cached.ids = live, []string{"b"}
+		if _, err := u.buildSegment(t.Context(), reader, 1, 0, 0, []plan.UncommittedBlock{{ID: "b"}}, nil); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("got %v, want an error for 3 MB of columns", err)
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -41,7 +43,7 @@ func (s *WriteSet) add(index uint64, changes ...Change) {
 			c.checked.deleteIndex.Store(index)
 			c.checked.written.Store(c.Keys.GetWritten())
 		}
-		c.totalBytes = s.Bytes() + int64(changeBytes+8*countKeys(c.Keys))
+		c.totalBytes = s.Bytes() + int64(changeBytes+8*countKeys(c.Keys)+proto.Size(c.Block))
 		for _, d := range c.Deletes {
 			c.totalBytes += int64(changeBytes + len(d.Rows))
 		}
@@ -52,7 +54,7 @@ func (s *WriteSet) add(index uint64, changes ...Change) {
 // changeBytes is the estimated memory of a change without its keys and rows.
 const changeBytes = 256
 
-// Bytes estimates the memory of the key hashes and delete bitmaps in the write set.
+// Bytes estimates the memory of the key hashes, delete bitmaps and block records in the write set.
 func (s *WriteSet) Bytes() int64 {
 	for i := len(s.changes) - 1; i >= 0; i-- {
 		if n := s.changes[i].totalBytes; n > 0 {

@@ -48,7 +48,7 @@ func (r *ColumnReader) readSide(c *Chunk) {
 		return
 	}
 	if r.nullIDs == nil {
-		r.nullIDs = r.mem.Uint32s(ChunkRows)
+		r.nullIDs = r.reader.borrowIDs()
 	}
 	ids := r.nullIDs[:c.N]
 	copy(ids, rows)

@@ -15,9 +15,10 @@ import (
 // ColumnReader reads one column for one worker. It caches the current chunk's data for all
 // expressions and reuses its buffers across segments.
 type ColumnReader struct {
-	c    *Column
-	docs uint32 // number of documents in the segment
-	mem  *pool.Buffers
+	c      *Column
+	docs   uint32 // number of documents in the segment
+	mem    *pool.Buffers
+	reader *Reader
 	// entries counts the values read.
 	entries int64
 
@@ -57,7 +58,7 @@ func (r *ColumnReader) ReadIDs(c *Chunk) []uint32 {
 		return c.BuildRows(r.c.Side - 1)
 	}
 	if r.ids == nil {
-		r.ids = r.mem.Uint32s(ChunkRows)
+		r.ids = r.reader.borrowIDs()
 	}
 	ids := r.ids[:c.N]
 	if r.idsGen == c.gen {
@@ -85,7 +86,7 @@ func (r *ColumnReader) readNullIDs(c *Chunk) []uint32 {
 		return ids
 	}
 	if r.nullIDs == nil {
-		r.nullIDs = r.mem.Uint32s(ChunkRows)
+		r.nullIDs = r.reader.borrowIDs()
 	}
 	if r.nullIDGen != c.gen {
 		r.nullIDGen = c.gen

@@ -32,6 +32,9 @@ type Reader struct {
 	// buildRows caches, for each join, the matching build rows of the current chunk.
 	buildRows []buildRowReader
 	charge    resource.Buffers
+	// idBuffers counts the results of borrowIDs, and idCharge covers them.
+	idBuffers int
+	idCharge  resource.Buffers
 }
 
 // exprReader computes one expression of the leaf for one worker.
@@ -114,8 +117,19 @@ func (r *Reader) makeCols() {
 	}
 	r.opened, r.Cols, r.in.Cols = true, sized(r.Cols, r.width), sized(r.in.Cols, r.width)
 	for i := range r.Cols {
-		r.Cols[i].mem = r.Buf
+		r.Cols[i].mem, r.Cols[i].reader = r.Buf, r
 	}
+}
+
+// borrowIDs returns a buffer for one column's dictionary IDs in a chunk. It calls sqlerr.Abort if the query is
+// out of memory.
+func (r *Reader) borrowIDs() []uint32 {
+	if r.idBuffers++; r.idBuffers > maxPooledCols {
+		if err := r.idCharge.Cover(r.Ctx.Account(), int64(r.idBuffers)*4*ChunkRows); err != nil {
+			sqlerr.Abort(err)
+		}
+	}
+	return r.Buf.Uint32s(ChunkRows)
 }
 
 // OpenBare makes seg the current segment without opening its columns, for filters that read no

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
@@ -261,5 +262,21 @@ func TestNullsDoesNotDecodeStrings(t *testing.T) {
 				t.Errorf("dictionary %v: Vector after Nulls returns %v, %v", dict, got, err)
 			}
 		}
+	}
+}
+
+func TestIDBuffersOfAWideScanAreCharged(t *testing.T) {
+	memory := resource.NewPool(8<<20).OpenFor("", nil, 0, func(error) {})
+	r := &Reader{Ctx: &fn.Context{Memory: memory}, width: 1600}
+	r.makeCols()
+	err := resource.Abortable(func() error {
+		for i := range r.Cols {
+			r.Cols[i].open(&Column{}, 0)
+			r.Cols[i].ReadIDs(&Chunk{})
+		}
+		return nil
+	})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want an out-of-memory error", err)
 	}
 }

@@ -128,7 +128,7 @@ func commitRow(t *testing.T, n *testNode, tab *pb.Table, info *pb.CommitInfo) er
 
 func TestLargeCommitsAreArchivedEarly(t *testing.T) {
 	setMemory(t, 1<<20) // enough for 12 commits
-	testutil.VirtualTime(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		tab := temporalTable(t, n)
@@ -146,7 +146,7 @@ func TestLargeCommitsAreArchivedEarly(t *testing.T) {
 
 func TestPermanentHistoryIsLimited(t *testing.T) {
 	setMemory(t, 4<<20)
-	testutil.VirtualTime(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		tab, text := temporalTable(t, n), strings.Repeat("x", 4000)

@@ -103,7 +103,8 @@ func testDefine(t *testing.T) {
 	}
 }
 
-// setMemory changes the memory of the process, from which limits are derived, until the test ends.
+// setMemory changes the memory of the process, from which limits are derived, until the test ends. The test
+// must not run in parallel.
 func setMemory(t *testing.T, bytes int64) {
 	process := resource.Process
 	t.Cleanup(func() { resource.Process = process })
@@ -112,7 +113,7 @@ func setMemory(t *testing.T, bytes int64) {
 
 func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
 	setMemory(t, 2<<20)
-	testutil.VirtualTime(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
 		create := func(owner string, number int) error {
@@ -160,7 +161,7 @@ func createAsAnalyst(t *testing.T, n *testNode, name string, buckets int) error 
 
 func TestBucketsOfAnOwnerAreLimited(t *testing.T) {
 	setMemory(t, 32<<20) // enough for about 60 buckets
-	testutil.VirtualTime(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
 		register(t, n, &pb.Instance{Id: "minion", Role: pb.Role_ROLE_MINION})

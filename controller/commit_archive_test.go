@@ -1,14 +1,18 @@
 package controller
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -112,4 +116,69 @@ func testEraseByNumbers(t *testing.T) {
 	if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits != "" {
 		t.Errorf("nothing was written, and ERASE waits until %s: %v", waits, err)
 	}
+}
+
+// commitRow commits one row to a temporal table.
+func commitRow(t *testing.T, n *testNode, tab *pb.Table, info *pb.CommitInfo) error {
+	block := &pb.WriteBlock{Id: fmt.Sprint("b", n.State().Index), Rows: 1, SchemaVersion: tab.SchemaVersion, Digest: []byte{1}, Data: []byte("rows")}
+	writes := &pb.CommitWrites{Info: info, Tables: []*pb.TableWrites{{TableId: tab.Id, Blocks: []*pb.WriteBlock{block}}}}
+	_, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: writes}})
+	return err
+}
+
+func TestLargeCommitsAreArchivedEarly(t *testing.T) {
+	setMemory(t, 1<<20) // enough for 12 commits
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		tab := temporalTable(t, n)
+		for range 30 {
+			if err := commitRow(t, n, tab, &pb.CommitInfo{Message: strings.Repeat("m", 4000)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := n.gc.ArchiveCommits(t.Context(), DefaultWholeCommits)
+		if left := len(slices.Collect(n.State().CommitLog().All())); err != nil || left < 5 || left > 12 {
+			t.Errorf("%d commits are not archived: %v", left, err)
+		}
+	})
+}
+
+func TestPermanentHistoryIsLimited(t *testing.T) {
+	setMemory(t, 4<<20)
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		tab, text := temporalTable(t, n), strings.Repeat("x", 4000)
+		commit := func(i int) error {
+			return commitRow(t, n, tab, &pb.CommitInfo{Author: analyst, Token: fmt.Sprint(i, text)})
+		}
+		define := func(i int) error {
+			put := &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindFunction, Name: fmt.Sprint("f", i), Definition: []byte(text)}}
+			_, err := n.Propose(t.Context(), &pb.Command{User: analyst, Body: &pb.Command_PutObject{PutObject: put}})
+			return err
+		}
+		rounds := 0
+		for rounds < 100 && errors.Join(define(rounds), commit(rounds), n.gc.ArchiveCommits(t.Context(), 4)) == nil {
+			rounds++
+		}
+		if rounds < 30 || rounds > 33 {
+			t.Fatalf("the log was full after %d rounds of 16 KiB, want 512 KiB", rounds)
+		}
+		for what, err := range map[string]error{"token": commit(100), "function": define(100), "table": createAsAnalyst(t, n, "t", 1)} {
+			if !strings.Contains(fmt.Sprint(err), "only administrators") {
+				t.Errorf("a new %s: got %v, want the limit", what, err)
+			}
+		}
+		if err := errors.Join(commit(0), commitRow(t, n, tab, &pb.CommitInfo{Author: analyst})); err != nil {
+			t.Errorf("a retry and a commit without a token: %v", err)
+		}
+		var snapshot bytes.Buffer
+		if _, err := n.State().WriteTo(&snapshot); err != nil {
+			t.Fatal(err)
+		}
+		if read, err := state.Read(&snapshot); err != nil || read.CommitLog().PermanentBytes() != n.State().CommitLog().PermanentBytes() {
+			t.Errorf("a snapshot does not restore the size: %v", err)
+		}
+	})
 }

@@ -10,9 +10,13 @@ import (
 
 // Estimates of the memory that definitions take in a process that has all roles.
 const (
-	tableBytes, objectBytes = 16 << 10, 2 << 10
+	objectBytes = 2 << 10
+	// bucketBytes covers a bucket's partition, consumer, journal and metrics, and its share of the table.
+	bucketBytes = 32 << 10
 	// activeColumnBytes covers a column's rows in the system catalogs, or its buffers in one bucket.
 	activeColumnBytes = 1 << 10
+	// endedSegmentBytes covers the records and the task of a segment that waits for its build.
+	endedSegmentBytes = 8 << 10
 	// storedColumnBytes covers a column of a version that is only stored.
 	storedColumnBytes = 256
 	// textCopies is how often the roles and their caches hold the texts of a definition.
@@ -29,24 +33,37 @@ func (s *State) Owner(id uint32) string {
 	return acl.Owner
 }
 
-// ObjectOwner is like Owner. A comment, an index or a policy belongs to the owner of its relation.
-func (s *State) ObjectOwner(o *pb.SQLObject) string {
-	if len(o.Uses) > 0 && droppedWith(o, o.Uses[0]) {
-		return s.Owner(o.Uses[0])
+// CachedOwner returns a function like Owner that reads each ACL only once. Thousands of objects can belong to a
+// relation whose ACL is large.
+func (s *State) CachedOwner() func(id uint32) string {
+	owners := map[uint32]string{}
+	return func(id uint32) string {
+		if _, ok := owners[id]; !ok {
+			owners[id] = s.Owner(id)
+		}
+		return owners[id]
 	}
-	return s.Owner(o.Id)
+}
+
+// OwningID returns the ID whose owner owns o. A comment, an index or a policy belongs to the owner of its relation.
+func OwningID(o *pb.SQLObject) uint32 {
+	if len(o.Uses) > 0 && droppedWith(o, o.Uses[0]) {
+		return o.Uses[0]
+	}
+	return o.Id
 }
 
 // CatalogBytes estimates the memory of the definitions that a role owns, including earlier versions and
-// dropped tables. It visits every table and object, but no segments.
+// dropped tables. It visits every table and object, but no durable segments.
 func (s *State) CatalogBytes(owner string) (n int64) {
+	ownerOf := s.CachedOwner()
 	for tab := range s.Tables() {
-		if s.Owner(tab.Id) == owner {
-			n += tableBytes + activeColumnBytes*int64(len(tab.Schema.GetColumns())*int(clusterstate.Buckets(tab))) + s.storedBytes(tab)
+		if ownerOf(tab.Id) == owner {
+			n += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab) + s.backlogBytes(tab.Id)
 		}
 	}
 	for o := range s.ObjectsExceptTags() {
-		if s.ObjectOwner(o) == owner {
+		if ownerOf(OwningID(o)) == owner {
 			n += objectBytes + textCopies*int64(proto.Size(o))
 		}
 	}
@@ -56,6 +73,22 @@ func (s *State) CatalogBytes(owner string) (n int64) {
 		}
 	}
 	return n
+}
+
+// backlogBytes estimates the memory of a table's segments that have yet to be built. Each change of its columns adds
+// one for every bucket, far faster than servers can build them.
+func (s *State) backlogBytes(tableID uint32) (n int64) {
+	for seg := range s.PendingSegments(tableID) {
+		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
+			n += endedSegmentBytes
+		}
+	}
+	return n
+}
+
+// BucketBytes estimates the memory of one empty bucket of a table.
+func BucketBytes(tab *pb.Table) int64 {
+	return bucketBytes + activeColumnBytes*int64(len(tab.GetSchema().GetColumns()))
 }
 
 // storedBytes estimates the memory of all versions of a table's definition.

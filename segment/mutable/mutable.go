@@ -352,6 +352,9 @@ func (s *Segment) Seal() {
 // Rows returns the number of published rows.
 func (s *Segment) Rows() uint32 { return s.state.Load().rows }
 
+// Records returns the number of source records that have been published.
+func (s *Segment) Records() uint64 { return s.state.Load().records }
+
 // Oldest returns the time of the oldest published row, in the units of segment.Metadata.MinTime. ok
 // is false if no row has a time.
 func (s *Segment) Oldest() (at int64, ok bool) {
@@ -373,6 +376,13 @@ func (s *Segment) Bytes() int64 {
 		n += x.bytes.Load()
 	}
 	return n
+}
+
+// OverheadBytes estimates the memory of the columns' writers, views and metadata, which Bytes omits. An empty
+// segment has it too, so sealing a consuming segment early does not reduce it.
+func (s *Segment) OverheadBytes() int64 {
+	const bytesPerColumn = 2 << 10
+	return bytesPerColumn * int64(len(s.cols))
 }
 
 // GrowingBytes returns the part of Bytes that is in arrays that still grow: those of the open block and the dictionaries.

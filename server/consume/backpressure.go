@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -17,8 +18,23 @@ import (
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
+// memoryPause is how long a consumer waits before it checks the memory again.
+const memoryPause = 50 * time.Millisecond
+
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
 	"it resumes when segments have been written to disk")
+
+// blockRecordBytes estimates the memory of a write block's record in the cluster state.
+const blockRecordBytes = 512
+
+// heldBytes returns the memory that sealing the segment would free. That includes the records of its write blocks,
+// which take far more than the rows of small writes. maxWriteBlocks limits them only for each table.
+func (c *Consumer) heldBytes() int64 {
+	if !schema.IsWritePartition(c.seg.Partition) {
+		return c.live.Bytes()
+	}
+	return c.live.Bytes() + blockRecordBytes*int64(c.live.Records())
+}
 
 // mustWaitForMemory reports whether consuming segments exceed the hard memory limit. The consumer of an empty
 // segment does not wait unless a segment build is pending, because waiting would free nothing.
@@ -33,6 +49,18 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 		return false
 	}
 	c.pauseForMemory(ctx)
+	return true
+}
+
+// waitToComplete pauses the consumer briefly if its segment has ended without rows while builds are behind, and reports
+// whether it did. Each change of a table's columns ends a segment in every bucket, and no append holds back the empty
+// ones. Administrators' tables do not wait, for the reason given at tableOverdraft.
+func (c *Consumer) waitToComplete(ctx context.Context) bool {
+	end, m := c.endedSeg.Load(), &c.svc.segments.Memory
+	if end == nil || end.Rows > 0 || c.owner == "" || m.Pending.Load() == 0 || !m.MustPause(c.owner) {
+		return false
+	}
+	retry.Sleep(ctx, memoryPause) // the segment's end would interrupt the reader's Sleep
 	return true
 }
 
@@ -67,7 +95,7 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 	} else if len(b.Records) > 0 && !c.completion.catchingUp() && c.mustWaitForMemory() {
 		return b, errMemory
 	}
-	defer func() { c.h.Account(c.live.Bytes()) }()
+	defer func() { c.h.Account(c.heldBytes()) }()
 	return c.appendPrefix(ctx, b)
 }
 
@@ -140,7 +168,7 @@ func (c *Consumer) pauseForMemory(ctx context.Context) {
 	c.progress.SetState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()
 	c.env.RequestReconcile()
-	c.reader.Sleep(ctx, 50*time.Millisecond)
+	c.reader.Sleep(ctx, memoryPause)
 }
 
 // SealLargest seals the largest consuming segment early if the total memory of consuming segments
@@ -158,7 +186,7 @@ func (s *Service) SealLargest() {
 	consumers, bytes := map[string][]*Consumer{}, map[string]int64{}
 	for _, c := range s.All() {
 		consumers[c.owner] = append(consumers[c.owner], c)
-		bytes[c.owner] += c.live.Bytes()
+		bytes[c.owner] += c.heldBytes()
 	}
 	for owner, consuming := range bytes {
 		if m.MustPause(owner) && consuming > m.HeldBy(owner)/2 {
@@ -170,7 +198,7 @@ func (s *Service) SealLargest() {
 func (s *Service) sealLargestOf(consumers []*Consumer) {
 	var largest *Consumer
 	for _, c := range consumers {
-		if c.live.Rows() > 0 && (largest == nil || c.live.Bytes() > largest.live.Bytes()) {
+		if c.live.Rows() > 0 && (largest == nil || c.heldBytes() > largest.heldBytes()) {
 			largest = c
 		}
 	}

@@ -1,0 +1,32 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/security/access"
+)
+
+func TestCatalogBytesReadsEachACLOnce(t *testing.T) {
+	const comments = 1000
+	s := New()
+	s.objects.Restore(&pb.SQLObject{Id: access.ACLID(1), Kind: access.KindACL, Uses: []uint32{1}, Definition: []byte(`{"owner":"ann"}`)})
+	for i := range uint32(comments) {
+		s.objects.Restore(&pb.SQLObject{Id: 2 + i, Kind: "comment", Uses: []uint32{1}})
+	}
+	var size int64
+	if allocs := testing.AllocsPerRun(1, func() { size = s.CatalogBytes("ann") }); allocs >= comments || size < comments*objectBytes {
+		t.Errorf("got %d bytes with %v allocations", size, allocs)
+	}
+}
+
+func TestCatalogBytesCountsUnbuiltSegments(t *testing.T) {
+	h := newHistory(t)
+	before := h.st.CatalogBytes("")
+	for i, status := range []pb.SegmentStatus{pb.SegmentStatus_SEGMENT_ENDED, pb.SegmentStatus_SEGMENT_COMMITTED} {
+		h.st.segments.Set(&pb.Segment{Name: status.String(), TableId: h.a, Sequence: uint64(i), Status: status})
+	}
+	if grown := h.st.CatalogBytes("") - before; grown != endedSegmentBytes {
+		t.Errorf("got %d more bytes, want %d", grown, endedSegmentBytes)
+	}
+}

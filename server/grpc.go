@@ -9,10 +9,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
@@ -86,6 +88,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 	}
 	out := &resultStream{ServerStreamingServer: stream, immediate: f.Sends != nil, groups: f.Leaf != nil && f.Leaf.Aggregate}
 	f.OnStart = out.start
+	out.abandoned, f.Abandon = context.WithCancelCause(context.Background())
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, out.put)
 	raw, bad := json.Marshal(&st)
 	if bad != nil {
@@ -112,6 +115,9 @@ type resultStream struct {
 	// groups is true for an aggregation, whose batches mostly come at its end, so that holding one back delays nothing.
 	groups bool
 	held   []byte
+	// abandoned ends when the server needs the fragment's memory, and the broker does not read.
+	abandoned context.Context
+	sentBytes int
 }
 
 // maxHeldBytes is the size of the largest encoded batch that waits for the next chunk.
@@ -143,10 +149,27 @@ func (s *resultStream) start(positions []plan.ReadPosition) {
 	}
 }
 
-// Send implements grpc.ServerStreamingServer.
+// bufferedBytes is less than what gRPC queues for a stream before a further Send can block.
+const bufferedBytes = 16 << 10
+
+// Send implements grpc.ServerStreamingServer. It fails with codes.Aborted once the fragment is abandoned.
 func (s *resultStream) Send(chunk *pb.QueryChunk) error {
 	chunk.ReadPositions, s.positions = s.positions, nil
-	return s.ServerStreamingServer.Send(chunk)
+	if s.sentBytes < bufferedBytes {
+		s.sentBytes += proto.Size(chunk)
+		return s.ServerStreamingServer.Send(chunk)
+	}
+	// Only the return of the handler interrupts gRPC's Send, so another goroutine has to call it.
+	sent := make(chan error, 1)
+	if s.abandoned.Err() == nil {
+		safego.Go(nil, func() error { return s.ServerStreamingServer.Send(chunk) }, func(err error) { sent <- err })
+	}
+	select {
+	case err := <-sent:
+		return err
+	case <-s.abandoned.Done():
+		return status.Error(codes.Aborted, context.Cause(s.abandoned).Error())
+	}
 }
 
 func queryError(err error) *pb.QueryError {

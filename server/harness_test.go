@@ -28,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
@@ -82,7 +83,8 @@ type cluster struct {
 	disconnect func() // makes srv unreachable for other servers
 	// shown simulates a broker's record of how many rows of each partition queries have already
 	// seen, which provides monotonic reads. nil disables it.
-	shown map[uint32]uint64
+	shown  map[uint32]uint64
+	memory *resource.Pool // of the server; nil means unlimited
 }
 
 // gate is a read-write lock whose waiters let virtual time advance, unlike those of sync.RWMutex.
@@ -364,8 +366,8 @@ func (c *cluster) tryStart() error {
 	}
 	var s *Server
 	s, err := New(Config{
-		Instance: inst,
-		DataDir:  c.data, FS: c.disk, Disk: c.monitor, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
+		Instance: inst, Memory: c.memory,
+		DataDir: c.data, FS: c.disk, Disk: c.monitor, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
 		OpenSource: func(context.Context, *schema.StreamConfig, ingest.RetryFunc) (ingest.Source, []string, error) {
 			if c.open != nil {
 				return c.open(), nil, nil

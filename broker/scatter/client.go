@@ -238,6 +238,8 @@ func (r *remote) classifyError(err error) error {
 		// A message is too large, usually because of one group's aggregate state. After this SQLSTATE, the
 		// broker fetches the rows instead.
 		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: a message from or to the server at %s is too large: %s", r.inst.GrpcAddr, s.Message())
+	case codes.Aborted: // see plan.Fragment.Abandon
+		return sqlerr.New(sqlerr.OutOfMemory, "%s", s.Message())
 	case codes.Unauthenticated, codes.PermissionDenied:
 		return sqlerr.New(sqlerr.InternalError, "the server at %s rejected the query fragment: %s", r.inst.GrpcAddr, s.Message())
 	}

@@ -25,6 +25,9 @@ func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit fun
 	defer sqlerr.RecoverAbort(&err) // the caller must record the end of the request
 	if far, ok := srv.(*remote); ok {
 		srv = &remote{conn: far.conn, c: far.c, inst: far.inst, memory: ctx.Memory}
+	} else {
+		local := *f
+		local.Abandon, f = ctx.Memory.Evict, &local
 	}
 	quota := r.opt.Charge
 	if quota == nil || f.Leaf == nil {

@@ -47,6 +47,13 @@ func (a *Account) OpenScratch() *Account {
 	return a.pool.open(&Account{user: a.user, done: a.done, limit: a.limit, end: a.end, scoped: a.scoped})
 }
 
+// Evict cancels the statement as if the pool needed its memory. a may be nil.
+func (a *Account) Evict(why error) {
+	if a != nil && a.end != nil && !a.ended.Swap(true) {
+		a.end(why)
+	}
+}
+
 // Pool returns the pool of a. Both may be nil.
 func (a *Account) Pool() *Pool {
 	if a == nil {

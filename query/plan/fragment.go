@@ -61,6 +61,9 @@ type Fragment struct {
 	// OnStart, if not nil, is called before the first batch if the fragment reads consuming segments
 	// of a stream. It is not part of the wire format.
 	OnStart func([]ReadPosition)
+	// Abandon, if not nil, must make the receiver of the batches return. The server calls it, from any goroutine, if it
+	// needs the memory of a fragment that has not ended since its cancellation. It is not part of the wire format.
+	Abandon func(why error)
 	// Fence identifies the cluster state used for planning. It is sent in the request, outside the
 	// encoded fragment.
 	Fence Fence

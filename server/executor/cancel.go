@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -59,4 +60,21 @@ func (s *Service) Running() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.m)
+}
+
+// abandonDelay is how long an evicted fragment has to end by itself, which lets it report its cost.
+const abandonDelay = time.Second
+
+// evict cancels a fragment whose memory is needed. Cancellation does not reach a fragment that waits for the broker to
+// take a batch, as under an idle cursor, so evict later calls abandon, which is plan.Fragment.Abandon.
+func (q *queryList) evict(f *runningFragment, abandon func(error), why error) {
+	f.end(why)
+	time.AfterFunc(abandonDelay, func() {
+		q.mu.Lock()
+		_, running := q.m[f]
+		q.mu.Unlock()
+		if running && abandon != nil {
+			abandon(why)
+		}
+	})
 }

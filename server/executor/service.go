@@ -84,7 +84,7 @@ func (s *Service) Execute(ctx context.Context, queryID string, f *plan.Fragment,
 	start := time.Now()
 	// A broker in this process calls from an abortable operator. An abort would leak references to segments, and could
 	// leave half a block in the cache of uncommitted rows.
-	resource.Unabortable(func() { st, err = s.runFragment(ctx, running.end, f, emit) })
+	resource.Unabortable(func() { st, err = s.runFragment(ctx, func(why error) { s.queries.evict(running, f.Abandon, why) }, f, emit) })
 	s.env.Metrics.QueryTime.Observe(time.Since(start).Seconds())
 	if err == nil {
 		s.env.Metrics.QueriesOK.Inc()
@@ -101,7 +101,7 @@ func endsWithin(ctx context.Context, limit time.Duration) bool {
 	return ok && time.Until(d) <= limit+time.Millisecond
 }
 
-// runFragment acquires the fragment's segments and runs it. end cancels ctx.
+// runFragment acquires the fragment's segments and runs it. end cancels ctx to reclaim memory.
 func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if err := s.fence(ctx, f); err != nil {
 		return stats.Leaf{}, err

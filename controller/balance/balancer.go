@@ -49,7 +49,7 @@ type Balancer struct {
 	limits  Limits
 	tables  map[uint32]*tableState
 	movers  map[string]*mover
-	waiting map[string]time.Time // start time of each move in progress, keyed by assign.UnitKey
+	waiting map[string]time.Time // start time of each move in progress, by moveKey
 
 	servers uint64    // hash of the servers' attributes in the last pass, to detect changes
 	changed time.Time // when the set of servers or their attributes last changed
@@ -133,7 +133,7 @@ func (bal *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Ti
 			out = append(out, a...)
 			continue
 		}
-		since, known := bal.waiting[key]
+		since, known := bal.waiting[moveKey(rules, seg)]
 		if !known {
 			since = now
 		}
@@ -144,10 +144,16 @@ func (bal *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Ti
 				continue
 			}
 		}
-		still[key] = since
+		still[moveKey(rules, seg)] = since
 	}
 	bal.waiting = still
 	return out
+}
+
+// moveKey identifies the move of a segment. It includes the replicas, so that a server that replaces a lost one during
+// the move gets the full timeout.
+func moveKey(rules *assign.Rules, seg *pb.Segment) string {
+	return fmt.Sprint(assign.UnitKey(rules, seg), seg.Replicas)
 }
 
 // rulesOf returns the placement rules of a segment's table, or nil if the table's config cannot be

@@ -299,7 +299,7 @@ func (bal *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover,
 		}
 		rules := bal.rulesOf(st, seg)
 		key := assign.UnitKey(rules, seg)
-		if since, known := bal.waiting[key]; known && !seen[key] && now.Sub(since) > bal.timeout(m) {
+		if since, known := bal.waiting[moveKey(rules, seg)]; known && !seen[key] && now.Sub(since) > bal.timeout(m) {
 			u := c.Unit(rules, seg)
 			if a := u.AbortMove(); a != nil {
 				bal.markTimedOut(u.Segments())

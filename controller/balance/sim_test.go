@@ -38,6 +38,9 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// In this seed, a server is lost shortly before a move would time out.
+func TestNewTargetRestartsMoveTimeout(t *testing.T) { simulate(t, 3167, false) }
+
 // simServer is a server of the simulation.
 type simServer struct {
 	up     bool

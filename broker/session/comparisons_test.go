@@ -53,3 +53,21 @@ func rowsOf(s *session.Session, text string) (string, error) {
 	}
 	return strings.Join(a.rows, ","), nil
 }
+
+func TestBpcharKeepsPaddingButComparesWithoutIt(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (i int, s varchar)
+		insert into t values (1, 'a  '), (2, 'a '), (3, 'a')
+		create view v as select i, s::bpchar x from t
+		select count(distinct x), count(distinct array[x]) from v => 1|1
+		select count(*) from v group by x => 3
+		select i, count(*) over (partition by x) from v order by x, i => 1|3 2|3 3|3
+		select count(*) from v a join v b using (x) => 9
+		select count(*) from (select x from v except select 'a'::char(5)) u => 0
+		select count(*) from (select x from v union all select distinct s from t) u => 6
+		select octet_length(x) from (select 'a'::char(2) x union all select 'a'::char(3)) u order by 1 => 2 3
+		select octet_length(coalesce(x, 'a')) from v order by i => 3 2 1
+		select i from v where x like 'a_' => 2
+		select array['a'::char(2)] = array['a'::char(3)], array_position(array['a'::char(2)], 'a') => t|1
+	`)
+}

@@ -1,10 +1,9 @@
 package agg
 
 import (
-	"bytes"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // bytesExtreme is the min or max accumulator for strings and other byte sequences, which it
@@ -27,7 +26,7 @@ func (a *bytesExtreme) Update(groups []uint32, n int, args []*column.Vector) err
 		}
 		g, x := accum.Group(groups, i), v.Bytes(i)
 		cur := a.val[g]
-		if cur != nil && bytes.Compare(x, cur)*a.sign <= 0 {
+		if cur != nil && kernel.CompareBytes(v.Type, x, cur)*a.sign <= 0 {
 			continue
 		}
 		if cur == nil {

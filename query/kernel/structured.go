@@ -12,8 +12,11 @@ import (
 // IsStructured reports whether values of t are stored as bytes but compare by their contents. For
 // example, the jsonb values 1 and 1.0 are equal, and so are records that differ only in their field
 // names. Such values must not be hashed, sorted or looked up in a dictionary by their stored bytes.
+//
+// bpchar without a length is structured, because its equal values can differ in their padding.
+// Equal values of one type char(n) cannot.
 func IsStructured(t schema.Type) bool {
-	return (t.ID == schema.TypeJSONB || t.ID == schema.TypeRecord) && !t.List
+	return (t.ID == schema.TypeJSONB || t.ID == schema.TypeRecord || t.ID == schema.TypeChar && t.Length == 0) && !t.List
 }
 
 // IsBytewise reports whether values of t are stored as bytes and compare as those bytes.
@@ -56,8 +59,11 @@ func compareStructured(t schema.Type, a, b []byte) int {
 // appendStructuredKey appends a self-delimiting key that defines both the order and the equality of a
 // structured value.
 func appendStructuredKey(dst []byte, t schema.Type, value []byte) []byte {
-	if t.ID == schema.TypeJSONB {
+	switch t.ID {
+	case schema.TypeJSONB:
 		return jsonb.AppendOrderKey(dst, value)
+	case schema.TypeChar:
+		return appendOrderedBytes(dst, bytes.TrimRight(value, " "))
 	}
 	fields, err := column.Record(value)
 	if err != nil {

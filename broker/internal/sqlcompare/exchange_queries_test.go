@@ -28,6 +28,20 @@ func scatterQuery(r *rand.Rand) *Syntax {
 		seq("SELECT a.k, a.s FROM ", a, " WHERE k NOT IN (SELECT v FROM ", b, ")")))
 }
 
+// paddedKeyQuery generates queries whose keys are equal bpchar values with different padding.
+func paddedKeyQuery(r *rand.Rand) *Syntax {
+	rows := func() *Syntax {
+		key := oneOf(r, "(s || repeat(' ', v % 3))::bpchar", "s::char(4)", "CASE WHEN v > 1 THEN s::char(3) ELSE s::char(5) END")
+		return seq("(SELECT ", key, " x, k FROM ", anyRows(r), " i)")
+	}
+	return oneOf(r,
+		seq("SELECT x::text, count(*) FROM ", rows(), " a GROUP BY x"),
+		seq("SELECT k, count(DISTINCT x) FROM ", rows(), " a GROUP BY k"),
+		seq("SELECT x, k, count(*) OVER (PARTITION BY x), rank() OVER (ORDER BY x) FROM ", rows(), " a"),
+		seq("SELECT a.x, b.x FROM ", rows(), " a JOIN ", rows(), " b USING (x, k)"),
+		seq("SELECT x::text, k FROM (", rows(), oneOf(r, " UNION ", " INTERSECT ALL ", " EXCEPT "), rows(), ") u"))
+}
+
 // quantifiedQuery generates uncorrelated ANY and ALL subqueries that cannot become joins.
 func quantifiedQuery(r *rand.Rand) *Syntax {
 	test := func() *Syntax {

@@ -127,7 +127,7 @@ func TestOracleCluster(t *testing.T) {
 func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 	if seed%3 == 2 {
 		r := rand.New(rand.NewPCG(seed, 71))
-		return oneOf(r, scatterQuery, quantifiedQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery,
+		return oneOf(r, scatterQuery, quantifiedQuery, paddedKeyQuery, rowFunctionQuery, gapFillQuery, oneGroupQuery,
 			lateralQuery, lateralQuery, correlatedQuery, correlatedQuery, nestedQuery, nestedQuery, materializedQuery, materializedQuery, groupedSetQuery)(r)
 	}
 	if seed%16 == 12 {

@@ -203,12 +203,12 @@ func bindOne(p, arg, elem schema.Type) schema.Type {
 		}
 		return arg
 	case p == pgtype.AnyElement:
-		if pgtype.SameStorage(arg, elem) {
+		if servesAsElement(arg, elem) {
 			return arg
 		}
 		return elem
 	case p == pgtype.AnyArray:
-		if arg.ID != schema.TypeUnknown && pgtype.SameStorage(arg.Elem(), elem) {
+		if arg.ID != schema.TypeUnknown && servesAsElement(arg.Elem(), elem) {
 			return arg
 		}
 		return elem.AsList()
@@ -216,6 +216,12 @@ func bindOne(p, arg, elem schema.Type) schema.Type {
 		return arg
 	}
 	return p
+}
+
+// servesAsElement reports whether a polymorphic function can take arg as its element type without a
+// cast. char(n) needs the cast to bpchar, or the function would compare the padding.
+func servesAsElement(arg, elem schema.Type) bool {
+	return arg == elem || arg.ID != schema.TypeChar && pgtype.SameStorage(arg, elem)
 }
 
 // choose selects a candidate by PostgreSQL's tie-breaking rules. It returns nil if there is none,

@@ -218,13 +218,13 @@ func compareFloatSlices[T float32 | float64](op cmpOp, a, b []T, aConst, bConst 
 func compareBytes(op cmpOp, a, b *column.Vector, out []bool) {
 	padded := a.Type.ID == schema.TypeChar || b.Type.ID == schema.TypeChar
 	switch {
-	case kernel.IsStructured(a.Type):
-		compareRows(op, a, b, out)
 	case padded:
 		a, b = trimConstant(a), trimConstant(b)
 		for i := range out {
 			out[i] = op.holds(bytes.Compare(pgtype.TrimBlanks(a.Bytes(i)), pgtype.TrimBlanks(b.Bytes(i))))
 		}
+	case kernel.IsStructured(a.Type):
+		compareRows(op, a, b, out)
 	case op == opEQ:
 		for i := range out {
 			out[i] = bytes.Equal(a.Bytes(i), b.Bytes(i))

@@ -225,8 +225,8 @@ func likeRow(fold, not bool) fn.RowFunc {
 			return err
 		}
 		b := c.Bytes(0, i)
-		if c.Args[0].Type.ID == schema.TypeChar {
-			b = pgtype.PadChar(b, int(c.Args[0].Type.Length))
+		if t := c.Args[0].Type; t.ID == schema.TypeChar && t.Length > 0 {
+			b = pgtype.PadChar(b, int(t.Length))
 		}
 		matches, err := p.match(c, b)
 		if err != nil {

@@ -1,7 +1,6 @@
 package sqlbind
 
 import (
-	"slices"
 	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -54,13 +53,11 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*logical.Query, erro
 		types[i] = t
 		cols[i] = logical.OutputColumn{Name: l[i].Name, Typ: t}
 	}
-	for _, step := range castSteps(types) {
-		if err := b.CastColumns(body.Left, step, -1); err != nil {
-			return nil, err
-		}
-		if err := b.CastColumns(body.Right, step, -1); err != nil {
-			return nil, err
-		}
+	if err := b.CastColumns(body.Left, types, -1); err != nil {
+		return nil, err
+	}
+	if err := b.CastColumns(body.Right, types, -1); err != nil {
+		return nil, err
 	}
 	q := &logical.Query{Body: body, Cols: cols}
 	return q, b.setOrder(q, s)
@@ -131,20 +128,4 @@ func (b *binder) values(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
 		q.Cols = append(q.Cols, logical.OutputColumn{Name: "column" + strconv.Itoa(i+1), Typ: t})
 	}
 	return q, b.setOrder(q, s)
-}
-
-// castSteps returns the casts that bring the inputs of a set operation to its column types. Rows
-// are matched by their bytes, so char(n) values of different lengths must lose their padding, which
-// the cast from character to text removes.
-func castSteps(types []schema.Type) [][]schema.Type {
-	unpadded := slices.Clone(types)
-	for i, t := range types {
-		if t == (schema.Type{ID: schema.TypeChar}) {
-			unpadded[i] = schema.Text
-		}
-	}
-	if slices.Equal(unpadded, types) {
-		return [][]schema.Type{types}
-	}
-	return [][]schema.Type{types, unpadded, types}
 }

@@ -5,7 +5,6 @@ package typecheck
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -239,7 +238,6 @@ func (tc *Checker) CommonType(list []plan.Expr, what string, locs func(int) int)
 	if t.List {
 		t.More = commonDimensions(list)
 	}
-	unpad := t == schema.Type{ID: schema.TypeChar} && !haveSamePadding(list)
 	out := make([]plan.Expr, len(list))
 	for i, e := range list {
 		if plan.IsText(e.Type()) && plan.IsText(t) {
@@ -250,22 +248,9 @@ func (tc *Checker) CommonType(list []plan.Expr, what string, locs func(int) int)
 		if err != nil {
 			return nil, t, err
 		}
-		if unpad {
-			// Grouping and sorting compare bytes, so values of different lengths must lose their padding.
-			x = &plan.Cast{Arg: &plan.Cast{Arg: x, Typ: schema.Text}, Typ: t}
-		}
 		out[i] = x
 	}
 	return out, t, nil
-}
-
-// haveSamePadding reports whether all expressions other than NULL have the same type char(n).
-func haveSamePadding(list []plan.Expr) bool {
-	types := slices.Compact(plan.ExprTypes(slices.DeleteFunc(slices.Clone(list), func(e plan.Expr) bool {
-		c, ok := e.(*plan.Const)
-		return ok && c.Value.Null
-	})))
-	return len(types) == 1 && types[0].Length > 0
 }
 
 // mismatch is the error for expressions without a common type.

@@ -110,10 +110,10 @@ func comparesOutputs(q *logical.Query) bool {
 }
 
 // mergesValues reports whether converting the columns to types can make distinct values equal. Of
-// the implicit casts, only a cast to a float can, because it rounds.
+// the implicit casts, only two can: a float is rounded, and bpchar ignores trailing spaces.
 func mergesValues(cols []logical.OutputColumn, types []schema.Type) bool {
 	for i, t := range types {
-		if from := cols[i].Typ; from != t && from.ID != schema.TypeUnknown && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64) {
+		if from := cols[i].Typ; from != t && from.ID != schema.TypeUnknown && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64 || t.ID == schema.TypeChar) {
 			return true
 		}
 	}

@@ -71,3 +71,15 @@ func TestBpcharKeepsPaddingButComparesWithoutIt(t *testing.T) {
 		select array['a'::char(2)] = array['a'::char(3)], array_position(array['a'::char(2)], 'a') => t|1
 	`)
 }
+
+func TestGroupKeysComeFromTheirOwnRows(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (i int, n numeric, d interval, j jsonb, s text)
+		insert into t values (1, 1.0, '1 mon', '1.0', 'a'), (2, 1.00, '30 days', '1.00', 'a ')
+		select distinct i, n, j from t order by i => 1|1.0|1.0 2|1.00|1.00
+		select extract(day from d), octet_length(s::bpchar) from t group by i, d, s::bpchar order by i => 0|1 30|2
+		select count(*) - count(distinct k) from (select (random() * 9)::int / 2.0 k from numbers group by 1) g => 0
+		select n * 2 from t where i = 2 group by 1 => 2.00
+		select coalesce(n, 0), grouping(n) from t group by i, rollup (n) order by i, 2 => 1.0|0 0|1 1.00|0 0|1
+	`)
+}

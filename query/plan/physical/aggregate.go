@@ -116,23 +116,16 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 		n, err := p.aggregateElements(n, groups, calls, out)
 		return n, after, err
 	}
+	whole := &plan.Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.GroupingSets, NumberSets: number, Out: out}
 	if p.rules.Enabled(optrule.PartialAggregation) {
-		if partial := p.inLeaves(n, func(l *plan.Leaf) *plan.Leaf { return p.leafAggregate(l, groups, calls, out) }); partial != nil {
-			return &plan.MergeAgg{
-				Input:        partial,
-				Groups:       len(groups),
-				Aggs:         plan.PartialAggs(partial, calls),
-				GroupingSets: b.GroupingSets,
-				NumberSets:   number,
-				Pushdown:     plan.AllGroups(),
-				Out:          out,
-			}, after, nil
+		if merged := p.aggregateInLeaves(whole); merged != nil {
+			return merged, after, nil
 		}
 	}
 	if p.rules.Enabled(optrule.DistinctAggregateInput) && ignoreDuplicates(groups, calls) && !slices.ContainsFunc(n.Columns(), hasEqualVariants) {
-		n = p.distinctScan(n, true) // grouping in vain costs far less than sorting all rows
+		whole.Input = p.distinctScan(n, true) // grouping in vain costs far less than sorting all rows
 	}
-	return &plan.Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.GroupingSets, NumberSets: number, Out: out}, after, nil
+	return whole, after, nil
 }
 
 // simplifyDistinctCount applies optrule.CountDistinctUncast and optrule.CountDistinctRowKey to c.

@@ -328,6 +328,30 @@ SET LOCAL lock_timeout = 1; SELECT * FROM locked WHERE id = 1 FOR SHARE -- 55P03
 	expectAnswer(t, b, "SELECT v FROM locked ORDER BY id FOR UPDATE NOWAIT; DELETE FROM locked WHERE id = 1", "1, 0, 9, DELETE 1")
 }
 
+func TestRowLocksInAutocommit(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	scripted(t, a, `
+CREATE TABLE seats (id int PRIMARY KEY, v int)
+CREATE TABLE seat_prices (id int PRIMARY KEY) WITH SYSTEM VERSIONING
+INSERT INTO seats VALUES (1, 0), (2, 0)
+SELECT * FROM (SELECT * FROM seats FOR UPDATE) s -- 0A000
+BEGIN
+SELECT * FROM seats WHERE id = 1 FOR UPDATE
+SELECT * FROM seat_prices FOR UPDATE`)
+	scripted(t, b, `
+SELECT * FROM seats FOR UPDATE NOWAIT -- 55P03
+SELECT * FROM seats FOR UPDATE SKIP LOCKED -- 40001
+SELECT * FROM seat_prices FOR UPDATE NOWAIT -- 55P03
+SET lock_timeout = 1
+SELECT * FROM seats FOR SHARE -- 55P03
+SELECT * FROM seats WHERE id = 2 FOR UPDATE`)
+	// The last query has left neither a lock nor a read set behind.
+	script(t, a, "DELETE FROM seats WHERE id = 2", "COMMIT")
+	script(t, b, "UPDATE seats SET v = 1", "SELECT * FROM seat_prices FOR UPDATE")
+	script(t, a, "SELECT * FROM seat_prices FOR UPDATE NOWAIT")
+}
+
 func TestTransactionsOverHTTP(t *testing.T) {
 	n := sharedNode(t)
 	conn := connect(t, n)

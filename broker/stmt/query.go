@@ -167,7 +167,7 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 	if p.Constants != nil {
 		params = p.Constants
 	}
-	if err := env.checkLockable(p); err != nil {
+	if err := p.checkLockable(); err != nil {
 		return err
 	}
 	env.BeginWithRunner(ctx, ex, p.Text(), false)

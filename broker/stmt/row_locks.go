@@ -22,7 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
-// In a transaction, SELECT … FOR UPDATE locks each batch of rows before it returns the batch. A
+// SELECT … FOR UPDATE locks each batch of rows before it returns the batch. A
 // competing FOR UPDATE waits, and the controllers reject a competing write with a serialization
 // failure (40001).
 //
@@ -53,11 +53,9 @@ type lockedTable struct {
 }
 
 // checkLockable rejects a FOR UPDATE or FOR SHARE clause that cannot be honored, such as one on a
-// view. Outside a transaction block the clause is accepted, because its locks would end with the
-// statement anyway.
-func (env *Env) checkLockable(p *Prepared) error {
+// view.
+func (p *Prepared) checkLockable() error {
 	switch {
-	case !env.Txn.InBlock():
 	case p.Query.NestedLocking:
 		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE in a subquery of a SELECT").WithHint("Move the clause to the outermost query.")
 	case p.locking != nil && p.locking.unlockable != "":
@@ -69,14 +67,17 @@ func (env *Env) checkLockable(p *Prepared) error {
 // lockTemporal locks the temporal tables that a query is about to read. Their rows have no stable
 // positions, so each table is locked as a whole. The lock blocks only other locking queries, not
 // writers: a concurrent write to a returned key makes this transaction's commit fail instead.
-// lockTemporal returns one TemporalRead per table to track those keys.
+// In a transaction, lockTemporal returns one TemporalRead per table to track those keys.
 func (lp *lockingPlan) lockTemporal(env *Env, ex *Execution) (reads []*txn.TemporalRead, _ error) {
-	if lp == nil || !env.Txn.IsOpen() {
+	if lp == nil {
 		return nil, nil
 	}
 	for _, t := range lp.temporal {
 		if err := env.lockRows(ex, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
 			return nil, err
+		}
+		if !env.Txn.IsOpen() {
+			continue
 		}
 		read := env.Txn.NewTemporalRead(t.Table)
 		if t.keyColumns == 0 {
@@ -289,9 +290,6 @@ func (r *lockingRows) Next() (*column.Batch, error) {
 // lock locks the rows of one table in a batch.
 func (r *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) error {
 	env := r.ex.env
-	if !env.Txn.DefersCommit() {
-		return nil
-	}
 	var batch txn.ReadSet
 	if batch.Add(t.ID, segments, numbers); batch == nil {
 		return nil
@@ -307,7 +305,10 @@ func (r *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	if len(rows) == 0 {
 		return nil
 	}
-	// An autocommit statement with SKIP LOCKED uses optimistic concurrency control instead of
+	if !env.Txn.DefersCommit() {
+		return env.lockRows(r.ex, t, rows) // an autocommit query has no commit that could check a read set
+	}
+	// An autocommit write with SKIP LOCKED uses optimistic concurrency control instead of
 	// locks: its commit fails, and is retried, if the rows have changed or another session has
 	// locked them FOR UPDATE. With locks, clients that use a table as a work queue would exhaust
 	// their retries while the lock holder is still committing.

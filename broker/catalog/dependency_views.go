@@ -235,9 +235,8 @@ func checkRoutineRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "constraint_schema", "constraint_name", "specific_schema", "specific_name")
 	for _, e := range s.entries {
 		for _, check := range e.table.Schema.Checks {
-			_, functions := c.objectsOf(check.Expression)
-			slices.Sort(functions)
-			for _, oid := range slices.Compact(functions) {
+			_, functions := c.objectsOf(e.table, check.Expression)
+			for _, oid := range functions {
 				if o := s.objects[ObjectID(oid)]; o != nil {
 					r.Add(e.namespace, check.Name, o.namespace, procOf(o).specificName())
 				}

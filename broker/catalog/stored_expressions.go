@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
-	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
@@ -114,10 +114,15 @@ func checkConstraintRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch 
 	return r.Done(map[string]any{"constraint_catalog": c.src.Database()})
 }
 
-// objectsOf returns the OIDs of the sequences and user-defined functions that a stored expression,
-// such as a column default, uses. Calls are matched by name only, so overloaded functions are
-// omitted.
-func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
+// ExpressionPath returns the search path for the functions in the stored expressions of t.
+func ExpressionPath(t *schema.Table) []string {
+	space, _ := schema.SplitSchema(t.Name)
+	return slices.Compact([]string{cmp.Or(space, schema.PublicSchema), schema.PublicSchema})
+}
+
+// objectsOf returns the OIDs of the sequences that a stored expression of t, such as a column default,
+// uses, and of all overloads of the user-defined functions that it calls.
+func (c *Catalog) objectsOf(t *schema.Table, expression string) (sequences, functions []uint32) {
 	sequenceNames, functionNames := storedexpr.ReferencedObjects(expression)
 	for _, name := range sequenceNames {
 		if oid, ok := c.LookupRegclass(nil, name); ok && !slices.Contains(sequences, oid) {
@@ -125,12 +130,11 @@ func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
 		}
 	}
 	for _, parts := range functionNames {
-		name := parts[len(parts)-1]
-		candidates := slices.DeleteFunc(slices.Clone(c.snapshot().functions[strings.ToLower(name)]), func(o *object) bool {
-			return len(parts) > 1 && o.namespace != parts[len(parts)-2]
-		})
-		if len(candidates) == 1 && (len(parts) > 1 || len(builtins.Overloads(name)) == 0) {
-			functions = append(functions, tableOID(candidates[0].Id))
+		parts = append([]string{""}, parts...)
+		for _, f := range c.functionsOnPath(ExpressionPath(t), parts[len(parts)-2], parts[len(parts)-1]) {
+			if !slices.Contains(functions, f.OID) {
+				functions = append(functions, f.OID)
+			}
 		}
 	}
 	return sequences, functions
@@ -138,20 +142,21 @@ func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
 
 // ExpressionUse is a stored expression that depends on a sequence or a function.
 type ExpressionUse struct {
-	Table       string // name in the cluster state
+	Table       *schema.Table
+	Text        string
 	Description string // for example "constraint c on table t"
 }
 
 // ExpressionUses maps the OID of each sequence or function to the stored expressions, such as
-// column defaults, that use it.
+// column defaults, that use it. An expression is listed under all overloads of a function.
 func (c *Catalog) ExpressionUses() map[uint32][]ExpressionUse {
 	uses := map[uint32][]ExpressionUse{}
 	for _, e := range c.snapshot().entries {
 		add := func(what string, expressions ...string) {
 			for _, text := range expressions {
-				sequences, functions := c.objectsOf(text)
+				sequences, functions := c.objectsOf(e.table, text)
 				for _, oid := range append(sequences, functions...) {
-					uses[oid] = append(uses[oid], ExpressionUse{e.table.Name, what + " table " + e.name})
+					uses[oid] = append(uses[oid], ExpressionUse{e.table, text, what + " table " + e.name})
 				}
 			}
 		}

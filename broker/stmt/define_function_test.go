@@ -94,3 +94,44 @@ func TestFunctionsFollowSearchPath(t *testing.T) {
 		insert into app.t (b) values (1) returning a => 2
 	`)
 }
+
+func TestStoredExpressionsKeepTheirOverload(t *testing.T) {
+	for _, definition := range []string{
+		"create table t (a int, b int default f(1))",
+		"create table t (a int check (f(a) = 1))",
+		"create table t (a int, b int generated always as (public.f(a)) stored)",
+		"create table t (a int)\ncreate unique index on t (f(a))",
+	} {
+		testengine.RunScript(t, `
+			create function f(bigint) returns int language sql as 'select 1'
+			create function f(numeric) returns int language sql as 'select 2'
+			`+definition+`
+			drop function f(bigint) => 2BP01
+			create function f(int) returns int language sql as 'select 3' => 2BP01
+			select f(1) => 1
+			create function f(text) returns int language sql as 'select 4'
+			create or replace function f(bigint) returns int language sql as 'select 2 - 1'
+			drop function f(text), f(numeric)
+			drop function f => 2BP01
+			insert into t (a) values (1)
+			drop table t
+			drop function f
+		`)
+	}
+}
+
+func TestStoredExpressionsKeepTheirFunctionSchema(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema lib
+		create schema other
+		create function lib.f(int) returns boolean language sql as 'select $1 > 0'
+		create function other.f(int) returns boolean language sql as 'select true'
+		set search_path = public, lib
+		create table t (a int check (f(a)))
+		select specific_schema from information_schema.check_constraint_routine_usage => lib
+		drop schema lib cascade => 2BP01
+		create function public.f(int) returns boolean language sql as 'select true' => 2BP01
+		drop function other.f
+		insert into t values (0) => 23514
+	`)
+}

@@ -60,6 +60,9 @@ type Query struct {
 	Written bool
 	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
 	NestedLocking bool
+	// Calls has the OID of the chosen overload for each call of a user-defined function, except for
+	// the calls within views and functions.
+	Calls []uint32
 	// Reads lists the OIDs of the relations whose privileges Options.Guard checked. Hides is true
 	// if row-level security policies or column masks apply, and PolicyReads is true if their
 	// expressions read tables.
@@ -228,6 +231,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		Uncacheable:   b.Uncacheable,
 		Written:       readsWritableTable(root),
 		NestedLocking: b.NestedLocking,
+		Calls:         b.Calls,
 	}
 	if p.HasLeafJoins {
 		q.joins, q.Restartable = joinTables(root), !q.Volatile && !b.Uncacheable

@@ -4,13 +4,13 @@
 package constraint
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -170,8 +170,7 @@ func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, 
 
 // catalogFor resolves the function names in the stored expressions of t, in the same way for all sessions.
 func catalogFor(env *stmt.Env, t *schema.Table) plan.Catalog {
-	space, _ := schema.SplitSchema(t.Name)
-	return env.Catalog().In(slices.Compact([]string{cmp.Or(space, schema.PublicSchema), schema.PublicSchema}))
+	return env.Catalog().In(catalog.ExpressionPath(t))
 }
 
 // selectExpression returns a query whose only output is a stored expression.
@@ -243,17 +242,7 @@ func onlyExpression(n plan.Node) (plan.Expr, error) {
 // CompileRowExpr compiles an expression over the columns of t. what describes the expression in
 // errors.
 func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, what string) (*RowExpr, error) {
-	const table = "t"
-	parsed, err := selectExpression(text, sql.From(sql.Table("", table, "")))
-	if err != nil {
-		return nil, err
-	}
-	numbered, own := *t, *t.Schema // the columns of a new table have no IDs yet
-	numbered.Schema, own.Fields = &own, append([]schema.Field(nil), own.Fields...)
-	for i := range own.Fields {
-		own.Fields[i].ID = uint32(i + 1)
-	}
-	q, err := env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: catalogFor(env, t), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
+	q, err := AnalyzeExpression(ctx, env, t, text)
 	if err != nil {
 		return nil, err
 	}
@@ -270,6 +259,21 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 	x.Mutable = storedexpr.MutableFunction(q.Root)
 	x.sideEffects = q.Unchecked
 	return x, nil
+}
+
+// AnalyzeExpression plans SELECT text FROM t, where text is a stored expression. It checks no privileges.
+func AnalyzeExpression(ctx context.Context, env *stmt.Env, t *schema.Table, text string) (*compiler.Query, error) {
+	const table = "t"
+	parsed, err := selectExpression(text, sql.From(sql.Table("", table, "")))
+	if err != nil {
+		return nil, err
+	}
+	numbered, own := *t, *t.Schema // the columns of a new table have no IDs yet
+	numbered.Schema, own.Fields = &own, append([]schema.Field(nil), own.Fields...)
+	for i := range own.Fields {
+		own.Fields[i].ID = uint32(i + 1)
+	}
+	return env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: catalogFor(env, t), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
 }
 
 // rowExprOf extracts the expression from the plan of SELECT expr FROM table. It fails unless the

@@ -81,7 +81,8 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 	if err := dp.references(); err != nil {
 		return tag, err
 	}
-	if err := dp.checkUnreferenced(); err != nil {
+	callers, err := dp.checkUnreferenced()
+	if err != nil {
 		return tag, err
 	}
 	if len(dp.temporary) > 0 {
@@ -98,7 +99,9 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 		// Another session may drop the same objects before this one commits.
 		cmd.MissingOk = d.MissingOk && cmd.GetChangeTable() == nil
 	}
-	return tag, object.Apply(ctx, env, ex, ddl.DependentObjects, append(dp.cmds, trees...)...)
+	return tag, preserveCalls(ctx, env, callers, func() error {
+		return object.Apply(ctx, env, ex, ddl.DependentObjects, append(dp.cmds, trees...)...)
+	})
 }
 
 // dropPlan collects the commands of a DROP and its cascades.

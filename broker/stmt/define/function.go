@@ -79,7 +79,9 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 		Uses:    object.Uses(rec.Refs),
 		Owner:   env.Authz.User,
 	}
-	return tag, object.Put(ctx, env, ex, next, def, ddl.DuplicateFunction)
+	return tag, preserveCalls(ctx, env, findCallers(env, at.Base), func() error {
+		return object.Put(ctx, env, ex, next, def, ddl.DuplicateFunction)
+	})
 }
 
 // checkSameResult rejects a replacement with another result type, which would change or break the

@@ -3,6 +3,7 @@ package define
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -109,9 +110,10 @@ func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sc
 	return nil
 }
 
-// checkUnreferenced rejects dropping a sequence or function that a stored expression, such as a
-// column default, still uses, unless the expression's table is dropped too.
-func (dp *dropPlan) checkUnreferenced() error {
+// checkUnreferenced rejects dropping a sequence that a stored expression, such as a column default,
+// still uses, unless the expression's table is dropped too. It returns the remaining expressions that
+// may call a dropped function.
+func (dp *dropPlan) checkUnreferenced() (callers []caller, _ error) {
 	var uses map[uint32][]catalog.ExpressionUse
 	for _, o := range dp.env.Catalog().Objects() {
 		if !dp.drops(o) {
@@ -121,12 +123,82 @@ func (dp *dropPlan) checkUnreferenced() error {
 			uses = dp.env.Catalog().ExpressionUses()
 		}
 		for _, use := range uses[catalog.OID(o.Id)] {
-			if !slices.Contains(dp.tables, use.Table) {
-				return referencedError("drop", o, use)
+			switch {
+			case slices.Contains(dp.tables, use.Table.Name):
+			case o.Kind == catalog.KindFunction:
+				callers = append(callers, caller{use, referencedError("drop", o, use)})
+			default:
+				return nil, referencedError("drop", o, use)
 			}
 		}
 	}
-	return nil
+	return callers, nil
+}
+
+// caller is a stored expression that calls some overload of a function that a statement creates or drops.
+type caller struct {
+	catalog.ExpressionUse
+	rejection error // the statement's error if it changes which functions the expression calls
+}
+
+// findCallers returns the stored expressions whose calls a new function with this name could take over.
+func findCallers(env *stmt.Env, name string) (callers []caller) {
+	c := env.Catalog()
+	if len(c.Functions("", name)) == 0 {
+		return nil
+	}
+	for oid, uses := range c.ExpressionUses() {
+		if f := c.FunctionByID(catalog.ObjectID(oid)); f == nil || !strings.EqualFold(f.Name, name) {
+			continue
+		}
+		for _, use := range uses {
+			err := sqlerr.New(ddl.DependentObjects, "cannot create function %s because it would change which function %s calls", name, use.Description)
+			callers = append(callers, caller{use, err.WithHint("Use another name, or remove the expression with ALTER TABLE first.")})
+		}
+	}
+	return callers
+}
+
+// preserveCalls runs change, which creates or drops functions, and fails unless all callers still call
+// the same overloads. Expressions are stored as text, so another overload could silently take over.
+func preserveCalls(ctx context.Context, env *stmt.Env, callers []caller, change func() error) error {
+	if len(callers) == 0 {
+		return change()
+	}
+	before := make([][]uint32, len(callers))
+	for i, c := range callers {
+		var err error
+		if before[i], err = c.resolveCalls(ctx, env); err != nil {
+			return err
+		}
+	}
+	return env.Txn.Atomically(ctx, func() error {
+		if err := change(); err != nil {
+			return err
+		}
+		for i, c := range callers {
+			after, err := c.resolveCalls(ctx, env)
+			if err != nil {
+				return err
+			}
+			if before[i] != nil && !slices.Equal(before[i], after) {
+				return c.rejection
+			}
+		}
+		return nil
+	})
+}
+
+// resolveCalls returns the OIDs of the functions that c calls, or nil if one of them does not exist.
+func (c *caller) resolveCalls(ctx context.Context, env *stmt.Env) ([]uint32, error) {
+	switch q, err := constraint.AnalyzeExpression(ctx, env, c.Table, c.Text); {
+	case err == nil:
+		return q.Calls, nil
+	case sqlerr.Code(err) == sqlerr.UndefinedFunction:
+		return nil, nil
+	default:
+		return nil, err
+	}
 }
 
 // drops reports whether o is a function or sequence that the statement drops. Dropping a table also
@@ -152,11 +224,11 @@ func renameInExpressions(env *stmt.Env, ex *stmt.Execution, seq *pb.SQLObject, r
 		return name, nil
 	}
 	for _, use := range env.Catalog().ExpressionUses()[oid] {
-		if done[use.Table] {
+		if done[use.Table.Name] {
 			continue
 		}
-		done[use.Table] = true
-		rel := env.Catalog().ByTableID(env.Catalog().TableID(use.Table))
+		done[use.Table.Name] = true
+		rel := env.Catalog().ByTableID(env.Catalog().TableID(use.Table.Name))
 		if rel == nil || rel.Temporary {
 			return nil, referencedError("change", seq, use)
 		}

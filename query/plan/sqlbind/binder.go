@@ -55,7 +55,8 @@ type binder struct {
 	definedAt map[plan.Expr]string
 	securityState
 
-	nestedLocking bool // a subquery, CTE or view has a locking clause
+	nestedLocking bool     // a subquery, CTE or view has a locking clause
+	calls         []uint32 // see compiler.Query.Calls
 }
 
 // param binds a reference to parameter $n.
@@ -84,7 +85,7 @@ type Result struct {
 
 	// The remaining fields are documented at compiler.Query.
 	ParamTypes                                     []schema.Type
-	Reads                                          []uint32
+	Reads, Calls                                   []uint32
 	Unchecked                                      []plan.SideEffect
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
 	NoHistory, HidesAboveScans                     bool
@@ -94,7 +95,7 @@ type Result struct {
 
 func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
-		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
+		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Calls: b.calls, Unchecked: b.unchecked,
 		HidesAboveScans: b.hidesAboveScans,
 		Hides:           b.hides, PolicyTables: b.policyTables, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}

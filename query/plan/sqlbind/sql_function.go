@@ -52,6 +52,9 @@ func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.
 		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist with these %d arguments", name, len(given)).At(loc)
 		return nil, nil, e.WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
 	}
+	if len(x.definitions) == 0 {
+		x.binder.calls = append(x.binder.calls, fun.OID)
+	}
 	for i := range args {
 		if args[i] == nil {
 			if args[i], err = x.defaultArg(fun, i); err != nil {

@@ -8,6 +8,7 @@
 package sqlcompare
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -42,9 +43,18 @@ func (res *Result) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Sort puts the rows in a canonical order, for statements without ORDER BY.
+// Sort puts the rows in a canonical order, for statements without ORDER BY. The scale of a number only breaks ties, so
+// that rows which Same accepts as equal have the same position.
 func (res *Result) Sort() {
-	slices.SortFunc(res.Rows, slices.Compare[[]string])
+	compareValues := func(a, b string) int { return strings.Compare(trimScale(a), trimScale(b)) }
+	slices.SortFunc(res.Rows, func(a, b []string) int { return cmp.Or(slices.CompareFunc(a, b, compareValues), slices.Compare(a, b)) })
+}
+
+func trimScale(value string) string {
+	if !strings.Contains(value, ".") {
+		return value
+	}
+	return strings.TrimSuffix(strings.TrimRight(value, "0"), ".")
 }
 
 // Same reports whether two results match. Different errors also match, because PostgreSQL may

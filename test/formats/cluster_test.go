@@ -114,11 +114,11 @@ func (c *cluster) query(sql string) (rows []string, _ error) {
 }
 
 // request calls the controller and returns the body of its response.
-func (c *cluster) request(method, path, body string) (string, error) {
+func (c *cluster) request(method, path, contentType, body string) (string, error) {
 	req, err := http.NewRequest(method, "http://"+c.config.ControllerAddr+path, strings.NewReader(body))
 	frozen.Must(c.t, err)
 	req.SetBasicAuth("admin", password)
-	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Type", contentType)
 	res, err := (&http.Transport{DialContext: memnet.DialContext, DisableKeepAlives: true}).RoundTrip(req)
 	frozen.Must(c.t, err)
 	defer res.Body.Close()

@@ -2,6 +2,7 @@ package formats
 
 import (
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,7 +68,15 @@ func (c *cluster) execute(command string) (string, error) {
 	arg, rest, _ := strings.Cut(rest, " ")
 	switch verb {
 	case `\GET`, `\POST`, `\PUT`:
-		return c.request(verb[1:], arg, rest)
+		return c.request(verb[1:], arg, "application/json", rest)
+	case `\load`:
+		records, err := c.query(rest)
+		if err != nil {
+			return "", err
+		}
+		form := "--part\r\nContent-Disposition: form-data; name=file; filename=rows.json\r\n\r\n" + strings.Join(records, "\n") + "\r\n--part--\r\n"
+		params := url.Values{"tableNameWithType": {arg}, "batchConfigMapStr": {`{"inputFormat": "json"}`}}
+		return c.request("POST", "/ingestFromFile?"+params.Encode(), "multipart/form-data; boundary=part", form)
 	case `\produce`:
 		records, err := c.query(rest)
 		c.stream(arg).Add(0, records...)

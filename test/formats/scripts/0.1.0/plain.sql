@@ -71,6 +71,20 @@ CREATE TABLE orders (id int, shop text, version int, PRIMARY KEY (id, shop))
 CREATE TABLE stock (sku text PRIMARY KEY, version int)
   WITH (stream = kafka, stream.brokers = 'kafka:9092', stream.topic = stock, mode = upsert, compare_by = version, stream.writable = true, buckets = 3)
 \produce stock SELECT json_build_object('sku', 's' || i, 'version', 1) FROM generate_series(1, 50) i
+CREATE TABLE meters (id int PRIMARY KEY, total bigint, tags text[])
+  WITH (stream = kafka, stream.brokers = 'kafka:9092', stream.topic = meters, mode = partial_upsert, stream.writable = true,
+  config = '{"upsertConfig": {"partialUpsertStrategies": {"total": "INCREMENT", "tags": "UNION"}}}')
+INSERT INTO meters VALUES (1, 1, '{a}')
+\produce meters SELECT '{"id": 1, "total": 10, "tags": ["a", "b"]}'
+CREATE TABLE customers (id int PRIMARY KEY, name text, __deleted boolean)
+  WITH (stream = kafka, stream.brokers = 'kafka:9092', stream.topic = customers, stream.decoder = debezium, mode = upsert, deleted_by = '__deleted')
+\produce customers SELECT json_build_object('op', 'c', 'after', json_build_object('id', i, 'name', 'c' || i), 'source', json_build_object('lsn', i))
+  FROM generate_series(1, 3) i
+\produce customers SELECT '{"op": "d", "before": {"id": 2}, "after": null, "source": {"lsn": 4}}'
+CREATE TABLE visits (at timestamp, origin text) WITH (time_column = at, stream = kafka, stream.brokers = 'kafka:9092', stream.topic = visits)
+\produce visits SELECT json_build_object('at', timestamp '2009-01-01' + i * interval '2 days', 'origin', 'stream') FROM generate_series(0, 2) i
+\POST /tables {"tableName": "visits", "tableType": "OFFLINE", "segmentsConfig": {"timeColumnName": "at", "replication": "1"}}
+\load visits_OFFLINE SELECT json_build_object('at', timestamp '2009-01-01' + i * interval '2 days', 'origin', 'file') FROM generate_series(0, 1) i
 CREATE TABLE rates (bond text, rate numeric(6,2), vf date, vt date, KEY (bond), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING
 PUT INTO rates VALUES ('a', 4, '2009-01-01', NULL), ('b', 5, '2009-01-01', NULL), ('erased', 6, '2009-01-01', NULL)
 CREATE TAG 'first' ON rates
@@ -82,6 +96,7 @@ CREATE TABLE placed (i int, b bigint, t text, n9 numeric(9,2), n30 numeric(30,2)
 PUT INTO placed SELECT *, 1 FROM keys
 \sleep 10s
 \POST /tables/orders/forceCommit
+\POST /tables/visits_REALTIME/forceCommit
 ALTER TABLE placed SET (buckets = 3)
 ERASE FROM rates WHERE bond = 'erased'
 DELETE FROM accounts WHERE id % 10 = 0
@@ -206,6 +221,12 @@ RESET SESSION AUTHORIZATION
 \await SELECT count(*), sum(version) FROM stock => 50|50
 \produce stock SELECT json_build_object('sku', 's' || i, 'version', 2) FROM generate_series(1, 51) i
 \await SELECT count(*), sum(version) FROM stock => 51|102
+\await SELECT total, tags FROM meters => 11|{a,b}
+INSERT INTO meters VALUES (1, 100, '{c}')
+SELECT total, tags FROM meters => 111|{a,b,c}
+\produce customers SELECT '{"op": "u", "after": {"id": 3, "name": "new"}, "source": {"lsn": 5}}'
+\await SELECT name FROM customers ORDER BY id => c1; new
+\await SELECT origin FROM visits ORDER BY at => file; stream; stream
 \await SELECT count(*), sum(version) FROM placed => 40|40
 PUT INTO placed SELECT *, 2 FROM keys
 SELECT count(*), sum(version) FROM placed => 40|80

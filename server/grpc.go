@@ -115,7 +115,7 @@ type resultStream struct {
 	// groups is true for an aggregation, whose batches mostly come at its end, so that holding one back delays nothing.
 	groups bool
 	held   []byte
-	// abandoned ends when the server needs the fragment's memory, and the broker does not read.
+	// abandoned ends when the server needs the fragment's memory, and the broker does not read. It may be nil.
 	abandoned context.Context
 	sentBytes int
 }
@@ -155,7 +155,7 @@ const bufferedBytes = 16 << 10
 // Send implements grpc.ServerStreamingServer. It fails with codes.Aborted once the fragment is abandoned.
 func (s *resultStream) Send(chunk *pb.QueryChunk) error {
 	chunk.ReadPositions, s.positions = s.positions, nil
-	if s.sentBytes < bufferedBytes {
+	if s.abandoned == nil || s.sentBytes < bufferedBytes {
 		s.sentBytes += proto.Size(chunk)
 		return s.ServerStreamingServer.Send(chunk)
 	}

@@ -227,3 +227,25 @@ func testFragmentsEnd(t *testing.T) {
 	}
 	eventually(t, "the fragment ends with its client", func() bool { return c.srv.fragments.Running() == 0 })
 }
+
+// chunkCounter is a stream that counts and discards its chunks.
+type chunkCounter struct {
+	grpc.ServerStream
+	chunks int
+}
+
+func (c *chunkCounter) Send(*pb.QueryChunk) error {
+	c.chunks++
+	return nil
+}
+
+// The stream of ReadBucket cannot be abandoned.
+func TestPlainResultStreamSendsLargeResults(t *testing.T) {
+	out := &chunkCounter{}
+	rows := &resultStream{ServerStreamingServer: out}
+	for i := range 3 {
+		if err := rows.Send(&pb.QueryChunk{Batch: make([]byte, bufferedBytes)}); err != nil || out.chunks != i+1 {
+			t.Fatalf("sent %d of %d chunks: %v", out.chunks, i+1, err)
+		}
+	}
+}

@@ -212,6 +212,9 @@ func (r *rollup) metric(call *plan.AggCall) {
 	if len(call.Args) == 0 && !call.Spec.Distinct {
 		return // every star-tree stores count(*) implicitly
 	}
+	if call.Spec.Name == "any_value" && slices.ContainsFunc(r.leaf.GroupBy, func(key plan.Expr) bool { return plan.SameExpr(key, call.Args[0]) }) {
+		return // the planner adds this call for some keys, and the dimensions suffice to compute it
+	}
 	m := r.metricFor(call)
 	met, err := r.compiler().compile(r.table, &m)
 	if err == nil {

@@ -75,6 +75,10 @@ func TestRollup(t *testing.T) {
 		"-SELECT time_bucket('1 min', at), count(*) FROM sales GROUP BY 1",
 		"-SELECT doc->>'other', count(*) FROM sales GROUP BY 1")
 	f("SELECT date_trunc('day', paid, 'Asia/Kolkata'), count(*) FROM sales GROUP BY 1", `$(date_trunc('day'::text, paid, 'Asia/Kolkata'::text)):`)
+	for _, key := range []string{"to_jsonb(shop)", "shop::bpchar", "shop::numeric"} {
+		query := "SELECT " + key + ", count(*) FROM sales GROUP BY 1"
+		f(query, "shop:", "+"+query)
+	}
 	f("SELECT paid::date, count(*) FROM sales GROUP BY 1", "in a named time zone")
 	f("SELECT extract(hour FROM paid), count(*) FROM sales GROUP BY 1", "in a named time zone")
 	f("SELECT doc->'kind', count(*) FROM sales GROUP BY 1", "returns a scalar")

@@ -60,6 +60,7 @@ func TestBpcharKeepsPaddingButComparesWithoutIt(t *testing.T) {
 		insert into t values (1, 'a  '), (2, 'a '), (3, 'a')
 		create view v as select i, s::bpchar x from t
 		select count(distinct x), count(distinct array[x]) from v => 1|1
+		select approx_count_distinct(x) from v => 1
 		select count(*) from v group by x => 3
 		select i, count(*) over (partition by x) from v order by x, i => 1|3 2|3 3|3
 		select count(*) from v a join v b using (x) => 9

@@ -90,9 +90,9 @@ func wordKey(v *column.Vector, i int) (uint64, bool) {
 }
 
 func (h *hasher) hashRow(v *column.Vector, i int) uint64 {
-	if kernel.IsStructured(v.Type) {
+	if kernel.IsStructured(v.Type) && v.Type.ID != schema.TypeChar {
 		// Hash the stored bytes instead of the normalized key, to stay compatible with existing
-		// sketches.
+		// sketches. bpchar needs the key, which omits the padding.
 		stored := *v
 		stored.Type = schema.Bytea
 		v = &stored

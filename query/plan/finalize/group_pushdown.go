@@ -8,9 +8,34 @@ import (
 
 // pushHaving pushes a filter into the MergeAgg below it.
 func pushHaving(f *plan.Filter, d fn.Dialect) {
-	if m, ok := f.Input.(*plan.MergeAgg); ok && m.GroupingSets == nil && norm.LeafSafe(f.Cond, d) {
-		m.Pushdown.Having = f.Cond
+	m := mergeBelow(f)
+	if m == nil || m.GroupingSets != nil || !norm.LeafSafe(f.Cond, d) {
+		return
 	}
+	m.Pushdown.Having = f.Cond
+	if p, ok := f.Input.(*plan.Project); ok {
+		m.Pushdown.Having = plan.Rewrite(f.Cond, func(e plan.Expr) plan.Expr {
+			if c, ok := e.(*plan.ColRef); ok {
+				return p.Exprs[c.Index]
+			}
+			return e
+		})
+	}
+}
+
+// mergeBelow returns the MergeAgg that f reads, directly or through a projection of plain columns, or nil.
+func mergeBelow(f *plan.Filter) *plan.MergeAgg {
+	below := f.Input
+	if p, ok := below.(*plan.Project); ok {
+		for _, e := range p.Exprs {
+			if _, isColumn := e.(*plan.ColRef); !isColumn {
+				return nil
+			}
+		}
+		below = p.Input
+	}
+	m, _ := below.(*plan.MergeAgg)
+	return m
 }
 
 // pushGroupTopN pushes a top-N into the MergeAgg at or below n. keys refer to the columns of n.
@@ -24,7 +49,7 @@ func pushGroupTopN(n plan.Node, keys []plan.SortKey, limit int64, d fn.Dialect) 
 			}
 			n = x.Input
 		case *plan.Filter:
-			if below, ok := x.Input.(*plan.MergeAgg); !ok || below.Pushdown.Having != x.Cond {
+			if below := mergeBelow(x); below == nil || below.Pushdown.Having == nil {
 				return
 			}
 			n = x.Input

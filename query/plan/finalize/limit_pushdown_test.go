@@ -44,6 +44,7 @@ func TestGroupPushdown(t *testing.T) {
 		qty having count(*) > 1 => having
 		qty limit 3 => 3 groups by 0 keys
 		qty having count(*) > 1 order by 2 desc, 1 limit 3 offset 1 => having, 4 groups by 2 keys
+		qty, data having count(*) > 1 order by 2 desc limit 3 => having, 3 groups by 1 keys
 		-- Totals and window functions need every group.
 		rollup (qty) having count(*) > 1 order by 2 limit 3 =>
 		qty order by sum(count(*)) over () limit 3 =>

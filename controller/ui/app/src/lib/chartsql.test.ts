@@ -5,7 +5,7 @@ import { settingsOf } from "./newtable";
 
 test("times are found in the forms that schemas have", () => {
   const f = (dataType: string, format?: string) => timeExpression({ name: "at", dataType, ...(format ? { format } : {}) });
-  expect(f("TIMESTAMP")).toBe("at");
+  for (const type of ["TIMESTAMP", "TIMESTAMPTZ", "DATE"]) expect(f(type)).toBe("at");
   expect(f("LONG", "1:MILLISECONDS:EPOCH")).toBe("to_timestamp(at / 1000)");
   expect(f("INT", "EPOCH|SECONDS|1")).toBe("to_timestamp(at)");
   for (const other of [f("LONG"), f("LONG", "5:MINUTES:EPOCH"), f("STRING", "SIMPLE_DATE_FORMAT|yyyy")]) expect(other).toBeUndefined();

@@ -16,7 +16,7 @@ const perSecond: Record<string, number> = { SECONDS: 1, MILLISECONDS: 1e3, MICRO
 
 /** Returns a timestamp expression for a column, or undefined if it is not a time or needs a format pattern. */
 export function timeExpression(f: FieldDoc): string | undefined {
-  if (f.dataType === "TIMESTAMP") return quoted(f.name);
+  if (["TIMESTAMP", "TIMESTAMPTZ", "DATE"].includes(f.dataType)) return quoted(f.name);
   const unit = /^1:(\w+):EPOCH$|^EPOCH\|(\w+)(?:\|1)?$/.exec(f.format ?? "");
   const n = unit && /^(INT|LONG)$/.test(f.dataType) ? perSecond[unit[1] ?? unit[2]!] : undefined;
   return n ? `to_timestamp(${quoted(f.name)}${n > 1 ? ` / ${n}` : ""})` : undefined;

@@ -47,7 +47,7 @@ export async function addToDashboard(sql: string, view: View | undefined) {
       const fresh = v["dashboard"] === newDashboard;
       const title = v["name"]?.trim() || "My dashboard";
       const name = fresh ? nameOf(title) : v["dashboard"]!;
-      const { version, ...old } = fresh ? { version: 0, title, filters: [], panels: [] as Panel[] } : await call("GET /v1/dashboards/{dashboard}", { dashboard: name });
+      const { version, ...old } = fresh ? { version: 0, title, refreshSeconds: 30, filters: [], panels: [] as Panel[] } : await call("GET /v1/dashboards/{dashboard}", { dashboard: name });
       const body: Dashboard = { title: old.title, filters: old.filters, panels: [...old.panels, { title: v["title"]!.trim(), sql, ...(view ? { view } : {}) }] };
       if ("refreshSeconds" in old && old.refreshSeconds) body.refreshSeconds = old.refreshSeconds;
       if ("timeRange" in old && old.timeRange) body.timeRange = old.timeRange;

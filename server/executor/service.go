@@ -81,10 +81,11 @@ func (s *Service) Execute(ctx context.Context, queryID string, f *plan.Fragment,
 	}
 	ctx, running := s.queries.begin(ctx, queryID)
 	defer s.queries.done(running)
+	evict := func(why error) { s.queries.evict(running, f.Abandon, why) }
 	start := time.Now()
 	// A broker in this process calls from an abortable operator. An abort would leak references to segments, and could
 	// leave half a block in the cache of uncommitted rows.
-	resource.Unabortable(func() { st, err = s.runFragment(ctx, func(why error) { s.queries.evict(running, f.Abandon, why) }, f, emit) })
+	resource.Unabortable(func() { st, err = s.runFragment(ctx, evict, f, emit) })
 	s.env.Metrics.QueryTime.Observe(time.Since(start).Seconds())
 	if err == nil {
 		s.env.Metrics.QueriesOK.Inc()

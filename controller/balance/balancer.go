@@ -38,6 +38,10 @@ const (
 // retryInterval is how often under-replicated tables are retried if no server has changed.
 const retryInterval = 30 * time.Second
 
+// recheckPeriod is how often the other tables are checked for missing replicas. A disk fills and empties without
+// changing its server's status.
+const recheckPeriod = 5 * time.Minute
+
 // agePeriod is how often the balancer checks for segments that belong on other servers because they
 // were sealed or have aged into another tier; see assign.Rules.DependsOnAge.
 const agePeriod = time.Minute
@@ -216,10 +220,9 @@ func (bal *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, b
 		}
 		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
-		} else if !w.checked || w.health != health {
-			// The table was never checked, or a server's status has changed since. Look for missing
-			// replicas, because a segment that was created while servers were unresponsive can have
-			// too few.
+		} else if !w.checked || w.health != health || now.Sub(w.tried) >= recheckPeriod {
+			// Look for missing replicas, because a segment that was created while servers were
+			// unresponsive or full can have too few.
 			unseen = append(unseen, tab)
 		}
 	}

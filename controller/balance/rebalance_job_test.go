@@ -82,3 +82,24 @@ func TestOvertakenMoves(t *testing.T) {
 		})
 	}
 }
+
+// A segment gets too few replicas while disks are full, which changes no server's status.
+func TestMissingReplicasAreFoundWithoutServerChanges(t *testing.T) {
+	s, job := newReplicationJob(t, 1)
+	reconcile := func() *pb.Segment {
+		for _, cmd := range s.bal.Reconcile(s.st, assign.Health{}, Limits{}, s.now) {
+			s.apply(cmd)
+		}
+		return slices.Collect(s.st.TableSegments(job.TableId))[0]
+	}
+	seg := reconcile()
+	if res := s.apply(assignments("full", []*pb.Assignment{{Segment: seg.Name, Expected: seg.Replicas, Replicas: []string{"s1"}}})[0]); res.Code != 0 {
+		t.Fatal(res.Error)
+	}
+	for _, want := range []int{1, 2} {
+		if got := reconcile().Replicas; len(got) != want {
+			t.Fatalf("got the replicas %v, want %d", got, want)
+		}
+		s.now = s.now.Add(recheckPeriod)
+	}
+}

@@ -16,6 +16,7 @@
 # directory as deep store. CLUSTER_S3 names the script that starts the S3 server: s3-local
 # (default), or versitygw, whose first build takes minutes. CLUSTER_APART=1 (needs root) runs
 # each process as a separate user and gives servers small disks, for fault injection.
+# CLUSTER_DISK_MIB (default 512) is the size of those disks.
 # CLUSTER_FLAGS_<role>, such as CLUSTER_FLAGS_broker, holds additional flags for a role.
 # ALLUVIUM_ADMIN_PASSWORD is the password of user admin (default: admin-local).
 set -euo pipefail
@@ -111,7 +112,7 @@ apart() {
   local name=$1 data=$dir/$1/data
   mkdir -p "$data"
   case $name in
-    server-*) mountpoint -q "$data" || mount -t tmpfs -o size=512m "alluvium-$name" "$data" ;;
+    server-*) mountpoint -q "$data" || mount -t tmpfs -o "size=${CLUSTER_DISK_MIB:-512}m" "alluvium-$name" "$data" ;;
   esac
   chown -R "$(user "$name")" "$data"
 }

@@ -40,7 +40,8 @@ func TestChaos(t *testing.T) {
 		must(t, err)
 	}
 	t.Logf("seed %d", seed)
-	settings, clocks := []string{Apart}, os.Getenv("CHAOS_CLOCKS") == "1"
+	disk := fmt.Sprint("CLUSTER_DISK_MIB=", 512+16*int(length.Minutes())) // the workloads add about 9 MiB per minute to each server
+	settings, clocks := []string{Apart, disk}, os.Getenv("CHAOS_CLOCKS") == "1"
 	if clocks {
 		settings = append(settings, SteppableClocks(t)...)
 	}

@@ -67,7 +67,7 @@ func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, rows txn.
 		}
 		used = max(used, stored, largeSumShare)
 	}
-	// The commit's drift counts twice: back from the merged sums to the stored ones, and forward from there.
+	// The commit's drift counts twice: a stored sum can exceed the merged sum by that much, and the commit can add as much again.
 	if room := (1-used)*rowblock.FullDrift - 2*float64(rows.Drift) - roundingDrift; check.Drift != nil && room > 0 {
 		check.Drift.Allowed = uint64(room)
 	}
@@ -78,8 +78,8 @@ func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, rows txn.
 // roundingDrift is a margin for the rounding errors in drifts and shares.
 const roundingDrift = rowblock.FullDrift >> 24
 
-// mayRestartSums reports whether rows may start a sum anew in their check, but continue it after their commit. A concurrent
-// row causes that if it is newer than a tombstone in rows, or if it keeps a key from expiring.
+// mayRestartSums reports whether the check may reset a sum that the commit later increments instead. The check resets a
+// sum if a tombstone or the TTL removes its key. A newer concurrent row can override the tombstone or prevent the expiry.
 func mayRestartSums(u *schema.UpsertConfig, rows txn.MergedRows) bool {
 	return u.TTL > 0 || (u.Compare != "" || len(u.Comparisons) > 0) && 0 < rows.Tombstones && rows.Tombstones < rows.Rows
 }

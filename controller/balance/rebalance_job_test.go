@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,5 +102,23 @@ func TestMissingReplicasAreFoundWithoutServerChanges(t *testing.T) {
 			t.Fatalf("got the replicas %v, want %d", got, want)
 		}
 		s.now = s.now.Add(recheckPeriod)
+	}
+}
+
+// A job's own timeout ends a move long before the cluster's timeout would.
+func TestJobTimeoutAbortsMoves(t *testing.T) {
+	s := newSim(t, 1)
+	s.createTable("t", 1, 2)
+	s.quiesce(100)
+	s.join()
+	s.servers["s2"].breaks = true
+	job := Rebalance(s.st.TableByName("t"), &Params{TimeoutMillis: 2 * tick.Milliseconds()}, "admin")
+	s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}})
+	for range simLimits.Timeout / tick / 2 {
+		s.step()
+	}
+	timedOut := func(j *pb.Job) bool { return j.Owner == "admin" && strings.Contains(j.Error, "timed out") }
+	if jobs := slices.Collect(s.st.Jobs()); !slices.ContainsFunc(jobs, timedOut) {
+		t.Errorf("the job did not time out: %v", jobs)
 	}
 }

@@ -67,9 +67,7 @@ func (g *heapGuard) check(heap heapState) {
 	}
 	g.canceledAt = size
 	for _, a := range busiest.statements {
-		if !a.ended.Swap(true) {
-			a.end(heapFullError())
-		}
+		a.Evict(heapFullError())
 	}
 	g.log.Warn("canceled a user's statements because the process is about to run out of memory", "user", user, "heap", Bytes(int64(size)))
 }

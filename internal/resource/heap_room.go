@@ -93,10 +93,28 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 		heap = collect()
 	}
 	if mayFail && !heap.hasRoom(n) {
+		if !heap.hasRoom(0) {
+			p.evictIdleHolder(a)
+		}
 		return heapFullError()
 	}
 	releaseFreePages(n)
 	return nil
+}
+
+// idleHolderShare is the fraction of the pool above which a user's idle sessions are blamed for a full heap.
+const idleHolderShare = 4
+
+// evictIdleHolder ends the largest session or stored result of the user who holds the most, unless that is the user of
+// a. Its charge may be too low, and it makes no reservation that could fail, so it could keep the heap full forever.
+func (p *Pool) evictIdleHolder(a *Account) {
+	largest := p.largest()
+	if largest == nil || largest.done != nil || largest.user == "" || largest.user == a.user {
+		return
+	}
+	if largest.owner.used.Load() > p.size/idleHolderShare {
+		largest.Evict(heapFullError())
+	}
 }
 
 // releasing lets one caller of releaseFreePages do the work for those that wait.

@@ -166,8 +166,8 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 		if largest == a || largest == nil || a.ended.Load() || a.Canceled() {
 			return p.overPool(a.Used())
 		}
-		if !largest.ended.Swap(true) {
-			largest.end(p.overPool(largest.Used()))
+		if !largest.ended.Load() { // every release wakes all waiters, which must not each format an error
+			largest.Evict(p.overPool(largest.Used()))
 		}
 		select {
 		case <-freed:

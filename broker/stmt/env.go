@@ -120,7 +120,7 @@ type Services struct {
 	Changes     resource.LogLimiter // limits the DDL of users other than superusers
 	PlanSeconds interface{ Observe(float64) }
 	Constraints TableCache          // compiled constraints; used by package constraint
-	MergeSlots  *resource.UserSlots // by table name instead of user name; see NewMergeSlots
+	MergeSlots  *resource.UserSlots // by table ID; see NewMergeSlots
 }
 
 // TableCache caches one value for each version of a table definition. It is emptied when it is full.

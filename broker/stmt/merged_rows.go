@@ -100,7 +100,7 @@ func (env *Env) admitMerges(ctx context.Context, t *schema.Table, rows txn.Merge
 	}
 	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
 	defer done()
-	return env.MergeSlots.Acquire(limited.Context, t.Name, slots)
+	return env.MergeSlots.Acquire(limited.Context, strconv.Itoa(int(rows.Table)), slots)
 }
 
 // largestSum returns the largest sum in the rows of t that match where, as a share of rowblock.SumLimit. The result can

@@ -48,7 +48,7 @@ func SumDrift(t *schema.Table, rows []column.Encoded) (drift uint64) {
 		if how != schema.Increment {
 			continue
 		}
-		typ, values := t.Schema.Fields[i].Type, expandRuns(rows[i])
+		typ, values := t.Schema.Fields[i].Type, rows[i].Flatten(0, rows[i].N)
 		total := 0.0
 		for row := range values.N {
 			total += magnitude(typ, values.Value(row))
@@ -73,7 +73,7 @@ const negligibleShare = 1.0 / (1 << 16)
 func largestKeyTotal(t *schema.Table, rows []column.Encoded, typ schema.Type, increments *column.Vector) (largest float64) {
 	keys := &column.Batch{N: increments.N}
 	for _, name := range t.Schema.PrimaryKey {
-		keys.Cols = append(keys.Cols, expandRuns(rows[t.Schema.Index(name)]))
+		keys.Cols = append(keys.Cols, rows[t.Schema.Index(name)].Flatten(0, keys.N))
 	}
 	totals := map[uint32]float64{}
 	for row, key := range hashKeys(keys) {
@@ -81,12 +81,6 @@ func largestKeyTotal(t *schema.Table, rows []column.Encoded, typ schema.Type, in
 		largest = max(largest, totals[key])
 	}
 	return largest
-}
-
-func expandRuns(e column.Encoded) *column.Vector {
-	values := column.New(e.Values.Type, e.N)
-	e.AppendTo(values)
-	return values
 }
 
 // magnitude returns the absolute value of an increment of type t, or infinity if SumLimit does not hold for it.

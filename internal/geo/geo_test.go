@@ -80,7 +80,7 @@ func TestWKB(t *testing.T) {
 			g := mustWKT(t, s)
 			g.SetGeography(geography)
 			for name, b := range map[string][]byte{"own": g.AppendBytes(nil), "little": g.AppendWKB(nil, false), "big": g.AppendWKB(nil, true)} {
-				back, err := ParseBytes(b)
+				back, err := ParseBytes(b, nil)
 				if err != nil {
 					t.Fatalf("%s %s: %v", s, name, err)
 				}
@@ -88,14 +88,14 @@ func TestWKB(t *testing.T) {
 					t.Errorf("%s %s: reads as %s, geography %v", s, name, got, back.Geography)
 				}
 				for n := range b {
-					if _, err := ParseBytes(b[:n]); !errors.Is(err, ErrBytes) {
+					if _, err := ParseBytes(b[:n], nil); !errors.Is(err, ErrBytes) {
 						t.Errorf("%s cut at %d: error %v", s, n, err)
 					}
 				}
 			}
 		}
 	}
-	if _, err := ParseBytes([]byte("\x01\xe9\x03\x00\x00")); !errors.Is(err, ErrUnsupported) {
+	if _, err := ParseBytes([]byte("\x01\xe9\x03\x00\x00"), nil); !errors.Is(err, ErrUnsupported) {
 		t.Errorf("POINT Z: %v", err)
 	}
 }
@@ -297,12 +297,12 @@ func FuzzParseBytes(f *testing.F) {
 		f.Add(g.AppendBytes(nil))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		g, err := ParseBytes(b)
+		g, err := ParseBytes(b, nil)
 		if err != nil {
 			return
 		}
 		own := g.AppendBytes(nil)
-		again, err := ParseBytes(own)
+		again, err := ParseBytes(own, nil)
 		if err != nil || string(again.AppendBytes(nil)) != string(own) {
 			t.Fatalf("%x reads as %x, which does not read back (%v)", b, own, err)
 		}

@@ -126,8 +126,11 @@ func appendPositions(dst []byte, o binary.AppendByteOrder, points []Point) []byt
 }
 
 // ParseBytes parses WKB or EWKB. Input that has an SRID yields a geography.
-func ParseBytes(b []byte) (*Geometry, error) {
-	r := wkbReader{b: b}
+//
+// Parts and rings can take many times the size of their encoding. Once they take much memory, ParseBytes calls
+// reserve, unless it is nil, with each further number of bytes, and fails with its error.
+func ParseBytes(b []byte, reserve func(bytes int) error) (*Geometry, error) {
+	r := wkbReader{b: b, reserve: reserve}
 	g := r.geometry(0, 0)
 	if r.err == nil && len(r.b) > 0 {
 		r.fail("%d unexpected bytes after the geometry", len(r.b))
@@ -145,6 +148,18 @@ type wkbReader struct {
 	order binary.ByteOrder
 	srid  bool
 	err   error
+
+	reserve    func(bytes int) error
+	unreserved int
+}
+
+// admitElement accounts for one more part or ring, and reports whether to read it.
+func (r *wkbReader) admitElement() bool {
+	const elementBytes, reserveBytes = 200, 256 << 10 // an element includes the copy in a growing slice
+	if r.unreserved += elementBytes; r.unreserved >= reserveBytes && r.reserve != nil && r.err == nil {
+		r.err, r.unreserved = r.reserve(r.unreserved), 0
+	}
+	return r.err == nil
 }
 
 func (r *wkbReader) fail(format string, args ...any) {
@@ -229,11 +244,11 @@ func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 	case KindLineString:
 		g.Points = r.positions(false)
 	case KindPolygon:
-		for range r.count(4) {
+		for n := r.count(4); n > 0 && r.admitElement(); n-- {
 			g.Rings = append(g.Rings, r.positions(true))
 		}
 	default:
-		for range r.count(partSize) {
+		for n := r.count(partSize); n > 0 && r.admitElement(); n-- {
 			g.Parts = append(g.Parts, r.geometry(g.Kind.element(), depth+1))
 		}
 	}

@@ -328,6 +328,9 @@ func Memoize[T any](c *Call, build func() (T, error), ks ...int) (T, error) {
 		return m, nil
 	}
 	m, err := build()
+	if err == nil {
+		err = c.Ctx.Canceled() // compiling a short pattern can take long, and may be repeated for every row
+	}
 	if err == nil && c.constArgs(ks...) {
 		c.Memo = m
 	}

@@ -18,7 +18,7 @@ func TestLeftmostFirstAgreesWithGo(t *testing.T) {
 				for _, src := range []string{"", "aaaaa", "ab abc\nAab\na", "éaé a\xc3a\xa9ab😀"} {
 					var got [][]int
 					err := re.AllLeftmostFirst([]byte(src), nil, func(m []int) error { got = append(got, m); return nil })
-					if want := re.Go().FindAllStringSubmatchIndex(src, -1); err != nil || !reflect.DeepEqual(got, want) {
+					if want := re.test.FindAllStringSubmatchIndex(src, -1); err != nil || !reflect.DeepEqual(got, want) {
 						t.Errorf("%q with flags %q and cost %d in %q: got %v, %v, want %v", pattern, flags, re.cost, src, got, err, want)
 					}
 				}

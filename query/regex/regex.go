@@ -35,6 +35,11 @@ type Regexp struct {
 	cost    int    // approximate worst-case steps per input character
 	flags   string // Go flags, prepended to each subexpression
 	linear  *linear
+
+	goSyntax     string
+	onePassBytes int // see saferegexp.Compiler.CompileParsed
+	foldedRanges int // see saferegexp.FoldedRanges
+
 	// lazy is true if the shortest match wins. anchored is true if the pattern has zero-width
 	// assertions.
 	lazy, anchored bool
@@ -59,16 +64,6 @@ const maxThreadSlots = 1 << 21
 
 func tooComplex() error {
 	return sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: regular expression is too complex")
-}
-
-// programSize estimates the instructions of an expression in Go's syntax, or returns 0 if the
-// expression is invalid.
-func programSize(text string) int {
-	tree, err := syntax.Parse(text, syntax.Perl)
-	if err != nil {
-		return 0
-	}
-	return saferegexp.ProgramSize(tree)
 }
 
 // requiredLiteral returns the longest case-sensitive ASCII string of at least two bytes at the top
@@ -100,19 +95,23 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	if saferegexp.FoldsTooMuch(re.flags + pattern) {
+	if re.foldedRanges = saferegexp.FoldedRanges(re.flags + pattern); re.foldedRanges > saferegexp.MaxFoldedRanges {
 		return nil, tooComplex()
 	}
 	text := re.flags + re.root.text(true)
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return nil, invalid(message(err))
+	}
 	// Estimate the worst-case time and memory of a search. Package regexp runs up to one NFA thread
 	// per instruction, and each thread stores the positions of all capture groups.
-	size := programSize(text)
-	re.cost = size * (1 + re.groups/16)
+	size := saferegexp.ProgramSize(tree)
+	re.goSyntax, re.cost = text, size*(1+re.groups/16)
 	if size > saferegexp.MaxInstructions || size*(re.groups+1) > maxThreadSlots {
 		return nil, tooComplex()
 	}
-	if re.test, err = regexp.Compile(text); err != nil {
-		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: %s", message(err))
+	if re.test, re.onePassBytes, err = new(saferegexp.Compiler).CompileParsed(text, tree); err != nil {
+		return nil, invalid(message(err))
 	}
 	longest := *re.test
 	re.longest = &longest
@@ -133,13 +132,32 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	return re, nil
 }
 
-// Go returns the expression translated for Go's regexp package.
-func (re *Regexp) Go() *regexp.Regexp { return re.test }
+// Compiler compiles the expressions of one value, such as a jsonpath, and limits their total cost. The zero value is
+// ready to use.
+type Compiler struct{ bytes, foldedRanges int }
+
+// Compile is like the function Compile.
+func (c *Compiler) Compile(pattern, flags string) (*Regexp, error) {
+	const maxTotalBytes = 16 << 20
+	re, err := Compile(pattern, flags)
+	if err != nil {
+		return nil, err
+	}
+	c.bytes += re.Bytes()
+	c.foldedRanges += re.foldedRanges
+	if c.bytes > maxTotalBytes || c.foldedRanges > saferegexp.MaxFoldedRanges {
+		return nil, tooComplex()
+	}
+	return re, nil
+}
+
+// GoSyntax returns the expression translated for Go's regexp package.
+func (re *Regexp) GoSyntax() string { return re.goSyntax }
 
 // Bytes estimates the memory of re. It grows as searches build automata.
 func (re *Regexp) Bytes() int {
 	const bytesPerStep = 256
-	return bytesPerStep*re.cost + 8*len(re.test.String()) + 4*int(re.transitions.Load())
+	return bytesPerStep*re.cost + 8*len(re.goSyntax) + re.onePassBytes + 4*int(re.transitions.Load())
 }
 
 // Groups returns the number of capture groups.

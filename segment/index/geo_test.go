@@ -82,7 +82,7 @@ func checkGeo(t *testing.T, x *Geo, at geo.Point, radius float64, beyond bool, v
 			continue
 		}
 		want := false
-		if g, err := geo.ParseBytes(v); err == nil {
+		if g, err := geo.ParseBytes(v, nil); err == nil {
 			d, measured, err := geo.Distance(from, g, testutil.NeverStop)
 			want = err == nil && measured && d < radius != beyond
 		}

@@ -143,7 +143,7 @@ func randomGeoCondition(t *testing.T, r *rand.Rand, geography bool, values [][]b
 		if v == nil {
 			continue
 		}
-		g, err := geo.ParseBytes(v)
+		g, err := geo.ParseBytes(v, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

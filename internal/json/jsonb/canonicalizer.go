@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// AppendCanonical appends the canonical form of a JSON document, even if the document fails Check.
+// AppendCanonical appends the canonical form of a JSON document. Of the rules of Check, only MaxGrowth applies.
 // On error it returns dst unchanged.
 func AppendCanonical(dst, s []byte) ([]byte, error) { return (&Parser{Unchecked: true}).Append(dst, s) }
 
@@ -26,7 +26,7 @@ func AppendCanonical(dst, s []byte) ([]byte, error) { return (&Parser{Unchecked:
 type Parser struct {
 	// Memory pays for sorting the members of large objects. It may be nil.
 	Memory *resource.Account
-	// Unchecked accepts documents that fail Check.
+	// Unchecked accepts documents that fail Check, unless they exceed MaxGrowth.
 	Unchecked bool
 	// MaxSlowBytes, if positive, limits the length of a document that AppendPrefix cannot convert.
 	MaxSlowBytes int

@@ -45,17 +45,23 @@ func (o Object) Get(key string) (value any, ok bool) {
 
 var errTrailing = errors.New("unexpected text after the JSON value")
 
-// Decode reads a JSON text into nil, bool, json.Number, string, []any and Object.
+// Decode reads a JSON text into nil, bool, json.Number, string, []any and Object. It fails with ErrGrowth if
+// Append would expand the numbers by more than MaxGrowth.
 func Decode(s []byte) (any, error) {
 	if !json.Valid(s) {
 		return nil, errTrailing
 	}
-	d := json.NewDecoder(bytes.NewReader(s))
+	d := &decoder{Decoder: json.NewDecoder(bytes.NewReader(s))}
 	d.UseNumber()
 	return decodeNext(d)
 }
 
-func decodeNext(d *json.Decoder) (any, error) {
+type decoder struct {
+	*json.Decoder
+	growth int // see MaxGrowth
+}
+
+func decodeNext(d *decoder) (any, error) {
 	tok, err := d.Token()
 	if err != nil {
 		return nil, err
@@ -75,10 +81,16 @@ func decodeNext(d *json.Decoder) (any, error) {
 		_, err := d.Token()
 		return out, err
 	}
+	if n, ok := tok.(json.Number); ok && strings.ContainsAny(string(n), "eE") {
+		// Append leaves the numbers unchanged that checkNumber rejects for other reasons.
+		if d.growth, _ = checkNumber([]byte(strings.TrimPrefix(string(n), "-")), d.growth); d.growth > MaxGrowth {
+			return nil, ErrGrowth
+		}
+	}
 	return tok, nil
 }
 
-func decodeObject(d *json.Decoder) (any, error) {
+func decodeObject(d *decoder) (any, error) {
 	out := Object{}
 	for d.More() {
 		key, err := d.Token()

@@ -3,6 +3,7 @@ package filter
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/geo"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -77,9 +78,10 @@ func withinRegion(col int, point, polygon plan.Expr) *geo.Region {
 	if !ok {
 		return nil
 	}
-	g, err := geo.ParseBytes(b)
+	allowance := resource.NewAccount(16 << 20)
+	g, err := geo.ParseBytes(b, func(bytes int) error { return allowance.Reserve(int64(bytes)) })
 	if err != nil {
-		return nil // per-row evaluation will report the error
+		return nil // per-row evaluation will report the error, or charge the statement for the many parts
 	}
 	return geo.Within(g)
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// recordText splits a record literal such as (a,"b c",) into exactly n fields. A NULL field is nil.
-func recordText(s []byte, n int) ([][]byte, error) {
-	fail := func(detail string) ([][]byte, error) {
+// recordText returns the field with the index at of a record literal such as (a,"b c",), which must have exactly n
+// fields. The result is nil for NULL.
+func recordText(s []byte, at, n int) ([]byte, error) {
+	fail := func(detail string) ([]byte, error) {
 		return nil, sqlerr.New(sqlerr.InvalidText, "malformed record literal: %q", s).WithDetail("%s", detail)
 	}
 	rest := bytes.TrimSpace(s)
@@ -17,19 +18,21 @@ func recordText(s []byte, n int) ([][]byte, error) {
 		return fail("Missing left parenthesis.")
 	}
 	rest = rest[1:]
-	var out [][]byte
-	for {
+	var out []byte
+	for count := 1; ; count++ {
 		field, k, ok := recordField(rest)
 		if !ok || k == len(rest) {
 			return fail("Unexpected end of input.")
 		}
-		out = append(out, field)
+		if count == at+1 {
+			out = field
+		}
 		end := rest[k]
 		rest = rest[k+1:]
 		switch {
-		case end == ')' && len(out) < n:
+		case end == ')' && count < n:
 			return fail("Too few columns.")
-		case end == ',' && len(out) == n:
+		case end == ',' && count >= n:
 			return fail("Too many columns.")
 		case end == ')':
 			if len(rest) > 0 {
@@ -72,14 +75,13 @@ func recordField(s []byte) (field []byte, length int, ok bool) {
 // fields. Casts to a table's row type use it.
 func registerRecordText(r *fn.Registry) {
 	r.Row("record_field(text,int4,int4) text", func(c *fn.Call, i int) error {
-		fields, err := recordText(c.Bytes(0, i), int(c.Int32(2, i)))
-		at := int(c.Int32(1, i))
+		field, err := recordText(c.Bytes(0, i), int(c.Int32(1, i)), int(c.Int32(2, i)))
 		switch {
 		case err != nil:
 			return err
-		case at < 0 || at >= len(fields) || fields[at] == nil:
+		case field == nil:
 			return c.PutNull()
 		}
-		return c.PutBytes(fields[at])
+		return c.PutBytes(field)
 	})
 }

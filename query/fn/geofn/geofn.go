@@ -166,9 +166,9 @@ func wktArg(c *fn.Call, i int) (*geo.Geometry, error) {
 	return g, nil
 }
 
-// ParseGeo decodes a stored geometry or geography.
-func ParseGeo(b []byte) (*geo.Geometry, error) {
-	g, err := geo.ParseBytes(b)
+// ParseGeo decodes a stored geometry or geography. See geo.ParseBytes for reserve.
+func ParseGeo(b []byte, reserve func(bytes int) error) (*geo.Geometry, error) {
+	g, err := geo.ParseBytes(b, reserve)
 	if err != nil {
 		return nil, SQLError(err)
 	}
@@ -176,7 +176,9 @@ func ParseGeo(b []byte) (*geo.Geometry, error) {
 }
 
 // GeometryArg decodes row i of argument k as a geometry.
-func GeometryArg(c *fn.Call, k, i int) (*geo.Geometry, error) { return ParseGeo(c.Bytes(k, i)) }
+func GeometryArg(c *fn.Call, k, i int) (*geo.Geometry, error) {
+	return ParseGeo(c.Bytes(k, i), c.Reserve)
+}
 
 // constGeos caches the decoded constant arguments of a binary function.
 type constGeos [2]*geo.Geometry
@@ -209,7 +211,7 @@ func pointArg(c *fn.Call, k, i int) (p geo.Point, ok bool, err error) {
 	if p, _, ok = geo.ReadPoint(b); ok {
 		return p, true, nil
 	}
-	g, err := ParseGeo(b)
+	g, err := ParseGeo(b, c.Reserve)
 	switch {
 	case err != nil:
 		return p, false, err

@@ -269,6 +269,9 @@ func (e *pathEvaluator) variable(name string, emit emitFunc) error {
 	if e.operator {
 		return emit(isUnknown.item())
 	}
+	if err := e.call.CountSteps(len(e.vars.text) / 16); err != nil {
+		return err
+	}
 	if value := e.vars.member(name); value != nil {
 		return emit(value)
 	}

@@ -23,10 +23,7 @@ func decode(c *fn.Call, text []byte) (any, error) {
 		return nil, err
 	}
 	v, err := jsonb.Decode(text)
-	if err != nil {
-		return nil, textio.InvalidJSONError("jsonb")
-	}
-	return v, nil
+	return v, textio.JSONBError(text, err)
 }
 
 // registerJSONModify registers the functions that return a modified jsonb value.

@@ -40,10 +40,14 @@ func Union(group Group, out *column.Vector) error {
 			continue
 		}
 		previous = append(previous[:0], args[0].Bytes(i)...)
-		if err := group.Check(4 * int64(len(previous))); err != nil {
+		needed := 4 * int64(len(previous))
+		if err := group.Check(needed); err != nil {
 			return err
 		}
-		g, err := geofn.ParseGeo(previous)
+		g, err := geofn.ParseGeo(previous, func(bytes int) error {
+			needed += int64(bytes)
+			return group.Check(needed)
+		})
 		if err != nil {
 			return err
 		}
@@ -111,7 +115,7 @@ func unite(check func(bytes int64) error, parts []geo.Geometry) (*geo.Geometry, 
 	if err != nil {
 		return nil, err
 	}
-	g, err := geofn.ParseGeo(union.AsBinary())
+	g, err := geofn.ParseGeo(union.AsBinary(), nil)
 	if err == nil {
 		g.SetGeography(parts[0].Geography)
 	}

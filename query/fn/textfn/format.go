@@ -1,10 +1,10 @@
 package textfn
 
 import (
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -103,11 +103,15 @@ func (f *formatter) width(s string) (n, used int, err error) {
 	if f.next >= len(f.c.Args) {
 		return 0, 0, sqlerr.New(sqlerr.InvalidParameter, "too few arguments for format()")
 	}
-	n, err = strconv.Atoi(textio.FormatValue(f.c.Ctx, f.c.Args[f.next].Value(f.row)))
-	if err != nil {
-		n = 0
+	if f.c.IsNull(f.next, f.row) {
+		return 0, used, nil
 	}
-	return n, used, nil
+	text := textio.FormatValue(f.c.Ctx, f.c.Args[f.next].Value(f.row))
+	width, err := textio.ParseText(f.c.Ctx, []byte(text), schema.Int32)
+	if err != nil {
+		return 0, 0, err
+	}
+	return int(width.I), used, f.c.CountSteps(len(text))
 }
 
 func (f *formatter) argument(s string, at int) (string, error) {

@@ -29,7 +29,7 @@ type Literals struct {
 // RegexpLiterals extracts the literals of re. It only recognizes simple cases, and otherwise
 // returns the zero value.
 func RegexpLiterals(re *regex.Regexp) Literals {
-	tree, err := syntax.Parse(re.Go().String(), syntax.Perl)
+	tree, err := syntax.Parse(re.GoSyntax(), syntax.Perl)
 	if err != nil {
 		return Literals{}
 	}

@@ -30,7 +30,7 @@ func parseJSON(s []byte) ([]byte, error) {
 // existing JSON values, and therefore does not apply CheckJSONB.
 func ParseJSONB(s []byte) ([]byte, error) {
 	doc, err := jsonb.Canonical(s)
-	return trimmed(doc), jsonbError(s, err)
+	return trimmed(doc), JSONBError(s, err)
 }
 
 // parseJSONBInput is the input function of jsonb.
@@ -50,7 +50,7 @@ func parseJSONBInput(ctx *fn.Context, s []byte) ([]byte, error) {
 	}
 	defer ctx.Account().Release(tree)
 	doc, err := new(jsonb.Parser).Append(doc[:0], s)
-	return trimmed(doc), jsonbError(s, err)
+	return trimmed(doc), JSONBError(s, err)
 }
 
 // trimmed copies doc if most of its buffer is unused, as when a repeated key has replaced a large
@@ -73,7 +73,7 @@ func CheckJSONB(v *column.Vector) error {
 			err = CheckJSONB(v.Value(i).List)
 		default:
 			doc := v.Value(i).B
-			err = jsonbError(doc, jsonb.Check(doc))
+			err = JSONBError(doc, jsonb.Check(doc))
 		}
 		if err != nil || v.Const {
 			return err
@@ -82,7 +82,8 @@ func CheckJSONB(v *column.Vector) error {
 	return nil
 }
 
-func jsonbError(doc []byte, err error) error {
+// JSONBError attaches a SQLSTATE to the error, which may be nil, that package jsonb has returned for doc.
+func JSONBError(doc []byte, err error) error {
 	switch {
 	case err == nil:
 		return nil

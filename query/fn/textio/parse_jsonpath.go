@@ -53,6 +53,7 @@ type pathToken struct {
 type pathParser struct {
 	in, rest string
 	token    pathToken
+	patterns regex.Compiler
 	size     int // bytes of the path with its numbers written out
 	// filters and subscripts count the enclosing constructs that define @ and last.
 	filters, subscripts int
@@ -195,9 +196,9 @@ func (p *pathParser) escapedRune() rune {
 		}
 	}
 	if c == 0 {
-		p.fail(jsonbError(nil, jsonb.ErrNUL))
+		p.fail(JSONBError(nil, jsonb.ErrNUL))
 	} else if !utf8.ValidRune(c) {
-		p.fail(jsonbError(nil, jsonb.ErrSurrogate))
+		p.fail(JSONBError(nil, jsonb.ErrSurrogate))
 	}
 	return c
 }
@@ -301,7 +302,7 @@ func (p *pathParser) likeRegex(operand *PathStep) *PathStep {
 		options += "i"
 	}
 	var err error
-	if s.Regexp, err = regex.Compile(pattern, options); err != nil {
+	if s.Regexp, err = p.patterns.Compile(pattern, options); err != nil {
 		p.fail(err)
 	}
 	return s
@@ -364,7 +365,7 @@ func (p *pathParser) primary() *PathStep {
 	case t.kind == pathNumber:
 		n, err := column.ParseNumeric(p.advance().text)
 		if err != nil {
-			p.fail(jsonbError(nil, jsonb.ErrNumberRange))
+			p.fail(JSONBError(nil, jsonb.ErrNumberRange))
 			break
 		}
 		text := n.String()

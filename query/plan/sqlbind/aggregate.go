@@ -419,6 +419,10 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 	if len(f.Args) != len(f.AggOrder) {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
+	const maxArgs = 100 // as in PostgreSQL; the expansion is quadratic
+	if len(f.Args)+len(f.AggOrder) > maxArgs {
+		return nil, sqlerr.New(codeTooManyArguments, "cannot pass more than %d arguments to %s", maxArgs, name).At(int(f.Location))
+	}
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
 			"column references are not supported as direct arguments of %s when the query uses grouping sets", name).At(int(f.Location))

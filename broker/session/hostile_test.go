@@ -112,6 +112,10 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"format widths":     "SELECT format(repeat('%2$*1$s', 100000), repeat('0', 4000000), '')",
 		"jsonpath variables": "SELECT jsonb_path_exists(to_jsonb(array_fill(0, ARRAY[100000])), '$[*] ? (@ == $k49999)', " +
 			`'{` + numbered(50_000, `"k#": 1`) + "}')",
+		"submatches":     "SELECT regexp_match('b', '(?:()' || repeat('a?', 15000) || '(b))')",
+		"padded minimum": "SELECT min(('0' || repeat(' ', (i = 1)::int * 3000000))::bpchar) IS NULL FROM generate_series(1, 100000) i",
+		"sparse sketches": pinot + "SELECT frequentStringsSketch(hexToBytes('04010a1212000000' || repeat('0100000000000000', 2) || " +
+			"'000000000000000001000000000000000100000061')) FROM generate_series(1, 100000)",
 		"strpos":          "SELECT strpos(" + text + ", " + part + ")",
 		"replace":         "SELECT replace(" + text + ", " + part + ", '')",
 		"string_to_array": "SELECT string_to_array(" + text + ", " + part + ")",
@@ -153,6 +157,21 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 	}
 }
 
+func TestChainOfMinusParsesInLinearTime(t *testing.T) {
+	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
+	mustAsk(t, s, "SET dialect = pinot")
+	parse := func(operators int) time.Duration {
+		start := testutil.CPUTime()
+		if _, err := s.Parse("SELECT greatest(" + numbered(5000, "c#") + ")" + strings.Repeat(" MINUS SELECT 1", operators)); err != nil {
+			t.Fatal(err)
+		}
+		return testutil.CPUTime() - start
+	}
+	if one, many := parse(1), parse(1000); many > 20*one+time.Second {
+		t.Errorf("1,000 operators took %v of CPU time, and one took %v", many, one)
+	}
+}
+
 // Each of these inputs expands to many times its size, and must be rejected before it has.
 func TestExpansionsAreLimited(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})
@@ -175,6 +194,9 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT json_strip_nulls(concat('[', repeat('1e999,', 50000), '1]')::json)", want: "54000"},
 		{text: "SELECT st_geomfromwkb(decode('000000000700020000' || repeat('000000000700000000', 131072), 'hex'))", want: sqlerr.OutOfMemory},
 		{text: "SELECT rank(" + numbered(51, "1") + ") WITHIN GROUP (ORDER BY " + numbered(51, "n") + ") FROM numbers", want: "54023"},
+		{text: "SELECT 1 LIMIT" + strings.Repeat(",", 200_000), want: sqlerr.OutOfMemory},
+		{text: "SELECT regexp_like('a', 'a', repeat('i', 100000))", want: sqlerr.InvalidRegexp},
+		{text: "SELECT st_geomfromtext('LINESTRING(' || repeat('5e-324 5e-324,', 5001) || '0 0)')", want: sqlerr.InvalidText},
 		{text: "SELECT format('%*s', 'wide', 'x')", want: sqlerr.InvalidText},
 		{text: "SELECT st_geomfromtext('MULTIPOINT(' || repeat('1 1,', 200000) || '1 1)')", want: sqlerr.OutOfMemory},
 		{text: `SELECT * FROM json_to_record('{"a":[` + strings.Repeat("1,", 200) + `1]}') t(a char(1000000)[])`, want: sqlerr.OutOfMemory},

@@ -84,6 +84,10 @@ func ParseWKT(text string) (*Geometry, error) {
 
 var errNesting = fmt.Errorf("collections are nested more than %d levels deep", maxNesting)
 
+// maxSubnormals limits the subnormal coordinates of a text. Parsing one takes a thousand times as long as usual, and
+// the parser cannot be interrupted.
+const maxSubnormals = 10_000
+
 // normalizeWKT prepares text for simplefeatures, whose parser recurses without a limit, requires
 // EMPTY in upper case, and scans numbers as Go literals: it rejects +1 and 08, but accepts 0x1p2.
 func normalizeWKT(text string) (string, error) {
@@ -95,7 +99,7 @@ func normalizeWKT(text string) (string, error) {
 		}
 		text = rest
 	}
-	out, depth := make([]byte, 0, len(text)), 0
+	out, depth, subnormals := make([]byte, 0, len(text)), 0, 0
 	for text != "" {
 		n := 1 // length of the token
 		switch c := text[0]; {
@@ -120,6 +124,11 @@ func normalizeWKT(text string) (string, error) {
 			x, err := strconv.ParseFloat(text[:n], 64)
 			if err != nil {
 				return "", fmt.Errorf("unexpected text %.20q", text)
+			}
+			if math.Abs(x) < 0x1p-1022 && strings.ContainsAny(text[:n], "123456789") {
+				if subnormals++; subnormals > maxSubnormals {
+					return "", fmt.Errorf("more than %d coordinates are too close to zero", maxSubnormals)
+				}
 			}
 			out = append(strconv.AppendFloat(out, x, 'g', -1, 64), ' ')
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // Spec is a resolved aggregate call: the function, its argument types and its constant parameters.
@@ -46,14 +47,20 @@ func (l Limits) check() error {
 	return l.Check()
 }
 
-// wideStep is the number of rows with wide numerics between two checks. Squaring one can take milliseconds.
-const wideStep = 32
+// slowStep is the number of slow rows between two checks.
+const slowStep = 32
+
+// hasSlowRows reports whether one row of v can take milliseconds. That is the time to square a wide numeric, or to
+// compare even a short structured value with a large one in the state.
+func hasSlowRows(v *column.Vector) bool {
+	return v.Wide() || kernel.IsStructured(schema.Type{ID: v.Type.ID})
+}
 
 // Update is like acc.Update, but stops within a slow batch if check returns an error.
 func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, check func() error) error {
 	step := max(fn.WideBytes/max(fn.ConstantBytes(args), 1), 1) // a constant is read, or even copied, for each row
-	if slices.ContainsFunc(args, (*column.Vector).Wide) {
-		step = min(step, wideStep)
+	if slices.ContainsFunc(args, hasSlowRows) {
+		step = min(step, slowStep)
 	} else if n < step {
 		return acc.Update(groups, n, args)
 	}

@@ -53,7 +53,7 @@ func TestDFAAgreesWithGeneralEngine(t *testing.T) {
 				t.Fatalf("%q (%s) in %q: got %v %v, want %v %v", pattern, flags, string(text), found, got, wantFound, want)
 			}
 		}
-		if fast.root.forward(fast).dfa != nil {
+		if fast.whole().dfa != nil {
 			built++
 		}
 	}

@@ -1,8 +1,10 @@
 package regex
 
+import "strings"
+
 // dissect assigns the capture groups within n, which must match src[i:j].
 func (r *run) dissect(n *node, i, j int) {
-	if !n.hasGroup() {
+	if r.err != nil || !n.hasGroup() {
 		return
 	}
 	switch n.kind {
@@ -92,7 +94,7 @@ func (r *run) clearGroups(n *node) {
 
 func (r *run) matches(n *node, i, j int) bool {
 	found := false
-	n.forward(r.re).reach(r, i, j, func(at int) bool {
+	r.automaton(n, false).reach(r, i, j, func(at int) bool {
 		found = at == j
 		return !found
 	})
@@ -103,18 +105,48 @@ func (r *run) matches(n *node, i, j int) bool {
 // the highest offset, or the lowest if first is lazy. If some is true, first must match a non-empty
 // string.
 func (r *run) splitPoint(first, rest *node, i, j int, some bool) int {
+	if !r.tick((j - i) / 64) {
+		return -1
+	}
 	reached := make([]bool, j-i+1)
-	first.forward(r.re).reach(r, i, j, func(at int) bool {
+	r.automaton(first, false).reach(r, i, j, func(at int) bool {
 		reached[at-i] = at > i || !some
 		return true
 	})
 	isLazy := first.preference() == lazy
 	found := -1
-	rest.backward(r.re).reach(r, j, i, func(at int) bool {
+	r.automaton(rest, true).reach(r, j, i, func(at int) bool {
 		if reached[at-i] {
 			found = at
 		}
 		return found < 0 || isLazy
 	})
 	return found
+}
+
+// maxAutomatonBytes limits the automata that a Regexp keeps for its subexpressions. A sequence needs one for each of its
+// suffixes, so their total size is quadratic.
+const maxAutomatonBytes = 8 << 20
+
+// automaton returns the automaton that matches n from left to right, or from right to left if backward is true.
+func (r *run) automaton(n *node, backward bool) *automaton {
+	cached := &n.forward
+	if backward {
+		cached = &n.backward
+	}
+	if a := cached.Load(); a != nil {
+		return a
+	}
+	var text strings.Builder
+	n.write(&text, false, backward)
+	a := newAutomaton(r.re.flags+text.String(), backward)
+	const bytesPerInstruction = 160
+	bytes := bytesPerInstruction*len(a.prog.Inst) + text.Len()
+	r.tick(bytes + r.re.foldedRanges*stepsPerCancelCheck)
+	if n.temporary {
+		cached.Store(a)
+	} else if r.re.automatonBytes.Load() < maxAutomatonBytes && cached.CompareAndSwap(nil, a) {
+		r.re.automatonBytes.Add(int64(bytes))
+	}
+	return a
 }

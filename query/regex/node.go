@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 type nodeKind uint8
@@ -38,10 +39,12 @@ type node struct {
 	// exact is true for {m}, which inherits the greediness of its operand.
 	exact, lazy bool
 
-	once struct{ forward, backward, rests sync.Once }
-	to   *automaton // matches this subexpression from left to right; see forward
-	back *automaton // matches this subexpression from right to left; see backward
-	tail []*node    // for a sequence, tail[i] is the concatenation of parts[i:]
+	// temporary is true if the node lives only as long as one search.
+	temporary bool
+
+	forward, backward atomic.Pointer[automaton] // see run.automaton
+	tailOnce          sync.Once
+	tail              []*node // for a sequence, tail[i] is the concatenation of parts[i:]
 }
 
 // preference follows PostgreSQL's rules: an atom has no preference, a concatenation takes the first
@@ -142,25 +145,9 @@ func (n *node) quantifier() string {
 	return fmt.Sprintf("{%d,%d}", n.min, n.max)
 }
 
-// forward returns the lazily compiled forward automaton of n.
-func (n *node) forward(re *Regexp) *automaton {
-	n.once.forward.Do(func() { n.to = newAutomaton(re.flags+n.text(false), false) })
-	return n.to
-}
-
-// backward returns the lazily compiled reverse automaton of n.
-func (n *node) backward(re *Regexp) *automaton {
-	n.once.backward.Do(func() {
-		var b strings.Builder
-		n.write(&b, false, true)
-		n.back = newAutomaton(re.flags+b.String(), true)
-	})
-	return n.back
-}
-
 // rest returns the concatenation of n.parts[from:].
 func (n *node) rest(from int) *node {
-	n.once.rests.Do(func() {
+	n.tailOnce.Do(func() {
 		for i := range n.parts {
 			n.tail = append(n.tail, &node{kind: sequence, parts: n.parts[i:]})
 		}
@@ -174,10 +161,10 @@ func (n *node) less() *node {
 		if n.min == 0 {
 			return n
 		}
-		n.once.rests.Do(func() {
-			n.tail = []*node{{kind: repeated, parts: n.parts, max: -1, lazy: n.lazy}}
+		n.tailOnce.Do(func() {
+			n.tail = []*node{{kind: repeated, parts: n.parts, max: -1, lazy: n.lazy, temporary: n.temporary}}
 		})
 		return n.tail[0]
 	}
-	return &node{kind: repeated, parts: n.parts, min: max(n.min-1, 0), max: max(n.max-1, -1), lazy: n.lazy}
+	return &node{kind: repeated, parts: n.parts, min: max(n.min-1, 0), max: max(n.max-1, -1), lazy: n.lazy, temporary: true}
 }

@@ -45,6 +45,8 @@ type Regexp struct {
 	lazy, anchored bool
 	// words is true if the pattern has word boundaries, which Go supports only for ASCII.
 	words bool
+	// whole returns the forward automaton of root.
+	whole func() *automaton
 	// unanchored returns a DFA that finds a match starting at any offset, or nil if the DFA would
 	// be too large.
 	unanchored func() *dfa
@@ -53,6 +55,7 @@ type Regexp struct {
 	// searches counts the searches until it reaches hotSearches, when DFAs are enabled. transitions
 	// is the total size of the DFAs, which maxTransitions limits.
 	searches, transitions atomic.Int32
+	automatonBytes        atomic.Int64 // see maxAutomatonBytes
 }
 
 // maxBytes is the maximum length of a pattern.
@@ -88,7 +91,7 @@ func (re *Regexp) slow(n int) bool { return n >= largeText || n*re.cost >= maxUn
 // functions: i, c, n, m, s, p, w, x and q. It rejects back references, lookaround and collating
 // elements as unsupported.
 func Compile(pattern, flags string) (*Regexp, error) {
-	if len(pattern) > maxBytes {
+	if max(len(pattern), len(flags)) > maxBytes {
 		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: longer than %d bytes", maxBytes)
 	}
 	re, err := parse(pattern, flags)
@@ -122,8 +125,9 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	re.words = re.root.hasWordBoundary()
 	re.linear = newLinear(text)
 	re.required = sync.OnceValue(func() []byte { return requiredLiteral(text) })
+	re.whole = sync.OnceValue(func() *automaton { return newAutomaton(re.flags+re.root.text(false), false) })
 	re.unanchored = sync.OnceValue(func() *dfa {
-		a := re.root.forward(re)
+		a := re.whole()
 		if a.prog.StartCond()&syntax.EmptyBeginText == 0 {
 			a = newAutomaton(re.flags+"(?s:.)*(?:"+re.root.text(false)+")", false)
 		}
@@ -157,7 +161,7 @@ func (re *Regexp) GoSyntax() string { return re.goSyntax }
 // Bytes estimates the memory of re. It grows as searches build automata.
 func (re *Regexp) Bytes() int {
 	const bytesPerStep = 256
-	return bytesPerStep*re.cost + 8*len(re.goSyntax) + re.onePassBytes + 4*int(re.transitions.Load())
+	return bytesPerStep*re.cost + 8*len(re.goSyntax) + re.onePassBytes + int(re.automatonBytes.Load()) + 4*int(re.transitions.Load())
 }
 
 // Groups returns the number of capture groups.
@@ -205,7 +209,7 @@ func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, 
 		// search below is heap-allocated.
 		r := run{re: re, src: src, stop: stop}
 		var ok bool
-		if m[0], m[1], ok = re.root.forward(re).determinize(re).span(&r, from); ok {
+		if m[0], m[1], ok = re.whole().determinize(re).span(&r, from); ok {
 			return m[0] >= 0 && r.err == nil, r.err
 		}
 		useDFA = false

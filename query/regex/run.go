@@ -40,7 +40,7 @@ func (r *run) tick(steps int) bool {
 func (r *run) span(from int) (start, end int) {
 	re := r.re
 	if r.useDFA {
-		if start, end, ok := re.root.forward(re).determinize(re).span(r, from); ok {
+		if start, end, ok := re.whole().determinize(re).span(r, from); ok {
 			return start, end
 		}
 	}
@@ -54,7 +54,7 @@ func (r *run) span(from int) (start, end int) {
 		return -1, -1
 	}
 	if re.lazy {
-		re.root.forward(re).reach(r, start, len(r.src), func(at int) bool {
+		re.whole().reach(r, start, len(r.src), func(at int) bool {
 			end = at
 			return false
 		})
@@ -91,7 +91,7 @@ func (r *reader) ReadRune() (rune, int, error) {
 
 // search tries each start offset. It is the fallback for anchors that Go's engine cannot evaluate.
 func (r *run) search(from int) (start, end int) {
-	p := r.re.root.forward(r.re)
+	p := r.re.whole()
 	for start = from; r.tick(1); {
 		end = -1
 		p.reach(r, start, len(r.src), func(at int) bool {

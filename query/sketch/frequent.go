@@ -1,7 +1,9 @@
 package sketch
 
 import (
+	"bytes"
 	"encoding/binary"
+	"math/bits"
 
 	"github.com/apache/datasketches-go/common"
 	"github.com/apache/datasketches-go/frequencies"
@@ -55,7 +57,7 @@ func (s *FrequentLongs) Add(v *column.Vector, i int) { _ = s.s.Update(v.Value(i)
 
 // Merge implements Sketch.
 func (s *FrequentLongs) Merge(b []byte) error {
-	return mergeFrequent(b, func() error {
+	return mergeFrequent(b, func(b []byte) error {
 		other, err := frequencies.NewLongsSketchFromSlice(b)
 		if err == nil {
 			_, err = s.s.Merge(other)
@@ -64,14 +66,20 @@ func (s *FrequentLongs) Merge(b []byte) error {
 	})
 }
 
-func mergeFrequent(b []byte, merge func() error) error {
+func mergeFrequent(b []byte, merge func([]byte) error) error {
 	if len(b) == 0 {
 		return nil
 	}
 	if err := checkFrequent(b); err != nil {
 		return err
 	}
-	return safeDecode(b, frequentKind, merge)
+	// The library allocates and scans a table of the declared size, which can be megabytes for one item.
+	const slackBits = 4
+	if enough := byte(bits.Len(uint(len(b))) + slackBits); b[4] > enough {
+		b = bytes.Clone(b)
+		b[4] = enough
+	}
+	return safeDecode(b, frequentKind, func() error { return merge(b) })
 }
 
 // Append implements Sketch.
@@ -106,7 +114,7 @@ func (s *FrequentStrings) Add(v *column.Vector, i int) {
 
 // Merge implements Sketch.
 func (s *FrequentStrings) Merge(b []byte) error {
-	return mergeFrequent(b, func() error {
+	return mergeFrequent(b, func(b []byte) error {
 		if len(b) > 8 {
 			for texts := b[32+8*binary.LittleEndian.Uint32(b[8:]):]; len(texts) > 0; {
 				n := int(binary.LittleEndian.Uint32(texts))

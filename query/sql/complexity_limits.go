@@ -92,9 +92,13 @@ func treeBytes(text string) (written, expanded int64) {
 	var buf [longestKeyword]byte
 	s, expands := scanner{text: text}, false
 	var before token
+	free := 0 // each other token pays for one comma and one parenthesis, which is enough for valid SQL
 	for t := s.next(); t.kind != tokEnd; before, t = t, s.next() {
-		if t.kind != ',' && t.kind != ')' {
+		if (t.kind == ',' || t.kind == ')') && free > 0 {
+			free--
+		} else {
 			written += bytesPerToken * int64(1+attachedSigns(text, t))
+			free += 2
 		}
 		switch string(lowerWord(buf[:0], text, t)) {
 		case "valid_time", "contains", "overlaps", "equals", "precedes", "succeeds":

@@ -61,15 +61,25 @@ func NodeLoc(n *pg.Node) int {
 	return -1
 }
 
-// locationRange returns the first and the last location in a syntax tree.
-func locationRange(m protoreflect.Message) (first, last int) {
+// locationRanges caches the ranges of queries. Without it, examining each set operation of a chain would
+// take quadratic time.
+type locationRanges map[*pg.SelectStmt][2]int
+
+// of returns the first and the last location in a syntax tree.
+func (r locationRanges) of(m protoreflect.Message) (first, last int) {
+	if node, ok := m.Interface().(*pg.SelectStmt); ok {
+		if known, ok := r[node]; ok {
+			return known[0], known[1]
+		}
+		defer func() { r[node] = [2]int{first, last} }()
+	}
 	first = math.MaxInt
 	if fd := m.Descriptor().Fields().ByName("location"); fd != nil && m.Get(fd).Int() > 0 {
 		first = int(m.Get(fd).Int())
 		last = first
 	}
 	EachChild(m, func(child protoreflect.Message) {
-		a, b := locationRange(child)
+		a, b := r.of(child)
 		first, last = min(first, a), max(last, b)
 	})
 	return first, last

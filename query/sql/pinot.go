@@ -159,18 +159,18 @@ func pinotMinus(s *source, toks []token, i int) (int, error) {
 
 // expandMinuses turns the unions that pinotMinus wrote into EXCEPT. A set operation has no
 // location, but its operator lies between the locations of its two operands.
-func (s *source) expandMinuses(m protoreflect.Message) {
+func (s *source) expandMinuses(m protoreflect.Message, ranges locationRanges) {
 	if len(s.minuses) == 0 {
 		return
 	}
-	EachChild(m, s.expandMinuses)
+	EachChild(m, func(child protoreflect.Message) { s.expandMinuses(child, ranges) })
 	sel, _ := m.Interface().(*pg.SelectStmt)
 	if sel.GetOp() != pg.SetOperation_SETOP_UNION {
 		return
 	}
-	_, after := locationRange(sel.Larg.ProtoReflect())
-	before, _ := locationRange(sel.Rarg.ProtoReflect())
-	if slices.ContainsFunc(s.minuses, func(at int) bool { return after < at && at < before }) {
+	_, after := ranges.of(sel.Larg.ProtoReflect())
+	before, _ := ranges.of(sel.Rarg.ProtoReflect())
+	if next, _ := slices.BinarySearch(s.minuses, after+1); next < len(s.minuses) && s.minuses[next] < before {
 		sel.Op = pg.SetOperation_SETOP_EXCEPT
 	}
 }

@@ -85,14 +85,17 @@ type JoinClauses struct {
 
 // JoinOf returns the extensions of a join.
 func (s *Statement) JoinOf(j *pg.JoinExpr) JoinClauses {
+	end, start := -1, -1
 	for at, e := range s.extensions {
 		if e.Kind != extJoin {
 			continue
 		}
 		// A JoinExpr has no source location. Identify its JOIN keyword as the one that lies between
 		// the locations of the two inputs.
-		_, end := locationRange(j.Larg.ProtoReflect())
-		start, _ := locationRange(j.Rarg.ProtoReflect())
+		if end < 0 {
+			_, end = locationRanges{}.of(j.Larg.ProtoReflect())
+			start, _ = locationRanges{}.of(j.Rarg.ProtoReflect())
+		}
 		if end < at && at < start {
 			return JoinClauses{e.Text, e.Tolerance, e.Match}
 		}

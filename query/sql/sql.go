@@ -153,7 +153,7 @@ func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, 
 	}
 	src.expandJunctions(tree.ProtoReflect())
 	src.expandUsers(tree.ProtoReflect())
-	src.expandMinuses(tree.ProtoReflect())
+	src.expandMinuses(tree.ProtoReflect(), locationRanges{})
 	if err := src.expandEverys(tree); err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ type source struct {
 	summary summary
 	// junctions are Pinot's AND(…) and OR(…), by offset.
 	junctions map[int]pg.BoolExprType
-	// minuses are the offsets of Pinot's MINUS operators.
+	// minuses are the ascending offsets of Pinot's MINUS operators.
 	minuses []int
 	// users is true if Pinot SQL contains the word USER.
 	users bool

@@ -26,8 +26,8 @@ const (
 
 // cachedRegexpBytes returns the size of regexps, which the caller has locked.
 func cachedRegexpBytes() (n int) {
-	for _, re := range regexps.m {
-		n += re.Bytes()
+	for key, re := range regexps.m {
+		n += len(key) + re.Bytes()
 	}
 	return n
 }

@@ -341,6 +341,42 @@ func TestMasksRevealNoValues(t *testing.T) {
 	f.want(f.admin, "CREATE MASK ids ON people (n) AS NULL", "ERROR 0A000")
 }
 
+func TestErrorsQuoteNoHiddenValues(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE levels AS SELECT 1 AS n", "CREATE TABLE pins AS SELECT 1 AS id, 'secret' AS pin",
+		"CREATE TABLE copies (pin text)", "GRANT SELECT, INSERT ON levels, copies TO ann",
+		"CREATE FUNCTION level_of(code text) RETURNS text LANGUAGE sql STABLE AS 'SELECT max(n)::text FROM levels WHERE n = code::int'")
+	ann := login(t, f.node, "ann")
+	const table = "CREATE TABLE @ AS SELECT * FROM pins; "
+	const mask, policy = table + "CREATE MASK m ON @ (pin) AS ", table + "ALTER TABLE @ ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON @ USING "
+	define := func(name, statements string) {
+		run(t, f.admin, strings.Split(strings.ReplaceAll(statements+"; GRANT SELECT ON @ TO ann", "@", name), "; ")...)
+	}
+	for i, definition := range []string{
+		mask + "(level_of(pin))",
+		mask + "(CASE WHEN level_of('1') = '1' THEN pin::int::text END)",
+		mask + "((pin || level_of('1'))::regclass::text)",
+		policy + "(pin::int IN (SELECT n FROM levels))",
+		policy + "(EXISTS (SELECT FROM levels WHERE n < pin::int))",
+		policy + "(pin::int > random())",
+		"CREATE VIEW @ WITH (security_barrier) AS SELECT (pin::int % 10)::text AS pin FROM pins",
+	} {
+		name := fmt.Sprint("hiding", i)
+		define(name, definition)
+		for _, statement := range []string{"SELECT pin FROM ", "INSERT INTO copies SELECT pin FROM "} {
+			if _, err := ann.Exec(t.Context(), statement+name); err == nil || !strings.Contains(err.Error(), "failed for a row") {
+				t.Errorf("%s: %s: %v", definition, statement, err)
+			}
+		}
+	}
+
+	// A policy that cannot fail leaves the user's errors intact.
+	define("shown", policy+"(id IN (SELECT n FROM levels WHERE n::text <> current_user))")
+	if _, err := ann.Exec(t.Context(), "SELECT pin::int FROM shown"); err == nil || !strings.Contains(err.Error(), "secret") {
+		t.Errorf("the error for a visible value: %v", err)
+	}
+}
+
 // The dictionary of a consuming segment has values in the order of their first row, hidden or not.
 func TestAnyValueRevealsNoHiddenValues(t *testing.T) {
 	f := newRollupFixture(t)

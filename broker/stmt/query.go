@@ -3,6 +3,7 @@ package stmt
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -45,21 +46,32 @@ func (env *Env) RunPlan(ex *Execution, p *Prepared, root plan.Node, opts rel.Env
 		}
 	}
 	opts.Leaves, opts.Spill = ex.Runner, env.Spill.For(env.Authz.User)
-	if len(p.Query.Access) == 0 {
+	if len(p.Query.Access) == 0 && !p.Query.QuotesHidden {
 		return rel.Run(ex.FnCtx, root, opts)
 	}
 	watch := env.Authz.NewWatch(p.Query)
 	rows, err := rel.Run(ex.FnCtx, root, opts)
 	if err != nil {
-		return nil, cmp.Or(watch.Check(), err)
+		return nil, cmp.Or(watch.Check(), withoutHiddenValues(p.Query, err))
 	}
-	return &watchedRows{rows, watch}, nil
+	return &watchedRows{rows, watch, p.Query}, nil
+}
+
+// withoutHiddenValues keeps only the SQLSTATE of a run-time error of q that may quote a hidden value. The optimizer
+// mixes the user's expressions with those of policies, so this also applies to the errors of the user's expressions.
+func withoutHiddenValues(q *compiler.Query, err error) error {
+	if !q.QuotesHidden || !strings.HasPrefix(sqlerr.Code(err), "22") && !plan.IsNameError(err) {
+		return err
+	}
+	return sqlerr.New(sqlerr.Code(err), "an expression of the query, or of a policy, mask or view, failed for a row").
+		WithDetail("The reason is withheld, because it could quote a value that you may not read.")
 }
 
 // watchedRows fails once the access rules that its plan enforces are out of date.
 type watchedRows struct {
 	rel.Rows
 	watch *authz.Watch
+	query *compiler.Query
 }
 
 // Next implements rel.Rows. It also withholds errors and the end of the rows, because both can reveal hidden rows.
@@ -68,7 +80,7 @@ func (r *watchedRows) Next() (*column.Batch, error) {
 	if denied := r.watch.Check(); denied != nil {
 		return nil, denied
 	}
-	return b, err
+	return b, withoutHiddenValues(r.query, err)
 }
 
 // Query runs a query on behalf of an enclosing statement. Closing the returned rows does not end

@@ -71,6 +71,8 @@ type Query struct {
 	// HidesAboveScans is true if hidden data may leave a table scan, because a mask, a security barrier or a confinement
 	// applies. Otherwise each policy is part of the filter of its scan, and all other operators see only visible rows.
 	HidesAboveScans bool
+	// QuotesHidden is true if a policy, a mask or a view can raise an error that quotes a value which it hides.
+	QuotesHidden bool
 	// Access holds, by OID, a fingerprint of the access rules that the plan enforces for a relation. They
 	// are known to be current while the catalog has the version AccessVersion. The broker sets both.
 	Access        map[uint32]string
@@ -210,6 +212,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	maps.Copy(p.Sizes, trials.Sizes)
 	q := &Query{
 		HidesAboveScans: b.HidesAboveScans,
+		QuotesHidden:    b.QuotesHidden,
 
 		Root:          root,
 		Columns:       root.Columns(),

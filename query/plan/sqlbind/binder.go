@@ -88,7 +88,7 @@ type Result struct {
 	Reads, Calls                                   []uint32
 	Unchecked                                      []plan.SideEffect
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
-	NoHistory, HidesAboveScans                     bool
+	NoHistory, HidesAboveScans, QuotesHidden       bool
 	// PolicyTables has the IDs of the tables to which a row policy or a token's filter applies.
 	PolicyTables []uint32
 }
@@ -97,6 +97,7 @@ func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
 		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Calls: b.calls, Unchecked: b.unchecked,
 		HidesAboveScans: b.hidesAboveScans,
+		QuotesHidden:    b.quotesHidden,
 		Hides:           b.hides, PolicyTables: b.policyTables, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }

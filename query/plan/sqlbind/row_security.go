@@ -50,6 +50,7 @@ type securityState struct {
 	// the expression of a policy or mask reads a stored table.
 	hides, policyReads bool
 	hidesAboveScans    bool     // see compiler.Query.HidesAboveScans
+	quotesHidden       bool     // see compiler.Query.QuotesHidden
 	policyTables       []uint32 // see Result.PolicyTables
 	noHistory          bool     // see compiler.Query.NoHistory
 }
@@ -242,6 +243,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 			b.makeBarrier(sub, leaky)
 		}
 	}
+	b.quotesHidden = b.quotesHidden || mayQuoteValues(sub)
 	outer := logical.NewQueryRelation(inner.Name, sub)
 	logical.Substitute(q, func(e plan.Expr) plan.Expr {
 		if v, ok := e.(*logical.ColumnVar); ok && v.Rel == inner {
@@ -251,6 +253,19 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 	})
 	ri.item.Rel = outer
 	return nil
+}
+
+// mayQuoteValues reports whether q can raise an error that quotes a value of its input. Unlike norm.CanFail, it
+// includes uncorrelated subqueries, and ignores that a scalar subquery can have too many rows.
+func mayQuoteValues(q *logical.Query) (found bool) {
+	visit := func(e plan.Expr) bool {
+		agg, isAgg := e.(*logical.AggExpr)
+		found = found || isAgg && norm.AggregateCanFail(agg.Call) || plan.NodeCanFail(e) && !norm.FoldsAtBind(e)
+		return !found && !plan.CatchesErrors(e)
+	}
+	eachQuery(q, func(part *logical.Query) { part.EachSlot(func(e *plan.Expr) { plan.Walk(*e, visit) }) })
+	eachRelation(q, func(rel *logical.Relation) { found = found || rel.Call != nil })
+	return found
 }
 
 // makeBarrier makes a subquery a security barrier. leaky is true if the statement has predicates

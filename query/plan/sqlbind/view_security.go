@@ -62,6 +62,7 @@ func (b *binder) protectView(v *plan.View, q *logical.Query, tables []uint32, re
 		return viewDenied(v, "a policy or mask could change which data the view hides")
 	}
 	b.markViewFilters(v, q)
+	b.quotesHidden = b.quotesHidden || mayQuoteValues(q)
 	switch {
 	case !v.Materialized && len(tables) < 2 && !combinesRows(q):
 		return nil

@@ -99,3 +99,29 @@ func testPurgeOfPartialRowsNeedsAPause(t *testing.T) {
 	c.post("/tables/events/pauseConsumption", "", http.StatusOK)
 	c.post("/v1/tables/events/purge", `{"where":"n = 1"}`, http.StatusOK)
 }
+
+func TestReplayWarnsOfPurgedRows(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 100, "")
+		c.add(0, 0, 100)
+		c.awaitDurable(1)
+		warns := func(path, body string) bool {
+			var response any
+			c.callJSON("POST", path, body, &response)
+			return strings.Contains(fmt.Sprint(response), "restores purged rows")
+		}
+		previewWarns := func() bool { return warns("/v1/tables/events/offsets?dryRun=true", `{"to":"smallest"}`) }
+		if previewWarns() {
+			t.Error("the preview warns before the purge")
+		}
+		c.startMinion()
+		c.post("/v1/tables/events/purge", `{"where":"n = 7"}`, http.StatusOK)
+		eventually(t, "the preview warns", previewWarns)
+		time.Sleep(3 * time.Minute) // a purge that is still running also rewrites replayed segments
+		c.post("/tables/events/pauseConsumption", "", http.StatusOK)
+		if !warns("/tables/events/resumeConsumption?consumeFrom=smallest", "") {
+			t.Error("resuming from the start does not warn")
+		}
+		c.awaitEvents(100)
+	})
+}

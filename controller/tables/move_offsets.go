@@ -36,6 +36,18 @@ const (
 	moveNone     = "none"
 )
 
+// purgedRowsWarning is part of the note of a move that may replay the records of purged rows. As in Pinot, a purge
+// does not filter the stream. The cluster state does not record which rows were removed by an erasure, which does.
+const purgedRowsWarning = "warning: the replay restores purged rows, unless `alluvium privacy erase` removed them; repeat the purge or ERASE afterwards"
+
+// WithPurgeWarning returns summary, which describes p, with a warning if p may restore purged rows.
+func WithPurgeWarning(summary string, p *rest.MovePlan) string {
+	if slices.ContainsFunc(p.Moves, func(m rest.PartitionMove) bool { return strings.Contains(m.Note, purgedRowsWarning) }) {
+		return summary + " (" + purgedRowsWarning + ")"
+	}
+	return summary
+}
+
 // moveProblem describes the partitions whose offsets cannot be moved, or returns "" if there are
 // none.
 func moveProblem(p *rest.MovePlan) string {
@@ -175,6 +187,9 @@ func planReread(
 			if bytes.Compare(seg.StartOffset, o.At) < 0 {
 				notes = append(notes, "only whole segments can be replaced, so the replay starts at offset "+seg.StartOffsetText)
 			}
+		}
+		if seg.Purged > 0 && !slices.Contains(notes, purgedRowsWarning) {
+			notes = append(notes, purgedRowsWarning)
 		}
 		m.Segments = append(m.Segments, seg.Name)
 		m.Rows += rows

@@ -75,8 +75,12 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 	}
 	plan := &rest.MovePlan{Table: tab.Name, Moves: []rest.PartitionMove{}}
 	var ranges []*pb.OffsetRange
+	purged := slices.ContainsFunc(slices.Collect(om.Cluster.State().TablePartitions(tab.Id)), func(p *pb.Partition) bool { return p.PurgedIndex > 0 })
 	for _, o := range res.Partitions {
 		m, move := planTransactionalMove(positions[o.Partition], o)
+		if purged && m.Action == moveRecommit {
+			m.Note += "; " + purgedRowsWarning
+		}
 		if plan.Moves = append(plan.Moves, m); move != nil {
 			ranges = append(ranges, move)
 		}

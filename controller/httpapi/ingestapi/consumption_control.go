@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -226,6 +227,7 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 			return nil, err
 		}
 		note = fmt.Sprintf("; %d %s from %s", len(plan.Moves), plural.Form(len(plan.Moves), "partition resumes", "partitions resume"), from)
+		note = tables.WithPurgeWarning(note, plan)
 	}
 	if _, err := h.resumeStopped(ctx, tab, from, nil); err != nil {
 		return nil, err

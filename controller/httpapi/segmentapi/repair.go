@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -292,6 +293,7 @@ func (h *Handlers) rewindTo(r *http.Request) (any, error) {
 	case plan.Load != 0:
 		out.Message = fmt.Sprintf("The existing segments will be replaced when load %d has re-ingested their records.", plan.Load)
 	}
+	out.Message = tables.WithPurgeWarning(out.Message, plan)
 	for _, m := range plan.Moves {
 		p := rewoundPartition{Segments: m.Segments, Oldest: first[m.Partition].Name, Count: len(m.Segments)}
 		if p.Count > 0 {

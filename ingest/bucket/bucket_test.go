@@ -135,7 +135,10 @@ func TestEachFinishedFileOnce(t *testing.T) {
 	fx.put("p/z.json")
 	f := follow(t, fx.source(), beginning)
 	f.expect("m1", "m2")
-	fx.put("p/m.json", "again")
+	for _, content := range []string{"again", "once more"} {
+		fx.put("p/m.json", content)
+		f.expect("!s3://in/p/m.json: the file was overwritten")
+	}
 	fx.put("p/deep/a.json", "before in the alphabet")
 	f.expect("before")
 	fx.put("p/z.json", "no longer empty")
@@ -269,9 +272,10 @@ func TestLostFiles(t *testing.T) {
 		}
 		at = out.Earliest
 	}
-	follow(t, s, at).expect("c")
+	const overwritten = "!s3://in/p/b.json: the file was overwritten"
+	follow(t, s, at).expect("c", overwritten)
 	fx.put("p/d.json", "d")
-	follow(t, s, end).expect("d")
+	follow(t, s, end).expect(overwritten, "d")
 
 	// If the ledger of discovered files is lost, a reader must not rebuild it.
 	s = fx.source()

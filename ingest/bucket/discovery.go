@@ -12,9 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// isNew reports whether key names a complete file of the stream that is not yet in this server's
+// isNew reports whether o is a complete file of the stream whose version is not yet in this server's
 // copy of the ledger, the log of discovered files.
-func (s *Source) isNew(key string) bool { return s.matches(key) && !s.ledger.has(key) }
+func (s *Source) isNew(o objstore.Info) bool {
+	return s.matches(o.Key) && !s.ledger.has(versionName(o.Key, versionOf(o)))
+}
 
 // addToLedger appends files, oldest first. Empty files are skipped so that they can be added once
 // they have content.
@@ -22,7 +24,7 @@ func (s *Source) addToLedger(ctx context.Context, objects []objstore.Info) error
 	var files []ledgerFile
 	for _, o := range objects {
 		if o.Bytes > 0 {
-			files = append(files, ledgerFile{Key: o.Key, Version: versionOf(o), Bytes: o.Bytes, Modified: o.Modified.UnixMicro()})
+			files = append(files, ledgerFile{Key: o.Key, Version: versionOf(o), Bytes: o.Bytes, Modified: o.Modified.UnixMicro(), Overwrites: s.ledger.has(o.Key)})
 		}
 	}
 	slices.SortFunc(files, func(a, b ledgerFile) int {
@@ -42,7 +44,7 @@ func (s *Source) list(ctx context.Context) error {
 	}
 	var fresh []objstore.Info
 	err := s.store.List(ctx, s.prefix, func(o objstore.Info) error {
-		if s.isNew(o.Key) {
+		if s.isNew(o) {
 			fresh = append(fresh, o)
 		}
 		if !s.ledger.persistent() && len(fresh) == maxEntryFiles {
@@ -86,7 +88,7 @@ func (s *Source) pollQueue(ctx context.Context) error {
 		keys = append(keys, createdKeys(m.body, s.bucket)...)
 	}
 	slices.Sort(keys)
-	objects, err := s.describe(ctx, slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return !s.isNew(key) }))
+	objects, err := s.describe(ctx, slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return !s.matches(key) }))
 	if entered := s.addToLedger(ctx, objects); err != nil || entered != nil {
 		return cmp.Or(err, entered)
 	}

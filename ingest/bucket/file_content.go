@@ -40,10 +40,10 @@ type fileContent struct {
 	unverified bool // true if bytes were read since the file's version was last checked
 }
 
-// fetch prefetches the file into c.data, unless it is larger than smallBytes.
+// fetch prefetches the file into c.data, unless it is larger than smallBytes or will not be read.
 func (c *fileContent) fetch(ctx context.Context) {
 	defer close(c.ready)
-	if c.Bytes > smallBytes {
+	if c.Bytes > smallBytes || c.Overwrites {
 		return
 	}
 	r, err := c.Stream(ctx)

@@ -25,7 +25,13 @@ type ledgerFile struct {
 	Version  string `json:"version"`
 	Bytes    int64  `json:"bytes"`
 	Modified int64  `json:"modifiedMicros"`
+	// Overwrites is true if an earlier entry has another version of the file. Reading both would duplicate rows, so
+	// this version yields one rejected record instead.
+	Overwrites bool `json:"overwrites,omitempty"`
 }
+
+// versionName returns the name under which the ledger remembers one version of a file.
+func versionName(key, version string) string { return key + "\x00" + version }
 
 // entry is a group of files that were discovered together.
 type entry struct {
@@ -33,7 +39,7 @@ type entry struct {
 	Files      []ledgerFile `json:"files"`
 }
 
-// nameHash is the truncated SHA-256 of an object key.
+// nameHash is the truncated SHA-256 of an object key or of a versionName.
 type nameHash [16]byte
 
 func hashOf(key string) nameHash {
@@ -53,7 +59,7 @@ const (
 
 // ledger is an append-only log that orders the files. Entries 0, 1, 2, ... are immutable objects.
 //
-// INVARIANT: a file appears in at most one entry, despite concurrent writers and crashes. A writer
+// INVARIANT: a file appears at most once without Overwrites, despite concurrent writers and crashes. A writer
 // creates entry n with PutIfAbsent, and only after it has applied all earlier entries.
 type ledger struct {
 	store  objstore.Store // persists the entries; nil keeps them in memory only
@@ -84,13 +90,21 @@ func (l *ledger) length() uint64 {
 	return l.entries
 }
 
-// has reports whether the file key is in one of the ledger entries that this process knows of.
+// has reports whether a file key or a versionName is in one of the ledger entries that this process knows of.
 func (l *ledger) has(key string) bool {
 	h := hashOf(key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, ok := l.names[h]
 	return ok
+}
+
+// isDuplicate reports whether another writer has made f redundant.
+func (l *ledger) isDuplicate(f ledgerFile) bool {
+	if f.Overwrites {
+		return l.has(versionName(f.Key, f.Version))
+	}
+	return l.has(f.Key)
 }
 
 // entry returns a ledger entry, or objstore.ErrNotFound if the entry has not been written.
@@ -163,6 +177,7 @@ func (l *ledger) apply(e *entry) {
 	defer l.mu.Unlock()
 	for _, f := range e.Files {
 		l.names[hashOf(f.Key)] = struct{}{}
+		l.names[hashOf(versionName(f.Key, f.Version))] = struct{}{}
 	}
 	if l.recent[l.entries] = e; l.persistent() {
 		delete(l.recent, l.entries-recentEntries)
@@ -178,7 +193,7 @@ func (l *ledger) add(ctx context.Context, files []ledgerFile) error {
 	return l.withLock(ctx, func() error {
 		for len(files) > 0 {
 			next := files[:min(len(files), maxEntryFiles)]
-			e := &entry{Discovered: time.Now().UnixMicro(), Files: slices.DeleteFunc(slices.Clone(next), func(f ledgerFile) bool { return l.has(f.Key) })}
+			e := &entry{Discovered: time.Now().UnixMicro(), Files: slices.DeleteFunc(slices.Clone(next), l.isDuplicate)}
 			won, err := l.append(ctx, e)
 			if err != nil {
 				return err

@@ -149,6 +149,12 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *fileContent) error {
 		return err
 	}
 	b := batcher{reader: r, entry: e, content: c, skip: r.at.row}
+	if c.Overwrites {
+		if err := b.add(ctx, ingest.Record{RejectReason: "the file was overwritten, and its new content was skipped: write new rows to a new file"}); err != nil {
+			return err
+		}
+		return b.flush(ctx, r.at.nextFile(len(e.Files)))
+	}
 	in := file.Input{Path: r.store.URI(c.Key), Bytes: c.Bytes, Partitions: hive.Parse(r.prefix, c.Key)}
 	bad := file.Records(ctx, in, c, r.files, func(record ingest.Record) error { return b.add(ctx, record) })
 	if b.err == nil && bad != nil {

@@ -253,6 +253,7 @@ func TestDimensionTable(t *testing.T) {
 	write("teams/c.csv", "id,wins\n3,1000\n")
 	c.eventually(points, 3306)
 	c.eventually("SELECT sum(points)::bigint FROM history", 3033)
+	c.eventually(`SELECT count(*) FROM system.ingestion_errors WHERE table_name LIKE 'history%' AND offset_text LIKE '%b.csv' AND reason LIKE '%overwritten%'`, 1)
 	if err := os.Remove(filepath.Join(c.cfg.CopyDir, "teams/a.csv")); err != nil {
 		t.Fatal(err)
 	}

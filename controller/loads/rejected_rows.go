@@ -21,6 +21,10 @@ func (mgr *Manager) LogRejected(ctx context.Context, tab *pb.Table, rows rest.Re
 	if !tab.Temporal {
 		return apierr.Invalid("table %q is not temporal: the segments of its loads carry their rejected rows", tab.Name)
 	}
+	return mgr.logRejected(ctx, tab, rows)
+}
+
+func (mgr *Manager) logRejected(ctx context.Context, tab *pb.Table, rows rest.RejectedRows) error {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return err

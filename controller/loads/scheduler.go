@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -52,6 +53,8 @@ type batchTable struct {
 	lastError string // error of the last run; owned by the running goroutine
 	// refreshedFrom is the fingerprint of the inputs of a view's last refresh, or 0 if the next one must run.
 	refreshedFrom uint64
+	// overwritten has the content hashes of the files that reportOverwritten has logged; owned by the running goroutine.
+	overwritten map[uint64]bool
 }
 
 // RunScheduler loads tables that have a SegmentGenerationAndPushTask or are materialized views,
@@ -189,8 +192,14 @@ func (mgr *Manager) loadBatch(ctx context.Context, b *batchTable) (*pb.Load, err
 			return nil, nil
 		}
 		begin.Mode = pb.LoadMode_LOAD_REPLACE_ALL
-	} else if files = newFiles(files, st.LoadedFiles(tab.Id, marksOf(files))); len(files) == 0 {
-		return nil, nil
+	} else {
+		loaded := st.LoadedFiles(tab.Id, marksOf(files))
+		if err := mgr.reportOverwritten(ctx, b, files, loaded); err != nil {
+			return nil, err
+		}
+		if files = newFiles(files, loaded); len(files) == 0 {
+			return nil, nil
+		}
 	}
 	begin.Files, begin.ForgetFiles = marksOf(files), st.ForgettableFiles(tab.Id, listed)
 	l, err := mgr.Begin(ctx, begin)
@@ -206,6 +215,32 @@ func (mgr *Manager) loadBatch(ctx context.Context, b *batchTable) (*pb.Load, err
 		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // no effect if the load has already ended
 	}
 	return l, err
+}
+
+// reportOverwritten logs one rejected record for each file that has changed since it was appended. A new leader
+// and RunNow do not know what has been logged, so they log these files again.
+func (mgr *Manager) reportOverwritten(ctx context.Context, b *batchTable, files []BatchFile, loaded []state.LoadedFile) error {
+	var rows rest.RejectedRows
+	overwritten := map[uint64]bool{}
+	for i, f := range files {
+		if loaded[i].State != state.FileChanged {
+			continue
+		}
+		if overwritten[f.Marks[1]] = true; b.overwritten[f.Marks[1]] {
+			continue
+		}
+		if rows.Count++; len(rows.First) < rest.MaxRejectedRows {
+			rows.First = append(rows.First, rest.RejectedRow{Offset: f.Path, TimeMicros: mgr.Now().UnixMicro(),
+				Reason: "the file was overwritten, and its new content was skipped: write new rows to a new file"})
+		}
+	}
+	if rows.Count > 0 {
+		if err := mgr.logRejected(ctx, b.msg, rows); err != nil {
+			return err
+		}
+	}
+	b.overwritten = overwritten
+	return nil
 }
 
 func marksOf(files []BatchFile) (out []uint64) {

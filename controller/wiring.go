@@ -150,7 +150,7 @@ func (c *Controller) routes() []httpapi.Route {
 		}).Routes(),
 		(&segmentapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Reporter: c.reporter, Offsets: c.offsets,
-			Resolve: resolve, Log: c.log, Now: cfg.Now,
+			Resolve: resolve, Log: c.log, Now: cfg.Now, DeepStore: cfg.DeepStore,
 		}).Routes(),
 		(&ingestapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Reporter: c.reporter, Offsets: c.offsets, Resolve: resolve,

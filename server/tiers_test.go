@@ -272,6 +272,27 @@ func testFilesWaitForDiskSpace(t *testing.T) {
 	tc.awaitEvents(1000)
 }
 
+func TestIntactRemoteSegmentCannotBeAbandoned(t *testing.T) {
+	for name, lose := range map[string]func(string) error{"missing": os.Remove, "damaged": func(path string) error { return os.Truncate(path, 100) }} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				tc := newTiered(t)
+				time.Sleep(coldAge)
+				tc.awaitTier(true)
+				time.Sleep(10 * time.Second) // for the next heartbeat
+				path := "/segments/events/" + tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name + "?lost=true"
+				if code := tc.status("DELETE", path, nil); code != 409 {
+					t.Fatalf("status %d, want 409", code)
+				}
+				if err := lose(tc.object()); err != nil {
+					t.Fatal(err)
+				}
+				tc.call("DELETE", path, nil)
+			})
+		})
+	}
+}
+
 func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }
 
 func testRemoteFailures(t *testing.T) {

@@ -3,7 +3,9 @@ package segmentapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 
@@ -16,8 +18,11 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // abandonWrites resumes a bucket (a partition that holds SQL writes) that stopped because its
@@ -47,6 +52,37 @@ func (h *Handlers) checkNotServed(ctx context.Context, s *pb.Segment) error {
 	return nil
 }
 
+// checkNotStored rejects abandoning a segment unless its object in the deep store is missing or damaged. That covers
+// remote segments, and those whose servers are down. Only reading the whole object shows that it is intact.
+func (h *Handlers) checkNotStored(ctx context.Context, s *pb.Segment) error {
+	if s.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		return nil
+	}
+	switch crc, err := h.objectChecksum(ctx, s.Uri); {
+	case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrKey), errors.Is(err, segment.ErrCorrupt):
+	case err != nil:
+		return apierr.Conflict("cannot abandon segment %s because it may not be lost: %v; if %s will never be readable again, delete it first", s.Name, err, s.Uri)
+	case crc == s.Crc:
+		return apierr.Conflict("cannot abandon segment %s because it is not lost: %s is intact", s.Name, s.Uri)
+	}
+	return nil
+}
+
+func (h *Handlers) objectChecksum(ctx context.Context, uri string) (uint32, error) {
+	key, err := h.DeepStore.Key(uri)
+	if err != nil {
+		return 0, err
+	}
+	object, err := h.DeepStore.Get(ctx, key)
+	if err != nil {
+		return 0, err
+	}
+	defer object.Close()
+	sum := crc32c.New()
+	_, err = io.Copy(sum, object)
+	return sum.Sum32(), err
+}
+
 func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	tab, s, err := h.Resolve.Segment(r)
 	if err != nil {
@@ -61,6 +97,9 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	}
 	if del.Lost {
 		if err := h.checkNotServed(r.Context(), s); err != nil {
+			return nil, err
+		}
+		if err := h.checkNotStored(r.Context(), s); err != nil {
 			return nil, err
 		}
 		del.Reason = "segment " + s.Name + " was lost and abandoned manually"

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
 // Handlers implements this package's routes.
@@ -25,8 +26,9 @@ type Handlers struct {
 	Offsets  *tables.OffsetMover
 	Resolve  *httpapi.Resolver
 
-	Log *slog.Logger
-	Now func() time.Time
+	DeepStore objstore.Store
+	Log       *slog.Logger
+	Now       func() time.Time
 }
 
 // Routes returns the routes of this package.

@@ -367,7 +367,8 @@ func (t *Table) nested(column string, typ schema.Type, loc int) (schema.Type, er
 	case typ.ID == schema.TypeNumeric && typ.Precision > 0:
 		return typ, sqlerr.Unsupported("specifying a precision for a multidimensional numeric array").At(loc)
 	case typ.Length > 0:
-		t.notice("the length limit of column " + column + " is not enforced for array elements")
+		return typ, sqlerr.Unsupported("specifying a length for the elements of a multidimensional array").At(loc).
+			WithHint("Use text, varchar or varbit without a length.")
 	}
 	typ.More = more
 	return schema.NestedOf(typ), nil

@@ -12,6 +12,12 @@ func TestCreateTable(t *testing.T) {
 		create table t (c int) => 42P07
 		create table if not exists t (c int)
 		create table missing.t (a int) => 3F000
+		create table grid (a varchar(2)[][]) => 0A000
+		create table grid (a char(2)[][]) => 0A000
+		create table grid (a bit(2)[][]) => 0A000
+		create table grid (a numeric(4, 1)[][]) => 0A000
+		create table grid (a timestamp(0)[][]) => 0A000
+		create table grid (a varchar[][], b varbit[][])
 		create table bare (like t)
 		insert into bare default values => 23502
 		create table copied (like t including defaults, c int)

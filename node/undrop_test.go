@@ -226,3 +226,12 @@ func TestEraseReportsDroppedTableOfOtherOwner(t *testing.T) {
 	awaitAnswer(t, conn, "SELECT string_agg(table_name, ' ') FROM system.dropped_tables", "rates")
 	awaitAnswer(t, conn, `SELECT count(*) FROM system.jobs WHERE progress::text LIKE '%"dropped table rates"%'`, "1")
 }
+
+func TestRollbackAcrossRename(t *testing.T) {
+	c := sharedCluster(t)
+	conn := c.connect()
+	run(t, conn, "CREATE TABLE former_name (id int, note text)", "INSERT INTO former_name VALUES (1, 'kept')",
+		"ALTER TABLE former_name DROP note", "ALTER TABLE former_name RENAME TO later_name")
+	c.do("POST", "/v1/tables/later_name/rollback?version=1", nil, nil)
+	c.eventually("SELECT count(*) FROM later_name WHERE note = 'kept'", 1)
+}

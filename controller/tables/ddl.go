@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -220,15 +219,7 @@ func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definitio
 
 // rename changes the table name in the schema and the config.
 func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
-	renamed, err := RenamedSchema(tab.Schema, c.Name)
-	if err != nil {
-		return nil, err
-	}
-	configJSON, err := pinotconf.RenameTable(tab.ConfigJson, c.Name)
-	if err != nil {
-		return nil, err
-	}
-	def, err := d.mgr.Define(tab.GetSecrets(), configJSON, renamed)
+	def, err := d.mgr.DefineAs(c.Name, tab, tab.ConfigJson, tab.Schema)
 	if err != nil {
 		return nil, err
 	}

@@ -133,6 +133,18 @@ func (d *Definition) matchTo(old *pb.Schema) (*Definition, error) {
 	return &out, nil
 }
 
+// DefineAs is like Define for a config and schema of tab, but replaces the table name in both.
+func (mgr *Manager) DefineAs(name string, tab *pb.Table, configJSON []byte, s *pb.Schema) (*Definition, error) {
+	s, err := RenamedSchema(s, name)
+	if err != nil {
+		return nil, err
+	}
+	if configJSON, err = pinotconf.RenameTable(configJSON, name); err != nil {
+		return nil, err
+	}
+	return mgr.Define(tab.GetSecrets(), configJSON, s)
+}
+
 // RenamedSchema returns a copy of s for a table with another name.
 func RenamedSchema(s *pb.Schema, name string) (_ *pb.Schema, err error) {
 	s = proto.CloneOf(s)

@@ -211,13 +211,18 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 }
 
 // rollback reapplies an older definition as a new version. It restores dropped columns with their
-// data, and drops columns added since.
+// data, and drops columns added since. The table keeps its current name.
 func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 	v, err := h.definitionAt(tab, r.URL.Query().Get("version"), max(tab.Version, 2)-1)
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.Tables.Define(tab.Secrets, v.ConfigJson, v.Schema)
+	var d *tables.Definition
+	if v.Schema.GetName() == tab.Schema.GetName() {
+		d, err = h.Tables.Define(tab.Secrets, v.ConfigJson, v.Schema)
+	} else {
+		d, err = h.Tables.DefineAs(tab.Name, tab, v.ConfigJson, v.Schema)
+	}
 	if err != nil {
 		return nil, err
 	}

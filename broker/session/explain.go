@@ -160,6 +160,9 @@ func (ep *explainPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exec
 	if err := env.ReplanWith(p, replan); err != nil {
 		return err
 	}
+	if ep.analyze && (syntax.HasLockingClause(ep.inner.Node) || p.Query.NestedLocking) {
+		return sqlerr.Unsupported("EXPLAIN ANALYZE of a SELECT with FOR UPDATE or FOR SHARE").WithHint("Remove the locking clause.")
+	}
 	env.BeginWithRunner(ctx, ex, p.Text(), ep.analyze)
 	bind := func() (plan.Node, error) { return env.BindPlan(ex, p, params) }
 	if ep.analyze {

@@ -324,3 +324,15 @@ func TestErasureDiscardsRejectedRecords(t *testing.T) {
 	})
 	c.eventually("SELECT (SELECT count(*) FROM with_rows) + (SELECT count(*) FROM upserted)", 2)
 }
+
+func TestIncrementRequiresNumbers(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	const accepted, rejected = "<nil>", "INCREMENT cannot be applied"
+	for typ, want := range map[string]string{"timestamp": rejected, "date": rejected, "time": rejected, "numeric": accepted, "money": accepted} {
+		_, err := conn.Exec(t.Context(), fmt.Sprintf(`CREATE TABLE sum_of_%s (id int PRIMARY KEY, n %[1]s)
+			WITH (mode = partial_upsert, config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}')`, typ))
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %s", typ, err, want)
+		}
+	}
+}

@@ -98,7 +98,9 @@ func strategyAccepts(s schema.Strategy, t schema.Type) bool {
 	switch s {
 	case schema.Append, schema.Union:
 		return t.List
-	case schema.Increment, schema.Max, schema.Min:
+	case schema.Increment:
+		return t.IsNumeric() || !t.List && t.ID == schema.TypeMoney
+	case schema.Max, schema.Min:
 		return schema.Comparable(t) || !t.List && t.Kind() == schema.KindDecimal
 	}
 	return true

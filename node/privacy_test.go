@@ -62,7 +62,7 @@ func TestConfigKeepsErasedDigests(t *testing.T) {
 	c.exec(`ALTER TABLE forgotten RENAME id TO person`)
 	c.exec(setRule(`{"columnName":"person","erased":["` + digest(2) + `"]}`))
 	expect("ALTER TABLE", true)
-	for _, sql := range []string{setRule(`{"columnName":"person","treatment":"TRUNCATE","step":10}`), setRule("") + ", DROP person"} {
+	for _, sql := range []string{setRule(`{"columnName":"person","treatment":"TRUNCATE","step":10}`), setRule("") + ", DROP person", "ALTER TABLE forgotten DROP person"} {
 		if _, err := c.conn.Exec(t.Context(), sql); err == nil || !strings.Contains(err.Error(), "could be ingested again") {
 			t.Errorf("%s: %v", sql, err)
 		}

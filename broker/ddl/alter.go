@@ -317,6 +317,9 @@ func (t *Table) remove(i int) {
 	if u := t.config.Upsert; u != nil {
 		delete(u.Strategies, name)
 	}
+	// The controller refuses to drop a column with erasure digests, but can explain why only if the config is valid.
+	in := &t.config.Ingestion
+	in.Privacy = slices.DeleteFunc(in.Privacy, func(p schema.Protection) bool { return p.Column == name && len(p.Erased) > 0 })
 }
 
 // generatedOrIdentity names the kind of column for an error message.

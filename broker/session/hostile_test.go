@@ -116,12 +116,14 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"padded minimum": "SELECT min(('0' || repeat(' ', (i = 1)::int * 3000000))::bpchar) IS NULL FROM generate_series(1, 100000) i",
 		"sparse sketches": pinot + "SELECT frequentStringsSketch(hexToBytes('04010a1212000000' || repeat('0100000000000000', 2) || " +
 			"'000000000000000001000000000000000100000061')) FROM generate_series(1, 100000)",
-		"strpos":          "SELECT strpos(" + text + ", " + part + ")",
-		"replace":         "SELECT replace(" + text + ", " + part + ", '')",
-		"string_to_array": "SELECT string_to_array(" + text + ", " + part + ")",
-		"anomaly_score":   "SELECT anomaly_score(power(1.9::float8, i % 2000 - 1000), 2000, 16) OVER (ORDER BY i) FROM generate_series(1, 5000) i",
-		"inIdSet":         pinot + where + "inIdSet(repeat('x', 20000000), concat((SELECT idSet('a', 'expectedInsertions=10')), repeat('a', i * 0)))",
-		"writing CTEs":    "CREATE TABLE a (n int); WITH " + numbered(4000, "c# AS (SELECT)") + ", d AS (DELETE FROM a) SELECT",
+		"cast elements":      "SELECT string_to_array(repeat('5e-324,', 1000000) || '1', ',')::float8[]",
+		"extracted elements": pinot + "SELECT jsonExtractScalar('[' || repeat('5e-324,', 1000000) || '1]', '$', 'DOUBLE_ARRAY')",
+		"strpos":             "SELECT strpos(" + text + ", " + part + ")",
+		"replace":            "SELECT replace(" + text + ", " + part + ", '')",
+		"string_to_array":    "SELECT string_to_array(" + text + ", " + part + ")",
+		"anomaly_score":      "SELECT anomaly_score(power(1.9::float8, i % 2000 - 1000), 2000, 16) OVER (ORDER BY i) FROM generate_series(1, 5000) i",
+		"inIdSet":            pinot + where + "inIdSet(repeat('x', 20000000), concat((SELECT idSet('a', 'expectedInsertions=10')), repeat('a', i * 0)))",
+		"writing CTEs":       "CREATE TABLE a (n int); WITH " + numbered(4000, "c# AS (SELECT)") + ", d AS (DELETE FROM a) SELECT",
 		"ON CONFLICT": "CREATE TABLE b (n int PRIMARY KEY); WITH " + numbered(3000, "c# AS (SELECT)") +
 			" INSERT INTO b VALUES (1) ON CONFLICT ON CONSTRAINT b_pkey DO UPDATE SET n = greatest(" + numbered(10_000, "#") + ")",
 		"conflict target": "CREATE TABLE u (n int); CREATE UNIQUE INDEX ON u (abs(n)); INSERT INTO u VALUES (1) ON CONFLICT (" +
@@ -169,6 +171,26 @@ func TestChainOfMinusParsesInLinearTime(t *testing.T) {
 	}
 	if one, many := parse(1), parse(1000); many > 20*one+time.Second {
 		t.Errorf("1,000 operators took %v of CPU time, and one took %v", many, one)
+	}
+}
+
+func TestNotifyDoesNotWaitForMemory(t *testing.T) {
+	e := testengine.New(t).Engine(session.Config{Memory: resource.NewPool(16 << 20)})
+	var listeners []*session.Session
+	for range 20 {
+		s := openSession(t, e, session.Options{})
+		mustAsk(t, s, "LISTEN c")
+		listeners = append(listeners, s)
+	}
+	const notes = 300
+	sender := openSession(t, e, session.Options{})
+	mustAsk(t, sender, "BEGIN")
+	mustAsk(t, sender, fmt.Sprintf("SELECT pg_notify('c', repeat('x', 7000) || i) FROM generate_series(1, %d) i", notes))
+	mustAsk(t, sender, "COMMIT")
+	for _, s := range listeners {
+		if list, lost := s.Notifications(); len(list)+lost != notes {
+			t.Errorf("got %d notifications and lost %d", len(list), lost)
+		}
 	}
 }
 

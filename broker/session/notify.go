@@ -99,27 +99,36 @@ func (n *notifier) listeners(channel string) []*Session {
 	return slices.Collect(maps.Keys(n.channels[channel]))
 }
 
+// send queues notes, in order, for their listeners. It never waits for memory, because the sender has already committed.
 func (n *notifier) send(notes []Notification) {
 	woken := map[*Session]struct{}{}
-	for _, note := range notes {
-		for _, s := range n.listeners(note.Channel) {
-			s.inbox.add(note)
+	for len(notes) > 0 {
+		run := 1
+		for run < len(notes) && notes[run].Channel == notes[0].Channel {
+			run++
+		}
+		for _, s := range n.listeners(notes[0].Channel) {
+			s.inbox.add(notes[:run])
 			woken[s] = struct{}{}
 		}
+		notes = notes[run:]
 	}
 	for s := range woken {
 		s.inbox.notify()
 	}
 }
 
-func (box *inbox) add(n Notification) {
+// add queues notes until one does not fit, and counts the rest as lost.
+func (box *inbox) add(notes []Notification) {
 	box.mu.Lock()
 	defer box.mu.Unlock()
-	if box.closed || box.bytes+n.bytes() > maxUnreadBytes || box.memory.Reserve(n.bytes()) != nil {
-		box.lost++
-		return
+	for i, n := range notes {
+		if box.closed || box.bytes+n.bytes() > maxUnreadBytes || !box.memory.TryReserve(n.bytes()) {
+			box.lost += len(notes) - i
+			return
+		}
+		box.list, box.bytes = append(box.list, n), box.bytes+n.bytes()
 	}
-	box.list, box.bytes = append(box.list, n), box.bytes+n.bytes()
 }
 
 // close empties the inbox and stops using its memory account. A sender may still hold the inbox.

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -54,7 +55,16 @@ func (t *target) parse(s []byte) string {
 	if t.typ.IsBits() {
 		unpadded.Length = 0
 	}
-	v, err := textio.ParseText(nil, s, unpadded)
+	var ctx *fn.Context
+	if array, ok := t.typ.Array(); ok && t.typ.ID == schema.TypeNested && (array.Base().IsNumeric() || array.ID == schema.TypeMoney) {
+		if reason := t.checkExponents(s, array.Base()); reason != "" {
+			return reason
+		}
+		if t.scope != nil {
+			ctx = &fn.Context{Context: t.scope()}
+		}
+	}
+	v, err := textio.ParseText(ctx, s, unpadded)
 	switch {
 	case err != nil:
 		return clip(err.Error(), maxReasonBytes)
@@ -69,6 +79,41 @@ func (t *target) parse(s []byte) string {
 	}
 	t.vec.Append(v)
 	return ""
+}
+
+// checkExponents limits the digits to which the numbers in the text of a multidimensional array expand. Such an array
+// is parsed as a whole, so the check of single numbers does not see them.
+func (t *target) checkExponents(array []byte, elem schema.Type) string {
+	if elem.ID != schema.TypeNumeric && elem.ID != schema.TypeMoney {
+		return ""
+	}
+	total, exponent, inExponent := 0, 0, false
+	for _, c := range array {
+		switch {
+		case c == 'e' || c == 'E':
+			inExponent = true
+		case c == ',' || c == '}':
+			total, exponent, inExponent = total+exponent, 0, false
+		case inExponent && c-'0' <= 9:
+			if exponent = 10*exponent + int(c-'0'); exponent > maxParsedDigits {
+				return t.outOfRange(array)
+			}
+		}
+	}
+	if total > jsonb.MaxGrowth || !t.growth.add(total) {
+		return "the numbers of the array expand to too many digits"
+	}
+	return ""
+}
+
+// reasonCanceled is never recorded, because the caller then discards the output (see Options.Scope).
+const reasonCanceled = "decoding was canceled"
+
+// canceled is called for each element of an array, and now and then checks whether the scope has ended. Converting a
+// short text such as 5e-324 can take tens of microseconds.
+func (t *target) canceled() bool {
+	const interval = 4096
+	return t.vec.N%interval == interval-1 && t.scope != nil && t.scope().Err() != nil
 }
 
 // fromHex appends bytes that are written as hexadecimal digits, with or without PostgreSQL's \x.
@@ -111,6 +156,9 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 		}
 	}
 	for len(s) > 0 && reason == "" {
+		if t.canceled() {
+			return reasonCanceled
+		}
 		var element []byte
 		element, s, _ = bytes.Cut(s, []byte{delimiter})
 		reason = t.fromCell(element)
@@ -120,6 +168,9 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 
 func (t *target) putElements(texts *column.Vector) string {
 	for i := range texts.N {
+		if t.canceled() {
+			return reasonCanceled
+		}
 		if texts.IsNull(i) {
 			t.vec.AppendNull()
 		} else if reason := t.fromCell(texts.Bytes(i)); reason != "" {

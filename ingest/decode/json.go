@@ -569,7 +569,12 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	case b[i] != '[':
 		i = d.scalar(b, i, t.elem, depth)
 	default:
-		i = d.Elements(b, i+1, depth+1, func(i int) int { return d.scalar(b, i, t.elem, depth+1) })
+		i = d.Elements(b, i+1, depth+1, func(i int) int {
+			if t.elem.canceled() {
+				return d.reject(t, reasonCanceled)
+			}
+			return d.scalar(b, i, t.elem, depth+1)
+		})
 	}
 	if i < 0 {
 		return -1

@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,5 +44,32 @@ func TestEmptyObjectsAreBounded(t *testing.T) {
 	record := ingest.Record{Value: []byte(strings.Repeat("{}", maxRecordValues/len(fields)+2))}
 	if out := decodeRecords(decoderOf(t, "json", Options{}, fields...), record); len(out.Rejected) != 1 {
 		t.Errorf("%d bytes gave %d rows of %d columns", len(record.Value), out.Rows.N, len(fields))
+	}
+}
+
+func TestExponentsInNestedArraysAreLimited(t *testing.T) {
+	grid := schema.Type{ID: schema.TypeNumeric, List: true, More: 1}
+	d := newJSON(t, Options{PostgresInput: true}, schema.Field{Name: "a", Type: schema.NestedOf(grid)})
+	for array, wantRows := range map[string]int{
+		`[[1e300, -2.5E-30]]`: 1,
+		`[[9e131000]]`:        0,
+		`"{{9e13\\1000}}"`:    0,
+		"[[" + strings.Repeat("1e399,", 50_000) + "1]]": 0,
+	} {
+		if out := decodeAll(d, `{"a":`+array+"}"); out.Rows.N != wantRows {
+			t.Errorf("%.30s: got %d rows", array, out.Rows.N)
+		}
+	}
+}
+
+func TestLongArraysStopWithTheScope(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	d := newJSON(t, Options{PostgresInput: true, Scope: func() context.Context { return ctx }}, schema.Field{Name: "a", Type: schema.Float64.AsList()})
+	elements := strings.Repeat("1,", 10_000) + "1"
+	for _, array := range []string{"[" + elements + "]", `"{` + elements + `}"`} {
+		if out := decodeAll(d, `{"a":`+array+"}"); out.Rows.N != 0 {
+			t.Errorf("%.10s was read to its end", array)
+		}
 	}
 }

@@ -84,6 +84,18 @@ func (a *Account) Reserve(n int64) error {
 	return a.take(n)
 }
 
+// TryReserve reserves n bytes if they are free, and reports whether it did. It neither waits nor cancels a statement.
+func (a *Account) TryReserve(n int64) bool {
+	if a == nil {
+		return true
+	}
+	if now := a.count(n); a.limit > 0 && now > a.limit || a.pool != nil && !a.pool.tryTake(n) && !a.pool.overdraw(a, n) {
+		a.count(-n)
+		return false
+	}
+	return true
+}
+
 // take adds n bytes to the account and its pool, or none if it fails.
 func (a *Account) take(n int64) error {
 	a.MarkActive()

@@ -15,6 +15,7 @@ var fillers = []string{"to", "as", "is", "in", "not", "like", "ilike"}
 // closest preceding identifier or string as name, for example PASSWORD in CREATE ROLE. If bare is
 // true, an identifier after = also counts as a constant, as in DDL options.
 func Redact(text string, bare bool, secret func(name, value string) bool) string {
+	const nameEndBytes = 128
 	var out strings.Builder
 	scan := scanner{text: text}
 	name, copied, assigned := "", 0, false
@@ -31,7 +32,10 @@ func Redact(text string, bare bool, secret func(name, value string) bool) string
 		case t.kind == ')':
 			name = ""
 		case t.kind == tokString, word && !isFillerOrCall(&scan, t):
-			name = inner
+			// One name can precede any number of values, so secret gets only the two ends of a long one.
+			if name = inner; len(name) > 2*nameEndBytes {
+				name = name[:nameEndBytes] + name[len(name)-nameEndBytes:]
+			}
 		}
 		assigned = written == "="
 	}

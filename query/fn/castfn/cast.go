@@ -113,6 +113,7 @@ func (c *castArgs) live(i int) bool {
 func (c *castArgs) each(f func(i int) error) error {
 	row := fn.Call{Ctx: c.ctx, Args: []*column.Vector{c.v}, Out: c.out}
 	defer row.Release()
+	const checkRows = 8192
 	large := fn.SizeCheckInterval(row.Args) > 0 || c.padding() > fn.SmallBytes
 	for i := range c.v.N {
 		if !c.live(i) {
@@ -127,7 +128,8 @@ func (c *castArgs) each(f func(i int) error) error {
 		if err := f(i); err != nil {
 			return err
 		}
-		if c.out.Wide() { // a short text such as 1e131000 takes a millisecond
+		// A short text such as 1e131000 takes a millisecond, and the elements of arrays can be far more than a batch.
+		if c.out.Wide() || i%checkRows == checkRows-1 {
 			if err := c.ctx.Canceled(); err != nil {
 				return err
 			}

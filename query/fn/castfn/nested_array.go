@@ -22,6 +22,9 @@ func nestedConversion(from, to schema.Type) converter {
 func castFromNested(c *castArgs) error {
 	array, _ := c.v.Type.Array()
 	ctx := &fn.Context{Memory: c.ctx.Account()}
+	if c.ctx != nil {
+		ctx.Context = c.ctx.Context
+	}
 	return c.each(func(i int) error {
 		x, err := textio.ParseList(ctx, string(c.v.Bytes(i)), array)
 		if err == nil && array != c.to {

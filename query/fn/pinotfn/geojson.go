@@ -1,10 +1,10 @@
 package pinotfn
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/geo"
@@ -21,8 +21,13 @@ type geoJSON struct {
 // parseGeoJSON parses a geometry, or the geometry of a feature. It ignores Z coordinates.
 func parseGeoJSON(text []byte) (*geo.Geometry, error) {
 	var doc geoJSON
-	if err := json.Unmarshal(text, &doc); err != nil {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber() // the WKT parser limits the numbers that are slow to convert
+	if err := d.Decode(&doc); err != nil {
 		return nil, fmt.Errorf("invalid GeoJSON: %w", err)
+	}
+	if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
+		return nil, errors.New("invalid GeoJSON: unexpected text after the value")
 	}
 	wkt, err := doc.appendWKT(nil) // the WKT parser validates the geometry
 	if err != nil {
@@ -62,9 +67,9 @@ func appendPositions(dst []byte, v any) (_ []byte, err error) {
 	if len(list) == 0 {
 		return nil, errors.New("coordinates are missing")
 	}
-	if x, ok := list[0].(float64); ok && len(list) > 1 {
-		if y, ok := list[1].(float64); ok {
-			return strconv.AppendFloat(append(strconv.AppendFloat(dst, x, 'g', -1, 64), ' '), y, 'g', -1, 64), nil
+	if x, ok := list[0].(json.Number); ok && len(list) > 1 {
+		if y, ok := list[1].(json.Number); ok {
+			return append(append(append(dst, x...), ' '), y...), nil
 		}
 	}
 	for i, item := range list {

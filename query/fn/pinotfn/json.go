@@ -265,7 +265,7 @@ func extractArrayOr(missing func(*fn.Call) error) fn.RowFunc {
 		add := func(item []byte) bool {
 			if len(item) == 0 || string(item) == "null" {
 				appendDefault(c, c.Out.Elems, i)
-			} else {
+			} else if err = c.CountSteps(len(item)); err == nil {
 				err = appendJSONAs(c.Ctx, c.Out.Elems, item)
 			}
 			return err == nil

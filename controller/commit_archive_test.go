@@ -155,15 +155,16 @@ func TestPermanentHistoryIsLimited(t *testing.T) {
 		}
 		define := func(i int) error {
 			put := &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindFunction, Name: fmt.Sprint("f", i), Definition: []byte(text)}}
-			_, err := n.Propose(t.Context(), &pb.Command{User: analyst, Body: &pb.Command_PutObject{PutObject: put}})
+			transaction := &pb.Batch{Commands: []*pb.Command{{User: analyst, Body: &pb.Command_PutObject{PutObject: put}}}}
+			_, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_Batch{Batch: transaction}})
 			return err
 		}
 		rounds := 0
 		for rounds < 100 && errors.Join(define(rounds), commit(rounds), n.gc.ArchiveCommits(t.Context(), 4)) == nil {
 			rounds++
 		}
-		if rounds < 30 || rounds > 33 {
-			t.Fatalf("the log was full after %d rounds of 16 KiB, want 512 KiB", rounds)
+		if rounds < 22 || rounds > 25 {
+			t.Fatalf("the log was full after %d rounds of 16 KiB, want 384 KiB", rounds)
 		}
 		for what, err := range map[string]error{"token": commit(100), "function": define(100), "table": createAsAnalyst(t, n, "t", 1)} {
 			if !strings.Contains(fmt.Sprint(err), "only administrators") {
@@ -173,12 +174,38 @@ func TestPermanentHistoryIsLimited(t *testing.T) {
 		if err := errors.Join(commit(0), commitRow(t, n, tab, &pb.CommitInfo{Author: analyst})); err != nil {
 			t.Errorf("a retry and a commit without a token: %v", err)
 		}
+		if err := commitRow(t, n, tab, &pb.CommitInfo{Author: "other", Token: text}); err != nil {
+			t.Errorf("another user's token: %v", err)
+		}
 		var snapshot bytes.Buffer
 		if _, err := n.State().WriteTo(&snapshot); err != nil {
 			t.Fatal(err)
 		}
-		if read, err := state.Read(&snapshot); err != nil || read.CommitLog().PermanentBytes() != n.State().CommitLog().PermanentBytes() {
+		if read, err := state.Read(&snapshot); err != nil || read.CommitLog().PermanentBytes() != n.State().CommitLog().PermanentBytes() ||
+			read.CommitLog().PermanentBytesOf(analyst) != n.State().CommitLog().PermanentBytesOf(analyst) {
 			t.Errorf("a snapshot does not restore the size: %v", err)
+		}
+	})
+}
+
+func TestOwnerPaysForTheDefinitionsOfATable(t *testing.T) {
+	setMemory(t, 1<<20)
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		tab := temporalTable(t, n)
+		err := errors.Join(createAsAnalyst(t, n, "t", 1), commitRow(t, n, tab, &pb.CommitInfo{Author: "other"}))
+		if err != nil || n.State().CommitLog().PermanentBytesOf(analyst) == 0 {
+			t.Errorf("the owner was not charged when another user's commit recorded the table: %v", err)
+		}
+		id := n.State().TableByName("t").Id
+		_, err = n.Propose(t.Context(), &pb.Command{User: analyst, Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
+		if err := errors.Join(err, commitRow(t, n, tab, &pb.CommitInfo{Author: analyst, Token: strings.Repeat("x", 50_000)})); err != nil {
+			t.Fatal(err)
+		}
+		_, err = n.Propose(t.Context(), &pb.Command{User: analyst, Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: id}}})
+		if !strings.Contains(fmt.Sprint(err), "only administrators") {
+			t.Errorf("UNDROP TABLE: got %v, want the limit", err)
 		}
 	})
 }

@@ -79,6 +79,7 @@ func SummarizeCommits(list []*pb.Commit) *pb.CommitRun {
 			r.Tokens = append(r.Tokens, &pb.CommitToken{Token: c.Token, Number: c.Number, Content: CommitContent(c.Tables)})
 		}
 	}
+	r.Charges = chargesOf(r, list)
 	return r
 }
 

@@ -6139,6 +6139,7 @@ type Definition struct {
 	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	Body          []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"` // the encoded definition; see clusterstate.CoveredDefinitions
 	Dropped       bool                   `protobuf:"varint,6,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	Payer         string                 `protobuf:"bytes,7,opt,name=payer,proto3" json:"payer,omitempty"` // the user of its HistoryCharge, if that is not the commit's author; not hashed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6213,6 +6214,13 @@ func (x *Definition) GetDropped() bool {
 		return x.Dropped
 	}
 	return false
+}
+
+func (x *Definition) GetPayer() string {
+	if x != nil {
+		return x.Payer
+	}
+	return ""
 }
 
 // Remainder covers the commits in [first, last] from which rows were expired or erased. It holds
@@ -6294,7 +6302,8 @@ type CommitRun struct {
 	Object      string         `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"`            // deep store key of the CommitRecords
 	Definitions []*Definition  `protobuf:"bytes,40,rep,name=definitions,proto3" json:"definitions,omitempty"` // definition changes of all commits in the run, in order
 	// The roots of the fewest perfect subtrees of the Merkle tree that cover the commits, left to right.
-	Subtrees      [][]byte `protobuf:"bytes,10,rep,name=subtrees,proto3" json:"subtrees,omitempty"`
+	Subtrees      [][]byte         `protobuf:"bytes,10,rep,name=subtrees,proto3" json:"subtrees,omitempty"`
+	Charges       []*HistoryCharge `protobuf:"bytes,41,rep,name=charges,proto3" json:"charges,omitempty"` // sorted by user
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6406,6 +6415,75 @@ func (x *CommitRun) GetSubtrees() [][]byte {
 	return nil
 }
 
+func (x *CommitRun) GetCharges() []*HistoryCharge {
+	if x != nil {
+		return x.Charges
+	}
+	return nil
+}
+
+// HistoryCharge estimates the memory that a user's commits take for good. It only serves to enforce limits, so no
+// hash covers it.
+type HistoryCharge struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	User           string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	PermanentBytes int64                  `protobuf:"varint,2,opt,name=permanent_bytes,json=permanentBytes,proto3" json:"permanent_bytes,omitempty"` // definitions and tokens
+	SummaryBytes   int64                  `protobuf:"varint,3,opt,name=summary_bytes,json=summaryBytes,proto3" json:"summary_bytes,omitempty"`       // the rest of a CommitRun
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *HistoryCharge) Reset() {
+	*x = HistoryCharge{}
+	mi := &file_pb_cluster_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryCharge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryCharge) ProtoMessage() {}
+
+func (x *HistoryCharge) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryCharge.ProtoReflect.Descriptor instead.
+func (*HistoryCharge) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *HistoryCharge) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *HistoryCharge) GetPermanentBytes() int64 {
+	if x != nil {
+		return x.PermanentBytes
+	}
+	return 0
+}
+
+func (x *HistoryCharge) GetSummaryBytes() int64 {
+	if x != nil {
+		return x.SummaryBytes
+	}
+	return 0
+}
+
 // TableRun summarizes the changes of a CommitRun to one table.
 type TableRun struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -6423,7 +6501,7 @@ type TableRun struct {
 
 func (x *TableRun) Reset() {
 	*x = TableRun{}
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6435,7 +6513,7 @@ func (x *TableRun) String() string {
 func (*TableRun) ProtoMessage() {}
 
 func (x *TableRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6448,7 +6526,7 @@ func (x *TableRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRun.ProtoReflect.Descriptor instead.
 func (*TableRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TableRun) GetTableId() uint32 {
@@ -6516,7 +6594,7 @@ type CommitMark struct {
 
 func (x *CommitMark) Reset() {
 	*x = CommitMark{}
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6528,7 +6606,7 @@ func (x *CommitMark) String() string {
 func (*CommitMark) ProtoMessage() {}
 
 func (x *CommitMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6541,7 +6619,7 @@ func (x *CommitMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMark.ProtoReflect.Descriptor instead.
 func (*CommitMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CommitMark) GetNumber() uint64 {
@@ -6598,7 +6676,7 @@ type CommitToken struct {
 
 func (x *CommitToken) Reset() {
 	*x = CommitToken{}
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6610,7 +6688,7 @@ func (x *CommitToken) String() string {
 func (*CommitToken) ProtoMessage() {}
 
 func (x *CommitToken) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6623,7 +6701,7 @@ func (x *CommitToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitToken.ProtoReflect.Descriptor instead.
 func (*CommitToken) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CommitToken) GetToken() string {
@@ -6658,7 +6736,7 @@ type CommitRecords struct {
 
 func (x *CommitRecords) Reset() {
 	*x = CommitRecords{}
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6670,7 +6748,7 @@ func (x *CommitRecords) String() string {
 func (*CommitRecords) ProtoMessage() {}
 
 func (x *CommitRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6683,7 +6761,7 @@ func (x *CommitRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecords.ProtoReflect.Descriptor instead.
 func (*CommitRecords) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CommitRecords) GetData() []byte {
@@ -6702,7 +6780,7 @@ type PackedCommits struct {
 
 func (x *PackedCommits) Reset() {
 	*x = PackedCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6714,7 +6792,7 @@ func (x *PackedCommits) String() string {
 func (*PackedCommits) ProtoMessage() {}
 
 func (x *PackedCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6727,7 +6805,7 @@ func (x *PackedCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCommits.ProtoReflect.Descriptor instead.
 func (*PackedCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PackedCommits) GetPages() []*CommitPage {
@@ -6748,7 +6826,7 @@ type CommitPage struct {
 
 func (x *CommitPage) Reset() {
 	*x = CommitPage{}
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6838,7 @@ func (x *CommitPage) String() string {
 func (*CommitPage) ProtoMessage() {}
 
 func (x *CommitPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6851,7 @@ func (x *CommitPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPage.ProtoReflect.Descriptor instead.
 func (*CommitPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CommitPage) GetSubtrees() [][]byte {
@@ -6812,7 +6890,7 @@ type TableCommit struct {
 
 func (x *TableCommit) Reset() {
 	*x = TableCommit{}
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6824,7 +6902,7 @@ func (x *TableCommit) String() string {
 func (*TableCommit) ProtoMessage() {}
 
 func (x *TableCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6837,7 +6915,7 @@ func (x *TableCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCommit.ProtoReflect.Descriptor instead.
 func (*TableCommit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *TableCommit) GetTableId() uint32 {
@@ -6923,7 +7001,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6935,7 +7013,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6948,7 +7026,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Removal) GetCommit() uint64 {
@@ -7042,7 +7120,7 @@ type CommitBlock struct {
 
 func (x *CommitBlock) Reset() {
 	*x = CommitBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7054,7 +7132,7 @@ func (x *CommitBlock) String() string {
 func (*CommitBlock) ProtoMessage() {}
 
 func (x *CommitBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7067,7 +7145,7 @@ func (x *CommitBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitBlock.ProtoReflect.Descriptor instead.
 func (*CommitBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CommitBlock) GetRows() uint64 {
@@ -7113,7 +7191,7 @@ type CommitInfo struct {
 
 func (x *CommitInfo) Reset() {
 	*x = CommitInfo{}
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7203,7 @@ func (x *CommitInfo) String() string {
 func (*CommitInfo) ProtoMessage() {}
 
 func (x *CommitInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7216,7 @@ func (x *CommitInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitInfo.ProtoReflect.Descriptor instead.
 func (*CommitInfo) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CommitInfo) GetAuthor() string {
@@ -7216,7 +7294,7 @@ type CommitKeys struct {
 
 func (x *CommitKeys) Reset() {
 	*x = CommitKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7228,7 +7306,7 @@ func (x *CommitKeys) String() string {
 func (*CommitKeys) ProtoMessage() {}
 
 func (x *CommitKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7241,7 +7319,7 @@ func (x *CommitKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKeys.ProtoReflect.Descriptor instead.
 func (*CommitKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CommitKeys) GetTableId() uint32 {
@@ -7278,7 +7356,7 @@ type Writer struct {
 
 func (x *Writer) Reset() {
 	*x = Writer{}
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7290,7 +7368,7 @@ func (x *Writer) String() string {
 func (*Writer) ProtoMessage() {}
 
 func (x *Writer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7303,7 +7381,7 @@ func (x *Writer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Writer.ProtoReflect.Descriptor instead.
 func (*Writer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Writer) GetId() string {
@@ -7347,7 +7425,7 @@ type PartitionStop struct {
 
 func (x *PartitionStop) Reset() {
 	*x = PartitionStop{}
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7359,7 +7437,7 @@ func (x *PartitionStop) String() string {
 func (*PartitionStop) ProtoMessage() {}
 
 func (x *PartitionStop) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7372,7 +7450,7 @@ func (x *PartitionStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStop.ProtoReflect.Descriptor instead.
 func (*PartitionStop) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PartitionStop) GetSegment() string {
@@ -7417,7 +7495,7 @@ type PartitionResume struct {
 
 func (x *PartitionResume) Reset() {
 	*x = PartitionResume{}
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +7507,7 @@ func (x *PartitionResume) String() string {
 func (*PartitionResume) ProtoMessage() {}
 
 func (x *PartitionResume) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +7520,7 @@ func (x *PartitionResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionResume.ProtoReflect.Descriptor instead.
 func (*PartitionResume) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PartitionResume) GetSegment() string {
@@ -7486,7 +7564,7 @@ type PartitionEnd struct {
 
 func (x *PartitionEnd) Reset() {
 	*x = PartitionEnd{}
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7498,7 +7576,7 @@ func (x *PartitionEnd) String() string {
 func (*PartitionEnd) ProtoMessage() {}
 
 func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7511,7 +7589,7 @@ func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnd.ProtoReflect.Descriptor instead.
 func (*PartitionEnd) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PartitionEnd) GetNextSequence() uint64 {
@@ -7560,7 +7638,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7572,7 +7650,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +7663,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Gap) GetTableId() uint32 {
@@ -7677,7 +7755,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7689,7 +7767,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7702,7 +7780,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *User) GetName() string {
@@ -7787,7 +7865,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +7877,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +7890,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Membership) GetRole() string {
@@ -7861,7 +7939,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7873,7 +7951,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7886,7 +7964,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WatchRequest) GetProtocolVersion() uint32 {
@@ -7957,7 +8035,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7969,7 +8047,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7982,7 +8060,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *WatchEvent) GetIndex() uint64 {
@@ -8056,7 +8134,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8068,7 +8146,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8081,7 +8159,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Change) GetDeleted() bool {
@@ -8369,7 +8447,7 @@ type SQLObject struct {
 
 func (x *SQLObject) Reset() {
 	*x = SQLObject{}
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8381,7 +8459,7 @@ func (x *SQLObject) String() string {
 func (*SQLObject) ProtoMessage() {}
 
 func (x *SQLObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8394,7 +8472,7 @@ func (x *SQLObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLObject.ProtoReflect.Descriptor instead.
 func (*SQLObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SQLObject) GetId() uint32 {
@@ -8489,7 +8567,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8501,7 +8579,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8514,7 +8592,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Job) GetId() string {
@@ -8654,7 +8732,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8666,7 +8744,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8679,7 +8757,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Setting) GetKey() string {
@@ -8706,7 +8784,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8718,7 +8796,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8731,7 +8809,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RegisterRequest) GetProtocolVersion() uint32 {
@@ -8756,7 +8834,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8768,7 +8846,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8781,7 +8859,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 type SegmentReport struct {
@@ -8800,7 +8878,7 @@ type SegmentReport struct {
 
 func (x *SegmentReport) Reset() {
 	*x = SegmentReport{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8812,7 +8890,7 @@ func (x *SegmentReport) String() string {
 func (*SegmentReport) ProtoMessage() {}
 
 func (x *SegmentReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8825,7 +8903,7 @@ func (x *SegmentReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentReport.ProtoReflect.Descriptor instead.
 func (*SegmentReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SegmentReport) GetName() string {
@@ -8913,7 +8991,7 @@ type ConsumerReport struct {
 
 func (x *ConsumerReport) Reset() {
 	*x = ConsumerReport{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8925,7 +9003,7 @@ func (x *ConsumerReport) String() string {
 func (*ConsumerReport) ProtoMessage() {}
 
 func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8938,7 +9016,7 @@ func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerReport.ProtoReflect.Descriptor instead.
 func (*ConsumerReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ConsumerReport) GetTableId() uint32 {
@@ -9104,7 +9182,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9116,7 +9194,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9129,7 +9207,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *HeartbeatRequest) GetProtocolVersion() uint32 {
@@ -9259,7 +9337,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9349,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9362,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *KeySample) GetTableId() uint32 {
@@ -9329,7 +9407,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9341,7 +9419,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9354,7 +9432,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Usage) GetCpu() float64 {
@@ -9407,7 +9485,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9419,7 +9497,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9432,7 +9510,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HeartbeatResponse) GetUnknownInstance() bool {
@@ -9485,7 +9563,7 @@ type ProposePartitionsRequest struct {
 
 func (x *ProposePartitionsRequest) Reset() {
 	*x = ProposePartitionsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9497,7 +9575,7 @@ func (x *ProposePartitionsRequest) String() string {
 func (*ProposePartitionsRequest) ProtoMessage() {}
 
 func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9510,7 +9588,7 @@ func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitionsRequest.ProtoReflect.Descriptor instead.
 func (*ProposePartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ProposePartitionsRequest) GetProtocolVersion() uint32 {
@@ -9586,7 +9664,7 @@ type EndSegmentRequest struct {
 
 func (x *EndSegmentRequest) Reset() {
 	*x = EndSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9598,7 +9676,7 @@ func (x *EndSegmentRequest) String() string {
 func (*EndSegmentRequest) ProtoMessage() {}
 
 func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9611,7 +9689,7 @@ func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentRequest.ProtoReflect.Descriptor instead.
 func (*EndSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *EndSegmentRequest) GetProtocolVersion() uint32 {
@@ -9743,7 +9821,7 @@ type EndSegmentResponse struct {
 
 func (x *EndSegmentResponse) Reset() {
 	*x = EndSegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9755,7 +9833,7 @@ func (x *EndSegmentResponse) String() string {
 func (*EndSegmentResponse) ProtoMessage() {}
 
 func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9768,7 +9846,7 @@ func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentResponse.ProtoReflect.Descriptor instead.
 func (*EndSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *EndSegmentResponse) GetEnded() *Segment {
@@ -9813,7 +9891,7 @@ type PublishSegmentRequest struct {
 
 func (x *PublishSegmentRequest) Reset() {
 	*x = PublishSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9825,7 +9903,7 @@ func (x *PublishSegmentRequest) String() string {
 func (*PublishSegmentRequest) ProtoMessage() {}
 
 func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9838,7 +9916,7 @@ func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishSegmentRequest.ProtoReflect.Descriptor instead.
 func (*PublishSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PublishSegmentRequest) GetProtocolVersion() uint32 {
@@ -9969,7 +10047,7 @@ type DurableSegmentRequest struct {
 
 func (x *DurableSegmentRequest) Reset() {
 	*x = DurableSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9981,7 +10059,7 @@ func (x *DurableSegmentRequest) String() string {
 func (*DurableSegmentRequest) ProtoMessage() {}
 
 func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9994,7 +10072,7 @@ func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableSegmentRequest.ProtoReflect.Descriptor instead.
 func (*DurableSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DurableSegmentRequest) GetProtocolVersion() uint32 {
@@ -10062,7 +10140,7 @@ type SegmentResponse struct {
 
 func (x *SegmentResponse) Reset() {
 	*x = SegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10074,7 +10152,7 @@ func (x *SegmentResponse) String() string {
 func (*SegmentResponse) ProtoMessage() {}
 
 func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10087,7 +10165,7 @@ func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentResponse.ProtoReflect.Descriptor instead.
 func (*SegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SegmentResponse) GetSegment() *Segment {
@@ -10110,7 +10188,7 @@ type StopPartitionRequest struct {
 
 func (x *StopPartitionRequest) Reset() {
 	*x = StopPartitionRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10122,7 +10200,7 @@ func (x *StopPartitionRequest) String() string {
 func (*StopPartitionRequest) ProtoMessage() {}
 
 func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10135,7 +10213,7 @@ func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopPartitionRequest.ProtoReflect.Descriptor instead.
 func (*StopPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *StopPartitionRequest) GetProtocolVersion() uint32 {
@@ -10179,7 +10257,7 @@ type ServeSegmentsRequest struct {
 
 func (x *ServeSegmentsRequest) Reset() {
 	*x = ServeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10191,7 +10269,7 @@ func (x *ServeSegmentsRequest) String() string {
 func (*ServeSegmentsRequest) ProtoMessage() {}
 
 func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10204,7 +10282,7 @@ func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*ServeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ServeSegmentsRequest) GetProtocolVersion() uint32 {
@@ -10247,7 +10325,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10259,7 +10337,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10272,7 +10350,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ApplyRequest) GetProtocolVersion() uint32 {
@@ -10301,7 +10379,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10313,7 +10391,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10326,7 +10404,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ApplyResponse) GetIndex() uint64 {
@@ -10370,7 +10448,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10382,7 +10460,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10395,7 +10473,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *StatusRequest) GetLatest() bool {
@@ -10423,7 +10501,7 @@ type ReportSelection struct {
 
 func (x *ReportSelection) Reset() {
 	*x = ReportSelection{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10435,7 +10513,7 @@ func (x *ReportSelection) String() string {
 func (*ReportSelection) ProtoMessage() {}
 
 func (x *ReportSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10448,7 +10526,7 @@ func (x *ReportSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSelection.ProtoReflect.Descriptor instead.
 func (*ReportSelection) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ReportSelection) GetReplicas() []*ReportSelection_Replica {
@@ -10482,7 +10560,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10494,7 +10572,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10507,7 +10585,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *StatusResponse) GetIndex() uint64 {
@@ -10651,7 +10729,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10663,7 +10741,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10676,7 +10754,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -11794,7 +11872,7 @@ type AllocateSequence struct {
 
 func (x *AllocateSequence) Reset() {
 	*x = AllocateSequence{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11806,7 +11884,7 @@ func (x *AllocateSequence) String() string {
 func (*AllocateSequence) ProtoMessage() {}
 
 func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11819,7 +11897,7 @@ func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateSequence.ProtoReflect.Descriptor instead.
 func (*AllocateSequence) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *AllocateSequence) GetObjectId() uint32 {
@@ -11857,7 +11935,7 @@ type CommitWrites struct {
 
 func (x *CommitWrites) Reset() {
 	*x = CommitWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11869,7 +11947,7 @@ func (x *CommitWrites) String() string {
 func (*CommitWrites) ProtoMessage() {}
 
 func (x *CommitWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11882,7 +11960,7 @@ func (x *CommitWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitWrites.ProtoReflect.Descriptor instead.
 func (*CommitWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CommitWrites) GetTables() []*TableWrites {
@@ -11960,7 +12038,7 @@ type CombineHint struct {
 
 func (x *CombineHint) Reset() {
 	*x = CombineHint{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11972,7 +12050,7 @@ func (x *CombineHint) String() string {
 func (*CombineHint) ProtoMessage() {}
 
 func (x *CombineHint) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11985,7 +12063,7 @@ func (x *CombineHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CombineHint.ProtoReflect.Descriptor instead.
 func (*CombineHint) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *CombineHint) GetFeeder() string {
@@ -12015,7 +12093,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12027,7 +12105,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12040,7 +12118,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -12082,7 +12160,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12094,7 +12172,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12107,7 +12185,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -12131,7 +12209,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12143,7 +12221,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12156,7 +12234,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -12212,7 +12290,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12224,7 +12302,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12237,7 +12315,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Lock) GetShared() bool {
@@ -12307,7 +12385,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12319,7 +12397,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12332,7 +12410,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -12364,7 +12442,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12376,7 +12454,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12389,7 +12467,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -12436,7 +12514,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12448,7 +12526,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12461,7 +12539,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *LockLease) GetId() string {
@@ -12528,7 +12606,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12540,7 +12618,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12553,7 +12631,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -12635,7 +12713,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12647,7 +12725,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12660,7 +12738,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -12681,7 +12759,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12693,7 +12771,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12706,7 +12784,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -12730,7 +12808,7 @@ type MoveInlineBlocks struct {
 
 func (x *MoveInlineBlocks) Reset() {
 	*x = MoveInlineBlocks{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12742,7 +12820,7 @@ func (x *MoveInlineBlocks) String() string {
 func (*MoveInlineBlocks) ProtoMessage() {}
 
 func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12755,7 +12833,7 @@ func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveInlineBlocks.ProtoReflect.Descriptor instead.
 func (*MoveInlineBlocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *MoveInlineBlocks) GetObject() string {
@@ -12782,7 +12860,7 @@ type RenewUploads struct {
 
 func (x *RenewUploads) Reset() {
 	*x = RenewUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12794,7 +12872,7 @@ func (x *RenewUploads) String() string {
 func (*RenewUploads) ProtoMessage() {}
 
 func (x *RenewUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12807,7 +12885,7 @@ func (x *RenewUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewUploads.ProtoReflect.Descriptor instead.
 func (*RenewUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RenewUploads) GetObjects() []string {
@@ -12827,7 +12905,7 @@ type ExpireUploads struct {
 
 func (x *ExpireUploads) Reset() {
 	*x = ExpireUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12839,7 +12917,7 @@ func (x *ExpireUploads) String() string {
 func (*ExpireUploads) ProtoMessage() {}
 
 func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12852,7 +12930,7 @@ func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireUploads.ProtoReflect.Descriptor instead.
 func (*ExpireUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ExpireUploads) GetBefore() uint64 {
@@ -12874,7 +12952,7 @@ type ReleasedFile struct {
 
 func (x *ReleasedFile) Reset() {
 	*x = ReleasedFile{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12886,7 +12964,7 @@ func (x *ReleasedFile) String() string {
 func (*ReleasedFile) ProtoMessage() {}
 
 func (x *ReleasedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12899,7 +12977,7 @@ func (x *ReleasedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedFile.ProtoReflect.Descriptor instead.
 func (*ReleasedFile) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ReleasedFile) GetUri() string {
@@ -12933,7 +13011,7 @@ type ForgetFiles struct {
 
 func (x *ForgetFiles) Reset() {
 	*x = ForgetFiles{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12945,7 +13023,7 @@ func (x *ForgetFiles) String() string {
 func (*ForgetFiles) ProtoMessage() {}
 
 func (x *ForgetFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12958,7 +13036,7 @@ func (x *ForgetFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetFiles.ProtoReflect.Descriptor instead.
 func (*ForgetFiles) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ForgetFiles) GetFiles() []*ReleasedFile {
@@ -12980,7 +13058,7 @@ type RestoreWindow struct {
 
 func (x *RestoreWindow) Reset() {
 	*x = RestoreWindow{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12992,7 +13070,7 @@ func (x *RestoreWindow) String() string {
 func (*RestoreWindow) ProtoMessage() {}
 
 func (x *RestoreWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13005,7 +13083,7 @@ func (x *RestoreWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreWindow.ProtoReflect.Descriptor instead.
 func (*RestoreWindow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *RestoreWindow) GetStartMicros() int64 {
@@ -13046,7 +13124,7 @@ type TableWindow struct {
 
 func (x *TableWindow) Reset() {
 	*x = TableWindow{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13058,7 +13136,7 @@ func (x *TableWindow) String() string {
 func (*TableWindow) ProtoMessage() {}
 
 func (x *TableWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13071,7 +13149,7 @@ func (x *TableWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWindow.ProtoReflect.Descriptor instead.
 func (*TableWindow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *TableWindow) GetTableId() uint32 {
@@ -13120,7 +13198,7 @@ type UploadLease struct {
 
 func (x *UploadLease) Reset() {
 	*x = UploadLease{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13132,7 +13210,7 @@ func (x *UploadLease) String() string {
 func (*UploadLease) ProtoMessage() {}
 
 func (x *UploadLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13145,7 +13223,7 @@ func (x *UploadLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLease.ProtoReflect.Descriptor instead.
 func (*UploadLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *UploadLease) GetObject() string {
@@ -13188,7 +13266,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13200,7 +13278,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13213,7 +13291,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -13313,7 +13391,7 @@ type DriftLimit struct {
 
 func (x *DriftLimit) Reset() {
 	*x = DriftLimit{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13325,7 +13403,7 @@ func (x *DriftLimit) String() string {
 func (*DriftLimit) ProtoMessage() {}
 
 func (x *DriftLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13338,7 +13416,7 @@ func (x *DriftLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftLimit.ProtoReflect.Descriptor instead.
 func (*DriftLimit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DriftLimit) GetTableId() uint32 {
@@ -13384,7 +13462,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13396,7 +13474,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13409,7 +13487,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -13488,7 +13566,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13500,7 +13578,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13513,7 +13591,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -13584,7 +13662,7 @@ type SegmentRows struct {
 
 func (x *SegmentRows) Reset() {
 	*x = SegmentRows{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13596,7 +13674,7 @@ func (x *SegmentRows) String() string {
 func (*SegmentRows) ProtoMessage() {}
 
 func (x *SegmentRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13609,7 +13687,7 @@ func (x *SegmentRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentRows.ProtoReflect.Descriptor instead.
 func (*SegmentRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SegmentRows) GetSegment() string {
@@ -13644,7 +13722,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13656,7 +13734,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13669,7 +13747,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -13695,7 +13773,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13707,7 +13785,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13720,7 +13798,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -13739,7 +13817,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13751,7 +13829,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13764,7 +13842,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -13786,7 +13864,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13798,7 +13876,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13811,7 +13889,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -13844,7 +13922,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13856,7 +13934,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13869,7 +13947,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -13891,7 +13969,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13903,7 +13981,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13916,7 +13994,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -13947,7 +14025,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13959,7 +14037,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13972,7 +14050,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -14043,7 +14121,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14055,7 +14133,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14068,7 +14146,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -14197,7 +14275,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14209,7 +14287,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14222,7 +14300,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -14255,7 +14333,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14267,7 +14345,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14280,7 +14358,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -14303,7 +14381,7 @@ type CounterpartConfig struct {
 
 func (x *CounterpartConfig) Reset() {
 	*x = CounterpartConfig{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14315,7 +14393,7 @@ func (x *CounterpartConfig) String() string {
 func (*CounterpartConfig) ProtoMessage() {}
 
 func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14328,7 +14406,7 @@ func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterpartConfig.ProtoReflect.Descriptor instead.
 func (*CounterpartConfig) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *CounterpartConfig) GetExpectedVersion() uint32 {
@@ -14364,7 +14442,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14376,7 +14454,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14389,7 +14467,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -14423,7 +14501,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14435,7 +14513,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14448,7 +14526,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -14472,7 +14550,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14484,7 +14562,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14497,7 +14575,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -14540,7 +14618,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14552,7 +14630,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14565,7 +14643,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -14602,7 +14680,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14614,7 +14692,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14627,7 +14705,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -14674,7 +14752,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14686,7 +14764,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14699,7 +14777,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -14749,7 +14827,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14761,7 +14839,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14774,7 +14852,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -14803,7 +14881,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14815,7 +14893,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14828,7 +14906,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -14859,7 +14937,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14871,7 +14949,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14884,7 +14962,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -14940,7 +15018,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14952,7 +15030,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14965,7 +15043,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -14992,7 +15070,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15004,7 +15082,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15017,7 +15095,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -15044,7 +15122,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15056,7 +15134,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15069,7 +15147,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -15100,7 +15178,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15112,7 +15190,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15125,7 +15203,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -15180,7 +15258,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15192,7 +15270,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15205,7 +15283,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -15235,7 +15313,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15247,7 +15325,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15260,7 +15338,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -15302,7 +15380,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15314,7 +15392,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15327,7 +15405,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -15390,7 +15468,7 @@ type RecordRefresh struct {
 
 func (x *RecordRefresh) Reset() {
 	*x = RecordRefresh{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15402,7 +15480,7 @@ func (x *RecordRefresh) String() string {
 func (*RecordRefresh) ProtoMessage() {}
 
 func (x *RecordRefresh) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15415,7 +15493,7 @@ func (x *RecordRefresh) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordRefresh.ProtoReflect.Descriptor instead.
 func (*RecordRefresh) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RecordRefresh) GetTableId() uint32 {
@@ -15442,7 +15520,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15454,7 +15532,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15467,7 +15545,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -15489,7 +15567,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15501,7 +15579,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15514,7 +15592,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -15556,7 +15634,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15568,7 +15646,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15581,7 +15659,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -15626,7 +15704,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15638,7 +15716,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15651,7 +15729,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -15742,7 +15820,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15754,7 +15832,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15767,7 +15845,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -15795,7 +15873,7 @@ type ReserveUpload struct {
 
 func (x *ReserveUpload) Reset() {
 	*x = ReserveUpload{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15807,7 +15885,7 @@ func (x *ReserveUpload) String() string {
 func (*ReserveUpload) ProtoMessage() {}
 
 func (x *ReserveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15820,7 +15898,7 @@ func (x *ReserveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveUpload.ProtoReflect.Descriptor instead.
 func (*ReserveUpload) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ReserveUpload) GetLoad() uint64 {
@@ -15848,7 +15926,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15860,7 +15938,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15873,7 +15951,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -15902,7 +15980,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15914,7 +15992,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15927,7 +16005,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -15962,7 +16040,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15974,7 +16052,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15987,7 +16065,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -16014,7 +16092,7 @@ type MarkLoadsCleaned struct {
 
 func (x *MarkLoadsCleaned) Reset() {
 	*x = MarkLoadsCleaned{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16026,7 +16104,7 @@ func (x *MarkLoadsCleaned) String() string {
 func (*MarkLoadsCleaned) ProtoMessage() {}
 
 func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16039,7 +16117,7 @@ func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkLoadsCleaned.ProtoReflect.Descriptor instead.
 func (*MarkLoadsCleaned) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *MarkLoadsCleaned) GetLoads() []uint64 {
@@ -16063,7 +16141,7 @@ type InstanceUpdate struct {
 
 func (x *InstanceUpdate) Reset() {
 	*x = InstanceUpdate{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16075,7 +16153,7 @@ func (x *InstanceUpdate) String() string {
 func (*InstanceUpdate) ProtoMessage() {}
 
 func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16088,7 +16166,7 @@ func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceUpdate.ProtoReflect.Descriptor instead.
 func (*InstanceUpdate) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *InstanceUpdate) GetId() string {
@@ -16136,7 +16214,7 @@ type UpdateInstances struct {
 
 func (x *UpdateInstances) Reset() {
 	*x = UpdateInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16148,7 +16226,7 @@ func (x *UpdateInstances) String() string {
 func (*UpdateInstances) ProtoMessage() {}
 
 func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16161,7 +16239,7 @@ func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInstances.ProtoReflect.Descriptor instead.
 func (*UpdateInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *UpdateInstances) GetInstances() []*InstanceUpdate {
@@ -16180,7 +16258,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16192,7 +16270,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16205,7 +16283,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *TagList) GetTags() []string {
@@ -16226,7 +16304,7 @@ type SetInstancePartitions struct {
 
 func (x *SetInstancePartitions) Reset() {
 	*x = SetInstancePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16238,7 +16316,7 @@ func (x *SetInstancePartitions) String() string {
 func (*SetInstancePartitions) ProtoMessage() {}
 
 func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16251,7 +16329,7 @@ func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetInstancePartitions.ProtoReflect.Descriptor instead.
 func (*SetInstancePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SetInstancePartitions) GetTableId() uint32 {
@@ -16279,7 +16357,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16291,7 +16369,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16304,7 +16382,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -16331,7 +16409,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16343,7 +16421,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16356,7 +16434,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -16427,7 +16505,7 @@ type SetJobStatus struct {
 
 func (x *SetJobStatus) Reset() {
 	*x = SetJobStatus{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16439,7 +16517,7 @@ func (x *SetJobStatus) String() string {
 func (*SetJobStatus) ProtoMessage() {}
 
 func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16452,7 +16530,7 @@ func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetJobStatus.ProtoReflect.Descriptor instead.
 func (*SetJobStatus) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *SetJobStatus) GetId() string {
@@ -16493,7 +16571,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16505,7 +16583,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16518,7 +16596,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -16583,7 +16661,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16595,7 +16673,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16608,7 +16686,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -16649,7 +16727,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16661,7 +16739,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16674,7 +16752,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DeleteJobs) GetJobs() []uint64 {
@@ -16698,7 +16776,7 @@ type CachedResult struct {
 
 func (x *CachedResult) Reset() {
 	*x = CachedResult{}
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16710,7 +16788,7 @@ func (x *CachedResult) String() string {
 func (*CachedResult) ProtoMessage() {}
 
 func (x *CachedResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16723,7 +16801,7 @@ func (x *CachedResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedResult.ProtoReflect.Descriptor instead.
 func (*CachedResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *CachedResult) GetKey() string {
@@ -16801,7 +16879,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16813,7 +16891,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16826,7 +16904,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -17259,7 +17337,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17271,7 +17349,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17284,7 +17362,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -17341,7 +17419,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17353,7 +17431,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17366,7 +17444,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -17393,7 +17471,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17405,7 +17483,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17418,7 +17496,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -17444,7 +17522,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[182]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17456,7 +17534,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[182]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17469,7 +17547,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -17488,7 +17566,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[183]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17500,7 +17578,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[183]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17513,7 +17591,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -17539,7 +17617,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[184]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17551,7 +17629,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[184]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17564,7 +17642,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -17628,7 +17706,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[185]
+	mi := &file_pb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17640,7 +17718,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[185]
+	mi := &file_pb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17653,7 +17731,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -17697,7 +17775,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[186]
+	mi := &file_pb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17709,7 +17787,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[186]
+	mi := &file_pb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17722,7 +17800,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -17757,7 +17835,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[187]
+	mi := &file_pb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17769,7 +17847,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[187]
+	mi := &file_pb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17782,7 +17860,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -17821,7 +17899,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[188]
+	mi := &file_pb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17833,7 +17911,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[188]
+	mi := &file_pb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17846,7 +17924,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -17911,7 +17989,7 @@ type LeaseSubtasksRequest struct {
 
 func (x *LeaseSubtasksRequest) Reset() {
 	*x = LeaseSubtasksRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[189]
+	mi := &file_pb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17923,7 +18001,7 @@ func (x *LeaseSubtasksRequest) String() string {
 func (*LeaseSubtasksRequest) ProtoMessage() {}
 
 func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[189]
+	mi := &file_pb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17936,7 +18014,7 @@ func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksRequest.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *LeaseSubtasksRequest) GetProtocolVersion() uint32 {
@@ -17983,7 +18061,7 @@ type LeaseSubtasksResponse struct {
 
 func (x *LeaseSubtasksResponse) Reset() {
 	*x = LeaseSubtasksResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[190]
+	mi := &file_pb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17995,7 +18073,7 @@ func (x *LeaseSubtasksResponse) String() string {
 func (*LeaseSubtasksResponse) ProtoMessage() {}
 
 func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[190]
+	mi := &file_pb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18008,7 +18086,7 @@ func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksResponse.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *LeaseSubtasksResponse) GetAttempts() []*SubtaskAttempt {
@@ -18038,7 +18116,7 @@ type SubtaskAttempt struct {
 
 func (x *SubtaskAttempt) Reset() {
 	*x = SubtaskAttempt{}
-	mi := &file_pb_cluster_proto_msgTypes[191]
+	mi := &file_pb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18050,7 +18128,7 @@ func (x *SubtaskAttempt) String() string {
 func (*SubtaskAttempt) ProtoMessage() {}
 
 func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[191]
+	mi := &file_pb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18063,7 +18141,7 @@ func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubtaskAttempt.ProtoReflect.Descriptor instead.
 func (*SubtaskAttempt) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *SubtaskAttempt) GetLoad() uint64 {
@@ -18162,7 +18240,7 @@ type ReportSubtaskRequest struct {
 
 func (x *ReportSubtaskRequest) Reset() {
 	*x = ReportSubtaskRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[192]
+	mi := &file_pb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18174,7 +18252,7 @@ func (x *ReportSubtaskRequest) String() string {
 func (*ReportSubtaskRequest) ProtoMessage() {}
 
 func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[192]
+	mi := &file_pb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18187,7 +18265,7 @@ func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskRequest.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ReportSubtaskRequest) GetProtocolVersion() uint32 {
@@ -18277,7 +18355,7 @@ type ReportSubtaskResponse struct {
 
 func (x *ReportSubtaskResponse) Reset() {
 	*x = ReportSubtaskResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[193]
+	mi := &file_pb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18289,7 +18367,7 @@ func (x *ReportSubtaskResponse) String() string {
 func (*ReportSubtaskResponse) ProtoMessage() {}
 
 func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[193]
+	mi := &file_pb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18302,7 +18380,7 @@ func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskResponse.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ReportSubtaskResponse) GetLost() bool {
@@ -18338,7 +18416,7 @@ type ApplyDDLRequest struct {
 
 func (x *ApplyDDLRequest) Reset() {
 	*x = ApplyDDLRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[194]
+	mi := &file_pb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18350,7 +18428,7 @@ func (x *ApplyDDLRequest) String() string {
 func (*ApplyDDLRequest) ProtoMessage() {}
 
 func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[194]
+	mi := &file_pb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18363,7 +18441,7 @@ func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLRequest.ProtoReflect.Descriptor instead.
 func (*ApplyDDLRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ApplyDDLRequest) GetProtocolVersion() uint32 {
@@ -18427,7 +18505,7 @@ type ApplyDDLResponse struct {
 
 func (x *ApplyDDLResponse) Reset() {
 	*x = ApplyDDLResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[195]
+	mi := &file_pb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18439,7 +18517,7 @@ func (x *ApplyDDLResponse) String() string {
 func (*ApplyDDLResponse) ProtoMessage() {}
 
 func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[195]
+	mi := &file_pb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18452,7 +18530,7 @@ func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLResponse.ProtoReflect.Descriptor instead.
 func (*ApplyDDLResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{195}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ApplyDDLResponse) GetIndex() uint64 {
@@ -18494,7 +18572,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[196]
+	mi := &file_pb_cluster_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18506,7 +18584,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[196]
+	mi := &file_pb_cluster_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18519,7 +18597,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{196}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -18559,7 +18637,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[197]
+	mi := &file_pb_cluster_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18571,7 +18649,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[197]
+	mi := &file_pb_cluster_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18584,7 +18662,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{197}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -18703,7 +18781,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[198]
+	mi := &file_pb_cluster_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18715,7 +18793,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[198]
+	mi := &file_pb_cluster_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18728,7 +18806,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{198}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -18792,7 +18870,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[199]
+	mi := &file_pb_cluster_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18804,7 +18882,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[199]
+	mi := &file_pb_cluster_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18817,7 +18895,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{199}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -18853,7 +18931,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[200]
+	mi := &file_pb_cluster_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18865,7 +18943,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[200]
+	mi := &file_pb_cluster_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18878,7 +18956,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{200}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -18911,7 +18989,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[201]
+	mi := &file_pb_cluster_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18923,7 +19001,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[201]
+	mi := &file_pb_cluster_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18936,7 +19014,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{201}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -18955,7 +19033,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[202]
+	mi := &file_pb_cluster_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18967,7 +19045,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[202]
+	mi := &file_pb_cluster_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18980,7 +19058,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{202}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -19010,7 +19088,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[203]
+	mi := &file_pb_cluster_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19022,7 +19100,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[203]
+	mi := &file_pb_cluster_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19035,7 +19113,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{203}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -19130,7 +19208,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[204]
+	mi := &file_pb_cluster_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19142,7 +19220,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[204]
+	mi := &file_pb_cluster_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19155,7 +19233,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{204}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -19215,7 +19293,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[205]
+	mi := &file_pb_cluster_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19227,7 +19305,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[205]
+	mi := &file_pb_cluster_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19240,7 +19318,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{205}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -19298,7 +19376,7 @@ type MaintainAudit struct {
 
 func (x *MaintainAudit) Reset() {
 	*x = MaintainAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[206]
+	mi := &file_pb_cluster_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19310,7 +19388,7 @@ func (x *MaintainAudit) String() string {
 func (*MaintainAudit) ProtoMessage() {}
 
 func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[206]
+	mi := &file_pb_cluster_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19323,7 +19401,7 @@ func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintainAudit.ProtoReflect.Descriptor instead.
 func (*MaintainAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{206}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *MaintainAudit) GetArchived() *AuditBlock {
@@ -19369,7 +19447,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[207]
+	mi := &file_pb_cluster_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19381,7 +19459,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[207]
+	mi := &file_pb_cluster_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19394,7 +19472,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{207}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -19450,7 +19528,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[208]
+	mi := &file_pb_cluster_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19462,7 +19540,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[208]
+	mi := &file_pb_cluster_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19475,7 +19553,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{208}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -19495,7 +19573,7 @@ type ReportSelection_Replica struct {
 
 func (x *ReportSelection_Replica) Reset() {
 	*x = ReportSelection_Replica{}
-	mi := &file_pb_cluster_proto_msgTypes[214]
+	mi := &file_pb_cluster_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19507,7 +19585,7 @@ func (x *ReportSelection_Replica) String() string {
 func (*ReportSelection_Replica) ProtoMessage() {}
 
 func (x *ReportSelection_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[214]
+	mi := &file_pb_cluster_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19520,7 +19598,7 @@ func (x *ReportSelection_Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSelection_Replica.ProtoReflect.Descriptor instead.
 func (*ReportSelection_Replica) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100, 0}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101, 0}
 }
 
 func (x *ReportSelection_Replica) GetInstanceId() string {
@@ -20126,7 +20204,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04hash\x18\b \x01(\fR\x04hash\x12\x1a\n" +
 	"\bstreamed\x18\t \x01(\bR\bstreamed\x12A\n" +
 	"\vdefinitions\x18) \x03(\v2\x1f.alluvium.cluster.v1.DefinitionR\vdefinitions\x12'\n" +
-	"\x0fimported_micros\x18F \x01(\x03R\x0eimportedMicros\"\x8a\x01\n" +
+	"\x0fimported_micros\x18F \x01(\x03R\x0eimportedMicros\"\xa0\x01\n" +
 	"\n" +
 	"Definition\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x0e\n" +
@@ -20134,11 +20212,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04body\x18\x05 \x01(\fR\x04body\x12\x18\n" +
-	"\adropped\x18\x06 \x01(\bR\adropped\"M\n" +
+	"\adropped\x18\x06 \x01(\bR\adropped\x12\x14\n" +
+	"\x05payer\x18\a \x01(\tR\x05payer\"M\n" +
 	"\tRemainder\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\fR\x06digest\"\x87\x03\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\"\xc5\x03\n" +
 	"\tCommitRun\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1f\n" +
@@ -20153,7 +20232,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06object\x18\t \x01(\tR\x06object\x12A\n" +
 	"\vdefinitions\x18( \x03(\v2\x1f.alluvium.cluster.v1.DefinitionR\vdefinitions\x12\x1a\n" +
 	"\bsubtrees\x18\n" +
-	" \x03(\fR\bsubtrees\"\xd6\x01\n" +
+	" \x03(\fR\bsubtrees\x12<\n" +
+	"\acharges\x18) \x03(\v2\".alluvium.cluster.v1.HistoryChargeR\acharges\"q\n" +
+	"\rHistoryCharge\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12'\n" +
+	"\x0fpermanent_bytes\x18\x02 \x01(\x03R\x0epermanentBytes\x12#\n" +
+	"\rsummary_bytes\x18\x03 \x01(\x03R\fsummaryBytes\"\xd6\x01\n" +
 	"\bTableRun\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
@@ -21393,7 +21477,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 220)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 221)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.cluster.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.cluster.v1.SegmentStatus
@@ -21461,180 +21545,181 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*Definition)(nil),               // 63: alluvium.cluster.v1.Definition
 	(*Remainder)(nil),                // 64: alluvium.cluster.v1.Remainder
 	(*CommitRun)(nil),                // 65: alluvium.cluster.v1.CommitRun
-	(*TableRun)(nil),                 // 66: alluvium.cluster.v1.TableRun
-	(*CommitMark)(nil),               // 67: alluvium.cluster.v1.CommitMark
-	(*CommitToken)(nil),              // 68: alluvium.cluster.v1.CommitToken
-	(*CommitRecords)(nil),            // 69: alluvium.cluster.v1.CommitRecords
-	(*PackedCommits)(nil),            // 70: alluvium.cluster.v1.PackedCommits
-	(*CommitPage)(nil),               // 71: alluvium.cluster.v1.CommitPage
-	(*TableCommit)(nil),              // 72: alluvium.cluster.v1.TableCommit
-	(*Removal)(nil),                  // 73: alluvium.cluster.v1.Removal
-	(*CommitBlock)(nil),              // 74: alluvium.cluster.v1.CommitBlock
-	(*CommitInfo)(nil),               // 75: alluvium.cluster.v1.CommitInfo
-	(*CommitKeys)(nil),               // 76: alluvium.cluster.v1.CommitKeys
-	(*Writer)(nil),                   // 77: alluvium.cluster.v1.Writer
-	(*PartitionStop)(nil),            // 78: alluvium.cluster.v1.PartitionStop
-	(*PartitionResume)(nil),          // 79: alluvium.cluster.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 80: alluvium.cluster.v1.PartitionEnd
-	(*Gap)(nil),                      // 81: alluvium.cluster.v1.Gap
-	(*User)(nil),                     // 82: alluvium.cluster.v1.User
-	(*Membership)(nil),               // 83: alluvium.cluster.v1.Membership
-	(*WatchRequest)(nil),             // 84: alluvium.cluster.v1.WatchRequest
-	(*WatchEvent)(nil),               // 85: alluvium.cluster.v1.WatchEvent
-	(*Change)(nil),                   // 86: alluvium.cluster.v1.Change
-	(*SQLObject)(nil),                // 87: alluvium.cluster.v1.SQLObject
-	(*Job)(nil),                      // 88: alluvium.cluster.v1.Job
-	(*Setting)(nil),                  // 89: alluvium.cluster.v1.Setting
-	(*RegisterRequest)(nil),          // 90: alluvium.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 91: alluvium.cluster.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 92: alluvium.cluster.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 93: alluvium.cluster.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 94: alluvium.cluster.v1.HeartbeatRequest
-	(*KeySample)(nil),                // 95: alluvium.cluster.v1.KeySample
-	(*Usage)(nil),                    // 96: alluvium.cluster.v1.Usage
-	(*HeartbeatResponse)(nil),        // 97: alluvium.cluster.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 98: alluvium.cluster.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 99: alluvium.cluster.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 100: alluvium.cluster.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 101: alluvium.cluster.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 102: alluvium.cluster.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 103: alluvium.cluster.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 104: alluvium.cluster.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 105: alluvium.cluster.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 106: alluvium.cluster.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 107: alluvium.cluster.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 108: alluvium.cluster.v1.StatusRequest
-	(*ReportSelection)(nil),          // 109: alluvium.cluster.v1.ReportSelection
-	(*StatusResponse)(nil),           // 110: alluvium.cluster.v1.StatusResponse
-	(*Command)(nil),                  // 111: alluvium.cluster.v1.Command
-	(*AllocateSequence)(nil),         // 112: alluvium.cluster.v1.AllocateSequence
-	(*CommitWrites)(nil),             // 113: alluvium.cluster.v1.CommitWrites
-	(*CombineHint)(nil),              // 114: alluvium.cluster.v1.CombineHint
-	(*RequestKey)(nil),               // 115: alluvium.cluster.v1.RequestKey
-	(*ValidateReads)(nil),            // 116: alluvium.cluster.v1.ValidateReads
-	(*TableRead)(nil),                // 117: alluvium.cluster.v1.TableRead
-	(*Lock)(nil),                     // 118: alluvium.cluster.v1.Lock
-	(*LockOwner)(nil),                // 119: alluvium.cluster.v1.LockOwner
-	(*SessionLocks)(nil),             // 120: alluvium.cluster.v1.SessionLocks
-	(*LockLease)(nil),                // 121: alluvium.cluster.v1.LockLease
-	(*UpdateLocks)(nil),              // 122: alluvium.cluster.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 123: alluvium.cluster.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 124: alluvium.cluster.v1.ArchiveCommits
-	(*MoveInlineBlocks)(nil),         // 125: alluvium.cluster.v1.MoveInlineBlocks
-	(*RenewUploads)(nil),             // 126: alluvium.cluster.v1.RenewUploads
-	(*ExpireUploads)(nil),            // 127: alluvium.cluster.v1.ExpireUploads
-	(*ReleasedFile)(nil),             // 128: alluvium.cluster.v1.ReleasedFile
-	(*ForgetFiles)(nil),              // 129: alluvium.cluster.v1.ForgetFiles
-	(*RestoreWindow)(nil),            // 130: alluvium.cluster.v1.RestoreWindow
-	(*TableWindow)(nil),              // 131: alluvium.cluster.v1.TableWindow
-	(*UploadLease)(nil),              // 132: alluvium.cluster.v1.UploadLease
-	(*TableWrites)(nil),              // 133: alluvium.cluster.v1.TableWrites
-	(*DriftLimit)(nil),               // 134: alluvium.cluster.v1.DriftLimit
-	(*KeyWrites)(nil),                // 135: alluvium.cluster.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 136: alluvium.cluster.v1.WrittenKeys
-	(*SegmentRows)(nil),              // 137: alluvium.cluster.v1.SegmentRows
-	(*Bootstrap)(nil),                // 138: alluvium.cluster.v1.Bootstrap
-	(*PutInstance)(nil),              // 139: alluvium.cluster.v1.PutInstance
-	(*RemoveInstance)(nil),           // 140: alluvium.cluster.v1.RemoveInstance
-	(*PutSchema)(nil),                // 141: alluvium.cluster.v1.PutSchema
-	(*DeleteSchema)(nil),             // 142: alluvium.cluster.v1.DeleteSchema
-	(*CreateTable)(nil),              // 143: alluvium.cluster.v1.CreateTable
-	(*UpdateTable)(nil),              // 144: alluvium.cluster.v1.UpdateTable
-	(*ChangeTable)(nil),              // 145: alluvium.cluster.v1.ChangeTable
-	(*PutObject)(nil),                // 146: alluvium.cluster.v1.PutObject
-	(*DeleteObject)(nil),             // 147: alluvium.cluster.v1.DeleteObject
-	(*CounterpartConfig)(nil),        // 148: alluvium.cluster.v1.CounterpartConfig
-	(*MoveBoundary)(nil),             // 149: alluvium.cluster.v1.MoveBoundary
-	(*Batch)(nil),                    // 150: alluvium.cluster.v1.Batch
-	(*DeleteTable)(nil),              // 151: alluvium.cluster.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 152: alluvium.cluster.v1.ResumePartitions
-	(*PauseTable)(nil),               // 153: alluvium.cluster.v1.PauseTable
-	(*DisableTable)(nil),             // 154: alluvium.cluster.v1.DisableTable
-	(*CommitSegments)(nil),           // 155: alluvium.cluster.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 156: alluvium.cluster.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 157: alluvium.cluster.v1.OffsetMove
-	(*Placement)(nil),                // 158: alluvium.cluster.v1.Placement
-	(*ProposePartitions)(nil),        // 159: alluvium.cluster.v1.ProposePartitions
-	(*EndSegment)(nil),               // 160: alluvium.cluster.v1.EndSegment
-	(*Assignment)(nil),               // 161: alluvium.cluster.v1.Assignment
-	(*AssignSegments)(nil),           // 162: alluvium.cluster.v1.AssignSegments
-	(*ServeSegments)(nil),            // 163: alluvium.cluster.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 164: alluvium.cluster.v1.DeleteSegments
-	(*RecordRefresh)(nil),            // 165: alluvium.cluster.v1.RecordRefresh
-	(*PurgeSegmentsRequest)(nil),     // 166: alluvium.cluster.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 167: alluvium.cluster.v1.PutUser
-	(*PutSetting)(nil),               // 168: alluvium.cluster.v1.PutSetting
-	(*BeginLoad)(nil),                // 169: alluvium.cluster.v1.BeginLoad
-	(*StageSegment)(nil),             // 170: alluvium.cluster.v1.StageSegment
-	(*ReserveUpload)(nil),            // 171: alluvium.cluster.v1.ReserveUpload
-	(*CommitLoad)(nil),               // 172: alluvium.cluster.v1.CommitLoad
-	(*AbortLoad)(nil),                // 173: alluvium.cluster.v1.AbortLoad
-	(*RevertLoad)(nil),               // 174: alluvium.cluster.v1.RevertLoad
-	(*MarkLoadsCleaned)(nil),         // 175: alluvium.cluster.v1.MarkLoadsCleaned
-	(*InstanceUpdate)(nil),           // 176: alluvium.cluster.v1.InstanceUpdate
-	(*UpdateInstances)(nil),          // 177: alluvium.cluster.v1.UpdateInstances
-	(*TagList)(nil),                  // 178: alluvium.cluster.v1.TagList
-	(*SetInstancePartitions)(nil),    // 179: alluvium.cluster.v1.SetInstancePartitions
-	(*BeginJob)(nil),                 // 180: alluvium.cluster.v1.BeginJob
-	(*AdvanceJob)(nil),               // 181: alluvium.cluster.v1.AdvanceJob
-	(*SetJobStatus)(nil),             // 182: alluvium.cluster.v1.SetJobStatus
-	(*BeginSwap)(nil),                // 183: alluvium.cluster.v1.BeginSwap
-	(*StageSwap)(nil),                // 184: alluvium.cluster.v1.StageSwap
-	(*DeleteJobs)(nil),               // 185: alluvium.cluster.v1.DeleteJobs
-	(*CachedResult)(nil),             // 186: alluvium.cluster.v1.CachedResult
-	(*SnapshotRecord)(nil),           // 187: alluvium.cluster.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 188: alluvium.cluster.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 189: alluvium.cluster.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 190: alluvium.cluster.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 191: alluvium.cluster.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 192: alluvium.cluster.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 193: alluvium.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 194: alluvium.cluster.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 195: alluvium.cluster.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 196: alluvium.cluster.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 197: alluvium.cluster.v1.ControllerMember
-	(*LeaseSubtasksRequest)(nil),     // 198: alluvium.cluster.v1.LeaseSubtasksRequest
-	(*LeaseSubtasksResponse)(nil),    // 199: alluvium.cluster.v1.LeaseSubtasksResponse
-	(*SubtaskAttempt)(nil),           // 200: alluvium.cluster.v1.SubtaskAttempt
-	(*ReportSubtaskRequest)(nil),     // 201: alluvium.cluster.v1.ReportSubtaskRequest
-	(*ReportSubtaskResponse)(nil),    // 202: alluvium.cluster.v1.ReportSubtaskResponse
-	(*ApplyDDLRequest)(nil),          // 203: alluvium.cluster.v1.ApplyDDLRequest
-	(*ApplyDDLResponse)(nil),         // 204: alluvium.cluster.v1.ApplyDDLResponse
-	(*CommitRecordsRequest)(nil),     // 205: alluvium.cluster.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 206: alluvium.cluster.v1.UsageCounts
-	(*UsageRow)(nil),                 // 207: alluvium.cluster.v1.UsageRow
-	(*RecordUsage)(nil),              // 208: alluvium.cluster.v1.RecordUsage
-	(*UsageMark)(nil),                // 209: alluvium.cluster.v1.UsageMark
-	(*UsageRequest)(nil),             // 210: alluvium.cluster.v1.UsageRequest
-	(*UsageRows)(nil),                // 211: alluvium.cluster.v1.UsageRows
-	(*AuditBlock)(nil),               // 212: alluvium.cluster.v1.AuditBlock
-	(*AuditHead)(nil),                // 213: alluvium.cluster.v1.AuditHead
-	(*RecordAudit)(nil),              // 214: alluvium.cluster.v1.RecordAudit
-	(*MaintainAudit)(nil),            // 215: alluvium.cluster.v1.MaintainAudit
-	(*AuditRequest)(nil),             // 216: alluvium.cluster.v1.AuditRequest
-	(*AuditPage)(nil),                // 217: alluvium.cluster.v1.AuditPage
-	nil,                              // 218: alluvium.cluster.v1.Table.SecretsEntry
-	nil,                              // 219: alluvium.cluster.v1.Table.TaskWatermarksEntry
-	nil,                              // 220: alluvium.cluster.v1.User.AttributesEntry
-	nil,                              // 221: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 222: alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
-	(*ReportSelection_Replica)(nil),  // 223: alluvium.cluster.v1.ReportSelection.Replica
-	nil,                              // 224: alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
-	nil,                              // 225: alluvium.cluster.v1.UpdateTable.SecretsEntry
-	nil,                              // 226: alluvium.cluster.v1.ChangeTable.SecretsEntry
-	nil,                              // 227: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	nil,                              // 228: alluvium.cluster.v1.AuditHead.SentEntry
+	(*HistoryCharge)(nil),            // 66: alluvium.cluster.v1.HistoryCharge
+	(*TableRun)(nil),                 // 67: alluvium.cluster.v1.TableRun
+	(*CommitMark)(nil),               // 68: alluvium.cluster.v1.CommitMark
+	(*CommitToken)(nil),              // 69: alluvium.cluster.v1.CommitToken
+	(*CommitRecords)(nil),            // 70: alluvium.cluster.v1.CommitRecords
+	(*PackedCommits)(nil),            // 71: alluvium.cluster.v1.PackedCommits
+	(*CommitPage)(nil),               // 72: alluvium.cluster.v1.CommitPage
+	(*TableCommit)(nil),              // 73: alluvium.cluster.v1.TableCommit
+	(*Removal)(nil),                  // 74: alluvium.cluster.v1.Removal
+	(*CommitBlock)(nil),              // 75: alluvium.cluster.v1.CommitBlock
+	(*CommitInfo)(nil),               // 76: alluvium.cluster.v1.CommitInfo
+	(*CommitKeys)(nil),               // 77: alluvium.cluster.v1.CommitKeys
+	(*Writer)(nil),                   // 78: alluvium.cluster.v1.Writer
+	(*PartitionStop)(nil),            // 79: alluvium.cluster.v1.PartitionStop
+	(*PartitionResume)(nil),          // 80: alluvium.cluster.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 81: alluvium.cluster.v1.PartitionEnd
+	(*Gap)(nil),                      // 82: alluvium.cluster.v1.Gap
+	(*User)(nil),                     // 83: alluvium.cluster.v1.User
+	(*Membership)(nil),               // 84: alluvium.cluster.v1.Membership
+	(*WatchRequest)(nil),             // 85: alluvium.cluster.v1.WatchRequest
+	(*WatchEvent)(nil),               // 86: alluvium.cluster.v1.WatchEvent
+	(*Change)(nil),                   // 87: alluvium.cluster.v1.Change
+	(*SQLObject)(nil),                // 88: alluvium.cluster.v1.SQLObject
+	(*Job)(nil),                      // 89: alluvium.cluster.v1.Job
+	(*Setting)(nil),                  // 90: alluvium.cluster.v1.Setting
+	(*RegisterRequest)(nil),          // 91: alluvium.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 92: alluvium.cluster.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 93: alluvium.cluster.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 94: alluvium.cluster.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 95: alluvium.cluster.v1.HeartbeatRequest
+	(*KeySample)(nil),                // 96: alluvium.cluster.v1.KeySample
+	(*Usage)(nil),                    // 97: alluvium.cluster.v1.Usage
+	(*HeartbeatResponse)(nil),        // 98: alluvium.cluster.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 99: alluvium.cluster.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 100: alluvium.cluster.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 101: alluvium.cluster.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 102: alluvium.cluster.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 103: alluvium.cluster.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 104: alluvium.cluster.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 105: alluvium.cluster.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 106: alluvium.cluster.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 107: alluvium.cluster.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 108: alluvium.cluster.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 109: alluvium.cluster.v1.StatusRequest
+	(*ReportSelection)(nil),          // 110: alluvium.cluster.v1.ReportSelection
+	(*StatusResponse)(nil),           // 111: alluvium.cluster.v1.StatusResponse
+	(*Command)(nil),                  // 112: alluvium.cluster.v1.Command
+	(*AllocateSequence)(nil),         // 113: alluvium.cluster.v1.AllocateSequence
+	(*CommitWrites)(nil),             // 114: alluvium.cluster.v1.CommitWrites
+	(*CombineHint)(nil),              // 115: alluvium.cluster.v1.CombineHint
+	(*RequestKey)(nil),               // 116: alluvium.cluster.v1.RequestKey
+	(*ValidateReads)(nil),            // 117: alluvium.cluster.v1.ValidateReads
+	(*TableRead)(nil),                // 118: alluvium.cluster.v1.TableRead
+	(*Lock)(nil),                     // 119: alluvium.cluster.v1.Lock
+	(*LockOwner)(nil),                // 120: alluvium.cluster.v1.LockOwner
+	(*SessionLocks)(nil),             // 121: alluvium.cluster.v1.SessionLocks
+	(*LockLease)(nil),                // 122: alluvium.cluster.v1.LockLease
+	(*UpdateLocks)(nil),              // 123: alluvium.cluster.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 124: alluvium.cluster.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 125: alluvium.cluster.v1.ArchiveCommits
+	(*MoveInlineBlocks)(nil),         // 126: alluvium.cluster.v1.MoveInlineBlocks
+	(*RenewUploads)(nil),             // 127: alluvium.cluster.v1.RenewUploads
+	(*ExpireUploads)(nil),            // 128: alluvium.cluster.v1.ExpireUploads
+	(*ReleasedFile)(nil),             // 129: alluvium.cluster.v1.ReleasedFile
+	(*ForgetFiles)(nil),              // 130: alluvium.cluster.v1.ForgetFiles
+	(*RestoreWindow)(nil),            // 131: alluvium.cluster.v1.RestoreWindow
+	(*TableWindow)(nil),              // 132: alluvium.cluster.v1.TableWindow
+	(*UploadLease)(nil),              // 133: alluvium.cluster.v1.UploadLease
+	(*TableWrites)(nil),              // 134: alluvium.cluster.v1.TableWrites
+	(*DriftLimit)(nil),               // 135: alluvium.cluster.v1.DriftLimit
+	(*KeyWrites)(nil),                // 136: alluvium.cluster.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 137: alluvium.cluster.v1.WrittenKeys
+	(*SegmentRows)(nil),              // 138: alluvium.cluster.v1.SegmentRows
+	(*Bootstrap)(nil),                // 139: alluvium.cluster.v1.Bootstrap
+	(*PutInstance)(nil),              // 140: alluvium.cluster.v1.PutInstance
+	(*RemoveInstance)(nil),           // 141: alluvium.cluster.v1.RemoveInstance
+	(*PutSchema)(nil),                // 142: alluvium.cluster.v1.PutSchema
+	(*DeleteSchema)(nil),             // 143: alluvium.cluster.v1.DeleteSchema
+	(*CreateTable)(nil),              // 144: alluvium.cluster.v1.CreateTable
+	(*UpdateTable)(nil),              // 145: alluvium.cluster.v1.UpdateTable
+	(*ChangeTable)(nil),              // 146: alluvium.cluster.v1.ChangeTable
+	(*PutObject)(nil),                // 147: alluvium.cluster.v1.PutObject
+	(*DeleteObject)(nil),             // 148: alluvium.cluster.v1.DeleteObject
+	(*CounterpartConfig)(nil),        // 149: alluvium.cluster.v1.CounterpartConfig
+	(*MoveBoundary)(nil),             // 150: alluvium.cluster.v1.MoveBoundary
+	(*Batch)(nil),                    // 151: alluvium.cluster.v1.Batch
+	(*DeleteTable)(nil),              // 152: alluvium.cluster.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 153: alluvium.cluster.v1.ResumePartitions
+	(*PauseTable)(nil),               // 154: alluvium.cluster.v1.PauseTable
+	(*DisableTable)(nil),             // 155: alluvium.cluster.v1.DisableTable
+	(*CommitSegments)(nil),           // 156: alluvium.cluster.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 157: alluvium.cluster.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 158: alluvium.cluster.v1.OffsetMove
+	(*Placement)(nil),                // 159: alluvium.cluster.v1.Placement
+	(*ProposePartitions)(nil),        // 160: alluvium.cluster.v1.ProposePartitions
+	(*EndSegment)(nil),               // 161: alluvium.cluster.v1.EndSegment
+	(*Assignment)(nil),               // 162: alluvium.cluster.v1.Assignment
+	(*AssignSegments)(nil),           // 163: alluvium.cluster.v1.AssignSegments
+	(*ServeSegments)(nil),            // 164: alluvium.cluster.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 165: alluvium.cluster.v1.DeleteSegments
+	(*RecordRefresh)(nil),            // 166: alluvium.cluster.v1.RecordRefresh
+	(*PurgeSegmentsRequest)(nil),     // 167: alluvium.cluster.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 168: alluvium.cluster.v1.PutUser
+	(*PutSetting)(nil),               // 169: alluvium.cluster.v1.PutSetting
+	(*BeginLoad)(nil),                // 170: alluvium.cluster.v1.BeginLoad
+	(*StageSegment)(nil),             // 171: alluvium.cluster.v1.StageSegment
+	(*ReserveUpload)(nil),            // 172: alluvium.cluster.v1.ReserveUpload
+	(*CommitLoad)(nil),               // 173: alluvium.cluster.v1.CommitLoad
+	(*AbortLoad)(nil),                // 174: alluvium.cluster.v1.AbortLoad
+	(*RevertLoad)(nil),               // 175: alluvium.cluster.v1.RevertLoad
+	(*MarkLoadsCleaned)(nil),         // 176: alluvium.cluster.v1.MarkLoadsCleaned
+	(*InstanceUpdate)(nil),           // 177: alluvium.cluster.v1.InstanceUpdate
+	(*UpdateInstances)(nil),          // 178: alluvium.cluster.v1.UpdateInstances
+	(*TagList)(nil),                  // 179: alluvium.cluster.v1.TagList
+	(*SetInstancePartitions)(nil),    // 180: alluvium.cluster.v1.SetInstancePartitions
+	(*BeginJob)(nil),                 // 181: alluvium.cluster.v1.BeginJob
+	(*AdvanceJob)(nil),               // 182: alluvium.cluster.v1.AdvanceJob
+	(*SetJobStatus)(nil),             // 183: alluvium.cluster.v1.SetJobStatus
+	(*BeginSwap)(nil),                // 184: alluvium.cluster.v1.BeginSwap
+	(*StageSwap)(nil),                // 185: alluvium.cluster.v1.StageSwap
+	(*DeleteJobs)(nil),               // 186: alluvium.cluster.v1.DeleteJobs
+	(*CachedResult)(nil),             // 187: alluvium.cluster.v1.CachedResult
+	(*SnapshotRecord)(nil),           // 188: alluvium.cluster.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 189: alluvium.cluster.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 190: alluvium.cluster.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 191: alluvium.cluster.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 192: alluvium.cluster.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 193: alluvium.cluster.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 194: alluvium.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 195: alluvium.cluster.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 196: alluvium.cluster.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 197: alluvium.cluster.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 198: alluvium.cluster.v1.ControllerMember
+	(*LeaseSubtasksRequest)(nil),     // 199: alluvium.cluster.v1.LeaseSubtasksRequest
+	(*LeaseSubtasksResponse)(nil),    // 200: alluvium.cluster.v1.LeaseSubtasksResponse
+	(*SubtaskAttempt)(nil),           // 201: alluvium.cluster.v1.SubtaskAttempt
+	(*ReportSubtaskRequest)(nil),     // 202: alluvium.cluster.v1.ReportSubtaskRequest
+	(*ReportSubtaskResponse)(nil),    // 203: alluvium.cluster.v1.ReportSubtaskResponse
+	(*ApplyDDLRequest)(nil),          // 204: alluvium.cluster.v1.ApplyDDLRequest
+	(*ApplyDDLResponse)(nil),         // 205: alluvium.cluster.v1.ApplyDDLResponse
+	(*CommitRecordsRequest)(nil),     // 206: alluvium.cluster.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 207: alluvium.cluster.v1.UsageCounts
+	(*UsageRow)(nil),                 // 208: alluvium.cluster.v1.UsageRow
+	(*RecordUsage)(nil),              // 209: alluvium.cluster.v1.RecordUsage
+	(*UsageMark)(nil),                // 210: alluvium.cluster.v1.UsageMark
+	(*UsageRequest)(nil),             // 211: alluvium.cluster.v1.UsageRequest
+	(*UsageRows)(nil),                // 212: alluvium.cluster.v1.UsageRows
+	(*AuditBlock)(nil),               // 213: alluvium.cluster.v1.AuditBlock
+	(*AuditHead)(nil),                // 214: alluvium.cluster.v1.AuditHead
+	(*RecordAudit)(nil),              // 215: alluvium.cluster.v1.RecordAudit
+	(*MaintainAudit)(nil),            // 216: alluvium.cluster.v1.MaintainAudit
+	(*AuditRequest)(nil),             // 217: alluvium.cluster.v1.AuditRequest
+	(*AuditPage)(nil),                // 218: alluvium.cluster.v1.AuditPage
+	nil,                              // 219: alluvium.cluster.v1.Table.SecretsEntry
+	nil,                              // 220: alluvium.cluster.v1.Table.TaskWatermarksEntry
+	nil,                              // 221: alluvium.cluster.v1.User.AttributesEntry
+	nil,                              // 222: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 223: alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
+	(*ReportSelection_Replica)(nil),  // 224: alluvium.cluster.v1.ReportSelection.Replica
+	nil,                              // 225: alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
+	nil,                              // 226: alluvium.cluster.v1.UpdateTable.SecretsEntry
+	nil,                              // 227: alluvium.cluster.v1.ChangeTable.SecretsEntry
+	nil,                              // 228: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	nil,                              // 229: alluvium.cluster.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.cluster.v1.Instance.role:type_name -> alluvium.cluster.v1.Role
 	11,  // 1: alluvium.cluster.v1.InstancePartitions.groups:type_name -> alluvium.cluster.v1.InstanceGroup
 	25,  // 2: alluvium.cluster.v1.Table.schema:type_name -> alluvium.cluster.v1.Schema
 	25,  // 3: alluvium.cluster.v1.Table.schema_history:type_name -> alluvium.cluster.v1.Schema
-	218, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
+	219, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
 	10,  // 5: alluvium.cluster.v1.Table.instance_partitions:type_name -> alluvium.cluster.v1.InstancePartitions
 	24,  // 6: alluvium.cluster.v1.Table.pause:type_name -> alluvium.cluster.v1.TablePause
 	24,  // 7: alluvium.cluster.v1.Table.disabled:type_name -> alluvium.cluster.v1.TablePause
-	219, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
+	220, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
 	23,  // 9: alluvium.cluster.v1.Table.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	22,  // 10: alluvium.cluster.v1.Table.pending:type_name -> alluvium.cluster.v1.PendingTable
 	20,  // 11: alluvium.cluster.v1.Table.horizon:type_name -> alluvium.cluster.v1.Horizon
@@ -21645,7 +21730,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	14,  // 16: alluvium.cluster.v1.Table.rewrite:type_name -> alluvium.cluster.v1.Rewrite
 	13,  // 17: alluvium.cluster.v1.Rewrite.layout:type_name -> alluvium.cluster.v1.BucketLayout
 	13,  // 18: alluvium.cluster.v1.BeginRewriteRound.layout:type_name -> alluvium.cluster.v1.BucketLayout
-	158, // 19: alluvium.cluster.v1.SwitchLayout.placements:type_name -> alluvium.cluster.v1.Placement
+	159, // 19: alluvium.cluster.v1.SwitchLayout.placements:type_name -> alluvium.cluster.v1.Placement
 	21,  // 20: alluvium.cluster.v1.Horizon.pins:type_name -> alluvium.cluster.v1.Pin
 	26,  // 21: alluvium.cluster.v1.Schema.columns:type_name -> alluvium.cluster.v1.Column
 	27,  // 22: alluvium.cluster.v1.Schema.constraints:type_name -> alluvium.cluster.v1.Constraint
@@ -21657,11 +21742,11 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	12,  // 28: alluvium.cluster.v1.Manifest.table:type_name -> alluvium.cluster.v1.Table
 	52,  // 29: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
 	29,  // 30: alluvium.cluster.v1.Manifest.segments:type_name -> alluvium.cluster.v1.Segment
-	81,  // 31: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
+	82,  // 31: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
 	31,  // 32: alluvium.cluster.v1.Manifest.offline:type_name -> alluvium.cluster.v1.Manifest
 	12,  // 33: alluvium.cluster.v1.DroppedTable.table:type_name -> alluvium.cluster.v1.Table
-	87,  // 34: alluvium.cluster.v1.DroppedTable.objects:type_name -> alluvium.cluster.v1.SQLObject
-	81,  // 35: alluvium.cluster.v1.DroppedTable.gaps:type_name -> alluvium.cluster.v1.Gap
+	88,  // 34: alluvium.cluster.v1.DroppedTable.objects:type_name -> alluvium.cluster.v1.SQLObject
+	82,  // 35: alluvium.cluster.v1.DroppedTable.gaps:type_name -> alluvium.cluster.v1.Gap
 	48,  // 36: alluvium.cluster.v1.DroppedTable.loads:type_name -> alluvium.cluster.v1.Load
 	38,  // 37: alluvium.cluster.v1.DroppedTableList.tables:type_name -> alluvium.cluster.v1.DroppedTableInfo
 	12,  // 38: alluvium.cluster.v1.DroppedTableInfo.table:type_name -> alluvium.cluster.v1.Table
@@ -21679,9 +21764,9 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	51,  // 50: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
 	50,  // 51: alluvium.cluster.v1.Load.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
 	49,  // 52: alluvium.cluster.v1.Load.signed_uploads:type_name -> alluvium.cluster.v1.SignedUpload
-	78,  // 53: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
-	79,  // 54: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
-	80,  // 55: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
+	79,  // 53: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
+	80,  // 54: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
+	81,  // 55: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
 	53,  // 56: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
 	54,  // 57: alluvium.cluster.v1.Partition.change_marks:type_name -> alluvium.cluster.v1.ChangeMarks
 	55,  // 58: alluvium.cluster.v1.ChangeMarks.sources:type_name -> alluvium.cluster.v1.SourceMarks
@@ -21691,282 +21776,283 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	56,  // 62: alluvium.cluster.v1.SourceMarks.forgotten:type_name -> alluvium.cluster.v1.ChangeMark
 	53,  // 63: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
 	53,  // 64: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
-	81,  // 65: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
+	82,  // 65: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
 	58,  // 66: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
 	61,  // 67: alluvium.cluster.v1.RejectedRecords.records:type_name -> alluvium.cluster.v1.RejectedRecord
-	72,  // 68: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
+	73,  // 68: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
 	63,  // 69: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
-	66,  // 70: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
-	68,  // 71: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
+	67,  // 70: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
+	69,  // 71: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
 	63,  // 72: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
-	67,  // 73: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
-	71,  // 74: alluvium.cluster.v1.PackedCommits.pages:type_name -> alluvium.cluster.v1.CommitPage
-	74,  // 75: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
-	73,  // 76: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
-	73,  // 77: alluvium.cluster.v1.TableCommit.rewrite:type_name -> alluvium.cluster.v1.Removal
-	64,  // 78: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
-	76,  // 79: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	83,  // 80: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
-	220, // 81: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
-	9,   // 82: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
-	86,  // 83: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
-	9,   // 84: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
-	12,  // 85: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
-	29,  // 86: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
-	52,  // 87: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
-	81,  // 88: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
-	82,  // 89: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
-	25,  // 90: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
-	89,  // 91: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
-	88,  // 92: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
-	28,  // 93: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
-	59,  // 94: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
-	87,  // 95: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
-	46,  // 96: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
-	60,  // 97: alluvium.cluster.v1.Change.rejected:type_name -> alluvium.cluster.v1.RejectedRecords
-	62,  // 98: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
-	65,  // 99: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
-	4,   // 100: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
-	9,   // 101: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
-	92,  // 102: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
-	93,  // 103: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
-	221, // 104: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	96,  // 105: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
-	95,  // 106: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
-	222, // 107: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
-	52,  // 108: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
-	81,  // 109: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
-	30,  // 110: alluvium.cluster.v1.EndSegmentRequest.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
-	29,  // 111: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
-	29,  // 112: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
-	29,  // 113: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
-	109, // 114: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
-	223, // 115: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
-	94,  // 116: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
-	224, // 117: alluvium.cluster.v1.StatusResponse.superseded_rows:type_name -> alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
-	138, // 118: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
-	139, // 119: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
-	140, // 120: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
-	141, // 121: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
-	142, // 122: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
-	143, // 123: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
-	151, // 124: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
-	159, // 125: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
-	160, // 126: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
-	101, // 127: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
-	102, // 128: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
-	162, // 129: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
-	164, // 130: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
-	166, // 131: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
-	167, // 132: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
-	168, // 133: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
-	169, // 134: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
-	170, // 135: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
-	172, // 136: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
-	173, // 137: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
-	175, // 138: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
-	144, // 139: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
-	171, // 140: alluvium.cluster.v1.Command.reserve_upload:type_name -> alluvium.cluster.v1.ReserveUpload
-	104, // 141: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
-	152, // 142: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
-	163, // 143: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
-	180, // 144: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
-	181, // 145: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
-	182, // 146: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
-	177, // 147: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
-	179, // 148: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
-	145, // 149: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
-	153, // 150: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
-	155, // 151: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
-	156, // 152: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
-	150, // 153: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
-	183, // 154: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
-	184, // 155: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
-	50,  // 156: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
-	165, // 157: alluvium.cluster.v1.Command.record_refresh:type_name -> alluvium.cluster.v1.RecordRefresh
-	185, // 158: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
-	149, // 159: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
-	154, // 160: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
-	174, // 161: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
-	113, // 162: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
-	125, // 163: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
-	124, // 164: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
-	116, // 165: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
-	122, // 166: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
-	126, // 167: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
-	127, // 168: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	60,  // 169: alluvium.cluster.v1.Command.log_rejected:type_name -> alluvium.cluster.v1.RejectedRecords
-	129, // 170: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
-	146, // 171: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
-	147, // 172: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
-	112, // 173: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
-	208, // 174: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
-	214, // 175: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
-	215, // 176: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
-	39,  // 177: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
-	41,  // 178: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
-	42,  // 179: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
-	43,  // 180: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
-	34,  // 181: alluvium.cluster.v1.Command.undrop_table:type_name -> alluvium.cluster.v1.UndropTable
-	35,  // 182: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
-	44,  // 183: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
-	45,  // 184: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
-	15,  // 185: alluvium.cluster.v1.Command.begin_rewrite_round:type_name -> alluvium.cluster.v1.BeginRewriteRound
-	16,  // 186: alluvium.cluster.v1.Command.switch_layout:type_name -> alluvium.cluster.v1.SwitchLayout
-	133, // 187: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
-	75,  // 188: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
-	119, // 189: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
-	115, // 190: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
-	114, // 191: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
-	134, // 192: alluvium.cluster.v1.CommitWrites.drift_limits:type_name -> alluvium.cluster.v1.DriftLimit
-	117, // 193: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
-	118, // 194: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
-	118, // 195: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
-	120, // 196: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
-	120, // 197: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
-	118, // 198: alluvium.cluster.v1.UpdateLocks.released:type_name -> alluvium.cluster.v1.Lock
-	5,   // 199: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
-	65,  // 200: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
-	59,  // 201: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	128, // 202: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
-	137, // 203: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
-	59,  // 204: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	135, // 205: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
-	137, // 206: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	137, // 207: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	57,  // 208: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
-	54,  // 209: alluvium.cluster.v1.TableWrites.change_marks:type_name -> alluvium.cluster.v1.ChangeMarks
-	20,  // 210: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
-	82,  // 211: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
-	9,   // 212: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
-	25,  // 213: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
-	12,  // 214: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
-	225, // 215: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
-	25,  // 216: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
-	226, // 217: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
-	148, // 218: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
-	87,  // 219: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	227, // 220: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	23,  // 221: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
-	23,  // 222: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
-	111, // 223: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
-	157, // 224: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
-	98,  // 225: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
-	158, // 226: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
-	99,  // 227: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
-	158, // 228: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
-	161, // 229: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
-	82,  // 230: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
-	82,  // 231: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
-	2,   // 232: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
-	29,  // 233: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
-	49,  // 234: alluvium.cluster.v1.ReserveUpload.upload:type_name -> alluvium.cluster.v1.SignedUpload
-	178, // 235: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
-	176, // 236: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
-	10,  // 237: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
-	88,  // 238: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
-	4,   // 239: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	4,   // 240: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
-	50,  // 241: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	29,  // 242: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
-	188, // 243: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
-	86,  // 244: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
-	168, // 245: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	186, // 246: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
-	29,  // 247: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
-	190, // 248: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
-	48,  // 249: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
-	189, // 250: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
-	77,  // 251: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
-	136, // 252: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
-	121, // 253: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
-	115, // 254: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
-	132, // 255: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
-	127, // 256: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	76,  // 257: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	207, // 258: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
-	209, // 259: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
-	212, // 260: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
-	209, // 261: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
-	213, // 262: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
-	32,  // 263: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
-	33,  // 264: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
-	29,  // 265: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
-	44,  // 266: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
-	128, // 267: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
-	130, // 268: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
-	131, // 269: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
-	197, // 270: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	200, // 271: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
-	12,  // 272: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
-	29,  // 273: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
-	29,  // 274: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
-	12,  // 275: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
-	6,   // 276: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
-	29,  // 277: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	111, // 278: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
-	111, // 279: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
-	133, // 280: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	111, // 281: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
-	86,  // 282: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
-	7,   // 283: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
-	206, // 284: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
-	207, // 285: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
-	207, // 286: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
-	228, // 287: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	212, // 288: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
-	212, // 289: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	203, // 290: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
-	90,  // 291: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
-	94,  // 292: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
-	84,  // 293: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
-	98,  // 294: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
-	99,  // 295: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
-	101, // 296: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
-	102, // 297: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
-	106, // 298: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
-	106, // 299: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
-	108, // 300: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
-	193, // 301: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
-	195, // 302: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
-	166, // 303: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
-	104, // 304: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
-	191, // 305: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
-	105, // 306: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	198, // 307: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
-	201, // 308: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
-	205, // 309: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
-	36,  // 310: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
-	210, // 311: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
-	216, // 312: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	204, // 313: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
-	91,  // 314: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
-	97,  // 315: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
-	85,  // 316: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
-	107, // 317: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
-	100, // 318: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
-	103, // 319: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	103, // 320: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	107, // 321: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
-	107, // 322: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
-	110, // 323: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
-	194, // 324: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
-	196, // 325: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
-	107, // 326: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	107, // 327: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
-	192, // 328: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
-	107, // 329: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	199, // 330: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
-	202, // 331: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
-	69,  // 332: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
-	37,  // 333: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
-	211, // 334: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
-	217, // 335: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
-	313, // [313:336] is the sub-list for method output_type
-	290, // [290:313] is the sub-list for method input_type
-	290, // [290:290] is the sub-list for extension type_name
-	290, // [290:290] is the sub-list for extension extendee
-	0,   // [0:290] is the sub-list for field type_name
+	66,  // 73: alluvium.cluster.v1.CommitRun.charges:type_name -> alluvium.cluster.v1.HistoryCharge
+	68,  // 74: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
+	72,  // 75: alluvium.cluster.v1.PackedCommits.pages:type_name -> alluvium.cluster.v1.CommitPage
+	75,  // 76: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
+	74,  // 77: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
+	74,  // 78: alluvium.cluster.v1.TableCommit.rewrite:type_name -> alluvium.cluster.v1.Removal
+	64,  // 79: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
+	77,  // 80: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	84,  // 81: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
+	221, // 82: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
+	9,   // 83: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
+	87,  // 84: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
+	9,   // 85: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
+	12,  // 86: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
+	29,  // 87: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
+	52,  // 88: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
+	82,  // 89: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
+	83,  // 90: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
+	25,  // 91: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
+	90,  // 92: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
+	89,  // 93: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
+	28,  // 94: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
+	59,  // 95: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
+	88,  // 96: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
+	46,  // 97: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
+	60,  // 98: alluvium.cluster.v1.Change.rejected:type_name -> alluvium.cluster.v1.RejectedRecords
+	62,  // 99: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
+	65,  // 100: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
+	4,   // 101: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
+	9,   // 102: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
+	93,  // 103: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
+	94,  // 104: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
+	222, // 105: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	97,  // 106: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
+	96,  // 107: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
+	223, // 108: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
+	52,  // 109: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
+	82,  // 110: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
+	30,  // 111: alluvium.cluster.v1.EndSegmentRequest.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
+	29,  // 112: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
+	29,  // 113: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
+	29,  // 114: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
+	110, // 115: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
+	224, // 116: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
+	95,  // 117: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
+	225, // 118: alluvium.cluster.v1.StatusResponse.superseded_rows:type_name -> alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
+	139, // 119: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
+	140, // 120: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
+	141, // 121: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
+	142, // 122: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
+	143, // 123: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
+	144, // 124: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
+	152, // 125: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
+	160, // 126: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
+	161, // 127: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
+	102, // 128: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
+	103, // 129: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
+	163, // 130: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
+	165, // 131: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
+	167, // 132: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
+	168, // 133: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
+	169, // 134: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
+	170, // 135: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
+	171, // 136: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
+	173, // 137: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
+	174, // 138: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
+	176, // 139: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
+	145, // 140: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
+	172, // 141: alluvium.cluster.v1.Command.reserve_upload:type_name -> alluvium.cluster.v1.ReserveUpload
+	105, // 142: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
+	153, // 143: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
+	164, // 144: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
+	181, // 145: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
+	182, // 146: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
+	183, // 147: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
+	178, // 148: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
+	180, // 149: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
+	146, // 150: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
+	154, // 151: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
+	156, // 152: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
+	157, // 153: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
+	151, // 154: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
+	184, // 155: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
+	185, // 156: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
+	50,  // 157: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
+	166, // 158: alluvium.cluster.v1.Command.record_refresh:type_name -> alluvium.cluster.v1.RecordRefresh
+	186, // 159: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
+	150, // 160: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
+	155, // 161: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
+	175, // 162: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
+	114, // 163: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
+	126, // 164: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
+	125, // 165: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
+	117, // 166: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
+	123, // 167: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
+	127, // 168: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
+	128, // 169: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	60,  // 170: alluvium.cluster.v1.Command.log_rejected:type_name -> alluvium.cluster.v1.RejectedRecords
+	130, // 171: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
+	147, // 172: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
+	148, // 173: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
+	113, // 174: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
+	209, // 175: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
+	215, // 176: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
+	216, // 177: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
+	39,  // 178: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
+	41,  // 179: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
+	42,  // 180: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
+	43,  // 181: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
+	34,  // 182: alluvium.cluster.v1.Command.undrop_table:type_name -> alluvium.cluster.v1.UndropTable
+	35,  // 183: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
+	44,  // 184: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
+	45,  // 185: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
+	15,  // 186: alluvium.cluster.v1.Command.begin_rewrite_round:type_name -> alluvium.cluster.v1.BeginRewriteRound
+	16,  // 187: alluvium.cluster.v1.Command.switch_layout:type_name -> alluvium.cluster.v1.SwitchLayout
+	134, // 188: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
+	76,  // 189: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
+	120, // 190: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
+	116, // 191: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
+	115, // 192: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
+	135, // 193: alluvium.cluster.v1.CommitWrites.drift_limits:type_name -> alluvium.cluster.v1.DriftLimit
+	118, // 194: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
+	119, // 195: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
+	119, // 196: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
+	121, // 197: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
+	121, // 198: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
+	119, // 199: alluvium.cluster.v1.UpdateLocks.released:type_name -> alluvium.cluster.v1.Lock
+	5,   // 200: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
+	65,  // 201: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
+	59,  // 202: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	129, // 203: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
+	138, // 204: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	59,  // 205: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	136, // 206: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
+	138, // 207: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	138, // 208: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	57,  // 209: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
+	54,  // 210: alluvium.cluster.v1.TableWrites.change_marks:type_name -> alluvium.cluster.v1.ChangeMarks
+	20,  // 211: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
+	83,  // 212: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	9,   // 213: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
+	25,  // 214: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
+	12,  // 215: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
+	226, // 216: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	25,  // 217: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
+	227, // 218: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	149, // 219: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
+	88,  // 220: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	228, // 221: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	23,  // 222: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	23,  // 223: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
+	112, // 224: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	158, // 225: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	99,  // 226: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	159, // 227: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	100, // 228: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	159, // 229: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	162, // 230: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	83,  // 231: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	83,  // 232: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	2,   // 233: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
+	29,  // 234: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
+	49,  // 235: alluvium.cluster.v1.ReserveUpload.upload:type_name -> alluvium.cluster.v1.SignedUpload
+	179, // 236: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	177, // 237: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	10,  // 238: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	89,  // 239: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	4,   // 240: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	4,   // 241: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
+	50,  // 242: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	29,  // 243: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
+	189, // 244: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	87,  // 245: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	169, // 246: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	187, // 247: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
+	29,  // 248: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
+	191, // 249: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	48,  // 250: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
+	190, // 251: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	78,  // 252: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	137, // 253: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	122, // 254: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	116, // 255: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	133, // 256: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
+	128, // 257: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	77,  // 258: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	208, // 259: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	210, // 260: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	213, // 261: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	210, // 262: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	214, // 263: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	32,  // 264: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
+	33,  // 265: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
+	29,  // 266: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
+	44,  // 267: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
+	129, // 268: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
+	131, // 269: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
+	132, // 270: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
+	198, // 271: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	201, // 272: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	12,  // 273: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
+	29,  // 274: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
+	29,  // 275: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
+	12,  // 276: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 277: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
+	29,  // 278: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	112, // 279: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	112, // 280: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	134, // 281: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	112, // 282: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	87,  // 283: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
+	7,   // 284: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
+	207, // 285: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	208, // 286: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	208, // 287: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	229, // 288: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	213, // 289: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	213, // 290: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	204, // 291: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
+	91,  // 292: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	95,  // 293: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	85,  // 294: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	99,  // 295: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	100, // 296: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	102, // 297: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	103, // 298: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	107, // 299: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	107, // 300: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	109, // 301: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	194, // 302: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	196, // 303: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	167, // 304: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	105, // 305: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	192, // 306: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	106, // 307: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	199, // 308: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	202, // 309: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
+	206, // 310: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	36,  // 311: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
+	211, // 312: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	217, // 313: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	205, // 314: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
+	92,  // 315: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	98,  // 316: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	86,  // 317: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	108, // 318: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	101, // 319: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	104, // 320: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	104, // 321: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	108, // 322: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	108, // 323: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	111, // 324: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	195, // 325: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	197, // 326: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	108, // 327: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	108, // 328: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	193, // 329: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	108, // 330: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	200, // 331: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	203, // 332: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
+	70,  // 333: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
+	37,  // 334: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
+	212, // 335: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	218, // 336: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
+	314, // [314:337] is the sub-list for method output_type
+	291, // [291:314] is the sub-list for method input_type
+	291, // [291:291] is the sub-list for extension type_name
+	291, // [291:291] is the sub-list for extension extendee
+	0,   // [0:291] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -21975,7 +22061,7 @@ func file_pb_cluster_proto_init() {
 		return
 	}
 	file_pb_cluster_proto_msgTypes[17].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[77].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[78].OneofWrappers = []any{
 		(*Change_Instance)(nil),
 		(*Change_Table)(nil),
 		(*Change_Segment)(nil),
@@ -21993,9 +22079,9 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[92].OneofWrappers = []any{}
 	file_pb_cluster_proto_msgTypes[93].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[102].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[94].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[103].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),
 		(*Command_RemoveInstance)(nil),
@@ -22066,8 +22152,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_BeginRewriteRound)(nil),
 		(*Command_SwitchLayout)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[167].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[178].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[168].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[179].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -22102,7 +22188,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   220,
+			NumMessages:   221,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

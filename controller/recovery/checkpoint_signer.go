@@ -118,7 +118,7 @@ func checkSummaries(ctx context.Context, deep objstore.Store, log *state.CommitL
 			return err
 		}
 		want := clusterstate.SummarizeCommits(commits)
-		if want.Object, want.Tokens = run.Object, run.Tokens; !proto.Equal(want, run) {
+		if want.Object, want.Tokens, want.Charges = run.Object, run.Tokens, run.Charges; !proto.Equal(want, run) {
 			return fmt.Errorf("the summary of commits %d to %d differs from their records; run alluvium verify", run.First, run.Last)
 		}
 	}

@@ -44,6 +44,9 @@ func (l *CommitLog) AddRun(r *pb.CommitRun) {
 	if r.GetLast() > l.head {
 		l.addDefinitions(r.Definitions)
 		l.permanentBytes += definitionBytes(r.Definitions)
+		for _, c := range r.Charges {
+			l.chargePermanent(c.User, c.PermanentBytes)
+		}
 	}
 	l.head = max(l.head, r.GetLast())
 	for _, k := range r.GetTokens() {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -88,8 +89,19 @@ func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after
 		c.Definitions = l.definitions.ChangesTo(clusterstate.CoveredDefinitions(before, nil))
 	}
 	c.Definitions = append(c.Definitions, changed...)
+	user := cmd.User
+	for _, part := range cmd.GetBatch().GetCommands() { // the batch of a transaction has no user
+		user = cmp.Or(user, part.User)
+	}
 	for _, d := range c.Definitions {
 		d.Commit = l.head + 1
+		payer := user
+		if payer == "" || !touched[d.Id] { // a user must not pay for another's table that no commit has recorded yet
+			payer = cmp.Or(after.Owner(d.Id), user)
+		}
+		if payer != c.Author {
+			d.Payer = payer
+		}
 	}
 	return c
 }

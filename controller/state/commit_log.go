@@ -28,8 +28,9 @@ type CommitLog struct {
 	lastChange sortedMap[uint64] // number of each table's latest commit, by table ID
 	head       uint64
 	// recordBytes is the sum of commitBytes over the unarchived commits.
-	recordBytes    int64
-	permanentBytes int64 // see PermanentBytes
+	recordBytes     int64
+	permanentBytes  int64 // see PermanentBytes
+	permanentByUser sortedMap[int64]
 
 	// definitions holds the catalog definitions as of the latest commit, except for tags. Earlier
 	// states share the map, so it is never modified in place.
@@ -84,6 +85,7 @@ func (l *CommitLog) Add(c *pb.Commit) {
 	l.head = max(l.head, c.GetNumber())
 	l.recordBytes += commitBytes(c)
 	l.permanentBytes += definitionBytes(c.GetDefinitions())
+	clusterstate.ChargePermanent(c, l.chargePermanent)
 	l.addDefinitions(c.GetDefinitions())
 	if c.GetToken() != "" && !c.GetStreamed() {
 		l.addToken(c.GetToken(), c.GetNumber())
@@ -98,12 +100,17 @@ func (l *CommitLog) Add(c *pb.Commit) {
 // PermanentBytes estimates the memory of the log's definitions and idempotency tokens, which archiving does not free.
 func (l *CommitLog) PermanentBytes() int64 { return l.permanentBytes }
 
-// permanentEntryBytes estimates the memory of a recorded definition or token without its text.
-const permanentEntryBytes = 256
+// PermanentBytesOf returns the part of PermanentBytes that is charged to a user.
+func (l *CommitLog) PermanentBytesOf(user string) int64 {
+	n, _ := l.permanentByUser.Get(user)
+	return n
+}
+
+func (l *CommitLog) chargePermanent(user string, n int64) { addToSum(&l.permanentByUser, user, n) }
 
 func definitionBytes(list []*pb.Definition) (n int64) {
 	for _, d := range list {
-		n += permanentEntryBytes + 2*int64(len(d.GetName())+len(d.GetBody())) // commandResults or a view can have a copy
+		n += clusterstate.DefinitionBytes(d)
 	}
 	return n
 }
@@ -111,7 +118,7 @@ func definitionBytes(list []*pb.Definition) (n int64) {
 // addToken indexes an idempotency token. It is idempotent.
 func (l *CommitLog) addToken(token string, number uint64) {
 	if _, known := l.tokens.Get(token); !known {
-		l.permanentBytes += permanentEntryBytes + 2*int64(len(token))
+		l.permanentBytes += clusterstate.TokenBytes(token)
 	}
 	l.tokens.Set(token, number)
 }

@@ -89,3 +89,14 @@ func key32(id uint32) string { return string(binary.BigEndian.AppendUint32(nil, 
 
 // key64 is key32 for 64-bit numbers.
 func key64(index uint64) string { return string(binary.BigEndian.AppendUint64(nil, index)) }
+
+// addToSum adds n to the value of a key. A sum of zero has no entry.
+func addToSum(sums *sortedMap[int64], key string, n int64) {
+	switch old, _ := sums.Get(key); {
+	case n == 0:
+	case old+n == 0:
+		sums.Delete(key)
+	default:
+		sums.Set(key, old+n)
+	}
+}

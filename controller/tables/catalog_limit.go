@@ -77,7 +77,7 @@ func addedBytes(tab *pb.Table, layout *pb.BucketLayout) int64 {
 func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layout *pb.BucketLayout, user string, begin func() error) error {
 	st, added := mgr.Cluster.State(), addedBytes(tab, layout)
 	owner := st.Owner(tab.Id)
-	if err := checkHistorySize(st); err != nil && tab.Temporal && isLimited(st, user) {
+	if err := checkHistorySize(st, cmp.Or(owner, user)); err != nil && tab.Temporal && isLimited(st, user) {
 		return err
 	}
 	if added == 0 || !isLimited(st, user) || !isLimited(st, owner) {
@@ -131,13 +131,13 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 			_ = d.apply(part, user) // the proposal reports a conflict
 		}
 	}
-	return cmp.Or(checkCatalogSize(before, d.st, d.changes), checkNewDefinitions(before, d.st, d.changes))
+	return cmp.Or(checkCatalogSize(before, d.st, d.changes), checkNewDefinitions(before, d.st, d.changes, user))
 }
 
-// definerOf returns the user for whom cmd creates or changes a table or an object, or "".
+// definerOf returns the user for whom cmd creates, changes or undrops a table or an object, or "".
 func definerOf(cmd *pb.Command) string {
 	for _, part := range partsOf(cmd) {
-		if part.GetCreateTable() != nil || part.GetChangeTable() != nil || part.GetPutObject() != nil {
+		if part.GetCreateTable() != nil || part.GetChangeTable() != nil || part.GetUndropTable() != nil || part.GetPutObject() != nil {
 			return cmp.Or(part.User, cmd.User)
 		}
 	}

@@ -144,7 +144,7 @@ func (v *verifier) checkDefinitions(context.Context) error {
 func checkRun(stored *pb.CommitRun, commits []*pb.Commit) error {
 	const reason = "the summary of archived commits differs from the commit record"
 	want := clusterstate.SummarizeCommits(commits)
-	if want.Object, want.Tokens = stored.Object, stored.Tokens; proto.Equal(want, stored) {
+	if want.Object, want.Tokens, want.Charges = stored.Object, stored.Tokens, stored.Charges; proto.Equal(want, stored) {
 		return nil
 	}
 	for i, d := range want.Definitions {

@@ -125,6 +125,8 @@ type Config struct {
 	CheckCondition func(t *schema.Table, where string) error
 	// Memory is the pool that the HTTP requests of ordinary users are charged to; nil means unlimited.
 	Memory *resource.Pool
+	// Standalone is set if the process also runs the other roles.
+	Standalone bool
 	// TableNames returns the tables that a statement reads. It may be nil.
 	TableNames func(sql string) ([]string, error)
 	// RenameColumns renames columns in stored expressions. If it is nil, the columns of a table with

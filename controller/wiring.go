@@ -76,12 +76,13 @@ func (c *Controller) wireServices() {
 	}
 	c.usage = &status.Accountant{
 		Cluster: c.cluster, Authz: c.authz, Reporter: c.reporter, Log: c.log, Meter: cfg.Meter, Now: cfg.Now,
+		Records: status.RecordLimit{Standalone: cfg.Standalone},
 	}
 	c.boundaries = &tables.Boundaries{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
 	c.tables = &tables.Manager{
-		Commits: resource.UserSlots{PerUser: 1},
+		Commits: resource.UserSlots{PerUser: 1}, Records: &c.usage.Records,
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Placement: c.placement, Log: c.log, Ctx: c.ctx,
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,

@@ -89,7 +89,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		PreviewRecord: transform.Preview,
 		CheckTable:    n.checkTable, CheckCondition: match.Check, TableNames: sqltree.TableNames,
 		ReadsOnly: sqltree.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles,
-		FindPartitions: findPartitions, Suggest: n.suggest, Memory: n.memory,
+		FindPartitions: findPartitions, Suggest: n.suggest, Memory: n.memory, Standalone: n.standalone,
 		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, Disk: n.disk,
 	})

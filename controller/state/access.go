@@ -61,18 +61,16 @@ func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
 	return access.New(s.Users(), s.Objects(), nil).HasRestrictions(id)
 }
 
-// tableOwner returns the owner of a table or a dropped table, or "" if only administrators own it. The
+// TableOwner returns the owner of a table or a dropped table, or "" if only administrators own it. The
 // table with the lower ID has the ACL of a hybrid table.
-func (s *State) tableOwner(tab *pb.Table) string {
-	id, objects := tab.Id, s.Objects()
-	if parts := s.DroppedParts(id); parts != nil {
-		d := slices.MinFunc(parts, func(a, b *pb.DroppedTable) int { return cmp.Compare(a.Table.Id, b.Table.Id) })
-		id, objects = d.Table.Id, slices.Values(d.Objects)
-	} else if other := s.Counterpart(tab); other != nil {
-		id = min(id, other.Id)
+func (s *State) TableOwner(tab *pb.Table) string {
+	parts := s.DroppedParts(tab.Id)
+	if parts == nil {
+		return s.Owner(min(tab.Id, cmp.Or(s.Counterpart(tab), tab).Id))
 	}
-	for o := range objects {
-		if o.Id == access.ACLID(id) {
+	d := slices.MinFunc(parts, func(a, b *pb.DroppedTable) int { return cmp.Compare(a.Table.Id, b.Table.Id) })
+	for _, o := range d.Objects {
+		if o.Id == access.ACLID(d.Table.Id) {
 			acl, _ := access.ReadACL(o) // putObject has rejected unreadable ACLs
 			return acl.Owner
 		}

@@ -68,7 +68,7 @@ func (s *State) CatalogBytes(owner string) (n int64) {
 		}
 	}
 	for d := range s.DroppedTables() {
-		if s.tableOwner(d.Table) == owner {
+		if s.TableOwner(d.Table) == owner {
 			n += objectBytes + s.storedBytes(d.Table) + int64(proto.Size(d))
 		}
 	}

@@ -49,6 +49,10 @@ func (l *CommitLog) AddRun(r *pb.CommitRun) {
 		}
 	}
 	l.head = max(l.head, r.GetLast())
+	for _, c := range r.GetCharges() {
+		addToSum(&l.summaryByUser, c.User, c.SummaryBytes)
+		l.summaryBytes += c.SummaryBytes
+	}
 	for _, k := range r.GetTokens() {
 		l.addToken(k.Token, k.Number)
 	}

@@ -29,7 +29,9 @@ type CommitLog struct {
 	head       uint64
 	// recordBytes is the sum of commitBytes over the unarchived commits.
 	recordBytes     int64
-	permanentBytes  int64 // see PermanentBytes
+	permanentBytes  int64            // see PermanentBytes
+	summaryByUser   sortedMap[int64] // sums of HistoryCharge.SummaryBytes
+	summaryBytes    int64            // the total of summaryByUser
 	permanentByUser sortedMap[int64]
 
 	// definitions holds the catalog definitions as of the latest commit, except for tags. Earlier

@@ -173,7 +173,10 @@ func (t *tx) setAsideContents(d *pb.DroppedTable) {
 }
 
 func (s *State) addDroppedSegment(seg *pb.Segment) {
-	s.droppedSegments.Set(key32(seg.GetTableId())+seg.GetName(), seg)
+	key := key32(seg.GetTableId()) + seg.GetName()
+	old, _ := s.droppedSegments.Get(key)
+	s.totals.countRecord(old, seg)
+	s.droppedSegments.Set(key, seg)
 	if seg.GetUri() != "" {
 		s.addFileRefs(fileID(seg.Uri), 1)
 	}
@@ -184,6 +187,7 @@ func (t *tx) takeDropped(id uint32) (segments []*pb.Segment) {
 	t.dropped.Delete(key32(id))
 	for key, seg := range entriesWithPrefix(t.droppedSegments, key32(id)) {
 		t.droppedSegments.Delete(key)
+		t.totals.countRecord(seg, nil)
 		if seg.Uri != "" {
 			t.addFileRefs(fileID(seg.Uri), -1)
 		}

@@ -73,7 +73,7 @@ func (s *State) mayShareRows(tab, purged *pb.Table) bool {
 // isErasedWith reports whether a purge of the table purged deletes tab once tab is dropped. A common
 // name is not enough for that, because the tables of different owners may have nothing else in common.
 func (s *State) isErasedWith(tab, purged *pb.Table) bool {
-	return s.mayShareRows(tab, purged) && (clusterstate.Lineage(tab) == clusterstate.Lineage(purged) || s.tableOwner(tab) == s.tableOwner(purged))
+	return s.mayShareRows(tab, purged) && (clusterstate.Lineage(tab) == clusterstate.Lineage(purged) || s.TableOwner(tab) == s.TableOwner(purged))
 }
 
 // SparedDroppedTables returns the names of the dropped tables that may hold rows of tab, but that a purge

@@ -26,6 +26,16 @@ type SegmentTotals struct {
 	// rowNumberEnds holds the end of each segment's range of row numbers, by table ID and then in
 	// descending order.
 	rowNumberEnds sortedMap[uint64]
+	// recordBytes is the sum of segmentRecordBytes by table ID, including retired segments and dropped tables. Table ID 0
+	// holds the sum over all tables.
+	recordBytes sortedMap[int64]
+}
+
+// countRecord updates recordBytes for a segment change. One argument may be nil.
+func (t *SegmentTotals) countRecord(old, next *pb.Segment) {
+	n := segmentRecordBytes(next) - segmentRecordBytes(old)
+	addToSum(&t.recordBytes, key32(cmp.Or(next, old).GetTableId()), n)
+	addToSum(&t.recordBytes, key32(0), n)
 }
 
 // NextRowNumber returns a row number that is greater than those of all segments of a table.
@@ -134,6 +144,7 @@ func (t *SegmentTotals) updatePlacement(old, next *pb.Segment) {
 func (t *SegmentTotals) Update(old, next *pb.Segment) {
 	t.store(old, -1)
 	t.store(next, 1)
+	t.countRecord(old, next)
 	t.updatePlacement(old, next)
 	if was, is := old.GetFirstRowNumber() != 0, next.GetFirstRowNumber() != 0; is && !was {
 		t.rowNumberEnds.Set(rowNumberEnd(next))
@@ -179,6 +190,7 @@ func (t *SegmentTotals) Rebuild(segments iter.Seq[*pb.Segment]) {
 	sums := map[string]Held{}
 	for seg := range segments {
 		t.store(seg, 1)
+		t.countRecord(nil, seg)
 		t.updatePlacement(nil, seg)
 		if seg.FirstRowNumber != 0 {
 			t.rowNumberEnds.Set(rowNumberEnd(seg))

@@ -15,6 +15,12 @@ type writerTable struct {
 	byID sortedMap[*pb.Writer]
 }
 
+// Has reports whether c was already applied.
+func (ws *writerTable) Has(c *pb.CommitWrites) bool {
+	w, ok := ws.byID.Get(c.Writer)
+	return ok && (c.Number <= w.Acknowledged || slices.Contains(w.Applied, c.Number))
+}
+
 // Deduplicate reports whether c was already applied, and otherwise records it.
 func (ws *writerTable) Deduplicate(e logEntry, c *pb.CommitWrites) bool {
 	if c.Writer == "" {

@@ -78,6 +78,13 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	return nil
 }
 
+// IsRepeated reports whether applying c would write nothing, because its number, request key or token is known.
+func (s *State) IsRepeated(c *pb.CommitWrites) bool {
+	_, hasKey := s.requests.byKey.Get(string(c.Request.GetKey()))
+	_, hasToken := s.commits.ByToken(c.Info.GetToken())
+	return s.writers.Has(c) || hasKey || hasToken && !FromStream(c)
+}
+
 // write validates and applies a commit's changes to one table.
 func (t *tx) write(w *pb.TableWrites) error {
 	tab := t.Table(w.TableId)

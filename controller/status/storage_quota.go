@@ -43,7 +43,7 @@ func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[
 	return out
 }
 
-// EnforceQuotas pauses ingestion for tables over their storage quota, and resumes it once they fit.
+// EnforceQuotas pauses ingestion for tables over their storage quota or the RecordLimit, and resumes it once they fit.
 // Queries are unaffected.
 func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	st := a.Cluster.State()
@@ -58,6 +58,9 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 		if quota > 0 && used > quota {
 			why = fmt.Sprintf("its segments use %d bytes, but quota.storage allows %d", used, quota)
 		}
+		if err := a.Records.CheckOwner(st, tab); err != nil {
+			why = err.Error()
+		}
 		over := why != ""
 		if over == (tab.Pause != nil) || !over && tab.Pause.Code != state.PauseByQuota {
 			continue
@@ -71,8 +74,8 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	return nil
 }
 
-// CheckQuota returns a 403 error if size more bytes would exceed a storage quota. Presigned uploads count
-// from the moment they are signed.
+// CheckQuota returns a 403 error if size more bytes would exceed a storage quota, or if the table's owner exceeds the
+// RecordLimit. Presigned uploads count from the moment they are signed.
 func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
@@ -85,6 +88,9 @@ func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
 				"storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes",
 				tab.Name, used, size, quota)
 		}
+	}
+	if err := a.Records.CheckOwner(st, tab); err != nil {
+		return api.Errorf(http.StatusForbidden, "table %q cannot grow: %v", tab.Name, err)
 	}
 	if why := a.overQuota(st, tab.Id, size)[tab.Id]; why != "" {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: %s (including this load)", tab.Name, size, why)

@@ -19,6 +19,7 @@ type Accountant struct {
 	Cluster  *proposer.Proposer
 	Authz    *authz.Authorizer
 	Reporter *Reporter
+	Records  RecordLimit
 
 	Log   *slog.Logger
 	Meter *metering.Meter // records this controller's deep store usage; may be nil

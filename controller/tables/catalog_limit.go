@@ -80,6 +80,9 @@ func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layou
 	if err := checkHistorySize(st, cmp.Or(owner, user)); err != nil && tab.Temporal && isLimited(st, user) {
 		return err
 	}
+	if err := mgr.Records.CheckOwner(st, tab); err != nil && isLimited(st, user) {
+		return err
+	}
 	if added == 0 || !isLimited(st, user) || !isLimited(st, owner) {
 		return begin()
 	}
@@ -101,7 +104,7 @@ func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layou
 // first calls checkCatalogSize on the latest state, because each of the user's concurrent transactions has
 // passed that check only alone.
 func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
-	if err := checkNewTokens(mgr.Cluster.State(), cmd); err != nil {
+	if err := cmp.Or(checkNewTokens(mgr.Cluster.State(), cmd), mgr.checkNewRows(ctx, cmd)); err != nil {
 		return nil, err
 	}
 	user := definerOf(cmd)
@@ -131,7 +134,7 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 			_ = d.apply(part, user) // the proposal reports a conflict
 		}
 	}
-	return cmp.Or(checkCatalogSize(before, d.st, d.changes), checkNewDefinitions(before, d.st, d.changes, user))
+	return cmp.Or(mgr.checkNewSegments(before, d.changes), checkCatalogSize(before, d.st, d.changes), checkNewDefinitions(before, d.st, d.changes, user))
 }
 
 // definerOf returns the user for whom cmd creates, changes or undrops a table or an object, or "".

@@ -31,6 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -45,6 +46,7 @@ type Manager struct {
 	Liveness  *members.Tracker
 	Authz     *authz.Authorizer
 	Placement *placement.Manager
+	Records   *status.RecordLimit
 
 	Log           *slog.Logger
 	Ctx           context.Context // cancelled at shutdown

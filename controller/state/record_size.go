@@ -1,0 +1,35 @@
+package state
+
+import (
+	"maps"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// segmentRecordBytes estimates the memory that one role needs for the record of seg, which may be nil. Brokers also
+// keep decoded statistics.
+func segmentRecordBytes(seg *pb.Segment) int64 {
+	if seg == nil {
+		return 0
+	}
+	return 2<<10 + 2*int64(len(seg.ColumnStats))
+}
+
+// RecordBytes estimates the memory that one role needs for the records of all segments and for the summaries of the
+// users' archived commits. It visits none of them.
+func (s *State) RecordBytes() int64 {
+	segments, _ := s.totals.recordBytes.Get(key32(0))
+	return segments + s.commits.summaryBytes
+}
+
+// RecordBytesByUser divides RecordBytes among the owners of the segments and the authors of the commits. It visits
+// every table, but no segments.
+func (s *State) RecordBytesByUser() map[string]int64 {
+	sums := maps.Collect(entriesWithPrefix(s.commits.summaryByUser, ""))
+	for tab := range s.KeptTables() {
+		if n, ok := s.totals.recordBytes.Get(key32(tab.Id)); ok {
+			sums[s.TableOwner(tab)] += n
+		}
+	}
+	return sums
+}

@@ -121,6 +121,7 @@ type Broker struct {
 	recorder     *audit.Recorder
 	limiter      *resource.QuotaLimiter
 	usage        resource.Usage
+	rejected     *obs.RejectionCounter
 	http         http.Handler
 	queries      *httpapi.Handler
 	ctx          context.Context
@@ -156,6 +157,7 @@ func New(cfg Config) *Broker {
 		heartbeatErr: errors.New("not yet connected to a controller"),
 		latest:       newLatestIndexFetcher(),
 		lease:        lease{origin: time.Now()},
+		rejected:     obs.NewRejectionCounter(cfg.Registerer, "http"),
 	}
 	b.view.WantServedTables(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
@@ -201,7 +203,7 @@ func New(cfg Config) *Broker {
 		Database:      Database,
 		Logger:        cfg.Logger,
 		DecodeRecords: cfg.DecodeRecords,
-		Rejected:      obs.RejectedRecords(cfg.Registerer),
+		Rejected:      b.rejected,
 		User:          func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:        func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
 		Boundary:      b.boundaryFor(cat),

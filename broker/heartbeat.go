@@ -20,6 +20,10 @@ func (b *Broker) runHeartbeatLoop() {
 	registered, succeeded := false, false
 	backoff := retry.Backoff{Max: b.cfg.HeartbeatInterval}
 	for {
+		b.rejected.Prune(func(id uint32, name string) bool {
+			t := b.view.State().Tables[id]
+			return t != nil && t.Name == name
+		})
 		err := b.sendHeartbeat(&registered)
 		b.mu.Lock()
 		b.heartbeatErr = err

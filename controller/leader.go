@@ -236,6 +236,7 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 // runHeartbeatLoop registers this controller and sends its heartbeats until shutdown.
 func (c *Controller) runHeartbeatLoop() {
 	for {
+		c.loads.Rejected.Prune(func(id uint32, name string) bool { return c.State().Table(id).GetName() == name })
 		if err := c.reportOnce(); err != nil && c.ctx.Err() == nil {
 			c.log.Debug("heartbeat failed", "err", err)
 		}

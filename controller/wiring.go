@@ -104,7 +104,7 @@ func (c *Controller) wireServices() {
 		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS,
 		Now: cfg.Now, TableNames: cfg.TableNames,
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
-		FindFiles: cfg.FindFiles, Rejected: obs.RejectedRecords(cfg.Registerer),
+		FindFiles: cfg.FindFiles, Rejected: obs.NewRejectionCounter(cfg.Registerer, "file"),
 	})
 	c.offsets = &tables.OffsetMover{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
 	c.gc = &gc.Collector{

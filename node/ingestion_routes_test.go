@@ -700,3 +700,21 @@ func TestHTTPRejectionsAreLogged(t *testing.T) {
 	awaitAnswer(t, login(t, restart(t, n), "admin"), logged,
 		`HTTP, line 1|{"status":"-"}`+"\n"+`HTTP, line 2|{"status":-1}`+"\n"+`HTTP, line 3|{"status":0}`)
 }
+
+func TestRejectedRecordsMetricForgetsRenamedTables(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := login(t, n, "admin")
+	for _, table := range []string{"kept", "former"} {
+		script(t, conn, "CREATE TABLE "+table+" (status int)")
+		rowsRequest{table: table, body: `{"status":"-"}`}.expect(t, n, "422 ")
+	}
+	script(t, conn, "ALTER TABLE former RENAME TO latter")
+	testutil.Eventually(t, func() error {
+		_, metrics := get(t, "http://"+n.Addr("broker-addr")+"/metrics")
+		if kept, former := strings.Contains(metrics, `"http",table="kept"`), strings.Contains(metrics, `table="former"`); !kept || former {
+			return fmt.Errorf("series of the kept table: %t, of the former name: %t", kept, former)
+		}
+		return nil
+	})
+}

@@ -15,12 +15,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -65,7 +64,7 @@ type Config struct {
 	// DecodeRecords decodes the bodies of POST /v1/tables/{table}/rows. Nil disables the endpoint.
 	DecodeRecords bulk.RecordDecoder
 	// Rejected counts the records that the endpoint rejects.
-	Rejected *prometheus.CounterVec
+	Rejected *obs.RejectionCounter
 }
 
 // timeBoundary serves Pinot's GET /debug/timeBoundary/{table}.

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -31,6 +29,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -47,7 +46,7 @@ type Config struct {
 	Encryption *tables.KeyMonitor
 	Archive    *recovery.Archive
 
-	Rejected       *prometheus.CounterVec // see obs.RejectedRecords
+	Rejected       *obs.RejectionCounter
 	Log            *slog.Logger
 	UploadDir      string
 	DeepStore      objstore.Store
@@ -145,7 +144,7 @@ func (mgr *Manager) countRejected(l *pb.Load) {
 	st := mgr.Cluster.State()
 	for seg := range st.LoadSegments(l) {
 		if seg.Rejected > 0 {
-			mgr.Rejected.WithLabelValues(st.Table(l.TableId).GetName(), "file").Add(float64(seg.Rejected))
+			mgr.Rejected.Add(l.TableId, st.Table(l.TableId).GetName(), float64(seg.Rejected))
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (mgr *Manager) logRejected(ctx context.Context, tab *pb.Table, rows rest.Re
 		return err
 	}
 	if _, err = mgr.Cluster.Propose(ctx, blockstore.LogRejected(tab.Id, list)); err == nil {
-		mgr.Rejected.WithLabelValues(tab.Name, "file").Add(float64(rows.Count))
+		mgr.Rejected.Add(tab.Id, tab.Name, float64(rows.Count))
 	}
 	return err
 }

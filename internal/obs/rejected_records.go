@@ -2,6 +2,7 @@ package obs
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -24,4 +25,38 @@ func RejectedRecords(reg prometheus.Registerer) *prometheus.CounterVec {
 		panic(err)
 	}
 	return counter
+}
+
+// RejectionCounter counts in the series of RejectedRecords that have one partition label. It is safe for concurrent use.
+type RejectionCounter struct {
+	series    *prometheus.CounterVec
+	partition string
+
+	mu     sync.Mutex        // guards tables
+	tables map[string]uint32 // the IDs of the tables that have a series, by name
+}
+
+// NewRejectionCounter returns the counter for a partition label. reg may be nil.
+func NewRejectionCounter(reg prometheus.Registerer, partition string) *RejectionCounter {
+	return &RejectionCounter{series: RejectedRecords(reg), partition: partition, tables: map[string]uint32{}}
+}
+
+// Add counts rejected records of a table.
+func (c *RejectionCounter) Add(tableID uint32, name string, records float64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tables[name] = tableID
+	c.series.WithLabelValues(name, c.partition).Add(records)
+}
+
+// Prune deletes the series of the tables that were dropped or renamed.
+func (c *RejectionCounter) Prune(exists func(tableID uint32, name string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, id := range c.tables {
+		if !exists(id, name) {
+			delete(c.tables, name)
+			c.series.DeleteLabelValues(name, c.partition)
+		}
+	}
 }

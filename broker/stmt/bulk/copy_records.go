@@ -10,10 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -32,8 +31,8 @@ type Records struct {
 	Decode RecordDecoder
 	Format string
 	Body   []byte
-	// Rejected counts rejected records (see obs.RejectedRecords).
-	Rejected *prometheus.CounterVec
+	// Rejected counts rejected records.
+	Rejected *obs.RejectionCounter
 	// AbortOnError writes nothing if any record is rejected.
 	AbortOnError bool
 	// Key is the idempotency key, or "". Its scope is the table and Client, the caller's identity.
@@ -106,7 +105,7 @@ func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 	}
 	// Rejected records count only if the outcome is final. After any other error, the client sends them again.
 	if (err == nil || IsDataError(err)) && report.Rejected > 0 {
-		in.Rejected.WithLabelValues(c.table.Name, "http").Add(float64(report.Rejected))
+		in.Rejected.Add(c.table.ID, c.table.Name, float64(report.Rejected))
 	}
 	switch {
 	case errors.Is(err, txn.ErrDuplicateRequest):

@@ -155,9 +155,16 @@ func TestRestartingMinionUsesUpItsAttempt(t *testing.T) {
 	}
 }
 
-func TestOwnersTakeTurnsAtMerges(t *testing.T) {
+func TestOwnersTakeTurnsOnMinions(t *testing.T) {
+	for _, kind := range []string{schema.TaskMerge, schema.TaskRewrite, schema.TaskExpireHistory} {
+		t.Run(kind, func(t *testing.T) { testOwnersTakeTurns(t, kind) })
+	}
+}
+
+func testOwnersTakeTurns(t *testing.T, slowKind string) {
 	f := newSubtaskFixture(t)
-	beginMerges := func(owner string) {
+	f.node.jobs.Register(slowKind, nil)
+	beginTask := func(owner, kind string) {
 		create := &pb.CreateTable{Table: &pb.Table{
 			Name: owner, Type: "OFFLINE", ConfigJson: []byte(`{"tableName":"` + owner + `","tableType":"OFFLINE"}`),
 			Schema: clusterstate.MustParseSchema(`{"schemaName":"` + owner + `","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
@@ -171,7 +178,7 @@ func TestOwnersTakeTurnsAtMerges(t *testing.T) {
 			}
 		}
 		table := f.node.State().TableByName(owner)
-		job, _ := tasks.Job(schema.TaskMerge, table, "", tasks.Plan{Subtasks: []tasks.Subtask{{Table: table.Id}, {Table: table.Id}}})
+		job, _ := tasks.Job(kind, table, "", tasks.Plan{Subtasks: []tasks.Subtask{{Table: table.Id}, {Table: table.Id}, {Table: table.Id}}})
 		if _, err := f.node.jobs.Begin(t.Context(), job); err != nil {
 			t.Fatal(err)
 		}
@@ -191,13 +198,13 @@ func TestOwnersTakeTurnsAtMerges(t *testing.T) {
 		}
 		return res.Attempts[0]
 	}
-	beginMerges("slow")
+	beginTask("slow", slowKind)
 	reportAfter(2*tasks.MaxTurn, f.lease()[0], false) // the fixture's table belongs to administrators
 	f.build()
-	slow := f.lease()[0]
+	slow := leaseBeside(&pb.SubtaskAttempt{})
 	second := leaseBeside(slow)
 	reportAfter(2*tasks.MaxTurn, slow, false) // only its own owner waits
-	beginMerges("other")
+	beginTask("other", schema.TaskMerge)
 	reportAfter(0, slow, false) // an idle minion may take the new task
 	reportAfter(2*time.Minute, slow, true)
 	reportAfter(0, second, false) // one free worker is enough

@@ -209,7 +209,7 @@ func (s *Scheduler) handleReport(ctx context.Context, l *pb.Load, r *pb.ReportSu
 	switch r.Status {
 	case pb.SubtaskStatus_SUBTASK_RUNNING:
 		if !l.Built && s.Leases.MustYield(s.Cluster.State(), l, s.Now()) {
-			reason := fmt.Sprintf("the subtask exceeded %v while another table owner was waiting; use smaller segments or cheaper indexes", tasks.MaxTurn)
+			reason := fmt.Sprintf("the subtask exceeded %v while another table owner was waiting; use smaller segments, cheaper indexes or more minions", tasks.MaxTurn)
 			return &pb.ReportSubtaskResponse{Lost: true}, s.failAttempt(ctx, l, reason)
 		}
 	case pb.SubtaskStatus_SUBTASK_BUILT:

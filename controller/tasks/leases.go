@@ -160,7 +160,7 @@ func (l *Leases) Next(st *state.State, r *pb.LeaseSubtasksRequest, now time.Time
 				continue
 			}
 			cmd := plan.Subtasks[i].begin(job, i, r.InstanceId)
-			if t.Urgent || forgotten {
+			if forgotten || t.Urgent && !rewriteTakesTurns(st, job, now) {
 				urgent = append(urgent, cmd)
 			} else {
 				others = append(others, cmd)
@@ -177,7 +177,13 @@ func (l *Leases) Next(st *state.State, r *pb.LeaseSubtasksRequest, now time.Time
 	return append(urgent, others...)
 }
 
-// MaxTurn limits a merge or a refresh while another table owner waits. Servers give a reindex as much time.
+// rewriteTakesTurns reports whether job is a rewrite that gets no priority. Any owner can start rewrites, so they run
+// first only while writers wait for them, or on the tables of administrators.
+func rewriteTakesTurns(st *state.State, job *pb.Job, now time.Time) bool {
+	return job.Kind == schema.TaskRewrite && st.Owner(job.TableId) != "" && st.Table(job.TableId).GetRewrite().GetBlockedUntilMicros() < now.UnixMicro()
+}
+
+// MaxTurn limits an attempt while another table owner waits. Servers give a reindex as much time.
 const MaxTurn = 30 * time.Minute
 
 // RecordTurn notes that a worker is working for a table owner.
@@ -197,11 +203,12 @@ func (l *Leases) lastTurn(owner string) time.Time {
 	return l.turns[owner]
 }
 
-// MustYield reports whether a running attempt has exceeded MaxTurn while another owner waits for a worker. The
-// tables of administrators are exempt. That owner then counts as served for a minute, so that only one attempt yields to it.
+// MustYield reports whether a running attempt has exceeded MaxTurn while another owner waits for a worker. That owner
+// then counts as served for a minute, so that only one attempt yields to it. The tables of administrators are exempt,
+// and so are purges and erasures, which need a privilege.
 func (l *Leases) MustYield(st *state.State, load *pb.Load, now time.Time) bool {
 	kind, owner := st.JobByNumber(load.Job).GetKind(), st.Owner(load.TableId)
-	if kind != schema.TaskMerge && kind != schema.TaskRefresh || owner == "" || now.Sub(time.UnixMicro(load.CreatedMicros)) < MaxTurn {
+	if kind == schema.TaskPurge || kind == schema.TaskErase || owner == "" || now.Sub(time.UnixMicro(load.CreatedMicros)) < MaxTurn {
 		return false
 	}
 	since := now.Add(-time.Minute) // an idle worker would have taken a subtask that was ready then

@@ -40,6 +40,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/simd"
 	"github.com/alluviumdb/alluvium/security/audit"
@@ -153,12 +154,12 @@ func (c *Controller) Start(ctx context.Context) error {
 		return err
 	}
 	c.cluster.Node = node
-	c.wg.Go(c.members.RunJoinLoop)
+	safego.Daemon(&c.wg, c.members.RunJoinLoop)
 	c.metrics.attach(node)
-	c.wg.Go(c.watchLeadership)
-	c.wg.Go(c.runHeartbeatLoop)
-	c.wg.Go(c.reporter.RunTotalsUpdater)
-	c.wg.Go(c.gc.RunLogWiper)
+	safego.Daemon(&c.wg, c.watchLeadership)
+	safego.Daemon(&c.wg, c.runHeartbeatLoop)
+	safego.Supervise(c.ctx, &c.wg, func(context.Context) { c.reporter.RunTotalsUpdater() })
+	safego.Supervise(c.ctx, &c.wg, func(context.Context) { c.gc.RunLogWiper() })
 	c.recorder.Start()
 	return nil
 }

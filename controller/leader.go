@@ -22,6 +22,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -58,16 +60,13 @@ func (c *Controller) watchLeadership() {
 // and waits for it.
 func (c *Controller) startLeading() (stop func()) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	done := make(chan struct{})
+	var leading sync.WaitGroup
 	c.liveness.Leases.Reset()
 	c.subtasks.Leases.Begin(c.cfg.Now())
-	go func() {
-		defer close(done)
-		c.lead(ctx)
-	}()
+	safego.Supervise(ctx, &leading, c.lead)
 	return func() {
 		cancel()
-		<-done
+		leading.Wait()
 	}
 }
 
@@ -90,19 +89,19 @@ func (c *Controller) lead(ctx context.Context) {
 	c.log.Info("became leader", "index", c.State().Index)
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	loops.Go(func() { c.advisor.Run(ctx) })
-	loops.Go(func() { c.reporter.RunActivitySampler(ctx) })
-	loops.Go(func() { c.members.Run(ctx) })
-	loops.Go(func() { c.archive.Run(ctx) })
-	loops.Go(func() { c.subtasks.Run(ctx) })
-	loops.Go(func() { c.gc.RunCommitArchiver(ctx) })
-	loops.Go(func() { c.gc.RunInlineUploader(ctx) })
-	loops.Go(func() { c.gc.RunObjectCollector(ctx) })
-	loops.Go(func() { c.encryption.Run(ctx) })
-	loops.Go(func() { c.usage.Run(ctx) })
-	loops.Go(func() { c.auditLog.Run(ctx) })
-	loops.Go(func() { c.loads.RunScheduler(ctx) })
-	c.runReconcileLoop(ctx)
+	safego.Supervise(ctx, &loops, c.advisor.Run)
+	safego.Supervise(ctx, &loops, c.reporter.RunActivitySampler)
+	safego.Supervise(ctx, &loops, c.members.Run)
+	safego.Supervise(ctx, &loops, c.archive.Run)
+	safego.Supervise(ctx, &loops, c.subtasks.Run)
+	safego.Supervise(ctx, &loops, c.gc.RunCommitArchiver)
+	safego.Supervise(ctx, &loops, c.gc.RunInlineUploader)
+	safego.Supervise(ctx, &loops, c.gc.RunObjectCollector)
+	safego.Supervise(ctx, &loops, c.encryption.Run)
+	safego.Supervise(ctx, &loops, c.usage.Run)
+	safego.Supervise(ctx, &loops, c.auditLog.Run)
+	safego.Supervise(ctx, &loops, c.loads.RunScheduler)
+	safego.Supervise(ctx, &loops, c.runReconcileLoop)
 }
 
 // takeOver prepares a newly elected leader. It waits for all committed Raft entries to be applied,
@@ -194,34 +193,38 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 	c.placement.Reset()
 	c.boundaries.Reset()
 	var lastScanned *state.State
+	pruneDeleted := func(ctx context.Context) (err error) {
+		lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
+		return err
+	}
 	var lastExpired time.Time
 	var rewrites <-chan time.Time // nil unless a rewrite needs its next step soon
 	for {
 		var err error
 		select {
 		case <-repair.C:
-			err = c.placement.Reconcile(ctx)
+			err = runDuties(ctx, c.placement.Reconcile)
 		case <-c.wake:
-			err = c.placement.Reconcile(ctx)
+			err = runDuties(ctx, c.placement.Reconcile)
 		case <-retention.C:
 			if time.Since(lastExpired) >= state.ScanInterval(c.State().NumSegments()) {
-				lastExpired, err = time.Now(), c.gc.Expire(ctx)
+				lastExpired, err = time.Now(), runDuties(ctx, c.gc.Expire)
 			}
-			err = errors.Join(err, c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx),
-				c.backups.ExpireDroppedTables(ctx))
+			err = errors.Join(err, runDuties(ctx, c.usage.EnforceQuotas, c.gc.AdvanceHorizons, c.liveness.RemoveUnresponsive,
+				c.backups.ExpireDroppedTables))
 		case <-loads.C:
-			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx)); err == nil {
-				lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
+			if err = runDuties(ctx, c.reconcileLoads, c.tables.DropPending); err == nil {
+				err = runDuties(ctx, pruneDeleted)
 			}
 		case <-keys.C:
-			err = c.offsets.PauseIfKeysOverlap(ctx)
+			err = runDuties(ctx, c.offsets.PauseIfKeysOverlap)
 		case <-rewrites:
 			rewrites, err = c.hurryRewrites(ctx)
 		case <-jobs.C:
 			rewrites = time.After(0)
-			if err = errors.Join(c.jobs.StepAll(ctx), c.boundaries.Reconcile(ctx)); err == nil && gc.IsErasing(c.State()) {
-				if err = c.gc.DropRetired(ctx); err == nil {
-					lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
+			if err = runDuties(ctx, c.jobs.StepAll, c.boundaries.Reconcile); err == nil && gc.IsErasing(c.State()) {
+				if err = runDuties(ctx, c.gc.DropRetired); err == nil {
+					err = runDuties(ctx, pruneDeleted)
 				}
 			}
 		case <-ctx.Done():
@@ -230,7 +233,20 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			c.log.Warn("cluster reconciliation failed; retrying", "err", err)
 		}
+		if sqlerr.Cause(err) != "" { // a panic may have left the incremental state half updated
+			c.placement.Reset()
+			c.boundaries.Reset()
+		}
 	}
+}
+
+// runDuties runs each duty, and returns their errors and panics. Restarting the reconcile loop instead would reset its
+// tickers, so a duty that always panics would starve the less frequent ones.
+func runDuties(ctx context.Context, duties ...func(context.Context) error) (err error) {
+	for _, duty := range duties {
+		err = errors.Join(err, safego.Call(func() error { return duty(ctx) }))
+	}
+	return err
 }
 
 // runHeartbeatLoop registers this controller and sends its heartbeats until shutdown.
@@ -298,8 +314,8 @@ func (c *Controller) wakeReconciler() {
 // reconcileLoads moves stalled stream consumers to other servers, finishes or aborts uncommitted
 // batch loads, and deletes replaced segments and leftover files.
 func (c *Controller) reconcileLoads(ctx context.Context) error {
-	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.AbortAbandoned(ctx), c.loads.FinishRereads(ctx),
-		c.loads.AbortIdle(ctx), c.gc.DropRetired(ctx), c.loads.DeleteLeftovers(ctx))
+	return runDuties(ctx, c.placement.MoveStuck, c.subtasks.AbortAbandoned, c.loads.FinishRereads,
+		c.loads.AbortIdle, c.gc.DropRetired, c.loads.DeleteLeftovers)
 }
 
 // periodicTasks returns the leader's recurring tasks, keyed by their names in Pinot, so that the

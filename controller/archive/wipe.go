@@ -7,11 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // Wipe removes the values of erased tables from the objects that precede a clean snapshot. It writes a
@@ -165,10 +164,10 @@ func redactJournal(redactor *state.Redactor, journal []entry) bool {
 // readJournals returns the commands of each journal of a chain, up to the first damaged one.
 func (p *Wipe) readJournals(ctx context.Context, chain []*object) ([][]entry, error) {
 	journals, damaged := make([][]entry, len(chain)-1), make([]bool, len(chain)-1)
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := safego.NewGroup(ctx)
 	g.SetLimit(maxRequests)
 	for i, o := range chain[1:] {
-		g.Go(func() error {
+		g.Start(func() error {
 			err := o.get(ctx, p.w.store, func(in io.Reader) error {
 				_, err := state.ReadJournal(in, o.cluster, chain[i].Index, func(index uint64, cmd *pb.Command) {
 					journals[i] = append(journals[i], entry{index, cmd})

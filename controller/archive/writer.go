@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -288,10 +288,10 @@ func (w *Writer) Prune(ctx context.Context, start time.Time) error {
 
 // delete deletes objects from the store. It is safe for concurrent use.
 func (w *Writer) delete(ctx context.Context, objects []*object) error {
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := safego.NewGroup(ctx)
 	g.SetLimit(maxRequests)
 	for _, o := range objects {
-		g.Go(func() error { return w.store.Delete(ctx, o.key()) })
+		g.Start(func() error { return w.store.Delete(ctx, o.key()) })
 	}
 	return g.Wait()
 }

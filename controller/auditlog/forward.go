@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/security/audit"
 	"github.com/alluviumdb/alluvium/security/audit/sink"
 )
@@ -68,12 +70,9 @@ func (mgr *Manager) reconcileSenders(ctx context.Context, senders auditSenders) 
 			continue
 		}
 		own, cancel := context.WithCancel(ctx)
-		done := make(chan struct{})
-		senders[name] = &auditSender{address, func() { cancel(); <-done }}
-		go func() {
-			defer close(done)
-			mgr.runSender(own, name, address)
-		}()
+		var sending sync.WaitGroup
+		senders[name] = &auditSender{address, func() { cancel(); sending.Wait() }}
+		safego.Supervise(own, &sending, func(ctx context.Context) { mgr.runSender(ctx, name, address) })
 	}
 }
 

@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -269,10 +268,10 @@ func (oc *objectCollector) awaitArchived(ctx context.Context, st *state.State) e
 
 // forEach calls f for each item, limit at a time, and returns the first error.
 func forEach[T any](ctx context.Context, items []T, limit int, f func(context.Context, T) error) error {
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := safego.NewGroup(ctx)
 	g.SetLimit(limit)
 	for _, item := range items {
-		g.Go(func() error { return f(ctx, item) })
+		g.Start(func() error { return f(ctx, item) })
 	}
 	return g.Wait()
 }

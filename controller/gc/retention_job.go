@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
@@ -72,12 +73,12 @@ func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.
 		return c.expireSegments(ctx, st, job)
 	}
 	if _, running := c.freezing.LoadOrStore(job.Id, true); !running {
-		go func() {
+		safego.BestEffort(nil, func() {
 			defer c.freezing.Delete(job.Id)
 			if err := c.Jobs.Step(c.Ctx, c.Cluster.State(), job, c.expireSegments); err != nil && c.Ctx.Err() == nil {
 				c.Log.Warn("could not expire segments; retrying", "table", job.Subject, "err", err)
 			}
-		}()
+		})
 	}
 	return nil, nil
 }

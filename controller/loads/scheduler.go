@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -92,11 +93,11 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 			}
 			run := func() {
 				seats <- struct{}{}
+				defer func() { <-seats }()
 				mgr.runBatch(ctx, b)
-				<-seats
 			}
 			b.running.Store(true)
-			running.Go(func() {
+			safego.BestEffort(&running, func() {
 				defer b.running.Store(false)
 				if owner == "" {
 					run()

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/attestation"
 )
@@ -80,10 +81,10 @@ func (arc *Archive) Run(ctx context.Context) {
 	defer a.wg.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	a.wg.Go(func() { (&scrubber{arc: arc}).run(objstore.WithPurpose(ctx, objstore.PurposeScrub)) })
+	safego.Supervise(ctx, &a.wg, func(ctx context.Context) { (&scrubber{arc: arc}).run(objstore.WithPurpose(ctx, objstore.PurposeScrub)) })
 	if arc.Signer != nil {
 		a.archived = make(chan *state.State)
-		a.wg.Go(func() { (&checkpointSigner{arc: arc}).run(ctx, a.archived) })
+		safego.Supervise(ctx, &a.wg, func(ctx context.Context) { (&checkpointSigner{arc: arc}).run(ctx, a.archived) })
 	}
 	// The first round starts at once, because a restore cannot return to before the first snapshot.
 	for more := true; more; more = arc.Cluster.Sleep(ctx, Period) {
@@ -145,7 +146,7 @@ func (a *archiver) beginWipe(ctx context.Context, st *state.State, job uint64) e
 		return err
 	}
 	a.arc.wiping.Store(true)
-	a.wg.Go(func() {
+	safego.BestEffort(&a.wg, func() {
 		defer a.arc.wiping.Store(false)
 		for {
 			err := wipe.Run(ctx, a.arc.Cluster.State().RestoreStart(a.arc.Now()))

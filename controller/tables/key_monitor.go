@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -23,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
@@ -168,11 +167,11 @@ func (mon *KeyMonitor) survey(ctx context.Context, fresh time.Duration, exact bo
 			c.statuses.Delete(key)
 		}
 	}
-	var g errgroup.Group
+	var g safego.Group
 	g.SetLimit(maxConcurrentChecks)
 	for key, seg := range wanted {
 		if time.Since(c.status(key).Checked) >= fresh {
-			g.Go(func() error {
+			g.Start(func() error {
 				if status := mon.probeKey(ctx, key, seg); ctx.Err() == nil && status.State != "" {
 					c.statuses.Store(key, status)
 				}
@@ -180,7 +179,7 @@ func (mon *KeyMonitor) survey(ctx context.Context, fresh time.Duration, exact bo
 			})
 		}
 	}
-	g.Wait() // the goroutines return no errors
+	_ = g.Wait() // only a panic is an error, and it has been logged
 	return c.of, maps.Clone(c.tables)
 }
 

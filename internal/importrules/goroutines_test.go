@@ -10,17 +10,17 @@ import (
 	"testing"
 )
 
-// TestGoroutinesStartInSafego requires query, ingestion and storage code to start goroutines
+// TestGoroutinesStartInSafego requires query, ingestion, storage and controller code to start goroutines
 // through package safego. It rejects go statements, WaitGroup.Go and errgroup, because an
 // unrecovered panic in such a goroutine terminates the process.
 func TestGoroutinesStartInSafego(t *testing.T) {
 	root := os.DirFS("../..")
-	for _, tree := range []string{"broker", "ingest", "query", "segment", "server"} {
+	for _, tree := range []string{"broker", "controller", "ingest", "query", "segment", "server"} {
 		err := fs.WalkDir(root, tree, func(name string, d fs.DirEntry, err error) error {
 			switch {
 			case err != nil:
 				return err
-			case d.Name() == "testdata" || name == "broker/internal" || name == "ingest/kinesis/kinesisfake":
+			case d.Name() == "testdata" || name == "broker/internal" || name == "controller/raft" || name == "controller/ui" || name == "ingest/kinesis/kinesisfake":
 				return fs.SkipDir
 			case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 				return nil

@@ -50,7 +50,7 @@ var rules = []rule{
 	{"internal/timebudget", nil},
 	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},
-	{"internal/safego", []string{"internal/sqlerr"}},
+	{"internal/safego", []string{"internal/retry", "internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/httpmemory", []string{"internal/resource"}},
 	{"internal/disk", []string{"internal/resource", "internal/vfs"}},

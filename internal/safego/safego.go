@@ -1,8 +1,9 @@
 // Package safego starts goroutines whose panics do not terminate the process.
 //
 // Go has no way to catch the panic of another goroutine, so a bug that one query or one record
-// triggers would stop every table of the process. All goroutines in broker, ingest, query, segment
-// and server therefore start here, and a test in internal/importrules enforces that.
+// triggers would stop every table of the process. All goroutines in broker, ingest, query, segment,
+// server and controller (except for Raft) therefore start here, and a test in internal/importrules
+// enforces that.
 //
 // A recovered panic becomes an error with SQLSTATE XX000 and a random id. The panic's value and
 // stack are logged under that id. Stack overflows and out-of-memory conditions are not panics:
@@ -13,9 +14,11 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -58,6 +61,21 @@ func Daemon(wg *sync.WaitGroup, f func()) {
 		return
 	}
 	wg.Go(f)
+}
+
+// restartDelay keeps a loop that always panics from filling the log.
+const restartDelay = 5 * time.Second
+
+// Supervise runs loop in a new goroutine, and starts it again after each panic until ctx is done.
+// loop must release its locks and stop its own goroutines in deferred calls.
+func Supervise(ctx context.Context, wg *sync.WaitGroup, loop func(context.Context)) {
+	Daemon(wg, func() {
+		for {
+			if err := Call(func() error { loop(ctx); return nil }); err == nil || !retry.Sleep(ctx, restartDelay) {
+				return
+			}
+		}
+	})
 }
 
 // Group runs functions concurrently and collects the first error or panic. The zero value is

@@ -74,11 +74,23 @@ type Catalog interface {
 // The Raft state machine calls this function, and all controllers must compute the same result.
 // Changing the result therefore requires a new command version.
 func CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
+	return TableBodies{}.CoveredDefinitions(c, recorded)
+}
+
+// TableBodies caches the serialized definitions of tables, each of which hashes the table's whole schema history.
+// The tables must not be modified.
+type TableBodies map[*pb.Table][]byte
+
+// CoveredDefinitions is like the function of that name. It serializes only the tables that b lacks, and adds them to b.
+func (b TableBodies) CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
 	out := Definitions{}
 	var temporal, covered []uint32
 	for t := range c.Tables() {
 		if t.Temporal && t.Pending == nil {
-			out[t.Id], temporal = &pb.Definition{Id: t.Id, Kind: KindTable, Name: t.Name, Body: tableBody(t)}, append(temporal, t.Id)
+			if b[t] == nil {
+				b[t] = tableBody(t)
+			}
+			out[t.Id], temporal = &pb.Definition{Id: t.Id, Kind: KindTable, Name: t.Name, Body: b[t]}, append(temporal, t.Id)
 		}
 	}
 	objects, uses, usedBy := map[uint32]*pb.SQLObject{}, map[uint32][]uint32{}, map[uint32][]uint32{}

@@ -66,8 +66,12 @@ func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after
 	if c == nil && l.head == 0 && !hasTemporalTable(before) {
 		return nil
 	}
-	old := clusterstate.CoveredDefinitions(changedCatalog{before, touched}, l.definitions)
-	changed := old.ChangesTo(clusterstate.CoveredDefinitions(changedCatalog{after, touched}, old))
+	bodies := clusterstate.TableBodies{}
+	maps.Copy(bodies, l.bodies)
+	old := bodies.CoveredDefinitions(changedCatalog{before, touched}, l.definitions)
+	changed := old.ChangesTo(bodies.CoveredDefinitions(changedCatalog{after, touched}, old))
+	maps.DeleteFunc(bodies, func(t *pb.Table, _ []byte) bool { return after.Table(t.Id) != t })
+	l.bodies = bodies
 	var summary []string
 	for _, d := range changed {
 		if touched[d.Id] && (d.Kind != clusterstate.KindTable || old[d.Id] != nil) {

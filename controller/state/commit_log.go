@@ -37,6 +37,8 @@ type CommitLog struct {
 	// definitions holds the catalog definitions as of the latest commit, except for tags. Earlier
 	// states share the map, so it is never modified in place.
 	definitions clusterstate.Definitions
+	// bodies is the cache of WithDefinitions. It affects no result, and is shared like definitions.
+	bodies clusterstate.TableBodies
 }
 
 // Head returns the number of the latest commit, or 0.

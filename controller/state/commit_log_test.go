@@ -1,9 +1,11 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -33,5 +35,18 @@ func TestEraseAndDropRemoveKeyHashes(t *testing.T) {
 	})
 	if !slices.Equal(tables, []uint32{9}) {
 		t.Errorf("the snapshot has key hashes of tables %v, want [9]", tables)
+	}
+}
+
+func TestDDLDoesNotSerializeOtherTables(t *testing.T) {
+	const versions = 2000
+	st := New()
+	st.tables.Set(key32(99), &pb.Table{Id: 99, Temporal: true, Schema: &pb.Schema{}, SchemaHistory: slices.Repeat([]*pb.Schema{{}}, versions)})
+	allocations := testing.AllocsPerRun(3, func() { // the first call is not counted
+		put := &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindFunction, Name: fmt.Sprint("f", st.Index)}}
+		st, _ = st.Apply(st.Index+1, &pb.Command{Body: &pb.Command_PutObject{PutObject: put}})
+	})
+	if st.commits.Head() != 4 || allocations >= versions {
+		t.Errorf("%d commits took %v allocations each", st.commits.Head(), allocations)
 	}
 }

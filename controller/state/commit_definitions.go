@@ -81,8 +81,12 @@ func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after
 	if len(summary) == 0 && len(c.GetTables()) == 0 {
 		return c
 	}
+	user := cmd.User
+	for _, part := range cmd.GetBatch().GetCommands() { // the batch of a transaction has no user
+		user = cmp.Or(user, part.User)
+	}
 	if c == nil {
-		c = &pb.Commit{Author: cmd.User}
+		c = &pb.Commit{Author: user}
 	}
 	if c.Message == "" && len(c.Tables) == 0 {
 		c.Message = strings.Join(summary, "; ")
@@ -93,10 +97,6 @@ func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after
 		c.Definitions = l.definitions.ChangesTo(clusterstate.CoveredDefinitions(before, nil))
 	}
 	c.Definitions = append(c.Definitions, changed...)
-	user := cmd.User
-	for _, part := range cmd.GetBatch().GetCommands() { // the batch of a transaction has no user
-		user = cmp.Or(user, part.User)
-	}
 	for _, d := range c.Definitions {
 		d.Commit = l.head + 1
 		payer := user

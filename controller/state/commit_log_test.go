@@ -50,3 +50,14 @@ func TestDDLDoesNotSerializeOtherTables(t *testing.T) {
 		t.Errorf("%d commits took %v allocations each", st.commits.Head(), allocations)
 	}
 }
+
+func TestTransactionOfDDLHasAnAuthor(t *testing.T) {
+	st := New()
+	st.tables.Set(key32(99), &pb.Table{Id: 99, Temporal: true, Schema: &pb.Schema{}})
+	put := &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindFunction, Name: "f"}}
+	transaction := &pb.Batch{Commands: []*pb.Command{{User: "analyst", Body: &pb.Command_PutObject{PutObject: put}}}}
+	st, _ = st.Apply(1, &pb.Command{Body: &pb.Command_Batch{Batch: transaction}})
+	if c := st.commits.Commit(1); c.GetAuthor() != "analyst" {
+		t.Errorf("got the commit %v", c)
+	}
+}

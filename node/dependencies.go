@@ -138,5 +138,5 @@ func newS3Counter(r prometheus.Registerer) func(objstore.Request) {
 // checkTable runs the table validations that need the query engine or the decoders, which the
 // controller does not import.
 func (n *Node) checkTable(t *schema.Table) error {
-	return errors.Join(startree.Check(t), transform.Check(t), n.references().CheckPrivacyKeys(t.Config))
+	return errors.Join(startree.Check(t, n.memory), transform.Check(t), n.references().CheckPrivacyKeys(t.Config))
 }

@@ -65,24 +65,29 @@ const maxCheckTime = 5 * time.Second
 
 // Check returns an error for each aggregate in the table's star-tree configs that is unknown, does
 // not accept its column's type, or has no mergeable state, and for each invalid computed dimension.
-func Check(t *schema.Table) error {
+// It takes its memory from pool, which may be nil.
+func Check(t *schema.Table, pool *resource.Pool) error {
 	if t.Config == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxCheckTime)
 	defer cancel()
+	ctx, endScope := pool.WithScope(ctx, "")
+	defer endScope()
+	c, release := Compiler{}.ForBuild(ctx)
+	defer release()
 	var errs []error
 	for i := range t.Config.Indexing.StarTrees {
 		for _, name := range t.Config.Indexing.StarTrees[i].Dimensions {
 			if text, ok := schema.ParseExpressionDimension(name); ok {
-				if _, err := newCompiler(ctx).CompileStarTreeDimension(t, text); err != nil {
+				if _, err := c.CompileStarTreeDimension(t, text); err != nil {
 					errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, name, err))
 				}
 			}
 		}
 		metrics := t.Config.Indexing.StarTrees[i].Metrics
 		for k := range metrics {
-			if _, err := newCompiler(ctx).compile(t, &metrics[k]); err != nil {
+			if _, err := c.CompileStarTreeMetric(t, &metrics[k]); err != nil {
 				errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, metrics[k].String(), err))
 			}
 		}

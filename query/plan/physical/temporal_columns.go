@@ -119,7 +119,7 @@ func (p *planner) periodColumn(t *schema.Table, f *schema.Field) (plan.Expr, err
 // bindOverTable binds expressions over the stored columns of t, independently of the session.
 func (p *planner) bindOverTable(tree *sql.Builder, t *schema.Table, exprs ...*pg.Node) ([]logical.Target, error) {
 	q := sql.Select{Columns: exprs, From: sql.From(sql.Table("", "t", ""))}
-	ctx := &fn.Context{Context: p.ctx.Context, Dialect: fn.Postgres}
+	ctx := &fn.Context{Context: p.ctx.Context, Memory: p.ctx.Memory, Throttle: p.ctx.Throttle, Dialect: fn.Postgres}
 	bound, err := sqlbind.Statement(ctx, tree.Statement(q.Node()), plan.Options{Catalog: plan.OneTable{Table: t}, Dialect: fn.Postgres, Portable: p.portable})
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/attestation"
 	"github.com/alluviumdb/alluvium/security/audit/sink"
@@ -45,6 +46,8 @@ type Config struct {
 	DataDir string
 	// Disk monitors the disk of DataDir. It may be nil.
 	Disk *disk.Monitor
+	// Crashes guards scheduled loads and refreshes, which a standalone process runs itself. It may be nil.
+	Crashes *timebudget.CrashGuard
 	// HTTPListener and GRPCListener are the listeners on which the caller serves Handler and
 	// RegisterGRPC; the controller uses only their addresses. The controller takes ownership of
 	// RaftListener and serves it. If RaftListener is nil, the controller listens on RaftAddr.

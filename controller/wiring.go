@@ -102,7 +102,7 @@ func (c *Controller) wireServices() {
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Usage: c.usage,
 		Boundaries: c.boundaries, Encryption: c.encryption, Archive: c.archive, Log: c.log, UploadDir: c.uploadDir(),
 		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS,
-		Now: cfg.Now, TableNames: cfg.TableNames,
+		Now: cfg.Now, TableNames: cfg.TableNames, Crashes: cfg.Crashes,
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
 		FindFiles: cfg.FindFiles, Rejected: obs.NewRejectionCounter(cfg.Registerer, "file"),
 	})

@@ -49,6 +49,7 @@ func (n *Node) startMinion(ctx context.Context, ctl minion.Controller, l net.Lis
 	m, err := minion.New(minion.Config{
 		Instance: inst, Controller: ctl, DeepStore: deep, Dir: filepath.Join(n.cfg.DataDir, "minion"), Disk: n.disk, Keys: n.keys, Memory: n.memory,
 		MaxSubtasks: n.cfg.MaxSubtasks, Secret: n.cfg.Secret, Demo: n.cfg.Demo, Logger: n.log.With("role", "minion"), Registerer: n.registerer(),
+		Crashes: n.crashes,
 	})
 	if err != nil {
 		return nil, err

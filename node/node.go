@@ -32,6 +32,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/simd"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
@@ -158,6 +159,8 @@ type Node struct {
 	clusterID func() string
 	// disk is nil in a process without a data directory.
 	disk *disk.Monitor
+	// crashes is shared by the roles of a process.
+	crashes *timebudget.CrashGuard
 	// deepStoreMarked is true once the deep store is known to have this version's format marker.
 	deepStoreMarked atomic.Bool
 	// memory is the query memory pool, shared by all roles.
@@ -441,6 +444,7 @@ func (n *Node) openDataDir(ctx context.Context) error {
 	}
 	n.onClose(func(context.Context) { unlock() })
 	n.disk = n.monitorDisk("data", n.cfg.DataDir)
+	n.crashes = timebudget.OpenCrashGuard(n.disk.FS(vfs.OS), filepath.Join(n.cfg.DataDir, "crash-guard"), n.log)
 	return n.startKeys(ctx)
 }
 

@@ -92,6 +92,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		FindPartitions: findPartitions, Suggest: n.suggest, Memory: n.memory, Standalone: n.standalone,
 		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, Disk: n.disk,
+		Crashes: n.crashes,
 	})
 	if err != nil {
 		return nil, err

@@ -64,7 +64,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,
 		MaxConsumingBytes: n.cfg.MaxConsumingBytes, Workers: n.cfg.Workers, CacheBytes: n.cfg.CacheBytes, Secret: n.cfg.Secret, Demo: n.cfg.Demo,
 		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(),
-		OnRejected: n.fail, Disk: n.disk,
+		OnRejected: n.fail, Disk: n.disk, Crashes: n.crashes,
 	})
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
@@ -79,6 +80,8 @@ type Config struct {
 	Mappings func() (used, limit int64)
 	// Disk monitors the disk of DataDir. It may be nil.
 	Disk *disk.Monitor
+	// Crashes suspends expressions that keep crashing the process. It may be nil.
+	Crashes *timebudget.CrashGuard
 	// Memory is the pool that this process's statements and segment builds share; nil means unlimited.
 	Memory *resource.Pool
 	// Spill is where exchange stages spill to disk. If nil, they fail when they run out of memory.

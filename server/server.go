@@ -107,7 +107,7 @@ func New(cfg Config) (*Server, error) {
 	scheduler := resource.NewCPUScheduler(resource.Cores())
 	env := instance.NewEnv(ctx, instance.Config{
 		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Disk: cfg.Disk, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
-		Memory: cfg.Memory, Meter: cfg.Meter, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
+		Crashes: cfg.Crashes, Memory: cfg.Memory, Meter: cfg.Meter, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
 	}, metrics.New(cfg.Registerer))
 	s := &Server{
 		cfg: cfg, env: env, cancel: cancel, cache: cfg.blockCache(),

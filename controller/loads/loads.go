@@ -31,6 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -50,6 +51,7 @@ type Config struct {
 	Log            *slog.Logger
 	UploadDir      string
 	DeepStore      objstore.Store
+	Crashes        *timebudget.CrashGuard
 	TempFS         vfs.FS
 	Now            func() time.Time
 	TableNames     func(sql string) ([]string, error)

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 )
 
 // BatchFile is an input file of a table's batch ingestion config.
@@ -143,12 +144,20 @@ func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 	before := b.lastError
 	b.lastError = ""
-	l, err := mgr.loadBatch(ctx, b)
+	var l *pb.Load
+	err := mgr.Crashes.Run(timebudget.Key{Table: b.msg.Id, Version: fmt.Sprint(b.msg.Version, "-scheduled")}, func() (err error) {
+		l, err = mgr.loadBatch(ctx, b)
+		return err
+	})
+	suspended := errors.Is(err, timebudget.ErrCrashed)
+	if suspended && b.isView() {
+		mgr.RecordRefresh(ctx, b.msg.Id, err)
+	}
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	// Do not wait for the next scheduled run if the servers are restarting.
-	if retry := mgr.Now().Add(batchPeriod); errors.Is(err, api.ErrUnavailable) && retry.Before(b.next) {
+	// Do not wait for the next scheduled run if the servers are restarting or the load is suspended.
+	if retry := mgr.Now().Add(batchPeriod); (suspended || errors.Is(err, api.ErrUnavailable)) && retry.Before(b.next) {
 		b.next = retry
 	}
 	if b.lastError = err.Error(); b.lastError == before {

@@ -47,7 +47,7 @@ var rules = []rule{
 	{"internal/editdist", nil},
 	{"internal/plural", nil},
 	{"internal/retry", nil},
-	{"internal/timebudget", nil},
+	{"internal/timebudget", []string{"internal/retry", "internal/vfs"}},
 	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/retry", "internal/sqlerr"}},

@@ -1,5 +1,6 @@
 // Package timebudget limits the time of background work that evaluates a user's expressions, such as
-// transforms and star-trees. No statement timeout applies to that work.
+// transforms and star-trees. No statement timeout applies to that work. The package also suspends work that keeps
+// crashing the process.
 package timebudget
 
 import (
@@ -34,6 +35,9 @@ type Key struct {
 // and only the time beyond that (overtime) is taken from the bucket. Budgets is safe for concurrent use.
 // The zero value is ready to use, and nil imposes no limit.
 type Budgets struct {
+	// Crashes, if set, guards all work. Run can then also fail with ErrCrashed.
+	Crashes *CrashGuard
+
 	mu      sync.Mutex
 	buckets map[Key]bucket // a missing bucket is full
 }
@@ -49,8 +53,8 @@ func (b *Budgets) Run(ctx context.Context, key Key, allowance time.Duration, wor
 	if b == nil {
 		return work(ctx)
 	}
-	if b.Exhausted(key) {
-		return ErrExhausted
+	if err := b.Check(key); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -66,22 +70,24 @@ func (b *Budgets) Run(ctx context.Context, key Key, allowance time.Duration, wor
 		}
 	})
 	defer overtime.Stop()
-	err := work(ctx)
+	err := b.Crashes.Run(key, func() error { return work(ctx) })
 	if err != nil && errors.Is(context.Cause(ctx), ErrExhausted) {
 		return ErrExhausted
 	}
 	return err
 }
 
-// Exhausted reports whether Run would fail at once.
-func (b *Budgets) Exhausted(key Key) bool {
+// Check returns the error with which Run would fail at once, or nil.
+func (b *Budgets) Check(key Key) error {
 	if b == nil {
-		return false
+		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	x := b.buckets[key]
-	return x.exhausted && time.Now().Before(x.fullAt)
+	if x := b.buckets[key]; x.exhausted && time.Now().Before(x.fullAt) {
+		return ErrExhausted
+	}
+	return b.Crashes.check(key)
 }
 
 // takeTick charges one tick, and reports whether the work may continue. Canceled work has achieved

@@ -106,8 +106,8 @@ type source interface {
 // write builds one file. If its star-trees run out of time or memory, write starts over without them, so
 // that the bytes do not depend on how far the trees got.
 func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config) (res Result, err error) {
-	why := timebudget.ErrExhausted
-	if !cfg.TreeBudgets.Exhausted(treeBudgetKey(cfg.Table)) {
+	why := cfg.TreeBudgets.Check(treeBudgetKey(cfg.Table))
+	if why == nil {
 		res, why = writeOnce(ctx, fsys, path, src, cfg)
 		if ctx.Err() != nil || !errors.Is(why, timebudget.ErrExhausted) && !errors.Is(why, resource.ErrScopeEvicted) {
 			return res, why

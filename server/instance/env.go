@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -35,6 +36,7 @@ type Config struct {
 	Meter      *metering.Meter // may be nil
 	View       *clusterview.View
 	Log        *slog.Logger
+	Crashes    *timebudget.CrashGuard // may be nil
 }
 
 // Env is the environment that all components of one server share. It refers to none of

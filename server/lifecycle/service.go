@@ -106,6 +106,7 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Se
 		seals: newLane("seal", newSlotPool(2)), replays: newLane("replay", newSlotPool(1)),
 		slowBuilds: newLane("slow build", background), reindexes: newLane("reindex", background), longReindexes: long,
 		uploadSlots: slots(2), loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2),
+		treeTime: timebudget.Budgets{Crashes: env.Crashes},
 	}
 }
 

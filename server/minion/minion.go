@@ -53,6 +53,8 @@ type Config struct {
 	Dir string
 	// Disk monitors the disk of Dir. It may be nil.
 	Disk *disk.Monitor
+	// Crashes suspends expressions that keep crashing the process. It may be nil.
+	Crashes *timebudget.CrashGuard
 	// Memory is the process's pool, from which merges take their memory. It may be nil.
 	Memory *resource.Pool
 	// Keys, if set, encrypts scratch files.
@@ -108,6 +110,7 @@ func New(cfg Config) (*Minion, error) {
 		fs: crypt.Temporary(cfg.Keys, cfg.Disk.FS(vfs.OS), crypt.WriteOnce), working: map[uint64]*Work{},
 		leaseErr: errors.New("not yet connected to a controller"),
 	}
+	m.treeTime.Crashes = cfg.Crashes
 	m.merging = semaphore.NewWeighted(mergeLimit())
 	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })

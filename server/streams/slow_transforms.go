@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -33,10 +34,10 @@ func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, rec
 	return err
 }
 
-// decodeInTime applies the time budget of decodeWithinBudget.
+// decodeInTime applies the time budget of decodeWithinBudget, and the crash guard.
 func (r *Reader) decodeInTime(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
 	decode := func(ctx context.Context) error { return transform.Decode(ctx, dec, records, out) }
-	if r.sink == nil || !transform.HasExpressions(dec) {
+	if !transform.HasExpressions(dec) {
 		return decode(ctx)
 	}
 	var allowance time.Duration
@@ -46,7 +47,15 @@ func (r *Reader) decodeInTime(ctx context.Context, dec ingest.Decoder, records [
 	// A change of the transforms creates a schema version.
 	def := r.stream.table.Def()
 	key := timebudget.Key{Table: def.ID, Version: strconv.Itoa(int(def.Schema.Version))}
-	err := r.stream.table.transformTime.Run(ctx, key, allowance, decode)
+	budgets := &r.stream.table.transformTime
+	if r.sink == nil {
+		// A fatal new record must not suspend the replay of earlier ones.
+		budgets, key.Version = nil, key.Version+"-replay"
+	}
+	err := r.stream.table.env.Crashes.Run(key, func() error { return budgets.Run(ctx, key, allowance, decode) })
+	if errors.Is(err, timebudget.ErrCrashed) {
+		return fmt.Errorf("ingestion is suspended because %w; change the transforms or the filter to resume now", err)
+	}
 	if errors.Is(err, timebudget.ErrExhausted) {
 		return errSlowTransforms
 	}

@@ -13,6 +13,7 @@ import (
 func (s *source) enclosingAsOfJoin(toks []token, i int) int {
 	depth := 0
 	for i--; i >= 0 && toks[i].kind != ';'; i-- {
+		s.work.rescanned++
 		switch t := toks[i]; {
 		case t.kind == ')':
 			depth++

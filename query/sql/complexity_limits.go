@@ -31,6 +31,7 @@ type parseWork struct {
 	fragmentBytes int64        // memory of those results and of their syntax trees
 	quick         bool         // see ParseQuick
 	backtracking  int64        // the work of the passes so far
+	rescanned     int          // the tokens that extensions have visited to find their context
 	// text is the whole text. expanded is the memory that expansions have added to its syntax tree, and
 	// maxExpanded is the limit, or 0 before the first expansion.
 	text                  string
@@ -40,7 +41,14 @@ type parseWork struct {
 // maxPadding limits parseWork.padding. The syntax tree of a fragment can keep its padded text alive.
 const maxPadding = 64 << 20
 
+// maxRescanned limits parseWork.rescanned, which can be quadratic, to about a second. Not every caller can cancel.
+const maxRescanned = 1 << 25
+
 func (w *parseWork) canceled() error {
+	if w.rescanned > maxRescanned {
+		return sqlerr.New(sqlerr.StatementTooComplex, "statement has too many words such as TOLERANCE for its length").
+			WithHint("Quote the names that are also keywords of ASOF JOIN.")
+	}
 	if w.stop == nil {
 		return nil
 	}

@@ -113,8 +113,8 @@ func (c *castArgs) live(i int) bool {
 func (c *castArgs) each(f func(i int) error) error {
 	row := fn.Call{Ctx: c.ctx, Args: []*column.Vector{c.v}, Out: c.out}
 	defer row.Release()
-	const checkRows = 8192
 	large := fn.SizeCheckInterval(row.Args) > 0 || c.padding() > fn.SmallBytes
+	converted := 0
 	for i := range c.v.N {
 		if !c.live(i) {
 			c.out.AppendNull()
@@ -128,12 +128,23 @@ func (c *castArgs) each(f func(i int) error) error {
 		if err := f(i); err != nil {
 			return err
 		}
-		// A short text such as 1e131000 takes a millisecond, and the elements of arrays can be far more than a batch.
-		if c.out.Wide() || i%checkRows == checkRows-1 {
-			if err := c.ctx.Canceled(); err != nil {
-				return err
-			}
+		converted++
+		if err := c.checkProgress(converted); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// checkProgress is called after each row. The elements of arrays can be far more than a batch, and a short text can take
+// long to convert or expand a hundredfold.
+func (c *castArgs) checkProgress(converted int) error {
+	const checkRows = 64
+	if growth := len(c.out.Data) - len(c.v.Data); c.to.ID == schema.TypeJSONB && growth > fn.WideBytes {
+		return c.ctx.CheckMemory(2 * int64(growth))
+	}
+	if c.out.Wide() || c.to.ID == schema.TypeJSONPath || converted%checkRows == 0 {
+		return c.ctx.Canceled()
 	}
 	return nil
 }

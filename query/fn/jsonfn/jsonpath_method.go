@@ -65,6 +65,9 @@ func (e *pathEvaluator) keyValues(object *item, emit emitFunc) error {
 	})
 }
 
+// numericMethodSteps is the work of a numeric method. A short text such as 9e131000 takes milliseconds.
+const numericMethodSteps = 1 << 12
+
 // convert evaluates a method that maps one scalar to another.
 func (e *pathEvaluator) convert(s *textio.PathStep, it *item) (*item, error) {
 	kind, text := it.kind(), it.text
@@ -90,6 +93,9 @@ func (e *pathEvaluator) convert(s *textio.PathStep, it *item) (*item, error) {
 			return truthOf(v.I != 0).item(), nil
 		}
 	case kind == "number" || kind == "string" && s.Text != "abs" && s.Text != "floor" && s.Text != "ceiling":
+		if err := e.call.CountSteps(numericMethodSteps); err != nil {
+			return nil, err
+		}
 		if n, ok := e.numericMethod(s, text, kind == "string"); ok {
 			return numberItem(n), nil
 		}

@@ -10,12 +10,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
+
+// joinClauses returns the extensions of a join. Finding them can walk all earlier joins, so it checks for cancellation.
+func (b *binder) joinClauses(j *pg.JoinExpr) sql.JoinClauses {
+	plan.Charge(b.Ctx, 0)
+	return b.stmt.JoinOf(j)
+}
 
 // extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
 // the syntax tree.
 func (b *binder) extendJoin(item *logical.JoinItem, j *pg.JoinExpr) error {
-	e := b.stmt.JoinOf(j)
+	e := b.joinClauses(j)
 	word := e.Keyword
 	if word == "" {
 		return nil
@@ -96,7 +103,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem
 		}
 		item.On = plan.Conjuncts(cond)
 	}
-	if n := b.stmt.JoinOf(j).Match; n != nil {
+	if n := b.joinClauses(j).Match; n != nil {
 		x := exprBinder{binder: b, sc: &scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
 		cond, err := x.condition(n.Node, "MATCH_CONDITION")
 		if err != nil {

@@ -113,7 +113,7 @@ func (c *conn) notifications() bool {
 		c.out.send(&pgproto3.NotificationResponse{PID: uint32(n.PID), Channel: n.Channel, Payload: n.Payload})
 	}
 	if lost > 0 {
-		c.out.notice("WARNING", sqlerr.ConfigLimitExceeded, fmt.Sprintf("%d notifications were dropped because the client did not read them", lost))
+		c.out.notice("WARNING", sqlerr.ConfigLimitExceeded, fmt.Sprintf("%d notifications were dropped because the client did not read them or memory was short", lost))
 	}
 	return len(list)+lost > 0
 }

@@ -25,7 +25,12 @@ const (
 	// maxUnreadBytes bounds the queued notifications of one client, so that other users cannot
 	// exhaust its session's budget. Further ones are dropped, and the client is warned.
 	maxUnreadBytes = 8 << 20
+	// unchargedInboxBytes lets a client that keeps up receive notifications even while the pool is exhausted.
+	unchargedInboxBytes = 16 << 10
 )
+
+// inboxCharge returns the memory that is reserved for a list of notifications of the given size.
+func inboxCharge(bytes int64) int64 { return max(bytes-unchargedInboxBytes, 0) }
 
 // bytes estimates the memory of a queued notification.
 func (n Notification) bytes() int64 { return int64(64 + len(n.Channel) + len(n.Payload)) }
@@ -40,7 +45,7 @@ type notifier struct {
 type inbox struct {
 	mu    sync.Mutex // guards the fields below
 	list  []Notification
-	bytes int64 // size of list, which is reserved in memory
+	bytes int64 // size of list, whose inboxCharge is reserved in memory
 	// sending is the size of the list that Notifications has returned last. It stays reserved until the
 	// next call, because a client that does not read keeps that list in memory.
 	sending int64
@@ -123,7 +128,8 @@ func (box *inbox) add(notes []Notification) {
 	box.mu.Lock()
 	defer box.mu.Unlock()
 	for i, n := range notes {
-		if box.closed || box.bytes+n.bytes() > maxUnreadBytes || !box.memory.TryReserve(n.bytes()) {
+		more := inboxCharge(box.bytes+n.bytes()) - inboxCharge(box.bytes)
+		if box.closed || box.bytes+n.bytes() > maxUnreadBytes || more > 0 && !box.memory.TryReserve(more) {
 			box.lost += len(notes) - i
 			return
 		}
@@ -164,7 +170,7 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
 	list, lost = s.inbox.list, s.inbox.lost
-	s.inbox.memory.Release(s.inbox.sending)
+	s.inbox.memory.Release(inboxCharge(s.inbox.sending))
 	s.inbox.list, s.inbox.lost, s.inbox.bytes, s.inbox.sending = nil, 0, 0, s.inbox.bytes
 	return list, lost
 }

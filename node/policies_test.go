@@ -360,6 +360,8 @@ func TestErrorsQuoteNoHiddenValues(t *testing.T) {
 		policy + "(EXISTS (SELECT FROM levels WHERE n < pin::int))",
 		policy + "(pin::int > random())",
 		"CREATE VIEW @ WITH (security_barrier) AS SELECT (pin::int % 10)::text AS pin FROM pins",
+		"CREATE VIEW @ WITH (security_barrier) AS SELECT convert_to('a', pin)::text AS pin FROM pins",
+		"CREATE VIEW @ WITH (security_barrier) AS SELECT (pin || ' (')::jsonpath::text AS pin FROM pins",
 	} {
 		name := fmt.Sprint("hiding", i)
 		define(name, definition)

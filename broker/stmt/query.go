@@ -60,10 +60,12 @@ func (env *Env) RunPlan(ex *Execution, p *Prepared, root plan.Node, opts rel.Env
 // withoutHiddenValues keeps only the SQLSTATE of a run-time error of q that may quote a hidden value. The optimizer
 // mixes the user's expressions with those of policies, so this also applies to the errors of the user's expressions.
 func withoutHiddenValues(q *compiler.Query, err error) error {
-	if !q.QuotesHidden || !strings.HasPrefix(sqlerr.Code(err), "22") && !plan.IsNameError(err) {
+	code := sqlerr.Code(err)
+	mayQuote := strings.HasPrefix(code, "22") || code == sqlerr.FeatureNotSupported || plan.IsNameError(err)
+	if !q.QuotesHidden || !mayQuote {
 		return err
 	}
-	return sqlerr.New(sqlerr.Code(err), "an expression of the query, or of a policy, mask or view, failed for a row").
+	return sqlerr.New(code, "an expression of the query, or of a policy, mask or view, failed for a row").
 		WithDetail("The reason is withheld, because it could quote a value that you may not read.")
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
@@ -92,7 +93,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		FindPartitions: findPartitions, Suggest: n.suggest, Memory: n.memory, Standalone: n.standalone,
 		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, Disk: n.disk,
-		Crashes: n.crashes,
+		Crashes: n.controllerCrashGuard(),
 	})
 	if err != nil {
 		return nil, err
@@ -129,4 +130,12 @@ func parsePeers(list []string) (peers map[string]string, grpc []string, err erro
 		}
 	}
 	return peers, grpc, nil
+}
+
+// controllerCrashGuard returns nil for a separate controller, which evaluates no expressions of loads or views.
+func (n *Node) controllerCrashGuard() *timebudget.CrashGuard {
+	if !n.standalone {
+		return nil
+	}
+	return n.crashes
 }

@@ -51,7 +51,7 @@ func TestDDLDoesNotSerializeOtherTables(t *testing.T) {
 	}
 }
 
-func TestTransactionOfDDLHasAnAuthor(t *testing.T) {
+func TestBatchWithoutUserHasAnAuthor(t *testing.T) {
 	st := New()
 	st.tables.Set(key32(99), &pb.Table{Id: 99, Temporal: true, Schema: &pb.Schema{}})
 	put := &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindFunction, Name: "f"}}

@@ -205,10 +205,12 @@ func (l *Leases) lastTurn(owner string) time.Time {
 
 // MustYield reports whether a running attempt has exceeded MaxTurn while another owner waits for a worker. That owner
 // then counts as served for a minute, so that only one attempt yields to it. The tables of administrators are exempt,
-// and so are purges and erasures, which need a privilege.
+// and so are purges and erasures, which need a privilege, and the rewrites that an administrator has started.
 func (l *Leases) MustYield(st *state.State, load *pb.Load, now time.Time) bool {
-	kind, owner := st.JobByNumber(load.Job).GetKind(), st.Owner(load.TableId)
-	if kind == schema.TaskPurge || kind == schema.TaskErase || owner == "" || now.Sub(time.UnixMicro(load.CreatedMicros)) < MaxTurn {
+	job, owner := st.JobByNumber(load.Job), st.Owner(load.TableId)
+	kind := job.GetKind()
+	exempt := kind == schema.TaskPurge || kind == schema.TaskErase || kind == schema.TaskRewrite && st.User(job.Owner).GetAdmin()
+	if exempt || owner == "" || now.Sub(time.UnixMicro(load.CreatedMicros)) < MaxTurn {
 		return false
 	}
 	since := now.Add(-time.Minute) // an idle worker would have taken a subtask that was ready then

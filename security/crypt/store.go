@@ -97,6 +97,10 @@ func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeke
 	return put(ctx, key, body, stored, append(slices.Clip(opts), objstore.EncryptedBy(""))...)
 }
 
+// ErrNotEncrypted is the error for an object without an encryption header. It wraps segment.ErrCorrupt, but the object
+// may be intact.
+var ErrNotEncrypted = corruptf("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
+
 // headerOf parses the encryption header at the start of an object. An unencrypted object is an
 // error, unless s.acceptClear is set; it then yields a header whose form is Clear.
 func (s *store) headerOf(b []byte) (header, error) {
@@ -104,7 +108,7 @@ func (s *store) headerOf(b []byte) (header, error) {
 		if s.acceptClear {
 			return header{}, nil
 		}
-		return header{}, corruptf("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
+		return header{}, ErrNotEncrypted
 	}
 	return parseWriteOnce(b)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/crypt"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -59,7 +60,8 @@ func (h *Handlers) checkNotStored(ctx context.Context, s *pb.Segment) error {
 		return nil
 	}
 	switch crc, err := h.objectChecksum(ctx, s.Uri); {
-	case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrKey), errors.Is(err, segment.ErrCorrupt):
+	case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrKey):
+	case errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, crypt.ErrNotEncrypted):
 	case err != nil:
 		return apierr.Conflict("cannot abandon segment %s because it may not be lost: %v; if %s will never be readable again, delete it first", s.Name, err, s.Uri)
 	case crc == s.Crc:

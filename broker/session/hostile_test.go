@@ -177,7 +177,9 @@ func TestChainOfMinusParsesInLinearTime(t *testing.T) {
 	}
 }
 
-func TestNotifyDoesNotWaitForMemory(t *testing.T) {
+func TestNotifyDoesNotWaitForMemory(t *testing.T) { testutil.Bubble(t, testNotifyDoesNotWaitForMemory) }
+
+func testNotifyDoesNotWaitForMemory(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{Memory: resource.NewPool(16 << 20)})
 	var listeners []*session.Session
 	for range 20 {
@@ -189,11 +191,16 @@ func TestNotifyDoesNotWaitForMemory(t *testing.T) {
 	sender := openSession(t, e, session.Options{})
 	mustAsk(t, sender, "BEGIN")
 	mustAsk(t, sender, fmt.Sprintf("SELECT pg_notify('c', repeat('x', 7000) || i) FROM generate_series(1, %d) i", notes))
+	start, totalLost := time.Now(), 0
 	mustAsk(t, sender, "COMMIT")
 	for _, s := range listeners {
-		if list, lost := s.Notifications(); len(list)+lost != notes {
+		list, lost := s.Notifications()
+		if totalLost += lost; len(list) == 0 || len(list)+lost != notes {
 			t.Errorf("got %d notifications and lost %d", len(list), lost)
 		}
+	}
+	if waited := time.Since(start); waited > 0 || totalLost == 0 {
+		t.Errorf("the sender waited %v and %d notifications were lost, want no wait although the pool is exhausted", waited, totalLost)
 	}
 }
 
@@ -223,6 +230,7 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT regexp_like('a', 'a', repeat('i', 100000))", want: sqlerr.InvalidRegexp},
 		{text: "SELECT st_geomfromtext('LINESTRING(' || repeat('5e-324 5e-324,', 5001) || '0 0)')", want: sqlerr.InvalidText},
 		{text: "SELECT 1 a" + strings.Repeat(",a tolerance", 5000) + " LIMIT 1", want: sqlerr.StatementTooComplex},
+		{setup: "SET dialect = pinot", text: "SELECT filterMv(ARRAY['a'], 'REGEXP_LIKE(repeat(v, 1000000), ''b'')')", want: sqlerr.FeatureNotSupported},
 		{text: "SELECT format('%*s', 'wide', 'x')", want: sqlerr.InvalidText},
 		{text: "SELECT st_geomfromtext('MULTIPOINT(' || repeat('1 1,', 200000) || '1 1)')", want: sqlerr.OutOfMemory},
 		{text: `SELECT * FROM json_to_record('{"a":[` + strings.Repeat("1,", 200) + `1]}') t(a char(1000000)[])`, want: sqlerr.OutOfMemory},

@@ -39,6 +39,7 @@ func (s *source) ends(toks []token, i int) bool { return i >= len(toks) || toks[
 func (s *source) afterSetOperator(toks []token, i int) bool {
 	depth := 0
 	for i--; i >= 0 && toks[i].kind != ';'; i-- {
+		s.work.rescanned++
 		switch t := toks[i]; {
 		case t.kind == ')':
 			depth++
@@ -121,6 +122,7 @@ func (s *source) inFrom(toks []token, i int) bool {
 	}
 	depth := 0
 	for k := i - 1; k >= 0; k-- {
+		s.work.rescanned++
 		switch t := toks[k]; {
 		case t.kind == ')':
 			depth++

@@ -46,8 +46,7 @@ const maxRescanned = 1 << 25
 
 func (w *parseWork) canceled() error {
 	if w.rescanned > maxRescanned {
-		return sqlerr.New(sqlerr.StatementTooComplex, "statement has too many words such as TOLERANCE for its length").
-			WithHint("Quote the names that are also keywords of ASOF JOIN.")
+		return sqlerr.New(sqlerr.StatementTooComplex, "statement has too many keywords such as TOLERANCE or QUALIFY for its length")
 	}
 	if w.stop == nil {
 		return nil

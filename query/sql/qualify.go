@@ -68,6 +68,7 @@ func qualify(s *source, toks []token, i int) (int, error) {
 func (s *source) firstTarget(toks []token, i int) int {
 	depth := 0
 	for i--; i >= 0 && depth >= 0; i-- {
+		s.work.rescanned++
 		switch t := toks[i]; {
 		case t.kind == ')':
 			depth++

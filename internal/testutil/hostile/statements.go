@@ -130,6 +130,14 @@ var PlanningShapes = []Shape{
 
 // ExecutionShapes are short, but expensive to run.
 var ExecutionShapes = []Shape{
+	sized("record fields", 20_000_000, "SELECT record_field('(' || repeat(',', #) || ')', 0, 2000000000)"),
+	sized("one-pass patterns", 48, `SELECT text_match('a', repeat('/\pL{990}/ ', #))`),
+	sized("jsonpath patterns", 600, `SELECT concat('$ ? (', repeat('@ like_regex "^\\w{250}\\w{250}$" || ', #), '1 == 1)')::jsonpath`),
+	sized("suffix automata", 15_000, "SELECT regexp_match('b', '(?:()' || repeat('a?', #) || '(b))')"),
+	sized("json exponents", 1_200_000, "SELECT json_strip_nulls(('[' || repeat('1e999,', #) || '1]')::json) IS NULL"),
+	sized("exponents in elements", 8000, "SELECT array_fill('[' || repeat('1e999,', 300) || '1]', ARRAY[#])::jsonb[] IS NULL"),
+	sized("subnormal elements", 1_500_000, "SELECT string_to_array(repeat('5e-324,', #) || '1', ',')::float8[] IS NULL"),
+	sized("geometry parts", 1_000_000, "SELECT st_geomfromwkb(decode('0000000007' || lpad(to_hex(#), 8, '0') || repeat('000000000700000000', #), 'hex')) IS NULL"),
 	sized("JSON descent", 1_000_000,
 		`SET dialect = pinot; SELECT jsonPathExists(concat(repeat('{"k":', #), '1', repeat('}', #)), '$..absent')`),
 	repeated("nested descents", 700, "SELECT (repeat('[', 9000) || repeat(']', 9000))::jsonb @? '%s $ %s'", "$.**{8990} ? (exists(", "", "))", ""),

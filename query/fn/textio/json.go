@@ -93,7 +93,9 @@ func JSONBError(doc []byte, err error) error {
 		return InvalidJSONError("json").WithDetail("Unicode low surrogate must follow a high surrogate.")
 	case errors.Is(err, jsonb.ErrNumberRange):
 		return sqlerr.New(sqlerr.NumericOutOfRange, "value overflows numeric format")
-	case errors.Is(err, jsonb.ErrGrowth), errors.Is(err, jsonb.ErrExponent):
+	case errors.Is(err, jsonb.ErrGrowth):
+		return sqlerr.New("54000", "%w", err)
+	case errors.Is(err, jsonb.ErrExponent):
 		return sqlerr.New("54000", "jsonb value is too large: %w", err)
 	}
 	return InvalidJSONError("jsonb").WithDetail("The text is not valid JSON: %.60q.", doc)

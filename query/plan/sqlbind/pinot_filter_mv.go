@@ -3,6 +3,7 @@ package sqlbind
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -112,7 +113,9 @@ func (k *elementFilter) keep(dst, elems *column.Vector) error {
 				return err
 			}
 			truth, err := norm.Evaluate(k.ctx, plan.OverLeaf(&plan.Leaf{Output: []plan.Expr{&plan.Const{Value: v}}}, k.cond), true)
-			if err != nil {
+			if errors.Is(err, norm.ErrNotConstant) {
+				return sqlerr.Unsupported("this filterMv predicate").WithHint("The predicate must not compute large values.")
+			} else if err != nil {
 				return err
 			}
 			passes = !truth.Null && truth.I != 0

@@ -134,7 +134,7 @@ type Broker struct {
 	latest  *latestIndexFetcher
 	lease   lease
 
-	activitySlots resource.UserSlots // see activities
+	activitySlots resource.KeyedSlots // see activities
 
 	mu           sync.Mutex // guards the fields below
 	heartbeatErr error      // result of the last heartbeat

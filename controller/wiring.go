@@ -82,7 +82,7 @@ func (c *Controller) wireServices() {
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
 	c.tables = &tables.Manager{
-		Commits: resource.UserSlots{PerUser: 1}, Records: &c.usage.Records,
+		Commits: resource.KeyedSlots{PerKey: 1}, Records: &c.usage.Records,
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Placement: c.placement, Log: c.log, Ctx: c.ctx,
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,

@@ -12,7 +12,7 @@ import (
 
 // generateSlots bounds the memory of rows that are being generated, whose size is known only afterwards.
 // The slots cannot belong to a Catalog, because a session can have one of its own.
-var generateSlots resource.UserSlots
+var generateSlots resource.KeyedSlots
 
 // generate calls build for rows of d that no other statement shares, and charges the statement for them.
 func generate(ctx *fn.Context, d *relationDef, build batchIterator) (rows *column.Batch, err error) {

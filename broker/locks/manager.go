@@ -54,7 +54,7 @@ type Manager struct {
 	cancel        context.CancelFunc
 	wg            sync.WaitGroup
 	limiter       resource.LogLimiter
-	largeCommands resource.UserSlots
+	largeCommands resource.KeyedSlots
 
 	// mu guards the fields below and the fields of every lease. It is acquired after Holder.mu.
 	mu       sync.Mutex

@@ -121,7 +121,7 @@ func TestGatherHoldsNoSlotsWhileItEmits(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
-		g.sc.fragmentSlots.PerUser = 1
+		g.sc.fragmentSlots.PerKey = 1
 		l := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: []plan.OutCol{{Type: schema.Text}}}
 		n := &plan.Gather{Input: &plan.Distinct{Input: &plan.Redistribute{Input: l, Keys: plan.ColumnRefs(l), Out: l.Out}}}
 		outer := &rel.Gathering{Node: n, Resolved: plan.Resolved{Leaves: map[*plan.Leaf]*plan.Leaf{l: l}}}

@@ -22,7 +22,7 @@ const (
 )
 
 // requestSlots makes large requests take turns, so that a statement does not reserve memory for all servers at once.
-var requestSlots resource.UserSlots
+var requestSlots resource.KeyedSlots
 
 // withMemory reserves n bytes while encode copies a request. A statement pays for its constants and build sides
 // once, but each request has its own copy. gRPC does not report when it has sent that copy, so the reservation ends

@@ -74,8 +74,8 @@ type Scatter struct {
 	watermarks    readWatermarks
 	streamSizes   streamSizes
 	progress      progressMonitor
-	gathers       atomic.Uint64      // counter that gives each exchange attempt a unique number
-	fragmentSlots resource.UserSlots // see maxFragmentsPerUser
+	gathers       atomic.Uint64       // counter that gives each exchange attempt a unique number
+	fragmentSlots resource.KeyedSlots // see maxFragmentsPerUser
 	eager         bool
 	awaitBlocks   func(context.Context, []*pb.WriteBlock) error
 
@@ -84,7 +84,7 @@ type Scatter struct {
 
 // New returns a Scatter that queries the servers in the given view of the cluster. reg may be nil.
 func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Scatter {
-	s := &Scatter{view: view, servers: servers, fragmentSlots: resource.UserSlots{PerUser: maxFragmentsPerUser}}
+	s := &Scatter{view: view, servers: servers, fragmentSlots: resource.KeyedSlots{PerKey: maxFragmentsPerUser}}
 	s.fleet = peers.New(s.ping, reg)
 	s.router = &routing.Router{Health: s.fleet.Health, Load: s.fleet.Load}
 	return s

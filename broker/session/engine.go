@@ -129,7 +129,7 @@ type Engine struct {
 	nextID    atomic.Uint64
 	sequences sequenceCache
 	notifier  notifier
-	parsers   resource.UserSlots
+	parsers   resource.KeyedSlots
 
 	mu       sync.Mutex // guards the fields below
 	lastPID  int32

@@ -119,8 +119,8 @@ type Services struct {
 	Admission   *resource.AdmissionQueue
 	Changes     resource.LogLimiter // limits the DDL of users other than superusers
 	PlanSeconds interface{ Observe(float64) }
-	Constraints TableCache          // compiled constraints; used by package constraint
-	MergeSlots  *resource.UserSlots // by table ID; see NewMergeSlots
+	Constraints TableCache           // compiled constraints; used by package constraint
+	MergeSlots  *resource.KeyedSlots // by table ID; see NewMergeSlots
 }
 
 // TableCache caches one value for each version of a table definition. It is emptied when it is full.

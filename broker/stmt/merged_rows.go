@@ -88,7 +88,7 @@ func mayRestartSums(u *schema.UpsertConfig, rows txn.MergedRows) bool {
 const mergeSlots = segment.MaxMergedArrayBytes
 
 // NewMergeSlots returns the value for Services.MergeSlots.
-func NewMergeSlots() *resource.UserSlots { return &resource.UserSlots{PerUser: mergeSlots} }
+func NewMergeSlots() *resource.KeyedSlots { return &resource.KeyedSlots{PerKey: mergeSlots} }
 
 // admitMerges waits until the broker may check and commit rows. A contended commit excludes the table's other commits.
 func (env *Env) admitMerges(ctx context.Context, t *schema.Table, rows txn.MergedRows) (leave func(), _ error) {

@@ -68,7 +68,7 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 	// Any user who can create a view can schedule a slow refresh, which must not delay the file loads.
 	loadSeats, viewSeats := make(chan struct{}, maxConcurrentBatches), make(chan struct{}, maxConcurrentBatches)
 	// An owner refreshes one view at a time, which leaves a seat for the views of others.
-	ownerSlots := &resource.UserSlots{PerUser: 1}
+	ownerSlots := &resource.KeyedSlots{PerKey: 1}
 	known := map[uint32]*batchTable{}
 	for mgr.FindFiles != nil && mgr.Cluster.Sleep(ctx, time.Second) {
 		st, now := mgr.Cluster.State(), mgr.Now()

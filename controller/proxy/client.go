@@ -41,7 +41,7 @@ type Client struct {
 	// HTTP is the underlying client. It adds no credentials.
 	HTTP       *http.Client
 	nextBroker atomic.Uint32
-	parsers    resource.UserSlots
+	parsers    resource.KeyedSlots
 }
 
 // New returns a Client for cfg. It starts no goroutines.

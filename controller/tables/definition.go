@@ -58,7 +58,7 @@ type Manager struct {
 	RenameColumns schema.ExpressionRenamer
 	ReadsOnly     func(sql string) bool
 	// Commits serializes the DDL of each user whose definitions are limited. It needs one slot per user.
-	Commits resource.UserSlots
+	Commits resource.KeyedSlots
 }
 
 // Definition is a validated schema, with or without a table config.

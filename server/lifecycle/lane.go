@@ -13,21 +13,21 @@ import (
 // a slot. Owners therefore take turns however many tables they have, and one owner cannot fill two slots.
 type lane struct {
 	name   string
-	owners resource.UserSlots
+	owners resource.KeyedSlots
 	slots  *slotPool
 	long   bool // tasks await the longTurn of slots first
 }
 
 // slotPool bounds the memory of running tasks. Lanes may share it, and an owner then has one slot for all of them.
 type slotPool struct {
-	owners   resource.UserSlots
+	owners   resource.KeyedSlots
 	taken    chan struct{}
 	waiting  atomic.Int32  // owners that await a slot or longTurn
 	longTurn chan struct{} // held by the one build that gets maxBuildTime; see limitBuild
 }
 
 func newSlotPool(n int) *slotPool {
-	return &slotPool{owners: resource.UserSlots{PerUser: 1}, taken: make(chan struct{}, n), longTurn: make(chan struct{}, 1)}
+	return &slotPool{owners: resource.KeyedSlots{PerKey: 1}, taken: make(chan struct{}, n), longTurn: make(chan struct{}, 1)}
 }
 
 func (p *slotPool) acquire(ctx context.Context, semaphore chan struct{}) (release func(), _ error) {
@@ -37,7 +37,7 @@ func (p *slotPool) acquire(ctx context.Context, semaphore chan struct{}) (releas
 }
 
 func newLane(name string, slots *slotPool) *lane {
-	return &lane{name: name, owners: resource.UserSlots{PerUser: 1}, slots: slots}
+	return &lane{name: name, owners: resource.KeyedSlots{PerKey: 1}, slots: slots}
 }
 
 // queue names the task queue of an owner. In a shared queue, one owner's waiting tasks could take all workers.

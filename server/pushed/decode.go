@@ -250,7 +250,7 @@ func (b *batcher) flush() error {
 // times its size in scratch memory, which is not charged to any memory budget. Users do not share the
 // slots, because a table's transforms can hold one for any time. Small batches have slots of their own, so that they do
 // not wait behind large ones.
-var decodeSlots, smallDecodeSlots resource.UserSlots
+var decodeSlots, smallDecodeSlots resource.KeyedSlots
 
 func (b *batcher) runDecoder(records []ingest.Record) (err error) {
 	slots := &decodeSlots

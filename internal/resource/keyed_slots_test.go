@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestUserSlots(t *testing.T) {
+func TestKeyedSlots(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		var slots UserSlots
+		var slots KeyedSlots
 		for range Cores() {
 			go slots.Run(t.Context(), "ann", func() { time.Sleep(time.Minute) })
 		}
@@ -38,7 +38,7 @@ func TestUserSlots(t *testing.T) {
 
 func TestAcquireSeveralSlots(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		slots := UserSlots{PerUser: 10}
+		slots := KeyedSlots{PerKey: 10}
 		acquire := func(n int, want error) func() {
 			t.Helper()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

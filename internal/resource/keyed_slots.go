@@ -1,0 +1,72 @@
+package resource
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// KeyedSlots is a semaphore for each key, which is usually a user's name. It limits work that can be neither interrupted
+// nor throttled, such as a pass of the SQL parser. Each key has one slot per core, so its requests cannot pile up as
+// runnable goroutines. It is safe for concurrent use, and the zero value is ready to use.
+type KeyedSlots struct {
+	// PerKey, if not 0, replaces the number of slots of each key.
+	PerKey int
+
+	mu    sync.Mutex // guards byKey and slotSet.callers
+	byKey map[string]*slotSet
+}
+
+type slotSet struct {
+	taken   *semaphore.Weighted
+	callers int // running or waiting
+}
+
+// Run waits for one of the key's slots and calls work, which must not call Run. If ctx ends first, Run
+// returns its cause instead.
+func (s *KeyedSlots) Run(ctx context.Context, key string, work func()) error {
+	release, err := s.Acquire(ctx, key, 1)
+	if err != nil {
+		return err
+	}
+	defer release()
+	work()
+	return nil
+}
+
+// Acquire waits in FIFO order for n of the key's slots, or for all of them if there are fewer. The caller must call
+// release, and may do so repeatedly. If ctx ends first, Acquire returns its cause.
+func (s *KeyedSlots) Acquire(ctx context.Context, key string, n int) (release func(), err error) {
+	slots := s.count(key, 1)
+	weight := int64(min(n, s.size()))
+	if slots.taken.Acquire(ctx, weight) != nil {
+		s.count(key, -1)
+		return nil, context.Cause(ctx)
+	}
+	return sync.OnceFunc(func() {
+		slots.taken.Release(weight)
+		s.count(key, -1)
+	}), nil
+}
+
+func (s *KeyedSlots) size() int { return cmp.Or(s.PerKey, Cores()) }
+
+// count adds n callers to a key's slots, which exist only while they have any.
+func (s *KeyedSlots) count(key string, n int) *slotSet {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slots := s.byKey[key]
+	if slots == nil {
+		if s.byKey == nil {
+			s.byKey = map[string]*slotSet{}
+		}
+		slots = &slotSet{taken: semaphore.NewWeighted(int64(s.size()))}
+		s.byKey[key] = slots
+	}
+	if slots.callers += n; slots.callers == 0 {
+		delete(s.byKey, key)
+	}
+	return slots
+}

@@ -110,7 +110,7 @@ var rules = []rule{
 	// Ingestion parses text with the input functions of SQL.
 	{"ingest/decode", []string{
 		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/csvtext",
-		"internal/json/ndjson", "internal/json/jsontext", "internal/timetext", "query/fn/textio", "query/kernel", "query/pgtime", "query/pgtype",
+		"internal/json/ndjson", "internal/json/jsontext", "internal/timetext", "query/fn", "query/fn/textio", "query/kernel", "query/pgtime", "query/pgtype",
 	}},
 	{"ingest/kpl", nil},
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},

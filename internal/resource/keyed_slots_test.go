@@ -30,8 +30,8 @@ func TestKeyedSlots(t *testing.T) {
 		try("ann", time.Second, context.DeadlineExceeded)
 		try("ann", time.Hour, nil)
 		synctest.Wait()
-		if len(slots.byUser) > 0 {
-			t.Errorf("idle users have slots: %v", slots.byUser)
+		if len(slots.byKey) > 0 {
+			t.Errorf("idle users have slots: %v", slots.byKey)
 		}
 	})
 }
@@ -56,8 +56,8 @@ func TestAcquireSeveralSlots(t *testing.T) {
 		acquire(5, context.DeadlineExceeded)
 		second()
 		acquire(1000, nil)()
-		if len(slots.byUser) > 0 {
-			t.Errorf("idle users have slots: %v", slots.byUser)
+		if len(slots.byKey) > 0 {
+			t.Errorf("idle users have slots: %v", slots.byKey)
 		}
 	})
 }

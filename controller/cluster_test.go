@@ -298,3 +298,34 @@ func testWatchOtherCluster(t *testing.T) {
 		t.Errorf("watch: %v, snapshot %v", err, snapshot)
 	}
 }
+
+func TestFollowerWithBacklogSendsClientsElsewhere(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		nodes := startThreeVoters(t, nil)
+		lead, behind := leader(t, nodes), follower(t, nodes)
+		service, request := &grpcService{c: behind.Controller}, &pb.ApplyRequest{ProtocolVersion: api.ProtocolVersion}
+		// Barriers stand in for a slow replay, because they advance the commit index but not the state. Any command of
+		// the leader's own ends such a backlog, so it can take several attempts.
+		var err error
+		for attempt := 0; attempt < 10 && !errors.Is(api.FromStatus(err), api.ErrUnavailable); attempt++ {
+			register(t, behind, serverInstance(fmt.Sprint("s", attempt), uint32(1+attempt)))
+			for range maxBacklog + 100 {
+				if err := lead.cluster.Node.Barrier(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(300 * time.Millisecond) // for the commit index to reach the follower
+			_, err = service.Propose(t.Context(), request)
+		}
+		if !errors.Is(api.FromStatus(err), api.ErrUnavailable) {
+			t.Errorf("got %v, want an error that makes the client fail over", err)
+		}
+		if _, err := dial(t, "s3cret", behind, lead).LatestIndex(t.Context()); err != nil {
+			t.Errorf("a client with both controllers: %v", err)
+		}
+		time.Sleep(2 * time.Second)
+		if err := service.checkBacklog(); err != nil {
+			t.Errorf("a follower with nothing to apply: %v", err)
+		}
+	})
+}

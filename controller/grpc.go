@@ -25,6 +25,18 @@ type grpcService struct {
 	c *Controller
 }
 
+// maxBacklog is the number of unapplied log entries beyond which a follower sends its clients elsewhere.
+const maxBacklog = 1000
+
+// checkBacklog fails on a follower that is far behind, such as one that replays its log after a restart. A call that
+// waits for the local state would use up its timeout there, although the client has other controllers to try.
+func (g *grpcService) checkBacklog() error {
+	if node := g.c.cluster.Node; node != nil && !node.IsLeader() && node.Backlog() > maxBacklog {
+		return api.ToStatus(api.Errorf(http.StatusServiceUnavailable, "this controller is still applying the Raft log"))
+	}
+	return nil
+}
+
 // Register implements pb.ControllerServer.
 func (g *grpcService) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error) {
 	res, err := g.c.Register(ctx, r)
@@ -90,6 +102,9 @@ func (g *grpcService) ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequ
 
 // ApplyDDL implements pb.ControllerServer.
 func (g *grpcService) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	if err := g.checkBacklog(); err != nil {
+		return nil, err
+	}
 	res, err := g.c.ApplyDDL(ctx, r)
 	return res, api.ToStatus(err)
 }
@@ -114,6 +129,9 @@ func (g *grpcService) Propose(ctx context.Context, r *pb.ApplyRequest) (*pb.Appl
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
+	}
+	if err := g.checkBacklog(); err != nil {
+		return nil, err
 	}
 	res, err := g.c.Propose(ctx, cmd)
 	return res, api.ToStatus(err)
@@ -172,6 +190,9 @@ func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.Stat
 		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	if r.GetLatest() {
+		if err := g.checkBacklog(); err != nil {
+			return nil, err
+		}
 		index, err := g.c.LatestIndex(ctx)
 		if err != nil {
 			return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable, "%v", err))

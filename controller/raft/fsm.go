@@ -35,6 +35,7 @@ type fsm struct {
 
 	snapshotIndex atomic.Uint64
 	applyingSince atomic.Pointer[time.Time] // nil between commands
+	lastApply     atomic.Pointer[time.Time] // when the latest command began
 
 	compactBytes  int // see Config.CompactBytes
 	uncompacted   int // bytes of the commands applied since a compaction was last due
@@ -71,8 +72,9 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if err != nil {
 		return &state.Result{Index: l.Index, Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
+	now := time.Now()
+	f.lastApply.Store(&now)
 	if cmd.GetJoinParts() == nil { // a chunked command has no size limit, and so no time limit
-		now := time.Now()
 		f.applyingSince.Store(&now)
 		defer f.applyingSince.Store(nil)
 	}
@@ -140,6 +142,16 @@ func (f *fsm) poll(after uint64) (st *state.State, news []entry, ok bool, change
 	defer f.mu.Unlock()
 	news, ok = f.ring.since(after)
 	return f.st, news, ok, f.changed, f.closed
+}
+
+// Backlog returns the number of entries that this node knows to be committed, but that its state has not reached.
+// Barriers never advance the state, so the result is 0 unless the node has applied a command in the last second.
+func (n *Node) Backlog() uint64 {
+	if last := n.fsm.lastApply.Load(); last == nil || time.Since(*last) > time.Second {
+		return 0
+	}
+	committed := n.raft.CommitIndex()
+	return committed - min(n.State().Index, committed)
 }
 
 // WaitIndex waits until the state has reached an index.

@@ -65,7 +65,11 @@ func withoutHiddenValues(q *compiler.Query, err error) error {
 	if !q.QuotesHidden || !mayQuote {
 		return err
 	}
-	return sqlerr.New(code, "an expression of the query, or of a policy, mask or view, failed for a row").
+	what := "failed for a row"
+	if code == sqlerr.FeatureNotSupported {
+		what = "uses an unsupported feature, or failed for a row"
+	}
+	return sqlerr.New(code, "an expression of the query, or of a policy, mask or view, %s", what).
 		WithDetail("The reason is withheld, because it could quote a value that you may not read.")
 }
 

@@ -42,7 +42,7 @@ const (
 	MaxMessageBytes = 64 << 20
 )
 
-// Client calls the controllers over gRPC. Any controller accepts any call and forwards writes to
+// Client calls the controllers over gRPC. Any up-to-date controller accepts any call and forwards writes to
 // the leader, so the client sticks to one and fails over to the next. Calls are idempotent and are
 // retried until their context ends. Client is safe for concurrent use.
 type Client struct {

@@ -317,8 +317,12 @@ func TestFollowerWithBacklogSendsClientsElsewhere(t *testing.T) {
 			time.Sleep(300 * time.Millisecond) // for the commit index to reach the follower
 			_, err = service.Propose(t.Context(), request)
 		}
-		if !errors.Is(api.FromStatus(err), api.ErrUnavailable) {
-			t.Errorf("got %v, want an error that makes the client fail over", err)
+		_, statusErr := service.Status(t.Context(), &pb.StatusRequest{Latest: true})
+		_, ddlErr := service.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{})
+		for call, err := range map[string]error{"Propose": err, "LatestIndex": statusErr, "ApplyDDL": ddlErr} {
+			if !errors.Is(api.FromStatus(err), api.ErrUnavailable) {
+				t.Errorf("%s: got %v, want an error that makes the client fail over", call, err)
+			}
 		}
 		if _, err := dial(t, "s3cret", behind, lead).LatestIndex(t.Context()); err != nil {
 			t.Errorf("a client with both controllers: %v", err)

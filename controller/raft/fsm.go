@@ -145,9 +145,9 @@ func (f *fsm) poll(after uint64) (st *state.State, news []entry, ok bool, change
 }
 
 // Backlog returns the number of entries that this node knows to be committed, but that its state has not reached.
-// Barriers never advance the state, so the result is 0 unless the node has applied a command in the last second.
+// Barriers never advance the state, so the result is 0 unless the node is applying a command or has just done so.
 func (n *Node) Backlog() uint64 {
-	if last := n.fsm.lastApply.Load(); last == nil || time.Since(*last) > time.Second {
+	if last := n.fsm.lastApply.Load(); last == nil || time.Since(*last) > time.Second && n.fsm.applyingSince.Load() == nil {
 		return 0
 	}
 	committed := n.raft.CommitIndex()

@@ -70,6 +70,7 @@ func (h *HashInput) definition(d *pb.Definition) {
 	h.Text(d.Name)
 	h.Bytes(d.Body)
 	h.Number(flag(d.Dropped))
+	h.Text(d.Payer)
 }
 
 func (h *HashInput) rowRange(t *pb.TableCommit) {

@@ -6139,7 +6139,7 @@ type Definition struct {
 	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	Body          []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"` // the encoded definition; see clusterstate.CoveredDefinitions
 	Dropped       bool                   `protobuf:"varint,6,opt,name=dropped,proto3" json:"dropped,omitempty"`
-	Payer         string                 `protobuf:"bytes,7,opt,name=payer,proto3" json:"payer,omitempty"` // the user of its HistoryCharge, if that is not the commit's author; not hashed
+	Payer         string                 `protobuf:"bytes,7,opt,name=payer,proto3" json:"payer,omitempty"` // the user of its HistoryCharge, if that is not the commit's author
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

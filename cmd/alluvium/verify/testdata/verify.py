@@ -53,7 +53,7 @@ def uvarint(n): return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + uvari
 def varint(n): return uvarint(2 * n if n >= 0 else -2 * n - 1)
 
 
-def definition(d): return num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"])
+def definition(d): return num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"]) + text(d["payer"])
 def parent(left, right): return sha(b"\x01" + left + right)
 def split(size): return 1 << (size - 1).bit_length() - 1
 

@@ -6422,7 +6422,7 @@ func (x *CommitRun) GetCharges() []*HistoryCharge {
 	return nil
 }
 
-// HistoryCharge estimates the memory that a user's commits take for good. It only serves to enforce limits, so no
+// HistoryCharge estimates the memory that a user's commits occupy permanently. Only memory limits use it, so no
 // hash covers it.
 type HistoryCharge struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`

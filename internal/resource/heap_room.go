@@ -102,7 +102,7 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	return nil
 }
 
-// idleHolderShare is the fraction of the pool above which a user's idle sessions are blamed for a full heap.
+// A full heap ends a user's idle session only if the user holds more than 1/idleHolderShare of the pool.
 const idleHolderShare = 4
 
 // evictIdleHolder ends the largest session or stored result of the user who holds the most, unless that is the user of

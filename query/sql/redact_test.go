@@ -27,6 +27,19 @@ func TestHide(t *testing.T) {
 		`WHERE password = md5(#) AND n = 1 OR password IN (#, #) OR password = other`)
 }
 
+func TestRedactClassifiesLongNameOnce(t *testing.T) {
+	padding := strings.Repeat("x", 1000)
+	text := padding + "password" + padding + " IN (1, 1, 1)"
+	classified := 0
+	got := Redact(text, false, func(name, value string) bool {
+		classified += len(name)
+		return secretName(name, value)
+	})
+	if got != strings.ReplaceAll(text, "1", Redacted) || classified > len(text) {
+		t.Errorf("classified %d bytes of %d and got %s", classified, len(text), got)
+	}
+}
+
 func FuzzHide(f *testing.F) {
 	f.Add(`ALTER ROLE a PASSWORD 'x`)
 	f.Fuzz(func(t *testing.T, text string) {

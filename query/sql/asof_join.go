@@ -12,9 +12,8 @@ import (
 // -1.
 func (s *source) enclosingAsOfJoin(toks []token, i int) int {
 	depth := 0
-	for i--; i >= 0 && toks[i].kind != ';'; i-- {
-		s.work.rescanned++
-		switch t := toks[i]; {
+	for i, t := range s.preceding(toks, i) {
+		switch {
 		case t.kind == ')':
 			depth++
 		case t.kind == '(':

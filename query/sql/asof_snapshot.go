@@ -38,9 +38,8 @@ func (s *source) ends(toks []token, i int) bool { return i >= len(toks) || toks[
 // level of the statement.
 func (s *source) afterSetOperator(toks []token, i int) bool {
 	depth := 0
-	for i--; i >= 0 && toks[i].kind != ';'; i-- {
-		s.work.rescanned++
-		switch t := toks[i]; {
+	for _, t := range s.preceding(toks, i) {
+		switch {
 		case t.kind == ')':
 			depth++
 		case t.kind == '(':
@@ -121,9 +120,8 @@ func (s *source) inFrom(toks []token, i int) bool {
 		return false
 	}
 	depth := 0
-	for k := i - 1; k >= 0; k-- {
-		s.work.rescanned++
-		switch t := toks[k]; {
+	for k, t := range s.preceding(toks, i) {
+		switch {
 		case t.kind == ')':
 			depth++
 		case t.kind == '(':

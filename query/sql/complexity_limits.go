@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"iter"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -43,6 +44,15 @@ const maxPadding = 64 << 20
 
 // maxRescanned limits parseWork.rescanned, which can be quadratic, to about a second. Not every caller can cancel.
 const maxRescanned = 1 << 25
+
+// preceding yields the tokens before token i, back to the start of its statement. They count toward maxRescanned.
+func (s *source) preceding(toks []token, i int) iter.Seq2[int, token] {
+	return func(yield func(int, token) bool) {
+		for k := i - 1; k >= 0 && toks[k].kind != ';' && yield(k, toks[k]); k-- {
+			s.work.rescanned++
+		}
+	}
+}
 
 func (w *parseWork) canceled() error {
 	if w.rescanned > maxRescanned {

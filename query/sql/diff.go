@@ -118,8 +118,7 @@ func shadowed(s *source, toks []token, i int) (int, error) {
 	if !s.follows(toks, i, "shadowed") {
 		return 0, nil
 	}
-	for k := i - 1; k >= 0 && toks[k].kind != ';'; k-- {
-		s.work.rescanned++
+	for k := range s.preceding(toks, i) {
 		if s.is(toks, k, "history") && toks[k+1].kind == '(' {
 			s.extend(toks[k].start, extension{Kind: extShadowed, Start: toks[i].start, End: toks[i+1].end})
 			return 2, nil

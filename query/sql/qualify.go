@@ -67,13 +67,14 @@ func qualify(s *source, toks []token, i int) (int, error) {
 // its select list, or -1.
 func (s *source) firstTarget(toks []token, i int) int {
 	depth := 0
-	for i--; i >= 0 && depth >= 0; i-- {
-		s.work.rescanned++
-		switch t := toks[i]; {
+	for i, t := range s.preceding(toks, i) {
+		switch {
 		case t.kind == ')':
 			depth++
 		case t.kind == '(':
-			depth--
+			if depth--; depth < 0 {
+				return -1
+			}
 		case depth == 0 && isWord(s.text, t, "select"):
 			return s.afterDistinct(toks, i+1)
 		}

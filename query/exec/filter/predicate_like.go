@@ -2,7 +2,6 @@ package filter
 
 import (
 	"bytes"
-	"errors"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -48,10 +47,6 @@ func asPatternMatcher(e plan.Expr, i int) (m patternMatcher, ok bool) {
 	return m, false
 }
 
-// errSlowPattern signals that a pattern is too expensive for the fast path. The general evaluator,
-// which checks for cancellation, handles it instead.
-var errSlowPattern = errors.New("slow pattern")
-
 func likeMatcher(pattern string) (patternMatcher, error)  { return compileLike(pattern, false) }
 func ilikeMatcher(pattern string) (patternMatcher, error) { return compileLike(pattern, true) }
 
@@ -60,13 +55,10 @@ func compileLike(pattern string, fold bool) (m patternMatcher, err error) {
 	if err != nil {
 		return m, err
 	}
-	if p.Slow() {
-		return m, errSlowPattern
-	}
 	m.prefix, _ = p.Prefix()
 	m.prefixOnly = p.PrefixOnly()
 	m.needle, _ = p.Needle()
-	m.match = func(text []byte, _ func() error) (bool, error) { return p.Match(text), nil }
+	m.match = p.MatchUntil
 	return m, nil
 }
 

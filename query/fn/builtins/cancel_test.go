@@ -45,6 +45,7 @@ func TestQuadraticFunctionsCanBeCanceled(t *testing.T) {
 		{"@>", document("[" + strings.Repeat("1, ", n) + "2]"), document("[" + strings.Repeat("2, ", n) + "2]")},
 		{"&&", wide("1"), wide("2")},
 		{"~~", column.TextValue(strings.Repeat("a", 2*n)), column.TextValue("%" + strings.Repeat("_", n) + "b%")},
+		{"~~", column.TextValue(strings.Repeat("a", 20*n)), column.TextValue("%" + strings.Repeat("_", 60) + "b%")},
 	} {
 		f, _, err := Resolve(c.name, []schema.Type{c.a.Type, c.b.Type}, fn.Postgres)
 		if err != nil {

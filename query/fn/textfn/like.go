@@ -19,10 +19,8 @@ type LikePattern struct {
 	fold  bool
 }
 
-// longLikePart is a threshold on the length, in characters, of the part of a pattern between two %
-// wildcards. Searching for a longer part that contains _ can be slow, so that search checks for
-// cancellation.
-const longLikePart = 64
+// likeStepsPerCheck is the number of characters that a search compares between two checks for cancellation.
+const likeStepsPerCheck = 1 << 16
 
 // maxLikeWildcards limits the % wildcards of a pattern, because each takes about 100 bytes once compiled.
 const maxLikeWildcards = 4096
@@ -98,20 +96,8 @@ func (p *LikePattern) PrefixOnly() bool {
 	return !p.fold && len(p.parts) == 2 && p.parts[0].wild == nil && len(p.parts[1].text) == 0
 }
 
-// Slow reports whether matching can take many steps for each character of the text. Match cannot be
-// canceled, so such a pattern should be evaluated by the LIKE operator instead.
-func (p *LikePattern) Slow() bool {
-	last := max(len(p.parts)-1, 1)
-	return slices.ContainsFunc(p.parts[1:last], func(l likePart) bool { return l.wild != nil && l.n > longLikePart })
-}
-
-// Match reports whether the whole text matches.
-func (p *LikePattern) Match(b []byte) bool {
-	ok, _ := p.match(nil, b) // with a nil Call, match cannot be canceled and never fails
-	return ok
-}
-
-func (p *LikePattern) match(c *fn.Call, b []byte) (_ bool, err error) {
+// MatchUntil reports whether all of b matches. A long search calls stop periodically and ends with its error.
+func (p *LikePattern) MatchUntil(b []byte, stop func() error) (_ bool, err error) {
 	if p.fold {
 		var buf [512]byte
 		if lower, ok := appendFlippedCase(slices.Grow(buf[:0], len(b)), b, 'A'); ok {
@@ -129,8 +115,9 @@ func (p *LikePattern) match(c *fn.Call, b []byte) (_ bool, err error) {
 	if last == 0 {
 		return len(b) == 0, nil
 	}
+	steps := 0
 	for _, part := range p.parts[1:last] {
-		if b, ok, err = part.find(c, b); !ok {
+		if b, ok, err = part.find(b, &steps, stop); !ok {
 			return false, err
 		}
 	}
@@ -162,8 +149,8 @@ func (l *likePart) matchPrefix(b []byte) (int, bool) {
 }
 
 // find searches b for the first match of this part of the pattern and returns the rest of b after
-// it.
-func (l *likePart) find(c *fn.Call, b []byte) ([]byte, bool, error) {
+// it. steps counts the comparisons since the last call of stop.
+func (l *likePart) find(b []byte, steps *int, stop func() error) ([]byte, bool, error) {
 	if l.wild == nil {
 		k := substring.Index(b, l.text)
 		if k < 0 {
@@ -178,8 +165,9 @@ func (l *likePart) find(c *fn.Call, b []byte) ([]byte, bool, error) {
 		if len(b) < l.n {
 			return nil, false, nil
 		}
-		if l.n > longLikePart {
-			if err := c.CountSteps(l.n); err != nil {
+		if *steps += l.n; *steps >= likeStepsPerCheck {
+			*steps = 0
+			if err := stop(); err != nil {
 				return nil, false, err
 			}
 		}
@@ -228,7 +216,7 @@ func likeRow(fold, not bool) fn.RowFunc {
 		if t := c.Args[0].Type; t.ID == schema.TypeChar && t.Length > 0 {
 			b = pgtype.PadChar(b, int(t.Length))
 		}
-		matches, err := p.match(c, b)
+		matches, err := p.MatchUntil(b, c.Ctx.Canceled)
 		if err != nil {
 			return err
 		}

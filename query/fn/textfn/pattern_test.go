@@ -65,7 +65,8 @@ func FuzzLike(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if got, want := p.Match([]byte(s)), plainLike([]rune(s), []rune(pattern)); got != want {
+		got, _ := p.MatchUntil([]byte(s), func() error { return nil })
+		if want := plainLike([]rune(s), []rune(pattern)); got != want {
 			t.Fatalf("%q like %q: %v", s, pattern, got)
 		}
 	})

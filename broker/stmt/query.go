@@ -60,9 +60,12 @@ func (env *Env) RunPlan(ex *Execution, p *Prepared, root plan.Node, opts rel.Env
 // withoutHiddenValues keeps only the SQLSTATE of a run-time error of q that may quote a hidden value. The optimizer
 // mixes the user's expressions with those of policies, so this also applies to the errors of the user's expressions.
 func withoutHiddenValues(q *compiler.Query, err error) error {
+	if err == nil || !q.QuotesHidden {
+		return err
+	}
 	code := sqlerr.Code(err)
 	mayQuote := strings.HasPrefix(code, "22") || code == sqlerr.FeatureNotSupported || plan.IsNameError(err)
-	if !q.QuotesHidden || !mayQuote {
+	if !mayQuote {
 		return err
 	}
 	what := "failed for a row"

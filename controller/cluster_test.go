@@ -319,7 +319,8 @@ func TestFollowerWithBacklogSendsClientsElsewhere(t *testing.T) {
 		}
 		_, statusErr := service.Status(t.Context(), &pb.StatusRequest{Latest: true})
 		_, ddlErr := service.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{})
-		for call, err := range map[string]error{"Propose": err, "LatestIndex": statusErr, "ApplyDDL": ddlErr} {
+		_, segmentErr := service.EndSegment(t.Context(), &pb.EndSegmentRequest{})
+		for call, err := range map[string]error{"Propose": err, "LatestIndex": statusErr, "ApplyDDL": ddlErr, "EndSegment": segmentErr} {
 			if !errors.Is(api.FromStatus(err), api.ErrUnavailable) {
 				t.Errorf("%s: got %v, want an error that makes the client fail over", call, err)
 			}

@@ -37,6 +37,15 @@ func (g *grpcService) checkBacklog() error {
 	return nil
 }
 
+// serveChange serves a request that proposes a command, and therefore waits until this controller has applied it.
+func serveChange[Req, Res any](ctx context.Context, g *grpcService, handle func(context.Context, Req) (*Res, error), r Req) (*Res, error) {
+	if err := g.checkBacklog(); err != nil {
+		return nil, err
+	}
+	res, err := handle(ctx, r)
+	return res, api.ToStatus(err)
+}
+
 // Register implements pb.ControllerServer.
 func (g *grpcService) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error) {
 	res, err := g.c.Register(ctx, r)
@@ -66,47 +75,37 @@ func (g *grpcService) Watch(r *pb.WatchRequest, s grpc.ServerStreamingServer[pb.
 
 // ProposePartitions implements pb.ControllerServer.
 func (g *grpcService) ProposePartitions(ctx context.Context, r *pb.ProposePartitionsRequest) (*pb.ApplyResponse, error) {
-	res, err := g.c.ProposePartitions(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.ProposePartitions, r)
 }
 
 // EndSegment implements pb.ControllerServer.
 func (g *grpcService) EndSegment(ctx context.Context, r *pb.EndSegmentRequest) (*pb.EndSegmentResponse, error) {
-	res, err := g.c.EndSegment(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.EndSegment, r)
 }
 
 // PublishSegment implements pb.ControllerServer.
 func (g *grpcService) PublishSegment(ctx context.Context, r *pb.PublishSegmentRequest) (*pb.SegmentResponse, error) {
-	res, err := g.c.PublishSegment(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.PublishSegment, r)
 }
 
 // DurableSegment implements pb.ControllerServer.
 func (g *grpcService) DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) (*pb.SegmentResponse, error) {
-	res, err := g.c.DurableSegment(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.DurableSegment, r)
 }
 
 // StopPartition implements pb.ControllerServer.
 func (g *grpcService) StopPartition(ctx context.Context, r *pb.StopPartitionRequest) (*pb.ApplyResponse, error) {
-	res, err := g.c.StopPartition(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.StopPartition, r)
 }
 
 // ServeSegments implements pb.ControllerServer.
 func (g *grpcService) ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequest) (*pb.ApplyResponse, error) {
-	res, err := g.c.ServeSegments(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.ServeSegments, r)
 }
 
 // ApplyDDL implements pb.ControllerServer.
 func (g *grpcService) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
-	if err := g.checkBacklog(); err != nil {
-		return nil, err
-	}
-	res, err := g.c.ApplyDDL(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.ApplyDDL, r)
 }
 
 // ReadCommits implements pb.ControllerServer.
@@ -117,8 +116,7 @@ func (g *grpcService) ReadCommits(ctx context.Context, r *pb.CommitRecordsReques
 
 // PurgeSegments implements pb.ControllerServer.
 func (g *grpcService) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) (*pb.ApplyResponse, error) {
-	res, err := g.c.PurgeSegments(ctx, r)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.PurgeSegments, r)
 }
 
 // Propose implements pb.ControllerServer.
@@ -130,11 +128,7 @@ func (g *grpcService) Propose(ctx context.Context, r *pb.ApplyRequest) (*pb.Appl
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
-	if err := g.checkBacklog(); err != nil {
-		return nil, err
-	}
-	res, err := g.c.Propose(ctx, cmd)
-	return res, api.ToStatus(err)
+	return serveChange(ctx, g, g.c.Propose, cmd)
 }
 
 // Apply implements pb.ControllerServer. It applies a command that a follower has forwarded to the

@@ -2,6 +2,7 @@ package loads
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
@@ -16,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -43,12 +46,28 @@ func (mgr *Manager) refreshView(ctx context.Context, b *batchTable) (err error) 
 	if inputs := fingerprint(st, tab, sources); err == nil && (inputs == 0 || inputs != b.refreshedFrom) {
 		var notices []string
 		notices, err = mgr.Proxy.Execute(ctx, append(sources, tab), "REFRESH MATERIALIZED VIEW "+proxy.SQLName(tab.Name))
+		err = b.suspendAfterLostBrokers(err, mgr.Now())
 		if b.refreshedFrom = 0; slices.Contains(notices, "NOTICE: "+rest.NoticeDependsOnlyOnRows) {
 			b.refreshedFrom = inputs
 		}
 	}
 	mgr.RecordRefresh(ctx, tab.Id, err)
 	return err
+}
+
+// suspendAfterLostBrokers keeps a view whose refresh kills its broker from killing one broker after another. It returns
+// the outcome of the refresh, with a note if the view is now suspended.
+func (b *batchTable) suspendAfterLostBrokers(outcome error, now time.Time) error {
+	switch {
+	case errors.Is(outcome, proxy.ErrBrokerLost):
+		b.lostBrokers++
+		if b.suspendedUntil = now.Add(timebudget.Suspension(b.lostBrokers)); b.suspendedUntil.After(now) {
+			return fmt.Errorf("%w (%d times; suspended until %s)", outcome, b.lostBrokers, b.suspendedUntil.UTC().Format(time.RFC3339))
+		}
+	case !errors.Is(outcome, api.ErrUnavailable): // a broker that is still restarting proves nothing
+		b.lostBrokers, b.suspendedUntil = 0, time.Time{}
+	}
+	return outcome
 }
 
 // RecordRefresh records the outcome of writing to the table that stores a materialized view.

@@ -55,6 +55,9 @@ type batchTable struct {
 	lastError string // error of the last run; owned by the running goroutine
 	// refreshedFrom is the fingerprint of the inputs of a view's last refresh, or 0 if the next one must run.
 	refreshedFrom uint64
+	// lostBrokers counts the consecutive refreshes during which a broker died. See suspendAfterLostBrokers.
+	lostBrokers    int
+	suspendedUntil time.Time
 	// overwritten has the content hashes of the files that reportOverwritten has logged; owned by the running goroutine.
 	overwritten map[uint64]bool
 }
@@ -122,6 +125,9 @@ func (b *batchTable) isView() bool { return taskOf(b.msg, b.def) == schema.TaskM
 
 // due reports whether the table should be loaded now, and if so schedules the next run.
 func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
+	if now.Before(b.suspendedUntil) && b.msg.Version == tab.Version {
+		return false
+	}
 	if tab.View != nil {
 		b.msg = tab
 		return refreshDue(tab, now)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -21,6 +22,9 @@ import (
 
 // statementTimeout limits the statements of Execute, so that a frozen broker cannot block them forever.
 const statementTimeout = 30 * time.Minute
+
+// ErrBrokerLost means that a broker accepted a connection and closed it without a response, as it does when it crashes.
+var ErrBrokerLost = errors.New("lost the connection")
 
 // Execute runs a statement in PostgreSQL's dialect, with the cluster's privileges, on a broker that serves
 // the given tables. It returns the notices. The error is api.ErrUnavailable or api.ErrConflict if a retry may succeed.
@@ -72,6 +76,9 @@ func (c *Client) postQuery(ctx context.Context, tables [][]*pb.Table, request an
 	req.Header.Set("Authorization", "Bearer "+c.Secret)
 	req.Header.Set("Accept", "application/json")
 	res, err := c.HTTP.Do(req)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
+		return nil, fmt.Errorf("%w to %w", ErrBrokerLost, api.Errorf(http.StatusServiceUnavailable, "broker %s: %v", broker.Id, err))
+	}
 	if err != nil {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not reach broker %s: %v", broker.Id, err)
 	}

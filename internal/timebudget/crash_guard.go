@@ -70,7 +70,7 @@ func OpenCrashGuard(fs vfs.FS, dir string, log *slog.Logger) *CrashGuard {
 		}
 		if crashed {
 			r.crashes++
-			r.resumeAt = time.Now().Add(suspension(r.crashes)).Unix()
+			r.resumeAt = time.Now().Add(Suspension(r.crashes)).Unix()
 		}
 		g.records[key] = r
 		if err := g.check(key); err != nil {
@@ -82,8 +82,9 @@ func OpenCrashGuard(fs vfs.FS, dir string, log *slog.Logger) *CrashGuard {
 	return g
 }
 
-// suspension is randomized, so that a table that only ran at the same time as the fatal one resumes at another time.
-func suspension(crashes int) time.Duration {
+// Suspension returns how long work pauses after a number of crashes. It is randomized, so that a table that only ran at
+// the same time as the fatal one resumes at another time.
+func Suspension(crashes int) time.Duration {
 	if crashes < maxCrashes {
 		return 0
 	}

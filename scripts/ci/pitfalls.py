@@ -37,7 +37,7 @@ PITFALLS = [
     ("expiry drops rows pinned by a tag", "server/expiry/expiry.go",
      "range h.Pins {", "range h.Pins[:0] {", "node", "TestTemporalHistoryRetention"),
     ("time travel uses the current schema", "api/clusterview/state.go",
-     "version := t.SchemaAt(commit)", "version := t.SchemaAt(1 << 62)", "node", "TestTemporal"),
+     "t.SchemaAt(commit)", "t.SchemaAt(1 << 62)", "node", "TestTemporal"),
     ("scattered corrections defeat block pruning", T + "/zone_map.go",
      "if whole && m.scattered(begin, until) {", "if false {", T, "TestZoneMapPruning"),
     ("BETWEEN excludes its upper bound", "broker/scatter/time_travel.go",

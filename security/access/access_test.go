@@ -78,3 +78,19 @@ func TestSetRoleKeepsOwnFilters(t *testing.T) {
 		t.Error("a filter that the user wrote is trusted like an administrator's")
 	}
 }
+
+func TestClaimedRolesCannotAbuseCache(t *testing.T) {
+	m := modelOf((&ACL{Grants: []Grant{{Role: "staff", Privileges: Select}}}).object(orders, nil))
+	with := func(roles ...string) *EffectivePrivileges { return m.Of(&auth.Principal{External: true, Roles: roles}) }
+	with("staff:off")
+	with("staff\x00off")
+	if !with("staff", "off").On(orders, 0).Has(Select) {
+		t.Error("a login got the cached privileges of an invented role")
+	}
+	for i := range 10 {
+		with(slices.Repeat([]string{"staff"}, maxCachedRoles/4+i)...)
+	}
+	if len(m.privileges) > 4 {
+		t.Errorf("the cache keeps %d large entries", len(m.privileges))
+	}
+}

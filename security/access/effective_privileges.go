@@ -44,8 +44,9 @@ type privilegesKey struct {
 	super      bool
 }
 
-// maxCachedPrivileges bounds a Model's cache of EffectivePrivileges.
-const maxCachedPrivileges = 10_000
+// maxCachedRoles bounds a Model's cache of EffectivePrivileges by the roles that its entries list. An entry itself takes
+// about as much memory as rolesPerEntry roles.
+const maxCachedRoles, rolesPerEntry = 200_000, 10
 
 // Of returns a principal's rights. A trusted principal is an administrator. A principal whose
 // account was dropped or disabled has no privileges.
@@ -58,11 +59,11 @@ func (m *Model) Of(p *auth.Principal) *EffectivePrivileges {
 		// The Gate is about to end the session, which must not use the role's new privileges until then.
 		return &EffectivePrivileges{m: m, key: "nobody"}
 	case p.External:
-		e = m.cachedPrivileges(privilegesKey{more: strings.Join(p.Roles, ":")}, p.Roles)
+		e = m.cachedPrivileges(privilegesKey{}, p.Roles)
 	case !logsIn(p, u):
 		return &EffectivePrivileges{m: m, key: "nobody"}
 	default:
-		e = m.cachedPrivileges(privilegesKey{name: p.User, more: strings.Join(p.Roles, ":")}, p.Roles)
+		e = m.cachedPrivileges(privilegesKey{name: p.User}, p.Roles)
 	}
 	if p.ApplicationSigned() {
 		limited := *e
@@ -90,15 +91,26 @@ func (m *Model) OfRole(name string) *EffectivePrivileges {
 	return m.cachedPrivileges(privilegesKey{name: name, super: name == ""}, nil)
 }
 
-func (m *Model) cachedPrivileges(of privilegesKey, more []string) *EffectivePrivileges {
+func (m *Model) cachedPrivileges(of privilegesKey, claimed []string) *EffectivePrivileges {
+	// A client chooses the roles of an author (see LimitedTo). An invented name must not get into the key, where it
+	// could spell the role list of another login.
+	var more []string
+	for _, name := range claimed {
+		if m.Exists(name) {
+			more = append(more, name)
+		}
+	}
+	of.more = strings.Join(more, "\x00")
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := m.privileges[of]
 	if e == nil {
-		if len(m.privileges) >= maxCachedPrivileges {
+		if m.cachedRoles >= maxCachedRoles {
 			clear(m.privileges)
+			m.cachedRoles = 0
 		}
 		e = m.compute(of, more)
+		m.cachedRoles += rolesPerEntry + len(e.given) + len(e.roles)
 		m.privileges[of] = e
 	}
 	return e

@@ -21,8 +21,9 @@ type Model struct {
 	named    map[string]bool   // set of roles that any ACL or policy refers to
 	read     map[*pb.SQLObject]*entry
 
-	mu         sync.Mutex // guards rights
-	privileges map[privilegesKey]*EffectivePrivileges
+	mu          sync.Mutex // guards rights
+	privileges  map[privilegesKey]*EffectivePrivileges
+	cachedRoles int // the size of privileges; see maxCachedRoles
 }
 
 // entry is a decoded ACL or policy. If decoding failed, it is marked broken and access checks fail

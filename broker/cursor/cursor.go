@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -65,11 +66,16 @@ type Cursor struct {
 	notices []stmt.Notice
 	stats   *leaf.Stats
 
-	// memory pays for large spooled rows during a fetch, which has no account of its own. reserve opens its account
-	// with openAccount, and Suspend closes it.
-	memory      resource.Reservation
-	openAccount func() *resource.Account
+	// The limits of the query do not cover reads from the spool. The first such read of a fetch calls beginFetch, and
+	// Suspend calls endFetch.
+	beginFetch FetchLimits
+	fetch      *fn.Context
+	endFetch   func()
+	memory     resource.Reservation // for large spooled rows, in the account of fetch
 }
+
+// FetchLimits returns the timeout, cancellation and memory account of one fetch. The caller must call done.
+type FetchLimits func() (_ *fn.Context, done func())
 
 // Bits of pg.DeclareCursorStmt.Options.
 const (
@@ -84,7 +90,7 @@ func (c *Cursor) Is(option int32) bool { return c.options&option != 0 }
 
 func (c *Cursor) close() {
 	c.generation++
-	c.releaseMemory()
+	c.releaseFetch()
 	c.spool.close()
 	if c.query != nil {
 		c.query.Close()
@@ -156,23 +162,29 @@ func (c *Cursor) Resume() {
 
 // Suspend suspends the cursor's query between fetches.
 func (c *Cursor) Suspend() {
-	c.releaseMemory()
+	c.releaseFetch()
 	if c.query != nil {
 		c.query.Suspend()
 	}
 }
 
-// reserve makes the current fetch hold at least the given bytes.
-func (c *Cursor) reserve(bytes int64) error {
-	if c.memory.Account == nil {
-		c.memory.Account = c.openAccount()
+// readSpool is like at, for a row that is in the spool.
+func (c *Cursor) readSpool(n int64) (*column.Batch, int, error) {
+	if c.fetch == nil {
+		c.fetch, c.endFetch = c.beginFetch()
+		c.memory = resource.Reservation{Account: c.fetch.Memory}
 	}
-	return c.memory.Set(max(bytes, c.memory.Held()))
+	if err := c.fetch.Canceled(); err != nil {
+		return nil, 0, err
+	}
+	return c.spool.at(n, func(bytes int64) error { return c.memory.Set(max(bytes, c.memory.Held())) })
 }
 
-func (c *Cursor) releaseMemory() {
-	c.memory.Account.Close()
-	c.memory = resource.Reservation{}
+func (c *Cursor) releaseFetch() {
+	if c.fetch != nil {
+		c.endFetch()
+		c.fetch, c.endFetch = nil, nil
+	}
 }
 
 func (c *Cursor) unusable() error {
@@ -228,7 +240,7 @@ func (c *Cursor) at(n int64) (*column.Batch, int, error) {
 	}
 	switch {
 	case c.spool != nil && len(c.spool.blocks) > 0 && n >= c.spool.blocks[0].first:
-		return c.spool.at(n, c.reserve)
+		return c.readSpool(n)
 	case c.spool == nil && c.batch != nil && n >= c.first:
 		return c.batch, int(n - c.first), nil
 	}

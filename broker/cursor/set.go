@@ -12,16 +12,15 @@ import (
 
 // Set holds the open cursors and portals of a session, which share one namespace.
 type Set struct {
-	byName      map[string]*Cursor
-	spill       *resource.Spill
-	now         func() time.Time
-	openAccount func() *resource.Account
+	byName     map[string]*Cursor
+	spill      *resource.Spill
+	now        func() time.Time
+	beginFetch FetchLimits
 }
 
-// NewSet returns an empty set. If spill is nil, cursors can only spool to memory. openAccount returns a new
-// memory account for a fetch of large spooled rows.
-func NewSet(spill *resource.Spill, now func() time.Time, openAccount func() *resource.Account) *Set {
-	return &Set{byName: map[string]*Cursor{}, spill: spill, now: now, openAccount: openAccount}
+// NewSet returns an empty set. If spill is nil, cursors can only spool to memory.
+func NewSet(spill *resource.Spill, now func() time.Time, beginFetch FetchLimits) *Set {
+	return &Set{byName: map[string]*Cursor{}, spill: spill, now: now, beginFetch: beginFetch}
 }
 
 // Spec describes a new cursor or portal.
@@ -37,7 +36,7 @@ type Spec struct {
 func (s *Set) newCursor(spec Spec, options int32) *Cursor {
 	return &Cursor{
 		name: spec.Name, text: spec.Text, bytes: spec.Bytes, opened: s.now(), options: options, Columns: spec.Columns, saves: spec.Savepoints, first: 1,
-		openAccount: s.openAccount,
+		beginFetch: s.beginFetch,
 	}
 }
 

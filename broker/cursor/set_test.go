@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // counter is a Source of the numbers 1 to 5, one per batch.
@@ -105,7 +106,7 @@ func TestSpooledRowsAreCharged(t *testing.T) {
 		check("a page", r.Page(memory, 0, 5, func(*column.Batch) error { return nil }))
 		r.Close()
 
-		s := cursor.NewSet(spill, time.Now, func() *resource.Account { return memory })
+		s := cursor.NewSet(spill, time.Now, func() (*fn.Context, func()) { return &fn.Context{Memory: memory}, memory.Close })
 		start := func() (cursor.Source, *authz.Watch, error) { return &counter{padding: width}, nil, nil }
 		if err := s.Declare(cursor.Spec{Name: "c", Start: start}, cursor.OptionHold, false); err != nil {
 			t.Fatal(err)

@@ -160,6 +160,9 @@ func (sr *storedResponse) page(ctx context.Context, skip, n, most int64, rows ro
 	resp, at := sr.resp, *sr.resp.cursorPage
 	resp.table = &resultTable{schema: describe(sr.result.Columns()), rows: rows}
 	err := sr.result.Page(httpmemory.Of(ctx).Account(), skip, n, func(b *column.Batch) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		at.NumRows += int64(b.N)
 		return resp.table.rows.add(sr.result.FnContext(), b)
 	})

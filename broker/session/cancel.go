@@ -63,8 +63,24 @@ func (s *Session) cancel(why error) {
 	if q := s.running.Load(); q != nil {
 		q.Cancel(why)
 	}
-	if cancel := s.cancelPlanning.Load(); cancel != nil {
+	if cancel := s.cancelUnlisted.Load(); cancel != nil {
 		(*cancel)(why)
+	}
+}
+
+// interruptible returns a context that cancel requests and statement_timeout end, for work outside a running
+// statement. The caller must call done.
+func (s *Session) interruptible(ctx context.Context) (_ context.Context, cancel context.CancelCauseFunc, done func()) {
+	timeout := s.eng.cfg.MaxStatementTime
+	if t := s.settings.Parsed().Timeout; t > 0 {
+		timeout = min(timeout, t)
+	}
+	ctx, stop := context.WithTimeoutCause(ctx, timeout, errTimeout)
+	ctx, cancel = context.WithCancelCause(ctx)
+	outer := s.cancelUnlisted.Swap(&cancel)
+	return ctx, cancel, func() {
+		s.cancelUnlisted.Store(outer)
+		stop()
 	}
 }
 

@@ -3,12 +3,14 @@ package session_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -192,4 +194,26 @@ func TestSQLPrepare(t *testing.T) {
 		select * from pg_listening_channels()              => And more news
 		unlisten *                                         => UNLISTEN
 	`)
+}
+
+func TestTimeoutCoversSpooledRows(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		s := openSession(t, spillEngine(t), session.Options{})
+		mustAsk(t, s, "DECLARE c CURSOR WITH HOLD FOR SELECT generate_series(1, 100000)")
+		mustAsk(t, s, "SET statement_timeout = '1s'")
+		mustAsk(t, s, "FETCH c")
+		time.Sleep(time.Minute) // the time between fetches does not count
+		r, err := s.ReadPortal("c")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		if _, err := r.Next(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if _, err := r.Next(); sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("got %v, want a statement timeout", err)
+		}
+	})
 }

@@ -109,6 +109,17 @@ func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 	return c.Fetch(&r.exec, f)
 }
 
+// beginFetch implements cursor.FetchLimits.
+func (s *Session) beginFetch() (_ *fn.Context, done func()) {
+	ctx, _, stop := s.interruptible(context.Background())
+	fetch := s.FnContext(ctx)
+	fetch.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), 0, s.abort)
+	return fetch, func() {
+		fetch.Memory.Close()
+		stop()
+	}
+}
+
 // StoreResult runs a query to completion and spools its rows.
 func (s *Session) StoreResult(ctx context.Context, p *stmt.Prepared, params []column.Value) (*cursor.StoredResult, error) {
 	if !p.Reads() || p.IsWrite() {

@@ -176,7 +176,7 @@ func (e *Engine) Open(o Options) (*Session, error) {
 		settings: settings.New(), stored: map[string]*stmt.Prepared{}, changed: map[string]bool{},
 		channels: map[string]struct{}{}, throttle: resource.Throttle{User: o.User},
 	}
-	s.cursors = cursor.NewSet(e.cfg.Spill.For(o.User), e.now, func() *resource.Account { return e.cfg.Memory.OpenFor(o.User, nil, 0, s.abort) })
+	s.cursors = cursor.NewSet(e.cfg.Spill.For(o.User), e.now, s.beginFetch)
 	s.assemble()
 	recorder := e.cfg.Audit
 	if o.internal {

@@ -37,7 +37,7 @@ func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err err
 	ctx, done := s.beginPlanning(context.Background(), text)
 	defer done()
 	// The syntax tree has its own account, because minPlanningBytes does not apply to it.
-	memory := s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.MemoryLimit(), *s.cancelPlanning.Load())
+	memory := s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.MemoryLimit(), *s.cancelUnlisted.Load())
 	defer memory.Close()
 	canceled := s.eng.parsers.Run(ctx.Context, s.opt.User, func() {
 		if err = memory.Reserve(sql.ParseBytes(text)); err == nil {
@@ -51,15 +51,9 @@ func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err err
 // to cancel requests, statement_timeout and memory_limit, because even a short statement can expand
 // views or fold constants without end. The caller must call done.
 func (s *Session) beginPlanning(ctx context.Context, text string) (_ *fn.Context, done func()) {
-	timeout := s.eng.cfg.MaxStatementTime
-	if t := s.settings.Parsed().Timeout; t > 0 {
-		timeout = min(timeout, t)
-	}
-	ctx, stop := context.WithTimeoutCause(ctx, timeout, errTimeout)
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel, stop := s.interruptible(ctx)
 	planning := s.FnContext(ctx)
 	planning.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.planningLimit(), cancel)
-	outer := s.cancelPlanning.Swap(&cancel)
 	var q *stmt.Running
 	if len(text) >= longText && s.running.Load() == nil {
 		q = &stmt.Running{ID: s.newID(), Text: text, Start: s.eng.now(), Cancel: cancel}
@@ -69,7 +63,6 @@ func (s *Session) beginPlanning(ctx context.Context, text string) (_ *fn.Context
 		if q != nil {
 			s.eng.end(s, q)
 		}
-		s.cancelPlanning.Store(outer)
 		planning.Memory.Close()
 		stop()
 	}

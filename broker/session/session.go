@@ -78,9 +78,9 @@ type Session struct {
 	throttle resource.Throttle
 	changed  map[string]bool // reported settings that changed since the last ParamChanges
 	running  atomic.Pointer[stmt.Running]
-	// cancelPlanning cancels the parsing or planning of a statement, which may not be listed as running
-	// yet. It is nil at other times.
-	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
+	// cancelUnlisted cancels the parsing or planning of a statement, or a fetch of spooled rows, which may
+	// not be listed as running. It is nil at other times.
+	cancelUnlisted atomic.Pointer[context.CancelCauseFunc]
 	onTerminate    atomic.Pointer[func(error)] // ends the client's connection
 	idle           idleState
 

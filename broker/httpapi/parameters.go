@@ -7,13 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // parameters converts the request's JSON parameters to the statement's parameter types. Errors
@@ -37,6 +40,8 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage, name
 		t := p.ParamTypes[i]
 		text := bytes.TrimSpace(raw)
 		switch {
+		case !utf8.Valid(text): // decoding would silently replace the invalid bytes
+			return nil, &optionError{fmt.Sprintf("parameter %s is not valid UTF-8", label(i))}
 		case string(text) == "null":
 			out[i] = column.NullValue(t)
 			continue
@@ -47,14 +52,14 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage, name
 			}
 			text = []byte(s)
 		case len(text) > 0 && text[0] == '[' && t.List:
-			list, err := listText(text, schema.MaxDimensions)
+			list, err := appendListText(nil, text, schema.MaxDimensions)
 			if err != nil {
 				return nil, &optionError{fmt.Sprintf("invalid value for parameter %s: %v", label(i), err)}
 			}
 			text = list
 		}
 		v, err := textio.ParseText(ctx, text, t)
-		if err = cmp.Or(err, ctx.Memory.Reserve(int64(fn.ValueBytes(v)))); err != nil {
+		if err = cmp.Or(pgtype.CheckText(text), err, ctx.Memory.Reserve(int64(fn.ValueBytes(v)))); err != nil {
 			return nil, sqlerr.New(sqlerr.Code(err), "invalid value for parameter %s: %w", label(i), err)
 		}
 		out[i] = v
@@ -62,47 +67,44 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage, name
 	return out, nil
 }
 
-// listText converts a JSON array to a PostgreSQL array literal, for example [1,null] to {"1",NULL}.
+// appendListText converts a valid JSON array to a PostgreSQL array literal, for example [1,null] to {"1",NULL}.
 // It fails if the array has more than the given number of dimensions.
-func listText(raw []byte, dimensions int) ([]byte, error) {
+func appendListText(dst, raw []byte, dimensions int) (_ []byte, err error) {
 	if dimensions == 0 {
 		return nil, fmt.Errorf("an array can have at most %d dimensions", schema.MaxDimensions)
 	}
-	var items []json.RawMessage
-	if err := json.Unmarshal(raw, &items); err != nil {
-		return nil, err
+	dst = append(dst, '{')
+	start := len(dst)
+	jsontext.EachItem(raw, func(item []byte) bool {
+		if len(dst) > start {
+			dst = append(dst, ',')
+		}
+		switch item[0] {
+		case 'n':
+			dst = append(dst, "NULL"...)
+		case '[':
+			dst, err = appendListText(dst, item, dimensions-1)
+		default:
+			dst, err = appendListElement(dst, item)
+		}
+		return err == nil
+	})
+	return append(dst, '}'), err
+}
+
+func appendListElement(dst, item []byte) ([]byte, error) {
+	text, err := scalarText(item)
+	if err != nil {
+		return nil, errors.New("array elements must be strings, numbers, Booleans or null")
 	}
-	out := []byte{'{'}
-	for i, item := range items {
-		if i > 0 {
-			out = append(out, ',')
+	dst = append(dst, '"')
+	for _, c := range []byte(text) {
+		if c == '"' || c == '\\' {
+			dst = append(dst, '\\')
 		}
-		if string(item) == "null" {
-			out = append(out, "NULL"...)
-			continue
-		}
-		if item[0] == '[' {
-			part, err := listText(item, dimensions-1)
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, part...)
-			continue
-		}
-		text, err := scalarText(item)
-		if err != nil {
-			return nil, errors.New("array elements must be strings, numbers, Booleans or null")
-		}
-		out = append(out, '"')
-		for _, c := range []byte(text) {
-			if c == '"' || c == '\\' {
-				out = append(out, '\\')
-			}
-			out = append(out, c)
-		}
-		out = append(out, '"')
+		dst = append(dst, c)
 	}
-	return append(out, '}'), nil
+	return append(dst, '"'), nil
 }
 
 // readParameters parses the URL parameter "parameters" of a GET request, which is a JSON array.

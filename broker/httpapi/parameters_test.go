@@ -19,3 +19,12 @@ func TestCanceledRequestParsesNoParameter(t *testing.T) {
 		t.Errorf("got %v, want a cancellation", err)
 	}
 }
+
+func TestParametersMustBeText(t *testing.T) {
+	p := &stmt.Prepared{ParamTypes: []schema.Type{schema.Text.AsList()}}
+	for raw, valid := range map[string]bool{`[ "é", null , 1 ]`: true, `["\u0000"]`: false, `"{\u0000}"`: false, "[\"\xff\"]": false} {
+		if _, err := parameters(&fn.Context{}, p, []json.RawMessage{[]byte(raw)}, nil); (err == nil) != valid {
+			t.Errorf("%q: %v", raw, err)
+		}
+	}
+}

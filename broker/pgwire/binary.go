@@ -1,17 +1,16 @@
 package pgwire
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"math"
-	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -158,13 +157,13 @@ func decodeBinary(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error
 	case schema.TypeInt32:
 		return column.IntValue(t, int64(int32(be.Uint32(b)))), nil
 	case schema.TypeDate:
-		return column.IntValue(t, int64(shiftDays(int32(be.Uint32(b)), pgEpochDays))), nil
-	case schema.TypeInt64, schema.TypeTime:
+		return decodeBinaryTime(int64(int32(be.Uint32(b))), t)
+	case schema.TypeInt64:
 		return column.IntValue(t, int64(be.Uint64(b))), nil
 	case schema.TypeOID, schema.TypeRegclass, schema.TypeRegtype, schema.TypeRegproc, schema.TypeRegnamespace:
 		return column.IntValue(t, int64(be.Uint32(b))), nil
-	case schema.TypeTimestamp, schema.TypeTimestampTZ:
-		return column.IntValue(t, shiftMicros(int64(be.Uint64(b)), pgEpochMicros)), nil
+	case schema.TypeTime, schema.TypeTimestamp, schema.TypeTimestampTZ:
+		return decodeBinaryTime(int64(be.Uint64(b)), t)
 	case schema.TypeFloat32:
 		return column.FloatValue(t, float64(math.Float32frombits(be.Uint32(b)))), nil
 	case schema.TypeFloat64:
@@ -180,7 +179,7 @@ func decodeBinary(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error
 			return column.Value{}, badBinary(t)
 		}
 		return decodeText(ctx, b[1:], t)
-	case schema.TypeJSON:
+	case schema.TypeJSON, schema.TypeName, schema.TypeInternalChar:
 		return decodeText(ctx, b, t)
 	case schema.TypeBytea, schema.TypeUUID:
 		return column.BytesValue(t, append([]byte(nil), b...)), nil
@@ -188,7 +187,7 @@ func decodeBinary(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error
 	if v, ok, err := decodeBinaryRare(ctx, b, t); ok {
 		return v, err
 	}
-	if err := checkText(b); err != nil {
+	if err := pgtype.CheckText(b); err != nil {
 		return column.Value{}, err
 	}
 	return column.BytesValue(t, append([]byte(nil), b...)), nil
@@ -196,25 +195,32 @@ func decodeBinary(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error
 
 // decodeText parses the text embedded in a binary value.
 func decodeText(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error) {
-	if err := checkText(b); err != nil {
+	if err := pgtype.CheckText(b); err != nil {
 		return column.Value{}, err
 	}
 	// The binary format does not depend on the session's settings.
 	return textio.ParseText(&fn.Context{Context: ctx.Context, Memory: ctx.Memory}, append([]byte(nil), b...), t)
 }
 
-// invalidByteSequence is the SQLSTATE character_not_in_repertoire.
-const invalidByteSequence = "22021"
-
-// checkText rejects invalid UTF-8 and NUL bytes.
-func checkText(b []byte) error {
-	if !utf8.Valid(b) {
-		return sqlerr.New(invalidByteSequence, "invalid byte sequence for encoding \"UTF8\"")
+// decodeBinaryTime converts a binary date, time or timestamp, and rejects one that has no text form.
+func decodeBinaryTime(x int64, t schema.Type) (column.Value, error) {
+	var least, most, epoch int64
+	var infinite bool
+	switch t.ID {
+	case schema.TypeTime:
+		most = pgtime.MicrosPerDay
+	case schema.TypeDate:
+		least, most, epoch, infinite = pgtime.MinDay, pgtime.MaxDay, pgEpochDays, x == math.MinInt32 || x == math.MaxInt32
+	default:
+		least, most, epoch, infinite = pgtime.MinTimestamp, pgtime.MaxTimestamp, pgEpochMicros, !pgtime.Finite(x)
 	}
-	if bytes.IndexByte(b, 0) >= 0 {
-		return sqlerr.New(invalidByteSequence, "invalid byte sequence for encoding \"UTF8\": 0x00")
+	if infinite {
+		return column.IntValue(t, x), nil
 	}
-	return nil
+	if x < least-epoch || x > most-epoch {
+		return column.Value{}, sqlerr.New(sqlerr.DatetimeOverflow, "%s out of range", t)
+	}
+	return column.IntValue(t, x+epoch), nil
 }
 
 // binarySize is the exact size of a fixed-width type on the wire, 0 for others.
@@ -300,6 +306,10 @@ func decodeDimensions(b []byte, t schema.Type) (lengths []int, rest []byte, err 
 		n := be.Uint32(b)
 		if all *= uint64(n); all > maxArrayElems {
 			return nil, nil, badBinary(t)
+		}
+		// The lower bound is 0 for oidvector and int2vector, and if a driver leaves it unset.
+		if be.Uint32(b[4:]) > 1 {
+			return nil, nil, sqlerr.Unsupported("an array with a lower bound other than 1")
 		}
 		lengths, b = append(lengths, int(n)), b[8:]
 	}

@@ -97,6 +97,22 @@ func TestBinaryRejectsBadLengths(t *testing.T) {
 	f(schema.JSONB, "")
 }
 
+func TestBinaryRejectsBadValues(t *testing.T) {
+	f := func(typ schema.Type, raw, want string) {
+		t.Helper()
+		b, _ := hex.DecodeString(raw)
+		if _, err := decodeBinary(&fn.Context{}, b, typ); sqlerr.Code(err) != want {
+			t.Errorf("%v %s: error %v, want SQLSTATE %s", typ, raw, err, want)
+		}
+	}
+	f(schema.Time, "fffffffffffffffb", sqlerr.DatetimeOverflow)
+	f(schema.Date, "7ffffffe", sqlerr.DatetimeOverflow)
+	f(schema.Timestamp, "7ffffffffffffffe", sqlerr.DatetimeOverflow)
+	f(schema.TimestampTZ, "8000000000000001", sqlerr.DatetimeOverflow)
+	f(schema.Type{ID: schema.TypeTimeTZ}, "00000000000000000000e100", "22009")
+	f(schema.Int32.AsList(), "00000001000000000000001700000001000000050000000400000007", sqlerr.FeatureNotSupported)
+}
+
 func FuzzDecodeBinary(f *testing.F) {
 	f.Add(uint8(schema.TypeNumeric), false, []byte{0, 1, 0, 0, 0, 0, 0, 0, 0, 1})
 	f.Add(uint8(schema.TypeInt32), true, []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 23, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, 7})
@@ -112,6 +128,13 @@ func FuzzDecodeBinary(f *testing.F) {
 		vec := column.New(v.Type, 1)
 		vec.Append(v)
 		appendBinary(nil, nil, vec, 0)
+		// A dump must be able to restore whatever a binary parameter can store.
+		if !isList && !typ.IsOID() {
+			text := textio.FormatText(nil, nil, vec, 0)
+			if _, err := textio.ParseText(nil, text, v.Type); err != nil {
+				t.Errorf("%v %x is printed as %q: %v", typ, raw, text, err)
+			}
+		}
 	})
 }
 

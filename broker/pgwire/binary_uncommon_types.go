@@ -135,7 +135,8 @@ func decodeBinaryRare(ctx *fn.Context, b []byte, t schema.Type) (v column.Value,
 		if len(b) != 12 {
 			return bad(true)
 		}
-		return column.BytesValue(t, pgtime.AppendTimeTZ(nil, int64(be.Uint64(b)), -int64(int32(be.Uint32(b[8:]))))), true, nil
+		v, err = decodeBinaryTimeTZ(int64(be.Uint64(b)), -int64(int32(be.Uint32(b[8:]))), t)
+		return v, true, err
 	case schema.TypeInet, schema.TypeCIDR:
 		if len(b) < 8 {
 			return bad(true)
@@ -166,4 +167,14 @@ func decodeBinaryRare(ctx *fn.Context, b []byte, t schema.Type) (v column.Value,
 	}
 	v, err = decodeText(ctx, []byte(text), t)
 	return v, true, err
+}
+
+// decodeBinaryTimeTZ checks a local time in microseconds and its zone in seconds east of UTC.
+func decodeBinaryTimeTZ(local, east int64, t schema.Type) (column.Value, error) {
+	const zoneLimit = 16 * 60 * 60
+	if east <= -zoneLimit || east >= zoneLimit {
+		return column.Value{}, sqlerr.New("22009", "time zone displacement out of range")
+	}
+	_, err := decodeBinaryTime(local, schema.Time)
+	return column.BytesValue(t, pgtime.AppendTimeTZ(nil, local, east)), err
 }

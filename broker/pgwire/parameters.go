@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // decodeParams turns the parameters of a Bind into values.
@@ -45,7 +46,7 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 	}
 	switch format {
 	case formatText:
-		if err := checkText(raw); err != nil {
+		if err := pgtype.CheckText(raw); err != nil {
 			return column.Value{}, err
 		}
 		work := int64(len(raw)) // for the parser's copies

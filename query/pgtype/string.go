@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -122,4 +123,18 @@ func CheckBitLength(b []byte, t schema.Type) *sqlerr.Error {
 	default:
 		return sqlerr.New("22026", "bit string length %d does not match type %s", n, t)
 	}
+}
+
+// invalidByteSequence is the SQLSTATE character_not_in_repertoire.
+const invalidByteSequence = "22021"
+
+// CheckText rejects invalid UTF-8 and NUL bytes.
+func CheckText(b []byte) error {
+	if !utf8.Valid(b) {
+		return sqlerr.New(invalidByteSequence, "invalid byte sequence for encoding \"UTF8\"")
+	}
+	if bytes.IndexByte(b, 0) >= 0 {
+		return sqlerr.New(invalidByteSequence, "invalid byte sequence for encoding \"UTF8\": 0x00")
+	}
+	return nil
 }

@@ -11,8 +11,9 @@ import (
 
 // NewReader opens an untrusted Arrow IPC stream, and bounds its allocations by the length of data.
 // Array contents are not validated, so the caller must recover from panics when it reads them.
-func NewReader(data []byte) (*ipc.Reader, error) {
-	mem := &boundedAllocator{left: 4*len(data) + 1<<16}
+// reserve, which may be nil, is called before each allocation, and makes the read fail if it returns false.
+func NewReader(data []byte, reserve func(bytes int) bool) (*ipc.Reader, error) {
+	mem := &boundedAllocator{left: 4*len(data) + 1<<16, reserve: reserve}
 	return ipc.NewReaderFromMessageReader(&messages{rest: data}, ipc.WithAllocator(mem))
 }
 
@@ -20,12 +21,16 @@ func NewReader(data []byte) (*ipc.Reader, error) {
 // It leaves freeing to the garbage collector.
 type boundedAllocator struct {
 	memory.GoAllocator
-	left int
+	left    int
+	reserve func(bytes int) bool
 }
 
 func (a *boundedAllocator) take(n int) {
 	if n < 0 || n > a.left {
 		panic("length exceeds the available data")
+	}
+	if a.reserve != nil && !a.reserve(n) {
+		panic("the memory was refused")
 	}
 	a.left -= n
 }

@@ -27,7 +27,7 @@ func TestArrowSchemaLimits(t *testing.T) {
 		if err := ipc.NewWriter(&stream, ipc.WithSchema(arrow.NewSchema(slices.Repeat([]arrow.Field{c.field}, c.count), nil))).Close(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := NewReader(stream.Bytes()); !errors.Is(err, c.want) {
+		if _, err := NewReader(stream.Bytes(), nil); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}

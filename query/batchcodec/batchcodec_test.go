@@ -207,7 +207,7 @@ func FuzzDecode(f *testing.F) {
 func FuzzNewReader(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		defer func() { _ = recover() }() // as every caller does
-		if r, err := NewReader(data); err == nil {
+		if r, err := NewReader(data, nil); err == nil {
 			r.Next()
 		}
 	})

@@ -3,6 +3,7 @@ package pushed
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,7 +33,7 @@ func (b *batcher) addArrow(body []byte) error {
 	limit := min(maxArrowText, maxArrowExpansion*len(body))
 	budget := limit
 	for line := int32(1); ; line++ {
-		text, err := rows.next()
+		text, err := rows.next(b.ctx)
 		if rows.refused != nil {
 			return rows.refused
 		}
@@ -72,9 +73,10 @@ type arrowRows struct {
 	json    decode.JSONWriter
 	invalid string // why the current row must be rejected, or ""
 	// omitted is the length of the current row's values that are not in json, because they are invalid or too long.
-	omitted int
-	held    resource.Reservation // for json
-	refused error                // why held could not grow
+	omitted    int
+	batchBytes int64                // the buffers of batch
+	held       resource.Reservation // for json and batch
+	refused    error                // why held could not grow, or the request was canceled
 }
 
 // size returns the bytes of the current row so far.
@@ -83,10 +85,16 @@ func (r *arrowRows) size() int { return len(r.json.Buf) + r.omitted }
 // reserve reports whether the row is within its limits and has the memory for n more bytes.
 func (r *arrowRows) reserve(n int) bool {
 	// The old and the new array coexist while the buffer grows.
-	if need := 2 * int64(len(r.json.Buf)+n); need > r.held.Held() && r.refused == nil {
-		r.refused = r.held.Set(need + need/4)
+	if need := 2 * int64(len(r.json.Buf)+n); r.batchBytes+need > r.held.Held() && r.refused == nil {
+		r.refused = r.held.Set(r.batchBytes + need + need/4)
 	}
 	return r.refused == nil && r.size() <= maxRecordBytes
+}
+
+// reserveBuffer is like reserve, for a buffer of the next batch.
+func (r *arrowRows) reserveBuffer(n int) bool {
+	r.batchBytes += int64(n)
+	return r.reserve(0)
 }
 
 // recoverMalformed must be deferred, because the Arrow library does not validate offsets and lengths.
@@ -99,14 +107,14 @@ func recoverMalformed(err *error) {
 // open reads the schema.
 func (r *arrowRows) open() (err error) {
 	defer recoverMalformed(&err)
-	if r.reader, err = batchcodec.NewReader(r.body); err == nil {
+	if r.reader, err = batchcodec.NewReader(r.body, r.reserveBuffer); err == nil {
 		r.types.Row, err = valueType(arrow.StructOf(r.reader.Schema().Fields()...))
 	}
 	return err
 }
 
 // next returns the next row as JSON, which is valid until the next call, or nil at the end.
-func (r *arrowRows) next() (_ []byte, err error) {
+func (r *arrowRows) next(ctx context.Context) (_ []byte, err error) {
 	defer recoverMalformed(&err)
 	if r.reader == nil {
 		if err := r.open(); err != nil {
@@ -114,7 +122,10 @@ func (r *arrowRows) next() (_ []byte, err error) {
 		}
 	}
 	for r.batch == nil || r.row >= r.batch.Len() {
-		if !r.reader.Next() {
+		if r.refused = ctx.Err(); r.refused != nil { // a stream can have any number of empty batches
+			return nil, r.refused
+		}
+		if r.batch, r.batchBytes = nil, 0; !r.reader.Next() {
 			return nil, r.reader.Err()
 		}
 		r.batch, r.row = array.RecordToStructArray(r.reader.Record()), 0

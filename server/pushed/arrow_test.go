@@ -2,6 +2,8 @@ package pushed
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -89,7 +91,7 @@ func TestArrowExpansionIsLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := testutil.AllocatedBytes()
-		_, err := Decode(t.Context(), resource.NewAccount(1<<20), table, table.Schema, nil, "arrow", stream.Bytes(),
+		_, err := Decode(t.Context(), resource.NewAccount(int64(stream.Len())+1<<20), table, table.Schema, nil, "arrow", stream.Bytes(),
 			func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error { return nil }, func(int32, string, []byte) {})
 		if allocated := testutil.AllocatedBytes() - before; err == nil || !strings.Contains(err.Error(), want) || allocated > 16<<20 {
 			t.Errorf("got %v after allocating %d MiB, want %q", err, allocated>>20, want)
@@ -108,4 +110,25 @@ func TestArrowExpansionIsLimited(t *testing.T) {
 	nulls.Append(true)
 	nulls.ValueBuilder().AppendNulls(2_000_000)
 	f(nulls.NewArray(), 0, "out of memory")
+}
+
+func TestArrowBatchesAreChargedAndCancelable(t *testing.T) {
+	open := func(values int) *arrowRows {
+		b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int64}}, nil))
+		b.Field(0).AppendEmptyValues(values)
+		var stream bytes.Buffer
+		if w := ipc.NewWriter(&stream, ipc.WithSchema(b.Schema())); errors.Join(w.Write(b.NewRecord()), w.Close()) != nil {
+			t.Fatal("could not write the stream")
+		}
+		return &arrowRows{body: stream.Bytes()}
+	}
+	rows := open(1000)
+	if _, err := rows.next(t.Context()); err != nil || rows.held.Held() < 8000 {
+		t.Errorf("a batch of 8000 bytes is charged %d: %v", rows.held.Held(), err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := open(0).next(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("an empty batch of a canceled request: %v", err)
+	}
 }

@@ -176,9 +176,15 @@ func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, record func(li
 	if IsDataError(err) {
 		invalid := map[int32]bool{}
 		for i, line := range lines {
-			if _, err := c.loader.BuildRows(c.ex.FnCtx, src.Slice(i, i+1)); IsDataError(err) && !invalid[line] {
+			if invalid[line] {
+				continue
+			}
+			_, err := c.loader.BuildRows(c.ex.FnCtx, src.Slice(i, i+1))
+			if err = cmp.Or(c.ex.FnCtx.Canceled(), err); IsDataError(err) {
 				invalid[line] = true
 				c.reject(report, line, err.Error(), record(line))
+			} else if err != nil {
+				return err
 			}
 		}
 		if src = src.Where(func(i int) bool { return !invalid[lines[i]] }); src.N == 0 {

@@ -206,10 +206,12 @@ func ParseNumeric(s string, t schema.Type) (column.Value, error) {
 
 func parseBytea(s []byte) ([]byte, error) {
 	if rest, ok := bytes.CutPrefix(s, []byte(`\x`)); ok {
-		rest = bytes.Join(bytes.Fields(rest), nil)
-		out := make([]byte, hex.DecodedLen(len(rest)))
-		if _, err := hex.Decode(out, rest); err != nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid hexadecimal data")
+		out := make([]byte, 0, hex.DecodedLen(len(rest)))
+		for pairs := range bytes.FieldsSeq(rest) { // as in PostgreSQL, no space may split a pair of digits
+			var err error
+			if out, err = hex.AppendDecode(out, pairs); err != nil {
+				return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid hexadecimal data")
+			}
 		}
 		return out, nil
 	}
@@ -299,6 +301,10 @@ func parseNegativeOID(text, s string) (uint32, error) {
 // LookupReg resolves an object name to its OID. id is the OID alias type, such as regclass. Without
 // a session, LookupReg only finds built-in types.
 func LookupReg(ctx *fn.Context, name string, id schema.TypeID) (uint32, error) {
+	const maxNameBytes = 32 << 10 // enough for a function with the types of all its arguments
+	if len(name) > maxNameBytes {
+		return 0, sqlerr.New("54000", "the name of an object cannot be longer than %d bytes", maxNameBytes)
+	}
 	if id == schema.TypeRegtype {
 		if oid, ok := pgtype.NamedType(name); ok {
 			return oid, nil

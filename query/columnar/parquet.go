@@ -1,6 +1,7 @@
 package columnar
 
 import (
+	"bufio"
 	"io"
 
 	"github.com/apache/arrow/go/v17/parquet"
@@ -16,7 +17,7 @@ import (
 // it imports Arrow's compute kernels and Flight, which are very slow to compile.
 type ParquetWriter struct {
 	w         *file.Writer
-	out       *stickyErrorWriter
+	out       stickyErrorWriter
 	cols      []Column
 	groupRows int
 
@@ -35,21 +36,35 @@ const (
 // FooterBytes estimates the memory of the file's footer, which grows with each row group until Close writes it.
 func (p *ParquetWriter) FooterBytes() int64 { return p.footerBytes }
 
-// stickyErrorWriter records the first write error and reports success, because the Parquet library
-// panics on write errors. It has no Close method, so the library cannot close the output.
-type stickyErrorWriter struct {
-	w   io.Writer
-	err error
-}
+// stickyErrorWriter reports a write error only from Flush, because the Parquet library panics on write errors. It has no
+// Close method, so the library cannot close the output.
+type stickyErrorWriter struct{ *bufio.Writer }
 
-func (w *stickyErrorWriter) Write(b []byte) (int, error) {
-	if w.err == nil {
-		_, w.err = w.w.Write(b)
-	}
+func (w stickyErrorWriter) Write(b []byte) (int, error) {
+	_, _ = w.Writer.Write(b) // a bufio.Writer keeps its first error
 	return len(b), nil
 }
 
-// NewParquet returns a writer for a new Parquet file with at most groupRows rows per row group.
+// sharedZstd compresses pages with the library's shared encoder. The library's own codec builds an encoder for each page,
+// which takes milliseconds and megabytes.
+type sharedZstd struct{ compress.Codec }
+
+// EncodeLevel implements compress.Codec.
+func (z sharedZstd) EncodeLevel(dst, src []byte, level int) []byte {
+	if level == compress.DefaultCompressionLevel {
+		return z.Encode(dst, src)
+	}
+	return z.Codec.EncodeLevel(dst, src, level)
+}
+
+func init() {
+	if codec, err := compress.GetCodec(compress.Codecs.Zstd); err == nil {
+		compress.RegisterCodec(compress.Codecs.Zstd, sharedZstd{codec})
+	}
+}
+
+// NewParquet returns a writer for a new Parquet file with at most groupRows rows per row group. It writes nothing yet,
+// so that an HTTP response can still report an error in the first rows.
 func NewParquet(w io.Writer, cols []Column, groupRows int64) (*ParquetWriter, error) {
 	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryDefault(true),
 		parquet.WithMaxStatsSize(maxBoundBytes))
@@ -64,7 +79,7 @@ func NewParquet(w io.Writer, cols []Column, groupRows int64) (*ParquetWriter, er
 	if err != nil {
 		return nil, err
 	}
-	out := &stickyErrorWriter{w: w}
+	out := stickyErrorWriter{bufio.NewWriter(w)}
 	return &ParquetWriter{
 		w: file.NewParquetWriter(out, root, file.WithWriterProps(props)), out: out, cols: cols, groupRows: int(groupRows),
 	}, nil
@@ -92,7 +107,7 @@ func (p *ParquetWriter) Add(cols []*column.Vector, rows int) error {
 		}
 		from = to
 	}
-	return p.out.err
+	return p.out.Flush()
 }
 
 // write appends rows [from, to) to the current row group.
@@ -124,7 +139,7 @@ func (p *ParquetWriter) endGroup() error {
 		}
 		p.group, p.filled = nil, 0
 	}
-	return p.out.err
+	return p.out.Flush()
 }
 
 // Close writes the footer. It does not close the output.
@@ -135,5 +150,5 @@ func (p *ParquetWriter) Close() error {
 	if err := p.w.Close(); err != nil {
 		return err
 	}
-	return p.out.err
+	return p.out.Flush()
 }

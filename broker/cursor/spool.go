@@ -54,7 +54,7 @@ func (s *spool) add(b *column.Batch, first int64) error {
 	block := spoolBlock{first: first, size: len(data)}
 	if text := stmt.MaxTextBytes(b, 0, b.N); text > SpoolMemoryBytes {
 		// A batch above OutputBatchBytes has only one row, for which EncodingBytes is more accurate.
-		block.readBytes = 2*int64(len(data)) + max(int64(min(text, stmt.OutputBatchBytes)), stmt.EncodingBytes(b, 0))
+		block.readBytes = 2*int64(len(data)) + max(int64(min(text, stmt.OutputBatchBytes)), stmt.EncodingBytes(b, 0, true))
 	}
 	if s.file == nil && s.memoryBytes+len(data) <= SpoolMemoryBytes {
 		block.data = data

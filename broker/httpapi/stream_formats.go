@@ -216,9 +216,7 @@ func writeRows(w io.Writer, buf *[]byte, n int, appendRow func(dst []byte, i int
 			*buf = (*buf)[:0]
 		}
 	}
-	if cap(*buf) > 4*rowBlockBytes {
-		*buf = nil
-	}
+	*buf = textio.ReuseBuffer(*buf)
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // binaryCopyHead begins a binary copy: the signature, no flags, no extension.
@@ -106,7 +107,7 @@ func (e *copyEncoder) rows(b *column.Batch) (err error) {
 		}
 		if len(e.buf) >= rowsBytes {
 			e.w.raw(e.buf)
-			e.buf = e.buf[:0]
+			e.buf = textio.ReuseBuffer(e.buf)
 		}
 	}
 	return e.w.err

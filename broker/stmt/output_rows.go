@@ -37,7 +37,7 @@ func (o *outputRows) Next() (*column.Batch, error) {
 		return nil, err
 	}
 	b, from := o.batch, o.next
-	if err := o.memory.Set(EncodingBytes(b, from)); err != nil {
+	if err := o.memory.Set(EncodingBytes(b, from, o.ctx.TextStyles().EscapedBytea)); err != nil {
 		return nil, err
 	}
 	if o.next = outputEnd(b, from); o.next == b.N {
@@ -52,18 +52,19 @@ func (ex *Execution) ReserveOutput(batches []*column.Batch) error {
 	var most int64
 	for _, b := range batches {
 		for row := 0; row < b.N; row = outputEnd(b, row) {
-			most = max(most, EncodingBytes(b, row))
+			most = max(most, EncodingBytes(b, row, ex.FnCtx.TextStyles().EscapedBytea))
 		}
 	}
 	return ex.Memory.Reserve(most)
 }
 
-// EncodingBytes returns the memory to charge for the output batch that starts with the given row of b.
-func EncodingBytes(b *column.Batch, row int) int64 {
+// EncodingBytes returns the memory to charge for the output batch that starts with the given row of b. escapedBytea
+// is true if bytea_output may be "escape".
+func EncodingBytes(b *column.Batch, row int, escapedBytea bool) int64 {
 	if MaxTextBytes(b, row, row+1) <= OutputBatchBytes {
 		return 0
 	}
-	return 2 * int64(rowTextBytes(b, row)) // the encoder's old and new buffers coexist while the buffer grows
+	return 2 * int64(rowTextBytes(b, row, escapedBytea)) // the encoder's old and new buffers coexist while the buffer grows
 }
 
 // outputEnd returns the end of the output batch that starts with row from of b.
@@ -83,9 +84,9 @@ func outputEnd(b *column.Batch, from int) int {
 // MaxTextBytes bounds the text of some rows without reading their strings, in which each byte may need an escape.
 func MaxTextBytes(b *column.Batch, from, to int) (n int) {
 	for _, v := range b.Cols {
-		factor := textFactor(v)
+		factor := textFactor(v, true)
 		if v.Type.Base().Kind() == schema.KindBytes {
-			factor = len(`\u0001`)
+			factor = max(factor, len(`\u0001`))
 		}
 		n += fn.MulSize(fn.TextBytes(v, from, to), factor)
 	}
@@ -93,19 +94,21 @@ func MaxTextBytes(b *column.Batch, from, to int) (n int) {
 }
 
 // rowTextBytes is like MaxTextBytes for one row, but counts the escapes.
-func rowTextBytes(b *column.Batch, row int) int {
+func rowTextBytes(b *column.Batch, row int, escapedBytea bool) int {
 	n := fn.EscapeBytes(b.Cols, row)
 	for _, v := range b.Cols {
-		n += fn.MulSize(fn.TextBytes(v, row, row+1), textFactor(v))
+		n += fn.MulSize(fn.TextBytes(v, row, row+1), textFactor(v, escapedBytea))
 	}
 	return n
 }
 
 // textFactor returns how many times longer than fn.TextBytes the text of v can be, without escapes.
-func textFactor(v *column.Vector) int {
+func textFactor(v *column.Vector, escapedBytea bool) int {
 	switch base := v.Type.Base(); {
 	case base.Kind() != schema.KindBytes, base.ID == schema.TypeRecord:
 		return fn.MaxTextFactor
+	case base.ID == schema.TypeBytea && escapedBytea:
+		return 8 // the value, its array and COPY each double a backslash
 	case base.ID == schema.TypeBytea:
 		return 2
 	}

@@ -132,5 +132,6 @@ func (bld *builder) append(b array.Builder, v *column.Vector, i int) {
 	case *array.StringBuilder:
 		bld.buf = textio.FormatText(bld.buf[:0], nil, v, i)
 		b.BinaryBuilder.Append(bld.buf)
+		bld.buf = textio.ReuseBuffer(bld.buf)
 	}
 }

@@ -244,6 +244,8 @@ func TextBytes(v *column.Vector, from, to int) int {
 // fixed-width value is at most MaxTextFactor times as long.
 func textWidth(t schema.Type) int {
 	switch kind := t.Kind(); {
+	case t.IsOID() && t.ID != schema.TypeOID:
+		return 256 // a qualified name whose every character is escaped several times
 	case kind == schema.KindInterval:
 		return 64
 	case kind == schema.KindDecimal, t.ID == schema.TypeTimestamp, t.ID == schema.TypeTimestampTZ:
@@ -363,7 +365,8 @@ func TextSize(v column.Value) (size, quotes int) {
 	return size, quotes
 }
 
-// EscapeBytes returns how much the strings of a row grow in JSON, where a control character takes six bytes.
+// EscapeBytes returns how much the strings of a row grow when they are quoted. A control character takes six bytes in
+// JSON. A quote or a backslash is doubled, and doubled again in an array.
 // Many columns can share one wide value, so it assumes the worst for those after the first 256 MiB.
 func EscapeBytes(cols []*column.Vector, row int) (n int) {
 	const maxReadBytes = 256 << 20
@@ -375,13 +378,16 @@ func EscapeBytes(cols []*column.Vector, row int) (n int) {
 			continue
 		}
 		read += size
+		perQuote := 1
 		if v = v.Slice(row, row+1); v.Kind() == schema.KindList && !v.IsNull(0) {
-			v = pgtype.Flat(v.Value(0).List)
+			v, perQuote = pgtype.Flat(v.Value(0).List), 3
 		}
 		for i := 0; i < v.N && v.Kind() == schema.KindBytes && v.Type.ID != schema.TypeBytea; i++ {
 			for _, c := range v.Bytes(i) {
 				if c < ' ' {
 					n += 5
+				} else if c == '"' || c == '\\' {
+					n += perQuote
 				}
 			}
 		}

@@ -161,6 +161,7 @@ func (w *CopyWriter) AppendRow(dst []byte, b *column.Batch, i int) []byte {
 		w.field = textio.FormatText(w.field[:0], w.ctx, v, i)
 		dst = w.appendField(dst, w.field, w.force[k], len(b.Cols) == 1)
 	}
+	w.field = textio.ReuseBuffer(w.field)
 	return append(dst, '\n')
 }
 

@@ -383,3 +383,13 @@ func appendTID(dst []byte, x int64) []byte {
 	dst = strconv.AppendInt(append(dst, '('), x>>16, 10)
 	return append(strconv.AppendInt(append(dst, ','), x&0xffff, 10), ')')
 }
+
+// ReuseBuffer empties a scratch buffer for formatted values, or drops it if a wide value has enlarged it. Only the row
+// that needed the room is charged for it, and a client that stops reading keeps the buffer alive.
+func ReuseBuffer(buf []byte) []byte {
+	const maxKeptBytes = 128 << 10
+	if cap(buf) > maxKeptBytes {
+		return nil
+	}
+	return buf[:0]
+}

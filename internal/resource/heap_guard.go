@@ -96,7 +96,7 @@ func (p *Pool) busiestUser() (user string, busiest userLoad) {
 	for _, u := range p.users() {
 		var l userLoad
 		u.each(func(a *Account) {
-			if a.user != "" && a.done != nil && !a.ended.Load() { // only a statement's account has done
+			if a.user != "" && a.done != nil && a.evicted.Load() == nil { // only a statement's account has done
 				l = userLoad{append(l.statements, a), l.activity + bits.OnesCount64(a.activity), l.age + now - a.opened}
 			}
 		})

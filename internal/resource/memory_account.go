@@ -23,8 +23,8 @@ type Account struct {
 	taken atomic.Int64 // the sum of all reservations and charges, released or not
 	// end cancels the statement when the pool is exhausted and picks this statement to free memory.
 	end     func(error)
-	done    <-chan struct{} // closed when the statement ends
-	ended   atomic.Bool
+	done    <-chan struct{}           // closed when the statement ends
+	evicted atomic.Pointer[time.Time] // when Evict was first called, or nil
 	closing atomic.Bool
 	opened  time.Duration // as returned by uptime
 	scoped  bool          // see OpenScoped
@@ -49,9 +49,18 @@ func (a *Account) OpenScratch() *Account {
 
 // Evict cancels the statement as if the pool needed its memory. a may be nil.
 func (a *Account) Evict(why error) {
-	if a != nil && a.end != nil && !a.ended.Swap(true) {
+	if a != nil && a.end != nil && a.evicted.CompareAndSwap(nil, new(time.Now())) {
 		a.end(why)
 	}
+}
+
+// evictionGrace is how long an evicted account has to release its memory before the pool turns to another one.
+const evictionGrace = 3 * time.Second
+
+// overdue reports whether a was evicted at least evictionGrace ago.
+func (a *Account) overdue() bool {
+	at := a.evicted.Load()
+	return at != nil && time.Since(*at) >= evictionGrace
 }
 
 // Pool returns the pool of a. Both may be nil.

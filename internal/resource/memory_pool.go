@@ -150,27 +150,33 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	defer p.waiting.Add(-1)
 	deadline := time.NewTimer(p.reclaimTimeout)
 	defer deadline.Stop()
+	recheck := time.NewTicker(evictionGrace / 6)
+	defer recheck.Stop()
 	var largest *Account
 	var largestBytes int64
 	for {
 		freed := *p.freed.Load()
 		// Every release wakes all waiters, so they search again only once their choice has given up its memory.
 		if largest.Used() <= largestBytes/2 {
-			largest = p.largest()
+			largest = p.victim(a)
 			largestBytes = largest.Used()
 		}
 		// A claim is no reason to cancel a statement, and its end would wake nobody.
 		if p.takeWithin(p.size, n) || p.overdraw(a, n) {
 			return nil
 		}
-		if largest == a || largest == nil || a.ended.Load() || a.Canceled() {
+		if largest == a || largest == nil || a.evicted.Load() != nil || a.Canceled() {
 			return p.overPool(a.Used())
 		}
-		if !largest.ended.Load() { // every release wakes all waiters, which must not each format an error
+		if largest.evicted.Load() == nil { // every release wakes all waiters, which must not each format an error
 			largest.Evict(p.overPool(largest.Used()))
 		}
 		select {
 		case <-freed:
+		case <-recheck.C:
+			if largest.overdue() {
+				largest = nil
+			}
 		case <-a.done:
 			return p.overPool(a.Used() + n)
 		case <-deadline.C:
@@ -209,6 +215,21 @@ func (p *Pool) largest() (largest *Account) {
 				largest, most = a, share
 			}
 		}
+	}
+	return largest
+}
+
+// victim returns the account to evict for the sake of requester, or nil. Work that cannot be interrupted must not shield
+// the rest of its user's memory from other users, so an overdue account yields to that user's next largest.
+func (p *Pool) victim(requester *Account) *Account {
+	largest := p.largest()
+	if largest != nil && largest.user != "" && largest.user != requester.user && largest.overdue() {
+		least := p.size / lightUserShare // evicting a smaller account would not help
+		largest.owner.each(func(a *Account) {
+			if a.Used() > least && !a.overdue() {
+				largest, least = a, a.Used()
+			}
+		})
 	}
 	return largest
 }

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -142,6 +143,26 @@ func TestPoolDoesNotWaitForEver(t *testing.T) {
 		close(done)
 		if err := p.Open(done, 0, func(error) {}).Reserve(200); sqlerr.Code(err) != sqlerr.OutOfMemory || time.Since(start) != p.reclaimTimeout {
 			t.Errorf("a statement that is over still waits: %v", err)
+		}
+	})
+}
+
+func TestStuckStatementDoesNotShieldItsUser(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		p := NewPool(1000)
+		var idle *Account
+		idle = p.OpenFor("eve", nil, 0, func(error) { idle.Close() })
+		stuck := p.OpenFor("eve", nil, 0, func(error) {})
+		small := p.OpenFor("eve", nil, 0, func(error) { t.Error("a small account was evicted") })
+		if err := errors.Join(stuck.Reserve(600), idle.Reserve(390), small.Reserve(1)); err != nil {
+			t.Fatal(err)
+		}
+		other := p.OpenFor("ann", nil, 0, nil)
+		if err := other.Reserve(200); err != nil {
+			t.Error(err)
+		}
+		if other.Reserve(300) == nil {
+			t.Error("the pool is overdrawn")
 		}
 	})
 }

@@ -300,7 +300,7 @@ func (c *conn) greet() {
 // loop serves messages until the client leaves or the connection breaks.
 func (c *conn) loop() error {
 	for {
-		msg, err := c.next()
+		msg, err := c.next(0)
 		if err != nil {
 			return err
 		}
@@ -321,9 +321,10 @@ func (c *conn) loop() error {
 	}
 }
 
-// next waits for a message, enforcing the idle-session and idle-in-transaction timeouts.
-func (c *conn) next() (pgproto3.FrontendMessage, error) {
-	if err := c.limitIdle(); err != nil {
+// next waits for a message, enforcing the idle-session and idle-in-transaction timeouts. They also apply
+// before a Sync, which a client could withhold forever. They start after grace.
+func (c *conn) next(grace time.Duration) (pgproto3.FrontendMessage, error) {
+	if err := c.limitIdle(grace); err != nil {
 		return nil, err
 	}
 	msg, err := c.receive()
@@ -349,14 +350,11 @@ const (
 
 // limitIdle sets or clears the read deadline. It checks for a drain afterward, because it may
 // overwrite the deadline that drain has set.
-func (c *conn) limitIdle() error {
-	var limit time.Duration
-	if !c.busy.Load() {
-		limit = c.session.IdleLimit()
-	}
+func (c *conn) limitIdle(grace time.Duration) error {
+	limit := c.session.IdleLimit()
 	switch {
 	case limit > 0:
-		c.raw.SetReadDeadline(time.Now().Add(limit))
+		c.raw.SetReadDeadline(time.Now().Add(grace).Add(limit))
 	case c.idleLimited:
 		c.raw.SetReadDeadline(time.Time{})
 	}

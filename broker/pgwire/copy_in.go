@@ -1,6 +1,8 @@
 package pgwire
 
 import (
+	"time"
+
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
@@ -24,8 +26,13 @@ func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 	if err := c.out.flush(); err != nil {
 		return asConnectionFailure(err)
 	}
+	// The client may pause for as long as the statement may run. After that, the session is idle.
+	deadline, _ := p.result.FnContext().Deadline()
 	for {
-		msg, err := c.receive()
+		msg, err := c.next(max(time.Until(deadline), 0))
+		if code := sqlerr.Code(err); code == idleSession || code == idleInTransaction {
+			c.end(err)
+		}
 		if err != nil {
 			return asConnectionFailure(err) // the next receive fails as well and ends the connection
 		}

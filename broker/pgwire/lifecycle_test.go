@@ -22,6 +22,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -191,6 +193,33 @@ func TestIdleTransactionEnds(t *testing.T) {
 			t.Errorf("message %v, %v", m, err)
 		}
 	})
+}
+
+func TestIdleTimeoutWithinRequest(t *testing.T) {
+	f := func(request pgproto3.FrontendMessage, want time.Duration) {
+		testutil.Bubble(t, func(t *testing.T) {
+			fe := dialPipe(t, newServer(t, func(c *Config) { c.Engine = testengine.NewWritable(t, session.Config{}) })).PgConn().Frontend()
+			const setup = "Q SET idle_in_transaction_session_timeout = '1s'; SET statement_timeout = '5s'; CREATE TEMP TABLE c (n int); BEGIN"
+			if got := play(t, fe, setup); !strings.Contains(got, "BEGIN") {
+				t.Fatal(got)
+			}
+			start := time.Now()
+			fe.Send(request)
+			for err := fe.Flush(); err == nil; {
+				var m pgproto3.BackendMessage
+				m, err = fe.Receive()
+				if e, ok := m.(*pgproto3.ErrorResponse); ok {
+					if took := time.Since(start); e.Code != "25P03" || took != want {
+						t.Errorf("%v: %v after %v, want 25P03 after %v", request, e, took, want)
+					}
+					return
+				}
+			}
+			t.Errorf("%v: the connection ended without an error", request)
+		})
+	}
+	f(&pgproto3.Flush{}, time.Second)
+	f(&pgproto3.Query{String: "COPY c FROM STDIN"}, 6*time.Second)
 }
 
 // TestDrainOfABusyConnection checks that a drain waits for a running statement, and cancels one

@@ -110,7 +110,7 @@ func New(cfg Config) *Handler {
 	h.mux.HandleFunc("GET "+endpointsPath+"{name}", h.nativeRoute(h.getEndpoint))
 	h.mux.HandleFunc("GET /v1/openapi.json", h.nativeRoute(h.getOpenAPI))
 	if cfg.DecodeRecords != nil {
-		h.mux.HandleFunc("POST /v1/tables/{table}/rows", h.postRows)
+		h.mux.HandleFunc("POST /v1/tables/{table}/rows", h.withMemory(h.postRows))
 	}
 	h.mux.HandleFunc("GET /queries", h.withMemory(h.list))
 	h.mux.HandleFunc("GET /debug/timeBoundary/{table}", h.timeBoundary)

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -267,7 +268,7 @@ func (ir *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 			_ = control.SetReadDeadline(time.Time{})
 			return body, nil
 		case err != nil:
-			return nil, unreadableBody(err)
+			return nil, ir.unreadableBody(err)
 		case len(body) == cap(body):
 			more := min(len(body), maxIngestBody+1-len(body))
 			if err := ir.reserve(int64(more)); err != nil {
@@ -289,7 +290,7 @@ func (ir *ingestRequest) openBody(in *bulk.CopyIn) (io.ReadCloser, error) {
 	case "gzip":
 		r, err := gzip.NewReader(raw)
 		if err != nil {
-			return nil, unreadableBody(err)
+			return nil, ir.unreadableBody(err)
 		}
 		return r, nil
 	case "zstd":
@@ -301,14 +302,17 @@ func (ir *ingestRequest) openBody(in *bulk.CopyIn) (io.ReadCloser, error) {
 		}
 		r, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxZstdWindow))
 		if err != nil {
-			return nil, unreadableBody(err)
+			return nil, ir.unreadableBody(err)
 		}
 		return r.IOReadCloser(), nil
 	}
 	return nil, &statusError{http.StatusUnsupportedMediaType, "Content-Encoding must be gzip or zstd"}
 }
 
-func unreadableBody(err error) error {
+func (ir *ingestRequest) unreadableBody(err error) error {
+	if why, aborted := errors.AsType[*sqlerr.Error](context.Cause(ir.r.Context())); aborted {
+		return why // the body is not at fault, so the client must send it again
+	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return errBodyTooLarge
 	}

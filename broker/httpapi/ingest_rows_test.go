@@ -1,13 +1,16 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 func TestIngestBackpressure(t *testing.T) {
@@ -28,5 +31,14 @@ func TestReportFitsFluentBitsBuffer(t *testing.T) {
 	shorten(&report)
 	if writeJSON(w, http.StatusOK, report); w.Body.Len() > 3200 || len(report.Errors) == 0 || len(report.IgnoredFields) == 0 {
 		t.Errorf("the response has %d bytes: %s", w.Body.Len(), w.Body)
+	}
+}
+
+func TestEvictedUploadIsRetryable(t *testing.T) {
+	ctx, evict := context.WithCancelCause(t.Context())
+	evict(sqlerr.New(sqlerr.OutOfMemory, "out of memory"))
+	ir := ingestRequest{r: httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil)}
+	if got := ingestStatus(ir.unreadableBody(os.ErrDeadlineExceeded)); got != http.StatusTooManyRequests {
+		t.Errorf("got status %d, after which a log shipper discards its batch", got)
 	}
 }

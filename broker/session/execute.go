@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -35,6 +36,7 @@ type ExecuteOptions struct {
 func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
 	r := s.newResult(p)
 	r.exec.Paused, r.exec.Pipeline = opt.Paused, opt.Pipeline
+	s.memory.pipeline = cmp.Or(opt.Pipeline, s.memory.pipeline)
 	if p.Parsed == nil {
 		r.empty = true
 		return r, nil
@@ -99,6 +101,10 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	// Not resource.Abortable: an insert copies its rows into a group commit, and an abort would leave the rows of
 	// other sessions misaligned.
 	defer sqlerr.RecoverAbort(&err) // defaults and constraints are evaluated outside package rel
+	// Many commands never look at ctx, and one request can have thousands of them.
+	if ctx.Err() != nil && !syntax.EndsFailedBlock(p.Parsed.Node) {
+		return s.FnContext(ctx).Canceled()
+	}
 	if p.Unplanned {
 		if err := s.env.Reprepare(ctx, p); err != nil {
 			return err

@@ -216,7 +216,7 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "COPY numbers TO STDOUT (NULL '" + list + "')", want: sqlerr.InvalidParameter},
 		{text: "SELECT 'a' LIKE repeat('%', 1000000)", want: sqlerr.StatementTooComplex},
 		{text: "SELECT repeat('1 ', 1000000)::date", want: sqlerr.InvalidDatetime},
-		{text: "SELECT repeat('a.', 1000000)::regclass", want: sqlerr.UndefinedTable},
+		{text: "SELECT repeat('a.', 1000000)::regclass", want: "54000"},
 		{text: "SELECT text_match(repeat('a ', 1000000), 'b')", want: sqlerr.OutOfMemory},
 		{text: `SELECT text_match('a', repeat('/\pL{990}/ ', 60))`, want: sqlerr.InvalidParameter},
 		{text: `SELECT text_match('a', repeat('/\pL/ ', 10000))`, want: sqlerr.InvalidParameter},

@@ -23,6 +23,7 @@ type sessionMemory struct {
 	statements          int64 // named prepared statements
 	frontEnd            int64 // see Retain
 
+	pipeline    *stmt.Pipeline // the front end's, or nil
 	pinned      *stmt.Prepared // see Pin
 	tempVersion int            // see dropStalePlans
 }
@@ -56,6 +57,9 @@ func (s *Session) reserve(n int64) error {
 	}
 	if p := m.pinned; p != nil && p.Charged == 0 && p != s.stored[""] {
 		request += p.Bytes()
+	}
+	if m.pipeline != nil {
+		request += m.pipeline.OutcomeBytes
 	}
 	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + s.txn.CatalogBytes() + s.block.bytes() + s.env.LookupBytes +
 		s.txn.BufferedBytes() + s.txn.ReadBytes() + s.txn.Writes.Bytes() + s.txn.Deferred.Bytes() + entryBytes*int64(len(s.channels)+s.txn.Locks.Load().Count()) +

@@ -194,12 +194,12 @@ func (s *Session) describe(p *stmt.Prepared) {
 	case *pg.Node_ExecuteStmt:
 		p.Columns = nil
 		if named := s.stored[n.ExecuteStmt.Name]; named != nil {
-			p.Columns = named.Columns
+			p.CopyColumns(named.Columns)
 		}
 	case *pg.Node_FetchStmt:
 		p.Columns = nil
 		if c := s.cursors.Find(n.FetchStmt.Portalname); c != nil && !n.FetchStmt.Ismove {
-			p.Columns = c.Columns
+			p.CopyColumns(c.Columns)
 		}
 	}
 }
@@ -340,7 +340,10 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 	if s.block.failed && p.Parsed != nil && !syntax.EndsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	s.describe(p)
+	if s.describe(p); p.ColumnBytes > 0 {
+		s.recharge(p)
+		s.settle()
+	}
 	return p, nil
 }
 

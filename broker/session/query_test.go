@@ -540,3 +540,13 @@ func TestInspectionInReadOnlyRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestEndedRequestRunsNoCommand(t *testing.T) {
+	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
+	p := prepareText(t, s, "SHOW TimeZone")
+	ended, cancel := context.WithCancelCause(ctx)
+	cancel(session.ErrTerminated)
+	if _, err := execute(ended, s, p); sqlerr.Code(err) != sqlerr.AdminShutdown {
+		t.Errorf("got %v, want the error of a terminated session", err)
+	}
+}

@@ -3,6 +3,7 @@ package session_test
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"unsafe"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
@@ -206,4 +209,45 @@ func TestStatementsArePlannedAgainAfterTemporaryDDL(t *testing.T) {
 	if _, err := ask(s, "EXECUTE get"); sqlerr.Code(err) != sqlerr.DivisionByZero {
 		t.Errorf("got %v, want the error of the new row", err)
 	}
+}
+
+func TestPreparedExecuteIsChargedForColumns(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	before := prepareText(t, s, "EXECUTE wide").Bytes()
+	mustAsk(t, s, "PREPARE wide AS SELECT 1"+strings.Repeat(", 1", 1000))
+	if grown := prepareText(t, s, "EXECUTE wide").Bytes() - before; grown < 32_000 {
+		t.Errorf("1001 columns are charged %d bytes", grown)
+	}
+}
+
+func TestPipelinedOutcomesAreCharged(t *testing.T) {
+	const executions, rowBytes = 10, 100_000
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE t (s text)")
+	mustAsk(t, s, "BEGIN")
+	p := prepareText(t, s, fmt.Sprintf("INSERT INTO t VALUES ($1) RETURNING repeat(s, %d)", rowBytes))
+	params := []column.Value{column.TextValue("x")}
+	pipeline := &stmt.Pipeline{Prepared: weak.Make(p), Following: func(int) [][]column.Value { return slices.Repeat([][]column.Value{params}, executions-1) }}
+	for i := 1; i <= executions; i++ {
+		r, err := s.Execute(ctx, p, params, session.ExecuteOptions{Pipeline: pipeline})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Close(); s.HeldBytes() > executions*rowBytes/2 != (i < executions) {
+			t.Errorf("after execution %d, the session holds %d bytes", i, s.HeldBytes())
+		}
+	}
+}
+
+func prepareText(t *testing.T, s *session.Session, text string) *stmt.Prepared {
+	t.Helper()
+	stmts, err := s.Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := s.Prepare(ctx, &stmts[0], nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
 }

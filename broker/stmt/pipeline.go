@@ -22,6 +22,8 @@ type Pipeline struct {
 	Size int
 	// Outcomes are the undelivered results of the executions that have run.
 	Outcomes []Outcome
+	// OutcomeBytes is the memory of the rows that Outcomes keeps alive. The session is charged for it.
+	OutcomeBytes int64
 }
 
 // Outcome is the result of one execution.
@@ -37,6 +39,6 @@ func (p *Pipeline) Ahead() bool { return p != nil && len(p.Outcomes) > 0 }
 func (p *Pipeline) Deliver(ex *Execution) {
 	ex.Tag, ex.Batches, p.Outcomes = p.Outcomes[0].Tag, p.Outcomes[0].Rows, p.Outcomes[1:]
 	if len(p.Outcomes) == 0 {
-		p.Outcomes = nil // an empty slice would keep all rows alive
+		p.Outcomes, p.OutcomeBytes = nil, 0 // an empty slice would keep all rows alive
 	}
 }

@@ -3,6 +3,7 @@ package stmt
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -74,6 +75,8 @@ type Prepared struct {
 	// set only for a stored statement. Charged is the part of the session's budget that a named
 	// statement holds.
 	TreeBytes, PlanBytes, Charged int64
+	// ColumnBytes is the memory that CopyColumns has taken.
+	ColumnBytes int64
 
 	StoredAt time.Time
 	FromSQL  bool // created by the SQL command PREPARE
@@ -87,7 +90,7 @@ type Prepared struct {
 
 // Bytes estimates the memory of a stored statement.
 func (p *Prepared) Bytes() int64 {
-	n := p.TreeBytes + p.ParameterBytes()
+	n := p.TreeBytes + p.ColumnBytes + p.ParameterBytes()
 	if p.Inner != nil { // the inner statement can be planned again on its own
 		return n + max(p.PlanBytes, p.Inner.PlanBytes)
 	}
@@ -99,6 +102,17 @@ func (p *Prepared) ParameterBytes() int64 {
 	// A client can declare thousands of parameters that the text does not use. The plan and its cache key copy their types.
 	const typeBytes = 32
 	return typeBytes * int64(len(p.DeclaredTypes)+len(p.ParamTypes))
+}
+
+// CopyColumns gives p the result columns of another statement, which p can outlive. It copies their names, because they
+// point into that statement's text.
+func (p *Prepared) CopyColumns(columns []plan.OutCol) {
+	const columnBytes = 64
+	p.Columns, p.ColumnBytes = slices.Clone(columns), 0
+	for i, c := range columns {
+		p.Columns[i].Name = strings.Clone(c.Name)
+		p.ColumnBytes += columnBytes + int64(len(c.Name))
+	}
 }
 
 // WithoutPlan returns a copy of a stored statement that needs Env.Reprepare before it can run.

@@ -6,6 +6,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -77,6 +78,9 @@ func (ins *insertPlan) runBatch(env *stmt.Env, ex *stmt.Execution, p *stmt.Prepa
 		origins, err := ins.run(env, ex, executions[:n]...)
 		if err == nil {
 			pipeline.Size = 2 * max(n, pipeline.Size/2)
+			for _, b := range ex.Batches {
+				pipeline.OutcomeBytes += txn.BatchSize(b)
+			}
 			pipeline.Outcomes = ins.outcomes(n, origins, ex.Batches)
 			pipeline.Deliver(ex)
 			return true, nil

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -54,8 +55,10 @@ func startControlPlane(t *testing.T) *controlPlane {
 		ca, _ := os.ReadFile(p.caFile) // until the API server has written the file, the call below fails and is retried
 		roots.AppendCertsFromPEM(ca)
 		p.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+		// The controller manager exits if the API server is not healthy within ten seconds.
+		_, unready := p.call("GET", "/readyz", "")
 		_, err := p.call("GET", "/api/v1/namespaces/default", "")
-		return err
+		return errors.Join(unready, err)
 	})
 	must(t, os.WriteFile(p.kubeconfig, fmt.Appendf(nil, `
 apiVersion: v1
@@ -90,6 +93,9 @@ func (p *controlPlane) call(method, path, body string) (tree, error) {
 	}
 	if res.StatusCode >= 300 {
 		return tree{}, fmt.Errorf("%s %s: %s: %s", method, path, res.Status, raw)
+	}
+	if path == "/readyz" { // its response is plain text
+		return tree{}, nil
 	}
 	return parseJSON(p.t, string(raw)), nil
 }

@@ -19,7 +19,7 @@ func (d *jsonDecoder) splitRow(b []byte, i, depth int, assign func(key, value []
 		if assign(key, value) {
 			rest = append(append(AppendQuoted(AppendComma(rest, len(rest) > 1), key), ':'), value...)
 		}
-		return true
+		return !d.scope.canceled(len(d.targets)) // assign can search all columns
 	})
 	if end < 0 || d.rowValue(append(rest, '}'), 0, depth) < 0 {
 		return -1

@@ -219,7 +219,11 @@ func (a *AvroReader) list(t *avroschema.Type, f *Filler, depth int) (reason stri
 		if f.Bytes() > limit {
 			a.fail(errLongList)
 		}
-		reason = cmp.Or(reason, a.fill(t.Items, f, depth+1))
+		if reason == "" {
+			reason = a.fill(t.Items, f, depth+1)
+		} else {
+			a.skip(t.Items, depth+1)
+		}
 	})
 	return f.EndList(reason)
 }

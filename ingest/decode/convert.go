@@ -3,7 +3,6 @@ package decode
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -22,6 +21,9 @@ import (
 
 // fromText appends a string. raw is its JSON form, which only a JSON column needs.
 func (t *target) fromText(s, raw []byte) string {
+	if t.scope.canceled(len(s)) {
+		return reasonCanceled
+	}
 	switch t.op {
 	case opText:
 		return t.putText(s)
@@ -60,9 +62,7 @@ func (t *target) parse(s []byte) string {
 		if reason := t.checkExponents(s, array.Base()); reason != "" {
 			return reason
 		}
-		if t.scope != nil {
-			ctx = &fn.Context{Context: t.scope()}
-		}
+		ctx = &fn.Context{Context: t.scope.context()}
 	}
 	v, err := textio.ParseText(ctx, s, unpadded)
 	switch {
@@ -106,16 +106,6 @@ func (t *target) checkExponents(array []byte, elem schema.Type) string {
 	return ""
 }
 
-// reasonCanceled is never recorded, because the caller then discards the output (see Options.Scope).
-const reasonCanceled = "decoding was canceled"
-
-// canceled is called for each element of an array, and now and then checks whether the scope has ended. Converting a
-// short text such as 5e-324 can take tens of microseconds.
-func (t *target) canceled() bool {
-	const interval = 4096
-	return t.vec.N%interval == interval-1 && t.scope != nil && t.scope().Err() != nil
-}
-
 // fromHex appends bytes that are written as hexadecimal digits, with or without PostgreSQL's \x.
 func (t *target) fromHex(s []byte) string {
 	t.text = append(append(t.text[:0], `\x`...), bytes.TrimPrefix(s, []byte(`\x`))...)
@@ -130,6 +120,8 @@ func (t *target) fromCell(s []byte) string {
 	}
 	sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
 	switch {
+	case t.scope.canceled(len(s)):
+		return reasonCanceled
 	case sub.Valid(s):
 		return t.fromJSON(s)
 	case t.pinot:
@@ -156,9 +148,6 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 		}
 	}
 	for len(s) > 0 && reason == "" {
-		if t.canceled() {
-			return reasonCanceled
-		}
 		var element []byte
 		element, s, _ = bytes.Cut(s, []byte{delimiter})
 		reason = t.fromCell(element)
@@ -168,9 +157,6 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 
 func (t *target) putElements(texts *column.Vector) string {
 	for i := range texts.N {
-		if t.canceled() {
-			return reasonCanceled
-		}
 		if texts.IsNull(i) {
 			t.vec.AppendNull()
 		} else if reason := t.fromCell(texts.Bytes(i)); reason != "" {
@@ -264,7 +250,7 @@ func (t *target) putJSON(raw []byte) string {
 	}
 	parser := t.parser
 	if parser == nil {
-		parser = new(newParser(t.scope, len(raw)))
+		parser = new(t.scope.newParser(len(raw)))
 		parser.Unchecked = t.unchecked
 		defer parser.Memory.Close()
 	}
@@ -284,11 +270,11 @@ const (
 	maxSlowJSONBytes = 256 << 10
 )
 
-// newParser returns a parser for n bytes of input. scope is Options.Scope. The caller must close the parser's Memory.
-func newParser(scope func() context.Context, n int) jsonb.Parser {
+// newParser returns a parser for n bytes of input. The caller must close the parser's Memory.
+func (s *scope) newParser(n int) jsonb.Parser {
 	p := jsonb.Parser{MaxSlowBytes: maxSlowJSONBytes}
-	if scope != nil && n >= minChargedJSONBytes {
-		p.Memory = resource.OpenScoped(scope(), 0)
+	if n >= minChargedJSONBytes {
+		p.Memory = resource.OpenScoped(s.context(), 0)
 	}
 	return p
 }
@@ -358,6 +344,9 @@ func (t *target) appendArrayLiteral(dst, value []byte, depth int) []byte {
 
 // fromNumber appends a JSON number. Text columns store it verbatim.
 func (t *target) fromNumber(raw []byte) string {
+	if t.scope.canceled(len(raw)) {
+		return reasonCanceled
+	}
 	switch t.op {
 	case opText:
 		return t.putText(raw)

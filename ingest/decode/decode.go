@@ -33,8 +33,8 @@ type Options struct {
 	// Reserve, if not nil, is called before NULLs, defaults, padding or copies of values take more memory.
 	// If it returns false, the caller must discard the output of Decode.
 	Reserve func(bytes int) bool
-	// Scope, if not nil, returns the context whose memory scope pays for converting a long record to jsonb (see
-	// resource.Pool.WithScope). If that context ends, the caller must discard the output of Decode.
+	// Scope, if not nil, returns the context whose memory scope pays for parsing long values (see resource.Pool.WithScope).
+	// If that context ends, valid values are rejected, and the caller must discard the output of Decode or of a Filler.
 	Scope func() context.Context
 	// TimeColumn names the table's time column: a record without a value for
 	// it is rejected. Empty means that the table has none.

@@ -3,7 +3,6 @@ package decode
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"fmt"
 	"strconv"
 
@@ -70,10 +69,10 @@ type jsonDecoder struct {
 	changes *debezium
 	avro    schema.AvroResolution
 
-	assigned []assignedValue        // see splitRow
-	file     fileBinding            // describes the file that the current record comes from
-	parser   jsonb.Parser           // converts jsonb values; its growth limit is reset for each record
-	scope    func() context.Context // Options.Scope
+	assigned []assignedValue // see splitRow
+	file     fileBinding     // describes the file that the current record comes from
+	parser   jsonb.Parser    // converts jsonb values; its growth limit is reset for each record
+	scope    *scope
 	growth   growth
 
 	// Scratch space for typed JSON (see json_writer.go).
@@ -94,7 +93,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
 	d.schema, d.root.at, d.alwaysTyped = s, d.levels[0], opt.Typed
-	d.growth.reserve, d.scope = opt.Reserve, opt.Scope
+	d.growth.reserve, d.scope = opt.Reserve, newScope(&opt)
 	d.MaxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	if opt.TimeColumn != "" && s.Index(opt.TimeColumn) < 0 {
 		return nil, fmt.Errorf("time column %q is not in the schema", opt.TimeColumn)
@@ -118,7 +117,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 		return err
 	}
 	t.column = len(d.cols)
-	t.growth, t.scalar().growth = &d.growth, &d.growth
+	t.growth, t.scalar().growth, t.scalar().scope = &d.growth, &d.growth, d.scope
 	if e := t.scalar(); e.typ.ID == schema.TypeJSONB && !e.unchecked {
 		e.parser = &d.parser
 	}
@@ -268,7 +267,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.failed, d.parser, d.growth.record = r, nil, newParser(d.scope, len(b)), 0
+	d.record, d.failed, d.parser, d.growth.record = r, nil, d.scope.newParser(len(b)), 0
 	if d.parser.Memory != nil {
 		defer d.parser.Memory.Close()
 	}
@@ -482,6 +481,9 @@ func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 // branch reads the JSON value for a node that has nested paths below it, or whose value goes into
 // several columns.
 func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
+	if d.scope.canceled(len(d.targets)) { // a duplicate key can reset every column
+		return d.reject(wholeRecord, reasonCanceled)
+	}
 	duplicate := n.row == n.at.stamp
 	if (len(n.children) > 0 || n.items != nil) && duplicate {
 		d.discardDuplicate(n)
@@ -569,12 +571,7 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	case b[i] != '[':
 		i = d.scalar(b, i, t.elem, depth)
 	default:
-		i = d.Elements(b, i+1, depth+1, func(i int) int {
-			if t.elem.canceled() {
-				return d.reject(t, reasonCanceled)
-			}
-			return d.scalar(b, i, t.elem, depth+1)
-		})
+		i = d.Elements(b, i+1, depth+1, func(i int) int { return d.scalar(b, i, t.elem, depth+1) })
 	}
 	if i < 0 {
 		return -1
@@ -631,6 +628,8 @@ func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
 	switch {
 	case end < 0:
 		return -1
+	case t.op == opText: // fast path: a copy is too cheap to need a check for cancellation
+		return d.converted(t, end, t.putText(s))
 	case t.op == opBytes && d.changes != nil: // without a schema, Debezium's bytes are hexadecimal
 		return d.converted(t, end, t.fromHex(s))
 	}

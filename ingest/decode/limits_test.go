@@ -62,14 +62,34 @@ func TestExponentsInNestedArraysAreLimited(t *testing.T) {
 	}
 }
 
-func TestLongArraysStopWithTheScope(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	d := newJSON(t, Options{PostgresInput: true, Scope: func() context.Context { return ctx }}, schema.Field{Name: "a", Type: schema.Float64.AsList()})
-	elements := strings.Repeat("1,", 10_000) + "1"
-	for _, array := range []string{"[" + elements + "]", `"{` + elements + `}"`} {
-		if out := decodeAll(d, `{"a":`+array+"}"); out.Rows.N != 0 {
-			t.Errorf("%.10s was read to its end", array)
+func TestDecodingStopsWithTheScope(t *testing.T) {
+	fields := []schema.Field{
+		{Name: "f", Type: schema.Float64}, {Name: "a", Type: schema.Float64.AsList()},
+		{Name: "j", Type: schema.JSONB.AsList()}, {Name: "n", Type: schema.Int32, Path: "o.n"},
+	}
+	f := func(format, prefix, repeated, suffix string) {
+		t.Helper()
+		record := prefix + strings.Repeat(repeated, stepsPerCheck) + suffix
+		for _, lenient := range []bool{false, true} {
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			d := decoderOf(t, format, Options{PostgresInput: true, Exported: true, Lenient: lenient, Scope: func() context.Context { return ctx }}, fields...)
+			if out := decodeAll(d, record); out.Rows.N != 0 {
+				t.Errorf("%.30q was read to its end", record)
+			}
+			ctx = t.Context()
+			if out := decodeAll(d, record); len(out.Rejected) != 0 {
+				t.Errorf("%.30q in the next scope: %v", record, out.Rejected)
+			}
 		}
 	}
+	f("json", `{"a":[`, `1,`, `1]}`)
+	f("json", `{"a":"{`, `1,`, `1}"}`)
+	f("json", `{"j":"{`, `1,`, `1}"}`)
+	f("json", `{`, `"f":1,`, `"f":1}`)
+	f("json", `{`, `"a":[1],`, `"f":1}`)
+	f("json", `{`, `"o":{},`, `"f":1}`)
+	f("json", `[`, `{},`, `{}]`)
+	f("json", `{"$alluvium":{"n":true},`, `"n":1,`, `"f":1}`)
+	f("csv", "f\n", "1\n", "")
 }

@@ -2,7 +2,6 @@ package decode
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -77,7 +76,7 @@ type target struct {
 	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is unchecked, or filled
 	// without a decoder (see NewFiller).
 	parser *jsonb.Parser
-	scope  func() context.Context // Options.Scope
+	scope  *scope // nil for a list, whose elements have the scope
 	// growth is shared by the columns of a decoder. It is nil without a decoder.
 	growth *growth
 }
@@ -182,7 +181,7 @@ func (t *target) tolerate() bool {
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
 	lenient := opt.ContinueOnErrorFor(f)
-	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, scope: opt.Scope}
+	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, scope: newScope(&opt)}
 	t.maxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	t.vec = column.New(typ, 0)
 	t.keepsTags = typ.ID == schema.TypeNested || opt.TypedJSON != nil && opt.TypedJSON(f)

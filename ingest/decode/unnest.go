@@ -122,6 +122,9 @@ const (
 // end finishes the current element of an unnesting level. It returns false if the record must be
 // rejected, for example because a required value is missing or the record has too many values.
 func (d *jsonDecoder) end(l *level) bool {
+	if d.scope.canceled(len(l.targets)) {
+		return d.reject(wholeRecord, reasonCanceled) >= 0
+	}
 	if (l.row-l.mark)*len(l.targets) > maxRecordValues {
 		d.reject(l.targets[0], fmt.Sprintf("the record has more than %d values", maxRecordValues))
 		return false

@@ -424,7 +424,7 @@ func (dbz *debezium) fields(b []byte, typ *connectType, n *node) (reason string)
 		kid := d.lookup(n, key)
 		if kid != nil {
 			if kid.exactIn = object; kid.foreign {
-				kid = d.aliased(kid, object, b, 0)
+				kid = d.aliased(n, kid, object, b, 0)
 			}
 		}
 		switch {
@@ -455,7 +455,7 @@ func (dbz *debezium) fillOmitted(b []byte, typ *connectType, object uint64) stri
 			continue
 		}
 		if kid.foreign {
-			kid = d.aliased(kid, object, b, 0)
+			kid = d.aliased(&d.root, kid, object, b, 0)
 		}
 		if kid != nil && len(kid.targets) > 0 {
 			if reason := d.readValue(jsonNull, kid); reason != "" {

@@ -442,7 +442,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 			*guess = kid
 			guess = &kid.next
 			if kid.exactIn = object; kid.foreign {
-				kid = d.aliased(kid, object, b, start)
+				kid = d.aliased(n, kid, object, b, start)
 			}
 		}
 		if kid == nil {

@@ -93,3 +93,13 @@ func TestDecodingStopsWithTheScope(t *testing.T) {
 	f("json", `{"$alluvium":{"n":true},`, `"n":1,`, `"f":1}`)
 	f("csv", "f\n", "1\n", "")
 }
+
+func TestExactKeysAreFoundInOnePass(t *testing.T) {
+	d := newJSON(t, Options{}, schema.Field{Name: "a", Type: schema.Int32}, schema.Field{Name: "b", Type: schema.Int32}).(*jsonDecoder)
+	d.lookAhead = true
+	d.aliased(&d.root, d.root.folded["a"], 1, []byte(`{"A":1,"B":1,"b":1}`), 0)
+	changed := []byte(`{"a":1}`)
+	if d.aliased(&d.root, d.root.folded["b"], 1, changed, 0) != nil || d.aliased(&d.root, d.root.folded["a"], 1, changed, 0) == nil {
+		t.Error("the object was scanned again")
+	}
+}

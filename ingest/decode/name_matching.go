@@ -2,7 +2,6 @@ package decode
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -90,48 +89,49 @@ func (d *jsonDecoder) lookup(n *node, key []byte) *node {
 }
 
 // aliased returns the node that receives the value of k, a record key that has no exact match in
-// the schema. It returns nil if the value must be skipped. The JSON object that contains the key
+// n. It returns nil if the value must be skipped. The JSON object that contains the key
 // begins at b[start]; object is its serial number.
-func (d *jsonDecoder) aliased(k *node, object uint64, b []byte, start int) *node {
+func (d *jsonDecoder) aliased(n, k *node, object uint64, b []byte, start int) *node {
 	to := k.aliasOf
 	if to == nil || to.exactIn == object {
 		return nil
 	}
 	// This key matches only case-insensitively. If an exact match follows in the same object, it
 	// normally just overwrites the value. However, this value may get the record rejected first, so
-	// Decode retries a rejected record with lookAhead set, which searches for the exact key in
-	// advance.
-	if d.usedAlias = true; d.lookAhead && d.hasKey(b, start, object, to) {
-		to.exactIn = object
+	// Decode retries a rejected record with lookAhead set, which marks the exact keys in advance.
+	if d.usedAlias = true; d.lookAhead && n.markedIn != object {
+		n.markedIn = object
+		s := d.Scanner
+		s.Members(b, start, func(key, _ []byte) bool {
+			n.markExact(key, object)
+			return !d.scope.canceled(1)
+		})
+	}
+	if to.exactIn == object {
 		return nil
 	}
 	return to
 }
 
-// hasKey reports whether the JSON object at b[start] contains the exact key of n.
-func (d *jsonDecoder) hasKey(b []byte, start int, object uint64, n *node) bool {
-	if n.absentIn == object {
-		return false
+// markExact records that the object with the given serial number contains key.
+func (n *node) markExact(key []byte, object uint64) {
+	if k := n.entries[string(key)]; k != nil {
+		k.exactIn = object
 	}
-	found, s := false, d.Scanner
-	s.Members(b, start, func(key, _ []byte) bool {
-		found = string(key) == n.key
-		return !found
-	})
-	if !found {
-		n.absentIn = object
-	}
-	return found
 }
 
 // matchNames maps the field names of a fixed-schema format, such as Avro or CSV, to the children of
 // n. An entry is nil if no column uses the field.
 func (d *jsonDecoder) matchNames(n *node, names []string) []*node {
+	d.objects++
+	for _, name := range names {
+		n.markExact([]byte(name), d.objects)
+	}
 	out := make([]*node, len(names))
 	for i, name := range names {
 		k := d.lookup(n, []byte(name))
 		if k != nil && k.foreign {
-			if k = k.aliasOf; k != nil && slices.Contains(names, k.key) {
+			if k = k.aliasOf; k != nil && k.exactIn == d.objects {
 				k = nil
 			}
 		}

@@ -38,8 +38,8 @@ type node struct {
 	foreign bool
 	aliasOf *node
 	// exactIn is the serial number of the last JSON object known to contain this key in its exact
-	// spelling. absentIn is that of the last object known to lack it.
-	exactIn, absentIn uint64
+	// spelling. markedIn is that of the last object for which all children were marked in advance.
+	exactIn, markedIn uint64
 
 	entries map[string]*node // the children, and cached keys that are not in the schema
 	// folded maps lower-case keys to alias nodes for the children that match case-insensitively.

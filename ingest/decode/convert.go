@@ -50,6 +50,9 @@ func (t *target) parse(s []byte) string {
 	if textio.AppendPlain(nil, t.vec, s) {
 		return ""
 	}
+	if array, ok := t.typ.Array(); ok {
+		return t.parseNested(s, array.Base())
+	}
 	if (t.op == opNumeric || t.typ.ID == schema.TypeMoney) && column.WholeDigitsOf(string(s)) > maxParsedDigits {
 		return t.outOfRange(s)
 	}
@@ -57,14 +60,7 @@ func (t *target) parse(s []byte) string {
 	if t.typ.IsBits() {
 		unpadded.Length = 0
 	}
-	var ctx *fn.Context
-	if array, ok := t.typ.Array(); ok && t.typ.ID == schema.TypeNested && (array.Base().IsNumeric() || array.ID == schema.TypeMoney) {
-		if reason := t.checkExponents(s, array.Base()); reason != "" {
-			return reason
-		}
-		ctx = &fn.Context{Context: t.scope.context()}
-	}
-	v, err := textio.ParseText(ctx, s, unpadded)
+	v, err := textio.ParseText(nil, s, unpadded)
 	switch {
 	case err != nil:
 		return clip(err.Error(), maxReasonBytes)
@@ -81,29 +77,44 @@ func (t *target) parse(s []byte) string {
 	return ""
 }
 
-// checkExponents limits the digits to which the numbers in the text of a multidimensional array expand. Such an array
-// is parsed as a whole, so the check of single numbers does not see them.
-func (t *target) checkExponents(array []byte, elem schema.Type) string {
-	if elem.ID != schema.TypeNumeric && elem.ID != schema.TypeMoney {
-		return ""
+// parseNested appends the literal of a multidimensional array, whose elements can be far larger than their text.
+func (t *target) parseNested(s []byte, elem schema.Type) string {
+	if (elem.ID == schema.TypeNumeric || elem.ID == schema.TypeMoney) && hasLargeExponent(s) {
+		return t.outOfRange(s)
 	}
-	total, exponent, inExponent := 0, 0, false
+	var ctx *fn.Context
+	// Any context would make "now" valid. Dates and times have a fixed size, so they need no account.
+	if !elem.IsTime() && elem.ID != schema.TypeTime && elem.ID != schema.TypeTimeTZ {
+		ctx = fn.Background(t.scope.context(), fn.Postgres)
+		defer ctx.Memory.Close()
+	}
+	v, err := textio.ParseText(ctx, s, t.typ)
+	if err != nil {
+		return clip(err.Error(), maxReasonBytes)
+	}
+	if !t.growth.add(max(len(v.B)-len(s), 0)) {
+		return reasonGrowth
+	}
+	t.vec.Append(v)
+	return ""
+}
+
+// hasLargeExponent reports whether an exponent in an array literal exceeds maxParsedDigits.
+func hasLargeExponent(array []byte) bool {
+	exponent, inExponent := 0, false
 	for _, c := range array {
 		switch {
 		case c == 'e' || c == 'E':
 			inExponent = true
 		case c == ',' || c == '}':
-			total, exponent, inExponent = total+exponent, 0, false
+			exponent, inExponent = 0, false
 		case inExponent && c-'0' <= 9:
 			if exponent = 10*exponent + int(c-'0'); exponent > maxParsedDigits {
-				return t.outOfRange(array)
+				return true
 			}
 		}
 	}
-	if total > jsonb.MaxGrowth || !t.growth.add(total) {
-		return "the numbers of the array expand to too many digits"
-	}
-	return ""
+	return false
 }
 
 // fromHex appends bytes that are written as hexadecimal digits, with or without PostgreSQL's \x.
@@ -285,7 +296,7 @@ func (t *target) fromJSON(raw []byte) string {
 		return t.putJSON(raw)
 	}
 	if t.typ.ID == schema.TypeNested && raw[0] == '[' {
-		return t.parse(t.appendArrayLiteral(nil, raw, 0))
+		return t.fromText(t.appendArrayLiteral(nil, raw, 0), nil)
 	}
 	if t.op != opText && t.op != opJSON {
 		what := "object"
@@ -322,6 +333,8 @@ func (t *target) appendArrayLiteral(dst, value []byte, depth int) []byte {
 	switch {
 	case value[0] == 'n':
 		return append(dst, "NULL"...)
+	case value[0] == '[' && !document && depth >= schema.MaxDimensions:
+		return append(dst, "{}"...) // already invalid, and each further level would scan the value again
 	case value[0] == '[' && !document:
 		dst = append(dst, '{')
 		first := len(dst)

@@ -8,7 +8,7 @@ import (
 )
 
 // growth counts the bytes that a table's definition adds to decoded records: the padding of char(n),
-// defaults, and the copies of a value that several columns read. No limit on the input bounds them.
+// defaults, expanded exponents, and the copies of a value that several columns read. No limit on the input bounds them.
 type growth struct {
 	record, batch int
 	// reserve is Options.Reserve, and unreserved is what has been added since its last call.
@@ -19,7 +19,8 @@ type growth struct {
 // valueBytes is the largest fixed size of a value, that of a numeric.
 const valueBytes = 24
 
-var reasonGrowth = fmt.Sprintf("padding, defaults and columns that read the same field add more than %d MB to the record", ingest.MaxRepeatedBytes>>20)
+var reasonGrowth = fmt.Sprintf("padding, defaults, exponents and columns that read the same field add more than %d MB to the record",
+	ingest.MaxRepeatedBytes>>20)
 
 // add counts n bytes, and reports whether the current record is within its limit. g may be nil.
 func (g *growth) add(n int) bool {

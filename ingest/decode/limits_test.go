@@ -2,12 +2,14 @@ package decode
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -54,7 +56,6 @@ func TestExponentsInNestedArraysAreLimited(t *testing.T) {
 		`[[1e300, -2.5E-30]]`: 1,
 		`[[9e131000]]`:        0,
 		`"{{9e13\\1000}}"`:    0,
-		"[[" + strings.Repeat("1e399,", 50_000) + "1]]": 0,
 	} {
 		if out := decodeAll(d, `{"a":`+array+"}"); out.Rows.N != wantRows {
 			t.Errorf("%.30s: got %d rows", array, out.Rows.N)
@@ -101,5 +102,39 @@ func TestExactKeysAreFoundInOnePass(t *testing.T) {
 	changed := []byte(`{"a":1}`)
 	if d.aliased(&d.root, d.root.folded["b"], 1, changed, 0) != nil || d.aliased(&d.root, d.root.folded["a"], 1, changed, 0) == nil {
 		t.Error("the object was scanned again")
+	}
+}
+
+func gridOf(id schema.TypeID) schema.Field {
+	return schema.Field{Name: "a", Type: schema.NestedOf(schema.Type{ID: id, List: true, More: 1})}
+}
+
+func TestNestedArraysAreCharged(t *testing.T) {
+	for _, id := range []schema.TypeID{schema.TypeJSONB, schema.TypeNumeric} {
+		for size, want := range map[int64]error{1 << 20: resource.ErrScopeEvicted, 64 << 20: nil} {
+			pool, grown := resource.NewPool(size), 0
+			ctx, cancel := pool.WithScope(t.Context(), "")
+			defer cancel()
+			d := newJSON(t, Options{Scope: func() context.Context { return ctx }, Reserve: func(n int) bool { grown += n; return true }}, gridOf(id))
+			out := decodeAll(d, `{"a":[[`+strings.Repeat("1e399,", 5000)+"1]]}")
+			if !errors.Is(context.Cause(ctx), want) || pool.Used() != 0 || want == nil && (out.Rows.N != 1 || grown < 5000*390) {
+				t.Errorf("%v in %d bytes: got %v, %d rows, a growth of %d, and %d bytes in use", id, size, context.Cause(ctx), out.Rows.N, grown, pool.Used())
+			}
+		}
+	}
+}
+
+func TestNestedArraysHaveNoClock(t *testing.T) {
+	for _, id := range []schema.TypeID{schema.TypeDate, schema.TypeTime, schema.TypeTimeTZ, schema.TypeTimestamp, schema.TypeTimestampTZ} {
+		if out := decodeAll(newJSON(t, Options{}, gridOf(id)), `{"a":[["now"]]}`); out.Rows.N != 0 {
+			t.Errorf("%v accepts now", id)
+		}
+	}
+}
+
+func TestSurplusDimensionsAreNotScanned(t *testing.T) {
+	d, array := newJSON(t, Options{}, gridOf(schema.TypeText)).(*jsonDecoder), strings.Repeat("[", 200)+strings.Repeat("]", 200)
+	if literal := d.targets[0].appendArrayLiteral(nil, []byte(array), 0); len(literal) > 20 || decodeAll(d, `{"a":`+array+"}").Rows.N != 0 {
+		t.Errorf("got the literal %s", literal)
 	}
 }

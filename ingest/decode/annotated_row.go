@@ -59,14 +59,21 @@ func (d *jsonDecoder) annotatedRow(b []byte, i, depth int) int {
 		if note == nil {
 			return true
 		}
+		if len(note) == 0 {
+			return false
+		}
 		if note[0] == '"' { // the value in PostgreSQL's text format
 			value = append([]byte{tagCell}, note...)
+			annotation[string(key)] = note[:0] // a duplicate key would only copy and convert the same value again
 		}
 		for _, t := range d.targets {
 			if strings.TrimPrefix(t.name, nullProbePrefix) == string(key) { // the column or its null probe
 				d.assigned = append(d.assigned, assignedValue{t, value})
 			}
 		}
-		return len(d.assigned) == before
+		if keep = len(d.assigned) == before; keep {
+			delete(annotation, string(key))
+		}
+		return keep
 	})
 }

@@ -27,3 +27,12 @@ func TestAnnotationsNeedAnExport(t *testing.T) {
 	expect(t, decodeAll(d, `{"$alluvium":{"tenant":true},"tenant":"other","meta":{"tenant":"own"}}`),
 		"#0 the record is a row of an export; load it with alluvium ingest, or over HTTP with exported=true")
 }
+
+func TestDuplicateKeysDoNotCopyTheAnnotation(t *testing.T) {
+	d := newJSON(t, Options{Exported: true}, schema.Field{Name: "v", Type: schema.Int32},
+		schema.Field{Name: "extra", Type: schema.JSONB, Path: schema.UnknownFieldsPath})
+	expect(t, decodeAll(d, `{"$alluvium":{"v":"1","w":"2"},"v":3,"w":4,"v":5,"w":6}`), `1,{"w": 6}`)
+	if n := len(d.(*jsonDecoder).assigned); n != 1 {
+		t.Errorf("got %d copies", n)
+	}
+}

@@ -133,8 +133,8 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string) {
 		} else if reason = r.in.fill(t, to.beginValue(), depth); reason != "" && r.d.beginMisfit(to) {
 			r.in.b = at
 			reason = r.unknown(t, depth)
-		} else {
-			reason = to.rejection(reason)
+		} else if reason = to.rejection(reason); reason == "" {
+			reason = to.addCopy(n)
 		}
 		if reason != "" {
 			return reason

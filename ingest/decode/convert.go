@@ -265,10 +265,14 @@ func (t *target) putJSON(raw []byte) string {
 		parser.Unchecked = t.unchecked
 		defer parser.Memory.Close()
 	}
-	var err error
-	if t.vec.Data, err = parser.Append(t.vec.Data, raw); err != nil {
+	data, err := parser.Append(t.vec.Data, raw)
+	if err != nil {
 		return err.Error()
 	}
+	if t.parser == nil && parser.Expanded() && !t.growth.add(max(len(data)-len(t.vec.Data)-len(raw), 0)) {
+		return reasonGrowth
+	}
+	t.vec.Data = data
 	t.vec.AppendBytes(nil)
 	return ""
 }

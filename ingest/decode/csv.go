@@ -17,10 +17,13 @@ import (
 type csvRows struct {
 	d *jsonDecoder
 	schema.RecordFormat
-	columns   [][]*target // destination columns of each CSV field, in header order
-	names     []string    // column names from the header
+	columns   []*node  // destination of each CSV field, in header order
+	names     []string // column names from the header
 	tokenizer *csvtext.Tokenizer
 }
+
+// unreadField stands for a CSV field that no column reads.
+var unreadField = &node{}
 
 func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	d, err := newDecoder(s, opt)
@@ -52,11 +55,7 @@ func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 		return nil, err.Error()
 	}
 	for _, n := range r.d.matchNames(&r.d.root, r.names) {
-		var targets []*target
-		if n != nil {
-			targets = n.targets
-		}
-		r.columns = append(r.columns, targets)
+		r.columns = append(r.columns, cmp.Or(n, unreadField))
 	}
 	return rest, csvSyntaxErrors[status]
 }
@@ -102,18 +101,22 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 		if cells++; cells > len(r.columns) {
 			return true
 		}
-		if root := &r.d.root; len(r.columns[cells-1]) == 0 && r.d.beginUnknown(root, r.names[cells-1]) {
+		n := r.columns[cells-1]
+		if root := &r.d.root; len(n.targets) == 0 && r.d.beginUnknown(root, r.names[cells-1]) {
 			if r.isNull(cell.Text, cell.Quoted) {
 				root.at.unknown = append(root.at.unknown, jsonNull...)
 			} else {
 				root.at.unknown = AppendQuoted(root.at.unknown, cell.Text)
 			}
 		}
-		for _, t := range r.columns[cells-1] {
+		for _, t := range n.targets {
 			misfit := r.put(t.beginValue(), cell.Text, cell.Quoted)
 			if root := r.d.root.at; misfit != "" && r.d.beginMisfit(t) {
 				root.unknown = AppendQuoted(root.unknown, cell.Text)
-			} else if reason = t.rejection(misfit); reason != "" {
+			} else if reason = t.rejection(misfit); reason == "" {
+				reason = t.addCopy(n)
+			}
+			if reason != "" {
 				return false
 			}
 		}

@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -408,7 +409,7 @@ func (dbz *debezium) value(b []byte, typ *connectType, n *node) (reason string) 
 	}
 	for _, t := range n.targets {
 		if reason == "" {
-			reason = t.rejection(dbz.fill(t.beginValue(), b, typ))
+			reason = cmp.Or(t.rejection(dbz.fill(t.beginValue(), b, typ)), t.addCopy(n))
 		}
 	}
 	return reason

@@ -28,6 +28,7 @@ type Filler struct {
 	e      *target // appends single values: t itself, or t.elem if the column is a list
 	inList bool
 	buf    []byte
+	growth growth // of the current list, if there is no decoder
 }
 
 // NewFiller returns a Filler for f, or an error if its type is unsupported. It ignores FromArrival
@@ -38,6 +39,9 @@ func NewFiller(f *schema.Field, opt Options) (*Filler, error) {
 	t, err := newTarget(&field, opt)
 	if err != nil {
 		return nil, fmt.Errorf("field %q: %w", f.Name, err)
+	}
+	if t.elem != nil {
+		t.elem.growth = &t.filler.growth
 	}
 	return t.filler, nil
 }
@@ -72,9 +76,12 @@ func (f *Filler) Document(b []byte) string {
 	}
 	if !f.List() || f.inList {
 		d.scalar(b, i, f.e, 0)
-	} else if d.list(b, i, f.t, 0) < 0 {
+		return d.ErrMsg
+	}
+	if d.list(b, i, f.t, 0) < 0 {
 		f.Truncate(f.Len())
 	}
+	f.growth.record = 0
 	return d.ErrMsg
 }
 
@@ -101,7 +108,7 @@ func (f *Filler) BeginList() { f.inList = true }
 
 // EndList completes the current list, or discards it if there is a reason to reject an element. It returns reason.
 func (f *Filler) EndList(reason string) string {
-	f.inList = false
+	f.inList, f.growth.record = false, 0
 	if v := f.t.vec; reason == "" {
 		v.Offsets = append(v.Offsets, uint32(v.Elems.N))
 		v.N++

@@ -55,3 +55,12 @@ func (t *target) copyBytes(value []byte) int {
 	}
 	return len(value) + valueBytes*bytes.Count(value, []byte(","))
 }
+
+// addCopy counts the value at n that t has just received through its Filler, unless it is the value's first use.
+// It returns a rejection reason, or "".
+func (t *target) addCopy(n *node) string {
+	if t == n.targets[0] && len(n.children) == 0 || t.growth.add(RangeBytes(t.vec, t.at.row, t.vec.N)) {
+		return ""
+	}
+	return t.name + ": " + reasonGrowth
+}

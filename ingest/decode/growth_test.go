@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestGrowthIsLimited(t *testing.T) {
@@ -32,5 +33,40 @@ func TestGrowthIsLimited(t *testing.T) {
 func TestDeepPathIsRejected(t *testing.T) {
 	if _, err := parseSteps("$" + strings.Repeat(".a", maxPathSteps+1)); err == nil {
 		t.Error("the path was accepted")
+	}
+}
+
+func TestCopiesCountInEveryFormat(t *testing.T) {
+	text := strings.Repeat("x", 1<<17)
+	for format, record := range map[string]string{
+		"csv":  "a\n" + text,
+		"avro": string(avro(text)),
+		"debezium": `{"schema":{"type":"struct","fields":[{"field":"after","type":"struct",
+			"fields":[{"field":"a","type":"string","name":"io.debezium.data.Json"}]}]},
+			"payload":{"op":"c","before":null,"after":{"a":"` + text + `"}}}`,
+	} {
+		grown := 0
+		opt := Options{Reserve: func(n int) bool { grown += n; return true }}
+		opt.Format.Schema = `{"type":"record","name":"R","fields":[{"name":"a","type":"string"}]}`
+		d := decoderOf(t, format, opt, schema.Field{Name: "a", Type: schema.Text}, schema.Field{Name: "b", Type: schema.Text, Path: "a"})
+		if out := decodeAll(d, record); out.Rows.N != 1 || grown/len(text) != 1 {
+			t.Errorf("%s: got %d rows and a growth of %d bytes", format, out.Rows.N, grown)
+		}
+	}
+}
+
+func TestFillerLimitsEachList(t *testing.T) {
+	testutil.Slow(t)
+	for _, typ := range []schema.Type{{ID: schema.TypeChar, Length: 1000}, schema.JSONB} {
+		f, err := NewFiller(&schema.Field{Type: typ.AsList()}, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if reason := f.ListCell([]byte(strings.Repeat("1e999;", 70_000)), 0); reason != reasonGrowth {
+			t.Errorf("%v: got %q for a long list", typ, reason)
+		}
+		if reason := f.ListCell([]byte("1e999"), 0); reason != "" {
+			t.Errorf("%v: got %q for the next list", typ, reason)
+		}
 	}
 }

@@ -77,7 +77,7 @@ type target struct {
 	// without a decoder (see NewFiller).
 	parser *jsonb.Parser
 	scope  *scope // nil for a list, whose elements have the scope
-	// growth is shared by the columns of a decoder. It is nil without a decoder.
+	// growth is shared by the columns of a decoder. Without a decoder, only the elements of a list have one.
 	growth *growth
 }
 

@@ -52,20 +52,26 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 		}
 		r.addsDefaults = avroschema.Resolve(t, reader)
 	}
-	if d.changes != nil {
+	if d.avroPlanSteps = 0; d.changes != nil {
 		r.envelope = d.planEnvelope(t)
 	}
 	if r.envelope == nil {
 		r.root = d.planAvro(t, &d.root)
 	}
+	if d.avroPlanSteps > maxAvroPlanSteps {
+		return nil, fmt.Errorf("the table's paths visit more than %d fields and union branches of the Avro schema", maxAvroPlanSteps)
+	}
 	return r, nil
 }
+
+// maxAvroPlanSteps limits the size of a plan. With a union of recursive records, each key of a path multiplies it.
+const maxAvroPlanSteps = 1 << 19
 
 // planAvro builds the plan for decoding Avro type t into the columns at and below n. It terminates
 // even if t is recursive, because the tree of column paths is finite.
 func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 	s := avroStep{typ: t, node: n}
-	if n == nil {
+	if d.avroPlanSteps++; n == nil || d.avroPlanSteps > maxAvroPlanSteps {
 		return s
 	}
 	for _, o := range t.Options {

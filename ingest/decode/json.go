@@ -68,6 +68,8 @@ type jsonDecoder struct {
 	// changes decodes Debezium change events. It is nil for other record formats.
 	changes *debezium
 	avro    schema.AvroResolution
+	// avroPlanSteps is the size of the plan that planAvro is building.
+	avroPlanSteps int
 
 	assigned []assignedValue // see splitRow
 	file     fileBinding     // describes the file that the current record comes from

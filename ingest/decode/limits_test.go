@@ -138,3 +138,14 @@ func TestSurplusDimensionsAreNotScanned(t *testing.T) {
 		t.Errorf("got the literal %s", literal)
 	}
 }
+
+func TestAvroPlanIsBounded(t *testing.T) {
+	opt := Options{Format: schema.RecordFormat{Schema: `{"type":"record","name":"A","fields":[{"name":"a","type":
+		["null","A",{"type":"record","name":"B","fields":[{"name":"a","type":["null","A","B"]}]}]}]}`}}
+	for depth, valid := range map[int]bool{8: true, 18: false} {
+		s := &schema.Schema{Fields: []schema.Field{{Name: "v", Type: schema.Text, Path: "$" + strings.Repeat(".a", depth)}}}
+		if _, err := New("avro", s, opt); (err == nil) != valid {
+			t.Errorf("depth %d: got %v", depth, err)
+		}
+	}
+}

@@ -370,7 +370,7 @@ func TestTimesOutOfRange(t *testing.T) {
 		v := column.New(nativeType(leaf.Physical), 2)
 		v.Append(column.Value{I: valid})
 		v.Append(column.Value{I: invalid})
-		if _, bad := c.Convert(v); bad.Get(0) || !bad.Get(1) {
+		if _, bad, _ := c.Convert(v, &memoryBudget{}); bad.Get(0) || !bad.Get(1) {
 			t.Errorf("%d and %d as %s: the rejected values are %b", valid, invalid, typ, bad)
 		}
 	}

@@ -23,7 +23,7 @@ type csvReader struct {
 	opt    Options
 	names  []string // the column names; nil if the file is empty
 	fields [][]int  // table fields that read each file column
-	length int      // size of the current record in bytes
+	length int      // size of the current record in bytes, or that of its values if they are larger
 	// sawQuotes is set once a tab-separated file has had a quoted cell.
 	sawQuotes bool
 }
@@ -126,15 +126,21 @@ func (r *csvReader) addRow() error {
 	if r.trim(len(r.fields)); len(r.Fields) != len(r.fields) {
 		return r.rows.corrupt("found %d fields, but the header has %d", len(r.Fields), len(r.fields))
 	}
+	decoded, limit := 0, r.in.decodedLimit()
 	for i, fields := range r.fields {
 		for _, f := range fields {
+			before := r.rows.fillers[f].Bytes()
 			if reason := r.rows.fillers[f].Tolerate(r.cell(f, r.Fields[i].Text, r.Fields[i].Quoted)); reason != "" {
 				if err := r.rows.reject(f, reason); err != nil {
 					return err
 				}
 			}
+			if decoded += r.rows.fillers[f].Bytes() - before; decoded > limit {
+				return &Error{Path: r.in.Path, Row: r.rows.row, Err: tooLarge("a row", limit)}
+			}
 		}
 	}
+	r.length = max(r.length, decoded)
 	r.rows.endRow()
 	return nil
 }

@@ -69,14 +69,14 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 
 // values returns the current page's values converted to the field's type. For a dictionary-encoded
 // page, it returns the converted dictionary instead.
-func (r *chunkReader) values() (*column.Vector, column.Bitmap) {
+func (r *chunkReader) values() (_ *column.Vector, _ column.Bitmap, err error) {
 	if !r.pages.ByID {
-		return r.conv.Convert(&r.pages.Native)
+		return r.conv.Convert(&r.pages.Native, r.pages.Budget)
 	}
 	if r.dict == nil {
-		r.dict, r.badDictValues = r.conv.Convert(r.pages.Dict)
+		r.dict, r.badDictValues, err = r.conv.Convert(r.pages.Dict, r.pages.Budget)
 	}
-	return r.dict, r.badDictValues
+	return r.dict, r.badDictValues, err
 }
 
 // flat emits the requested rows of a page of non-repeated values.
@@ -90,7 +90,10 @@ func (r *chunkReader) flat() error {
 	if lo >= hi {
 		return nil
 	}
-	values, bad := r.values()
+	values, bad, err := r.values()
+	if err != nil {
+		return err
+	}
 	e := column.Encoded{N: n, Values: values}
 	switch {
 	case d.Present < n:

@@ -34,15 +34,17 @@ func (c *parquetConverter) Init(l *parquetLeaf, f *schema.Field, opt decode.Opti
 
 // Convert converts v to the field's element type. The result may alias v, but does not overwrite
 // earlier results. The bitmap marks the values that could not be converted, and is nil if there are
-// none.
-func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bitmap) {
+// none. What the conversion adds to the values, such as padding, must fit in budget.
+func (c *parquetConverter) Convert(v *column.Vector, budget *memoryBudget) (*column.Vector, column.Bitmap, error) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
-			return out, nil
+			return out, nil, nil
 		}
 	}
 	c.filler.Reset()
 	var bad column.Bitmap
+	input, reserved := decode.VectorBytes(v), 0
+	defer func() { budget.Release(reserved) }()
 	for i := range v.N {
 		if c.leaf.Logical.put(c.filler, v, i) != "" {
 			if bad == nil {
@@ -52,12 +54,18 @@ func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bit
 			c.filler.Truncate(i)
 			c.filler.Null() // a placeholder, which Init allows
 		}
+		if n := 2*(c.filler.Bytes()-input) - reserved; n > targetBatchBytes { // twice, for the copy below
+			if err := budget.Reserve(n); err != nil {
+				return nil, nil, err
+			}
+			reserved += n
+		}
 	}
 	// Copy the values, because a converted dictionary stays in use while later pages are converted.
 	out := column.New(c.elem, 0)
 	out.Extend(c.filler.Finish())
 	out.Nulls = nil
-	return out, bad
+	return out, bad, nil
 }
 
 // Reason explains why Convert rejected value i of v. It repeats the conversion, because storing a

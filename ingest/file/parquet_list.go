@@ -37,7 +37,10 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		} else if !ok {
 			break
 		}
-		values, bad := r.values()
+		values, bad, err := r.values()
+		if err != nil {
+			return err
+		}
 		present := 0
 		for i, rep := range d.Reps {
 			def := int(d.Defs[i])

@@ -1,11 +1,14 @@
 package file
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -38,6 +41,28 @@ func TestPaddingIsChargedToParquetPages(t *testing.T) {
 		budget := memory.NewBudget(limit)
 		if _, _, err := c.Convert(page, budget); (err == nil) != fits || budget.used != 0 {
 			t.Errorf("a budget of %d bytes: got %v, and %d bytes are still reserved", limit, err, budget.used)
+		}
+	}
+}
+
+func TestShortageOfMemoryRejectsNoRow(t *testing.T) {
+	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.NestedOf(schema.Type{ID: schema.TypeJSONB, List: true, More: 1})}}}
+	array := `"{{` + strings.Repeat("1e999,", 2000) + `1}}"`
+	for format, text := range map[Format]string{CSV: "a\n" + array, JSON: `{"a":` + array + "}"} {
+		for _, lenient := range []bool{false, true} {
+			ctx, cancel := resource.NewPool(1<<20).WithScope(t.Context(), "")
+			defer cancel()
+			r, err := Open(ctx, Input{Path: writeTemp(t, "rows", []byte(text)), Format: format, Bytes: int64(len(text))}, s, Options{
+				Decode:   decode.Options{Lenient: lenient, Scope: func() context.Context { return ctx }},
+				Rejected: func(e *Error) { t.Error(e) },
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer r.Close()
+			if _, err := r.Next(ctx); !errors.Is(err, resource.ErrScopeEvicted) {
+				t.Errorf("%v, lenient %v: got %v", format, lenient, err)
+			}
 		}
 	}
 }

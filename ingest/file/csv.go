@@ -112,7 +112,7 @@ func (r *csvReader) Next(ctx context.Context) (*column.Batch, error) {
 		if !ok {
 			break
 		}
-		if err := r.addRow(); err != nil {
+		if err := r.addRow(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -122,7 +122,7 @@ func (r *csvReader) Next(ctx context.Context) (*column.Batch, error) {
 	return r.rows.finish()
 }
 
-func (r *csvReader) addRow() error {
+func (r *csvReader) addRow(ctx context.Context) error {
 	if r.trim(len(r.fields)); len(r.Fields) != len(r.fields) {
 		return r.rows.corrupt("found %d fields, but the header has %d", len(r.Fields), len(r.fields))
 	}
@@ -130,8 +130,8 @@ func (r *csvReader) addRow() error {
 	for i, fields := range r.fields {
 		for _, f := range fields {
 			before := r.rows.fillers[f].Bytes()
-			if reason := r.rows.fillers[f].Tolerate(r.cell(f, r.Fields[i].Text, r.Fields[i].Quoted)); reason != "" {
-				if err := r.rows.reject(f, reason); err != nil {
+			if reason := r.cell(f, r.Fields[i].Text, r.Fields[i].Quoted); reason != "" {
+				if err := r.rows.reject(ctx, f, reason); err != nil {
 					return err
 				}
 			}

@@ -185,8 +185,14 @@ func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to
 type rejectFunc func(row int64, reason string) error
 
 func (p *ParquetFile) readColumn(
-	ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc,
+	ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, invalid rejectFunc,
 ) error {
+	reject := func(row int64, reason string) error {
+		if err := context.Cause(ctx); err != nil { // the value may be valid (see decode.Options.Scope)
+			return err
+		}
+		return invalid(row, reason)
+	}
 	if v := p.cols[field].defaultValue; v != nil {
 		f = fillNulls(v, f)
 	}

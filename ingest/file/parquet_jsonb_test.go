@@ -1,7 +1,6 @@
 package file
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -30,7 +29,7 @@ func TestParquetChargesJSONB(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer r.Close()
-		if _, err := r.Next(ctx); !errors.Is(context.Cause(ctx), want) || (err == nil) != (want == nil) || pool.Used() != 0 {
+		if _, err := r.Next(ctx); !errors.Is(err, want) || pool.Used() != 0 {
 			t.Errorf("a pool of %d bytes: got %v, and %d bytes are still reserved", size, err, pool.Used())
 		}
 	}

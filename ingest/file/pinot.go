@@ -241,7 +241,7 @@ func (r *pinotReader) Next(ctx context.Context) (*column.Batch, error) {
 		held := 0
 		for i := range r.columns {
 			c := &r.columns[i]
-			n, err := r.read(c)
+			n, err := r.read(ctx, c)
 			if err != nil {
 				return nil, err
 			}
@@ -260,7 +260,7 @@ func (r *pinotReader) Next(ctx context.Context) (*column.Batch, error) {
 }
 
 // read appends c's value for the current row and returns its size in bytes.
-func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
+func (r *pinotReader) read(ctx context.Context, c *pinotColumn) (size int, err error) {
 	values, null, err := c.cursor.Next()
 	if err != nil {
 		return 0, segmentError(r.rows.in, c.Name, r.rows.row, err)
@@ -280,8 +280,8 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	default:
 		reason = r.put(f, c.Type, values[0])
 	}
-	if f.Tolerate(reason) != "" {
-		err = r.rows.reject(c.field, reason)
+	if reason != "" {
+		err = r.rows.reject(ctx, c.field, reason)
 	}
 	return size + 4*len(values), err // each value also needs a 4-byte offset
 }

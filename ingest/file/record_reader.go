@@ -131,6 +131,9 @@ func (r *recordReader) next(ctx context.Context) (*column.Batch, error) {
 		n /= 2
 		r.fitted = n
 	}
+	if err := context.Cause(ctx); err != nil { // valid records may have been rejected
+		return nil, err
+	}
 	r.todo, r.fitted = r.todo[n:], max(r.fitted, n)
 	for _, x := range r.out.Rejected {
 		e := r.errorOf(x)

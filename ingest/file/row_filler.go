@@ -1,6 +1,7 @@
 package file
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -64,8 +65,15 @@ func (r *rowFiller) finish() (_ *column.Batch, err error) {
 	return &r.batch, nil
 }
 
-// reject reports and skips the current row, or returns an error if Options.Rejected is not set.
-func (r *rowFiller) reject(field int, reason string) error {
+// reject handles an invalid value. Unless the field tolerates it, reject reports and skips the current row, or
+// returns an error if Options.Rejected is not set.
+func (r *rowFiller) reject(ctx context.Context, field int, reason string) error {
+	if err := context.Cause(ctx); err != nil { // the value may be valid (see decode.Options.Scope)
+		return err
+	}
+	if r.fillers[field].Tolerate(reason) == "" {
+		return nil
+	}
 	if r.rejected == nil {
 		return r.mismatchError(field, reason)
 	}

@@ -149,3 +149,12 @@ func TestAvroPlanIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestMongoWrappersAreShallow(t *testing.T) {
+	deep := func(n int, value string) string {
+		return strings.Repeat(`{"$date":`, n) + value + strings.Repeat("}", n)
+	}
+	if got := MongoID([]byte(strconv.Quote(deep(200, `"{}"`)))); string(got) != deep(198, `"{}"`) {
+		t.Errorf("more than two levels were searched for a wrapper: %s", got)
+	}
+}

@@ -21,7 +21,7 @@ func (dbz *debezium) mongoDocument(text []byte) (reason string) {
 	if text = bytes.TrimSpace(text); !isObject(text) || d.Skip(text, 0, 0) != len(text) {
 		return "the document in the change event is not a valid JSON object"
 	}
-	return dbz.value(appendPlainJSON(nil, &d.Scanner, text), nil, &d.root)
+	return dbz.value(appendPlainJSON(nil, text), nil, &d.root)
 }
 
 // MongoID returns the _id of a document as plain JSON. id is the member "id" of a record key from Debezium's
@@ -29,7 +29,7 @@ func (dbz *debezium) mongoDocument(text []byte) (reason string) {
 func MongoID(id []byte) []byte {
 	s := &jsonscan.Scanner{MaxDepth: DefaultMaxDepth}
 	if text := bytes.TrimSpace(stringOf(id)); len(text) > 0 && s.Skip(text, 0, 0) == len(text) {
-		return appendPlainJSON(nil, s, text)
+		return appendPlainJSON(nil, text)
 	}
 	return id
 }
@@ -43,35 +43,29 @@ func stringOf(value []byte) []byte {
 }
 
 // appendPlainJSON appends a valid value in Extended JSON without its type wrappers.
-func appendPlainJSON(dst []byte, s *jsonscan.Scanner, value []byte) []byte {
-	if value[0] != '{' && value[0] != '[' || !bytes.Contains(value, []byte(`"$`)) {
-		return append(dst, value...)
+func appendPlainJSON(dst, value []byte) []byte {
+	// A wrapper has at most two levels. Looking no deeper keeps the time linear.
+	s := &jsonscan.Scanner{MaxDepth: 2}
+	copied := 0
+	for i := 0; i < len(value); i++ {
+		switch value[i] {
+		case '"':
+			i = s.Skip(value, i, 0) - 1
+		case '{':
+			if end := s.Skip(value, i, 0); end >= 0 {
+				if plain := unwrapBSON(s, value[i:end]); plain != nil {
+					dst = append(append(dst, value[copied:i]...), plain...)
+					copied, i = end, end-1
+				}
+			}
+		}
 	}
-	if plain := unwrapBSON(s, value); plain != nil {
-		return append(dst, plain...)
-	}
-	dst = append(dst, value[0])
-	if value[0] == '[' {
-		s.EachElement(value, func(element []byte) string {
-			dst = append(appendPlainJSON(dst, s, element), ',')
-			return ""
-		})
-	} else {
-		s.Members(value, 0, func(key, member []byte) bool {
-			dst = append(appendPlainJSON(append(AppendQuoted(dst, key), ':'), s, member), ',')
-			return true
-		})
-	}
-	dst[len(dst)-1] = value[len(value)-1] // replace the last comma
-	return dst
+	return append(dst, value[copied:]...)
 }
 
 // unwrapBSON returns the plain form of a type wrapper: a number, an object ID as a string, a date in ISO 8601, a
-// UUID in its usual form, or other binary data in hexadecimal. It returns nil for any other value.
+// UUID in its usual form, or other binary data in hexadecimal. It returns nil for any other object.
 func unwrapBSON(s *jsonscan.Scanner, value []byte) (plain []byte) {
-	if value[0] != '{' {
-		return nil
-	}
 	s.Members(value, 0, func(key, member []byte) bool {
 		switch string(key) {
 		case "$oid":
@@ -81,7 +75,7 @@ func unwrapBSON(s *jsonscan.Scanner, value []byte) (plain []byte) {
 				plain = member // NaN or an infinity
 			}
 		case "$date":
-			plain = appendPlainJSON(nil, s, member)
+			plain = appendPlainJSON(nil, member)
 			if millis, ok := parseInt(plain); ok {
 				plain = time.UnixMilli(millis).UTC().AppendFormat(nil, `"2006-01-02T15:04:05.999Z"`)
 			}

@@ -158,3 +158,15 @@ func TestMongoWrappersAreShallow(t *testing.T) {
 		t.Errorf("more than two levels were searched for a wrapper: %s", got)
 	}
 }
+
+func TestOwnColumnsTakeLinearTime(t *testing.T) {
+	s, names := &schema.Schema{}, make([]string, 1000)
+	for i := range 100 {
+		names[i] = "c" + strconv.Itoa(i)
+		s.Fields = append(s.Fields, schema.Field{Name: names[i], Type: schema.Int32, Path: "x." + names[i]})
+	}
+	row := CSVRow(names)
+	if n := testing.AllocsPerRun(1, func() { WithOwnColumns(s, row) }); n > 10_000 {
+		t.Errorf("got %v allocations", n)
+	}
+}

@@ -15,16 +15,43 @@ import (
 //   - no column both matches the first key of the path and can contain the rest of the path;
 //   - for the field that collects unknown fields, every column has the name of a field.
 //
-// If the input looks like an export (see isExport), every field reads the column of its own name.
+// If the input looks like an export, every field reads the column of its own name. The columns of an export are
+// exactly the fields of s, although the paths of s would ignore one of them. With the path y for the field x, the
+// columns x and y are an export, and y alone is not.
 //
 // WithOwnColumns does not modify s. row is nil if the input declares no type.
 func WithOwnColumns(s *schema.Schema, row *ingest.ValueType) *schema.Schema {
-	out, exported := s, row != nil && isExport(s, row.Fields)
+	if row == nil || !slices.ContainsFunc(s.Fields, func(f schema.Field) bool { return f.Path != "" }) {
+		return s
+	}
+	// Both maps have an entry for everything that a field looks for, which becomes true if the input has it.
+	own, found := map[string]bool{}, map[columnPattern]bool{}
+	for i := range s.Fields {
+		own[s.Fields[i].Name] = false
+		for _, p := range patternsOfField(&s.Fields[i]) {
+			found[p] = false
+		}
+	}
+	ignored := false
+	for _, c := range row.Fields {
+		patterns, read := patternsOfColumn(c), false
+		if _, ok := own[c.Name]; ok {
+			own[c.Name] = true
+		} else {
+			patterns = append(patterns, columnPattern{kind: unknownColumn})
+		}
+		for _, p := range patterns {
+			if _, ok := found[p]; ok {
+				found[p], read = true, true
+			}
+		}
+		ignored = ignored || !read
+	}
+	exported := ignored && slices.EqualFunc(s.Fields, row.Fields, func(f schema.Field, c ingest.FieldType) bool { return f.Name == c.Name })
+	out := s
 	for i := range s.Fields {
 		f := &s.Fields[i]
-		own := func(c ingest.FieldType) bool { return c.Name == f.Name }
-		read := func(c ingest.FieldType) bool { return pathReads(s, f, c) }
-		if f.Path == "" || row == nil || !slices.ContainsFunc(row.Fields, own) || !exported && slices.ContainsFunc(row.Fields, read) {
+		if f.Path == "" || !own[f.Name] || !exported && slices.ContainsFunc(patternsOfField(f), func(p columnPattern) bool { return found[p] }) {
 			continue
 		}
 		if out == s {
@@ -33,18 +60,6 @@ func WithOwnColumns(s *schema.Schema, row *ingest.ValueType) *schema.Schema {
 		out.Fields[i].Path = ""
 	}
 	return out
-}
-
-// isExport reports whether columns are exactly the fields of s, although the paths of s would ignore one
-// of them. With the path y for the field x, the columns x and y are an export, and y alone is not.
-func isExport(s *schema.Schema, columns []ingest.FieldType) bool {
-	ignored := func(c ingest.FieldType) bool {
-		return !slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
-			return f.Path == "" && f.Name == c.Name || f.Path != "" && pathReads(s, &f, c)
-		})
-	}
-	return slices.EqualFunc(s.Fields, columns, func(f schema.Field, c ingest.FieldType) bool { return f.Name == c.Name }) &&
-		slices.ContainsFunc(columns, ignored)
 }
 
 // bindOwnColumns applies WithOwnColumns to the current file of a decoder that reads many files, as in
@@ -75,29 +90,67 @@ func (d *jsonDecoder) rowWithOwnColumns(b []byte, i, depth int) int {
 	})
 }
 
-// pathReads reports whether the path of f can find a value in column c.
-func pathReads(s *schema.Schema, f *schema.Field, c ingest.FieldType) bool {
-	if f.Path == schema.UnknownFieldsPath {
-		return s.Index(c.Name) < 0
+// columnPattern describes the input columns in which a path can find a value. Patterns are map keys, because
+// comparing each path with each column of a long header is too slow.
+type columnPattern struct {
+	kind    columnKind
+	name    string
+	anyCase bool // name is in lower case (see NameMatches)
+}
+
+type columnKind uint8
+
+const (
+	namedColumn columnKind = iota // of any type
+	objectColumn
+	arrayColumn
+	arrayOfArraysColumn
+	unknownColumn // has the name of no field
+)
+
+// patternsOfField returns the patterns of the columns that f reads.
+func patternsOfField(f *schema.Field) []columnPattern {
+	pattern := func(kind columnKind, key string) columnPattern {
+		if isFolded(key) {
+			return columnPattern{kind, strings.ToLower(key), true}
+		}
+		return columnPattern{kind, key, false}
 	}
 	steps, err := pathSteps(f)
-	if err != nil {
-		return true // the decoder reports the invalid path
+	switch keys := slices.Concat(steps...); {
+	case f.Path == schema.UnknownFieldsPath:
+		return []columnPattern{{kind: unknownColumn}}
+	case f.Path == "" || err != nil: // the decoder reports an invalid path
+		return []columnPattern{{name: f.Name}}
+	case len(keys) == 0:
+		return nil
+	case len(keys) > 1:
+		return []columnPattern{pattern(objectColumn, keys[0]), pattern(namedColumn, strings.Join(keys, "."))}
+	case len(steps) == 1:
+		return []columnPattern{pattern(namedColumn, keys[0])}
+	case f.Type.List: // unnesting removes a dimension
+		return []columnPattern{pattern(arrayOfArraysColumn, keys[0])}
+	default:
+		return []columnPattern{pattern(arrayColumn, keys[0])}
 	}
-	inner := c.Type
-	for inner.Elem != nil {
+}
+
+// patternsOfColumn returns the patterns that c matches by its name and type.
+func patternsOfColumn(c ingest.FieldType) (patterns []columnPattern) {
+	inner, dimensions := c.Type, 0
+	for ; inner.Elem != nil; dimensions++ {
 		inner = inner.Elem
 	}
-	switch keys := slices.Concat(steps...); {
-	case len(keys) == 0:
-		return false
-	case !NameMatches(keys[0], c.Name):
-		return NameMatches(strings.Join(keys, "."), c.Name)
-	case len(keys) > 1:
-		return inner.Fields != nil || inner.Values != nil || inner.Unreadable != nil
+	add := func(kind columnKind, matches bool) {
+		if matches {
+			patterns = append(patterns, columnPattern{kind, c.Name, false}, columnPattern{kind, strings.ToLower(c.Name), true})
+		}
 	}
-	// Unnesting removes a dimension, so an array column needs an array of arrays.
-	return len(steps) == 1 || c.Type.Elem != nil && (!f.Type.List || c.Type.Elem.Elem != nil)
+	add(namedColumn, true)
+	add(objectColumn, inner.Fields != nil || inner.Values != nil || inner.Unreadable != nil)
+	add(arrayColumn, dimensions > 0)
+	add(arrayOfArraysColumn, dimensions > 1)
+	return patterns
 }
 
 // CSVRow returns the type of the rows of a CSV file with the given header.

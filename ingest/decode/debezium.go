@@ -27,9 +27,10 @@ type debezium struct {
 	strict  []*target       // columns in which an invalid value rejects the event, except in a delete
 	changes []ingest.Change // one entry per record of the current batch
 	// schemas caches embedded schemas by their text, which repeats in every event.
-	schemas map[string]*connectType
-	source  sourceInfo // of the current event
-	text    *Filler    // formats values that are stored inside a JSON array
+	schemas      map[string]*connectType
+	schemaValues int        // total size of schemas
+	source       sourceInfo // of the current event
+	text         *Filler    // formats values that are stored inside a JSON array
 }
 
 const (
@@ -370,12 +371,17 @@ func (dbz *debezium) schemaOf(text []byte) (typ *connectType, reason string) {
 	if typ = dbz.schemas[string(text)]; typ != nil {
 		return typ, ""
 	}
+	values := countSchemaValues(text)
+	if values > maxSchemaValues {
+		return nil, errLargeSchema.Error()
+	}
 	typ = &connectType{}
 	if err := json.Unmarshal(text, typ); err != nil {
 		return nil, "malformed schema in the change event: " + err.Error()
 	}
 	typ.index()
-	if len(dbz.schemas) == maxCachedSchemas {
+	if dbz.schemaValues += values; len(dbz.schemas) == maxCachedSchemas || dbz.schemaValues > maxSchemaValues {
+		dbz.schemaValues = values
 		clear(dbz.schemas)
 	}
 	dbz.schemas[string(text)] = typ

@@ -96,9 +96,23 @@ type jsonSchema struct {
 	OneOf      []*jsonSchema // an optional value is one of null and its type
 }
 
+// maxSchemaValues limits a Kafka Connect schema, in which a JSON value of 2 bytes can take over 100 once parsed.
+// A change event has about 20 values for each column of its source table.
+const maxSchemaValues = 1 << 18
+
+var errLargeSchema = fmt.Errorf("the schema has more than %d JSON values", maxSchemaValues)
+
+// countSchemaValues estimates the number of values in a JSON text. Long strings count as several.
+func countSchemaValues(text []byte) int {
+	return bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("{")) + len(text)/128
+}
+
 // parseJSONSchema returns the Kafka Connect schema that a JSON Schema describes. It ignores the parts that no
 // converter writes, such as boolean subschemas.
 func parseJSONSchema(text string) (*connectType, error) {
+	if countSchemaValues([]byte(text)) > maxSchemaValues {
+		return nil, errLargeSchema
+	}
 	var s jsonSchema
 	var foreign *json.UnmarshalTypeError
 	if err := json.Unmarshal([]byte(text), &s); err != nil && !errors.As(err, &foreign) {

@@ -170,3 +170,16 @@ func TestOwnColumnsTakeLinearTime(t *testing.T) {
 		t.Errorf("got %v allocations", n)
 	}
 }
+
+func TestEmbeddedSchemasAreBounded(t *testing.T) {
+	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "id", Type: schema.Int32})
+	rows := func(fields int) int {
+		return decodeAll(d, `{"schema":{"fields":[`+strings.Repeat("{},", fields)+`{}]},"payload":{"op":"c","after":{"id":1}}}`).Rows.N
+	}
+	if rows(70_000)+rows(70_001) != 2 || rows(140_000) != 0 {
+		t.Error("only the largest schema must be rejected")
+	}
+	if n := len(d.(*debezium).schemas); n != 1 {
+		t.Errorf("%d large schemas are cached", n)
+	}
+}

@@ -35,6 +35,7 @@ type protobufRows struct {
 	messages map[protoreflect.MessageDescriptor]*protoMessage
 	values   []protoValue // stack of the fields of the messages being read
 	json     JSONWriter
+	copied   int // bytes that merged has copied for the current record
 	// err is the first fault of the current record. From then on, all messages are empty.
 	err error
 	// last caches the latest record's message type, and lastIndex its encoded message index.
@@ -219,7 +220,7 @@ func (r *protobufRows) read(b []byte) (reason string) {
 func (r *protobufRows) fail(err error) { r.err = cmp.Or(r.err, err) }
 
 func (r *protobufRows) record(m *protoMessage, b []byte) (reason string) {
-	r.json.Buf, r.values = r.json.Buf[:0], r.values[:0]
+	r.json.Buf, r.values, r.copied = r.json.Buf[:0], r.values[:0], 0
 	root := &r.d.root
 	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct || r.d.keepsUnknown(root) {
 		// A column needs the whole record, so convert the message to JSON and decode that.
@@ -273,7 +274,7 @@ func (f *protoField) isScalar() bool {
 // put appends a top-level field to its columns.
 func (r *protobufRows) put(f wantedField, values []protoValue) (reason string) {
 	if f.to != nil {
-		if v := f.merged(values); v.wire == f.wire {
+		if v := r.merged(f.protoField, values); v.wire == f.wire {
 			return f.to.rejection(r.fill(f.protoField, v, f.to.beginValue()))
 		}
 	}
@@ -380,13 +381,16 @@ func (v *protoValue) consume(b []byte) (n int) {
 	return n
 }
 
+// maxProtoValues limits r.values, in which a field of 2 bytes takes 40. A packed list is one field.
+const maxProtoValues = 1 << 21
+
 // split pushes a message's fields onto r.values and returns them sorted by field number.
 func (r *protobufRows) split(m *protoMessage, b []byte, depth int) []protoValue {
 	if depth > r.d.MaxDepth {
 		r.fail(errors.New("a message is nested too deeply"))
 	}
-	if len(r.json.Buf) > maxTextBytes {
-		r.fail(errLongText)
+	if r.d.scope.canceled(len(b) + len(m.fields)) {
+		r.fail(errors.New(reasonCanceled))
 	}
 	from, sorted := len(r.values), true
 	for len(b) > 0 && r.err == nil {
@@ -399,6 +403,10 @@ func (r *protobufRows) split(m *protoMessage, b []byte, depth int) []protoValue 
 		if n < 0 {
 			r.fail(errors.New("a field is truncated or has an invalid wire type"))
 			break
+		}
+		if len(r.values) == maxProtoValues {
+			r.fail(fmt.Errorf("a message and its parents have more than %d fields", maxProtoValues))
+			return nil
 		}
 		sorted = sorted && (len(r.values) == from || r.values[len(r.values)-1].number <= v.number)
 		r.values, b = append(r.values, v), b[n:]
@@ -494,7 +502,7 @@ func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth 
 	case f.isMap:
 		r.entries(f, values, depth)
 	case !f.list:
-		r.value(f, f.merged(values), n, depth)
+		r.value(f, r.merged(f, values), n, depth)
 	case n != nil && len(n.targets) == 0:
 		r.list(f, values, n.items, depth)
 	default:
@@ -504,7 +512,7 @@ func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth 
 
 // merged returns the value of a non-repeated field. The last scalar wins, and occurrences of a message
 // are merged.
-func (f *protoField) merged(values []protoValue) protoValue {
+func (r *protobufRows) merged(f *protoField, values []protoValue) protoValue {
 	v := protoValue{wire: f.wire}
 	if len(values) > 0 {
 		v = values[len(values)-1]
@@ -514,6 +522,10 @@ func (f *protoField) merged(values []protoValue) protoValue {
 		for _, piece := range values {
 			if piece.wire != f.wire {
 				v.wire = piece.wire // the caller rejects the value
+			}
+			if r.copied += len(piece.b); r.copied > ingest.MaxRepeatedBytes { // each level of nesting makes another copy
+				r.fail(fmt.Errorf("merging the occurrences of its messages would take more than %d MB", ingest.MaxRepeatedBytes>>20))
+				break
 			}
 			v.b = append(v.b, piece.b...)
 		}
@@ -555,9 +567,9 @@ func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) {
 			quote = `"`
 		}
 		r.json.Buf = append(r.json.Buf, quote...)
-		r.value(key, key.merged(k), nil, depth)
+		r.value(key, r.merged(key, k), nil, depth)
 		r.json.Buf = append(append(r.json.Buf, quote...), ':')
-		r.value(value, value.merged(v), nil, depth+1)
+		r.value(value, r.merged(value, v), nil, depth+1)
 		r.json.Buf, r.values = append(r.json.Buf, ','), r.values[:len(r.values)-len(values)]
 	}
 	r.close('}')
@@ -566,6 +578,8 @@ func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) {
 func (r *protobufRows) value(f *protoField, v protoValue, n *node, depth int) {
 	switch {
 	case r.err != nil:
+	case len(r.json.Buf) > maxTextBytes:
+		r.fail(errLongText)
 	case v.wire != f.wire:
 		r.fail(fmt.Errorf("the wire type of field %s does not match its declared type %v", f.name, f.kind))
 	case f.message != nil:

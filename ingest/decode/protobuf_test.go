@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func protoBytes(number protowire.Number, value string) string {
@@ -101,4 +102,24 @@ func TestProtobufOneof(t *testing.T) {
 	n, s, b := "\x08\x07", protoBytes(2, "x"), "\x20\x01"
 	expect(t, decodeAll(d, n+s, s+n, protoBytes(3, b)+protoBytes(3, s+n), protoBytes(3, b)+n+protoBytes(3, s), n+protoBytes(5, protoBytes(3, "x")+b)),
 		"NULL,x,NULL,NULL", "7,NULL,NULL,NULL", `NULL,NULL,{"n":7,"b":true},NULL`, `NULL,NULL,{"s":"x"},NULL`, "7,NULL,NULL,true")
+}
+
+func TestProtobufExpansionIsBounded(t *testing.T) {
+	testutil.Slow(t)
+	text := `syntax = "proto3"; message R { R r = 1; int32 n = 2; repeated E e = 3; } enum E { ` + strings.Repeat("X", 1<<16) + ` = 0; }`
+	d := decoderOf(t, "protobuf", Options{Format: schema.RecordFormat{Schema: text}}, schema.Field{Name: "r", Type: schema.JSON})
+	pieces := protoBytes(9, strings.Repeat("x", 1<<20))
+	for range 70 {
+		pieces = protoBytes(1, "") + protoBytes(1, pieces)
+	}
+	for want, record := range map[string]string{
+		"merging":           pieces,
+		"fields":            strings.Repeat("\x10\x01", 1<<21+1),
+		"converted to JSON": protoBytes(1, protoBytes(3, strings.Repeat("\x00", 2100))),
+	} {
+		if out := decodeAll(d, record); len(out.Rejected) != 1 || !strings.Contains(out.Rejected[0].Reason, want) {
+			t.Errorf("got %v, want a rejection with %q", out.Rejected, want)
+		}
+		expect(t, decodeAll(d, protoBytes(1, "\x10\x01")+protoBytes(1, "")), `{"n":1,"e":[]}`)
+	}
 }

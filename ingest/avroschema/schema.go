@@ -71,8 +71,22 @@ type Field struct {
 	defaultBytes []byte // in the binary encoding; set by ParseReader
 }
 
-// parser parses an Avro schema. names holds the named types defined so far.
-type parser struct{ names map[string]*Type }
+// parser parses an Avro schema. It holds the named types defined so far.
+type parser struct {
+	names       map[fullName]*Type
+	unqualified map[string]*Type
+}
+
+// fullName keeps its parts separate, so that the types of a namespace share its bytes.
+type fullName struct{ space, name string }
+
+// qualify returns the full name that name stands for within a namespace.
+func qualify(space, name string) fullName {
+	if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
+		return fullName{name[:dot], name[dot+1:]}
+	}
+	return fullName{space, name}
+}
 
 // Limits on the nesting depth of schemas and values, and on the size of a fixed type.
 const (
@@ -83,10 +97,13 @@ const (
 // maxSchemaBytes bounds the text of a schema, whose parsed form is many times larger.
 const maxSchemaBytes = 8 << 20
 
+// maxNamespaceBytes bounds the time that each use of a name takes.
+const maxNamespaceBytes = 4 << 10
+
 // Parse parses the schemas in order and returns the last. Each may refer to named types of
 // earlier ones.
 func Parse(texts ...string) (t *Type, err error) {
-	p := parser{names: map[string]*Type{}}
+	p := parser{names: map[fullName]*Type{}, unqualified: map[string]*Type{}}
 	for _, text := range texts {
 		if len(text) > maxSchemaBytes {
 			return nil, fmt.Errorf("schema is larger than %d MiB", maxSchemaBytes>>20)
@@ -121,10 +138,8 @@ func (p *parser) parse(doc any, space string, depth int) (*Type, error) {
 		if k, ok := primitives[d]; ok {
 			return &Type{Kind: k}, nil
 		}
-		for _, name := range []string{space + "." + d, d} {
-			if t := p.names[name]; t != nil {
-				return t, nil
-			}
+		if t := cmp.Or(p.names[qualify(space, d)], p.unqualified[d]); t != nil {
+			return t, nil
 		}
 		return nil, fmt.Errorf("schema: unknown type %q", d)
 	case []any:
@@ -163,16 +178,16 @@ func (p *parser) object(d map[string]any, space string, depth int) (*Type, error
 	}
 	t.Scale, t.Precision = intOf(d["scale"]), intOf(d["precision"])
 	if name, ok := d["name"].(string); ok {
-		if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
-			space, name = name[:dot], name[dot+1:]
-		}
-		t.names = append(aliasesOf(d), name)
+		full := qualify(space, name)
+		space, t.names = full.space, append(aliasesOf(d), full.name)
 		// Arrays and maps are not named types. Code that walks a type relies on every cycle
 		// passing through a record.
 		if kind != "array" && kind != "map" {
-			p.names[name] = t
-			p.names[space+"."+name] = t
+			p.names[full], p.unqualified[full.name] = t, t
 		}
+	}
+	if len(space) > maxNamespaceBytes {
+		return nil, fmt.Errorf("schema: a namespace is longer than %d bytes", maxNamespaceBytes)
 	}
 	var err error
 	switch kind {

@@ -1,6 +1,7 @@
 package avroschema_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
@@ -26,6 +27,17 @@ func TestLenientSchemas(t *testing.T) {
 	} {
 		if _, err := avroschema.Parse(`{"type":"record","name":"R","fields":[{"name":"a","type":` + field + `}]}`); err != nil {
 			t.Errorf("%s: %v", field, err)
+		}
+	}
+}
+
+func TestNamespaceIsLimited(t *testing.T) {
+	for length, valid := range map[int]bool{4096: true, 4097: false} {
+		space := strings.Repeat("x", length)
+		for _, name := range []string{`"` + space + `.R"`, `"R","namespace":"` + space + `"`} {
+			if _, err := avroschema.Parse(`{"type":"record","name":` + name + `,"fields":[{"name":"a","type":"` + space + `.R"}]}`); (err == nil) != valid {
+				t.Errorf("%d bytes: got %v", length, err)
+			}
 		}
 	}
 }

@@ -3,7 +3,6 @@ package decode
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -22,6 +21,9 @@ import (
 
 // fromText appends a string. raw is its JSON form, which only a JSON column needs.
 func (t *target) fromText(s, raw []byte) string {
+	if t.scope.canceled(len(s)) {
+		return reasonCanceled
+	}
 	switch t.op {
 	case opText:
 		return t.putText(s)
@@ -48,6 +50,9 @@ func (t *target) parse(s []byte) string {
 	if textio.AppendPlain(nil, t.vec, s) {
 		return ""
 	}
+	if array, ok := t.typ.Array(); ok {
+		return t.parseNested(s, array.Base())
+	}
 	if (t.op == opNumeric || t.typ.ID == schema.TypeMoney) && column.WholeDigitsOf(string(s)) > maxParsedDigits {
 		return t.outOfRange(s)
 	}
@@ -55,16 +60,7 @@ func (t *target) parse(s []byte) string {
 	if t.typ.IsBits() {
 		unpadded.Length = 0
 	}
-	var ctx *fn.Context
-	if array, ok := t.typ.Array(); ok && t.typ.ID == schema.TypeNested && (array.Base().IsNumeric() || array.ID == schema.TypeMoney) {
-		if reason := t.checkExponents(s, array.Base()); reason != "" {
-			return reason
-		}
-		if t.scope != nil {
-			ctx = &fn.Context{Context: t.scope()}
-		}
-	}
-	v, err := textio.ParseText(ctx, s, unpadded)
+	v, err := textio.ParseText(nil, s, unpadded)
 	switch {
 	case err != nil:
 		return clip(err.Error(), maxReasonBytes)
@@ -81,39 +77,44 @@ func (t *target) parse(s []byte) string {
 	return ""
 }
 
-// checkExponents limits the digits to which the numbers in the text of a multidimensional array expand. Such an array
-// is parsed as a whole, so the check of single numbers does not see them.
-func (t *target) checkExponents(array []byte, elem schema.Type) string {
-	if elem.ID != schema.TypeNumeric && elem.ID != schema.TypeMoney {
-		return ""
+// parseNested appends the literal of a multidimensional array, whose elements can be far larger than their text.
+func (t *target) parseNested(s []byte, elem schema.Type) string {
+	if (elem.ID == schema.TypeNumeric || elem.ID == schema.TypeMoney) && hasLargeExponent(s) {
+		return t.outOfRange(s)
 	}
-	total, exponent, inExponent := 0, 0, false
+	var ctx *fn.Context
+	// Any context would make "now" valid. Dates and times have a fixed size, so they need no account.
+	if !elem.IsTime() && elem.ID != schema.TypeTime && elem.ID != schema.TypeTimeTZ {
+		ctx = fn.Background(t.scope.context(), fn.Postgres)
+		defer ctx.Memory.Close()
+	}
+	v, err := textio.ParseText(ctx, s, t.typ)
+	if err != nil {
+		return clip(err.Error(), maxReasonBytes)
+	}
+	if !t.growth.add(max(len(v.B)-len(s), 0)) {
+		return reasonGrowth
+	}
+	t.vec.Append(v)
+	return ""
+}
+
+// hasLargeExponent reports whether an exponent in an array literal exceeds maxParsedDigits.
+func hasLargeExponent(array []byte) bool {
+	exponent, inExponent := 0, false
 	for _, c := range array {
 		switch {
 		case c == 'e' || c == 'E':
 			inExponent = true
 		case c == ',' || c == '}':
-			total, exponent, inExponent = total+exponent, 0, false
+			exponent, inExponent = 0, false
 		case inExponent && c-'0' <= 9:
 			if exponent = 10*exponent + int(c-'0'); exponent > maxParsedDigits {
-				return t.outOfRange(array)
+				return true
 			}
 		}
 	}
-	if total > jsonb.MaxGrowth || !t.growth.add(total) {
-		return "the numbers of the array expand to too many digits"
-	}
-	return ""
-}
-
-// reasonCanceled is never recorded, because the caller then discards the output (see Options.Scope).
-const reasonCanceled = "decoding was canceled"
-
-// canceled is called for each element of an array, and now and then checks whether the scope has ended. Converting a
-// short text such as 5e-324 can take tens of microseconds.
-func (t *target) canceled() bool {
-	const interval = 4096
-	return t.vec.N%interval == interval-1 && t.scope != nil && t.scope().Err() != nil
+	return false
 }
 
 // fromHex appends bytes that are written as hexadecimal digits, with or without PostgreSQL's \x.
@@ -130,6 +131,8 @@ func (t *target) fromCell(s []byte) string {
 	}
 	sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
 	switch {
+	case t.scope.canceled(len(s)):
+		return reasonCanceled
 	case sub.Valid(s):
 		return t.fromJSON(s)
 	case t.pinot:
@@ -156,9 +159,6 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 		}
 	}
 	for len(s) > 0 && reason == "" {
-		if t.canceled() {
-			return reasonCanceled
-		}
 		var element []byte
 		element, s, _ = bytes.Cut(s, []byte{delimiter})
 		reason = t.fromCell(element)
@@ -168,9 +168,6 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 
 func (t *target) putElements(texts *column.Vector) string {
 	for i := range texts.N {
-		if t.canceled() {
-			return reasonCanceled
-		}
 		if texts.IsNull(i) {
 			t.vec.AppendNull()
 		} else if reason := t.fromCell(texts.Bytes(i)); reason != "" {
@@ -264,14 +261,18 @@ func (t *target) putJSON(raw []byte) string {
 	}
 	parser := t.parser
 	if parser == nil {
-		parser = new(newParser(t.scope, len(raw)))
+		parser = new(t.scope.newParser(len(raw)))
 		parser.Unchecked = t.unchecked
 		defer parser.Memory.Close()
 	}
-	var err error
-	if t.vec.Data, err = parser.Append(t.vec.Data, raw); err != nil {
+	data, err := parser.Append(t.vec.Data, raw)
+	if err != nil {
 		return err.Error()
 	}
+	if t.parser == nil && parser.Expanded() && !t.growth.add(max(len(data)-len(t.vec.Data)-len(raw), 0)) {
+		return reasonGrowth
+	}
+	t.vec.Data = data
 	t.vec.AppendBytes(nil)
 	return ""
 }
@@ -284,11 +285,11 @@ const (
 	maxSlowJSONBytes = 256 << 10
 )
 
-// newParser returns a parser for n bytes of input. scope is Options.Scope. The caller must close the parser's Memory.
-func newParser(scope func() context.Context, n int) jsonb.Parser {
+// newParser returns a parser for n bytes of input. The caller must close the parser's Memory.
+func (s *scope) newParser(n int) jsonb.Parser {
 	p := jsonb.Parser{MaxSlowBytes: maxSlowJSONBytes}
-	if scope != nil && n >= minChargedJSONBytes {
-		p.Memory = resource.OpenScoped(scope(), 0)
+	if n >= minChargedJSONBytes {
+		p.Memory = resource.OpenScoped(s.context(), 0)
 	}
 	return p
 }
@@ -299,7 +300,7 @@ func (t *target) fromJSON(raw []byte) string {
 		return t.putJSON(raw)
 	}
 	if t.typ.ID == schema.TypeNested && raw[0] == '[' {
-		return t.parse(t.appendArrayLiteral(nil, raw, 0))
+		return t.fromText(t.appendArrayLiteral(nil, raw, 0), nil)
 	}
 	if t.op != opText && t.op != opJSON {
 		what := "object"
@@ -336,6 +337,8 @@ func (t *target) appendArrayLiteral(dst, value []byte, depth int) []byte {
 	switch {
 	case value[0] == 'n':
 		return append(dst, "NULL"...)
+	case value[0] == '[' && !document && depth >= schema.MaxDimensions:
+		return append(dst, "{}"...) // already invalid, and each further level would scan the value again
 	case value[0] == '[' && !document:
 		dst = append(dst, '{')
 		first := len(dst)
@@ -358,6 +361,9 @@ func (t *target) appendArrayLiteral(dst, value []byte, depth int) []byte {
 
 // fromNumber appends a JSON number. Text columns store it verbatim.
 func (t *target) fromNumber(raw []byte) string {
+	if t.scope.canceled(len(raw)) {
+		return reasonCanceled
+	}
 	switch t.op {
 	case opText:
 		return t.putText(raw)

@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -26,9 +27,10 @@ type debezium struct {
 	strict  []*target       // columns in which an invalid value rejects the event, except in a delete
 	changes []ingest.Change // one entry per record of the current batch
 	// schemas caches embedded schemas by their text, which repeats in every event.
-	schemas map[string]*connectType
-	source  sourceInfo // of the current event
-	text    *Filler    // formats values that are stored inside a JSON array
+	schemas      map[string]*connectType
+	schemaValues int        // total size of schemas
+	source       sourceInfo // of the current event
+	text         *Filler    // formats values that are stored inside a JSON array
 }
 
 const (
@@ -369,12 +371,17 @@ func (dbz *debezium) schemaOf(text []byte) (typ *connectType, reason string) {
 	if typ = dbz.schemas[string(text)]; typ != nil {
 		return typ, ""
 	}
+	values := countSchemaValues(text)
+	if values > maxSchemaValues {
+		return nil, errLargeSchema.Error()
+	}
 	typ = &connectType{}
 	if err := json.Unmarshal(text, typ); err != nil {
 		return nil, "malformed schema in the change event: " + err.Error()
 	}
 	typ.index()
-	if len(dbz.schemas) == maxCachedSchemas {
+	if dbz.schemaValues += values; len(dbz.schemas) == maxCachedSchemas || dbz.schemaValues > maxSchemaValues {
+		dbz.schemaValues = values
 		clear(dbz.schemas)
 	}
 	dbz.schemas[string(text)] = typ
@@ -408,7 +415,7 @@ func (dbz *debezium) value(b []byte, typ *connectType, n *node) (reason string) 
 	}
 	for _, t := range n.targets {
 		if reason == "" {
-			reason = t.rejection(dbz.fill(t.beginValue(), b, typ))
+			reason = cmp.Or(t.rejection(dbz.fill(t.beginValue(), b, typ)), t.addCopy(n))
 		}
 	}
 	return reason
@@ -424,7 +431,7 @@ func (dbz *debezium) fields(b []byte, typ *connectType, n *node) (reason string)
 		kid := d.lookup(n, key)
 		if kid != nil {
 			if kid.exactIn = object; kid.foreign {
-				kid = d.aliased(kid, object, b, 0)
+				kid = d.aliased(n, kid, object, b, 0)
 			}
 		}
 		switch {
@@ -455,7 +462,7 @@ func (dbz *debezium) fillOmitted(b []byte, typ *connectType, object uint64) stri
 			continue
 		}
 		if kid.foreign {
-			kid = d.aliased(kid, object, b, 0)
+			kid = d.aliased(&d.root, kid, object, b, 0)
 		}
 		if kid != nil && len(kid.targets) > 0 {
 			if reason := d.readValue(jsonNull, kid); reason != "" {

@@ -82,12 +82,8 @@ func (t *target) parseNested(s []byte, elem schema.Type) string {
 	if (elem.ID == schema.TypeNumeric || elem.ID == schema.TypeMoney) && hasLargeExponent(s) {
 		return t.outOfRange(s)
 	}
-	var ctx *fn.Context
-	// Any context would make "now" valid. Dates and times have a fixed size, so they need no account.
-	if !elem.IsTime() && elem.ID != schema.TypeTime && elem.ID != schema.TypeTimeTZ {
-		ctx = fn.Background(t.scope.context(), fn.Postgres)
-		defer ctx.Memory.Close()
-	}
+	ctx := fn.Background(t.scope.context(), fn.Postgres)
+	defer ctx.Memory.Close()
 	v, err := textio.ParseText(ctx, s, t.typ)
 	if err != nil {
 		return clip(err.Error(), maxReasonBytes)

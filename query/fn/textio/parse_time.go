@@ -244,7 +244,7 @@ func (p *timeParser) specialValue() (int64, error) {
 	case "epoch":
 		return 0, nil
 	}
-	if p.ctx == nil {
+	if !p.hasClock() {
 		return 0, p.syntaxError()
 	}
 	loc, err := fn.SessionZone(p.ctx)
@@ -261,6 +261,9 @@ func (p *timeParser) specialValue() (int64, error) {
 	return day*pgtime.MicrosPerDay + us, nil
 }
 
+// hasClock reports whether words such as "now" have a meaning. Outside a statement, they would stand for 1970.
+func (p *timeParser) hasClock() bool { return p.ctx != nil && p.ctx.NowMicros != 0 }
+
 func (p *timeParser) infinite(date, ts int64) int64 {
 	if p.typ.ID == schema.TypeDate {
 		return date
@@ -270,7 +273,7 @@ func (p *timeParser) infinite(date, ts int64) int64 {
 
 // relativeDay sets the date for "today", "tomorrow" or "yesterday" in the session's time zone.
 func (p *timeParser) relativeDay(days int64) error {
-	if p.ctx == nil {
+	if !p.hasClock() {
 		return p.syntaxError()
 	}
 	loc, err := fn.SessionZone(p.ctx)

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
 )
@@ -48,7 +49,8 @@ type storedResponse struct {
 	user string // see Handler.identity
 	// account is the user name, which maxStoredPerUser applies to. A user can create any number of tokens.
 	account string
-	timer   *time.Timer // expires the result
+	timer   *time.Timer   // expires the result
+	timeout time.Duration // of the query, which also applies to each page
 
 	mu     sync.Mutex // serializes page reads with drop; never acquired before responseStore.mu
 	result *cursor.StoredResult
@@ -108,7 +110,7 @@ func (h *Handler) storeResult(
 	if err != nil {
 		return nil, err
 	}
-	sr := &storedResponse{user: h.identity(r), account: h.cfg.User(r), result: answer, resp: *newResponse(answer.QueryID())}
+	sr := &storedResponse{user: h.identity(r), account: h.cfg.User(r), timeout: s.Timeout(), result: answer, resp: *newResponse(answer.QueryID())}
 	sr.resp.addStats(answer.Stats())
 	sr.resp.NumRowsResultSet, sr.resp.BrokerID = answer.Count(), h.cfg.BrokerID
 	sr.resp.cursorPage = &cursorPage{
@@ -159,8 +161,10 @@ func (sr *storedResponse) page(ctx context.Context, skip, n, most int64, rows ro
 	start := time.Now()
 	resp, at := sr.resp, *sr.resp.cursorPage
 	resp.table = &resultTable{schema: describe(sr.result.Columns()), rows: rows}
+	ctx, cancel := context.WithTimeout(ctx, sr.timeout)
+	defer cancel()
 	err := sr.result.Page(httpmemory.Of(ctx).Account(), skip, n, func(b *column.Batch) error {
-		if err := ctx.Err(); err != nil {
+		if err := (&fn.Context{Context: ctx}).Canceled(); err != nil {
 			return err
 		}
 		at.NumRows += int64(b.N)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
@@ -162,5 +163,19 @@ func TestStoredResultsAreCharged(t *testing.T) {
 	}
 	if h.Close(); pool.Used() != 0 {
 		t.Errorf("%d bytes are still charged", pool.Used())
+	}
+}
+
+func TestPagesHaveTheTimeoutOfTheirQuery(t *testing.T) {
+	h := newHandler(t, testengine.New(t), nil)
+	t.Cleanup(h.Close)
+	_, first := getPage(t, h, "POST", "/query/sql", `{"sql":"SELECT 1","queryOptions":"getCursor=true;timeoutMs=60000"}`)
+	stored := h.store.stored[first.RequestID]
+	if stored.timeout != time.Minute {
+		t.Fatalf("the timeout is %v", stored.timeout)
+	}
+	stored.timeout = 0
+	if _, raw := call(h, "GET", "/responseStore/"+first.RequestID+"/results?offset=0", nil); !strings.Contains(string(raw), "statement timeout") {
+		t.Errorf("got %s", raw)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/subtle"
 	"encoding/binary"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -68,14 +69,18 @@ func (s *Session) cancel(why error) {
 	}
 }
 
+// Timeout returns how long a statement of the session may run.
+func (s *Session) Timeout() time.Duration {
+	if t := s.settings.Parsed().Timeout; t > 0 {
+		return min(s.eng.cfg.MaxStatementTime, t)
+	}
+	return s.eng.cfg.MaxStatementTime
+}
+
 // interruptible returns a context that cancel requests and statement_timeout end, for work outside a running
 // statement. The caller must call done.
 func (s *Session) interruptible(ctx context.Context) (_ context.Context, cancel context.CancelCauseFunc, done func()) {
-	timeout := s.eng.cfg.MaxStatementTime
-	if t := s.settings.Parsed().Timeout; t > 0 {
-		timeout = min(timeout, t)
-	}
-	ctx, stop := context.WithTimeoutCause(ctx, timeout, errTimeout)
+	ctx, stop := context.WithTimeoutCause(ctx, s.Timeout(), errTimeout)
 	ctx, cancel = context.WithCancelCause(ctx)
 	outer := s.cancelUnlisted.Swap(&cancel)
 	return ctx, cancel, func() {

@@ -216,7 +216,9 @@ func writeRows(w io.Writer, buf *[]byte, n int, appendRow func(dst []byte, i int
 			*buf = (*buf)[:0]
 		}
 	}
-	*buf = textio.ReuseBuffer(*buf)
+	if cap(*buf) > 4*rowBlockBytes {
+		*buf = nil
+	}
 	return err
 }
 

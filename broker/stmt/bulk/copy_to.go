@@ -167,6 +167,7 @@ func (w *CopyWriter) AppendRow(dst []byte, b *column.Batch, i int) []byte {
 
 // appendField appends a value. alone is true if it is the only field of its line.
 func (o *Options) appendField(dst, v []byte, force, alone bool) []byte {
+	dst = slices.Grow(dst, len(v)+len(`"",`))
 	if o.Format != "csv" {
 		return o.appendEscaped(dst, v)
 	}

@@ -387,7 +387,7 @@ func appendTID(dst []byte, x int64) []byte {
 // ReuseBuffer empties a scratch buffer for formatted values, or drops it if a wide value has enlarged it. Only the row
 // that needed the room is charged for it, and a client that stops reading keeps the buffer alive.
 func ReuseBuffer(buf []byte) []byte {
-	const maxKeptBytes = 128 << 10
+	const maxKeptBytes = 1 << 20 // about the largest row that is not charged
 	if cap(buf) > maxKeptBytes {
 		return nil
 	}

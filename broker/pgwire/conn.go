@@ -329,7 +329,7 @@ func (c *conn) next(grace time.Duration) (pgproto3.FrontendMessage, error) {
 	}
 	msg, err := c.receive()
 	if err != nil && c.idleLimited && isTimeout(err) {
-		if c.session.TxStatus() == 'I' {
+		if _, inTransaction := c.session.IdleLimit(); !inTransaction {
 			return nil, sqlerr.New(idleSession, "terminating connection due to idle-session timeout")
 		}
 		return nil, sqlerr.New(idleInTransaction, "terminating connection due to idle-in-transaction timeout")
@@ -351,7 +351,7 @@ const (
 // limitIdle sets or clears the read deadline. It checks for a drain afterward, because it may
 // overwrite the deadline that drain has set.
 func (c *conn) limitIdle(grace time.Duration) error {
-	limit := c.session.IdleLimit()
+	limit, _ := c.session.IdleLimit()
 	switch {
 	case limit > 0:
 		c.raw.SetReadDeadline(time.Now().Add(grace).Add(limit))

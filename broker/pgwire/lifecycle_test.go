@@ -196,15 +196,17 @@ func TestIdleTransactionEnds(t *testing.T) {
 }
 
 func TestIdleTimeoutWithinRequest(t *testing.T) {
-	f := func(request pgproto3.FrontendMessage, want time.Duration) {
+	f := func(want time.Duration, request ...pgproto3.FrontendMessage) {
 		testutil.Bubble(t, func(t *testing.T) {
 			fe := dialPipe(t, newServer(t, func(c *Config) { c.Engine = testengine.NewWritable(t, session.Config{}) })).PgConn().Frontend()
-			const setup = "Q SET idle_in_transaction_session_timeout = '1s'; SET statement_timeout = '5s'; CREATE TEMP TABLE c (n int); BEGIN"
-			if got := play(t, fe, setup); !strings.Contains(got, "BEGIN") {
+			const setup = "Q SET idle_in_transaction_session_timeout = '1s'; SET statement_timeout = '5s'; CREATE TEMP TABLE c (n int)"
+			if got := play(t, fe, setup); !strings.Contains(got, "CREATE TABLE") {
 				t.Fatal(got)
 			}
 			start := time.Now()
-			fe.Send(request)
+			for _, m := range request {
+				fe.Send(m)
+			}
 			for err := fe.Flush(); err == nil; {
 				var m pgproto3.BackendMessage
 				m, err = fe.Receive()
@@ -218,8 +220,9 @@ func TestIdleTimeoutWithinRequest(t *testing.T) {
 			t.Errorf("%v: the connection ended without an error", request)
 		})
 	}
-	f(&pgproto3.Flush{}, time.Second)
-	f(&pgproto3.Query{String: "COPY c FROM STDIN"}, 6*time.Second)
+	f(time.Second, &pgproto3.Query{String: "BEGIN"}, &pgproto3.Flush{})
+	f(time.Second, &pgproto3.Parse{Query: "INSERT INTO c VALUES (1)"}, &pgproto3.Bind{}, &pgproto3.Execute{MaxRows: 1}, &pgproto3.Flush{})
+	f(6*time.Second, &pgproto3.Query{String: "BEGIN; COPY c FROM STDIN"})
 }
 
 // TestDrainOfABusyConnection checks that a drain waits for a running statement, and cancels one

@@ -96,11 +96,11 @@ func (s *Session) Fail() {
 }
 
 // IdleLimit returns the idle timeout for the session's current transaction state, or 0 for none.
-func (s *Session) IdleLimit() time.Duration {
+func (s *Session) IdleLimit() (_ time.Duration, inTransaction bool) {
 	if !s.txn.IsOpen() {
-		return s.settings.Parsed().Idle
+		return s.settings.Parsed().Idle, false
 	}
-	return s.settings.Duration("idle_in_transaction_session_timeout")
+	return s.settings.Duration("idle_in_transaction_session_timeout"), true
 }
 
 // transaction executes a transaction control statement, such as BEGIN or SAVEPOINT, and returns its

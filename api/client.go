@@ -177,7 +177,7 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		if retried && errors.Is(err, &Error{Code: http.StatusInsufficientStorage}) {
 			// A controller checks limits before it proposes a command, so this rejection is not ordered
 			// with an earlier attempt that is still on its way to the log.
-			return res, Errorf(http.StatusServiceUnavailable, "an attempt got no response, and its retry was rejected: %v", err)
+			return res, Errorf(http.StatusServiceUnavailable, "an earlier attempt may take effect, but its retry was rejected: %v", err)
 		}
 		if status.Code(err) == codes.DeadlineExceeded {
 			c.failOver(n) // so that the next call does not time out on the same controller

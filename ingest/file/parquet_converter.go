@@ -1,6 +1,7 @@
 package file
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/apache/arrow/go/v17/parquet"
@@ -56,7 +57,7 @@ func (c *parquetConverter) Convert(v *column.Vector, budget *memoryBudget) (*col
 		}
 		if n := 2*(c.filler.Bytes()-input) - reserved; n > targetBatchBytes { // twice, for the copy below
 			if err := budget.Reserve(n); err != nil {
-				return nil, nil, err
+				return nil, nil, fmt.Errorf("the values grow when they are converted to %s: %w", c.elem, err)
 			}
 			reserved += n
 		}

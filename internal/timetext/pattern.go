@@ -197,6 +197,9 @@ func (p *Pattern) fixedSize() int {
 	for i := range p.ops {
 		switch op := &p.ops[i]; op.letter {
 		case 0:
+			if op.literal[0]-'0' <= 9 { // a year before it would take the digit
+				return 0
+			}
 			size += len(op.literal)
 		case 'y', 'Y', 'u':
 			if op.min != 4 {
@@ -204,6 +207,9 @@ func (p *Pattern) fixedSize() int {
 			}
 			size += 4
 		case 'M', 'd', 'H', 'k', 'K', 'h', 'm', 's':
+			if op.max != 2 {
+				return 0
+			}
 			size += 2
 		default:
 			return 0

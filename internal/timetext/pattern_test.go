@@ -166,6 +166,9 @@ func TestCivilAgainstTime(t *testing.T) {
 // pattern panics.
 func FuzzPattern(f *testing.F) {
 	f.Add("yyyy-MM-dd hh:mm:ss", "2026-11-24 12:00:00")
+	f.Add("yyyy-MM-dd hhhh:mm:ss", "2026-11-24 12:00:00")
+	f.Add("yyyyMd", "20261124")
+	f.Add("yyyy0", "20260")
 	f.Add("EEE MMM dd HH:mm:ss z yyyy", "Sat Jul 10 05:34:56 GMT 2021")
 	f.Add("yyyyMMddHHmmssSSSZ", "20240229235959123+0100")
 	f.Fuzz(func(t *testing.T, pattern, text string) {

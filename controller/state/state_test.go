@@ -678,7 +678,7 @@ func FuzzApply(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		cmd := &pb.Command{}
-		if proto.Unmarshal(raw, cmd) != nil {
+		if proto.Unmarshal(raw, cmd) != nil || cmdversion.Check(base.Index+1, cmd) != nil {
 			return
 		}
 		next, res := base.Apply(base.Index+1, cmd)

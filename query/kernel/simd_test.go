@@ -113,7 +113,7 @@ func FuzzVectorKernels(f *testing.F) {
 			v[i] = int64(words[i])
 		}
 		half := len(words) / 2
-		checkBitmapVariants(t, words[:half], words[half:], base)
+		checkBitmapVariants(t, words[:half], words[half:2*half], base)
 		checkIntVariants(t, v, words)
 	})
 }

@@ -259,11 +259,4 @@ func BenchmarkPinotEquivalents(b *testing.B) {
 	}
 }
 
-func validText(s string) bool {
-	for _, r := range s {
-		if r == '\uFFFD' {
-			return false
-		}
-	}
-	return true
-}
+func validText(s string) bool { return pgtype.CheckText([]byte(s)) == nil }

@@ -177,7 +177,7 @@ func (c *Cursor) readSpool(n int64) (*column.Batch, int, error) {
 	if err := c.fetch.Canceled(); err != nil {
 		return nil, 0, err
 	}
-	return c.spool.at(n, func(bytes int64) error { return c.memory.Set(max(bytes, c.memory.Held())) })
+	return c.spool.at(c.fetch, n, func(bytes int64) error { return c.memory.Set(max(bytes, c.memory.Held())) })
 }
 
 func (c *Cursor) releaseFetch() {

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
+	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // spool stores encoded rows for access by row number. The leading rows stay in memory, and the rest
@@ -34,6 +35,8 @@ type spoolBlock struct {
 	size  int
 	// readBytes is the memory for decoding the block and encoding it for the client, or 0 if it is small.
 	readBytes int64
+	// escapeBytes is what bytea_output = escape adds to readBytes. The setting can change before the block is read.
+	escapeBytes int64
 }
 
 // SpoolMemoryBytes bounds the rows that one cursor keeps in memory, apart from its current batch.
@@ -54,7 +57,9 @@ func (s *spool) add(b *column.Batch, first int64) error {
 	block := spoolBlock{first: first, size: len(data)}
 	if text := stmt.MaxTextBytes(b, 0, b.N); text > SpoolMemoryBytes {
 		// A batch above OutputBatchBytes has only one row, for which EncodingBytes is more accurate.
-		block.readBytes = 2*int64(len(data)) + max(int64(min(text, stmt.OutputBatchBytes)), stmt.EncodingBytes(b, 0, true))
+		encoding := stmt.EncodingBytes(b, 0, false)
+		block.readBytes = 2*int64(len(data)) + max(int64(min(text, stmt.OutputBatchBytes)), encoding)
+		block.escapeBytes = stmt.EncodingBytes(b, 0, true) - encoding
 	}
 	if s.file == nil && s.memoryBytes+len(data) <= SpoolMemoryBytes {
 		block.data = data
@@ -84,12 +89,15 @@ func (s *spool) write(data []byte) (at int64, err error) {
 }
 
 // at returns the batch that contains row n, which must exist, and the row's index in it. If the batch is
-// large, at first calls reserve with the bytes that the caller must hold while it uses the batch.
-func (s *spool) at(n int64, reserve func(int64) error) (*column.Batch, int, error) {
+// large, at first calls reserve with the bytes that the caller must hold while it formats the batch with ctx.
+func (s *spool) at(ctx *fn.Context, n int64, reserve func(int64) error) (*column.Batch, int, error) {
 	i := sort.Search(len(s.blocks), func(i int) bool { return s.blocks[i].first > n }) - 1
 	b := &s.blocks[i]
-	if b.readBytes > 0 {
-		if err := reserve(b.readBytes); err != nil {
+	if bytes := b.readBytes; bytes > 0 {
+		if ctx.TextStyles().EscapedBytea {
+			bytes += b.escapeBytes
+		}
+		if err := reserve(bytes); err != nil {
 			return nil, 0, err
 		}
 	}

@@ -69,7 +69,7 @@ func (r *StoredResult) Page(memory *resource.Account, skip, n int64, f func(*col
 	held := resource.Reservation{Account: memory}
 	defer func() { memory.Release(held.Held()) }()
 	for n > 0 && skip < r.Count() {
-		b, i, err := r.cursor.spool.at(skip+1, held.Set)
+		b, i, err := r.cursor.spool.at(r.ctx, skip+1, held.Set)
 		if err != nil {
 			return err
 		}

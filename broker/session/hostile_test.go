@@ -217,6 +217,7 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "SELECT 'a' LIKE repeat('%', 1000000)", want: sqlerr.StatementTooComplex},
 		{text: "SELECT repeat('1 ', 1000000)::date", want: sqlerr.InvalidDatetime},
 		{text: "SELECT repeat('a.', 1000000)::regclass", want: "54000"},
+		{text: "SELECT array_fill('numbers'::regclass, ARRAY[100000])::text", want: sqlerr.OutOfMemory},
 		{text: "SELECT text_match(repeat('a ', 1000000), 'b')", want: sqlerr.OutOfMemory},
 		{text: `SELECT text_match('a', repeat('/\pL{990}/ ', 60))`, want: sqlerr.InvalidParameter},
 		{text: `SELECT text_match('a', repeat('/\pL/ ', 10000))`, want: sqlerr.InvalidParameter},

@@ -21,7 +21,7 @@ type Model struct {
 	named    map[string]bool   // set of roles that any ACL or policy refers to
 	read     map[*pb.SQLObject]*entry
 
-	mu          sync.Mutex // guards rights
+	mu          sync.Mutex // guards the fields below
 	privileges  map[privilegesKey]*EffectivePrivileges
 	cachedRoles int // the size of privileges; see maxCachedRoles
 }

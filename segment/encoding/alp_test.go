@@ -99,7 +99,7 @@ func FuzzNewALP(f *testing.F) {
 		}
 		out, bits := make([]float64, n), column.NewBitmap(int(n))
 		a.Read(0, out)
-		a.Gather([]uint32{0, uint32(n) - 1}, out)
+		a.Gather([]uint32{0, uint32(n) - 1}, make([]float64, 2))
 		a.Match(0, int(n), -3, 1e9, bits)
 	})
 }

@@ -194,6 +194,21 @@ func testBoundaryFollowsLoads(t *testing.T) {
 		t.Errorf("unpinning the boundary: %d %s", status, body)
 	}
 	at(now - 3*day)
+
+	// A request succeeds although the boundary has moved since the request looked up the table.
+	automatic := l.State().Counterpart(realtime)
+	if _, err := l.boundaries.Pin(t.Context(), automatic, new(int64(now-4*day))); err != nil {
+		t.Fatal(err)
+	}
+	pinned := l.State().Counterpart(realtime)
+	if _, err := l.boundaries.Pin(t.Context(), automatic, nil); err != nil {
+		t.Fatal(err)
+	}
+	at(now - 2*day)
+	if err := l.boundaries.Unpin(t.Context(), pinned); err != nil {
+		t.Fatal(err)
+	}
+	at(now - 3*day)
 }
 
 // The boundary of a large table is rarely rechecked, but must not hide rows that only the OFFLINE table has.

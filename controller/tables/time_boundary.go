@@ -411,33 +411,50 @@ func (b *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb
 	case at != nil:
 		to.Time = *at
 	}
-	if proto.Equal(offline.Boundary, to) {
-		return to, nil
+	return to, b.retryIfMoved(offline, func(offline *pb.Table) error { return b.Move(ctx, offline, to) })
+}
+
+// retryIfMoved calls change with the table, and again with its latest state whenever change loses a race to move
+// the boundary. The leader loop moves a boundary right after a load, which is also when operators send requests.
+func (b *Boundaries) retryIfMoved(offline *pb.Table, change func(offline *pb.Table) error) error {
+	for {
+		err := change(offline)
+		latest := b.Cluster.State().Table(offline.Id)
+		if !errors.Is(err, api.ErrConflict) || latest == nil || proto.Equal(latest.Boundary, offline.Boundary) {
+			return err
+		}
+		offline = latest
 	}
-	return to, b.Move(ctx, offline, to)
 }
 
 // Unpin makes a boundary automatic again and recomputes it.
 func (b *Boundaries) Unpin(ctx context.Context, offline *pb.Table) error {
-	if offline.Boundary.GetFixed() {
-		if err := b.Move(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
-			return err
+	err := b.retryIfMoved(offline, func(offline *pb.Table) error {
+		if !offline.Boundary.GetFixed() {
+			return nil
 		}
+		return b.Move(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time})
+	})
+	if err != nil {
+		return err
 	}
 	return b.ReconcileTable(ctx, offline.Id)
 }
 
 // ReconcileTable recomputes the boundary of the OFFLINE table with the given ID.
 func (b *Boundaries) ReconcileTable(ctx context.Context, id uint32) error {
-	st := b.Cluster.State()
-	offline := st.Table(id)
-	if offline == nil || offline.Boundary.GetFixed() {
+	offline := b.Cluster.State().Table(id)
+	if offline == nil {
 		return nil
 	}
-	if other := st.Counterpart(offline); other != nil {
-		return b.UpdateBoundary(ctx, st, offline, other, b.Liveness.Observe(ctx))
-	}
-	return nil
+	return b.retryIfMoved(offline, func(offline *pb.Table) error {
+		st := b.Cluster.State()
+		realtime := st.Counterpart(offline)
+		if realtime == nil || offline.Boundary.GetFixed() {
+			return nil
+		}
+		return b.UpdateBoundary(ctx, st, offline, realtime, b.Liveness.Observe(ctx))
+	})
 }
 
 // Reset discards what Reconcile remembers from an earlier leadership term, so that its next call

@@ -3,8 +3,13 @@ package file
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/apache/arrow/go/v17/parquet/compress"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -41,6 +46,53 @@ func TestPaddingIsChargedToParquetPages(t *testing.T) {
 		budget := memory.NewBudget(limit)
 		if _, _, err := c.Convert(page, budget); (err == nil) != fits || budget.used != 0 {
 			t.Errorf("a budget of %d bytes: got %v, and %d bytes are still reserved", limit, err, budget.used)
+		}
+	}
+}
+
+func TestParquetPageThatOutgrowsItsBudget(t *testing.T) {
+	const n, length, tooLong = 300, 1 << 19, 7
+	rows := testRows(2 * n) // in two row groups
+	for i := range rows {
+		if rows[i].tags = []string{strconv.Itoa(i)}; rows[i].name != nil {
+			rows[i].name = &rows[i].tags[0]
+		}
+	}
+	rows[tooLong].tags[0] = strings.Repeat("x", length+1)
+	padded := schema.Type{ID: schema.TypeChar, Length: length}
+	s := &schema.Schema{Fields: []schema.Field{{Name: "name", Type: padded}, {Name: "tags", Type: padded.AsList()}}}
+	for _, dictionary := range []bool{false, true} {
+		data := writeParquet(rows, dictionary, compress.Codecs.Snappy, false)
+		p, err := OpenParquet(t.Context(), Input{Path: writeTemp(t, "a.parquet", data), Format: Parquet, Bytes: int64(len(data))}, s, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.Close()
+		memory := newReservation(t.Context(), nil)
+		defer memory.Release()
+		for field, f := range s.Fields {
+			const from, to = 1, 40
+			next, rejected := from, []int64(nil)
+			err := p.readColumn(t.Context(), memory, 0, field, from, to, func(run *column.Encoded) error {
+				v := run.Flatten(0, run.N)
+				if f.Type.List {
+					v = v.Elems
+				}
+				for i := range v.N {
+					null := !f.Type.List && rows[next].name == nil
+					if next != tooLong && (v.IsNull(i) != null || !null && string(v.Bytes(i)) != fmt.Sprintf("%-*d", length, next)) {
+						t.Errorf("%s, dictionary %v: row %d is wrong", f.Name, dictionary, next)
+					}
+					next++
+				}
+				return nil
+			}, func(row int64, _ string) error {
+				rejected = append(rejected, row)
+				return nil
+			})
+			if err != nil || next != to || !slices.Equal(rejected, []int64{tooLong}) {
+				t.Errorf("%s, dictionary %v: ended at row %d, rejected rows %v: %v", f.Name, dictionary, next, rejected, err)
+			}
 		}
 	}
 }

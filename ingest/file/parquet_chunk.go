@@ -2,7 +2,9 @@ package file
 
 import (
 	"context"
+	"errors"
 
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -23,6 +25,9 @@ type chunkReader struct {
 
 	dict          *column.Vector // the column chunk's dictionary in the field's type; nil until a page uses it
 	badDictValues column.Bitmap
+	// byValue is set once a page or the dictionary is too large to convert as a whole. The rest of the
+	// column chunk is then converted value by value.
+	byValue bool
 }
 
 func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
@@ -35,7 +40,7 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 }
 
 func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, from, to int64, f func(*column.Encoded) error) error {
-	r.group, r.row, r.from, r.to, r.emit = group, 0, from, to, f
+	r.group, r.row, r.from, r.to, r.emit, r.byValue = group, 0, from, to, f, false
 	defer func() {
 		r.emit, r.reject, r.pages.Rest, r.pages.Dict, r.dict, r.badDictValues = nil, nil, nil, nil, nil, nil
 	}()
@@ -53,7 +58,7 @@ func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, 
 		if !ok {
 			return corruptf("column chunk ends after %d of %d rows", r.row, r.p.file.Groups[group])
 		}
-		if err := r.flat(); err != nil {
+		if err := r.flat(ctx); err != nil {
 			return err
 		}
 	}
@@ -68,19 +73,45 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 }
 
 // values returns the current page's values converted to the field's type. For a dictionary-encoded
-// page, it returns the converted dictionary instead.
-func (r *chunkReader) values() (_ *column.Vector, _ column.Bitmap, err error) {
-	if !r.pages.ByID {
-		return r.conv.Convert(&r.pages.Native, r.pages.Budget)
+// page, it returns the converted dictionary instead. It returns nothing if r.byValue is set afterwards.
+func (r *chunkReader) values() (values *column.Vector, bad column.Bitmap, err error) {
+	switch {
+	case r.byValue:
+		return nil, nil, nil
+	case r.pages.ByID && r.dict != nil:
+		return r.dict, r.badDictValues, nil
 	}
-	if r.dict == nil {
-		r.dict, r.badDictValues, err = r.conv.Convert(r.pages.Dict, r.pages.Budget)
+	values, bad, err = r.conv.Convert(r.physicalValues(), r.pages.Budget)
+	if r.byValue = errors.Is(err, errConversionTooLarge); r.byValue {
+		return nil, nil, nil
 	}
-	return r.dict, r.badDictValues, err
+	if r.pages.ByID {
+		r.dict, r.badDictValues = values, bad
+	}
+	return values, bad, err
+}
+
+// physicalValues returns the unconverted values of the current page, or its dictionary.
+func (r *chunkReader) physicalValues() *column.Vector {
+	if r.pages.ByID {
+		return r.pages.Dict
+	}
+	return &r.pages.Native
+}
+
+// appendValue converts the physical value with the given index and appends it to out. If the conversion
+// fails, it appends NULL and rejects the row.
+func (r *chunkReader) appendValue(ctx context.Context, out *column.Vector, row int64, id uint32) error {
+	value, reason := r.conv.ConvertValue(r.physicalValues(), int(id))
+	out.AppendFrom(value, 0)
+	if reason != "" {
+		return r.reject(row, reason)
+	}
+	return ctx.Err()
 }
 
 // flat emits the requested rows of a page of non-repeated values.
-func (r *chunkReader) flat() error {
+func (r *chunkReader) flat(ctx context.Context) error {
 	d, n, first := &r.pages, r.pages.N, r.row
 	if int64(n) > r.p.file.Groups[r.group]-first {
 		return corruptf("column chunk has more values than the %d rows of its row group", r.p.file.Groups[r.group])
@@ -102,16 +133,47 @@ func (r *chunkReader) flat() error {
 	case d.ByID:
 		e.IDs = d.IDs
 	}
+	if r.byValue {
+		return r.flatByValue(ctx, &e, first, int(lo), int(hi))
+	}
 	for i := int(lo); i < int(hi) && (bad != nil || e.Nulls != nil && r.col.required != ""); i++ {
-		id := uint32(i)
-		if e.IDs != nil {
-			id = e.IDs[i]
-		}
-		if err := r.check(first+int64(i), e.Nulls.Get(i), bad, id); err != nil {
+		if err := r.check(first+int64(i), e.Nulls.Get(i), bad, valueIndex(&e, i)); err != nil {
 			return err
 		}
 	}
 	return r.emit(sliceRun(&e, int(lo), int(hi)))
+}
+
+// flatByValue converts rows [lo, hi) of a page that starts at row first, and emits them in runs of limited size.
+func (r *chunkReader) flatByValue(ctx context.Context, page *column.Encoded, first int64, lo, hi int) error {
+	for i := lo; i < hi; {
+		run := column.New(r.conv.elem, 0)
+		for ; i < hi && decode.VectorBytes(run) < targetBatchBytes; i++ {
+			var err error
+			if row := first + int64(i); page.Nulls.Get(i) {
+				run.AppendNull()
+				err = r.check(row, true, nil, 0)
+			} else {
+				err = r.appendValue(ctx, run, row, valueIndex(page, i))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		decode.NormalizeNulls(run)
+		if err := r.emit(&column.Encoded{N: run.N, Values: run}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// valueIndex returns the position of row i's value among the values of e.
+func valueIndex(e *column.Encoded, i int) uint32 {
+	if e.IDs != nil {
+		return e.IDs[i]
+	}
+	return uint32(i)
 }
 
 // sliceRun returns rows [lo, hi) of e, keeping its dictionary if it has one.
@@ -144,8 +206,8 @@ func (r *chunkReader) check(row int64, null bool, bad column.Bitmap, id uint32) 
 		return r.reject(row, r.col.required)
 	case null || !bad.Get(int(id)):
 		return nil
-	case r.pages.ByID:
-		return r.reject(row, r.conv.Reason(r.pages.Dict, int(id)))
 	}
-	return r.reject(row, r.conv.Reason(&r.pages.Native, int(id)))
+	// Repeat the conversion, because storing a reason for each value could take far more memory than the page.
+	_, reason := r.conv.ConvertValue(r.physicalValues(), int(id))
+	return r.reject(row, reason)
 }

@@ -1,7 +1,7 @@
 package file
 
 import (
-	"fmt"
+	"errors"
 	"slices"
 
 	"github.com/apache/arrow/go/v17/parquet"
@@ -33,9 +33,12 @@ func (c *parquetConverter) Init(l *parquetLeaf, f *schema.Field, opt decode.Opti
 	return err
 }
 
+var errConversionTooLarge = errors.New("the converted values exceed the memory budget")
+
 // Convert converts v to the field's element type. The result may alias v, but does not overwrite
 // earlier results. The bitmap marks the values that could not be converted, and is nil if there are
-// none. What the conversion adds to the values, such as padding, must fit in budget.
+// none. What the conversion adds to the values, such as padding, must fit in budget: if it does
+// not, Convert returns errConversionTooLarge, and the caller must use ConvertValue.
 func (c *parquetConverter) Convert(v *column.Vector, budget *memoryBudget) (*column.Vector, column.Bitmap, error) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
@@ -56,8 +59,11 @@ func (c *parquetConverter) Convert(v *column.Vector, budget *memoryBudget) (*col
 			c.filler.Null() // a placeholder, which Init allows
 		}
 		if n := 2*(c.filler.Bytes()-input) - reserved; n > targetBatchBytes { // twice, for the copy below
+			if !budget.Fits(n) {
+				return nil, nil, errConversionTooLarge
+			}
 			if err := budget.Reserve(n); err != nil {
-				return nil, nil, fmt.Errorf("the values grow when they are converted to %s: %w", c.elem, err)
+				return nil, nil, err
 			}
 			reserved += n
 		}
@@ -69,11 +75,15 @@ func (c *parquetConverter) Convert(v *column.Vector, budget *memoryBudget) (*col
 	return out, bad, nil
 }
 
-// Reason explains why Convert rejected value i of v. It repeats the conversion, because storing a
-// reason for each value could take far more memory than the page.
-func (c *parquetConverter) Reason(v *column.Vector, i int) string {
+// ConvertValue converts value i of v. It returns a vector of one value, which is valid until the next conversion. If the
+// value cannot be converted, the vector holds NULL, and reason explains why.
+func (c *parquetConverter) ConvertValue(v *column.Vector, i int) (_ *column.Vector, reason string) {
 	c.filler.Reset()
-	return c.leaf.Logical.put(c.filler, v, i)
+	if reason = c.leaf.Logical.put(c.filler, v, i); reason != "" {
+		c.filler.Reset()
+		c.filler.Null()
+	}
+	return c.filler.Finish(), reason
 }
 
 // fastPath returns a vectorized conversion, or nil if values must be converted individually.

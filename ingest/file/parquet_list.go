@@ -65,6 +65,10 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 			}
 			switch {
 			case row < r.from:
+			case def == d.Leaf.MaxDef && r.byValue:
+				if err := r.appendValue(ctx, out.Elems, row, at); err != nil {
+					return err
+				}
 			case def == d.Leaf.MaxDef:
 				if err := r.check(row, false, bad, at); err != nil {
 					return err

@@ -22,9 +22,12 @@ func (r *reservation) NewBudget(limit int) *memoryBudget {
 	return &memoryBudget{limit: limit, Memory: r}
 }
 
+// Fits reports whether n more bytes are within the limit.
+func (b *memoryBudget) Fits(n int) bool { return n <= b.limit-b.used }
+
 // Reserve charges n bytes before they are allocated.
 func (b *memoryBudget) Reserve(n int) error {
-	if n > b.limit-b.used {
+	if !b.Fits(n) {
 		return tooLarge("decoding a page", b.limit)
 	}
 	b.used += n

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // registerEncoding registers encoding conversions, digests, gen_random_uuid and unistr.
@@ -32,8 +33,8 @@ func registerEncoding(r *fn.Registry) {
 		if err := isUTF8(c.Str(1, i)); err != nil {
 			return err
 		}
-		if !utf8.Valid(c.Bytes(0, i)) {
-			return sqlerr.New("22021", "invalid byte sequence for encoding \"UTF8\"")
+		if err := pgtype.CheckText(c.Bytes(0, i)); err != nil {
+			return err
 		}
 		return c.PutBytes(c.Bytes(0, i))
 	})
@@ -77,6 +78,9 @@ func unistr(s string) (string, error) {
 			return "", errUnicodeEscape
 		}
 		n, err := strconv.ParseUint(after[skip:skip+digits], 16, 32)
+		if err == nil && (n == 0 || n > utf8.MaxRune) {
+			return "", sqlerr.New(sqlerr.InvalidParameter, "invalid Unicode code point: %04X", n)
+		}
 		if err != nil || !utf8.ValidRune(rune(n)) {
 			return "", errUnicodeEscape
 		}

@@ -48,9 +48,20 @@ func (c *crashing) seal(table string) {
 
 // TestTemporalWithCrashes writes random histories with SQL to a server that crashes at random file
 // writes. Each commit must be applied exactly once, and the history must match the model.
-func TestTemporalWithCrashes(t *testing.T) { testutil.VirtualTime(t, testTemporalWithCrashes) }
+func TestTemporalWithCrashes(t *testing.T) {
+	t.Parallel()
+	// A test cluster keeps its crashed servers and dropped tables, so it gets slower with each history.
+	const historiesPerCluster = 25
+	total := uint64(testutil.Scale(min(*temporalProgrammes, 1), *temporalProgrammes))
+	for first := uint64(0); first < total; first += historiesPerCluster {
+		t.Run(fmt.Sprint(first), func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) { testTemporalWithCrashes(t, first, min(first+historiesPerCluster, total)) })
+		})
+	}
+}
 
-func testTemporalWithCrashes(t *testing.T) {
+// testTemporalWithCrashes writes the histories with the seeds [first, end).
+func testTemporalWithCrashes(t *testing.T, first, end uint64) {
 	c := &crashing{cluster: newController(t, 1), mem: vfs.NewMem()}
 	c.fs = c.mem
 	c.start()
@@ -68,7 +79,7 @@ func testTemporalWithCrashes(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		return time.Since(since) < testutil.Timeout
 	}
-	for seed := range uint64(testutil.Scale(min(*temporalProgrammes, 1), *temporalProgrammes)) {
+	for seed := first; seed < end; seed++ {
 		since = time.Now()
 		r := rand.New(rand.NewPCG(seed, 5))
 		tab := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))

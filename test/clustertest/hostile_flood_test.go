@@ -122,6 +122,21 @@ func protocolFloods() []flood {
 		copyFlood("COPY of slow values", "numeric", strings.Repeat("9e131000\n", 10_000)),
 		copyFlood("COPY of arrays", "numeric[]", strings.Repeat("{9e131000}\n", 10_000)),
 		copyFlood("COPY of empty fields", "text", strings.Repeat("\t", maxFloodText)+"\n"),
+		copyFlood("COPY of spaced bytes", "bytea", `\\x`+strings.Repeat("00 ", maxFloodText/3)+"\n"),
+		messages("escaped bytes", 1, &pgproto3.Query{String: "SET bytea_output = escape; COPY (SELECT a" + strings.Repeat(", a", 43) +
+			" FROM (SELECT ARRAY[decode(repeat('5c', 1000000), 'hex')] a OFFSET 0) s) TO STDOUT"}),
+		messages("fetches of slow values", 1,
+			&pgproto3.Query{String: "DECLARE c SCROLL CURSOR WITH HOLD FOR SELECT 9e131000 FROM generate_series(1, 3000)"},
+			&pgproto3.Query{String: "FETCH ALL c"}),
+		messages("moves of a spooled cursor", 1, &pgproto3.Query{String: "DECLARE c SCROLL CURSOR WITH HOLD FOR TABLE numbers"},
+			&pgproto3.Query{String: strings.Repeat("MOVE ALL c; MOVE BACKWARD ALL c;", 3000)}),
+		messages("pipelined results", 1, slices.Concat(
+			[]pgproto3.FrontendMessage{
+				&pgproto3.Query{String: "CREATE TEMP TABLE t (n int); BEGIN"},
+				&pgproto3.Parse{Query: "INSERT INTO t VALUES ($1) RETURNING repeat(n::text, 50000)"},
+			},
+			slices.Repeat([]pgproto3.FrontendMessage{&pgproto3.Bind{Parameters: [][]byte{[]byte("1")}}, &pgproto3.Execute{}}, 1500),
+			[]pgproto3.FrontendMessage{&pgproto3.Sync{}})...),
 		messages("scans of wide rows", 3, &pgproto3.Query{String: "SELECT count(*) FROM wide WHERE s || a::text || d::text > ''"}),
 		messages("short statements", 5000, &pgproto3.Query{String: "SELECT 1"}),
 		messages("password changes", 20, &pgproto3.Query{String: "ALTER ROLE guest PASSWORD '" + Password + "'"}),

@@ -175,8 +175,8 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		client, n := c.pick()
 		res, err := attempt(ctx, client, f)
 		if retried && errors.Is(err, &Error{Code: http.StatusInsufficientStorage}) {
-			// A controller checks limits before it proposes a command, so this rejection is not ordered
-			// with an earlier attempt that is still on its way to the log.
+			// A controller checks limits before it proposes a command, so it can reject a retry
+			// although an earlier attempt will still commit.
 			return res, Errorf(http.StatusServiceUnavailable, "an earlier attempt may take effect, but its retry was rejected: %v", err)
 		}
 		if status.Code(err) == codes.DeadlineExceeded {

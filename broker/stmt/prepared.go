@@ -75,7 +75,7 @@ type Prepared struct {
 	// set only for a stored statement. Charged is the part of the session's budget that a named
 	// statement holds.
 	TreeBytes, PlanBytes, Charged int64
-	// ColumnBytes is the memory that CopyColumns has taken.
+	// ColumnBytes is the memory of Columns if they are a copy (see CopyColumns), and otherwise 0.
 	ColumnBytes int64
 
 	StoredAt time.Time

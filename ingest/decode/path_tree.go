@@ -38,7 +38,8 @@ type node struct {
 	foreign bool
 	aliasOf *node
 	// exactIn is the serial number of the last JSON object known to contain this key in its exact
-	// spelling. markedIn is that of the last object for which all children were marked in advance.
+	// spelling. markedIn is the serial number of the last object whose keys were scanned to set exactIn
+	// on all children of this node.
 	exactIn, markedIn uint64
 
 	entries map[string]*node // the children, and cached keys that are not in the schema

@@ -18,10 +18,15 @@ func init() {
 	experimental.SetDefaultBufferPool(pool)
 }
 
+// MinReservedChunkBytes is the size from which both ends of a result stream reserve memory for a batch in transit.
+// The reservation counts toward the process's pool, but not toward memory_limit, so that the limit means
+// the same on any number of servers.
+const MinReservedChunkBytes = 64 << 10
+
 // Connections to a server's query service have fixed flow control windows. To size them itself, gRPC
 // would exchange a ping for almost every response of a small query.
 const (
-	streamWindowBytes     = 2 << 20
+	StreamWindowBytes     = 2 << 20
 	connectionWindowBytes = 16 << 20
 	// socketBufferBytes is large enough to send or receive a typical batch with one system call.
 	socketBufferBytes = 128 << 10
@@ -30,14 +35,14 @@ const (
 // QueryDialOptions is DialOptions for a connection to a server's query service.
 func QueryDialOptions(secret string, more ...grpc.DialOption) []grpc.DialOption {
 	return append(DialOptions(secret, more...),
-		grpc.WithStaticStreamWindowSize(streamWindowBytes), grpc.WithStaticConnWindowSize(connectionWindowBytes),
+		grpc.WithStaticStreamWindowSize(StreamWindowBytes), grpc.WithStaticConnWindowSize(connectionWindowBytes),
 		grpc.WithWriteBufferSize(socketBufferBytes), grpc.WithReadBufferSize(socketBufferBytes))
 }
 
 // QueryServerOptions returns what a server's query service needs in addition to ServerOptions.
 func QueryServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(connectionWindowBytes),
+		grpc.StaticStreamWindowSize(StreamWindowBytes), grpc.StaticConnWindowSize(connectionWindowBytes),
 		grpc.WriteBufferSize(socketBufferBytes), grpc.ReadBufferSize(socketBufferBytes),
 		// A worker keeps the stack that fragments have grown. If all are busy, gRPC starts a goroutine.
 		grpc.NumStreamWorkers(uint32(2 * runtime.GOMAXPROCS(0))),

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -89,6 +90,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 	out := &resultStream{ServerStreamingServer: stream, immediate: f.Sends != nil, groups: f.Leaf != nil && f.Leaf.Aggregate}
 	f.OnStart = out.start
 	out.abandoned, f.Abandon = context.WithCancelCause(context.Background())
+	out.openAccount = func() *resource.Account { return g.s.cfg.Memory.OpenFor(f.User, stream.Context().Done(), 0, f.Abandon) }
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, out.put)
 	raw, bad := json.Marshal(&st)
 	if bad != nil {
@@ -117,7 +119,9 @@ type resultStream struct {
 	held   []byte
 	// abandoned ends when the server needs the fragment's memory, and the broker does not read. It may be nil.
 	abandoned context.Context
-	sentBytes int
+	// openAccount, if not nil, returns an account of the fragment's user whose eviction abandons the fragment.
+	openAccount func() *resource.Account
+	sentBytes   int
 }
 
 // maxHeldBytes is the size of the largest encoded batch that waits for the next chunk.
@@ -135,6 +139,15 @@ func (s *resultStream) put(b *column.Batch) error {
 	if s.groups && b.N > 0 && len(raw) <= maxHeldBytes {
 		s.held = raw
 		return nil
+	}
+	if s.openAccount != nil && len(raw) >= api.MinReservedChunkBytes {
+		// A Send blocks for as long as a cursor is idle. It holds raw, gRPC's copy, and the copy of the previous chunk.
+		const copies = 3
+		memory := s.openAccount()
+		defer memory.Close()
+		if err := memory.Reserve(copies * int64(len(raw))); err != nil {
+			return err
+		}
 	}
 	return s.Send(&pb.QueryChunk{Batch: raw})
 }

@@ -206,14 +206,31 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 		case chunk.Batch == nil && len(chunk.ReadPositions) > 0:
 			continue
 		}
-		b, err := batchcodec.DecodeCharged(chunk.Batch, r.memory)
-		if err != nil {
-			return st, err
-		}
-		if err := emit(b); err != nil || chunk.Stats != nil {
+		if err := r.emitChunk(ctx, chunk, emit); err != nil || chunk.Stats != nil {
 			return st, err
 		}
 	}
+}
+
+// emitChunk decodes the batch of a chunk and passes it to emit. emit blocks for as long as a cursor is idle, so emitChunk
+// reserves memory for the batch, and for the later chunks that gRPC receives meanwhile.
+func (r *remote) emitChunk(ctx context.Context, chunk *pb.QueryChunk, emit func(*column.Batch) error) error {
+	b, err := batchcodec.DecodeCharged(chunk.Batch, r.memory)
+	if err != nil {
+		return err
+	}
+	// A stream of small chunks is usually too short to fill its window.
+	const expectedChunks = 4
+	bytes := column.MemoryBytes(b.Cols) + int64(min(expectedChunks*len(chunk.Batch), api.StreamWindowBytes))
+	chunk.Batch = nil // the caller keeps the chunk
+	if bytes >= api.MinReservedChunkBytes {
+		memory := r.memory.Pool().OpenFor(r.memory.User(), ctx.Done(), 0, r.memory.Evict)
+		defer memory.Close()
+		if err := memory.Reserve(bytes); err != nil {
+			return err
+		}
+	}
+	return emit(b)
 }
 
 func decodeReadPositions(list []*pb.PartitionProgress) []plan.ReadPosition {

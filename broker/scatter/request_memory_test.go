@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -49,5 +50,26 @@ func TestLargeRequestsReserveMemory(t *testing.T) {
 	}
 	if !connected {
 		t.Error("the request took its turn before it had a connection")
+	}
+}
+
+func TestBlockedBatchReservesMemory(t *testing.T) {
+	const size = 200 << 10
+	pool := resource.NewPool(8 << 20)
+	r := &remote{memory: pool.OpenFor("u", nil, 0, func(error) {})}
+	defer r.memory.Close()
+	v := column.New(schema.Text, 1)
+	v.AppendString(strings.Repeat("x", size))
+	raw, err := batchcodec.Encode(&column.Batch{N: 1, Cols: []*column.Vector{v}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var during int64
+	err = r.emitChunk(t.Context(), &pb.QueryChunk{Batch: raw}, func(*column.Batch) error {
+		during = pool.Used() - r.memory.Used()
+		return nil
+	})
+	if after := pool.Used() - r.memory.Used(); err != nil || during < size || after != 0 {
+		t.Errorf("%d bytes were reserved during the call and %d after it: %v", during, after, err)
 	}
 }

@@ -94,7 +94,7 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	}
 	if mayFail && !heap.hasRoom(n) {
 		if !heap.hasRoom(0) {
-			p.evictIdleHolder(a)
+			p.evictLargestHolder(a)
 		}
 		return heapFullError()
 	}
@@ -102,17 +102,18 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	return nil
 }
 
-// A full heap ends a user's idle session only if the user holds more than 1/idleHolderShare of the pool.
-const idleHolderShare = 4
+// A full heap ends another user's work only if the user holds more than 1/largeHolderShare of the pool.
+const largeHolderShare = 4
 
-// evictIdleHolder ends the largest session or stored result of the user who holds the most, unless that is the user of
-// a. Its charge may be too low, and it makes no reservation that could fail, so it could keep the heap full forever.
-func (p *Pool) evictIdleHolder(a *Account) {
+// evictLargestHolder evicts the largest account of the user who holds the most, unless that is the user of a. The
+// account's charge may be too low. If it belongs to an idle session, cursor or stored result, it makes no reservation that
+// could fail, so it could keep the heap full forever.
+func (p *Pool) evictLargestHolder(a *Account) {
 	largest := p.largest()
-	if largest == nil || largest.done != nil || largest.user == "" || largest.user == a.user {
+	if largest == nil || largest.user == "" || largest.user == a.user {
 		return
 	}
-	if largest.owner.used.Load() > p.size/idleHolderShare {
+	if largest.owner.used.Load() > p.size/largeHolderShare {
 		largest.Evict(heapFullError())
 	}
 }

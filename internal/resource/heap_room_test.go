@@ -100,16 +100,16 @@ func TestManySmallArraysAreRefusedBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestFullHeapEndsLargeIdleSession(t *testing.T) {
+func TestFullHeapEndsLargeIdleCursor(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	for charged, wantEnded := range map[int64]bool{30 << 20: false, 100 << 20: true} {
 		pool, ended := NewPool(256<<20), false
-		if err := pool.OpenFor("idle", nil, 0, func(error) { ended = true }).Reserve(charged); err != nil {
+		if err := pool.OpenFor("idle", t.Context().Done(), 0, func(error) { ended = true }).Reserve(charged); err != nil {
 			t.Fatal(err)
 		}
 		held := new([460 << 20]byte)
 		if err := pool.OpenFor("other", nil, 0, nil).Reserve(20 << 20); err == nil || ended != wantEnded {
-			t.Errorf("a session of %s: ended is %v, and the other user got the error %v", Bytes(charged), ended, err)
+			t.Errorf("a cursor of %s: ended is %v, and the other user got the error %v", Bytes(charged), ended, err)
 		}
 		runtime.KeepAlive(held)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -38,7 +40,16 @@ func callController[Req, Res any](ctx context.Context, call func(context.Context
 // ddlApplier sends the DDL of sessions to the controllers.
 type ddlApplier struct {
 	src      *source
-	catalogs atomic.Uint64 // counter that gives each sessionSource a unique ID
+	catalogs atomic.Uint64       // counter that gives each sessionSource a unique ID
+	slots    resource.KeyedSlots // by user
+}
+
+// concurrentDDL is the number of DDL requests that one user may have in flight. Hundreds of them would delay
+// the commits of other users, which share the connection and the controller's cores.
+const concurrentDDL = 8
+
+func newDDLApplier(src *source) *ddlApplier {
+	return &ddlApplier{src: src, slots: resource.KeyedSlots{PerKey: concurrentDDL}}
 }
 
 var _ txn.DDLApplier = (*ddlApplier)(nil)
@@ -47,12 +58,8 @@ var _ txn.DDLApplier = (*ddlApplier)(nil)
 func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	r.ProtocolVersion = api.ProtocolVersion
 	before := d.src.b.view.State()
-	res, err := callController(ctx, d.src.b.cfg.Controller.ApplyDDL, r)
+	res, err := d.send(ctx, r)
 	if err != nil {
-		// Only a rejection is a definite failure. After a timeout or a cancellation, the command may be in the log.
-		if rejected := errors.As(err, new(*api.Error)) && !errors.Is(err, api.ErrUnavailable); !rejected && !r.Check {
-			err = unconfirmedDDLError(err)
-		}
 		return nil, err
 	}
 	if res.Index > 0 {
@@ -63,6 +70,27 @@ func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 		d.src.b.view.WaitForNewSchemas(ctx, before)
 	}
 	return res, nil
+}
+
+// send waits for one of the user's slots and calls the controllers. A request without commands only checks
+// a transaction's writes for conflicts, and needs no slot.
+func (d *ddlApplier) send(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	if len(r.Commands) > 0 {
+		waiting, cancel := context.WithTimeoutCause(ctx, controllerTimeout,
+			api.Errorf(http.StatusServiceUnavailable, "timed out waiting for the controllers to finish this user's other changes"))
+		defer cancel()
+		release, err := d.slots.Acquire(waiting, r.User, 1)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
+	res, err := callController(ctx, d.src.b.cfg.Controller.ApplyDDL, r)
+	// Only a rejection is a definite failure. After a timeout or a cancellation, the command may be in the log.
+	if rejected := errors.As(err, new(*api.Error)) && !errors.Is(err, api.ErrUnavailable); err != nil && !rejected && !r.Check {
+		err = unconfirmedDDLError(err)
+	}
+	return res, err
 }
 
 func unconfirmedDDLError(err error) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -51,6 +52,33 @@ func TestUnansweredDDLHasUnknownOutcome(t *testing.T) {
 			if got := sqlerr.Code(txn.DDLError(err, sqlerr.DuplicateTable)); got != want {
 				t.Errorf("Check = %v: got SQLSTATE %s, want %s", check, got, want)
 			}
+		}
+	})
+}
+
+// Only a request that has reached the controllers has an unknown outcome.
+func TestDDLRequestsOfOneUserTakeTurns(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		d := newDDLApplier(&source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}})
+		sent := func(user string, commands int, timeout time.Duration) bool {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			_, err := d.ApplyDDL(ctx, &pb.ApplyDDLRequest{User: user, Commands: make([]*pb.Command, commands)})
+			return sqlerr.Code(err) == sqlerr.TransactionUnknown
+		}
+		var wg sync.WaitGroup
+		for range concurrentDDL {
+			wg.Go(func() { sent("busy", 1, time.Minute) })
+		}
+		time.Sleep(time.Second)
+		if sent("busy", 1, time.Second) {
+			t.Error("a request beyond the limit was sent")
+		}
+		if !sent("other", 1, time.Second) || !sent("busy", 0, time.Second) {
+			t.Error("another user's request or a conflict check had to wait")
+		}
+		if wg.Wait(); !sent("busy", 1, time.Second) {
+			t.Error("the slots were not released")
 		}
 	})
 }

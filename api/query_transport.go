@@ -18,10 +18,10 @@ func init() {
 	experimental.SetDefaultBufferPool(pool)
 }
 
-// MinReservedChunkBytes is the size from which both ends of a result stream reserve memory for a batch in transit.
+// MinReservedMessageBytes is the size from which a fragment or a result batch reserves memory while it is in transit.
 // The reservation counts toward the process's pool, but not toward memory_limit, so that the limit means
 // the same on any number of servers.
-const MinReservedChunkBytes = 64 << 10
+const MinReservedMessageBytes = 64 << 10
 
 // Connections to a server's query service have fixed flow control windows. To size them itself, gRPC
 // would exchange a ping for almost every response of a small query.

@@ -90,8 +90,23 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 	out := &resultStream{ServerStreamingServer: stream, immediate: f.Sends != nil, groups: f.Leaf != nil && f.Leaf.Aggregate}
 	f.OnStart = out.start
 	out.abandoned, f.Abandon = context.WithCancelCause(context.Background())
-	out.openAccount = func() *resource.Account { return g.s.cfg.Memory.OpenFor(f.User, stream.Context().Done(), 0, f.Abandon) }
-	st, err := g.s.Execute(out.Context(), r.QueryId, f, out.put)
+	ctx, cancel := context.WithCancelCause(stream.Context())
+	defer cancel(nil)
+	out.openAccount = func() *resource.Account {
+		return g.s.cfg.Memory.OpenFor(f.User, ctx.Done(), 0, func(why error) {
+			cancel(why)
+			f.Abandon(why)
+		})
+	}
+	if size := proto.Size(r); size >= api.MinReservedMessageBytes {
+		memory := out.openAccount()
+		defer memory.Close()
+		if err := memory.Reserve(int64(size)); err != nil {
+			return out.Send(&pb.QueryChunk{Error: queryError(err)})
+		}
+	}
+	r.Fragment = nil // the reservation covers the decoded constants instead
+	st, err := g.s.Execute(ctx, r.QueryId, f, out.put)
 	raw, bad := json.Marshal(&st)
 	if bad != nil {
 		return status.Error(codes.Internal, bad.Error())
@@ -140,7 +155,7 @@ func (s *resultStream) put(b *column.Batch) error {
 		s.held = raw
 		return nil
 	}
-	if s.openAccount != nil && len(raw) >= api.MinReservedChunkBytes {
+	if s.openAccount != nil && len(raw) >= api.MinReservedMessageBytes {
 		// A Send blocks for as long as a cursor is idle. It holds raw, gRPC's copy, and the copy of the previous chunk.
 		const copies = 3
 		memory := s.openAccount()

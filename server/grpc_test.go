@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -247,5 +250,31 @@ func TestPlainResultStreamSendsLargeResults(t *testing.T) {
 		if err := rows.Send(&pb.QueryChunk{Batch: make([]byte, bufferedBytes)}); err != nil || out.chunks != i+1 {
 			t.Fatalf("sent %d of %d chunks: %v", out.chunks, i+1, err)
 		}
+	}
+}
+
+func TestLargeMessagesReserveMemory(t *testing.T) {
+	testutil.VirtualTime(t, testLargeMessagesReserveMemory)
+}
+
+func testLargeMessagesReserveMemory(t *testing.T) {
+	c := newController(t, 1)
+	c.memory = resource.NewPool(1 << 20)
+	c.start()
+	value := column.TextValue(strings.Repeat("x", 2<<20))
+	raw, err := fragcodec.Encode(&plan.Fragment{Leaf: &plan.Leaf{Table: &schema.Table{}, Output: []plan.Expr{&plan.Const{Value: value}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := executeOverGRPC(t.Context(), c.client(), &pb.QueryRequest{ProtocolVersion: api.ProtocolVersion, Fragment: raw})
+	if err != nil || res.err.GetSqlstate() != sqlerr.OutOfMemory {
+		t.Errorf("a fragment that exceeds the pool: got %v, %v", res.err, err)
+	}
+	rows := &resultStream{ServerStreamingServer: &chunkCounter{}, openAccount: func() *resource.Account { return c.memory.Open(nil, 0, nil) }}
+	if err := rows.put(&column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(value, 1)}}); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("a batch that exceeds the pool: got %v", err)
+	}
+	if n := c.memory.Used(); n != 0 {
+		t.Errorf("%d bytes remain reserved", n)
 	}
 }

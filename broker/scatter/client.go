@@ -223,7 +223,7 @@ func (r *remote) emitChunk(ctx context.Context, chunk *pb.QueryChunk, emit func(
 	const expectedChunks = 4
 	bytes := column.MemoryBytes(b.Cols) + int64(min(expectedChunks*len(chunk.Batch), api.StreamWindowBytes))
 	chunk.Batch = nil // the caller keeps the chunk
-	if bytes >= api.MinReservedChunkBytes {
+	if bytes >= api.MinReservedMessageBytes {
 		memory := r.memory.Pool().OpenFor(r.memory.User(), ctx.Done(), 0, r.memory.Evict)
 		defer memory.Close()
 		if err := memory.Reserve(bytes); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -65,8 +66,9 @@ type Partitioner struct {
 type receiver struct {
 	out     Outlet
 	done    bool
-	pos     []uint32      // positions of the rows of the current batch that go to this receiver
-	waiting *column.Batch // buffered rows; nil before the first row
+	pos     []uint32         // positions of the rows of the current batch that go to this receiver
+	waiting *column.Batch    // buffered rows; nil before the first row
+	buffers resource.Buffers // the charge for waiting
 }
 
 // NewPartitioner returns a Partitioner over the outlets in to, which correspond to send.To.
@@ -270,8 +272,8 @@ func (p *Partitioner) add(r *receiver, b *column.Batch, owned bool) error {
 		kernel.AppendRows(r.waiting.Cols[i], v, r.pos)
 	}
 	r.waiting.N += len(r.pos)
-	if r.waiting.N < maxBatchRows && column.MemoryBytes(r.waiting.Cols) < maxBatchBytes {
-		return nil
+	if bytes := column.MemoryBytes(r.waiting.Cols); r.waiting.N < maxBatchRows && bytes < maxBatchBytes {
+		return r.buffers.Cover(p.ctx.Memory, bytes)
 	}
 	return p.flush(r, true)
 }

@@ -18,14 +18,14 @@ func init() {
 	experimental.SetDefaultBufferPool(pool)
 }
 
-// MinReservedMessageBytes is the size from which a fragment or a result batch reserves memory while it is in transit.
-// The reservation counts toward the process's pool, but not toward memory_limit, so that the limit means
-// the same on any number of servers.
-const MinReservedMessageBytes = 64 << 10
+// MinChargedMessageBytes is the size from which fragments and result batches in transit count toward the memory pool of
+// a process. They do not count toward memory_limit, so that the limit means the same on any number of servers.
+const MinChargedMessageBytes = 64 << 10
 
 // Connections to a server's query service have fixed flow control windows. To size them itself, gRPC
 // would exchange a ping for almost every response of a small query.
 const (
+	// StreamWindowBytes is how much of a stream gRPC buffers for a receiver that does not read.
 	StreamWindowBytes     = 2 << 20
 	connectionWindowBytes = 16 << 20
 	// socketBufferBytes is large enough to send or receive a typical batch with one system call.

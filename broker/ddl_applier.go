@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -77,7 +76,7 @@ func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 func (d *ddlApplier) send(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	if len(r.Commands) > 0 {
 		waiting, cancel := context.WithTimeoutCause(ctx, controllerTimeout,
-			api.Errorf(http.StatusServiceUnavailable, "timed out waiting for the controllers to finish this user's other changes"))
+			sqlerr.New(sqlerr.ConfigLimitExceeded, "timed out waiting for the controllers to finish this user's other changes"))
 		defer cancel()
 		release, err := d.slots.Acquire(waiting, r.User, 1)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -23,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
+	"github.com/alluviumdb/alluvium/server/executor"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -92,14 +94,13 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 	out.abandoned, f.Abandon = context.WithCancelCause(context.Background())
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	out.openAccount = func() *resource.Account {
-		return g.s.cfg.Memory.OpenFor(f.User, ctx.Done(), 0, func(why error) {
-			cancel(why)
-			f.Abandon(why)
-		})
+	evict := func(why error) {
+		cancel(why)
+		time.AfterFunc(executor.AbandonDelay, func() { f.Abandon(why) })
 	}
-	if size := proto.Size(r); size >= api.MinReservedMessageBytes {
-		memory := out.openAccount()
+	out.track = func(bytes int64) *resource.Account { return g.s.cfg.Memory.Track(f.User, ctx.Done(), bytes, evict) }
+	if size := proto.Size(r); size >= api.MinChargedMessageBytes {
+		memory := g.s.cfg.Memory.OpenFor(f.User, ctx.Done(), 0, evict)
 		defer memory.Close()
 		if err := memory.Reserve(int64(size)); err != nil {
 			return out.Send(&pb.QueryChunk{Error: queryError(err)})
@@ -134,9 +135,10 @@ type resultStream struct {
 	held   []byte
 	// abandoned ends when the server needs the fragment's memory, and the broker does not read. It may be nil.
 	abandoned context.Context
-	// openAccount, if not nil, returns an account of the fragment's user whose eviction abandons the fragment.
-	openAccount func() *resource.Account
-	sentBytes   int
+	// track, if not nil, charges bytes to the fragment's user until the returned account is closed.
+	track         func(bytes int64) *resource.Account
+	previousBytes int // size of the last encoded batch
+	sentBytes     int
 }
 
 // maxHeldBytes is the size of the largest encoded batch that waits for the next chunk.
@@ -155,15 +157,11 @@ func (s *resultStream) put(b *column.Batch) error {
 		s.held = raw
 		return nil
 	}
-	if s.openAccount != nil && len(raw) >= api.MinReservedMessageBytes {
-		// A Send blocks for as long as a cursor is idle. It holds raw, gRPC's copy, and the copy of the previous chunk.
-		const copies = 3
-		memory := s.openAccount()
-		defer memory.Close()
-		if err := memory.Reserve(copies * int64(len(raw))); err != nil {
-			return err
-		}
+	// A Send blocks for as long as a cursor is idle. It holds raw, gRPC's copy, and the copy of the previous batch.
+	if inTransit := 2*len(raw) + s.previousBytes; s.track != nil && inTransit >= api.MinChargedMessageBytes {
+		defer s.track(int64(inTransit)).Close()
 	}
+	s.previousBytes = len(raw)
 	return s.Send(&pb.QueryChunk{Batch: raw})
 }
 

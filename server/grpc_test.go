@@ -270,9 +270,14 @@ func testLargeMessagesReserveMemory(t *testing.T) {
 	if err != nil || res.err.GetSqlstate() != sqlerr.OutOfMemory {
 		t.Errorf("a fragment that exceeds the pool: got %v, %v", res.err, err)
 	}
-	rows := &resultStream{ServerStreamingServer: &chunkCounter{}, openAccount: func() *resource.Account { return c.memory.Open(nil, 0, nil) }}
-	if err := rows.put(&column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(value, 1)}}); sqlerr.Code(err) != sqlerr.OutOfMemory {
-		t.Errorf("a batch that exceeds the pool: got %v", err)
+	var tracked int64
+	rows := &resultStream{ServerStreamingServer: &chunkCounter{}, track: func(bytes int64) *resource.Account {
+		tracked = bytes
+		return c.memory.Track("", nil, bytes, nil)
+	}}
+	// Sending must not fail, because an aggregation sends its groups when it has run out of memory.
+	if err := rows.put(&column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(value, 1)}}); err != nil || tracked < int64(2*len(value.B)) {
+		t.Errorf("a batch that exceeds the pool: %d bytes were charged, error %v", tracked, err)
 	}
 	if n := c.memory.Used(); n != 0 {
 		t.Errorf("%d bytes remain reserved", n)

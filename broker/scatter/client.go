@@ -184,7 +184,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 	if err != nil {
 		return st, r.classifyError(err)
 	}
-	for {
+	for received := 0; ; {
 		chunk, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			return st, errors.New("the server's response ended unexpectedly")
@@ -206,29 +206,25 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 		case chunk.Batch == nil && len(chunk.ReadPositions) > 0:
 			continue
 		}
-		if err := r.emitChunk(ctx, chunk, emit); err != nil || chunk.Stats != nil {
+		received += len(chunk.Batch)
+		if err := r.emitChunk(ctx, chunk, received, emit); err != nil || chunk.Stats != nil {
 			return st, err
 		}
 	}
 }
 
-// emitChunk decodes the batch of a chunk and passes it to emit. emit blocks for as long as a cursor is idle, so emitChunk
-// reserves memory for the batch, and for the later chunks that gRPC receives meanwhile.
-func (r *remote) emitChunk(ctx context.Context, chunk *pb.QueryChunk, emit func(*column.Batch) error) error {
+// emitChunk decodes the batch of a chunk and passes it to emit. emit blocks for as long as a cursor is idle, and gRPC
+// buffers the stream's later chunks meanwhile. emitChunk estimates their size from the bytes received so far, so that
+// a short stream is not charged for a whole window.
+func (r *remote) emitChunk(ctx context.Context, chunk *pb.QueryChunk, received int, emit func(*column.Batch) error) error {
 	b, err := batchcodec.DecodeCharged(chunk.Batch, r.memory)
 	if err != nil {
 		return err
 	}
-	// A stream of small chunks is usually too short to fill its window.
-	const expectedChunks = 4
-	bytes := column.MemoryBytes(b.Cols) + int64(min(expectedChunks*len(chunk.Batch), api.StreamWindowBytes))
-	chunk.Batch = nil // the caller keeps the chunk
-	if bytes >= api.MinReservedMessageBytes {
-		memory := r.memory.Pool().OpenFor(r.memory.User(), ctx.Done(), 0, r.memory.Evict)
-		defer memory.Close()
-		if err := memory.Reserve(bytes); err != nil {
-			return err
-		}
+	chunk.Batch = nil // frees the encoded batch while emit blocks
+	const expectedGrowth = 4
+	if buffered, last := min(expectedGrowth*received, api.StreamWindowBytes), chunk.Stats != nil; buffered >= api.MinChargedMessageBytes && !last {
+		defer r.memory.Pool().Track(r.memory.User(), ctx.Done(), int64(buffered), r.memory.Evict).Close()
 	}
 	return emit(b)
 }

@@ -4,14 +4,17 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -53,23 +56,25 @@ func TestLargeRequestsReserveMemory(t *testing.T) {
 	}
 }
 
-func TestBlockedBatchReservesMemory(t *testing.T) {
-	const size = 200 << 10
-	pool := resource.NewPool(8 << 20)
-	r := &remote{memory: pool.OpenFor("u", nil, 0, func(error) {})}
-	defer r.memory.Close()
-	v := column.New(schema.Text, 1)
-	v.AppendString(strings.Repeat("x", size))
-	raw, err := batchcodec.Encode(&column.Batch{N: 1, Cols: []*column.Vector{v}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var during int64
-	err = r.emitChunk(t.Context(), &pb.QueryChunk{Batch: raw}, func(*column.Batch) error {
-		during = pool.Used() - r.memory.Used()
-		return nil
+func TestBlockedStreamYieldsItsWindow(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		pool := resource.NewPool(api.StreamWindowBytes / 2)
+		ctx, evict := context.WithCancelCause(t.Context())
+		r := &remote{memory: pool.OpenFor("idle", ctx.Done(), 0, evict)}
+		defer r.memory.Close()
+		raw, err := batchcodec.Encode(&column.Batch{N: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go r.emitChunk(ctx, &pb.QueryChunk{Batch: raw}, api.StreamWindowBytes, func(*column.Batch) error {
+			<-ctx.Done()
+			return nil
+		})
+		if time.Sleep(time.Second); pool.Used() != api.StreamWindowBytes || ctx.Err() != nil {
+			t.Fatalf("the stream holds %d bytes, and its statement has the error %v", pool.Used(), context.Cause(ctx))
+		}
+		if err := pool.OpenFor("other", nil, 0, nil).Reserve(pool.Size()); err != nil || sqlerr.Code(context.Cause(ctx)) != sqlerr.OutOfMemory {
+			t.Errorf("another user got the error %v, and the blocked statement got %v", err, context.Cause(ctx))
+		}
 	})
-	if after := pool.Used() - r.memory.Used(); err != nil || during < size || after != 0 {
-		t.Errorf("%d bytes were reserved during the call and %d after it: %v", during, after, err)
-	}
 }

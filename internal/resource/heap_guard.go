@@ -82,6 +82,13 @@ func (p *Pool) sampleActivity() {
 	}
 }
 
+// isIdle reports whether a belongs to no statement, or to one that has been waiting at all recent checks.
+func (a *Account) isIdle() bool {
+	a.owner.mu.Lock()
+	defer a.owner.mu.Unlock()
+	return a.done == nil || a.activity == 0 && !a.active.Load()
+}
+
 // userLoad sums up the running statements of one user.
 type userLoad struct {
 	statements []*Account

@@ -94,7 +94,7 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	}
 	if mayFail && !heap.hasRoom(n) {
 		if !heap.hasRoom(0) {
-			p.evictLargestHolder(a)
+			p.evictIdleHolder(a)
 		}
 		return heapFullError()
 	}
@@ -102,18 +102,17 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	return nil
 }
 
-// A full heap ends another user's work only if the user holds more than 1/largeHolderShare of the pool.
-const largeHolderShare = 4
+// A full heap ends a user's idle session only if the user holds more than 1/idleHolderShare of the pool.
+const idleHolderShare = 4
 
-// evictLargestHolder evicts the largest account of the user who holds the most, unless that is the user of a. The
-// account's charge may be too low. If it belongs to an idle session, cursor or stored result, it makes no reservation that
-// could fail, so it could keep the heap full forever.
-func (p *Pool) evictLargestHolder(a *Account) {
+// evictIdleHolder ends the largest session, cursor or stored result of the user who holds the most, unless that is the user
+// of a. Its charge may be too low, and it makes no reservation that could fail, so it could keep the heap full forever.
+func (p *Pool) evictIdleHolder(a *Account) {
 	largest := p.largest()
-	if largest == nil || largest.user == "" || largest.user == a.user {
+	if largest == nil || !largest.isIdle() || largest.user == "" || largest.user == a.user {
 		return
 	}
-	if largest.owner.used.Load() > p.size/largeHolderShare {
+	if largest.owner.used.Load() > p.size/idleHolderShare {
 		largest.Evict(heapFullError())
 	}
 }

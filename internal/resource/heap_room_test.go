@@ -100,16 +100,29 @@ func TestManySmallArraysAreRefusedBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestFullHeapEndsLargeIdleCursor(t *testing.T) {
+func TestFullHeapEndsLargeIdleHolder(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
-	for charged, wantEnded := range map[int64]bool{30 << 20: false, 100 << 20: true} {
+	for name, c := range map[string]struct {
+		charged    int64
+		done       <-chan struct{}
+		idleChecks int
+		wantEnded  bool
+	}{
+		"small session":     {charged: 30 << 20},
+		"large session":     {charged: 100 << 20, wantEnded: true},
+		"running statement": {charged: 100 << 20, done: t.Context().Done(), idleChecks: 5},
+		"idle cursor":       {charged: 100 << 20, done: t.Context().Done(), idleChecks: 100, wantEnded: true},
+	} {
 		pool, ended := NewPool(256<<20), false
-		if err := pool.OpenFor("idle", t.Context().Done(), 0, func(error) { ended = true }).Reserve(charged); err != nil {
+		if err := pool.OpenFor("holder", c.done, 0, func(error) { ended = true }).Reserve(c.charged); err != nil {
 			t.Fatal(err)
 		}
+		for range c.idleChecks {
+			pool.sampleActivity()
+		}
 		held := new([460 << 20]byte)
-		if err := pool.OpenFor("other", nil, 0, nil).Reserve(20 << 20); err == nil || ended != wantEnded {
-			t.Errorf("a cursor of %s: ended is %v, and the other user got the error %v", Bytes(charged), ended, err)
+		if err := pool.OpenFor("other", nil, 0, nil).Reserve(20 << 20); err == nil || ended != c.wantEnded {
+			t.Errorf("%s: ended is %v, and the other user got the error %v", name, ended, err)
 		}
 		runtime.KeepAlive(held)
 	}

@@ -55,6 +55,20 @@ func (p *Pool) OpenFor(user string, done <-chan struct{}, limit int64, end func(
 	return p.open(&Account{user: user, limit: limit, end: end, done: done})
 }
 
+// Track returns an account that holds n bytes which a user's statement cannot avoid, such as the buffers of a network
+// stream. The caller must close it. Track overdraws the pool instead of waiting or evicting, because the statement may be
+// sending rows in order to free memory. Later reservations make room, and may call end.
+func (p *Pool) Track(user string, done <-chan struct{}, n int64, end func(error)) *Account {
+	if p == nil {
+		return nil
+	}
+	a := p.OpenFor(user, done, 0, end)
+	a.MarkActive()
+	a.count(n)
+	p.used.Add(n)
+	return a
+}
+
 // Hold takes n bytes for work that must not fail because of statements, such as a segment build, and
 // returns a function that releases them. If the pool is exhausted, Hold cancels the largest statement.
 // It overdraws the pool if that frees nothing in time, or once done is closed.

@@ -272,10 +272,24 @@ func (p *Partitioner) add(r *receiver, b *column.Batch, owned bool) error {
 		kernel.AppendRows(r.waiting.Cols[i], v, r.pos)
 	}
 	r.waiting.N += len(r.pos)
-	if bytes := column.MemoryBytes(r.waiting.Cols); r.waiting.N < maxBatchRows && bytes < maxBatchBytes {
-		return r.buffers.Cover(p.ctx.Memory, bytes)
+	if bytes := column.MemoryBytes(r.waiting.Cols); r.waiting.N < maxBatchRows && bytes < p.flushBytes() {
+		if r.buffers.Cover(p.ctx.Memory, bytes) != nil {
+			return p.flush(r, false) // buffering is optional
+		}
+		return nil
 	}
 	return p.flush(r, true)
+}
+
+// flushBytes returns the size at which a receiver's buffer is flushed. All buffers together take only a small part of
+// the statement's memory limit, which leaves the rest to its operators.
+func (p *Partitioner) flushBytes() int64 {
+	const share, minBatchBytes = 16, 32 << 10
+	limit := p.ctx.Memory.Limit()
+	if limit == 0 {
+		return maxBatchBytes
+	}
+	return min(max(limit/share/int64(len(p.to)), minBatchBytes), maxBatchBytes)
 }
 
 // putAll flushes the rows that are buffered for r, and then sends all of b to r.
@@ -296,7 +310,7 @@ func (p *Partitioner) flush(r *receiver, more bool) error {
 		return nil
 	}
 	r.waiting = nil
-	more = more && column.MemoryBytes(b.Cols) < maxBatchBytes // otherwise a few long values have enlarged b
+	more = more && column.MemoryBytes(b.Cols) < p.flushBytes() // otherwise a few long values have enlarged b
 	if _, copies := r.out.(Copier); more && copies {
 		err := p.put(r, Rows{Batch: b})
 		for _, v := range b.Cols {

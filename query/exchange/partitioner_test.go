@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,18 +11,33 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-func TestPartitionerChargesBufferedRows(t *testing.T) {
-	const receivers, rows, width = 3, 100, 1000
-	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(0)}
-	p, err := NewPartitioner(ctx, &plan.Send{Filters: make([]*plan.RangeFilter, receivers)}, make([]Outlet, receivers))
+// countingOutlet counts and discards its rows.
+type countingOutlet struct{ rows int }
+
+func (o *countingOutlet) Put(r Rows) error {
+	o.rows += r.Batch.N
+	return nil
+}
+
+func (*countingOutlet) End(error) error { return nil }
+
+func TestPartitionerBuffersWithinMemoryLimit(t *testing.T) {
+	const receivers, batches, rows, limit = 16, 100, 20, 32 << 20
+	ctx, out := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(limit)}, &countingOutlet{}
+	p, err := NewPartitioner(ctx, &plan.Send{Filters: make([]*plan.RangeFilter, receivers)}, slices.Repeat([]Outlet{out}, receivers))
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := column.NewConst(column.TextValue(strings.Repeat("x", width)), rows).Flatten()
-	if err := p.Add(&column.Batch{N: rows, Cols: []*column.Vector{text}}); err != nil {
-		t.Fatal(err)
+	text := column.NewConst(column.TextValue(strings.Repeat("x", 1000)), rows).Flatten()
+	for range batches {
+		if err := p.Add(&column.Batch{N: rows, Cols: []*column.Vector{text}}); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if used := ctx.Memory.Used(); used < receivers*rows*width {
-		t.Errorf("only %d bytes are charged", used)
+	if peak := ctx.Memory.Peak(); peak < int64(receivers*len(text.Data)) || peak > limit/8 {
+		t.Errorf("the buffers were charged as %d bytes", peak)
+	}
+	if err := p.End(nil); err != nil || out.rows != receivers*batches*rows {
+		t.Errorf("sent %d rows: %v", out.rows, err)
 	}
 }

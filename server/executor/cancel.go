@@ -62,14 +62,14 @@ func (s *Service) Running() int {
 	return len(q.m)
 }
 
-// abandonDelay is how long an evicted fragment has to end by itself, which lets it report its cost.
-const abandonDelay = time.Second
+// AbandonDelay is how long an evicted fragment has to end by itself, which lets it report its cost.
+const AbandonDelay = time.Second
 
 // evict cancels a fragment whose memory is needed. Cancellation does not reach a fragment that waits for the broker to
 // take a batch, as under an idle cursor, so evict later calls abandon, which is plan.Fragment.Abandon.
 func (q *queryList) evict(f *runningFragment, abandon func(error), why error) {
 	f.end(why)
-	time.AfterFunc(abandonDelay, func() {
+	time.AfterFunc(AbandonDelay, func() {
 		q.mu.Lock()
 		_, running := q.m[f]
 		q.mu.Unlock()

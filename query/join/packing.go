@@ -19,21 +19,20 @@ type packedColumn struct {
 	shift uint
 }
 
-// packingOf returns the packing for n rows, or false if the key does not fit in 64 bits.
+// packingOf returns the packing for n rows, and whether the key fits in 64 bits. If it does not, the packing
+// still holds the value ranges of the integer columns.
 func packingOf(cols []*column.Vector, n int) (packing, bool) {
 	p := make(packing, len(cols))
-	used := 0
+	used, narrow := 0, true
 	for i, v := range cols {
 		least, most, ok := bounds(v, n)
-		if !ok {
-			return nil, false
-		}
+		narrow = narrow && ok
 		p[i] = packedColumn{least: least, span: uint64(most) - uint64(least), shift: uint(used)}
 		used += bits.Len64(p[i].span)
 	}
 	// Multi-column keys need a spare bit, because the all-ones word marks an out-of-range probe
 	// key.
-	return p, len(cols) == 1 || used < 64
+	return p, narrow && (len(cols) == 1 || used < 64)
 }
 
 // bounds returns the minimum and maximum kernel.WordKey of the non-NULL values, or zeros if there

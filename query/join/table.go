@@ -29,7 +29,7 @@ type Table struct {
 	keys []int // indexes of the key columns
 	cols []*column.Vector
 
-	packing packing     // encodes a key as one uint64; unused if keys need the wideIndex
+	packing packing     // encodes a key as one uint64; only Range uses it if keys need the wideIndex
 	words   packedIndex // maps packed keys to build rows; nil if keys need the wideIndex
 	wide    *wideIndex
 
@@ -51,8 +51,8 @@ func Build(rows *column.Batch, keys []int) *Table {
 		t.hasNull = t.hasNull || rows.Cols[k].HasNulls()
 	}
 	b := builder{t: t}
-	if p, ok := packingOf(t.cols, rows.N); ok {
-		t.packing = p
+	var fits bool
+	if t.packing, fits = packingOf(t.cols, rows.N); fits {
 		t.words = b.words()
 	} else {
 		t.wide = b.wide()
@@ -98,9 +98,9 @@ func (t *Table) Bytes() int64 {
 }
 
 // Range returns the minimum and maximum of key column k, an index into Keys. ok is true only for an
-// integer column of a packed key in a table with at least one non-NULL key.
+// integer column of an indexed table with at least one non-NULL key.
 func (t *Table) Range(k int) (lo, hi int64, ok bool) {
-	if t.words == nil || t.distinct == 0 {
+	if t.distinct == 0 {
 		return 0, 0, false
 	}
 	switch t.cols[k].Kind() {

@@ -194,3 +194,18 @@ func TestProbesAllocateNothing(t *testing.T) {
 		}
 	}
 }
+
+// Scans derive runtime filters from the range of an integer column, whatever the other key columns are.
+func TestRangeOfWideKey(t *testing.T) {
+	names, ids := column.NewConst(column.TextValue("a"), 3), column.New(schema.Int32, 0)
+	ids.Append(column.IntValue(schema.Int32, 9))
+	ids.AppendNull()
+	ids.Append(column.IntValue(schema.Int32, 4))
+	table := Build(&column.Batch{N: 3, Cols: []*column.Vector{names, ids}}, []int{0, 1})
+	if lo, hi, ok := table.Range(1); lo != 4 || hi != 9 || !ok {
+		t.Errorf("range %d to %d, %v", lo, hi, ok)
+	}
+	if _, _, ok := table.Range(0); ok {
+		t.Error("a text column has a range")
+	}
+}

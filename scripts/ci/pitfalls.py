@@ -18,7 +18,7 @@ T = "segment/temporal"
 # Each entry is (pitfall name, file, code of the fix, code that reverts it, package, test).
 PITFALLS = [
     ("non-monotonic system time", "controller/state/commit_log.go",
-     "max(e.Command.TimeMicros, last.GetTimeMicros()+1)", "e.Command.TimeMicros", "controller/state", "TestCommits"),
+     "max(e.Command.TimeMicros, last.GetTimeMicros()+1)", "e.Command.TimeMicros + 0*last.GetTimeMicros()", "controller/state", "TestCommits"),
     ("distant period ends and stale keys force a full scan", T + "/asof_lookup.go",
      "*lookUpCost < rows", "*lookUpCost < 0", T, "TestInstantQueryAvoidsFullScan"),
     ("compaction loses the order within a commit", T + "/scan_order.go",

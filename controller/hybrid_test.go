@@ -197,7 +197,7 @@ func testBoundaryFollowsLoads(t *testing.T) {
 
 	// A request succeeds although the boundary has moved since the request looked up the table.
 	automatic := l.State().Counterpart(realtime)
-	if _, err := l.boundaries.Pin(t.Context(), automatic, new(int64(now-4*day))); err != nil {
+	if _, err := l.boundaries.Pin(t.Context(), automatic, new(now-4*day)); err != nil {
 		t.Fatal(err)
 	}
 	pinned := l.State().Counterpart(realtime)

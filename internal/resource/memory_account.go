@@ -28,6 +28,7 @@ type Account struct {
 	closing atomic.Bool
 	opened  time.Duration // as returned by uptime
 	scoped  bool          // see OpenScoped
+	forced  int64         // this account's part of Pool.forced
 	charges chargeList
 
 	active atomic.Bool // MarkActive was called since the heap guard's last check
@@ -234,6 +235,9 @@ func (a *Account) Close() {
 	a.charges.mu.Lock()
 	defer a.charges.mu.Unlock()
 	a.releaseAll()
+	if a.forced > 0 {
+		a.pool.forced.Add(-a.forced)
+	}
 }
 
 // releaseAll empties the account. The caller holds a.charges.mu.

@@ -20,7 +20,7 @@ type Pool struct {
 	// charged is the part of used that is due to charges, some of which may be garbage.
 	charged atomic.Int64
 	claimed atomic.Int64 // the bytes that running searches for garbage want to take; not part of used
-	// forced is the part of used that Hold has taken although it did not fit.
+	// forced is the part of used that Hold and Track have taken although it did not fit.
 	forced atomic.Int64
 
 	mu     sync.Mutex
@@ -65,7 +65,11 @@ func (p *Pool) Track(user string, done <-chan struct{}, n int64, end func(error)
 	a := p.OpenFor(user, done, 0, end)
 	a.MarkActive()
 	a.count(n)
-	p.used.Add(n)
+	if !p.tryTake(n) {
+		a.forced = n
+		p.forced.Add(n)
+		p.used.Add(n)
+	}
 	return a
 }
 

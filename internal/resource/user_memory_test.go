@@ -47,3 +47,14 @@ func TestUserBecomesLightAgain(t *testing.T) {
 		t.Errorf("the user still holds %d bytes", session.owner.used.Load())
 	}
 }
+
+func TestTrackedBuffersDoNotDelayLightUsers(t *testing.T) {
+	pool := NewPool(256 << 20)
+	buffers := pool.Track("heavy", nil, 2*pool.Size(), func(error) { t.Error("a light user has waited for an eviction") })
+	if err := pool.OpenFor("light", nil, 0, nil).Reserve(1 << 10); err != nil {
+		t.Error(err)
+	}
+	if buffers.Close(); pool.forced.Load() != 0 {
+		t.Errorf("the overdraft is still raised by %d bytes", pool.forced.Load())
+	}
+}

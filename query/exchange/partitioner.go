@@ -57,6 +57,8 @@ type Partitioner struct {
 	left         int // number of receivers that are not done
 	dictionaries []*sentDictionary
 	started      bool // the dictionaries have been sent
+	// shortOfMemory stops the buffers from growing once a charge has failed, because each attempt can wait for memory.
+	shortOfMemory bool
 
 	hashes    []uint64
 	heavyRows []uint32
@@ -273,7 +275,8 @@ func (p *Partitioner) add(r *receiver, b *column.Batch, owned bool) error {
 	}
 	r.waiting.N += len(r.pos)
 	if bytes := column.MemoryBytes(r.waiting.Cols); r.waiting.N < maxBatchRows && bytes < p.flushBytes() {
-		if r.buffers.Cover(p.ctx.Memory, bytes) != nil {
+		p.shortOfMemory = p.shortOfMemory || r.buffers.Cover(p.ctx.Memory, bytes) != nil
+		if p.shortOfMemory && bytes > r.buffers.Covered() {
 			return p.flush(r, false) // buffering is optional
 		}
 		return nil

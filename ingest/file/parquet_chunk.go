@@ -73,7 +73,8 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 }
 
 // values returns the current page's values converted to the field's type. For a dictionary-encoded
-// page, it returns the converted dictionary instead. It returns nothing if r.byValue is set afterwards.
+// page, it returns the converted dictionary instead. If the values are too large to convert at once,
+// it sets r.byValue and returns nil.
 func (r *chunkReader) values() (values *column.Vector, bad column.Bitmap, err error) {
 	switch {
 	case r.byValue:

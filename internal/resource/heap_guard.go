@@ -82,7 +82,8 @@ func (p *Pool) sampleActivity() {
 	}
 }
 
-// isIdle reports whether a belongs to no statement, or to one that has been waiting at all recent checks.
+// isIdle reports whether the account holds memory without doing work. That is true of a session or a stored result, and
+// of a statement that was waiting at each of the heap guard's last 64 checks, such as an idle cursor.
 func (a *Account) isIdle() bool {
 	a.owner.mu.Lock()
 	defer a.owner.mu.Unlock()

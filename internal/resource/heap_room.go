@@ -105,8 +105,9 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 // A full heap ends a user's idle session only if the user holds more than 1/idleHolderShare of the pool.
 const idleHolderShare = 4
 
-// evictIdleHolder ends the largest session, cursor or stored result of the user who holds the most, unless that is the user
-// of a. Its charge may be too low, and it makes no reservation that could fail, so it could keep the heap full forever.
+// evictIdleHolder ends the largest session, cursor or stored result of the user who holds the most memory, unless
+// that user also owns the requesting account a. An idle holder may be undercharged, and makes no reservation that could
+// fail, so it could keep the heap full forever.
 func (p *Pool) evictIdleHolder(a *Account) {
 	largest := p.largest()
 	if largest == nil || !largest.isIdle() || largest.user == "" || largest.user == a.user {

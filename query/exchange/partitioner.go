@@ -70,7 +70,7 @@ type receiver struct {
 	done    bool
 	pos     []uint32         // positions of the rows of the current batch that go to this receiver
 	waiting *column.Batch    // buffered rows; nil before the first row
-	buffers resource.Buffers // the charge for waiting
+	buffers resource.Buffers // the memory charge for the buffered rows
 }
 
 // NewPartitioner returns a Partitioner over the outlets in to, which correspond to send.To.

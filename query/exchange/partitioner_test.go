@@ -11,19 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// countingOutlet counts and discards its rows.
-type countingOutlet struct{ rows int }
-
-func (o *countingOutlet) Put(r Rows) error {
-	o.rows += r.Batch.N
-	return nil
-}
-
-func (*countingOutlet) End(error) error { return nil }
-
 func TestPartitionerBuffersWithinMemoryLimit(t *testing.T) {
 	const receivers, batches, rows, limit = 16, 100, 20, 32 << 20
-	ctx, out := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(limit)}, &countingOutlet{}
+	ctx, out := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(limit)}, &sizes{}
 	p, err := NewPartitioner(ctx, &plan.Send{Filters: make([]*plan.RangeFilter, receivers)}, slices.Repeat([]Outlet{out}, receivers))
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,8 @@ cd "$(dirname "$0")/../.."
 . scripts/ci/steps.sh
 
 all_suites=(sources models demo examples docs pgclients identity api deploy peers simulation cluster)
+# These suites use one core, open no ports and do not depend on timing, so they run beside the others.
+background_suites="docs simulation"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -16,7 +18,7 @@ export AWS_ACCESS_KEY_ID=alluvium AWS_SECRET_ACCESS_KEY=alluvium-secret AWS_REGI
 go_test() { go test -tags integration,grpcnotrace -vet=off -count=1 "$@"; }
 
 # concurrently BACKGROUND FOREGROUND runs two commands at the same time and fails if either fails.
-# BACKGROUND should be the one that mostly waits. Its output is printed after FOREGROUND's.
+# BACKGROUND should mostly wait or have a low priority. Its output is printed after FOREGROUND's.
 concurrently() {
   local log status pid
   log=$(mktemp -p "$work")
@@ -122,6 +124,21 @@ test_clusters() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertes
 # Each figure is the lower quartile of half a minute of samples, so a burst of background work does not change it.
 check_segment_growth() { bin/alluvium-bench segments --segments 200,20000 --local 5000 --idle 30s --runs 21 --tables 0 --max-growth 3; }
 
+run_suites() {
+  for suite; do
+    step "integration: $suite" "suite_$suite"
+  done
+  [ $# = 0 ] || print_durations
+}
+
+run_foreground() { run_suites "${foreground[@]}"; }
+
+run_background() {
+  step_durations=()
+  renice -n 10 -p $BASHPID > /dev/null || true # can fail if the priority is already lower
+  run_suites "${background[@]}"
+}
+
 [ $# -gt 0 ] || set -- "${all_suites[@]}"
 for suite; do
   declare -F "suite_$suite" > /dev/null || { echo "Unknown suite \"$suite\"; the suites are: ${all_suites[*]}" >&2; exit 2; }
@@ -130,11 +147,14 @@ node_problem=$(scripts/build/prerequisites.sh node)
 [ -z "$node_problem" ] || { echo "The integration tests need Node.js: $node_problem" >&2; exit 1; }
 
 step "integration: packages" scripts/ci/packages.sh
+foreground=() background=()
 for suite; do
   if [[ " ${SKIP_SUITES:-} " == *" $suite "* ]]; then
     printf '\n== integration: %s skipped\n' "$suite"
+  elif [ $# -gt 1 ] && [[ " $background_suites " == *" $suite "* ]]; then
+    background+=("$suite")
   else
-    step "integration: $suite" "suite_$suite"
+    foreground+=("$suite")
   fi
 done
-print_durations
+concurrently run_background run_foreground

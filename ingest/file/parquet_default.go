@@ -55,13 +55,10 @@ func fillNulls(value *column.Vector, f func(*column.Encoded) error) func(*column
 func expandWithDefault(e *column.Encoded, nulls column.Bitmap, value *column.Vector) *column.Encoded {
 	out := column.New(value.Type, e.N)
 	for i := range e.N {
-		switch {
-		case nulls.Get(i):
+		if nulls.Get(i) {
 			out.AppendFrom(value, 0)
-		case e.IDs != nil:
-			out.AppendFrom(e.Values, int(e.IDs[i]))
-		default:
-			out.AppendFrom(e.Values, i)
+		} else {
+			out.AppendFrom(e.Values, int(valueIndex(e, i)))
 		}
 	}
 	return &column.Encoded{N: e.N, Values: out}

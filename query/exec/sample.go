@@ -56,6 +56,6 @@ func sampleRows(s *plan.Sample, r *rand.Rand, n uint64) *roaring.Bitmap {
 		if at += uint64(skip); at*width >= n {
 			return out
 		}
-		out.AddRange(at*width, min((at+1)*width, n))
+		segment.AppendRange(out, uint32(at*width), uint32(min((at+1)*width, n)))
 	}
 }

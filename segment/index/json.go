@@ -163,7 +163,7 @@ func (x *JSON) toRecords(docs *roaring.Bitmap) *roaring.Bitmap {
 		d := it.Next()
 		x.records.Gather([]uint32{d, d + 1}, b[:])
 		if b[0] >= 0 && b[0] < b[1] && b[1] <= int64(x.total) {
-			out.AddRange(uint64(b[0]), uint64(b[1]))
+			segment.AppendRange(out, uint32(b[0]), uint32(b[1]))
 		}
 	}
 	return out

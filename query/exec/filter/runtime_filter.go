@@ -36,7 +36,7 @@ func (flt *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 	case x.Docs != nil && x.Docs.IsEmpty():
 		return predConst(false)
 	case x.Docs != nil:
-		return &predDocs{docs: x.Docs, method: "sorted"}
+		return &predDocs{docs: x.Docs, method: "sorted", about: describe(nil, false)}
 	case x.CachedDocs != nil:
 		return &predCached{col: x.Col, docs: x.CachedDocs, share: x.Share}
 	case x.Keys != nil && x.IDs == nil:

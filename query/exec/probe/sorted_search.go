@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // docsPerSearch is the number of rows that can be probed in the time of one search in a sorted
@@ -43,7 +44,7 @@ func (st *step) sortedFilter(seg *scan.Segment, k int) (*scan.RuntimeFilter, err
 		if x < math.MaxInt64 {
 			to = s.find(from, x+1)
 		}
-		docs.AddRange(uint64(from), uint64(to))
+		segment.AppendRange(docs, uint32(from), uint32(to))
 		from = to
 	}
 	if s.err != nil {

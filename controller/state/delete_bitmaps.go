@@ -39,9 +39,10 @@ func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 		}
 	}
 	deletes, err := uniteBySegment(deletes)
-	if err != nil {
+	if err != nil || len(deletes) == 0 {
 		return err
 	}
+	written := t.written(tab.Id)
 	for _, d := range deletes {
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {
@@ -52,7 +53,7 @@ func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 			return err
 		}
 		if !rows.IsEmpty() {
-			t.addDeleteBitmap(seg, rows)
+			t.addDeleteBitmap(seg, rows, written)
 		}
 	}
 	return nil
@@ -166,6 +167,9 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 // deleteNewRows deletes rows inserted by this commit. They use up sequence numbers but are never
 // visible.
 func (t *tx) deleteNewRows(tab *pb.Table, deletes []*blockDeletes) error {
+	if len(deletes) == 0 {
+		return nil
+	}
 	bySegment := map[string]*roaring.Bitmap{}
 	for _, d := range deletes {
 		seg := t.writeSegment(tab.Id, schema.BucketOfSeq(d.firstSeq))
@@ -178,8 +182,9 @@ func (t *tx) deleteNewRows(tab *pb.Table, deletes []*blockDeletes) error {
 		}
 		bySegment[seg.Name].Or(roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
+	written := t.written(tab.Id)
 	for _, name := range slices.Sorted(maps.Keys(bySegment)) {
-		t.addDeleteBitmap(t.Segment(name), bySegment[name])
+		t.addDeleteBitmap(t.Segment(name), bySegment[name], written)
 	}
 	return nil
 }
@@ -245,8 +250,9 @@ func shallowCopy(seg *pb.Segment) *pb.Segment {
 	return out
 }
 
-// addDeleteBitmap adds a delete bitmap at the current index and merges old bitmaps.
-func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap) {
+// addDeleteBitmap adds a delete bitmap at the current index and merges old bitmaps. written is the result of
+// State.written, which visits all buckets and so is computed once for all segments.
+func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap, written uint64) {
 	seg = shallowCopy(seg) // watchers keep many versions of the segment, which must share their bitmaps
 	n := 0
 	for n < len(seg.DeleteBitmaps) && t.cmd.TimeMicros-seg.DeleteBitmaps[n].TimeMicros > deleteBitmapRetention.Microseconds() {
@@ -271,7 +277,7 @@ func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap) {
 		rows = roaring.Or(rows, unionOf(sets[n-1:]))
 		sets = sets[:n-1]
 	}
-	seg.DeleteBitmaps = append(sets, newDeleteBitmap(rows, &pb.DeleteBitmap{Index: t.Index, TimeMicros: t.cmd.TimeMicros, Written: t.written(seg.TableId)}))
+	seg.DeleteBitmaps = append(sets, newDeleteBitmap(rows, &pb.DeleteBitmap{Index: t.Index, TimeMicros: t.cmd.TimeMicros, Written: written}))
 	t.setSegment(seg)
 	if last := len(t.changes) - 1; earlier >= 0 { // do not keep a copy of the bitmap for each command of a batch
 		t.changes[earlier] = t.changes[last]

@@ -216,7 +216,7 @@ func (t *tx) hideInserts(tab *pb.Table, past *State) {
 		}
 		rows := roaring.New()
 		rows.AddRange(from-seg.FirstSeq, to-seg.FirstSeq)
-		t.addDeleteBitmap(seg, rows)
+		t.addDeleteBitmap(seg, rows, t.written(seg.TableId))
 		// The range can include purged rows. The count serves only statistics, which must not be negative.
 		if seg.Purged > 0 {
 			kept := clusterstate.LiveRowCount(seg)

@@ -17,11 +17,15 @@ import (
 
 // uniqueKeys returns the column names of each key of a table that a foreign key can reference.
 func uniqueKeys(tab *pb.Table) (keys [][]string) {
+	columnNames := map[uint32]string{}
+	for _, c := range tab.GetSchema().GetColumns() {
+		columnNames[c.Id] = c.Name
+	}
 	for _, k := range tab.GetSchema().GetConstraints() {
 		if k.Kind == pb.Constraint_UNIQUE || k.Kind == pb.Constraint_PRIMARY_KEY && tab.UniqueKey {
 			names := make([]string, len(k.Columns))
 			for i, id := range k.Columns {
-				names[i] = clusterstate.ColumnOf(tab.Schema, id).GetName()
+				names[i] = columnNames[id]
 			}
 			keys = append(keys, names)
 		}
@@ -65,30 +69,35 @@ func (t *tx) checkForeignKeys() error {
 	if len(t.lost)+len(t.refers) == 0 {
 		return nil
 	}
+	keys := map[string][][]string{} // of each marked table
+	for _, name := range slices.Concat(t.lost, t.refers) {
+		if _, done := keys[name]; !done {
+			keys[name] = t.uniqueKeysNamed(name)
+		}
+	}
 	for tab := range t.Tables() {
 		for f, to := range foreignKeys(tab) {
-			if tab.Pending != nil || !slices.Contains(t.lost, to) && !slices.Contains(t.refers, to) {
-				continue
-			}
-			if err := t.refersToKey(tab, f, to); err != nil {
-				return err
+			candidates, marked := keys[to]
+			if marked && tab.Pending == nil && !slices.ContainsFunc(candidates, func(key []string) bool { return slices.Equal(key, f.ReferencedColumns) }) {
+				return t.missingKeyError(tab, f, to)
 			}
 		}
 	}
 	return nil
 }
 
-func (t *tx) refersToKey(tab *pb.Table, f *pb.Constraint, referenced string) error {
-	there := false
-	for _, to := range t.TablesNamed(referenced) {
-		if to.Name != referenced {
-			continue
-		}
-		there = true
-		if slices.ContainsFunc(uniqueKeys(to), func(key []string) bool { return slices.Equal(key, f.ReferencedColumns) }) {
-			return nil
+// uniqueKeysNamed returns the unique keys of the tables that have exactly the given name.
+func (t *tx) uniqueKeysNamed(name string) (keys [][]string) {
+	for _, tab := range t.TablesNamed(name) {
+		if tab.Name == name {
+			keys = append(keys, uniqueKeys(tab)...)
 		}
 	}
+	return keys
+}
+
+func (t *tx) missingKeyError(tab *pb.Table, f *pb.Constraint, referenced string) error {
+	there := slices.ContainsFunc(t.TablesNamed(referenced), func(to *pb.Table) bool { return to.Name == referenced })
 	what := "table " + referenced
 	if there {
 		what = "a key of " + what

@@ -124,8 +124,12 @@ func (ls *lockTable) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.Se
 
 // blocked reports whether another session holds a lock that conflicts with a wanted one.
 func (ls *lockTable) blocked(owner lockOwner, wanted []*pb.Lock) bool {
+	if len(wanted) == 0 {
+		return false
+	}
+	set := newLockSet(wanted)
 	for _, other := range ls.otherSessions(owner) {
-		if anyConflict(other.Held, wanted) {
+		if slices.ContainsFunc(other.Held, set.conflicts) {
 			return true
 		}
 	}
@@ -157,7 +161,11 @@ func withoutLocks(held, removed []*pb.Lock) []*pb.Lock {
 // wait for it, and so reads the locks of a session at most once.
 func (ls *lockTable) wouldDeadlock(owner lockOwner, held, wanted []*pb.Lock) bool {
 	waiters := map[lockObject][]*pb.SessionLocks{}
+	own, requested := newLockSet(wanted), map[*pb.SessionLocks]*lockSet{}
 	for _, other := range ls.otherSessions(owner) {
+		if len(other.Requested) > 0 {
+			requested[other] = newLockSet(other.Requested)
+		}
 		for _, l := range other.Requested {
 			if list := waiters[objectOf(l)]; len(list) == 0 || list[len(list)-1] != other {
 				waiters[objectOf(l)] = append(list, other)
@@ -168,24 +176,13 @@ func (ls *lockTable) wouldDeadlock(owner lockOwner, held, wanted []*pb.Lock) boo
 	for pending := [][]*pb.Lock{held}; len(pending) > 0; pending = pending[1:] {
 		for _, l := range pending[0] {
 			for _, w := range waiters[objectOf(l)] {
-				if reached[w] || !anyConflict([]*pb.Lock{l}, w.Requested) {
+				if reached[w] || !requested[w].conflicts(l) {
 					continue
 				}
-				if anyConflict(w.Held, wanted) {
+				if slices.ContainsFunc(w.Held, own.conflicts) {
 					return true
 				}
 				reached[w], pending = true, append(pending, w.Held)
-			}
-		}
-	}
-	return false
-}
-
-func anyConflict(held, wanted []*pb.Lock) bool {
-	for _, w := range wanted {
-		for _, h := range held {
-			if h.TableId == w.TableId && locksConflict(h, w) {
-				return true
 			}
 		}
 	}
@@ -204,18 +201,7 @@ func locksConflict(a, b *pb.Lock) bool {
 		return mode != clusterstate.SchemaChange && mode.Conflicts(clusterstate.RowShare)
 	}
 	sameObject := a.Key == b.Key && a.KeyPair == b.KeyPair && a.Segment == b.Segment
-	return sameObject && (!a.Shared || !b.Shared) && (a.Segment == "" || rowsOverlap(a.Rows, b.Rows))
-}
-
-// rowsOverlap reports whether two serialized sets of row numbers intersect. A damaged set is
-// rejected elsewhere, and overlaps nothing.
-func rowsOverlap(a, b []byte) bool {
-	x, err := clusterstate.ParseDeleteBitmap(a)
-	if err != nil {
-		return false
-	}
-	y, err := clusterstate.ParseDeleteBitmap(b)
-	return err == nil && x.Intersects(y)
+	return sameObject && (!a.Shared || !b.Shared) && (a.Segment == "" || parseRows(a.Rows).Intersects(parseRows(b.Rows)))
 }
 
 // BlocksWriters reports whether a session other than writer holds a table lock that excludes
@@ -244,31 +230,26 @@ func (ls *lockTable) CheckCommit(
 		return nil
 	}
 	ls.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
+	usesRows := map[uint32]bool{}
 	for _, w := range c.Tables {
+		usesRows[w.TableId] = usesRows[w.TableId] || w.Truncate || len(w.Deletes)+len(w.ReadRows)+len(w.ReferencedRows) > 0
 		changesRows := len(w.Blocks)+len(w.Deletes) > 0 || w.Truncate || w.Rollback > 0
 		if changesRows && ls.BlocksWriters(e, w.TableId, c.LockOwner) {
 			return api.Errorf(clusterstate.CodeLockHeld, "another transaction has locked table %q", tableByID(w.TableId).GetName())
 		}
 	}
-	for _, other := range ls.otherSessions(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}) {
-		for _, l := range other.Held {
-			if l.Segment == "" {
-				continue
-			}
-			locked := func(d *pb.SegmentRows) bool {
-				return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) || mayHaveMovedTo(l, segmentByName(d.Segment), segmentByName)
-			}
-			for _, w := range c.Tables {
-				tab := tableByID(w.TableId)
-				if w.TableId != l.TableId || tab == nil {
-					continue
-				}
-				if w.Truncate || slices.ContainsFunc(w.Deletes, locked) ||
-					l.BlocksReferences && (slices.ContainsFunc(w.ReadRows, locked) || slices.ContainsFunc(w.ReferencedRows, locked) ||
-						checkUnchanged(tab, w.ReferencedRows) != nil) {
-					return apierr.Conflict("table %q: another transaction has locked some of the rows", tab.Name)
-				}
-			}
+	owner := lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}
+	all := ls.rowLocks(owner, segmentByName, func(l *pb.Lock) bool { return usesRows[l.TableId] })
+	blockingReferences := ls.rowLocks(owner, segmentByName, func(l *pb.Lock) bool { return usesRows[l.TableId] && l.BlocksReferences })
+	for _, w := range c.Tables {
+		tab, locked, blocking := tableByID(w.TableId), all[w.TableId], blockingReferences[w.TableId]
+		if tab == nil || locked == nil {
+			continue
+		}
+		if w.Truncate || locked.mayInclude(w.Deletes, segmentByName) ||
+			blocking.mayInclude(w.ReadRows, segmentByName) || blocking.mayInclude(w.ReferencedRows, segmentByName) ||
+			blocking != nil && checkUnchanged(tab, w.ReferencedRows) != nil {
+			return apierr.Conflict("table %q: another transaction has locked some of the rows", tab.Name)
 		}
 	}
 	return nil
@@ -276,29 +257,26 @@ func (ls *lockTable) CheckCommit(
 
 // CheckMovedRows fails if a wanted row lock may conflict with another session's lock on rows that have moved.
 func (ls *lockTable) CheckMovedRows(owner lockOwner, wanted []*pb.Lock, segmentByName func(string) *pb.Segment) error {
+	tables := map[uint32]bool{}
+	for _, w := range wanted {
+		if w.Segment != "" {
+			tables[w.TableId] = true
+		}
+	}
+	if len(tables) == 0 {
+		return nil
+	}
+	shared := ls.rowLocks(owner, segmentByName, func(l *pb.Lock) bool { return tables[l.TableId] && l.Shared })
+	exclusive := ls.rowLocks(owner, segmentByName, func(l *pb.Lock) bool { return tables[l.TableId] && !l.Shared })
 	for _, w := range wanted {
 		if w.Segment == "" {
 			continue
 		}
-		seg := segmentByName(w.Segment)
-		conflicts := func(l *pb.Lock) bool { return (!l.Shared || !w.Shared) && mayHaveMovedTo(l, seg, segmentByName) }
-		for _, other := range ls.otherSessions(owner) {
-			if slices.ContainsFunc(other.Held, conflicts) {
-				return apierr.Conflict("segment %s: another transaction may have locked some of the rows", seg.Name)
-			}
+		if seg := segmentByName(w.Segment); exclusive[w.TableId].mayHaveMovedTo(seg) || !w.Shared && shared[w.TableId].mayHaveMovedTo(seg) {
+			return apierr.Conflict("segment %s: another transaction may have locked some of the rows", seg.Name)
 		}
 	}
 	return nil
-}
-
-// mayHaveMovedTo reports whether a split or a task, such as a merge, may have moved the rows of l to seg, which may be
-// nil. Their new positions are unknown, so the lock then covers all rows of seg.
-func mayHaveMovedTo(l *pb.Lock, seg *pb.Segment, segmentByName func(string) *pb.Segment) bool {
-	if l.Segment == "" || l.TableId != seg.GetTableId() || seg.EndReason != clusterstate.SplitEndReason && seg.EndReason != "task" {
-		return false
-	}
-	old := segmentByName(l.Segment)
-	return old == nil || !clusterstate.Visible(old) && seg.VisibleIndex >= old.RetiredIndex
 }
 
 func (t *tx) updateLocks(c *pb.UpdateLocks) (proto.Message, error) {

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -76,13 +75,7 @@ func (objs *objectCatalog) eachKey(o *pb.SQLObject, f func(m *sortedMap[*pb.SQLO
 
 // objectNameKey returns the same key for all names that are equal according to strings.EqualFold.
 func objectNameKey(kind, name string) string {
-	smallestCase := func(r rune) rune {
-		for unicode.SimpleFold(r) > r {
-			r = unicode.SimpleFold(r)
-		}
-		return unicode.SimpleFold(r)
-	}
-	return kind + "\x00" + strings.Map(smallestCase, name) + "\x00"
+	return kind + "\x00" + schema.FoldName(name) + "\x00"
 }
 
 // dependents iterates over the objects that use a table or object, in ID order.

@@ -125,11 +125,29 @@ func (s *Schema) renameKeys(renames map[string]string) {
 	}
 }
 
-// checkKeys validates the columns of key constraints.
-func (s *Schema) checkKeys() (errs []error) {
+// The OID of a constraint includes its position in the table, and has no room for larger positions than these.
+const (
+	maxUniques     = 128 // unique indexes count too, because each write checks all of them
+	maxForeignKeys = 256
+	maxChecks      = 256
+)
+
+// maxKeyColumns limits the columns of a unique constraint or a foreign key, as in PostgreSQL.
+const maxKeyColumns = 32
+
+// checkConstraints validates the number of constraints and the columns of keys.
+func (s *Schema) checkConstraints() (errs []error) {
+	if len(s.Uniques)+len(s.UniqueIndexes) > maxUniques || len(s.ForeignKeys) > maxForeignKeys || len(s.Checks) > maxChecks {
+		return []error{fmt.Errorf("a table can have at most %d unique constraints and indexes, %d foreign keys and %d check constraints",
+			maxUniques, maxForeignKeys, maxChecks)}
+	}
 	look := func(what string, names []string) {
 		if len(names) == 0 {
 			errs = append(errs, fmt.Errorf("%s has no columns", what))
+		}
+		if len(names) > maxKeyColumns {
+			errs = append(errs, fmt.Errorf("%s has more than %d columns", what, maxKeyColumns))
+			return
 		}
 		for _, name := range names {
 			i := s.Index(name)

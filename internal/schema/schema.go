@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Role classifies a field as a dimension, metric or date-time, as in Pinot.
@@ -226,6 +227,19 @@ func (s *Schema) Lookup(name string, quoted bool) (int, error) {
 	return found, nil
 }
 
+// FoldName returns the same string for all names that are equal according to strings.EqualFold, for use as a map key.
+func FoldName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r <= unicode.MaxASCII {
+			return unicode.ToUpper(r)
+		}
+		for unicode.SimpleFold(r) > r {
+			r = unicode.SimpleFold(r)
+		}
+		return unicode.SimpleFold(r) // the smallest of the equivalent runes
+	}, name)
+}
+
 // Validate checks names, duplicates (also by case) and the primary key. It reports all errors at
 // once.
 func (s *Schema) Validate() error {
@@ -258,5 +272,5 @@ func (s *Schema) Validate() error {
 			errs = append(errs, fmt.Errorf("field %q has no data type", f.Name))
 		}
 	}
-	return errors.Join(append(errs, s.checkKeys()...)...)
+	return errors.Join(append(errs, s.checkConstraints()...)...)
 }

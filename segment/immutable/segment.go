@@ -271,3 +271,9 @@ func (s *Segment) Check() error {
 	}
 	return s.checkGaps()
 }
+
+// HeapBytes estimates the memory of an open segment from its number of columns and the size of its file.
+func HeapBytes(columns int, fileBytes uint64) int64 {
+	const segmentBytes, columnBytes = 1024, 1024
+	return segmentBytes + columnBytes*int64(columns) + int64(format.DirectoryBytes(fileBytes))
+}

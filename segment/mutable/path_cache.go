@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -19,6 +20,8 @@ const (
 	// maxCachedPaths limits how many JSON paths a segment caches as sub-columns. For any other
 	// path, queries parse the JSON documents.
 	maxCachedPaths = 128
+	// maxPathBytes limits the memory of a cached path's keys, which no account is charged for.
+	maxPathBytes = 1 << 10
 	// extractRows is the number of JSON documents from which a path is extracted per batch. It must
 	// divide segment.BlockRows.
 	extractRows = 1024
@@ -78,8 +81,11 @@ type cachedPath struct {
 	broken bool
 }
 
-// path finds or adds a path. It returns nil if the cache is full.
+// path finds or adds a path. It returns nil if the cache is full or the path is too long.
 func (c *pathCache) path(parent uint32, keys []string, indexed bool, maxBytes int64) *cachedPath {
+	if !indexed && pathBytes(keys) > maxPathBytes {
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.paths {
@@ -95,8 +101,20 @@ func (c *pathCache) path(parent uint32, keys []string, indexed bool, maxBytes in
 		return nil
 	}
 	id := segment.FirstSubColumnID + uint32(slot)*uint32(numWriters)
-	c.paths[slot] = &cachedPath{parent: parent, keys: slices.Clone(keys), firstID: id, indexed: indexed, lock: make(chan struct{}, 1)}
-	return c.paths[slot]
+	p := &cachedPath{parent: parent, firstID: id, indexed: indexed, lock: make(chan struct{}, 1)}
+	for _, key := range keys {
+		p.keys = append(p.keys, strings.Clone(key)) // a substring would keep the whole statement alive
+	}
+	c.paths[slot] = p
+	return p
+}
+
+func pathBytes(keys []string) (n int) {
+	const headerBytes = 16
+	for _, key := range keys {
+		n += headerBytes + len(key)
+	}
+	return n
 }
 
 // tryEvict discards the cached path p if it is not locked and no document has the path, and reports

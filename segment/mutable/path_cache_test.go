@@ -2,6 +2,7 @@ package mutable
 
 import (
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,6 +24,15 @@ func TestPathCachesShareALimit(t *testing.T) {
 	for start, cached := time.Now(), false; !cached; _, cached = newCache() {
 		if runtime.GC(); time.Since(start) > 10*time.Second {
 			t.Fatal("an unreachable segment still counts")
+		}
+	}
+}
+
+func TestLongPathIsNotCached(t *testing.T) {
+	s := oneColumn(t, schema.Field{Type: schema.JSON}, schema.IndexingConfig{})
+	for _, keys := range [][]string{{strings.Repeat("k", maxPathBytes)}, make([]string, maxPathBytes)} {
+		if s.paths.path(1, keys, false, 0) != nil {
+			t.Errorf("a path of %d keys was cached", len(keys))
 		}
 	}
 }

@@ -242,6 +242,17 @@ func (s *splitter) object(n *pathNode, i int) int {
 
 var typeNames = [segment.JSONObject]string{"string", "integer", "boolean", "null", "number", "array"}
 
+// namePrefix returns the start of the names of a path's sub-columns. The names only serve diagnostics, but an open
+// segment keeps all of them in memory, so a long path loses its beginning.
+func namePrefix(keys []string) string {
+	const maxBytes = 128
+	path := strings.Join(keys, ".")
+	if len(path) > maxBytes {
+		path = "…" + strings.ToValidUTF8(path[len(path)-maxBytes:], "")
+	}
+	return "." + path + "$"
+}
+
 // finish assigns the column ids and completes the directory.
 func (s *splitter) finish(firstID uint32, yield func()) (columns []*SubColumn) {
 	add := func(c *SubColumn) uint32 {
@@ -257,7 +268,7 @@ func (s *splitter) finish(firstID uint32, yield func()) (columns []*SubColumn) {
 	}
 	for i, n := range s.nodes {
 		p := &s.dir.Paths[i]
-		prefix := "." + strings.Join(p.Keys, ".") + "$"
+		prefix := namePrefix(p.Keys)
 		yield()
 		if floats, scales := mergeNumbers(n.columns[segment.JSONInt], n.columns[segment.JSONNumber]); floats != nil {
 			floats.Path, floats.Name, scales.Name = p, prefix+"float", prefix+"scale"

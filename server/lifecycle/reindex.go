@@ -49,21 +49,37 @@ type layoutEntry struct {
 // combines the columns of the file's schema version with the table's current index config. known is
 // false if t has no such schema version.
 func (c *layoutCache) desired(t *clusterview.Table, schemaVersion uint32) (layout string, known bool) {
+	e, ok := c.cached(t, schemaVersion)
+	if ok {
+		return e.layout, e.known
+	}
+	e = layoutEntry{def: t.Def}
+	if def, err := t.At(schemaVersion); err == nil {
+		e.layout, e.known = def.Layout(), true
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	key := layoutKey{t.Def.ID, schemaVersion}
-	e := c.entries[key]
-	if e.def != t.Def {
-		e = layoutEntry{def: t.Def}
-		if def, err := t.At(schemaVersion); err == nil {
-			e.layout, e.known = def.Layout(), true
-		}
-		if c.entries == nil {
-			c.entries = map[layoutKey]layoutEntry{}
-		}
-		c.entries[key] = e
+	if c.entries == nil {
+		c.entries = map[layoutKey]layoutEntry{}
 	}
+	c.entries[layoutKey{t.Def.ID, schemaVersion}] = e
 	return e.layout, e.known
+}
+
+func (c *layoutCache) cached(t *clusterview.Table, schemaVersion uint32) (layoutEntry, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[layoutKey{t.Def.ID, schemaVersion}]
+	return e, e.def == t.Def
+}
+
+// mayBeOutdated is isOutdated for the reconcile loop. Instead of decoding an old definition, it returns true. A table can
+// have hundreds of schema versions, and no other table's segments would make progress meanwhile.
+func (c *layoutCache) mayBeOutdated(t *clusterview.Table, stored segstore.Summary) bool {
+	if _, ok := c.cached(t, stored.SchemaVersion); !ok && stored.SchemaVersion != t.Def.Schema.Version {
+		return true
+	}
+	return c.isOutdated(t, stored)
 }
 
 // isOutdated reports whether a file has another layout than t asks for. A file with an unknown schema
@@ -85,6 +101,9 @@ func (c *layoutCache) sweep(st *clusterview.State) {
 
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
 func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
+	if !s.layouts.isOutdated(t, h.Info().Summary) { // see mayBeOutdated
+		return nil
+	}
 	err := s.runBuild(ctx, s.reindexes, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
 		return s.reindexFile(ctx, t, seg, h, trees)
 	})

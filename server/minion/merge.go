@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
@@ -26,6 +27,9 @@ const maxRowErrors = 1000
 // limit of one statement. However much memory there is, a column must stay well below the 4 GiB that a
 // segment can store.
 func mergeLimit() int64 { return min(resource.Process().Query, 8<<30) }
+
+// openInputLimit returns the memory for the metadata of the segments that one merge has open.
+func openInputLimit() int64 { return mergeLimit() / 4 }
 
 // measure returns the footprint of an input for a build with the given schema version.
 func (w *Work) measure(ctx context.Context, input segment.Segment, version uint32) (build.Footprint, error) {
@@ -92,28 +96,40 @@ func merge(ctx context.Context, w *Work) error {
 	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
-	pieces, err := w.openMergeInputs(ctx, w.Attempt.Replaces)
+	for segs := w.Attempt.Replaces; len(segs) > 0; {
+		n, err := w.mergeLeading(ctx, segs, how)
+		if err != nil {
+			return err
+		}
+		segs = segs[n:]
+	}
+	return nil
+}
+
+// mergeLeading merges as many leading segments as can be open together, and returns their number.
+func (w *Work) mergeLeading(ctx context.Context, segs []*pb.Segment, how mergeSettings) (int, error) {
+	pieces, err := w.openLeading(ctx, segs, openInputLimit())
 	defer release(pieces)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err := w.dropReplaced(pieces); err != nil {
-		return err
+	if err := w.dropReplaced(segs[:len(pieces)], pieces); err != nil {
+		return 0, err
 	}
 	sizes := make([]build.Footprint, len(pieces))
 	for i, p := range pieces {
-		if sizes[i], err = w.measure(ctx, p.Segment, w.Attempt.Replaces[i].SchemaVersion); err != nil {
-			return fmt.Errorf("segment %s: %w", w.Attempt.Replaces[i].Name, err)
+		if sizes[i], err = w.measure(ctx, p.Segment, segs[i].SchemaVersion); err != nil {
+			return 0, fmt.Errorf("segment %s: %w", segs[i].Name, err)
 		}
 	}
 	for from := 0; from < len(pieces); {
 		n, total := mergeableInputs(sizes[from:], mergeLimit())
-		if err := w.mergeInto(ctx, w.Attempt.Replaces[from:from+n], pieces[from:from+n], total, how); err != nil {
-			return err
+		if err := w.mergeInto(ctx, segs[from:from+n], pieces[from:from+n], total, how); err != nil {
+			return 0, err
 		}
 		from += n
 	}
-	return nil
+	return len(pieces), nil
 }
 
 // mergeableInputs returns how many leading inputs fit within limit, which is at least one, and their
@@ -181,16 +197,33 @@ func (w *Work) rollUp(
 	return build.MergeRolledUp(ctx, w.m.fs, path, pieces, cfg, how)
 }
 
-// openMergeInputs opens segments as inputs for a merge. The caller must release the result, even after an
-// error.
-func (w *Work) openMergeInputs(ctx context.Context, segs []*pb.Segment) (out []build.MergeInput, err error) {
+// openMergeInputs opens all segments, or fails if their metadata does not fit in memory. The caller must release the
+// result, even after an error.
+func (w *Work) openMergeInputs(ctx context.Context, segs []*pb.Segment) ([]build.MergeInput, error) {
+	limit := resource.Process().Query
+	out, err := w.openLeading(ctx, segs, limit)
+	if err == nil && len(out) < len(segs) {
+		err = fmt.Errorf("out of memory: the task must open %d segments together, but the metadata of %d already takes %s; run it on a minion with more memory",
+			len(segs), len(out), resource.Bytes(limit))
+	}
+	return out, err
+}
+
+// openLeading opens segments in order until their metadata exceeds limit bytes. It opens at least two, so that a merge
+// makes progress. The caller must release the result, even after an error.
+func (w *Work) openLeading(ctx context.Context, segs []*pb.Segment, limit int64) (out []build.MergeInput, err error) {
+	var bytes int64
 	for i, seg := range segs {
+		if bytes > limit && i >= 2 {
+			break
+		}
 		w.Progress(uint64(i), uint64(len(segs)), "reading "+seg.Name)
 		piece, err := w.openMergeInput(ctx, seg)
 		if err != nil {
 			return out, err
 		}
 		out = append(out, piece)
+		bytes += immutable.HeapBytes(len(piece.Metadata().Columns), seg.Bytes)
 	}
 	w.Progress(uint64(len(segs)), uint64(len(segs)), "building")
 	return out, nil
@@ -215,7 +248,7 @@ func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.Mer
 
 // dropReplaced marks the superseded rows of an upsert or dedup table for removal. It does nothing
 // unless all input segments are too old for any snapshot read to need those rows.
-func (w *Work) dropReplaced(pieces []build.MergeInput) error {
+func (w *Work) dropReplaced(records []*pb.Segment, pieces []build.MergeInput) error {
 	def, err := clusterstate.DecodeTable(w.Attempt.Table)
 	if err != nil {
 		return err
@@ -230,7 +263,7 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 			return nil
 		}
 	}
-	late, err := w.lateRows()
+	late, err := lateRows(records)
 	if err != nil {
 		return err
 	}
@@ -250,9 +283,9 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 
 // lateRows returns, for each input segment of an upsert or dedup table, the rows that were recorded
 // as late: they arrived but did not replace their key's existing row.
-func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
-	late = make([]*roaring.Bitmap, len(w.Attempt.Replaces))
-	for i, seg := range w.Attempt.Replaces {
+func lateRows(segs []*pb.Segment) (late []*roaring.Bitmap, err error) {
+	late = make([]*roaring.Bitmap, len(segs))
+	for i, seg := range segs {
 		if late[i], err = clusterstate.UnionDeleteBitmaps(seg.DeleteBitmaps); err != nil {
 			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its out-of-order rows: %w", seg.Name, err)
 		}

@@ -2,14 +2,20 @@ package minion
 
 import (
 	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -128,4 +134,49 @@ func TestMergeWaitsForStatements(t *testing.T) {
 	f(200, time.Hour, 0, false)
 	f(500, time.Minute, time.Minute, false)
 	f(500, time.Hour, maxStatementWait, true)
+}
+
+func TestMergeLimitsOpenInputs(t *testing.T) {
+	store, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	m := &Minion{
+		fs: vfs.OS, view: clusterview.New("m", slog.New(slog.DiscardHandler)), cfg: Config{Dir: t.TempDir(), DeepStore: store},
+		metrics: newMetrics(nil), merging: semaphore.NewWeighted(mergeLimit()),
+	}
+	table := hybridTable(1, "OFFLINE", "")
+	def, err := clusterstate.DecodeTable(table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	load := newWork(m, &pb.SubtaskAttempt{Load: 1, Table: table, Prefix: "loads/t/1/"})
+	for i := range 5 {
+		path, rows := filepath.Join(t.TempDir(), "s"), &column.Batch{N: 1 << i, Cols: []*column.Vector{column.NewConst(column.IntValue(schema.Int64, 1), 1<<i)}}
+		res, err := build.FromBatches(t.Context(), vfs.OS, path, []*column.Batch{rows}, build.Config{Table: def, Meta: &segment.Metadata{Name: fmt.Sprint(i)}})
+		if err == nil {
+			err = load.Add(t.Context(), path, res, def, &pb.Segment{SchemaVersion: 1})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		load.outputs[i].Bytes = 1 << 50 // as if the file had a huge directory
+	}
+	w := newWork(m, &pb.SubtaskAttempt{Load: 2, Table: table, Prefix: "loads/t/2/", Replaces: load.outputs, Settings: []byte("{}")})
+	w.dir = t.TempDir()
+	if err := merge(t.Context(), w); err != nil {
+		t.Fatal(err)
+	}
+	var rows []uint64
+	for _, seg := range w.outputs {
+		rows = append(rows, seg.Rows)
+	}
+	if want := []uint64{1 + 2, 4 + 8, 16}; !slices.Equal(rows, want) {
+		t.Errorf("the outputs have %v rows, want %v", rows, want)
+	}
+	pieces, err := w.openMergeInputs(t.Context(), load.outputs)
+	if release(pieces); err == nil || !strings.Contains(err.Error(), "out of memory") {
+		t.Errorf("opening all inputs: %v", err)
+	}
 }

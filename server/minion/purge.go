@@ -72,7 +72,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 			return fmt.Errorf("segment %s: %w", w.Attempt.Replaces[i].Name, err)
 		}
 	}
-	late, err := w.lateRows()
+	late, err := lateRows(w.Attempt.Replaces)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
 // move copies the REALTIME rows of one time bucket into OFFLINE segments.
@@ -72,11 +73,12 @@ type moveSettings struct {
 // mover buffers rows of a REALTIME table until they fill a segment of the OFFLINE table, or
 // the memory of a merge.
 type mover struct {
-	w      *Work
-	how    *moveSettings
-	pieces []build.MergeInput
-	rows   int
-	sizes  build.Footprint // of the whole files of pieces, because a merge loads dropped rows too
+	w         *Work
+	how       *moveSettings
+	pieces    []build.MergeInput
+	rows      int
+	sizes     build.Footprint // of the whole files of pieces, because a merge loads dropped rows too
+	openBytes int64           // the metadata of these files
 }
 
 // take adds the rows of file that are not in drop. It takes ownership of the file reference.
@@ -90,7 +92,7 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 		return 0, nil
 	}
 	sizes, err := m.w.measure(ctx, file, 0)
-	if err == nil && m.sizes.Plus(sizes).Bytes() > mergeLimit() {
+	if err == nil && (m.sizes.Plus(sizes).Bytes() > mergeLimit() || m.openBytes > openInputLimit()) {
 		err = m.flush(ctx)
 	}
 	if err != nil {
@@ -105,6 +107,7 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
 		m.pieces, m.rows, left = append(m.pieces, build.MergeInput{Segment: file, Drop: part}), m.rows+n, left[n:]
+		m.openBytes += immutable.HeapBytes(len(file.Metadata().Columns), 0)
 		if m.sizes = m.sizes.Plus(sizes); m.rows == m.how.Rows {
 			if err := m.flush(ctx); err != nil {
 				return 0, err
@@ -147,7 +150,7 @@ func (m *mover) flush(ctx context.Context) error {
 		seg.MaxTime = min(seg.MaxTime, m.how.Newest)
 	}
 	release(m.pieces)
-	m.pieces, m.rows, m.sizes = nil, 0, build.Footprint{}
+	m.pieces, m.rows, m.sizes, m.openBytes = nil, 0, build.Footprint{}, 0
 	free()
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
-	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
@@ -27,12 +26,7 @@ func summarize(m *segment.Metadata, bytes uint64) Summary {
 	}
 }
 
-// The heap memory of an open segment is estimated from its number of columns and its size.
-const openSegmentBytes, openColumnBytes = 1024, 1024
-
-func (s *Summary) heapBytes() int64 {
-	return openSegmentBytes + openColumnBytes*int64(s.columns) + int64(format.DirectoryBytes(s.Bytes))
-}
+func (s *Summary) heapBytes() int64 { return immutable.HeapBytes(int(s.columns), s.Bytes) }
 
 // storedForm is a segment's local file or its object in the deep store. The zero value is neither.
 type storedForm struct {

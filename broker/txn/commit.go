@@ -128,6 +128,11 @@ func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 // sent with DDLApplier.ApplyDDL, which revalidates the commands. Any other is sent with
 // Writer.Publish.
 func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet, limits []*pb.DriftLimit) error {
+	release, err := s.awaitTurn(ctx, tx.User)
+	if err != nil {
+		return unsentError{err}
+	}
+	defer release()
 	cmds := s.commands()
 	if len(cmds) == 0 {
 		return nil
@@ -162,6 +167,6 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet, limits []*pb.DriftLi
 		}
 		return err
 	}
-	_, err := tx.DDLApplier.ApplyDDL(ctx, tx.NewDDLRequest(cmds...))
+	_, err = tx.DDLApplier.ApplyDDL(ctx, tx.NewDDLRequest(cmds...))
 	return DDLError(err, sqlerr.SerializationFailure)
 }

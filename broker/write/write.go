@@ -107,8 +107,12 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 			return nil, err
 		}
 	}
+	ownSchema, err := w.encodeUnknownSchema(t)
+	if err != nil {
+		return nil, err
+	}
 	if t.Buckets() == 1 || t.BucketKey() == nil {
-		b, err := w.stageBlock(ctx, t, mathrand.N(t.Buckets()), rows, tail, carry)
+		b, err := w.stageBlock(ctx, t, mathrand.N(t.Buckets()), rows, ownSchema, tail, carry)
 		if err != nil {
 			return nil, err
 		}
@@ -122,12 +126,12 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 			own := tail
 			tail = nil
 			group.Start(func() (err error) {
-				blocks[bucket], err = w.stageBlock(groupCtx, t, schema.Bucket(bucket), part, own, carry*part.N/rows.N)
+				blocks[bucket], err = w.stageBlock(groupCtx, t, schema.Bucket(bucket), part, ownSchema, own, carry*part.N/rows.N)
 				return err
 			})
 		}
 	}
-	err := group.Wait()
+	err = group.Wait()
 	blocks = slices.DeleteFunc(blocks, func(b *pb.WriteBlock) bool { return b == nil })
 	if err != nil {
 		w.Release(blocks)
@@ -136,10 +140,21 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	return blocks, nil
 }
 
+// encodeUnknownSchema returns the schema of t as JSON if servers may not know it, as after the transaction's
+// own ALTER TABLE, and otherwise nil. It can be large, so the blocks of all buckets share it.
+func (w *Writer) encodeUnknownSchema(t *schema.Table) ([]byte, error) {
+	if known := w.view.State().Tables[t.ID]; known != nil && known.Def != nil && known.Def.Schema.Version == t.Schema.Version {
+		return nil, nil
+	}
+	return json.Marshal(t.Schema)
+}
+
 // stageBlock starts to upload the rows of one hash bucket. It may instead embed the rows in the
 // returned block if their encoded size does not exceed carry, a limit in bytes. tail is an encoded
-// blockstore.Rejected, or nil.
-func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, tail []byte, carry int) (*pb.WriteBlock, error) {
+// blockstore.Rejected, or nil. ownSchema is the result of encodeUnknownSchema.
+func (w *Writer) stageBlock(
+	ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, ownSchema, tail []byte, carry int,
+) (*pb.WriteBlock, error) {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf) // the uploader does not retain the data
 	data, err := rowblock.Append((*buf)[:0], rows)
@@ -161,7 +176,7 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
 		Id: clusterstate.BlockID(w.id, n), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
-		SchemaVersion: t.Schema.Version, RejectedBytes: uint32(len(tail)), Layout: uint32(t.BucketLayout),
+		Schema: ownSchema, SchemaVersion: t.Schema.Version, RejectedBytes: uint32(len(tail)), Layout: uint32(t.BucketLayout),
 	}
 	if t.MergesRows() {
 		b.SumDrift = rowblock.SumDrift(t, rowblock.RunsOf(rows))
@@ -172,11 +187,6 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	if t.Model().KeepsHistory() {
 		b.Digest = rowblock.Digest(rows)
 		b.KeyHashes = rowblock.KeyHashes(rowblock.KeyColumns(t, rows), clusterstate.MaxCommitKeys)
-	}
-	if known := w.view.State().Tables[t.ID]; known == nil || known.Def == nil || known.Def.Schema.Version != t.Schema.Version {
-		if b.Schema, err = json.Marshal(t.Schema); err != nil {
-			return nil, err
-		}
 	}
 	if len(data) <= min(carry, clusterstate.MaxInlineBlockBytes) && w.inline.HasCapacity(w.view.State(), t.ID) {
 		b.Data = bytes.Clone(data)

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 . scripts/ci/steps.sh
 
 all_suites=(sources models demo examples docs pgclients identity api deploy peers simulation cluster)
-# These suites use one core, open no ports and do not depend on timing, so they run beside the others.
+# These suites open no ports and tolerate a busy machine, so they run beside the others at a low priority.
 background_suites="docs simulation"
 
 work=$(mktemp -d)
@@ -29,8 +29,11 @@ concurrently() {
   (set -e; "$2")
   status=$?
   set -e
-  wait $pid || status=$?
-  cat "$log"
+  if ! wait $pid; then
+    cat "$log"
+    return 1
+  fi
+  [ $status != 0 ] || cat "$log" # a failure stays at the end of the output
   return $status
 }
 

@@ -1,6 +1,7 @@
 package pinotconf
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -50,5 +51,22 @@ func TestAddErased(t *testing.T) {
 		if got, err := AddErased([]byte(config), rules); err != nil || string(got) != want {
 			t.Errorf("got %s, %v, want %s", got, err, want)
 		}
+	}
+}
+
+func TestEntryLimitDoesNotStopErasures(t *testing.T) {
+	digests := make([]string, maxConfigEntries+1)
+	for i := range digests {
+		digests[i] = fmt.Sprintf(`"%032x"`, i)
+	}
+	parse := func(format string) error {
+		_, _, _, _, err := ParsePinotTable(fmt.Appendf(nil, `{"tableName":"t","tableType":"OFFLINE",`+format+"}", strings.Join(digests, ",")))
+		return err
+	}
+	if err := parse(`"ingestionConfig":{"privacyConfigs":[{"columnName":"mail","erased":[%s]}]}`); err != nil {
+		t.Error(err)
+	}
+	if err := parse(`"tableIndexConfig":{"noDictionaryColumns":[%s]}`); err == nil || !strings.Contains(err.Error(), "noDictionaryColumns can have at most") {
+		t.Errorf("a long list of columns: %v", err)
 	}
 }

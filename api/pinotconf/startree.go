@@ -29,16 +29,24 @@ func readStarTree(o *object) schema.StarTreeConfig {
 		o.fail("dimensionsSplitOrder", "a star-tree can have at most %d dimensions", schema.MaxStarTreeDimensions)
 	}
 	t.MaxLeaf, _ = o.integer("maxLeafRecords", 1)
+	seen := map[string]bool{}
+	add := func(o *object, key string, m schema.StarTreeMetric) {
+		if name := m.String(); seen[name] {
+			o.fail(key, "%s is specified more than once", name)
+		} else {
+			t.Metrics, seen[name] = append(t.Metrics, m), true
+		}
+	}
 	for _, pair := range o.names("functionColumnPairs") {
 		function, column, ok := strings.Cut(pair, "__")
 		if !ok || function == "" || column == "" {
 			o.fail("functionColumnPairs", "%q is not of the form FUNCTION__column", pair)
 			continue
 		}
-		addStarTreeMetric(&t, o, "functionColumnPairs", metricOf(function, column))
+		add(o, "functionColumnPairs", metricOf(function, column))
 	}
 	for _, a := range o.children("aggregationConfigs") {
-		addStarTreeMetric(&t, a, "aggregationFunction", readStarTreeMetric(a))
+		add(a, "aggregationFunction", readStarTreeMetric(a))
 		a.done()
 	}
 	if len(t.Metrics) == 0 {
@@ -101,15 +109,6 @@ func metricOf(function, column string) schema.StarTreeMetric {
 		m.Column = ""
 	}
 	return m
-}
-
-func addStarTreeMetric(t *schema.StarTreeConfig, o *object, key string, m schema.StarTreeMetric) {
-	same := func(x schema.StarTreeMetric) bool { return x.String() == m.String() }
-	if slices.ContainsFunc(t.Metrics, same) {
-		o.fail(key, "%s is specified more than once", m.String())
-		return
-	}
-	t.Metrics = append(t.Metrics, m)
 }
 
 // starTrees validates star-tree columns. The query engine validates the aggregations and

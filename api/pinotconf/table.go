@@ -3,6 +3,8 @@ package pinotconf
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -23,7 +25,7 @@ func ParsePinotTable(b []byte) (*schema.TableConfig, string, schema.TableType, [
 }
 
 // ParsePartialPinotTable is ParsePinotTable, but also returns the partial config on error, so that
-// the caller can find more errors. The config is nil if b is not a JSON object.
+// the caller can find more errors. The config is nil if b is not a JSON object or is too large.
 func ParsePartialPinotTable(b []byte) (*schema.TableConfig, string, schema.TableType, []string, error) {
 	r, warnings, err := readTable(b)
 	if r.cfg != nil {
@@ -45,10 +47,38 @@ func readTable(b []byte) (r tableReader, warnings []string, err error) {
 	if err != nil {
 		return r, nil, err
 	}
+	if err := checkEntries("the table config", root.keys); err != nil {
+		return r, nil, err
+	}
 	r.cfg = &schema.TableConfig{Raw: slices.Clone(json.RawMessage(b))}
 	r.read(root)
 	warnings, err = d.result()
 	return r, warnings, err
+}
+
+// maxConfigEntries limits each array and object of a table config. Every node parses the config, and searches
+// some of its lists once per entry.
+const maxConfigEntries = 5000
+
+// checkEntries applies maxConfigEntries to the JSON value v, which is stored under key.
+func checkEntries(key string, v any) error {
+	list, _ := v.([]any)
+	members, _ := v.(map[string]any)
+	// The digests of erased people are read in linear time, and no limit may stop an erasure.
+	if len(members) > maxConfigEntries || len(list) > maxConfigEntries && key != "erased" {
+		return fmt.Errorf("%.100s can have at most %d entries", key, maxConfigEntries)
+	}
+	for _, e := range list {
+		if err := checkEntries(key, e); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if err := checkEntries(name, members[name]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addImplied fills in the settings whose defaults depend on other settings.

@@ -24,6 +24,8 @@ type Catalog struct {
 	virtual map[string]map[string]*plan.Virtual // built-in relations, by schema and then name
 	defs    map[uint32]*relationDef
 	current atomic.Pointer[snapshot]
+	// building makes the statements that arrive after a change share one new snapshot.
+	building sync.Mutex
 	// model is the most recently built access model. Building the next model reuses the parts that
 	// have not changed.
 	model atomic.Pointer[access.Model]
@@ -99,6 +101,11 @@ func (c *Catalog) scan(ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 
 // snapshot returns the snapshot of the current catalog version.
 func (c *Catalog) snapshot() *snapshot {
+	if version, s := c.Version(), c.current.Load(); s != nil && s.version == version {
+		return s
+	}
+	c.building.Lock()
+	defer c.building.Unlock()
 	tables, version := c.src.Tables()
 	if s := c.current.Load(); s != nil && s.version == version {
 		return s

@@ -28,8 +28,7 @@ func (s *snapshot) definitionSQL(o *object, path []string) string {
 	if err != nil {
 		return text
 	}
-	use := stmt.ColumnUse()
-	return replaceReferences(text, stmt, func(r *sql.Reference) (string, bool) { return s.currentName(o.Refs, r, use, path) })
+	return replaceReferences(text, stmt, s.newRenamer(o, stmt, path).currentName)
 }
 
 // replaceReferences rewrites the names of tables and functions in text, which is the source of stmt.
@@ -49,9 +48,52 @@ func replaceReferences(text string, stmt *sql.Statement, replace func(*sql.Refer
 	return out.String() + text[at:]
 }
 
+// renamer brings the names in one stored definition up to date.
+type renamer struct {
+	s    *snapshot
+	refs []Ref
+	use  sql.ColumnUse
+	path []string
+
+	selectLists map[*Ref]*string // the results of formerColumns; nil for a table that needs none
+	listBytes   int              // the length of the select lists that have been printed
+}
+
+// maxSelectListBytes limits renamer.listBytes, because each reference to a table can repeat all its columns.
+const maxSelectListBytes = 1 << 20
+
+// omittedColumns stands for a select list beyond the limit. It is not valid SQL, so that the text cannot take on another
+// meaning. An error instead would let one definition make pg_views or pg_proc fail for all users.
+const omittedColumns = "<too many columns to print>"
+
+func (s *snapshot) newRenamer(o *object, stmt *sql.Statement, path []string) *renamer {
+	return &renamer{s: s, refs: o.Refs, use: stmt.ColumnUse(), path: path, selectLists: map[*Ref]*string{}}
+}
+
+// selectList returns the select list that restores the former columns of t, if the definition needs one.
+func (n *renamer) selectList(ref *Ref, t *schema.Table) (_ string, needed bool) {
+	list, known := n.selectLists[ref]
+	if !known && ref.affectedByChanges(t.Schema, n.use) {
+		list = new(strings.Join(ref.formerColumns(t, n.use), ", "))
+	}
+	if n.selectLists[ref] = list; list == nil {
+		return "", false
+	}
+	return *list, true
+}
+
+// limit counts a select list that is about to be printed, and returns the text to print.
+func (n *renamer) limit(list string) string {
+	if n.listBytes += len(list); n.listBytes > maxSelectListBytes {
+		return omittedColumns
+	}
+	return list
+}
+
 // currentName returns the SQL that replaces a table or function name in a stored definition, which
 // reflects any renames since its creation. ok is false if the name stays as written.
-func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, path []string) (text string, ok bool) {
+func (n *renamer) currentName(r *sql.Reference) (text string, ok bool) {
+	s, refs, use, path := n.s, n.refs, n.use, n.path
 	i := slices.IndexFunc(refs, func(x Ref) bool {
 		return strings.EqualFold(x.Schema, r.Schema) && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
 	})
@@ -75,8 +117,10 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, 
 		path = nil // the columns keep the schema, so FROM must name it too
 	}
 	text = visibleName(e.namespace, name, path)
-	if refs[i].affectedByChanges(e.table.Schema, use) {
-		text, needsAlias = "(SELECT "+strings.Join(refs[i].formerColumns(e.table, use), ", ")+" FROM "+text+")", true
+	if list, needed := n.selectList(&refs[i], e.table); needed {
+		if needsAlias = true; !r.Qualifier {
+			text = "(SELECT " + n.limit(list) + " FROM " + text + ")"
+		}
 	}
 	// An alias cannot be schema-qualified, so tables of the same name need different aliases. If a column
 	// needs the old name, sql.Statement.CheckQualifiers has made sure that the name alone is unambiguous.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
@@ -19,15 +20,17 @@ import (
 // created with CREATE INDEX. Indexes that are only configured in the table config have no name and
 // are not listed.
 type index struct {
-	oid       uint32
-	name      string
-	method    string
-	columns   []int16             // attribute numbers; 0 for an expression
-	include   []int16             // attribute numbers of the INCLUDE columns
-	exprIndex *schema.UniqueIndex // key expressions and predicate; nil unless it is an expression or partial index
-	primary   bool
-	unique    bool       // UNIQUE constraint or CREATE UNIQUE INDEX
-	def       *ddl.Index // stored CREATE INDEX definition; nil if the index backs a constraint
+	oid     uint32
+	name    string
+	method  string
+	columns []int16 // attribute numbers; 0 for an expression
+	include []int16 // attribute numbers of the INCLUDE columns
+	primary bool
+	unique  bool       // UNIQUE constraint or CREATE UNIQUE INDEX
+	def     *ddl.Index // stored CREATE INDEX definition; nil if the index backs a constraint
+	// exprIndex returns the key expressions and the predicate. It is nil unless this is an expression or partial
+	// index. After a rename it parses SQL, which must not delay the statements that wait for the snapshot.
+	exprIndex func() *schema.UniqueIndex
 }
 
 type accessMethod struct {
@@ -101,29 +104,41 @@ func (s *snapshot) addIndexes() {
 
 // resolveExpressions sets the key parts and predicate of an expression or partial index.
 func (x *index) resolveExpressions(s *schema.Schema) {
+	var parts []string
+	position := s.Index
 	if x.unique {
-		if at := slices.IndexFunc(s.UniqueIndexes, func(u schema.UniqueIndex) bool { return u.Name == x.name }); at >= 0 {
-			x.exprIndex = &s.UniqueIndexes[at]
+		at := slices.IndexFunc(s.UniqueIndexes, func(u schema.UniqueIndex) bool { return u.Name == x.name })
+		if at < 0 {
+			return
 		}
+		parts, x.exprIndex = s.UniqueIndexes[at].Parts, func() *schema.UniqueIndex { return &s.UniqueIndexes[at] }
 	} else {
-		x.exprIndex = x.def.ExpressionIndex(s, x.name)
+		if parts = x.def.Parts; len(parts) == 0 {
+			return
+		}
+		x.exprIndex = sync.OnceValue(func() *schema.UniqueIndex { return x.def.ExpressionIndex(s, x.name) })
+		position = func(formerName string) int {
+			if id := x.def.Names[formerName]; id != 0 {
+				return s.IndexID(id)
+			}
+			return s.Index(formerName)
+		}
 	}
-	if x.exprIndex == nil {
-		return
-	}
-	x.columns = nil
-	for _, part := range x.exprIndex.Parts {
-		column := slices.IndexFunc(s.Fields, func(f schema.Field) bool { return part == sqlquote.Ident(f.Name) })
-		x.columns = append(x.columns, int16(column+1))
+	x.columns = make([]int16, len(parts))
+	for i, part := range parts {
+		name := strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(part, `"`), `"`), `""`, `"`)
+		if sqlquote.Ident(name) == part {
+			x.columns[i] = int16(position(name) + 1)
+		}
 	}
 }
 
 // predicate returns the predicate of a partial index, or nil.
 func (x *index) predicate() any {
-	if x.exprIndex == nil || x.exprIndex.Where == "" {
+	if x.exprIndex == nil || x.exprIndex().Where == "" {
 		return nil
 	}
-	return "(" + x.exprIndex.Where + ")"
+	return "(" + x.exprIndex().Where + ")"
 }
 
 // expressions returns pg_index.indexprs, which is nil if all key parts are columns.
@@ -131,7 +146,7 @@ func (x *index) expressions() any {
 	var list []string
 	for i, n := range x.columns {
 		if n == 0 {
-			list = append(list, x.exprIndex.Parts[i])
+			list = append(list, x.exprIndex().Parts[i])
 		}
 	}
 	if list == nil {
@@ -163,7 +178,7 @@ func (x *index) parts(e *entry) []string {
 	for i, n := range x.columns {
 		if n > 0 {
 			out[i] = pgtype.QuoteIdent(e.table.Schema.Fields[n-1].Name)
-		} else if out[i] = x.exprIndex.Parts[i]; !strings.HasSuffix(out[i], ")") || strings.HasPrefix(out[i], "(") {
+		} else if out[i] = x.exprIndex().Parts[i]; !strings.HasSuffix(out[i], ")") || strings.HasPrefix(out[i], "(") {
 			out[i] = "(" + out[i] + ")"
 		}
 	}

@@ -49,7 +49,7 @@ func (e *entry) refersTo(f *schema.ForeignKey) string {
 	return f.Table
 }
 
-// The OIDs of key constraints are derived from the table's ID.
+// The OIDs of key constraints are derived from the table's ID and their position, which Schema.Validate limits.
 const (
 	firstUniqueOID  = 6 << ruleBits
 	firstForeignOID = 7 << ruleBits

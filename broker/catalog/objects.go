@@ -148,9 +148,9 @@ type object struct {
 	readErr error
 
 	// A syntax tree can be hundreds of times larger than its text, so it is kept only while it is in use.
-	mu    sync.Mutex // guards stmt
-	stmt  weak.Pointer[sql.Statement]
-	rules sync.Map // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
+	mu    sync.Mutex                             // guards trees
+	trees map[string]weak.Pointer[sql.Statement] // the query and a function's defaults, by SQL text
+	rules sync.Map                               // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
 }
 
 func readObject(o *pb.SQLObject) *object {
@@ -178,17 +178,23 @@ func isDocument(o *pb.SQLObject) bool {
 }
 
 // statement returns the parsed query.
-func (o *object) statement() (*sql.Statement, error) {
+func (o *object) statement() (*sql.Statement, error) { return o.parse(o.SQL) }
+
+// parse returns the syntax tree of a statement that belongs to the definition.
+func (o *object) parse(text string) (*sql.Statement, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if stmt := o.stmt.Value(); stmt != nil || o.readErr != nil {
+	if stmt := o.trees[text].Value(); stmt != nil || o.readErr != nil {
 		return stmt, o.readErr
 	}
-	list, err := sql.Parse(o.SQL, false)
+	list, err := sql.Parse(text, false)
 	if err != nil || len(list) != 1 {
 		return nil, sqlerr.New(sqlerr.InternalError, "could not read %s %s: %v", o.Kind, o.SQLObject.Name, err)
 	}
-	o.stmt = weak.Make(&list[0])
+	if o.trees == nil {
+		o.trees = map[string]weak.Pointer[sql.Statement]{}
+	}
+	o.trees[text] = weak.Make(&list[0])
 	return &list[0], nil
 }
 
@@ -365,40 +371,49 @@ func (c *Catalog) Functions(schemaName, name string) []*plan.Function {
 	return c.functionsOnPath([]string{schema.PublicSchema}, schemaName, name)
 }
 
-// functionsOnPath returns the overloads of a name in the order of the search path.
-//
-// Stored expressions such as CHECK constraints do not record the search path that they were written for.
-// An unqualified name that is not on the path therefore means the schema that had such a function first.
-// Overloads from further schemas would let the owner of any schema take over the calls of other users.
+// functionsOnPath converts the result of overloadsOnPath for the planner.
 func (c *Catalog) functionsOnPath(path []string, schemaName, name string) (out []*plan.Function) {
-	all := c.snapshot().functions[strings.ToLower(name)]
-	in := func(space string) func(*object) bool {
-		return func(o *object) bool { return strings.EqualFold(o.namespace, space) }
-	}
-	if schemaName != "" {
-		path = []string{schemaName}
-	} else if len(all) > 0 && !slices.ContainsFunc(path, func(space string) bool { return slices.ContainsFunc(all, in(space)) }) {
-		path = []string{slices.MinFunc(all, func(a, b *object) int { return cmp.Compare(a.Id, b.Id) }).namespace}
-	}
-	for _, space := range path {
-		for _, o := range all {
-			if !in(space)(o) {
-				continue
-			}
-			if f := c.function(o); f != nil {
-				out = append(out, f)
-			}
+	for _, o := range c.overloadsOnPath(path, schemaName, name) {
+		if f := c.function(o); f != nil {
+			out = append(out, f)
 		}
 	}
 	return out
 }
 
-func (c *Catalog) function(o *object) *plan.Function {
-	stmt, err := o.statement()
-	if err != nil {
+// overloadsOnPath returns the overloads of a name in the order of the search path.
+//
+// Stored expressions such as CHECK constraints do not record the search path that they were written for.
+// An unqualified name that is not on the path therefore means the schema that had such a function first.
+// Overloads from further schemas would let the owner of any schema take over the calls of other users.
+func (c *Catalog) overloadsOnPath(path []string, schemaName, name string) (out []*object) {
+	all := c.snapshot().functions[strings.ToLower(name)]
+	if len(all) == 0 {
 		return nil
 	}
-	f := FunctionOf(o.name, &o.Definition, stmt, &boundCatalog{c, o.Refs})
+	bySchema := map[string][]*object{}
+	for _, o := range all {
+		space := strings.ToLower(o.namespace)
+		bySchema[space] = append(bySchema[space], o)
+	}
+	if schemaName != "" {
+		path = []string{schemaName}
+	} else if !slices.ContainsFunc(path, func(space string) bool { return bySchema[strings.ToLower(space)] != nil }) {
+		path = []string{slices.MinFunc(all, func(a, b *object) int { return cmp.Compare(a.Id, b.Id) }).namespace}
+	}
+	for _, space := range path {
+		space = strings.ToLower(space)
+		out = append(out, bySchema[space]...)
+		delete(bySchema, space) // the path may repeat a schema
+	}
+	return out
+}
+
+func (c *Catalog) function(o *object) *plan.Function {
+	if o.readErr != nil {
+		return nil
+	}
+	f := FunctionOf(o.name, &o.Definition, o.parse, &boundCatalog{c, o.Refs})
 	f.OID = tableOID(o.Id)
 	return f
 }
@@ -411,15 +426,14 @@ func (c *Catalog) FunctionByID(id uint32) *plan.Function {
 	return nil
 }
 
-// FunctionOf converts a function definition for the planner. c resolves the names in stmt.
-func FunctionOf(name string, d *Definition, stmt *sql.Statement, c plan.Catalog) *plan.Function {
-	f := &plan.Function{Name: name, Set: d.Set, Stmt: stmt, Catalog: c}
+// FunctionOf converts a function definition for the planner. The planner calls parse for the body and the
+// defaults that it needs, and resolves their names with c.
+func FunctionOf(name string, d *Definition, parse func(text string) (*sql.Statement, error), c plan.Catalog) *plan.Function {
+	f := &plan.Function{Name: name, Set: d.Set, Catalog: c, Body: func() (*sql.Statement, error) { return parse(d.SQL) }}
 	for _, a := range d.Args {
 		arg := plan.FunctionArg{Name: a.Name, Type: columnOf(a).Type}
 		if a.Default != "" {
-			if list, err := sql.Parse("SELECT "+a.Default, false); err == nil { // CREATE FUNCTION has validated the expression
-				arg.Default = &list[0]
-			}
+			arg.Default = func() (*sql.Statement, error) { return parse("SELECT " + a.Default) }
 		}
 		f.Args = append(f.Args, arg)
 	}

@@ -58,11 +58,11 @@ func (s *snapshot) policySQL(p *access.Policy, text string, t *schema.Table, pat
 	}
 	stale := len(renamed) > 0 || written != t.Name && slices.ContainsFunc(rule.Stmt.References(), namesTable)
 	const row = "policy_row" // replaces schema.table, which cannot refer to an alias
-	use, usesRow := rule.Stmt.ColumnUse(), false
+	names, usesRow := s.newRenamer(o, rule.Stmt, path), false
 	text = replaceReferences(rls.RulePrefix+text, rule.Stmt, func(r *sql.Reference) (string, bool) {
 		switch {
 		case !stale || !namesTable(*r):
-			return s.currentName(o.Refs, r, use, path)
+			return names.currentName(r)
 		case simple:
 			return pgtype.QuoteIdent(BaseName(t.Name)), true
 		}

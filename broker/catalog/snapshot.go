@@ -135,14 +135,26 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	}
 	s.addIndexes()
 	s.addReferrers()
-	const entryBytes = 512
-	s.bytes.Store(entryBytes * int64(len(s.entries)+len(objects)))
-	for _, o := range objects {
-		if !isDocument(o) {
-			s.bytes.Add(int64(len(o.Definition)))
+	s.bytes.Store(s.estimateBytes(objects))
+	return s
+}
+
+// estimateBytes returns the memory of a new snapshot. A session with temporary tables is charged for its own.
+func (s *snapshot) estimateBytes(objects []*pb.SQLObject) (bytes int64) {
+	const itemBytes = 512 // a relation, object, index, foreign key or column, with its entries in the maps
+	items := len(s.entries) + len(objects)
+	for _, e := range s.entries {
+		items += len(e.indexes) + len(e.table.Schema.ForeignKeys)
+		if !e.isTable() {
+			items += len(e.table.Schema.Fields)
 		}
 	}
-	return s
+	for _, o := range objects {
+		if !isDocument(o) {
+			bytes += 2 * int64(len(o.Definition)) // decoded lists take more than their JSON
+		}
+	}
+	return bytes + itemBytes*int64(items)
 }
 
 func (s *snapshot) add(t *schema.Table) {

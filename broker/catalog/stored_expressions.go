@@ -129,15 +129,20 @@ func (c *Catalog) objectsOf(t *schema.Table, expression string) (sequences, func
 			sequences = append(sequences, oid)
 		}
 	}
+	seen := map[[2]string]bool{}
 	for _, parts := range functionNames {
 		parts = append([]string{""}, parts...)
-		for _, f := range c.functionsOnPath(ExpressionPath(t), parts[len(parts)-2], parts[len(parts)-1]) {
-			if !slices.Contains(functions, f.OID) {
-				functions = append(functions, f.OID)
-			}
+		name := [2]string{strings.ToLower(parts[len(parts)-2]), strings.ToLower(parts[len(parts)-1])}
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		for _, o := range c.overloadsOnPath(ExpressionPath(t), name[0], name[1]) {
+			functions = append(functions, tableOID(o.Id))
 		}
 	}
-	return sequences, functions
+	slices.Sort(functions)
+	return sequences, slices.Compact(functions)
 }
 
 // ExpressionUse is a stored expression that depends on a sequence or a function.

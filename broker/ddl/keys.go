@@ -154,20 +154,20 @@ func (t *Table) checkNotRelation(declared string) error {
 // indexes of other tables too. They can have the table's name in theirs, because indexes keep their
 // names when a table is renamed.
 func (t *Table) unusedKeyName(columns, label string) string {
-	return t.unusedName(columns, label, func(name string) bool { return t.hasConstraint(name) || t.NameTaken != nil && t.NameTaken(name) })
+	return UnusedName(t.Schema.Name, columns, label, func(name string) bool { return t.hasConstraint(name) || t.NameTaken != nil && t.NameTaken(name) })
 }
 
 // unusedConstraintName generates a name for a CHECK constraint or a foreign key.
 func (t *Table) unusedConstraintName(columns, label string) string {
-	return t.unusedName(columns, label, t.hasConstraint)
+	return UnusedName(t.Schema.Name, columns, label, t.hasConstraint)
 }
 
-// unusedName generates a name as PostgreSQL does: table_columns_label, with a number after the label
+// UnusedName generates a name as PostgreSQL does: table_columns_label, with a number after the label
 // if the name is taken. columns may be "". The longer of the table's name and columns is shortened
 // until the result fits in an identifier.
-func (t *Table) unusedName(columns, label string, taken func(string) bool) string {
+func UnusedName(qualifiedTable, columns, label string, taken func(string) bool) string {
 	const maxIdentifier = 63
-	_, table := schema.SplitSchema(t.Schema.Name)
+	_, table := schema.SplitSchema(qualifiedTable)
 	if columns != "" {
 		columns = "_" + columns
 	}

@@ -121,6 +121,9 @@ func (t *Table) notice(text string) { t.Notices = append(t.Notices, text) }
 
 // Find returns the position of a column, given its name as case-folded by the parser.
 func (t *Table) Find(name string) (int, error) {
+	if err := t.interrupted(); err != nil { // an option can list any number of columns
+		return -1, err
+	}
 	if i := t.Schema.Index(name); i >= 0 {
 		return i, nil
 	}

@@ -61,3 +61,17 @@ func TestLocalCatalogIsCharged(t *testing.T) {
 		t.Errorf("the session is charged %d bytes for its copy of the rows", grown)
 	}
 }
+
+func TestPrintedDefinitionIsBounded(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE t ("+numbered(500, strings.Repeat("c", 55)+"# int")+")")
+	mustAsk(t, s, "CREATE VIEW v AS WITH "+numbered(200, "w# AS (SELECT FROM t)")+" SELECT * FROM t")
+	mustAsk(t, s, "ALTER TABLE t ADD more int")
+	text := mustAsk(t, s, "SELECT definition FROM pg_views WHERE viewname = 'v'")
+	if len(text) > 2<<20 {
+		t.Errorf("the definition has %d bytes", len(text))
+	}
+	if _, err := ask(s, text); sqlerr.Code(err) != sqlerr.SyntaxError {
+		t.Errorf("running the shortened definition: %.200v", err)
+	}
+}

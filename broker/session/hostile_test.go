@@ -273,7 +273,7 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{setup: "PREPARE p(char(500000)" + strings.Repeat(", char(500000)", 199) + ") AS SELECT $200 IS NULL",
 			text: "EXECUTE p(" + numbered(200, "'#'") + ")", want: sqlerr.OutOfMemory},
 		{setup: strings.ReplaceAll(numbered(300, "CREATE TEMP TABLE t# (c int)"), ",", ";") + "; BEGIN",
-			text: "TRUNCATE t1" + strings.Repeat(", t1", 5000), want: sqlerr.OutOfMemory},
+			text: strings.Repeat("TRUNCATE "+numbered(300, "t#")+";", 17), want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
 	} {
 		s := openSession(t, e, session.Options{})

@@ -173,16 +173,19 @@ type Function struct {
 	// column named after the function.
 	Set     bool
 	Cols    []OutCol
-	Stmt    *sql.Statement
+	Body    LazyStatement
 	Catalog Catalog
 }
+
+// LazyStatement parses stored SQL on demand. A name can have many overloads, and a call needs only one of them.
+type LazyStatement func() (*sql.Statement, error)
 
 // FunctionArg is a parameter of a Function.
 type FunctionArg struct {
 	Name string // "" for an unnamed parameter
 	Type schema.Type
 	// Default is "SELECT default_value", or nil for a required parameter.
-	Default *sql.Statement
+	Default LazyStatement
 }
 
 // Definition returns the table definition that describes the relation's columns, or nil if there is

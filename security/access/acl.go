@@ -164,20 +164,24 @@ func (a *ACL) Remove(g Grant, cascade bool) error {
 // reports whether there were any.
 func (a *ACL) dropOrphanedGrants() (found bool) {
 	founded := make([]Privileges, len(a.Grants))
+	type holder struct {
+		role   string
+		column uint32
+	}
+	options := map[holder]Privileges{} // the grant options that are known to be connected to the owner
 	for more := true; more; {
 		more = false
 		for i, g := range a.Grants {
-			by := Privileges(0)
-			for k, h := range a.Grants {
-				if h.Role == g.By && (h.Column == 0 || h.Column == g.Column) {
-					by |= h.Options & founded[k]
-				}
+			by := g.Privileges
+			if g.By != "" {
+				by &= options[holder{g.By, 0}] | options[holder{g.By, g.Column}]
 			}
-			if g.By == "" {
-				by = g.Privileges
+			if by == founded[i] {
+				continue
 			}
-			if by &= g.Privileges; by != founded[i] {
-				founded[i], more = by, true
+			if founded[i] = by; g.Options&by != 0 {
+				options[holder{g.Role, g.Column}] |= g.Options & by
+				more = true
 			}
 		}
 	}

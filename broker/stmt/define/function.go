@@ -49,7 +49,13 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 		return tag, err
 	}
 	rec := object.NewRecorder(env)
-	if err := validateFunction(ctx, env, catalog.FunctionOf(at.Base, def, parsed, rec)); err != nil {
+	parse := func(text string) (*sql.Statement, error) {
+		if text == def.SQL { // parsing the body again would charge it again
+			return parsed, nil
+		}
+		return readSelect(env, text)
+	}
+	if err := validateFunction(ctx, env, catalog.FunctionOf(at.Base, def, parse, rec)); err != nil {
 		return tag, err
 	}
 	if err := cmp.Or(rec.CheckPermanent(), parsed.CheckQualifiers("", "")); err != nil {

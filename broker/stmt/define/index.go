@@ -7,7 +7,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strconv"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -178,24 +178,16 @@ func checkIndexExpressions(ctx context.Context, env *stmt.Env, rel *catalog.Reso
 
 // indexName generates an index name as PostgreSQL does.
 func indexName(env *stmt.Env, rel *catalog.ResolvedRelation, x *pg.IndexStmt) string {
-	space, name := schema.SplitSchema(rel.Raw)
+	space, _ := schema.SplitSchema(rel.Raw)
+	var parts []string
 	for _, n := range slices.Concat(x.IndexParams, x.IndexIncludingParams) {
 		part := n.GetIndexElem().Name
 		if f := n.GetIndexElem().Expr.GetFuncCall(); f != nil {
 			part = f.Funcname[len(f.Funcname)-1].GetString_().GetSval()
 		}
-		name += "_" + cmp.Or(part, "expr")
+		parts = append(parts, cmp.Or(part, "expr"))
 	}
-	return unusedName(name+"_idx", func(name string) bool { return isNameTaken(env, space, name) })
-}
-
-// unusedName returns the first of base, base1, base2, ... that is not taken.
-func unusedName(base string, taken func(string) bool) string {
-	name := base
-	for i := 1; taken(name); i++ {
-		name = base + strconv.Itoa(i)
-	}
-	return name
+	return ddl.UnusedName(rel.Raw, strings.Join(parts, "_"), "idx", func(name string) bool { return isNameTaken(env, space, name) })
 }
 
 // dropIndex removes an index from its table's definition, and drops its catalog object.

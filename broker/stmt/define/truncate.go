@@ -3,7 +3,6 @@ package define
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -33,7 +32,7 @@ type truncatePlan struct {
 // PrepareTruncate prepares TRUNCATE.
 func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.TruncateStmt) error {
 	known := env.Txn.CatalogIndex()
-	var tables []*schema.Table
+	set := tableSet{has: map[uint32]bool{}}
 	for _, r := range n.Relations {
 		if err := env.Planning.Canceled(); err != nil { // each name can take a search of the whole search path
 			return err
@@ -42,19 +41,19 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 		if err != nil {
 			return err
 		}
-		tables = append(tables, t)
+		set.add(t)
 	}
 	if n.Behavior == pg.DropBehavior_DROP_CASCADE {
-		named := len(tables)
-		tables = withReferencing(env, tables)
-		for _, t := range tables[named:] {
+		named := len(set.tables)
+		set.addReferencing(env)
+		for _, t := range set.tables[named:] {
 			if err := dml.AuthorizeWrite(env, p, &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, access.Truncate, nil); err != nil {
 				return err
 			}
 		}
 	}
-	p.Statement = truncatePlan{tables, known, n.RestartSeqs}
-	return checkTruncatable(env, tables)
+	p.Statement = truncatePlan{set.tables, known, n.RestartSeqs}
+	return set.checkTruncatable(env)
 }
 
 // Execute implements stmt.Statement.
@@ -127,23 +126,35 @@ func restartSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, ta
 	return nil
 }
 
-// withReferencing adds all tables that directly or indirectly reference the given ones.
-func withReferencing(env *stmt.Env, tables []*schema.Table) []*schema.Table {
-	for i := 0; i < len(tables); i++ {
-		for _, ref := range env.Catalog().Referring(tables[i].Name) {
-			if env.Txn.Temps.Of(tables[i]) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
-				tables = append(tables, ref.Table)
-			}
+// tableSet holds the tables of a TRUNCATE without repetitions.
+type tableSet struct {
+	tables []*schema.Table
+	has    map[uint32]bool // by table ID
+}
+
+func (s *tableSet) add(t *schema.Table) {
+	if !s.has[t.ID] {
+		s.tables, s.has[t.ID] = append(s.tables, t), true
+	}
+}
+
+// addReferencing adds all tables that directly or indirectly reference those in the set.
+func (s *tableSet) addReferencing(env *stmt.Env) {
+	for i := 0; i < len(s.tables); i++ {
+		if env.Txn.Temps.Of(s.tables[i]) != nil {
+			continue
+		}
+		for _, ref := range env.Catalog().Referring(s.tables[i].Name) {
+			s.add(ref.Table)
 		}
 	}
-	return tables
 }
 
 // checkTruncatable rejects truncating a referenced table without its referencing tables.
-func checkTruncatable(env *stmt.Env, tables []*schema.Table) error {
-	for _, t := range tables {
+func (s *tableSet) checkTruncatable(env *stmt.Env) error {
+	for _, t := range s.tables {
 		for _, ref := range env.Catalog().Referring(t.Name) {
-			if env.Txn.Temps.Of(t) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
+			if !s.has[ref.Table.ID] && env.Txn.Temps.Of(t) == nil {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
 					WithDetail("Table %q references %q.", catalog.BaseName(ref.Table.Name), catalog.BaseName(t.Name)).
 					WithHint("Truncate table %q at the same time.", catalog.BaseName(ref.Table.Name))

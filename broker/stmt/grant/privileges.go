@@ -277,6 +277,9 @@ func changeACL(ctx context.Context, env *stmt.Env, acl *access.ACL, parsed *pg.G
 			continue
 		}
 		for _, g := range list {
+			if err := context.Cause(ctx); err != nil { // each change reads the whole ACL
+				return err
+			}
 			if g.Role = role; parsed.GrantOption {
 				g.Options = g.Privileges
 			}

@@ -111,7 +111,7 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 		return nil, sqlerr.Unsupported("calling a set-returning SQL function outside of FROM").At(int(call.Location))
 	}
 	var out plan.Expr
-	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) error {
+	err = x.withinFunction(f, f.Body, func(sel *pg.SelectStmt) error {
 		x.binder.args = args
 		sc := argScope(f, args)
 		if e := sqltree.LoneExpr(sel); e != nil {
@@ -161,7 +161,7 @@ func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*lo
 		return nil, err
 	}
 	var q *logical.Query
-	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) (err error) {
+	err = x.withinFunction(f, f.Body, func(sel *pg.SelectStmt) (err error) {
 		x.binder.args = args
 		if q, err = x.binder.query(sel, argScope(f, args)); err == nil {
 			err = x.ResolveUnknownColumns(q, -1)

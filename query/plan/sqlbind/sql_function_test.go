@@ -34,15 +34,18 @@ func TestViewsAndFunctionsAreExpanded(t *testing.T) {
 		}
 		return &list[0]
 	}
+	lazy := func(text string) plan.LazyStatement {
+		return func() (*sql.Statement, error) { return parse(text), nil }
+	}
 	c := &definitionCatalog{Catalog: plantest.NewCatalog()}
 	c.views = map[string]*plan.View{
 		"births":  {Name: "births", Catalog: c, Stmt: parse("select born from users"), Names: []string{"d"}},
 		"endless": {Name: "endless", Catalog: c, Stmt: parse("select * from endless")},
 	}
-	args := []plan.FunctionArg{{Name: "a", Type: schema.Int32}, {Name: "b", Type: schema.Int32, Default: parse("select 1")}}
+	args := []plan.FunctionArg{{Name: "a", Type: schema.Int32}, {Name: "b", Type: schema.Int32, Default: lazy("select 1")}}
 	c.functions = map[string][]*plan.Function{
-		"f": {{Name: "f", Catalog: c, Args: args, Returns: schema.Int64, Stmt: parse("select a - $2")}},
-		"g": {{Name: "g", Catalog: c, Args: args, Returns: schema.Date, Set: true, Stmt: parse("select born from users where id = a")}},
+		"f": {{Name: "f", Catalog: c, Args: args, Returns: schema.Int64, Body: lazy("select a - $2")}},
+		"g": {{Name: "g", Catalog: c, Args: args, Returns: schema.Date, Set: true, Body: lazy("select born from users where id = a")}},
 	}
 	plantest.Cases{Options: plan.Options{Catalog: c}, Property: plantest.ColumnTypes}.Run(t, `
 		select d from births => date

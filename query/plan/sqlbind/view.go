@@ -45,11 +45,15 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 // withinFunction calls bind for the body or a parameter default of the function f. Privileges are
 // checked as the calling user, even inside a view, and plan.Guard further limits them to those that
 // the function's owner also has.
-func (b *binder) withinFunction(f *plan.Function, stmt *sql.Statement, bind func(sel *pg.SelectStmt) error) error {
+func (b *binder) withinFunction(f *plan.Function, parse plan.LazyStatement, bind func(sel *pg.SelectStmt) error) error {
 	if b.opt.Guard != nil {
 		if err := b.opt.Guard.Function(f, b.definitions); err != nil {
 			return err
 		}
+	}
+	stmt, err := parse()
+	if err != nil {
+		return err
 	}
 	defer func(outer uint32) { b.inView = outer }(b.inView)
 	b.inView = 0

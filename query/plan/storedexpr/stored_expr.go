@@ -26,16 +26,16 @@ import (
 type storedColumn struct {
 	ref  *pg.ColumnRef
 	name sql.Ident
-	kind schema.ExpressionKind
+	key  string // see matchKey
 }
 
-// refersTo reports whether c references the named column. Table columns can be matched
-// case-insensitively, because no two columns of a table differ only in case.
-func (c *storedColumn) refersTo(column string) bool {
-	if c.kind == schema.RecordExpression {
-		return c.name.Name == column
+// matchKey returns the same string for a column's name and for the references to it. Table columns are matched
+// like strings.EqualFold, because no two columns of a table differ only in case.
+func matchKey(name string, kind schema.ExpressionKind) string {
+	if kind == schema.RecordExpression {
+		return name
 	}
-	return strings.EqualFold(c.name.Name, column)
+	return schema.FoldName(name)
 }
 
 // storedColumns parses an expression and returns its column references.
@@ -60,7 +60,7 @@ func storedColumns(text string, kind schema.ExpressionKind) (*sql.Expression, []
 		if kind == schema.RecordExpression {
 			name = sqltree.DottedName(parts)
 		}
-		columns = append(columns, storedColumn{ref, name, kind})
+		columns = append(columns, storedColumn{ref, name, matchKey(name.Name, kind)})
 	})
 	return e, columns, nil
 }
@@ -68,15 +68,16 @@ func storedColumns(text string, kind schema.ExpressionKind) (*sql.Expression, []
 // ReferencedFields returns the positions, in ascending order, of the fields that expressions of
 // kind schema.ColumnExpression refer to. A text that does not parse refers to no field.
 func ReferencedFields(s *schema.Schema, texts ...string) []int {
-	var all []storedColumn
+	referenced := map[string]bool{}
 	for _, text := range texts {
-		if _, columns, err := storedColumns(text, schema.ColumnExpression); err == nil {
-			all = append(all, columns...)
+		_, columns, _ := storedColumns(text, schema.ColumnExpression)
+		for _, c := range columns {
+			referenced[c.key] = true
 		}
 	}
 	var fields []int
-	for i := range s.Fields {
-		if slices.ContainsFunc(all, func(c storedColumn) bool { return c.refersTo(s.Fields[i].Name) }) {
+	for i := 0; i < len(s.Fields) && len(referenced) > 0; i++ {
+		if referenced[matchKey(s.Fields[i].Name, schema.ColumnExpression)] {
 			fields = append(fields, i)
 		}
 	}
@@ -87,8 +88,12 @@ func ReferencedFields(s *schema.Schema, texts ...string) []int {
 // if there is none.
 func UnknownColumn(s *schema.Schema, text string) string {
 	_, columns, _ := storedColumns(text, schema.ColumnExpression) // a text that does not parse refers to no column
+	known := map[string]bool{}
+	for i := 0; i < len(s.Fields) && len(columns) > 0; i++ {
+		known[matchKey(s.Fields[i].Name, schema.ColumnExpression)] = true
+	}
 	for _, c := range columns {
-		if !slices.ContainsFunc(s.Fields, func(f schema.Field) bool { return c.refersTo(f.Name) }) {
+		if !known[c.key] {
 			return c.name.Name
 		}
 	}
@@ -120,12 +125,13 @@ func renameColumns(text string, kind schema.ExpressionKind, names map[string]str
 	if err != nil {
 		return "", err
 	}
+	newNames := map[string]string{}
+	for old, now := range names {
+		newNames[matchKey(old, kind)] = now
+	}
 	var edits []sql.Edit
 	for _, c := range columns {
-		for old, now := range names {
-			if !c.refersTo(old) {
-				continue
-			}
+		if now, renamed := newNames[c.key]; renamed {
 			spelling := sqlquote.Ident(now)
 			if kind == schema.ColumnExpression && !c.name.Quoted {
 				spelling = pgtype.QuoteIdent(now)

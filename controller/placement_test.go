@@ -195,6 +195,9 @@ func testTenants(t *testing.T) {
 	}
 	f("POST", "/tables", on("y", "1"), 422, "no server has tag y_REALTIME")
 	f("POST", "/tables", on("x", "3"), 422, "replication factor 3 exceeds the number of servers with tag x_REALTIME (2)")
+	f("POST", "/v1/instances/Server_b_1/drain", "", 200)
+	f("POST", "/tables", on("x", "2"), 507, "lost or draining")
+	f("DELETE", "/v1/instances/Server_b_1/drain", "", 200)
 	f("POST", "/tables", on("x", "2"), 200)
 	tab := n.State().TableByName("events")
 	propose(t, n, tab.Id, 0, 1)

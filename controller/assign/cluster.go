@@ -159,6 +159,15 @@ func (c *Cluster) serves(seg *pb.Segment, id string) bool {
 	return c.health.Reports(id, seg.Name)
 }
 
+// Recovered returns a copy of c in which the lost, failing and draining servers are back. Removed servers stay excluded.
+func (c *Cluster) Recovered() *Cluster {
+	out := Survey(c.st, Health{})
+	for i := range out.servers {
+		out.servers[i].draining = out.servers[i].in.Removed
+	}
+	return out
+}
+
 // CountTagged returns the number of servers with the tag that are neither lost nor draining.
 func (c *Cluster) CountTagged(tag string) int {
 	n := 0

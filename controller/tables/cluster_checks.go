@@ -29,7 +29,11 @@ func (mgr *Manager) checkBrokers(cfg *schema.TableConfig) error {
 
 // CheckPlacement rejects a table that the available instances cannot host.
 func (mgr *Manager) CheckPlacement(ctx context.Context, typ schema.TableType, cfg *schema.TableConfig) error {
-	if why := assign.RulesFor(typ, cfg).Check(mgr.Placement.Survey(ctx, mgr.Cluster.State())); why != "" {
+	rules, cluster := assign.RulesFor(typ, cfg), mgr.Placement.Survey(ctx, mgr.Cluster.State())
+	if why := rules.Check(cluster); why != "" {
+		if rules.Check(cluster.Recovered()) == "" { // the config is fine, so clients must see an error that they can retry
+			return api.Errorf(http.StatusInsufficientStorage, "%s, not counting servers that are lost or draining; retry when they are back", why)
+		}
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %s", why)
 	}
 	return cmp.Or(checkTiers(cfg), mgr.checkBrokers(cfg))

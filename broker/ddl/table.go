@@ -44,7 +44,7 @@ type Table struct {
 	// IsRelation, if not nil, reports whether this table, or another table, view or sequence of the SQL
 	// schema, has the given name.
 	IsRelation func(name string) bool
-	// Interrupt, if not nil, is called between the clauses of a statement, and ends it with its error.
+	// Interrupt, if not nil, is called between clauses and for each column name. Its error ends the statement.
 	Interrupt func() error
 	// OptionBytes is the length of the options that Set has received. Set calls Interrupt before it applies them.
 	OptionBytes int

@@ -37,6 +37,8 @@ type Writer interface {
 	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, rejected blockstore.Rejected, carry int) ([]*pb.WriteBlock, error)
 	// Insert stages and commits rows, in a group commit with concurrent inserts.
 	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
+	// AwaitBlocks waits until staged blocks are in the deep store. Publish does that too.
+	AwaitBlocks(ctx context.Context, blocks []*pb.WriteBlock) error
 	// Publish waits for the upload of the commands' blocks, and then commits the commands atomically.
 	// When it returns, this broker sees them. After an error with the code TransactionUnknown, they
 	// may or may not have committed.

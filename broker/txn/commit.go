@@ -128,7 +128,7 @@ func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 // sent with DDLApplier.ApplyDDL, which revalidates the commands. Any other is sent with
 // Writer.Publish.
 func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet, limits []*pb.DriftLimit) error {
-	release, err := s.awaitTurn(ctx, tx.User)
+	release, err := tx.awaitTurn(ctx, s)
 	if err != nil {
 		return unsentError{err}
 	}

@@ -2,32 +2,58 @@ package txn
 
 import (
 	"context"
+	"slices"
+	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // A commit is copied several times on its way into the Raft log, where no account covers it, and all later commits
 // wait while it is applied. The large commits of a user therefore take turns.
 const (
 	slotsPerUser = 16
-	// keysPerSlot and rowSetsPerSlot are the key hashes, and the sets of deleted or read rows, that take one slot.
-	keysPerSlot    = MaxListedKeys / slotsPerUser
-	rowSetsPerSlot = 16
+	// keysPerSlot key hashes take one slot, and so do segmentsPerSlot segments with deleted, read or referenced rows.
+	keysPerSlot     = MaxListedKeys / slotsPerUser
+	segmentsPerSlot = 16
+	// maxSlotWait is needed because a client cannot cancel a COMMIT. It is long, because the transaction is then lost.
+	maxSlotWait = 2 * time.Minute
 )
 
+// commitSlots are taken after the slots of CheckMerges, and a holder waits only for the controllers.
 var commitSlots = resource.KeyedSlots{PerKey: slotsPerUser}
 
-// awaitTurn waits until user may send the commit of s, or until ctx ends. A small commit never waits.
-func (s *WriteSet) awaitTurn(ctx context.Context, user string) (release func(), _ error) {
-	keys, rowSets := 0, 0
-	for i := range s.changes {
-		c := &s.changes[i]
-		keys += countKeys(c.Keys)
-		rowSets += len(c.Deletes) + len(c.ReadRows) + len(c.ReferencedRows)
-	}
-	slots := keys/keysPerSlot + rowSets/rowSetsPerSlot
+// awaitTurn waits until the commit of s may be sent. A small commit never waits. After maxSlotWait, awaitTurn fails
+// with SQLSTATE 53400.
+func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ error) {
+	slots := s.countSlots()
 	if slots == 0 {
 		return func() {}, nil
 	}
-	return commitSlots.Acquire(ctx, user, slots)
+	var blocks []*pb.WriteBlock
+	for i := range s.changes {
+		if b := s.changes[i].Block; b != nil {
+			blocks = append(blocks, b)
+		}
+	}
+	if err := tx.Writer.AwaitBlocks(ctx, blocks); err != nil { // a slow deep store must not occupy slots
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, maxSlotWait,
+		sqlerr.New(sqlerr.ConfigLimitExceeded, "timed out waiting for the controllers to finish this user's other large commits"))
+	defer cancel()
+	return commitSlots.Acquire(ctx, tx.User, slots)
+}
+
+func (s *WriteSet) countSlots() int {
+	keys, segments := 0, map[string]bool{}
+	for i := range s.changes {
+		c := &s.changes[i]
+		keys += countKeys(c.Keys)
+		for _, rows := range slices.Concat(c.Deletes, c.ReadRows, c.ReferencedRows) {
+			segments[rows.Segment] = true
+		}
+	}
+	return keys/keysPerSlot + len(segments)/segmentsPerSlot
 }

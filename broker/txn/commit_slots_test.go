@@ -2,22 +2,36 @@ package txn
 
 import (
 	"context"
+	"strconv"
 	"testing"
-	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
+type uploadedWriter struct{ Writer }
+
+func (uploadedWriter) AwaitBlocks(context.Context, []*pb.WriteBlock) error { return nil }
+
 func TestLargeCommitsTakeTurns(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		deletes := func(n int) *WriteSet { return &WriteSet{changes: []Change{{Deletes: make([]*pb.SegmentRows, n)}}} }
+		txnOf := func(user string) *Txn {
+			tx := &Txn{}
+			tx.User, tx.Writer = user, uploadedWriter{}
+			return tx
+		}
+		deletes := func(segments int) *WriteSet {
+			s := &WriteSet{}
+			for i := range 1000 {
+				s.changes = append(s.changes, Change{Deletes: []*pb.SegmentRows{{Segment: strconv.Itoa(i % segments)}}})
+			}
+			return s
+		}
 		keys := &WriteSet{changes: []Change{{Keys: &pb.KeyWrites{Hashes: make([]byte, 8*keysPerSlot)}}}}
 		f := func(what, user string, s *WriteSet, waits bool) {
 			t.Helper()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			release, err := s.awaitTurn(ctx, user)
+			release, err := txnOf(user).awaitTurn(t.Context(), s)
 			if err == nil {
 				release()
 			}
@@ -25,14 +39,17 @@ func TestLargeCommitsTakeTurns(t *testing.T) {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
-		release, err := deletes(10_000).awaitTurn(t.Context(), "ann")
+		release, err := txnOf("ann").awaitTurn(t.Context(), deletes(1000))
 		if err != nil {
 			t.Fatal(err)
 		}
 		f("many segments", "ann", deletes(100), true)
 		f("many keys", "ann", keys, true)
-		f("a small commit", "ann", deletes(1), false)
+		f("many statements on one segment", "ann", deletes(1), false)
 		f("another user", "bob", keys, false)
+		if err := txnOf("ann").sendCommit(t.Context(), keys, nil); sqlerr.Code(err) != sqlerr.ConfigLimitExceeded {
+			t.Errorf("sending a large commit: %v", err)
+		}
 		release()
 		f("afterwards", "ann", keys, false)
 	})

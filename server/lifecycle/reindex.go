@@ -33,7 +33,9 @@ const derivedSuffix = ".derived"
 // layoutCache remembers the layouts that tables ask for, because deriving one decodes a definition. It
 // is safe for concurrent use.
 type layoutCache struct {
-	mu      sync.Mutex
+	decoding sync.Mutex // lets one task decode at a time; the reconcile loop never takes it
+
+	mu      sync.Mutex // guards entries
 	entries map[layoutKey]layoutEntry
 }
 
@@ -50,6 +52,11 @@ type layoutEntry struct {
 // false if t has no such schema version.
 func (c *layoutCache) desired(t *clusterview.Table, schemaVersion uint32) (layout string, known bool) {
 	e, ok := c.cached(t, schemaVersion)
+	if !ok && schemaVersion != t.Def.Schema.Version {
+		c.decoding.Lock()
+		defer c.decoding.Unlock()
+		e, ok = c.cached(t, schemaVersion)
+	}
 	if ok {
 		return e.layout, e.known
 	}
@@ -76,10 +83,11 @@ func (c *layoutCache) cached(t *clusterview.Table, schemaVersion uint32) (layout
 // mayBeOutdated is isOutdated for the reconcile loop. Instead of decoding an old definition, it returns true. A table can
 // have hundreds of schema versions, and no other table's segments would make progress meanwhile.
 func (c *layoutCache) mayBeOutdated(t *clusterview.Table, stored segstore.Summary) bool {
-	if _, ok := c.cached(t, stored.SchemaVersion); !ok && stored.SchemaVersion != t.Def.Schema.Version {
-		return true
+	if stored.SchemaVersion == t.Def.Schema.Version {
+		return c.isOutdated(t, stored)
 	}
-	return c.isOutdated(t, stored)
+	e, ok := c.cached(t, stored.SchemaVersion)
+	return !ok || e.known && e.layout != stored.Layout
 }
 
 // isOutdated reports whether a file has another layout than t asks for. A file with an unknown schema

@@ -1,6 +1,7 @@
 package visibility
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -23,17 +25,18 @@ import (
 type deletedFilter struct {
 	env      *instance.Env
 	segments *segstore.Set
+	decoding resource.KeyedSlots // by user; see union
 }
 
-func (df *deletedFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
-	in.Segments, err = df.maskDeleted(in.Fragment, in.Segments)
+func (df *deletedFilter) Apply(ctx context.Context, in Scan) (_ Scan, err error) {
+	in.Segments, err = df.maskDeleted(ctx, in.Fragment, in.Segments)
 	return in, err
 }
 
 // maskDeleted hides the rows that were deleted as of the Raft log index at which the fragment was
 // planned, and the rows that the fragment's own transaction has deleted. A query therefore sees an
 // UPDATE in all segments or in none.
-func (df *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+func (df *deletedFilter) maskDeleted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	if f.Fence.DeleteIndex == 0 && len(f.UncommittedDeletes) == 0 {
 		return segs, nil
 	}
@@ -56,9 +59,9 @@ func (df *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) (
 		}
 		switch {
 		case len(extra) > 0:
-			out[i], err = maskUncached(seg, sets, extra)
+			out[i], err = df.maskUncached(ctx, f.User, seg, sets, extra)
 		case len(sets) > 0:
-			out[i], err = df.maskCached(seg, name, sets)
+			out[i], err = df.maskCached(ctx, f.User, seg, sets)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("could not apply the delete bitmap: %w", err)
@@ -133,10 +136,23 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 	return deleted.ToBytes()
 }
 
+// union decodes and unites delete bitmaps. This work precedes the scan, so the CPU scheduler does not cover it. Without
+// the slots, dozens of fragments with hundreds of bitmaps per segment would starve the goroutines that follow the controllers.
+func (df *deletedFilter) union(ctx context.Context, user string, sets []*pb.DeleteBitmap) (rows *roaring.Bitmap, err error) {
+	const fewSets = 16
+	if len(sets) <= fewSets {
+		return clusterstate.UnionDeleteBitmaps(sets)
+	}
+	canceled := df.decoding.Run(ctx, user, func() { rows, err = clusterstate.UnionDeleteBitmaps(sets) })
+	return rows, cmp.Or(canceled, err)
+}
+
 // maskUncached hides the deleted rows in sets and in own. own holds deletes that apply only to this
 // query, such as its transaction's uncommitted deletes, so the mask is not cached.
-func maskUncached(seg segment.Segment, sets []*pb.DeleteBitmap, own []plan.DeletedRows) (segment.Segment, error) {
-	deleted, err := clusterstate.UnionDeleteBitmaps(sets)
+func (df *deletedFilter) maskUncached(
+	ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap, own []plan.DeletedRows,
+) (segment.Segment, error) {
+	deleted, err := df.union(ctx, user, sets)
 	if err != nil {
 		return nil, err
 	}
@@ -156,8 +172,8 @@ func maskUncached(seg segment.Segment, sets []*pb.DeleteBitmap, own []plan.Delet
 
 // maskCached returns seg with the rows in the given delete bitmaps hidden. For a sealed segment,
 // the result is cached in the segment's handle.
-func (df *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.DeleteBitmap) (segment.Segment, error) {
-	index := sets[len(sets)-1].Index
+func (df *deletedFilter) maskCached(ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap) (segment.Segment, error) {
+	name, index := seg.Metadata().Name, sets[len(sets)-1].Index
 	h, file := df.segments.Get(name), seg
 	if v, ok := seg.(*immutable.View); ok {
 		// Each query has its own View of a remote segment, so use the shared immutable.Remote as
@@ -175,7 +191,7 @@ func (df *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb
 			return over(m), nil
 		}
 	}
-	deleted, err := clusterstate.UnionDeleteBitmaps(sets)
+	deleted, err := df.union(ctx, user, sets)
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w", name, err)
 	}

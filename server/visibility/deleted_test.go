@@ -65,7 +65,7 @@ func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
 			}
 			df := &deletedFilter{env: instancetest.NewEnv(t, "server", changes...)}
 			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, DeleteIndex: 1}}
-			segs, err := df.maskDeleted(f, []segment.Segment{tc.seg})
+			segs, err := df.maskDeleted(t.Context(), f, []segment.Segment{tc.seg})
 			var missing *segstore.MissingError
 			switch {
 			case tc.want == nil && errors.As(err, &missing):

@@ -51,7 +51,7 @@ type Filters struct {
 // NewFilters returns the filters over a server's segments. temporalCache holds the key indexes of
 // temporal tables.
 func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, temporalCache *TemporalCache) *Filters {
-	deleted := &deletedFilter{env, set}
+	deleted := &deletedFilter{env: env, segments: set}
 	return &Filters{
 		rows: chain{deleted, snapshotFilter{}},
 		// Upsert tables need no delete filter. Their delete bitmaps list only rows that never

@@ -118,7 +118,8 @@ func (n *renamer) currentName(r *sql.Reference) (text string, ok bool) {
 	}
 	text = visibleName(e.namespace, name, path)
 	if list, needed := n.selectList(&refs[i], e.table); needed {
-		if needsAlias = true; !r.Qualifier {
+		needsAlias = true
+		if !r.Qualifier {
 			text = "(SELECT " + n.limit(list) + " FROM " + text + ")"
 		}
 	}

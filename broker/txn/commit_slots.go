@@ -17,7 +17,9 @@ const (
 	// keysPerSlot key hashes take one slot, and so do segmentsPerSlot segments with deleted, read or referenced rows.
 	keysPerSlot     = MaxListedKeys / slotsPerUser
 	segmentsPerSlot = 16
-	// maxSlotWait is needed because a client cannot cancel a COMMIT. It is long, because the transaction is then lost.
+	// rowSetsPerSlot covers long transactions, which send a set of rows for each statement and segment.
+	rowSetsPerSlot = 4096
+	// maxSlotWait is needed because a client cannot cancel a COMMIT. It is long, because a timeout rolls back the transaction.
 	maxSlotWait = 2 * time.Minute
 )
 
@@ -47,13 +49,14 @@ func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ er
 }
 
 func (s *WriteSet) countSlots() int {
-	keys, segments := 0, map[string]bool{}
+	keys, rowSets, segments := 0, 0, map[string]bool{}
 	for i := range s.changes {
 		c := &s.changes[i]
 		keys += countKeys(c.Keys)
 		for _, rows := range slices.Concat(c.Deletes, c.ReadRows, c.ReferencedRows) {
 			segments[rows.Segment] = true
+			rowSets++
 		}
 	}
-	return keys/keysPerSlot + len(segments)/segmentsPerSlot
+	return keys/keysPerSlot + len(segments)/segmentsPerSlot + rowSets/rowSetsPerSlot
 }

@@ -69,7 +69,7 @@ func (t *tx) checkForeignKeys() error {
 	if len(t.lost)+len(t.refers) == 0 {
 		return nil
 	}
-	keys := map[string][][]string{} // of each marked table
+	keys := map[string][][]string{} // the unique keys of each marked table
 	for _, name := range slices.Concat(t.lost, t.refers) {
 		if _, done := keys[name]; !done {
 			keys[name] = t.uniqueKeysNamed(name)

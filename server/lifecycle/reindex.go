@@ -80,8 +80,8 @@ func (c *layoutCache) cached(t *clusterview.Table, schemaVersion uint32) (layout
 	return e, e.def == t.Def
 }
 
-// mayBeOutdated is isOutdated for the reconcile loop. Instead of decoding an old definition, it returns true. A table can
-// have hundreds of schema versions, and no other table's segments would make progress meanwhile.
+// mayBeOutdated is isOutdated for the reconcile loop and the heartbeat, which must not wait. It returns true if the
+// answer requires decoding an old definition, because a table can have hundreds of schema versions.
 func (c *layoutCache) mayBeOutdated(t *clusterview.Table, stored segstore.Summary) bool {
 	if stored.SchemaVersion == t.Def.Schema.Version {
 		return c.isOutdated(t, stored)

@@ -223,9 +223,10 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 // ReportedLayout returns the layout (encodings and indexes) to report in heartbeats for a segment
 // that is read from the deep store. Such segments are not reindexed, so an outdated layout is
 // reported as clusterstate.LayoutUnchanged, which keeps a table reload from waiting for the
-// segment. So is the unknown layout of a segment that has not been opened yet.
+// segment. So is the unknown layout of a segment that has not been opened yet, and one that would take
+// too long to compare.
 func (s *Service) ReportedLayout(t *clusterview.Table, stored segstore.Summary) string {
-	if t != nil && t.Def != nil && s.layouts.isOutdated(t, stored) {
+	if t != nil && t.Def != nil && s.layouts.mayBeOutdated(t, stored) {
 		return clusterstate.LayoutUnchanged
 	}
 	return stored.Layout

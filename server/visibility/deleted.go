@@ -1,7 +1,6 @@
 package visibility
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -143,8 +142,10 @@ func (df *deletedFilter) union(ctx context.Context, user string, sets []*pb.Dele
 	if len(sets) <= fewSets {
 		return clusterstate.UnionDeleteBitmaps(sets)
 	}
-	canceled := df.decoding.Run(ctx, user, func() { rows, err = clusterstate.UnionDeleteBitmaps(sets) })
-	return rows, cmp.Or(canceled, err)
+	if df.decoding.Run(ctx, user, func() { rows, err = clusterstate.UnionDeleteBitmaps(sets) }) != nil {
+		return nil, instance.CancellationError(ctx)
+	}
+	return rows, err
 }
 
 // maskUncached hides the deleted rows in sets and in own. own holds deletes that apply only to this

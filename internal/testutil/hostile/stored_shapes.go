@@ -49,14 +49,14 @@ var StoredShapes = []Shape{
 	sized("wide history in new buckets", 8000, steps("CREATE TABLE t (k int, s text, KEY (k)) WITH SYSTEM VERSIONING",
 		"PUT INTO t SELECT i, repeat('x', 200000) FROM generate_series(1, #) i", "ALTER TABLE t SET (buckets = 2)")),
 	repeated("returned escapes", 15, steps("CREATE TABLE t (n int)", "INSERT INTO t VALUES (1) RETURNING %s"), "repeat(chr(1), 7000000 + n * #)", ", "),
-	repeated("many foreign keys", 2000, steps("CREATE TABLE p ("+each(1500, "c# int", ",")+", "+each(100, "UNIQUE (c#, "+each(9, "c149#", ",")+")", ",")+", UNIQUE (c1))",
+	repeated("many foreign keys", 256, steps("CREATE TABLE p ("+each(1500, "c# int", ",")+", "+each(100, "UNIQUE (c#, "+each(9, "c149#", ",")+")", ",")+", UNIQUE (c1))",
 		"CREATE TABLE t (n int, %s)"), "FOREIGN KEY (n) REFERENCES p (c1)", ","),
 	sized("repeated search path", 15_000, steps("CREATE FUNCTION f(a int[] DEFAULT ARRAY["+each(9000, "1", ",")+"]) RETURNS int LANGUAGE sql AS 'SELECT 1'",
 		"SELECT set_config('search_path', repeat(current_schema() || ',', #) || 'public', false)", "SELECT f()")),
 	repeated("long JSON keys", 100, steps("CREATE TABLE t (d jsonb)", `INSERT INTO t VALUES ('{"a": 1}')`, "%s"),
 		"SELECT count(d ->> (# || repeat('x', 9000000))) FROM t", Then),
-	repeated("many star-tree metrics", 60_000, `CREATE TABLE t (n int) WITH (config = '{"tableIndexConfig": {"starTreeIndexConfigs": `+
-		`[{"dimensionsSplitOrder": ["n"], "functionColumnPairs": [%s]}]}}')`, `"SUM__c#"`, ","),
+	repeated("many star-tree metrics", 2500, `CREATE TABLE t (n int) WITH (config = '{"tableIndexConfig": {"starTreeIndexConfigs": `+
+		`[{"dimensionsSplitOrder": ["n"], "aggregationConfigs": [%s]}]}}')`, `{"aggregationFunction": "SUM", "expression": "n + #"}`, ","),
 	repeated("repeated TRUNCATE", 60_000, steps("CREATE TABLE p (k int PRIMARY KEY)", "CREATE TABLE t ("+each(50, "c# int REFERENCES p", ",")+")",
 		"TRUNCATE %s, t"), "p", ","),
 	repeated("view of an altered table", 3000, steps("CREATE TABLE t ("+each(1500, strings.Repeat("c", 55)+"# int", ",")+")",

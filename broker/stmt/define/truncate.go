@@ -32,7 +32,7 @@ type truncatePlan struct {
 // PrepareTruncate prepares TRUNCATE.
 func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.TruncateStmt) error {
 	known := env.Txn.CatalogIndex()
-	set := tableSet{has: map[uint32]bool{}}
+	set := tableSet{has: map[tableKey]bool{}}
 	for _, r := range n.Relations {
 		if err := env.Planning.Canceled(); err != nil { // each name can take a search of the whole search path
 			return err
@@ -129,12 +129,18 @@ func restartSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, ta
 // tableSet holds the tables of a TRUNCATE without repetitions.
 type tableSet struct {
 	tables []*schema.Table
-	has    map[uint32]bool // by table ID
+	has    map[tableKey]bool
+}
+
+// tableKey includes the name, because all temporary tables have the ID 0.
+type tableKey struct {
+	id   uint32
+	name string
 }
 
 func (s *tableSet) add(t *schema.Table) {
-	if !s.has[t.ID] {
-		s.tables, s.has[t.ID] = append(s.tables, t), true
+	if key := (tableKey{t.ID, t.Name}); !s.has[key] {
+		s.tables, s.has[key] = append(s.tables, t), true
 	}
 }
 
@@ -154,7 +160,7 @@ func (s *tableSet) addReferencing(env *stmt.Env) {
 func (s *tableSet) checkTruncatable(env *stmt.Env) error {
 	for _, t := range s.tables {
 		for _, ref := range env.Catalog().Referring(t.Name) {
-			if !s.has[ref.Table.ID] && env.Txn.Temps.Of(t) == nil {
+			if !s.has[tableKey{ref.Table.ID, ref.Table.Name}] && env.Txn.Temps.Of(t) == nil {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
 					WithDetail("Table %q references %q.", catalog.BaseName(ref.Table.Name), catalog.BaseName(t.Name)).
 					WithHint("Truncate table %q at the same time.", catalog.BaseName(ref.Table.Name))

@@ -36,3 +36,36 @@ func TestRestoreAddsPrimaryKeyLast(t *testing.T) {
 		scripted(t, conn, "ALTER TABLE "+name+" ADD PRIMARY KEY (v) -- 42P16\nDROP TABLE "+name)
 	}
 }
+
+func TestDumpFailsOnDefinitionThatCannotBePrinted(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	var columns, reads []string
+	for i := range 150 {
+		columns = append(columns, fmt.Sprintf("c%060d int", i))
+		reads = append(reads, fmt.Sprintf("w%d AS (SELECT * FROM unprintable)", i))
+	}
+	long := "WITH " + strings.Join(reads, ", ") + " SELECT true"
+	run(t, conn, "CREATE TABLE unprintable ("+strings.Join(columns, ", ")+")",
+		"CREATE TABLE unprintable_rows AS SELECT '<original columns omitted>'::text AS prosrc",
+		"CREATE VIEW unprintable_long AS "+long,
+		"CREATE VIEW unprintable_sample AS SELECT * FROM unprintable TABLESAMPLE BERNOULLI (50)",
+		"CREATE VIEW unprintable_ctid AS SELECT ctid AS place, * FROM unprintable",
+		"CREATE VIEW printable AS SELECT * FROM unprintable",
+		"CREATE FUNCTION unprintable() RETURNS bool LANGUAGE sql AS '"+long+"'",
+		"CREATE POLICY unprintable ON unprintable_rows USING (("+long+"))",
+		"ALTER TABLE unprintable ADD added int",
+		"PREPARE dumpFunc(name) AS SELECT prosrc FROM pg_catalog.pg_proc WHERE proname = $1")
+	const queries = `
+		SELECT pg_catalog.pg_get_viewdef('unprintable_long') AS viewdef -- 0A000
+		SELECT pg_catalog.pg_get_viewdef('unprintable_sample') AS viewdef -- 0A000
+		SELECT pg_catalog.pg_get_viewdef('unprintable_ctid') AS viewdef -- 0A000
+		EXECUTE dumpFunc('unprintable') -- 0A000
+		SELECT pg_catalog.pg_get_expr(polqual, polrelid) AS polqual FROM pg_catalog.pg_policy WHERE polname = 'unprintable' -- 0A000
+		SELECT pg_catalog.pg_get_viewdef('printable') AS viewdef
+		SELECT * FROM ONLY public.unprintable_rows`
+	scripted(t, conn, strings.ReplaceAll(queries, " -- 0A000", ""))
+	mustAnswer(t, conn, "SELECT count(*) FROM pg_views WHERE definition LIKE '%<original columns omitted>%'", "3")
+	run(t, conn, "SET application_name = pg_dump")
+	scripted(t, conn, queries)
+	run(t, conn, "DROP TABLE unprintable_rows", "DROP FUNCTION unprintable", "DROP TABLE unprintable CASCADE")
+}

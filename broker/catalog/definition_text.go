@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -43,7 +44,9 @@ func replaceReferences(text string, stmt *sql.Statement, replace func(*sql.Refer
 		}
 		out.WriteString(text[at:r.Start])
 		out.WriteString(now)
-		at = r.End
+		if at = r.End; at < len(text) && unicode.IsLetter(rune(text[at])) { // as in ONLY(t)WHERE
+			out.WriteByte(' ')
+		}
 	}
 	return out.String() + text[at:]
 }
@@ -62,9 +65,9 @@ type renamer struct {
 // maxSelectListBytes limits renamer.listBytes, because each reference to a table can repeat all its columns.
 const maxSelectListBytes = 1 << 20
 
-// omittedColumns stands for a select list beyond the limit. It is not valid SQL, so that the text cannot take on another
-// meaning. An error instead would let one definition make pg_views or pg_proc fail for all users.
-const omittedColumns = "<too many columns to print>"
+// OmittedColumns stands for a select list that cannot be printed. It is not valid SQL, so that the text cannot take on
+// another meaning. An error instead would let one definition make pg_views or pg_proc fail for all users.
+const OmittedColumns = "<original columns omitted>"
 
 func (s *snapshot) newRenamer(o *object, stmt *sql.Statement, path []string) *renamer {
 	return &renamer{s: s, refs: o.Refs, use: stmt.ColumnUse(), path: path, selectLists: map[*Ref]*string{}}
@@ -85,7 +88,7 @@ func (n *renamer) selectList(ref *Ref, t *schema.Table) (_ string, needed bool) 
 // limit counts a select list that is about to be printed, and returns the text to print.
 func (n *renamer) limit(list string) string {
 	if n.listBytes += len(list); n.listBytes > maxSelectListBytes {
-		return omittedColumns
+		return OmittedColumns
 	}
 	return list
 }
@@ -119,6 +122,10 @@ func (n *renamer) currentName(r *sql.Reference) (text string, ok bool) {
 	text = visibleName(e.namespace, name, path)
 	if list, needed := n.selectList(&refs[i], e.table); needed {
 		needsAlias = true
+		// A subquery cannot be sampled, and has no way to hide ctid from *.
+		if r.Sampled || use.All && namesSystemCtid(e.table, use) {
+			list = OmittedColumns
+		}
 		if !r.Qualifier {
 			text = "(SELECT " + n.limit(list) + " FROM " + text + ")"
 		}
@@ -138,6 +145,9 @@ func (n *renamer) currentName(r *sql.Reference) (text string, ok bool) {
 		return pgtype.QuoteIdent(e.namespace) + "." + pgtype.QuoteIdent(name), true
 	case needsAlias && !r.Aliased:
 		text += " " + pgtype.QuoteIdent(alias)
+	}
+	if r.Query { // TABLE accepts neither a subquery nor an alias
+		text = "SELECT * FROM " + text
 	}
 	return text, true
 }
@@ -174,10 +184,14 @@ func (r *Ref) formerColumns(t *schema.Table, use sql.ColumnUse) (list []string) 
 			list = append(list, pgtype.QuoteIdent(f.Name)+" AS "+pgtype.QuoteIdent(c.Name))
 		}
 	}
-	if use.Names("ctid") && !use.All && t.Schema.Index("ctid") < 0 {
+	if namesSystemCtid(t, use) {
 		list = append(list, "ctid")
 	}
 	return list
+}
+
+func namesSystemCtid(t *schema.Table, use sql.ColumnUse) bool {
+	return use.Names("ctid") && t.Schema.Index("ctid") < 0
 }
 
 // MayUseColumn reports whether the object o, which depends on a table, may depend on the table's column

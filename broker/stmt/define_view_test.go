@@ -146,6 +146,19 @@ func TestViewTextChangesOnlyIfItMust(t *testing.T) {
 	`)
 }
 
+func TestViewTextOfOtherTableSyntax(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int)
+		create view whole as table t union all (table only (t))
+		create view parent as select x.* from only /* no children */ t x, t * where exists (select from only(t)where a > 0)
+		alter table t rename to u
+		select pg_get_viewdef('whole') = ' SELECT * FROM u t union all (SELECT * FROM u t);' => t
+		alter table u add b int
+		select replace(pg_get_viewdef('whole'), '(SELECT a FROM u)', 's') = ' SELECT * FROM s t union all (SELECT * FROM s t);' => t
+		select replace(pg_get_viewdef('parent'), '(SELECT a FROM u)', 's') = ' select x.* from s x, s t where exists (select from s t where a > 0);' => t
+	`)
+}
+
 func TestTypeChangeBesideView(t *testing.T) {
 	testengine.RunScript(t, `
 		create table t (a int, b text, c text)

@@ -1,6 +1,7 @@
 package stmt
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"strings"
@@ -8,13 +9,19 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+func (env *Env) isDump() bool { return env.Settings.Parsed().Application == "pg_dump" }
+
 // checkDumpable fails if p is a query of pg_dump, and the dump would silently lose data.
 func (env *Env) checkDumpable(ex *Execution, p *Prepared) error {
-	if env.Settings.Parsed().Application != "pg_dump" {
+	if !env.isDump() {
 		return nil
 	}
 	return cmp.Or(env.checkNoFrozenGroups(p.Text()), env.checkNoGaps(ex, p))
@@ -76,4 +83,35 @@ func (env *Env) checkNoGaps(ex *Execution, p *Prepared) error {
 	}
 	return sqlerr.New(sqlerr.FeatureNotSupported, "a dump cannot represent the gaps in the valid time of table %q", catalog.BaseName(t.Name)).
 		WithHint("Leave its rows out with --exclude-table-data, and copy the table with \"alluvium backup create\".")
+}
+
+// definitionColumns are the result columns from which pg_dump takes definitions, and the kinds of their objects.
+var definitionColumns = map[string]string{"viewdef": "view", "prosrc": "function", "polqual": "policy", "polwithcheck": "policy"}
+
+// dumpedDefinitions fails a catalog query of pg_dump that returns a definition which could not be restored. pg_dump
+// reads only the definitions that it dumps, so an object does not affect the dumps that leave it out.
+type dumpedDefinitions struct {
+	rel.Rows
+	columns []plan.OutCol
+}
+
+// Next implements rel.Rows.
+func (d *dumpedDefinitions) Next() (*column.Batch, error) {
+	b, err := d.Rows.Next()
+	if b == nil || err != nil {
+		return b, err
+	}
+	for i, c := range d.columns {
+		kind := definitionColumns[c.Name]
+		if kind == "" || c.Type != schema.Text {
+			continue
+		}
+		for row := range b.N {
+			if v := b.Cols[i]; !v.IsNull(row) && bytes.Contains(v.Bytes(row), []byte(catalog.OmittedColumns)) {
+				return nil, sqlerr.New(sqlerr.FeatureNotSupported, "a dump cannot represent a %s, because the columns of a table that it reads have changed", kind).
+					WithHint("Recreate the %s. Its definition in pg_views, pg_matviews, pg_proc or pg_policies contains %s.", kind, catalog.OmittedColumns)
+			}
+		}
+	}
+	return b, nil
 }

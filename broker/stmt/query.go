@@ -210,6 +210,9 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 	if p.locking != nil {
 		ex.Rows = &lockingRows{ex.Rows, ex, p.locking, reads}
 	}
+	if env.isDump() && strings.Contains(p.Text(), "pg_catalog.") { // the queries that read a table's rows do not name pg_catalog
+		ex.Rows = &dumpedDefinitions{ex.Rows, p.Columns}
+	}
 	ex.Rows = &outputRows{Rows: ex.Rows, ctx: ex.FnCtx, memory: resource.Reservation{Account: ex.Memory}}
 	return nil
 }

@@ -14,12 +14,16 @@ import (
 
 // Reference is a statement's reference to a catalog relation or function.
 type Reference struct {
-	Start, End int    // the name is Text[Start:End]
+	Start, End int    // Text[Start:End] is the name, with the TABLE, ONLY or * that belongs to a relation
 	Schema     string // as written, or ""
 	Name       string
 	Function   bool
 	// Aliased is true if the relation has an alias.
 	Aliased bool
+	// Query is true for TABLE name, which means SELECT * FROM name.
+	Query bool
+	// Sampled is true if the relation has a TABLESAMPLE clause.
+	Sampled bool
 	// Qualifier is true if the name qualifies a column, as in table.column or schema.table.column.
 	Qualifier bool
 }
@@ -101,7 +105,37 @@ func (s *Statement) References() []Reference {
 	slices.SortFunc(f.found, func(a, b Reference) int { return a.Start - b.Start })
 	// Remove duplicates, which arise because VALID_TIME EVERY copies the bounds of a time clause
 	// into the tree.
-	return slices.Compact(f.found)
+	found := slices.Compact(f.found)
+	includeKeywords(s.source(), found)
+	return found
+}
+
+// includeKeywords extends the references to relations, which are in source order, over the rest of TABLE name,
+// ONLY name, ONLY (name) and name *. The syntax tree has no positions for these tokens.
+func includeKeywords(text string, refs []Reference) {
+	sc := scanner{text: text}
+	var before [3]token // the tokens that precede a name, nearest first
+	for i := range refs {
+		r := &refs[i]
+		if r.Function || r.Qualifier {
+			continue
+		}
+		for skipSpace(text, sc.pos) < r.Start {
+			before = [3]token{sc.next(), before[0], before[1]}
+		}
+		previous, next := before[0], (&scanner{text: text, pos: r.End}).next()
+		switch {
+		case sc.is(before[0], "only"):
+			r.Start, previous = before[0].start, before[1]
+		case before[0].kind == '(' && sc.is(before[1], "only"):
+			r.Start, r.End, previous = before[1].start, next.end, before[2]
+		case text[next.start:next.end] == "*":
+			r.End = next.end
+		}
+		if sc.is(previous, "table") {
+			r.Start, r.Query = previous.start, true
+		}
+	}
 }
 
 func (s *Statement) findReferences() *referenceFinder {
@@ -128,6 +162,8 @@ type referenceFinder struct {
 	// contested holds the positions of the columns written as schema.table.column at which several
 	// FROM items have the table's name.
 	contested map[int]bool
+	// sampled is the relation of the TABLESAMPLE clause that was visited last.
+	sampled *pg.RangeVar
 }
 
 // fromItem is an alias in a FROM clause, or the name of a table without one.
@@ -190,6 +226,8 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 		} else {
 			f.add(int(x.Location), len(x.Fields)-1, Reference{Qualifier: true})
 		}
+	case *pg.RangeTableSample:
+		f.sampled = x.Relation.GetRangeVar()
 	case *pg.RangeVar:
 		f.use.All = f.use.All || len(x.Alias.GetColnames()) > 0
 		if x.Alias != nil {
@@ -198,7 +236,7 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 			f.use.addRelation(x.Relname, relationName{schema: x.Schemaname})
 		}
 		if x.Schemaname != "" || !slices.Contains(with, x.Relname) {
-			f.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil})
+			f.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil, Sampled: x == f.sampled})
 		}
 		if t := f.s.TimesOf(x); t != nil {
 			f.timeClause(t.System, with)

@@ -23,6 +23,9 @@ func TestConstraintLimits(t *testing.T) {
 		mustAnswer(t, conn, "ALTER TABLE most_constraints ADD c999 int "+strings.ReplaceAll(constraint, "#", "999"), "ERROR 22023")
 		run(t, conn, "DROP TABLE most_constraints")
 	}
+	mustAnswer(t, conn, "CREATE TEMP TABLE most_constraints ("+list(129, "c# int UNIQUE")+")", "ERROR 22023")
+	run(t, conn, "CREATE TEMP TABLE most_constraints ("+list(128, "c# int UNIQUE CHECK (c# > 0) CHECK (c# < 9)")+")")
+	mustAnswer(t, conn, "ALTER TABLE most_constraints ADD CHECK (c0 > 1)", "ERROR 22023")
 	mustAnswer(t, conn, "CREATE TABLE wide_key ("+list(33, "c# int")+", UNIQUE ("+list(33, "c#")+"))", "ERROR 22023")
 }
 

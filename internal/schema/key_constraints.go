@@ -135,11 +135,19 @@ const (
 // maxKeyColumns limits the columns of a unique constraint or a foreign key, as in PostgreSQL.
 const maxKeyColumns = 32
 
+// CheckConstraintCounts fails if the schema has too many constraints of one kind.
+func (s *Schema) CheckConstraintCounts() error {
+	if len(s.Uniques)+len(s.UniqueIndexes) > maxUniques || len(s.ForeignKeys) > maxForeignKeys || len(s.Checks) > maxChecks {
+		return fmt.Errorf("a table can have at most %d unique constraints and indexes, %d foreign keys and %d check constraints",
+			maxUniques, maxForeignKeys, maxChecks)
+	}
+	return nil
+}
+
 // checkConstraints validates the number of constraints and the columns of keys.
 func (s *Schema) checkConstraints() (errs []error) {
-	if len(s.Uniques)+len(s.UniqueIndexes) > maxUniques || len(s.ForeignKeys) > maxForeignKeys || len(s.Checks) > maxChecks {
-		return []error{fmt.Errorf("a table can have at most %d unique constraints and indexes, %d foreign keys and %d check constraints",
-			maxUniques, maxForeignKeys, maxChecks)}
+	if err := s.CheckConstraintCounts(); err != nil {
+		return []error{err}
 	}
 	look := func(what string, names []string) {
 		if len(names) == 0 {

@@ -20,12 +20,15 @@ import (
 )
 
 // bindDefinition resolves and type-checks the stored expressions of a new or changed table, such as
-// defaults and CHECK constraints, and checks the table's options. old is the table before the
-// change, or nil.
+// defaults and CHECK constraints, and checks the table's options and its number of constraints. old is
+// the table before the change, or nil.
 //
 // Sequence names and immutability are checked only in expressions that the statement adds. The
 // other expressions were checked when they were added.
 func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
+	if err := t.Schema.CheckConstraintCounts(); err != nil { // the controllers never see a temporary table
+		return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
+	}
 	if known := env.KnowsStreamProperty; known != nil {
 		if err := t.CheckStreamOptions(known); err != nil {
 			return err

@@ -392,3 +392,13 @@ func TestTransactionsOverHTTP(t *testing.T) {
 	expectAnswer(t, conn, "SELECT sum(id) FROM over_http", "13")
 	request("SELECT * FROM generate_series(1, 12)", "application/json", false, `"numRowsResultSet":12`)
 }
+
+// Only one block of each version carries the schema, which the other buckets need too.
+func TestUncommittedSchemasInSeveralBuckets(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	run(t, conn, "CREATE TABLE altered_buckets (k int, KEY (k)) WITH SYSTEM VERSIONING WITH (buckets = 8)",
+		"BEGIN", "ALTER TABLE altered_buckets ADD a int", "PUT INTO altered_buckets (k, a) SELECT i, 1 FROM generate_series(1, 100) i",
+		"ALTER TABLE altered_buckets ADD b int", "PUT INTO altered_buckets (k, a, b) SELECT i, 1, 2 FROM generate_series(101, 200) i")
+	mustAnswer(t, conn, "SELECT count(*), sum(a), sum(b) FROM altered_buckets", "200|200|200")
+	run(t, conn, "ROLLBACK", "DROP TABLE altered_buckets")
+}

@@ -145,14 +145,19 @@ func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
 	return check(ctx, id, txn.WriteVersion{DeleteIndex: l.src.deleteIndex, Written: l.src.st.Tables[id].Written()})
 }
 
-// ownBlocks converts uncommitted blocks to their form in a fragment.
+// ownBlocks converts uncommitted blocks to their form in a fragment, which has each version of the schema once.
 func ownBlocks(blocks []*pb.WriteBlock) (out []plan.UncommittedBlock) {
+	sent := map[uint32]bool{}
 	for _, b := range blocks {
+		var ownSchema []byte
+		if len(b.Schema) > 0 && !sent[b.SchemaVersion] {
+			ownSchema, sent[b.SchemaVersion] = b.Schema, true
+		}
 		out = append(out, plan.UncommittedBlock{
 			ID:            b.Id,
 			Bucket:        schema.Bucket(b.Bucket),
 			SchemaVersion: b.SchemaVersion,
-			Schema:        b.Schema,
+			Schema:        ownSchema,
 			Bytes:         b.Bytes,
 			Data:          b.Data,
 			Object:        b.Location.GetObject(),

@@ -29,3 +29,17 @@ func TestRowsMovedBySeal(t *testing.T) {
 		}
 	}
 }
+
+func TestFragmentHasEachSchemaOnce(t *testing.T) {
+	var blocks []*pb.WriteBlock
+	for i := range uint32(30) {
+		blocks = append(blocks, &pb.WriteBlock{Bucket: i % 10, SchemaVersion: i / 10, Schema: []byte{'a' + byte(i/10)}})
+	}
+	var sent []byte
+	for _, b := range ownBlocks(blocks) {
+		sent = append(sent, b.Schema...)
+	}
+	if string(sent) != "abc" {
+		t.Errorf("the schemas are %q, want abc", sent)
+	}
+}

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -43,12 +44,30 @@ func (s *WriteSet) add(index uint64, changes ...Change) {
 			c.checked.deleteIndex.Store(index)
 			c.checked.written.Store(c.Keys.GetWritten())
 		}
-		c.totalBytes = s.Bytes() + int64(changeBytes+8*countKeys(c.Keys)+proto.Size(c.Block))
+		c.totalBytes = s.Bytes() + int64(changeBytes+8*countKeys(c.Keys)+proto.Size(c.Block)-s.shareSchema(c.Block))
 		for _, d := range c.Deletes {
 			c.totalBytes += int64(changeBytes + len(d.Rows))
 		}
 		s.changes = append(s.changes, c)
 	}
+}
+
+// shareSchema makes a new block, which may be nil, share its schema with the table's previous block if they are
+// equal. It returns the number of shared bytes.
+func (s *WriteSet) shareSchema(b *pb.WriteBlock) int {
+	if len(b.GetSchema()) == 0 {
+		return 0
+	}
+	for i := len(s.changes) - 1; i >= 0; i-- {
+		if earlier := s.changes[i].Block; earlier != nil && earlier.TableId == b.TableId {
+			if !bytes.Equal(earlier.Schema, b.Schema) {
+				break
+			}
+			b.Schema = earlier.Schema
+			return len(b.Schema)
+		}
+	}
+	return 0
 }
 
 // changeBytes is the estimated memory of a change without its keys and rows.

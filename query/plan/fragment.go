@@ -86,7 +86,8 @@ type UncommittedBlock struct {
 	ID            string
 	Bucket        schema.Bucket
 	SchemaVersion uint32
-	// Schema is the JSON schema if the transaction has altered the table, otherwise nil.
+	// Schema is the JSON schema if the transaction has altered the table, otherwise nil. Only one of a
+	// fragment's blocks with the same SchemaVersion has it.
 	Schema []byte
 	Bytes  uint64
 	// Data holds the rows of a small block inline. If it is nil, the fields below locate the rows in

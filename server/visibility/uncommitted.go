@@ -67,6 +67,8 @@ type uncommittedReader struct {
 	user    string
 	cancel  func(error)
 	entries map[string]*uncommittedRows
+	blocks  []plan.UncommittedBlock  // all blocks of the fragment
+	altered map[uint32]*schema.Table // the definitions that have been decoded from blocks, by schema version
 }
 
 // acquire returns the entry that starts with a block, creating it if necessary.
@@ -129,7 +131,8 @@ func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >=
 //
 // cancel must end the fragment. Even after an error, the caller must call done once it no longer uses the segments.
 func (u *Uncommitted) Segments(ctx context.Context, cancel func(error), f *plan.Fragment) (out []segment.Segment, done func(), err error) {
-	reader := &uncommittedReader{user: f.User, cancel: cancel, entries: map[string]*uncommittedRows{}}
+	reader := &uncommittedReader{user: f.User, cancel: cancel, entries: map[string]*uncommittedRows{},
+		blocks: f.UncommittedBlocks, altered: map[uint32]*schema.Table{}}
 	done = func() { u.release(reader) }
 	layout := u.env.View.State().Tables[f.Leaf.Table.ID].LayoutAsOf(f.Fence.Index)
 	for b, list := range u.blocksByBucket(f) {
@@ -180,7 +183,7 @@ func (u *Uncommitted) buildSegment(
 		if t == nil || t.Def == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedTable, "could not read the transaction's uncommitted rows: the table is not known to this server")
 		}
-		def, err := uncommittedTable(t, &blocks[0])
+		def, err := reader.definition(t, blocks[0].SchemaVersion)
 		if err != nil {
 			return nil, err
 		}
@@ -255,19 +258,24 @@ func writeBlocks(blocks []plan.UncommittedBlock) (out []*pb.WriteBlock) {
 	return out
 }
 
-// uncommittedTable returns the definition that a block was written with, which may include the
-// transaction's own DDL.
-func uncommittedTable(t *clusterview.Table, b *plan.UncommittedBlock) (*schema.Table, error) {
-	if len(b.Schema) == 0 {
-		return t.At(b.SchemaVersion)
+// definition returns the definition that the blocks of a schema version were written with, which may include the
+// transaction's own DDL. It can be large, so the segments of all buckets share it.
+func (r *uncommittedReader) definition(t *clusterview.Table, version uint32) (*schema.Table, error) {
+	if def := r.altered[version]; def != nil {
+		return def, nil
+	}
+	i := slices.IndexFunc(r.blocks, func(b plan.UncommittedBlock) bool { return b.SchemaVersion == version && len(b.Schema) > 0 })
+	if i < 0 {
+		return t.At(version)
 	}
 	own := &schema.Schema{}
-	if err := json.Unmarshal(b.Schema, own); err != nil {
+	if err := json.Unmarshal(r.blocks[i].Schema, own); err != nil {
 		return nil, fmt.Errorf("could not decode the schema of table %q as altered by this transaction: %w", t.Name, err)
 	}
 	cfg := *t.Def.Config
 	cfg.Indexing = cfg.Indexing.For(own)
-	return schema.NewTable(t.Def.ID, t.Def.Version, t.Def.Name, t.Def.Type, own, &cfg), nil
+	r.altered[version] = schema.NewTable(t.Def.ID, t.Def.Version, t.Def.Name, t.Def.Type, own, &cfg)
+	return r.altered[version], nil
 }
 
 // withoutDeleted returns the transaction's uncommitted rows, excluding any that the same

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -55,4 +56,13 @@ func TestColumnsOfUncommittedRowsAreCharged(t *testing.T) {
 			t.Errorf("got %v, want an error for 3 MB of columns", err)
 		}
 	})
+}
+
+func TestUncommittedSchemaIsDecodedOnce(t *testing.T) {
+	table := &clusterview.Table{Def: &schema.Table{Config: &schema.TableConfig{}}}
+	reader := &uncommittedReader{blocks: []plan.UncommittedBlock{{SchemaVersion: 2, Schema: []byte("{}")}}, altered: map[uint32]*schema.Table{}}
+	first, err := reader.definition(table, 2)
+	if second, _ := reader.definition(table, 2); err != nil || first != second {
+		t.Errorf("got the definitions %p and %p, and the error %v", first, second, err)
+	}
 }

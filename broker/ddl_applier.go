@@ -76,7 +76,7 @@ func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 func (d *ddlApplier) send(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	if len(r.Commands) > 0 {
 		waiting, cancel := context.WithTimeoutCause(ctx, controllerTimeout,
-			sqlerr.New(sqlerr.ConfigLimitExceeded, "timed out waiting for the controllers to finish this user's other changes"))
+			sqlerr.QuotaExceeded("timed out waiting for the controllers to finish this user's other changes"))
 		defer cancel()
 		release, err := d.slots.Acquire(waiting, r.User, 1)
 		if err != nil {

@@ -82,3 +82,15 @@ func TestDDLRequestsOfOneUserTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitForDDLSlotCanBeRetried(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		d := newDDLApplier(&source{})
+		release, _ := d.slots.Acquire(t.Context(), "busy", concurrentDDL)
+		defer release()
+		_, err := d.send(t.Context(), &pb.ApplyDDLRequest{User: "busy", Commands: make([]*pb.Command, 1)})
+		if sqlerr.Code(err) != sqlerr.ConfigLimitExceeded || !errors.Is(err, sqlerr.ErrQuota) {
+			t.Errorf("got %v, want an exceeded quota", err)
+		}
+	})
+}

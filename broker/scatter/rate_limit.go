@@ -35,10 +35,8 @@ func (q *quotas) take(t *schema.Table) error {
 	if q.passes(t.ID, limit/float64(n)) {
 		return nil
 	}
-	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "table %q has exceeded its quota of %g queries per second", t.Name, limit).
+	return sqlerr.QuotaExceeded("table %q has exceeded its quota of %g queries per second", t.Name, limit).
 		WithHint("Retry later, or raise quota.maxQueriesPerSecond in the table config.")
-	err.Err = sqlerr.ErrQuota
-	return err
 }
 
 func (q *quotas) passes(table uint32, rate float64) bool {

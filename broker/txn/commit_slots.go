@@ -43,7 +43,7 @@ func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ er
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, maxSlotWait,
-		sqlerr.New(sqlerr.ConfigLimitExceeded, "timed out waiting for the controllers to finish this user's other large commits"))
+		sqlerr.QuotaExceeded("timed out waiting for the controllers to finish this user's other large commits"))
 	defer cancel()
 	return commitSlots.Acquire(ctx, tx.User, slots)
 }

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"testing"
 
@@ -47,7 +48,7 @@ func TestLargeCommitsTakeTurns(t *testing.T) {
 		f("many keys", "ann", keys, true)
 		f("many statements on one segment", "ann", deletes(1), false)
 		f("another user", "bob", keys, false)
-		if err := txnOf("ann").sendCommit(t.Context(), keys, nil); sqlerr.Code(err) != sqlerr.ConfigLimitExceeded {
+		if err := txnOf("ann").sendCommit(t.Context(), keys, nil); sqlerr.Code(err) != sqlerr.ConfigLimitExceeded || !errors.Is(err, sqlerr.ErrQuota) {
 			t.Errorf("sending a large commit: %v", err)
 		}
 		release()

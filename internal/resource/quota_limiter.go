@@ -187,11 +187,9 @@ func quotaExceeded(q *Quota, m Measure, wait time.Duration) error {
 	if m != Queries {
 		step = max(q.Allowances[m].Per/10, step)
 	}
-	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "quota %q exceeded: %s=%s", q.Name, m, q.Allowances[m].Written).
+	return sqlerr.QuotaExceeded("quota %q exceeded: %s=%s", q.Name, m, q.Allowances[m].Written).
 		WithHint("Try again in %s. The quota is defined by cluster setting %s%s.",
 			wait.Round(time.Millisecond).Truncate(step)+step, QuotaPrefix, q.Name)
-	err.Err = sqlerr.ErrQuota
-	return err
 }
 
 // Charge deducts the cost of reading a table from the matching quotas.

@@ -116,8 +116,15 @@ type Error struct {
 // About holds the optional object names of a PostgreSQL ErrorResponse.
 type About struct{ Schema, Table, Column, Constraint string }
 
-// ErrQuota is wrapped when a query exceeds a rate limit.
+// ErrQuota is wrapped when a statement exceeds a limit on rate or concurrency, and can be retried later.
 var ErrQuota = errors.New("too many queries")
+
+// QuotaExceeded returns an error with SQLSTATE 53400 that wraps ErrQuota.
+func QuotaExceeded(format string, args ...any) *Error {
+	err := New(ConfigLimitExceeded, format, args...)
+	err.Err = ErrQuota
+	return err
+}
 
 // ErrDisabled is wrapped by the error for a query on a disabled table.
 var ErrDisabled = errors.New("table is disabled")

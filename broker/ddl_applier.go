@@ -123,7 +123,7 @@ func (d *ddlApplier) Abandon(table string) {
 func (d *ddlApplier) Broker() string { return d.src.b.cfg.Instance.Id }
 
 // With implements txn.DDLApplier.
-func (d *ddlApplier) With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader {
+func (d *ddlApplier) With(changes clusterview.Overlay, temps []*plan.Virtual) catalog.Reader {
 	return catalog.New(&sessionSource{source: d.src, changes: changes, temps: temps, id: d.catalogs.Add(1)})
 }
 
@@ -131,7 +131,7 @@ func (d *ddlApplier) With(changes []*pb.Change, temps []*plan.Virtual) catalog.R
 // temporary tables.
 type sessionSource struct {
 	*source
-	changes []*pb.Change
+	changes clusterview.Overlay
 	temps   []*plan.Virtual
 	id      uint64
 	own     atomic.Pointer[tableList] // cached result of Tables
@@ -146,22 +146,22 @@ func (s *sessionSource) Tables() ([]*schema.Table, uint64) {
 	if l := s.own.Load(); l != nil && l.version == version {
 		return l.tables, version
 	}
-	l := &tableList{tablesOf(st.With(s.changes)), version}
+	l := &tableList{tablesOf(s.changes.Apply(st)), version}
 	s.own.Store(l)
 	return l.tables, version
 }
 
 // Objects implements catalog.Source.
 func (s *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
-	return objectsOf(s.b.view.State().With(s.changes)), s.temps
+	return objectsOf(s.changes.Apply(s.b.view.State())), s.temps
 }
 
 // Tags implements catalog.Source.
-func (s *sessionSource) Tags() clusterview.Tags { return s.b.view.State().With(s.changes).Tags }
+func (s *sessionSource) Tags() clusterview.Tags { return s.changes.Apply(s.b.view.State()).Tags }
 
 // Users implements catalog.Source.
 func (s *sessionSource) Users() []*pb.User {
-	return slices.Collect(maps.Values(s.b.view.State().With(s.changes).Users))
+	return slices.Collect(maps.Values(s.changes.Apply(s.b.view.State()).Users))
 }
 
 // DroppedTables implements catalog.Source.

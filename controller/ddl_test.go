@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,6 +102,39 @@ func testDefine(t *testing.T) {
 	if !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("another command: %v", err)
 	}
+}
+
+// A transaction keeps every response, so growing ones would take quadratic memory.
+func TestCheckedChangesOmitOldSchemas(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("Server_a_1", 1))
+		if _, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Commands: []*pb.Command{defined("t", false)}}); err != nil {
+			t.Fatal(err)
+		}
+		var before []*pb.Command
+		var sizes []int
+		tab := n.State().TableByName("t")
+		for i := range 20 {
+			s, err := clusterstate.DecodeSchema(tab.Schema)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Fields[0].Computed = fmt.Sprint(100 + i)
+			change := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Schema: clusterstate.EncodeSchema(s)}
+			res, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Check: true, Before: before, Commands: []*pb.Command{{Body: &pb.Command_ChangeTable{ChangeTable: change}}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, c := range res.Changes {
+				tab = cmp.Or(c.GetTable(), tab)
+			}
+			before, sizes = append(before, res.Commands...), append(sizes, proto.Size(res))
+		}
+		if tab.SchemaVersion != 21 || sizes[19] > sizes[0]+20 {
+			t.Errorf("the responses up to schema version %d have the sizes %v", tab.SchemaVersion, sizes)
+		}
+	})
 }
 
 // setMemory changes the memory of the process, from which limits are derived, until the test ends. The test

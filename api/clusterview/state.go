@@ -195,9 +195,12 @@ func (t *Table) RefreshStatus() *pb.RefreshStatus { return t.msg.GetRefresh() }
 
 // apply returns the state after an event. It copies only the maps and tables that the event
 // changes.
-func (s *State) apply(ev *pb.WatchEvent) *State {
+func (s *State) apply(ev *pb.WatchEvent) *State { return s.applyDecoded(ev, nil) }
+
+// applyDecoded is like apply, but takes the definitions of the event's tables from decoded if it has them.
+func (s *State) applyDecoded(ev *pb.WatchEvent, decoded map[*pb.Table]*schema.Table) *State {
 	n := *s
-	b := builder{State: &n, ownTables: map[uint32]bool{}, ownParts: map[*Table]bool{}}
+	b := builder{State: &n, decoded: decoded, ownTables: map[uint32]bool{}, ownParts: map[*Table]bool{}}
 	for _, c := range ev.Changes {
 		b.change(c)
 		if !isRowWrite(c) {
@@ -217,6 +220,7 @@ func (s *State) apply(ev *pb.WatchEvent) *State {
 // builder derives the next State by copy-on-write: it copies each map before its first change.
 type builder struct {
 	*State
+	decoded                            map[*pb.Table]*schema.Table
 	ownTables                          map[uint32]bool
 	ownParts                           map[*Table]bool // tables whose Partitions map is already a mutable copy
 	ownTableMap, ownInstances, ownUser bool
@@ -421,5 +425,7 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 	t.layouts = newLayoutHistory(p, t.layouts)
 	b.link(t)
 	t.describeStop()
-	t.Def, t.Err = clusterstate.DecodeTable(p)
+	if t.Def, t.Err = b.decoded[p], nil; t.Def == nil {
+		t.Def, t.Err = clusterstate.DecodeTable(p)
+	}
 }

@@ -112,7 +112,7 @@ type DDLApplier interface {
 	// Broker returns the ID of this broker.
 	Broker() string
 	// With returns the catalog overlaid with a session's uncommitted changes and temporary tables.
-	With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader
+	With(changes clusterview.Overlay, temps []*plan.Virtual) catalog.Reader
 }
 
 // AllocationError converts an error of DDLApplier.AllocateSequence to a SQL error.

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -15,6 +16,7 @@ import (
 // temporary objects. It also records those inputs, to detect when the cache is stale.
 type localCatalog struct {
 	catalog  catalog.Reader
+	overlay  clusterview.Overlay
 	last     *pb.Command // the transaction's last DDL command when catalog was built
 	temps    int         // version of the temporary tables and views
 	ddlBytes int64       // estimated memory of the uncommitted DDL
@@ -23,17 +25,16 @@ type localCatalog struct {
 // Catalog returns the session's view of the catalog: the committed one, plus uncommitted DDL and
 // temporary objects.
 func (tx *Txn) Catalog() catalog.Reader {
-	last, effects := tx.Writes.effects()
+	last := tx.Writes.lastDDL()
 	if last == nil && len(tx.Temps.tables) == 0 && len(tx.Temps.views) == 0 {
 		tx.local = localCatalog{}
 		return tx.Shared
 	}
 	if tx.local.catalog == nil || tx.local.last != last || tx.local.temps != tx.Temps.version {
-		changes := append(slices.Clip(effects), tx.Temps.viewChanges()...)
-		tx.local = localCatalog{catalog: tx.DDLApplier.With(changes, tx.Temps.relations()), last: last, temps: tx.Temps.version}
-		for _, c := range effects {
-			const decodedFactor = 8
-			tx.local.ddlBytes += decodedFactor * int64(proto.Size(c))
+		effects, bytes := tx.Writes.effects()
+		overlay := clusterview.NewOverlay(append(effects, tx.Temps.viewChanges()...), tx.local.overlay)
+		tx.local = localCatalog{
+			catalog: tx.DDLApplier.With(overlay, tx.Temps.relations()), overlay: overlay, last: last, temps: tx.Temps.version, ddlBytes: bytes,
 		}
 	}
 	return tx.local.catalog
@@ -117,9 +118,21 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	if len(changes) == 0 {
 		return nil
 	}
-	changes[len(changes)-1].Effects = res.Changes
+	last := &changes[len(changes)-1]
+	last.Effects, last.ddlBytes = res.Changes, estimateDDLBytes(res)
 	tx.Writes.changes = append(tx.Writes.changes, changes...)
 	return nil
+}
+
+// estimateDDLBytes returns the memory of validated commands and their effects.
+func estimateDDLBytes(res *pb.ApplyDDLResponse) int64 {
+	const decodedFactor = 8
+	const columnBytes = 1 << 10 // a column takes a few bytes when encoded, but has several large structs
+	n := decodedFactor * proto.Size(res)
+	for _, c := range res.Changes {
+		n += columnBytes * len(c.GetTable().GetSchema().GetColumns())
+	}
+	return int64(n)
 }
 
 // reserveIDs allocates IDs for new objects before the commit, because later commands of the

@@ -46,6 +46,8 @@ type Change struct {
 	// Effects are the catalog changes that make uncommitted DDL visible to the transaction itself.
 	// If several commands are added together, the last one carries the effects of all.
 	Effects []*pb.Change
+	// ddlBytes estimates the memory of Effects and of their commands.
+	ddlBytes int64
 
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
@@ -248,15 +250,23 @@ func releaseBlocks(changes []Change, w Writer) {
 	}
 }
 
-// effects returns the transaction's last DDL command, and the catalog changes made by all of its
-// DDL commands.
-func (s *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
-	for i := range s.changes {
+// lastDDL returns the transaction's last command that has effects, or nil.
+func (s *WriteSet) lastDDL() *pb.Command {
+	for i := len(s.changes) - 1; i >= 0; i-- {
 		if c := &s.changes[i]; len(c.Effects) > 0 {
-			last, effects = c.Command, append(effects, c.Effects...)
+			return c.Command
 		}
 	}
-	return last, effects
+	return nil
+}
+
+// effects returns the catalog changes made by all DDL commands, and the estimated memory of both.
+func (s *WriteSet) effects() (effects []*pb.Change, bytes int64) {
+	for i := range s.changes {
+		c := &s.changes[i]
+		effects, bytes = append(effects, c.Effects...), bytes+c.ddlBytes
+	}
+	return effects, bytes
 }
 
 // definitions returns the DDL commands.

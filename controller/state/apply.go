@@ -39,34 +39,6 @@ func (r *Result) Err() error {
 // modifies s. A rejected command changes no entity, and a recently used idempotency key returns the
 // cached result. Call cmdversion.Check first.
 func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
-	return s.apply(index, cmd, func(t *tx) error { return cmp.Or(t.checkForeignKeys(), t.objects.CheckAcyclic(t.replaced)) })
-}
-
-// ApplyEntry is like Apply, for a committed log entry. It rejects a command that panics, which would otherwise stop
-// every controller, every restart and every restore. All replicas agree, because Apply is deterministic and leaves s
-// intact. A later release that fixes the panic must still reject that entry; see "Command versions" in DESIGN.md.
-func (s *State) ApplyEntry(index uint64, cmd *pb.Command) (next *State, res *Result) {
-	if err := safego.Call(func() error { next, res = s.Apply(index, cmd); return nil }); err != nil {
-		unchanged := newTx(s, index, cmd).State
-		// The result is not cached, because the ID in its message differs between replicas.
-		return &unchanged, &Result{Index: index, Code: http.StatusInternalServerError, Error: err.Error()}
-	}
-	return next, res
-}
-
-// ApplyPart is like Apply, for one command of a batch that is still being assembled. It skips the
-// validation of foreign keys and dependency cycles, which need to be consistent only after the whole batch.
-func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
-	return s.apply(index, cmd, func(*tx) error { return nil })
-}
-
-// Applied reports whether a recent command with an idempotency key succeeded, and at which index.
-func (s *State) Applied(key string) (index uint64, ok bool) {
-	a, ok := s.results.Get(key)
-	return a.GetIndex(), ok && a.Code == 0
-}
-
-func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (*State, *Result) {
 	if cmd.Key != "" {
 		if a, ok := s.results.Get(cmd.Key); ok {
 			next := *s
@@ -79,7 +51,7 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 	res := &Result{Index: index}
 	response, err := tx.run(cmd)
 	if err == nil {
-		err = validate(tx)
+		err = cmp.Or(tx.checkForeignKeys(), tx.objects.CheckAcyclic(tx.replaced))
 	}
 	if err == nil {
 		tx.markReferenced()
@@ -102,6 +74,44 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 	}
 	next := tx.State // a pointer into tx would keep tx.base reachable, and with it every earlier state
 	return &next, res
+}
+
+// ApplyEntry is like Apply, for a committed log entry. It rejects a command that panics, which would otherwise stop
+// every controller, every restart and every restore. All replicas agree, because Apply is deterministic and leaves s
+// intact. A later release that fixes the panic must still reject that entry; see "Command versions" in DESIGN.md.
+func (s *State) ApplyEntry(index uint64, cmd *pb.Command) (next *State, res *Result) {
+	if err := safego.Call(func() error { next, res = s.Apply(index, cmd); return nil }); err != nil {
+		unchanged := newTx(s, index, cmd).State
+		// The result is not cached, because the ID in its message differs between replicas.
+		return &unchanged, &Result{Index: index, Code: http.StatusInternalServerError, Error: err.Error()}
+	}
+	return next, res
+}
+
+// ApplyPart is like Apply, for one command of a batch that is still being assembled. It skips the
+// validation of foreign keys and dependency cycles, which need to be consistent only after the whole batch.
+// An open transaction repeats its parts for each further statement, so ApplyPart also skips what only a log entry
+// needs: the restore window, the response and the idempotency key.
+func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
+	tx, res := newTx(s, index, cmd), &Result{Index: index}
+	response, err := tx.run(cmd)
+	if err != nil {
+		res.Code, res.Error = errorStatus(err)
+		return s, res
+	}
+	tx.markReferenced()
+	if tx.newCommit = tx.commits.WithDefinitions(tx.newCommit, cmd, s, &tx.State, tx.changes); tx.newCommit != nil {
+		tx.finishCommit(response)
+	}
+	res.Changes = tx.changes
+	next := tx.State // see Apply
+	return &next, res
+}
+
+// Applied reports whether a recent command with an idempotency key succeeded, and at which index.
+func (s *State) Applied(key string) (index uint64, ok bool) {
+	a, ok := s.results.Get(key)
+	return a.GetIndex(), ok && a.Code == 0
 }
 
 func errorStatus(err error) (uint32, string) {

@@ -152,6 +152,9 @@ func (t *tx) acceptFreeze(c *pb.DeleteSegments) error {
 // checkFrozenColumns rejects a schema that drops or widens a column from which a view has computed its
 // frozen groups. The view's query would produce keys and states of other types.
 func (s *State) checkFrozenColumns(tab *pb.Table, next *pb.Schema) error {
+	if slices.EqualFunc(tab.Schema.GetColumns(), next.Columns, func(a, b *pb.Column) bool { return proto.Equal(a, b) }) {
+		return nil // FrozenInto visits every table
+	}
 	for _, id := range s.FrozenInto(tab.Id) {
 		view := s.ViewOf(s.Table(id))
 		used := definitionOf(view).BaseColumns

@@ -115,7 +115,8 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if err := t.changeOther(old, c); err != nil {
 		return nil, err
 	}
-	tab := clone(old)
+	tab := CloneWithoutHistory(old)
+	tab.SchemaHistory = slices.Clip(old.SchemaHistory) // shared, because old schemas never change
 	if c.Name != "" {
 		t.rename(tab, c.Name)
 	}
@@ -143,6 +144,17 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	}
 	t.define(tab, c.Change)
 	return tab, nil
+}
+
+// CloneWithoutHistory returns a deep copy of tab without its old schemas, which can be far larger than the rest.
+func CloneWithoutHistory(tab *pb.Table) *pb.Table {
+	shallow := &pb.Table{}
+	for field, value := range tab.ProtoReflect().Range {
+		shallow.ProtoReflect().Set(field, value)
+	}
+	shallow.ProtoReflect().SetUnknown(tab.ProtoReflect().GetUnknown())
+	shallow.SchemaHistory = nil
+	return clone(shallow)
 }
 
 // addVersioning makes a table temporal. Its rows belong to no commit, so they are retired, and the

@@ -71,3 +71,20 @@ func TestBatch(t *testing.T) {
 	}
 	m.rejected(api.ErrInvalid, "batches cannot be nested", batch(batch()))
 }
+
+// An open transaction repeats all its changes for each statement.
+func TestChangeTableSharesOldSchemas(t *testing.T) {
+	m := newMachine(t)
+	id := m.table()
+	allocations := func() float64 {
+		cmd := setColumns(m.st.Table(id), "a", "b", "c")
+		return testing.AllocsPerRun(10, func() { m.st.ApplyPart(m.st.Index+1, cmd) })
+	}
+	before := allocations()
+	for range 200 {
+		m.must(setColumns(m.st.Table(id), "a", "b"))
+	}
+	if after := allocations(); after > before+200 {
+		t.Errorf("a change takes %.0f allocations after 200 others, and %.0f before", after, before)
+	}
+}

@@ -74,6 +74,10 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 		}
 	}
 	for _, change := range d.changes {
+		// A transaction keeps the changes of all its statements, and needs only the current schema in each.
+		if tab := change.GetTable(); tab != nil {
+			change = &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_Table{Table: state.CloneWithoutHistory(tab)}}
+		}
 		d.out.Changes = append(d.out.Changes, RedactChange(change))
 	}
 	if r.Check || len(d.out.Commands) == 0 {

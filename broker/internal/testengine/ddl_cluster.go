@@ -169,9 +169,9 @@ func (c *ddlCluster) AllocateSequence(_ context.Context, id uint32, count uint64
 	return o, nil
 }
 
-func (c *ddlCluster) With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader {
+func (c *ddlCluster) With(changes clusterview.Overlay, temps []*plan.Virtual) catalog.Reader {
 	c.overlays++
-	return catalog.New(&overlay{c, changes, temps, c.overlays})
+	return catalog.New(&overlay{c, changes.Changes, temps, c.overlays})
 }
 
 // overlay is a ddlCluster with the uncommitted DDL and the temporary objects of a session.

@@ -161,21 +161,20 @@ func withoutLocks(held, removed []*pb.Lock) []*pb.Lock {
 // wait for it, and so reads the locks of a session at most once.
 func (ls *lockTable) wouldDeadlock(owner lockOwner, held, wanted []*pb.Lock) bool {
 	waiters := map[lockObject][]*pb.SessionLocks{}
-	own, requested := newLockSet(wanted), map[*pb.SessionLocks]*lockSet{}
 	for _, other := range ls.otherSessions(owner) {
-		if len(other.Requested) > 0 {
-			requested[other] = newLockSet(other.Requested)
-		}
 		for _, l := range other.Requested {
 			if list := waiters[objectOf(l)]; len(list) == 0 || list[len(list)-1] != other {
 				waiters[objectOf(l)] = append(list, other)
 			}
 		}
 	}
-	reached := map[*pb.SessionLocks]bool{}
+	own, requested, reached := newLockSet(wanted), map[*pb.SessionLocks]*lockSet{}, map[*pb.SessionLocks]bool{}
 	for pending := [][]*pb.Lock{held}; len(pending) > 0; pending = pending[1:] {
 		for _, l := range pending[0] {
 			for _, w := range waiters[objectOf(l)] {
+				if requested[w] == nil {
+					requested[w] = newLockSet(w.Requested)
+				}
 				if reached[w] || !requested[w].conflicts(l) {
 					continue
 				}
@@ -232,11 +231,16 @@ func (ls *lockTable) CheckCommit(
 	ls.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
 	usesRows := map[uint32]bool{}
 	for _, w := range c.Tables {
-		usesRows[w.TableId] = usesRows[w.TableId] || w.Truncate || len(w.Deletes)+len(w.ReadRows)+len(w.ReferencedRows) > 0
+		if w.Truncate || len(w.Deletes)+len(w.ReadRows)+len(w.ReferencedRows) > 0 {
+			usesRows[w.TableId] = true
+		}
 		changesRows := len(w.Blocks)+len(w.Deletes) > 0 || w.Truncate || w.Rollback > 0
 		if changesRows && ls.BlocksWriters(e, w.TableId, c.LockOwner) {
 			return api.Errorf(clusterstate.CodeLockHeld, "another transaction has locked table %q", tableByID(w.TableId).GetName())
 		}
+	}
+	if len(usesRows) == 0 {
+		return nil // row locks do not affect inserts
 	}
 	owner := lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}
 	all := ls.rowLocks(owner, segmentByName, func(l *pb.Lock) bool { return usesRows[l.TableId] })

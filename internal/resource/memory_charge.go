@@ -116,6 +116,9 @@ const minBufferBytes = 4 << 10
 // Covered returns the bytes that are charged.
 func (b *Buffers) Covered() int64 { return b.charge.Total() }
 
+// Covers reports whether buffers of n bytes need no further charge.
+func (b *Buffers) Covers(n int64) bool { return n-b.Covered() < minBufferBytes }
+
 // Cover raises the charge to n bytes of a, which may be nil. It fails and blocks like Reserve. Like
 // all charges, buffers may exceed the account's limit by garbageAllowance, so a statement with a tiny
 // limit can still process a batch.
@@ -123,8 +126,8 @@ func (b *Buffers) Cover(a *Account, n int64) (err error) {
 	if a != b.account {
 		*b = Buffers{account: a}
 	}
-	if more := n - b.charge.Total(); more >= minBufferBytes {
-		b.charge, err = a.charge(b.charge, Growth{Added: more})
+	if !b.Covers(n) {
+		b.charge, err = a.charge(b.charge, Growth{Added: n - b.Covered()})
 	}
 	return err
 }

@@ -275,9 +275,8 @@ func (p *Partitioner) add(r *receiver, b *column.Batch, owned bool) error {
 	}
 	r.waiting.N += len(r.pos)
 	if bytes := column.MemoryBytes(r.waiting.Cols); r.waiting.N < maxBatchRows && bytes < p.flushBytes() {
-		const unchargedBytes = 4 << 10 // enough that single rows still form batches
 		p.shortOfMemory = p.shortOfMemory || r.buffers.Cover(p.ctx.Memory, bytes) != nil
-		if p.shortOfMemory && bytes > r.buffers.Covered()+unchargedBytes {
+		if p.shortOfMemory && !r.buffers.Covers(bytes) {
 			return p.flush(r, false) // buffering is optional
 		}
 		return nil

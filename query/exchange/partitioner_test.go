@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -30,4 +31,27 @@ func TestPartitionerBuffersWithinMemoryLimit(t *testing.T) {
 	if err := p.End(nil); err != nil || out.rows != receivers*batches*rows {
 		t.Errorf("sent %d rows: %v", out.rows, err)
 	}
+}
+
+// Buffering is optional, so a statement that is out of memory still sends its rows, in small batches.
+func TestPartitionerWithoutMemory(t *testing.T) {
+	const rows, limit = 1000, 1 << 20
+	ctx, out := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(limit)}, &sizes{}
+	var others resource.Buffers
+	for n := int64(0); others.Cover(ctx.Memory, n) == nil; n += 1 << 10 {
+	}
+	p, err := NewPartitioner(ctx, &plan.Send{Filters: make([]*plan.RangeFilter, 1)}, []Outlet{out})
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := column.NewConst(column.TextValue(strings.Repeat("x", 100)), 1).Flatten()
+	for range rows {
+		if err := p.Add(&column.Batch{N: 1, Cols: []*column.Vector{row}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := p.End(nil); err != nil || out.rows != rows || out.most < 1<<10 || out.most > 8<<10 {
+		t.Errorf("sent %d rows in batches of up to %d bytes: %v", out.rows, out.most, err)
+	}
+	runtime.KeepAlive(&others)
 }

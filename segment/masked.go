@@ -2,7 +2,6 @@ package segment
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -28,11 +27,16 @@ func Mask(seg Segment, visible *roaring.Bitmap, identity *Identity) *Masked {
 
 // MaskDeleted is like Mask but takes the set of invisible documents.
 func MaskDeleted(seg Segment, deleted *roaring.Bitmap, identity *Identity) *Masked {
-	visible := roaring.New()
-	visible.AddRange(0, uint64(seg.NumDocs()))
-	visible.AndNot(deleted)
-	visible.RunOptimize()
-	return Mask(seg, visible, identity)
+	return Mask(seg, OtherDocs(seg, deleted), identity)
+}
+
+// OtherDocs returns the documents of seg that are not in docs.
+func OtherDocs(seg Segment, docs *roaring.Bitmap) *roaring.Bitmap {
+	others := roaring.New()
+	others.AddRange(0, uint64(seg.NumDocs()))
+	others.AndNot(docs)
+	others.RunOptimize()
+	return others
 }
 
 // DocsOfRows maps row numbers (_seq minus the segment's FirstSeq) to document ids. The two differ
@@ -45,22 +49,38 @@ func DocsOfRows(seg Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
 	if col == nil {
 		return rows, nil
 	}
-	if r := RemoteOf(seg); r != nil {
-		defer r.Fetch([]Rows{{Column: SeqColumnID, Docs: []DocRange{{To: seg.NumDocs()}}}}).Release()
+	docs, first := roaring.New(), int64(seg.Metadata().FirstSeq)
+	if rows.IsEmpty() {
+		return docs, nil
 	}
-	docs, first, v := roaring.New(), int64(seg.Metadata().FirstSeq), column.New(schema.Int64, BlockRows)
-	for from, n := uint32(0), seg.NumDocs(); from < n; from += BlockRows {
-		v.Reset(schema.Int64)
-		if err := col.Read(from, int(min(BlockRows, n-from)), v); err != nil {
+	lo, hi := first+int64(rows.Minimum()), first+int64(rows.Maximum())
+	blocks := blocksInRange(col, seg.NumDocs(), lo, hi)
+	if r := RemoteOf(seg); r != nil {
+		defer r.Fetch([]Rows{{Column: SeqColumnID, Docs: blocks}}).Release()
+	}
+	v := column.New(schema.Int64, BlockRows)
+	for _, block := range blocks {
+		if err := col.Read(block.From, int(block.To-block.From), v); err != nil {
 			return nil, fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, SeqColumnName, err)
 		}
-		for i := range v.N {
-			if at := v.Value(i).I - first; at >= 0 && at <= math.MaxUint32 && rows.Contains(uint32(at)) {
-				docs.Add(from + uint32(i))
+		for i, seq := range v.Flatten().Int64s {
+			if lo <= seq && seq <= hi && rows.Contains(uint32(seq-first)) {
+				docs.Add(block.From + uint32(i))
 			}
 		}
 	}
 	return docs, nil
+}
+
+// blocksInRange returns the blocks of a raw integer column with n rows that may have a value in [lo, hi].
+func blocksInRange(col Column, n uint32, lo, hi int64) (blocks []DocRange) {
+	zones := col.Zones()
+	for i, from := 0, uint32(0); from < n; i, from = i+1, from+BlockRows {
+		if zones == nil || zones.MinInt[i] <= hi && lo <= zones.MaxInt[i] {
+			blocks = append(blocks, DocRange{From: from, To: min(from+BlockRows, n)})
+		}
+	}
+	return blocks
 }
 
 // VisibleDocs returns the visible documents of seg, or nil if seg is not masked.

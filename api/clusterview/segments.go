@@ -2,10 +2,12 @@ package clusterview
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
@@ -45,6 +47,32 @@ func (s *segments) put(seg *pb.Segment, deleted bool) {
 	}
 	s.byName = treemap.Set(s.byName, name(seg.Name), seg)
 	s.byPosition = treemap.Set(s.byPosition, positionOf(seg), seg)
+}
+
+// withKeptDeletes returns ev with the delete bitmaps that its changes omit (pb.Change.KeptDeleteBitmaps).
+// It does not modify ev, which may share memory with a controller's state.
+func (s *State) withKeptDeletes(ev *pb.WatchEvent) (*pb.WatchEvent, error) {
+	if !slices.ContainsFunc(ev.Changes, func(c *pb.Change) bool { return c.KeptDeleteBitmaps > 0 }) {
+		return ev, nil
+	}
+	changes, changed := slices.Clone(ev.Changes), map[string]*pb.Segment{}
+	for i, c := range changes {
+		seg := c.GetSegment()
+		if seg == nil {
+			continue
+		}
+		if c.KeptDeleteBitmaps > 0 {
+			kept := cmp.Or(changed[seg.Name], s.Segment(seg.TableId, seg.Name)).GetDeleteBitmaps()
+			if len(kept) != int(c.KeptDeleteBitmaps) {
+				return nil, fmt.Errorf("%w: segment %s has %d delete bitmaps instead of %d", errOutOfSync, seg.Name, len(kept), c.KeptDeleteBitmaps)
+			}
+			seg = clusterstate.ShallowCopy(seg)
+			seg.DeleteBitmaps = slices.Concat(kept, seg.DeleteBitmaps)
+			changes[i] = &pb.Change{Entity: &pb.Change_Segment{Segment: seg}}
+		}
+		changed[seg.Name] = seg
+	}
+	return &pb.WatchEvent{Index: ev.Index, ClusterId: ev.ClusterId, Changes: changes}, nil
 }
 
 // Segments iterates over the segments by name: for name, seg := range t.Segments.

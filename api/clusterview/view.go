@@ -23,6 +23,8 @@ var (
 	ErrOtherCluster = errors.New("the controller belongs to another cluster")
 	// ErrBehind is returned for a snapshot that is older than the view's current state.
 	ErrBehind = errors.New("the controller's state is stale")
+	// errOutOfSync is returned for a change that does not fit the view's state. The next watch starts with a snapshot.
+	errOutOfSync = errors.New("a change does not fit this instance's copy of the cluster state")
 )
 
 // View follows the cluster state. Readers take snapshots without locks.
@@ -168,12 +170,17 @@ const (
 // Run watches c until ctx ends, resuming with backoff after errors.
 func (v *View) Run(ctx context.Context, c api.Controller) {
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
-	for ctx.Err() == nil {
+	for outOfSync := false; ctx.Err() == nil; {
 		// Each watch gets a new receiver, which discards any partial snapshot of the previous
 		// watch.
 		var in receiver
-		err := c.Watch(ctx, v.request(), func(ev *pb.WatchEvent) error {
-			if err := v.receive(&in, ev); err != nil {
+		request := v.request()
+		if outOfSync {
+			request.FromIndex = 0
+		}
+		err := c.Watch(ctx, request, func(ev *pb.WatchEvent) error {
+			err := v.receive(&in, ev)
+			if outOfSync = errors.Is(err, errOutOfSync); err != nil {
 				return err
 			}
 			backoff.Reset()
@@ -196,7 +203,7 @@ func (v *View) watchFailed(err error) {
 	now := time.Now() // monotonic, in case the wall clock is changed
 	v.staleAt.CompareAndSwap(nil, &now)
 	level := slog.LevelInfo
-	if errors.Is(err, ErrOtherCluster) || v.Stale() > reconnectGrace {
+	if errors.Is(err, ErrOtherCluster) || errors.Is(err, errOutOfSync) || v.Stale() > reconnectGrace {
 		level = slog.LevelWarn
 	}
 	if errors.Is(err, ErrOtherCluster) {
@@ -216,6 +223,10 @@ type receiver struct {
 func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 	if !ev.Snapshot {
 		if err := v.checkCluster(ev.ClusterId); err != nil && ev.ClusterId != "" {
+			return err
+		}
+		ev, err := v.State().withKeptDeletes(ev)
+		if err != nil {
 			return err
 		}
 		v.publish(v.State().apply(ev), deletedSegments(nil, ev))

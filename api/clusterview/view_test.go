@@ -123,6 +123,38 @@ func TestViewResumesWhereItBroke(t *testing.T) {
 	})
 }
 
+func TestViewKeepsEarlierDeletes(t *testing.T) {
+	deletes := func(kept uint32, indexes ...uint64) *pb.Change {
+		c := segmentChange(1, "s", 0, false)
+		c.KeptDeleteBitmaps = kept
+		for _, index := range indexes {
+			c.GetSegment().DeleteBitmaps = append(c.GetSegment().DeleteBitmaps, &pb.DeleteBitmap{Index: index})
+		}
+		return c
+	}
+	testutil.Bubble(t, func(t *testing.T) {
+		shared := deletes(2, 6)
+		v, s := follow(t, nil,
+			[]*pb.WatchEvent{snapshot(5, "c1", true, tableChange(1, "t", false), deletes(0, 4, 5)), step(7, shared, deletes(3, 7))},
+			[]*pb.WatchEvent{step(9, deletes(5, 9))}, // the view has only four bitmaps
+			nil,
+		)
+		var got []uint64
+		for _, d := range v.State().Segment(1, "s").DeleteBitmaps {
+			got = append(got, d.Index)
+		}
+		if want := []uint64{4, 5, 6, 7}; !slices.Equal(got, want) || v.State().Index != 7 {
+			t.Errorf("at index %d, the view has the deletes %v, want %v", v.State().Index, got, want)
+		}
+		if want := []uint64{0, 7, 0, 0}; !slices.Equal(s.from, want) {
+			t.Errorf("watched from %v, want %v", s.from, want)
+		}
+		if len(shared.GetSegment().DeleteBitmaps) != 1 {
+			t.Error("the view modified an event")
+		}
+	})
+}
+
 func TestViewNeverGoesBack(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		v, s := follow(t, nil,

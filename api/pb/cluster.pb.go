@@ -8109,6 +8109,9 @@ type Change struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Deleted bool                   `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	Hidden  bool                   `protobuf:"varint,15,opt,name=hidden,proto3" json:"hidden,omitempty"` // the entity exists but is outside the watcher's filter
+	// In a watch event, the number of delete bitmaps that the watcher's copy of the segment has. They
+	// precede those of this change, which does not repeat them. If 0, the change has all bitmaps.
+	KeptDeleteBitmaps uint32 `protobuf:"varint,53,opt,name=kept_delete_bitmaps,json=keptDeleteBitmaps,proto3" json:"kept_delete_bitmaps,omitempty"`
 	// Types that are valid to be assigned to Entity:
 	//
 	//	*Change_Instance
@@ -8174,6 +8177,13 @@ func (x *Change) GetHidden() bool {
 		return x.Hidden
 	}
 	return false
+}
+
+func (x *Change) GetKeptDeleteBitmaps() uint32 {
+	if x != nil {
+		return x.KeptDeleteBitmaps
+	}
+	return 0
 }
 
 func (x *Change) GetEntity() isChange_Entity {
@@ -20393,10 +20403,11 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\achanges\x18\x04 \x03(\v2\x1b.alluvium.cluster.v1.ChangeR\achanges\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12#\n" +
-	"\rwithin_millis\x18\x06 \x01(\rR\fwithinMillis\"\xf0\a\n" +
+	"\rwithin_millis\x18\x06 \x01(\rR\fwithinMillis\"\xa0\b\n" +
 	"\x06Change\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12\x16\n" +
-	"\x06hidden\x18\x0f \x01(\bR\x06hidden\x12;\n" +
+	"\x06hidden\x18\x0f \x01(\bR\x06hidden\x12.\n" +
+	"\x13kept_delete_bitmaps\x185 \x01(\rR\x11keptDeleteBitmaps\x12;\n" +
 	"\binstance\x18\x02 \x01(\v2\x1d.alluvium.cluster.v1.InstanceH\x00R\binstance\x122\n" +
 	"\x05table\x18\x03 \x01(\v2\x1a.alluvium.cluster.v1.TableH\x00R\x05table\x128\n" +
 	"\asegment\x18\x04 \x01(\v2\x1c.alluvium.cluster.v1.SegmentH\x00R\asegment\x12>\n" +

@@ -182,12 +182,12 @@ func withoutDeletedRows(c *pb.Change) *pb.Change {
 	if len(seg.GetDeleteBitmaps()) == 0 {
 		return c
 	}
-	seg = shallowCopy(seg)
+	seg = clusterstate.ShallowCopy(seg)
 	seg.DeleteBitmaps = slices.Clone(seg.DeleteBitmaps)
 	for i, s := range seg.DeleteBitmaps {
 		seg.DeleteBitmaps[i] = &pb.DeleteBitmap{Index: s.Index, TimeMicros: s.TimeMicros, Count: s.Count, Merged: s.Merged}
 	}
-	return &pb.Change{Deleted: c.Deleted, Hidden: c.Hidden, Entity: &pb.Change_Segment{Segment: seg}}
+	return &pb.Change{Deleted: c.Deleted, Hidden: c.Hidden, KeptDeleteBitmaps: c.KeptDeleteBitmaps, Entity: &pb.Change_Segment{Segment: seg}}
 }
 
 func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeletedRows(segmentChange(seg)) }

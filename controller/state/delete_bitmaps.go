@@ -22,8 +22,8 @@ const (
 	// because they are stored in the Raft log and the cluster state.
 	maxDeleteBitmapBytes = 16 << 20
 	// A segment's delete bitmaps are merged when they are older than deleteBitmapRetention or their
-	// number reaches maxDeleteBitmaps, because every delete resends all of them to the servers.
-	// Merging invalidates older snapshots.
+	// number reaches maxDeleteBitmaps, because every node keeps a record of each. Merging
+	// invalidates older snapshots.
 	deleteBitmapRetention = 24 * time.Hour
 	maxDeleteBitmaps      = 1000
 )
@@ -230,7 +230,7 @@ func (t *tx) checkReadSet(tab *pb.Table, readRows []*pb.SegmentRows) error {
 			return err
 		}
 		if n := len(seg.DeleteBitmaps); n > 0 && seg.DeleteBitmaps[n-1].Index == t.Index {
-			seg = shallowCopy(seg)
+			seg = clusterstate.ShallowCopy(seg)
 			seg.DeleteBitmaps = seg.DeleteBitmaps[:n-1]
 		}
 		if _, err := checkLive(seg, d); err != nil {
@@ -240,20 +240,10 @@ func (t *tx) checkReadSet(tab *pb.Table, readRows []*pb.SegmentRows) error {
 	return nil
 }
 
-// shallowCopy returns a copy of seg that shares its lists and nested messages.
-func shallowCopy(seg *pb.Segment) *pb.Segment {
-	out := &pb.Segment{}
-	for field, value := range seg.ProtoReflect().Range {
-		out.ProtoReflect().Set(field, value)
-	}
-	out.ProtoReflect().SetUnknown(seg.ProtoReflect().GetUnknown())
-	return out
-}
-
-// addDeleteBitmap adds a delete bitmap at the current index and merges old bitmaps. written is the result of
-// State.written, which visits all buckets and so is computed once for all segments.
+// addDeleteBitmap adds a delete bitmap at the current index and merges old bitmaps. written is the number of
+// rows that have been committed to the table.
 func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap, written uint64) {
-	seg = shallowCopy(seg) // watchers keep many versions of the segment, which must share their bitmaps
+	seg = clusterstate.ShallowCopy(seg) // watchers keep many versions of the segment, which must share their bitmaps
 	n := 0
 	for n < len(seg.DeleteBitmaps) && t.cmd.TimeMicros-seg.DeleteBitmaps[n].TimeMicros > deleteBitmapRetention.Microseconds() {
 		n++

@@ -66,6 +66,37 @@ func TestDeletedRows(t *testing.T) {
 	}
 }
 
+// A watcher that has a segment receives only the bitmap of each further DELETE. Any other receives all.
+func TestWatchOmitsEarlierDeletes(t *testing.T) {
+	bitmaps := []*pb.DeleteBitmap{{Index: 1}, {Index: 2}, {Index: 3}}
+	version := func(server string, bitmaps ...*pb.DeleteBitmap) *pb.Segment {
+		seg := newSegment(1, statusDurable, server)
+		seg.DeleteBitmaps = bitmaps
+		return seg
+	}
+	server, broker := Interest{Server: "a"}, Interest{Broker: NewBrokerFilter(&pb.Instance{}, []uint32{1})}
+	for _, tc := range []struct {
+		name          string
+		watcher       Interest
+		before, after *pb.Segment
+		kept          int
+	}{
+		{"server", server, version("a", bitmaps[:2]...), version("a", bitmaps...), 2},
+		{"broker", broker, version("a", bitmaps[:2]...), version("a", bitmaps...), 2},
+		{"unfiltered", Interest{}, version("a", bitmaps[:2]...), version("a", bitmaps...), 2},
+		{"new replica", server, version("b", bitmaps[:2]...), version("a", bitmaps...), 0},
+		{"merged", server, version("a", bitmaps[:2]...), version("a", &pb.DeleteBitmap{Index: 2, Merged: true}, bitmaps[2]), 0},
+	} {
+		s := &fakeState{}
+		s.segments.Set(tc.before)
+		c := s.setSegment(tc.watcher, tc.after)[0]
+		if sent := c.GetSegment(); int(c.KeptDeleteBitmaps) != tc.kept ||
+			len(sent.DeleteBitmaps) != len(tc.after.DeleteBitmaps)-tc.kept || clusterstate.DeleteIndex(sent) != 3 {
+			t.Errorf("%s: the watcher receives %v", tc.name, c)
+		}
+	}
+}
+
 // When a segment is sealed, deletes of rows past its end move to the next segment. That applies
 // only to a partition that holds SQL writes; a stream partition discards them.
 func TestDeletesPastSegmentEnd(t *testing.T) {

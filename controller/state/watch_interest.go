@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -47,21 +48,36 @@ func (i Interest) Filter(s watchedState, c *pb.Change, before *pb.Segment) []*pb
 	case i.Broker != nil && !i.Broker.pass(c):
 		return nil
 	case i.Broker != nil:
-		return []*pb.Change{withoutDeletedRows(c)}
+		return []*pb.Change{withoutDeletedRows(withNewDeletes(c, before))}
 	case c.GetRejected() != nil: // only brokers list them
 		return nil
 	case block != nil && i.Server != "" && !c.Deleted && !s.segmentIndex().Consumes(i.Server, blockPartition(block)):
 		return nil
 	case seg == nil || c.Deleted || i.Server == "":
-		return []*pb.Change{c}
+		return []*pb.Change{withNewDeletes(c, before)}
 	case isPending(seg) && holdsSegment(seg, i.Server) && (before == nil || !holdsSegment(before, i.Server)):
 		return append(i.backlog(s, seg, before == nil), c)
-	case i.wants(seg) || before != nil && i.wants(before) && s.segmentIndex().Consumes(i.Server, seg):
+	case before != nil && i.wants(before) && (i.wants(seg) || s.segmentIndex().Consumes(i.Server, seg)):
+		return []*pb.Change{withNewDeletes(c, before)}
+	case i.wants(seg):
 		return []*pb.Change{c}
 	case before != nil && i.wants(before):
 		return []*pb.Change{{Hidden: true, Entity: &pb.Change_Segment{Segment: seg}}}
 	}
 	return nil
+}
+
+// withNewDeletes returns c without the delete bitmaps that the segment already had in its previous version,
+// which the watcher must have. Otherwise, each DELETE would resend all earlier ones.
+func withNewDeletes(c *pb.Change, before *pb.Segment) *pb.Change {
+	kept, all := before.GetDeleteBitmaps(), c.GetSegment().GetDeleteBitmaps()
+	// Comparing pointers is enough, because a DELETE shares the earlier bitmaps with the previous version.
+	if c.Deleted || len(kept) == 0 || len(all) < len(kept) || !slices.Equal(all[:len(kept)], kept) {
+		return c
+	}
+	seg := clusterstate.ShallowCopy(c.GetSegment())
+	seg.DeleteBitmaps = all[len(kept):]
+	return &pb.Change{KeptDeleteBitmaps: uint32(len(kept)), Entity: &pb.Change_Segment{Segment: seg}}
 }
 
 // backlog returns the changes that tell a server about the SQL write blocks and earlier segments of

@@ -84,8 +84,8 @@ type Handle struct {
 	state   string
 	err     error
 	dropped bool
-	next    string  // name of the successor, or "" if unknown
-	masks   []*mask // cached views of the segment that hide its deleted rows
+	next    string        // name of the successor, or "" if unknown
+	masks   []*DeleteMask // the most recently cached is last
 }
 
 // KeyIndex is the primary-key index of a segment's partition. Package pkindex implements it.

@@ -40,7 +40,10 @@ func (df *deletedFilter) maskDeleted(ctx context.Context, f *plan.Fragment, segs
 		return segs, nil
 	}
 	st, out := df.env.View.State(), slices.Clone(segs)
-	t := st.Tables[f.Leaf.Table.ID]
+	t, uncommitted := st.Tables[f.Leaf.Table.ID], map[string][]plan.DeletedRows{}
+	for _, d := range f.UncommittedDeletes {
+		uncommitted[d.Segment] = append(uncommitted[d.Segment], d)
+	}
 	for i, seg := range segs {
 		name := seg.Metadata().Name
 		recorded := st.Segment(f.Leaf.Table.ID, name)
@@ -48,7 +51,7 @@ func (df *deletedFilter) maskDeleted(ctx context.Context, f *plan.Fragment, segs
 		if err != nil {
 			return nil, err
 		}
-		extra := slices.DeleteFunc(slices.Clone(f.UncommittedDeletes), func(d plan.DeletedRows) bool { return d.Segment != name })
+		extra := uncommitted[name]
 		if f.Fence.DeleteIndex > 0 && crossesBoundary(seg, recorded) {
 			rows, err := deletedInNeighbors(t, seg, f.Fence.Index)
 			if err != nil {
@@ -56,14 +59,11 @@ func (df *deletedFilter) maskDeleted(ctx context.Context, f *plan.Fragment, segs
 			}
 			extra = append(extra, plan.DeletedRows{Segment: name, Rows: rows})
 		}
-		switch {
-		case len(extra) > 0:
-			out[i], err = df.maskUncached(ctx, f.User, seg, sets, extra)
-		case len(sets) > 0:
-			out[i], err = df.maskCached(ctx, f.User, seg, sets)
+		if seg, err = df.maskCommitted(ctx, f.User, seg, sets); err == nil {
+			out[i], err = maskExtra(seg, extra)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("could not apply the delete bitmap: %w", err)
+			return nil, fmt.Errorf("could not apply the delete bitmaps of segment %s: %w", name, err)
 		}
 	}
 	return out, nil
@@ -136,7 +136,7 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 }
 
 // union decodes and unites delete bitmaps. This work precedes the scan, so the CPU scheduler does not cover it. Without
-// the slots, dozens of fragments with hundreds of bitmaps per segment would starve the goroutines that follow the controllers.
+// the slots, dozens of fragments that find no mask to extend, such as at old snapshots, would starve the goroutines that follow the controllers.
 func (df *deletedFilter) union(ctx context.Context, user string, sets []*pb.DeleteBitmap) (rows *roaring.Bitmap, err error) {
 	const fewSets = 16
 	if len(sets) <= fewSets {
@@ -148,19 +148,74 @@ func (df *deletedFilter) union(ctx context.Context, user string, sets []*pb.Dele
 	return rows, err
 }
 
-// maskUncached hides the deleted rows in sets and in own. own holds deletes that apply only to this
-// query, such as its transaction's uncommitted deletes, so the mask is not cached.
-func (df *deletedFilter) maskUncached(
-	ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap, own []plan.DeletedRows,
-) (segment.Segment, error) {
-	deleted, err := df.union(ctx, user, sets)
+// maskCommitted hides the rows in the given delete bitmaps of seg.
+func (df *deletedFilter) maskCommitted(ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap) (segment.Segment, error) {
+	if len(sets) == 0 {
+		return seg, nil
+	}
+	m, err := df.deleteMask(ctx, user, seg, sets)
+	switch {
+	case err != nil:
+		return nil, err
+	case m.Visible == nil:
+		return segment.MaskDeleted(seg, m.Deleted, nil), nil
+	}
+	return segment.Mask(seg, m.Visible, m.Identity), nil
+}
+
+// deleteMask returns the mask of seg for the given delete bitmaps. It extends an earlier mask from the
+// segment's handle, so that a query after a DELETE decodes only the bitmap of that DELETE.
+func (df *deletedFilter) deleteMask(ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap) (*segstore.DeleteMask, error) {
+	h, file, index := df.segments.Get(seg.Metadata().Name), fileOf(seg), sets[len(sets)-1].Index
+	earlier := h.CachedMask(file, index)
+	if earlier != nil {
+		if earlier.Index == index {
+			return earlier, nil
+		}
+		// A merged bitmap may repeat rows of the earlier mask, which is harmless.
+		sets = sets[slices.IndexFunc(sets, func(s *pb.DeleteBitmap) bool { return s.Index > earlier.Index }):]
+	}
+	rows, err := df.union(ctx, user, sets)
 	if err != nil {
 		return nil, err
 	}
-	for _, d := range own {
-		rows, bad := clusterstate.ParseDeleteBitmap(d.Rows)
-		if bad != nil {
-			return nil, bad
+	m := &segstore.DeleteMask{File: file, Index: index}
+	if m.Deleted, err = segment.DocsOfRows(seg, rows); err != nil {
+		return nil, err
+	}
+	if earlier != nil {
+		m.Deleted.Or(earlier.Deleted)
+	}
+	m.Deleted.RunOptimize()
+	if file != nil {
+		m.Visible, m.Identity = segment.OtherDocs(seg, m.Deleted), new(segment.Identity)
+	}
+	h.CacheMask(m)
+	return m, nil
+}
+
+// fileOf returns the value of segstore.DeleteMask.File for seg.
+func fileOf(seg segment.Segment) segment.Segment {
+	if seg.Metadata().Consuming {
+		return nil
+	}
+	if v, ok := seg.(*immutable.View); ok {
+		return v.Remote // each query has its own View
+	}
+	return seg
+}
+
+// maskExtra hides further rows of seg, which may be masked already. These deletes apply only to one
+// query, such as those of its own transaction, so the result is not cached.
+func maskExtra(seg segment.Segment, deletes []plan.DeletedRows) (segment.Segment, error) {
+	if len(deletes) == 0 {
+		return seg, nil
+	}
+	deleted := roaring.New()
+	for _, d := range deletes {
+		rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
+		if err != nil {
+			return nil, err
 		}
 		deleted.Or(rows)
 	}
@@ -168,41 +223,8 @@ func (df *deletedFilter) maskUncached(
 	if err != nil {
 		return nil, err
 	}
+	if m, ok := seg.(*segment.Masked); ok {
+		return segment.Mask(m.Segment, roaring.AndNot(segment.VisibleDocs(m), docs), nil), nil
+	}
 	return segment.MaskDeleted(seg, docs, nil), nil
-}
-
-// maskCached returns seg with the rows in the given delete bitmaps hidden. For a sealed segment,
-// the result is cached in the segment's handle.
-func (df *deletedFilter) maskCached(ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap) (segment.Segment, error) {
-	name, index := seg.Metadata().Name, sets[len(sets)-1].Index
-	h, file := df.segments.Get(name), seg
-	if v, ok := seg.(*immutable.View); ok {
-		// Each query has its own View of a remote segment, so use the shared immutable.Remote as
-		// the cache key.
-		file = v.Remote
-	}
-	over := func(m *segment.Masked) segment.Segment {
-		if file == seg {
-			return m
-		}
-		return segment.Mask(seg, segment.VisibleDocs(m), m.Identity())
-	}
-	if h != nil {
-		if m := h.CachedMask(file, index); m != nil {
-			return over(m), nil
-		}
-	}
-	deleted, err := df.union(ctx, user, sets)
-	if err != nil {
-		return nil, fmt.Errorf("segment %s: %w", name, err)
-	}
-	docs, err := segment.DocsOfRows(seg, deleted)
-	if err != nil {
-		return nil, err
-	}
-	m := segment.MaskDeleted(file, docs, new(segment.Identity))
-	if h != nil {
-		h.CacheMask(file, index, m)
-	}
-	return over(m), nil
 }

@@ -2,6 +2,7 @@ package visibility
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -11,9 +12,14 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
@@ -40,12 +46,8 @@ func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
 		return live.Snapshot()
 	}
 	recorded := func(name string, first, rows uint64, status pb.SegmentStatus, deleted ...uint32) *pb.Segment {
-		raw, err := roaring.BitmapOf(deleted...).ToBytes()
-		if err != nil {
-			t.Fatal(err)
-		}
 		return &pb.Segment{Name: name, TableId: 1, Partition: clusterstate.WritePartition, Sequence: first, FirstSeq: first, Rows: rows, Status: status,
-			DeleteBitmaps: []*pb.DeleteBitmap{{Index: 1, Count: uint64(len(deleted)), Rows: raw}}}
+			DeleteBitmaps: []*pb.DeleteBitmap{deleteBitmap(t, 1, roaring.BitmapOf(deleted...))}}
 	}
 	const open, ended = pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_ENDED
 	for _, tc := range []struct {
@@ -63,7 +65,7 @@ func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
 			for _, seg := range tc.state {
 				changes = append(changes, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 			}
-			df := &deletedFilter{env: instancetest.NewEnv(t, "server", changes...)}
+			df := &deletedFilter{env: instancetest.NewEnv(t, "server", changes...), segments: segstore.NewSet()}
 			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, DeleteIndex: 1}}
 			segs, err := df.maskDeleted(t.Context(), f, []segment.Segment{tc.seg})
 			var missing *segstore.MissingError
@@ -78,4 +80,119 @@ func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Queries at random snapshots extend each other's cached masks. The result must not depend on that, whether the
+// segment is consuming, or a file whose rows are in another order.
+func TestCachedMasksMatchTheDeletes(t *testing.T) {
+	const name, firstSeq, rows, deletes = "s", 1000, 2*segment.BlockRows + 5, 40
+	for seed := range testutil.Scale[uint64](3, 18) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		env, set := instancetest.NewEnv(t, "server", instancetest.Table("")), segstore.NewSet()
+		df := &deletedFilter{env: env, segments: set}
+		// Each row has a unique value. Sorting reverses the blocks, or shuffles all rows.
+		values := make([]int64, rows)
+		for row, v := range rng.Perm(rows) {
+			if seed%2 == 0 {
+				v = rows - 1 - row
+			}
+			values[row] = int64(v)
+		}
+		live := instancetest.Consuming(t, env, set, name, firstSeq)
+		instancetest.Append(t, live, values...)
+		seg, isFile := segment.Segment(live.Snapshot()), seed%3 > 0
+		if isFile {
+			file := sortedFile(t, env, seg)
+			seg = file
+			set.Get(name).SetFile(file)
+		}
+
+		var sets []*pb.DeleteBitmap
+		for i := range deletes {
+			sets = append(sets, deleteBitmap(t, uint64(i+1), randomRows(rng, rows)))
+		}
+		for range 60 {
+			visible, own := sets[:1+rng.IntN(deletes)], roaring.New()
+			if n := rng.IntN(2 * deletes); n > 0 && n <= len(visible) { // the controller has merged the oldest bitmaps
+				visible = append([]*pb.DeleteBitmap{deleteBitmap(t, uint64(n), unionOf(t, visible[:n]))}, visible[n:]...)
+			}
+			got, err := df.maskCommitted(t.Context(), "", seg, visible)
+			if err == nil && rng.IntN(3) == 0 {
+				own = randomRows(rng, rows)
+				got, err = maskExtra(got, []plan.DeletedRows{{Rows: deleteBitmap(t, 0, own).Rows}})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := roaring.Flip(roaring.New(), 0, rows)
+			for _, doc := range roaring.Or(unionOf(t, visible), own).ToArray() {
+				if isFile {
+					doc = uint32(values[doc])
+				}
+				want.Remove(doc)
+			}
+			if docs := segment.VisibleDocs(got); !docs.Equals(want) {
+				t.Fatalf("seed %d: wrong visibility of the documents %v", seed, roaring.Xor(docs, want))
+			}
+		}
+
+		// Once a mask is cached, its bitmaps are not decoded again.
+		if _, err := df.maskCommitted(t.Context(), "", seg, sets); err != nil {
+			t.Fatal(err)
+		}
+		next := []*pb.DeleteBitmap{{Index: deletes, Rows: []byte("unreadable")}, deleteBitmap(t, deletes+1, roaring.BitmapOf(0))}
+		if _, err := df.maskCommitted(t.Context(), "", seg, next); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+		set.Close()
+	}
+}
+
+func sortedFile(t *testing.T, env *instance.Env, rows segment.Segment) *immutable.Segment {
+	t.Helper()
+	def := *env.View.State().Tables[instancetest.TableID].Def
+	config := *def.Config
+	def.Config, config.Indexing.SortedColumn = &config, "n"
+	meta := *rows.Metadata()
+	meta.Streamed = true
+	fs := vfs.NewMem()
+	if _, err := build.Segment(t.Context(), fs, "/s", rows, build.Config{Table: &def, Meta: &meta}); err != nil {
+		t.Fatal(err)
+	}
+	file, err := immutable.Open(fs, "/s", immutable.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// randomRows returns a few rows below n, often at the boundary of a block.
+func randomRows(rng *rand.Rand, n uint32) *roaring.Bitmap {
+	rows := roaring.New()
+	for range 1 + rng.IntN(2) {
+		row := rng.Uint32N(n)
+		if rng.IntN(2) == 0 {
+			row = n - 1 - (1+rng.Uint32N(2))*segment.BlockRows + rng.Uint32N(2)
+		}
+		rows.Add(row)
+	}
+	return rows
+}
+
+func deleteBitmap(t *testing.T, index uint64, rows *roaring.Bitmap) *pb.DeleteBitmap {
+	t.Helper()
+	raw, err := rows.ToBytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &pb.DeleteBitmap{Index: index, Count: rows.GetCardinality(), Rows: raw}
+}
+
+func unionOf(t *testing.T, sets []*pb.DeleteBitmap) *roaring.Bitmap {
+	t.Helper()
+	rows, err := clusterstate.UnionDeleteBitmaps(sets)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rows
 }

@@ -46,13 +46,3 @@ func UnionDeleteBitmaps(sets []*pb.DeleteBitmap) (*roaring.Bitmap, error) {
 	}
 	return out, nil
 }
-
-// ShallowCopy returns a copy of seg that shares its lists and nested messages.
-func ShallowCopy(seg *pb.Segment) *pb.Segment {
-	out := &pb.Segment{}
-	for field, value := range seg.ProtoReflect().Range {
-		out.ProtoReflect().Set(field, value)
-	}
-	out.ProtoReflect().SetUnknown(seg.ProtoReflect().GetUnknown())
-	return out
-}

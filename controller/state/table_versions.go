@@ -148,11 +148,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 
 // CloneWithoutHistory returns a deep copy of tab without its old schemas, which can be far larger than the rest.
 func CloneWithoutHistory(tab *pb.Table) *pb.Table {
-	shallow := &pb.Table{}
-	for field, value := range tab.ProtoReflect().Range {
-		shallow.ProtoReflect().Set(field, value)
-	}
-	shallow.ProtoReflect().SetUnknown(tab.ProtoReflect().GetUnknown())
+	shallow := clusterstate.ShallowCopy(tab)
 	shallow.SchemaHistory = nil
 	return clone(shallow)
 }

@@ -314,7 +314,9 @@ func (c *conn) loop() error {
 		if _, ok := msg.(*pgproto3.Terminate); ok {
 			return nil
 		}
-		c.session.Admit(c.ctx)
+		if err := c.session.Admit(c.ctx); err != nil {
+			return err
+		}
 		if err := c.dispatch(msg); err != nil {
 			return err
 		}

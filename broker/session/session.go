@@ -258,8 +258,9 @@ func (s *Session) FnContext(ctx context.Context) *fn.Context {
 // User returns the name with which the client logged in.
 func (s *Session) User() string { return s.opt.User }
 
-// Admit waits while the process is overloaded. Front ends call it before they serve a message.
-func (s *Session) Admit(ctx context.Context) { s.throttle.Admit(ctx) }
+// Admit waits while the process is overloaded. Front ends call it before they serve a message, which
+// they must drop if Admit fails.
+func (s *Session) Admit(ctx context.Context) error { return s.throttle.Admit(ctx) }
 
 // MemoryLimit is the memory that one statement may use on each node, in bytes; 0
 // means no bound.

@@ -39,9 +39,14 @@ type Server struct {
 	Requests       *prometheus.CounterVec   // request counts by route and HTTP status
 	RequestSeconds *prometheus.HistogramVec // request latency by route
 	Memory         *resource.Pool
+
+	reads resource.KeyedSlots // by user; see respond
 }
 
 const (
+	// concurrentReads is the number of responses that a controller builds at a time for a user other than an
+	// administrator. Some handlers wait for servers, so it allows as many requests as a browser sends.
+	concurrentReads = 6
 	// MaxBodyBytes limits the body of a request that is not a file upload.
 	MaxBodyBytes = 8 << 20
 	// uploadIdleTimeout aborts an upload that stops sending data. Only a few uploads may run at
@@ -103,6 +108,7 @@ type router struct {
 
 // Mount returns a handler for routes and the console. It takes ownership of routes.
 func (srv *Server) Mount(routes []Route) http.Handler {
+	srv.reads.PerKey = concurrentReads
 	ro := &router{srv: srv, mux: http.NewServeMux(), literals: http.NewServeMux()}
 	origins := auth.CrossOrigin{Origins: func() string { return srv.Cluster.State().Setting(auth.SettingOrigins) }}
 	for i := range routes {
@@ -125,7 +131,7 @@ func (srv *Server) Mount(routes []Route) http.Handler {
 // add mounts a route behind authentication and metrics.
 func (ro *router) add(rt *Route) {
 	ro.srv.applyHybridRule(rt)
-	h := ro.srv.chargeRequest(rt, ro.srv.auditIntent(rt, rt.handler(ro.srv.Log)))
+	h := ro.srv.chargeRequest(rt, ro.srv.auditIntent(rt, ro.srv.handler(rt)))
 	switch {
 	case rt.Public:
 	case rt.mutates():
@@ -160,7 +166,7 @@ func (ro *router) find(r *http.Request) *http.ServeMux {
 
 // handler returns the route's HTTP handler, which limits the size of the request body and encodes
 // the result.
-func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
+func (srv *Server) handler(rt *Route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		limit := int64(MaxBodyBytes)
 		if rt.File {
@@ -178,27 +184,40 @@ func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 			rt.Raw(w, r)
 			return
 		}
-		v, err := rt.Handle(r)
+		v, err := srv.respond(rt, r)
 		if err != nil {
 			WriteError(w, err)
 			return
 		}
-		if _, raw := v.(json.RawMessage); invariants.Enabled && !raw && rt.Out != nil && reflect.TypeOf(v) != reflect.TypeOf(rt.Out) {
-			WriteError(w, fmt.Errorf("the handler of %s %s returned type %T, but the API specification declares %T", rt.Method, rt.Path, v, rt.Out))
-			return
-		}
-		if _, raw := v.(json.RawMessage); !raw && (rt.Method == http.MethodGet || rt.ReadOnly) {
-			// The encoded response stays in memory for as long as the client takes to read it.
-			if body, err := json.Marshal(v); err == nil { // otherwise WriteJSON reports the error
-				v = json.RawMessage(body)
-				if err := Reserve(r, len(body)); err != nil {
-					WriteError(w, err)
-					return
-				}
-			}
-		}
-		WriteJSON(w, http.StatusOK, v, log)
+		WriteJSON(w, http.StatusOK, v, srv.Log)
 	}
+}
+
+// respond calls the route's Handle function, and returns the value to send.
+func (srv *Server) respond(rt *Route, r *http.Request) (any, error) {
+	reads := rt.Method == http.MethodGet || rt.ReadOnly
+	if reads && !rt.Public && !auth.IsAdmin(r.Context()) {
+		// A handler cannot be interrupted, and its response is charged only once it is complete.
+		release, err := srv.reads.Acquire(r.Context(), auth.User(r.Context()), 1)
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		defer release()
+	}
+	v, err := rt.Handle(r)
+	if _, raw := v.(json.RawMessage); raw || err != nil {
+		return v, err
+	}
+	if invariants.Enabled && rt.Out != nil && reflect.TypeOf(v) != reflect.TypeOf(rt.Out) {
+		return nil, fmt.Errorf("the handler of %s %s returned type %T, but the API specification declares %T", rt.Method, rt.Path, v, rt.Out)
+	}
+	if reads {
+		// The encoded response stays in memory for as long as the client takes to read it.
+		if body, err := json.Marshal(v); err == nil { // otherwise WriteJSON reports the error
+			return json.RawMessage(body), Reserve(r, len(body))
+		}
+	}
+	return v, nil
 }
 
 // syncedOnly returns 503 until the controller has caught up, because an incomplete state would

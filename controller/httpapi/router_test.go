@@ -1,15 +1,19 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
@@ -43,4 +47,37 @@ func TestStalledUpload(t *testing.T) {
 	}
 	f(10, true)
 	f(3, false)
+}
+
+// A user's reads take turns, and those that the client abandons while they wait never start.
+func TestReadsOfOneUserTakeTurns(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		srv := &Server{}
+		srv.Mount(nil)
+		var started atomic.Int64
+		finish := make(chan struct{})
+		route := &Route{Method: http.MethodGet, Handle: func(*http.Request) (any, error) {
+			started.Add(1)
+			<-finish
+			return "done", nil
+		}}
+		ctx, abandon := context.WithCancel(t.Context())
+		for range 100 {
+			go srv.respond(route, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
+		}
+		synctest.Wait()
+		abandon()
+		synctest.Wait()
+		close(finish)
+		if synctest.Wait(); started.Load() != concurrentReads {
+			t.Errorf("%d handlers have started, want %d", started.Load(), concurrentReads)
+		}
+	})
+}
+
+func TestAbandonedRequestIsNotServed(t *testing.T) {
+	ctx, abandon := context.WithCancel(t.Context())
+	abandon()
+	handler := (&Server{}).chargeRequest(&Route{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the handler ran") }))
+	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
 }

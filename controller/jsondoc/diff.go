@@ -96,7 +96,11 @@ func names(v any) []string {
 func sameOrder(a, b any) bool {
 	left, right := names(a), names(b)
 	common := func(list, other []string) []string {
-		return slices.DeleteFunc(slices.Clone(list), func(n string) bool { return !slices.Contains(other, n) })
+		inOther := make(map[string]bool, len(other))
+		for _, n := range other {
+			inOther[n] = true
+		}
+		return slices.DeleteFunc(slices.Clone(list), func(n string) bool { return !inOther[n] })
 	}
 	return slices.Equal(common(left, right), common(right, left))
 }

@@ -45,7 +45,10 @@ func Serve(pool *resource.Pool, user string, w http.ResponseWriter, r *http.Requ
 			return
 		}
 	}
-	(&resource.Throttle{User: user}).Admit(ctx)
+	if err := (&resource.Throttle{User: user}).Admit(ctx); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
 	next(w, r.WithContext(context.WithValue(ctx, requestKey{}, m)))
 }
 

@@ -29,11 +29,13 @@ type Throttle struct {
 	runsUntil atomic.Int64 // the uptime in ns before which the work does not wait again
 }
 
-// Admit is called before a request is served. It returns early if ctx ends.
-func (t *Throttle) Admit(ctx context.Context) {
+// Admit is called before a request is served. If ctx has ended, Admit returns its cause, and the request
+// must not be served. Otherwise a client could release its whole queue at once by closing its connections.
+func (t *Throttle) Admit(ctx context.Context) error {
 	if pacing.allowed.Load() && overloaded(busyGoroutines()) {
 		t.wait(ctx)
 	}
+	return context.Cause(ctx)
 }
 
 // Yield is like Admit, for work in progress. It is cheap enough for any loop, because it relies on

@@ -129,7 +129,7 @@ func badOption(name, value, want string) error {
 }
 
 func split(v string) (out []string) {
-	for _, name := range strings.Split(v, ",") {
+	for name := range strings.SplitSeq(v, ",") {
 		if name = strings.Trim(strings.TrimSpace(name), `"`); name != "" {
 			out = append(out, name)
 		}

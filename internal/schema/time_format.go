@@ -48,6 +48,9 @@ const (
 	formSimple    = "SIMPLE_DATE_FORMAT"
 )
 
+// maxTimeFormatBytes leaves room for the longest valid pattern and its time zone.
+const maxTimeFormatBytes = 2000
+
 // ParseTimeFormat reads the format of a date-time field spec: EPOCH|unit|size,
 // TIMESTAMP, SIMPLE_DATE_FORMAT|pattern|zone, or the old forms size:unit:EPOCH
 // and size:unit:SIMPLE_DATE_FORMAT:pattern, the pattern with an optional
@@ -55,6 +58,9 @@ const (
 func ParseTimeFormat(text string) (TimeFormat, error) {
 	if text == "" {
 		return TimeFormat{}, fmt.Errorf("the format is empty")
+	}
+	if len(text) > maxTimeFormatBytes {
+		return TimeFormat{}, fmt.Errorf("the format is longer than %d bytes", maxTimeFormatBytes)
 	}
 	if text[0] >= '0' && text[0] <= '9' {
 		return parseOldFormat(text)

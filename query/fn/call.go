@@ -100,13 +100,16 @@ func Rowwise(fn *Func, f RowFunc) EvalFunc {
 			return EvalConst(fn, f, &c, n, sel)
 		}
 		defer c.Release()
-		every, quiet := SizeCheckInterval(args), 0
+		every, quiet, steps := SizeCheckInterval(args), 0, stepsPerRow
+		if fn.NeedsSession { // its cost depends on the catalog, however small the arguments are
+			steps = stepsPerCheck
+		}
 		for i := range n {
 			if isSkipped(fn, args, sel, i) {
 				c.SkipRow()
 				continue
 			}
-			if err := c.CountSteps(stepsPerRow); err != nil {
+			if err := c.CountSteps(steps); err != nil {
 				return err
 			}
 			if every > 0 {

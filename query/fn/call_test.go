@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -37,6 +38,33 @@ func TestRowwiseSkipsRowsAndReleasesMemory(t *testing.T) {
 	check(v, sel, false, 2, 3)
 	check(v, nil, true, 2, 3, 9)
 	check(column.NewConst(v.Value(1), 100), nil, false, 2)
+}
+
+func TestRowwiseStopsSoonAfterCancellation(t *testing.T) {
+	f := func(signature string, work func(*Call) error) {
+		t.Helper()
+		ctx, cancel := context.WithCancel(t.Context())
+		rows := 0
+		function := NewRegistry().Row(signature, func(c *Call, _ int) error {
+			rows++
+			cancel()
+			if err := work(c); err != nil {
+				return err
+			}
+			return c.PutStr("")
+		})
+		args := []*column.Vector{column.NewConst(column.IntValue(schema.Int64, 0), 10).Flatten()}
+		if err := function.Eval(&Context{Context: ctx}, args, 10, nil, &column.Vector{}); err == nil || rows != 1 {
+			t.Errorf("%s: evaluated %d rows: %v", signature, rows, err)
+		}
+	}
+	f("reads_catalog(int8) text session", func(*Call) error { return nil })
+	f("announces_output(int8) text", func(c *Call) (err error) {
+		for i := 0; i < 1000 && err == nil; i++ {
+			err = c.GrowOutput(1000)
+		}
+		return err
+	})
 }
 
 func TestParseSignature(t *testing.T) {

@@ -79,8 +79,12 @@ func MulSize(a, b int) int {
 }
 
 // GrowOutput prepares for appending n bytes to c.Out.Data, reserving memory if the buffer is large. It
-// can fail with ErrWide or a limit error.
+// can fail with ErrWide or a limit error. It also counts n steps, so a loop that calls it can be canceled
+// even if it appends less than it announces.
 func (c *Call) GrowOutput(n int) error {
+	if err := c.CountSteps(n); err != nil {
+		return err
+	}
 	have := len(c.Out.Data)
 	if have+n <= SmallBytes || have+n <= cap(c.Out.Data) {
 		return nil

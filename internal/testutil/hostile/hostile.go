@@ -95,6 +95,12 @@ func NewRand(seed uint64, entry string) *rand.Rand {
 // further cases for the same entry are skipped.
 func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run func(context.Context) error) {
 	r.t.Helper()
+	r.CheckAgainst(entry, input, func() uint64 { return maxBytes }, run)
+}
+
+// CheckAgainst is like Check, for a limit that is known only after run, such as a multiple of what run has reserved.
+func (r *Round) CheckAgainst(entry string, input fmt.Stringer, limit func() uint64, run func(context.Context) error) {
+	r.t.Helper()
 	if r.failed[entry] {
 		return
 	}
@@ -109,7 +115,7 @@ func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run fun
 	before := testutil.AllocatedBytes()
 	crash, err := catchPanic(ctx, run)
 	allocated := uint64(testutil.AllocatedBytes() - before)
-	gap := ctx.finish()
+	gap, maxBytes := ctx.finish(), limit()
 
 	var finding string
 	switch e := (*sqlerr.Error)(nil); {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
@@ -143,7 +144,11 @@ func concreteTypes(f *fn.Func) (lists [][]schema.Type) {
 // call evaluates the function for one row and returns the result, or the first column of a set.
 // Argument i is passed as a constant vector if bit i of the mask is set.
 func (h *hostileTarget) call(ctx context.Context, args []column.Value, constant uint) (*column.Vector, error) {
-	c := &fn.Context{Context: ctx, Dialect: h.dialect, Zone: "America/New_York", Memory: resource.NewAccount(hostileMemoryLimit)}
+	return h.callWith(ctx, resource.NewAccount(hostileMemoryLimit), args, constant)
+}
+
+func (h *hostileTarget) callWith(ctx context.Context, memory *resource.Account, args []column.Value, constant uint) (*column.Vector, error) {
+	c := &fn.Context{Context: ctx, Dialect: h.dialect, Zone: "America/New_York", Memory: memory}
 	if h.fn.Set {
 		b, err := h.fn.EvalSet(c, args)
 		if err != nil {
@@ -308,4 +313,40 @@ func checkCast(round *hostile.Round, name string, rng *rand.Rand, values *hostil
 			return hostile.AsSQLError(err)
 		})
 	}
+}
+
+// A function that splits a text before it checks the parts allocates a slice header for each byte, which is far more
+// than Rowwise has reserved. Random arguments rarely consist of just the right separator, so this test generates them.
+func TestHostileSeparators(t *testing.T) {
+	// garbageFactor allows for the copies that append leaves behind.
+	const size, garbageFactor = 256 << 10, 5
+	var texts []string
+	for _, c := range " \n!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~" {
+		texts = append(texts, strings.Repeat(string(c), size), strings.Repeat("1"+string(c), size/2), strings.Repeat("a"+string(c), size/2))
+	}
+	var targets []*hostileTarget
+	hostile.Rounds(t, func(round *hostile.Round) {
+		if targets == nil {
+			targets = seededTargets(t, newValueGenerator())
+		}
+		for _, h := range targets {
+			rng := round.Rand(h.name)
+			for k, valid := range h.seed {
+				if valid.Type != schema.Text {
+					continue
+				}
+				args := hostile.Arguments(slices.Clone(h.seed))
+				args[k] = column.TextValue(hostile.Pick(rng, texts))
+				memory, reserved := resource.NewAccount(hostileMemoryLimit), int64(0)
+				limit := func() uint64 { return uint64(garbageFactor*reserved + 2*size) } // the test copies the argument twice
+				round.CheckAgainst(h.fn.Name, args, limit, func(ctx context.Context) error {
+					_, err := h.callWith(ctx, memory, args, ^uint(0))
+					if reserved = max(memory.Peak(), fn.WorkFactor*size); sqlerr.Code(err) == sqlerr.OutOfMemory {
+						reserved = hostileMemoryLimit
+					}
+					return hostile.AsSQLError(err)
+				})
+			}
+		}
+	})
 }

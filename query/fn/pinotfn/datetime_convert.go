@@ -152,9 +152,9 @@ var calendarCounts = map[string]calendarStep{"WEEKS": {millis: 7 * msDay}, "MONT
 // parseConvertFormat parses a format in the syntax of a schema's date-time fields.
 func parseConvertFormat(text string) (f convertFormat, err error) {
 	f.zone, f.unit = time.UTC, timeUnit{1, 1}
-	known := text
+	known, upper := text, strings.ToUpper(text)
 	for name, step := range calendarCounts {
-		if upper := strings.ToUpper(text); strings.Contains(upper, name) && strings.Contains(upper, "EPOCH") {
+		if strings.Contains(upper, name) && strings.Contains(upper, "EPOCH") {
 			known, f.calendar = strings.Replace(upper, name, "DAYS", 1), step
 		}
 	}

@@ -114,10 +114,15 @@ func (f *Funnel) dropFirst() {
 	f.window, f.windowBytes = f.window[1:], f.windowBytes-eventBytes-int64(len(f.window[0].fields))
 }
 
+const maxDurationFunctions = 1000
+
 // setOption parses an option: a mode, mode=a,b, maxStepDuration=n or durationFunctions=a,b.
 func (f *Funnel) setOption(option string) error {
 	option = strings.ToUpper(option)
 	if list, ok := strings.CutPrefix(strings.ReplaceAll(option, " ", ""), "DURATIONFUNCTIONS="); ok {
+		if strings.Count(list, ",") >= maxDurationFunctions {
+			return sqlerr.New(sqlerr.InvalidParameter, "a funnel can have at most %d duration functions", maxDurationFunctions)
+		}
 		f.stats = strings.Split(list, ",")
 		return nil
 	}

@@ -439,6 +439,9 @@ func levenshtein(c *fn.Call, i int) error {
 		row[k] = k
 	}
 	for _, x := range string(a) {
+		if err := c.CountSteps(len(b)); err != nil {
+			return err
+		}
 		diagonal := row[0]
 		row[0]++
 		for k, y := range b {

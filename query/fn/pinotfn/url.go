@@ -133,6 +133,9 @@ func registerPinotURLs(r *fn.Registry) {
 	registerURLLists(r)
 	registerURLCuts(r)
 	r.PinotRow("urlencode(text) text", func(c *fn.Call, i int) error {
+		if err := c.Reserve(fn.MulSize(c.ArgSize(0, i), len("%7E")*fn.WorkFactor)); err != nil {
+			return err
+		}
 		return c.PutStr(formEscapes.Replace(url.QueryEscape(c.Str(0, i))))
 	}, "urlencodeformcomponent", "encodeurl")
 	r.PinotRow("urldecode(text) text", func(c *fn.Call, i int) error {

@@ -101,6 +101,9 @@ func (p *privileges) has(c *fn.Call, i, object int) error {
 		}
 		has := false
 		for word := range strings.SplitSeq(c.Str(len(c.Args)-1, i), ",") {
+			if err := c.Ctx.Canceled(); err != nil { // a check can visit every column
+				return err
+			}
 			q.Privilege, q.Option = strings.CutSuffix(strings.ToLower(strings.TrimSpace(word)), " with grant option")
 			if !slices.Contains(p.all, q.Privilege) {
 				return unknownPrivilege(word)
@@ -137,6 +140,9 @@ func hasRole(c *fn.Call, i int) error {
 		}
 		has := false
 		for word := range strings.SplitSeq(c.Str(n-1, i), ",") {
+			if err := c.Ctx.Canceled(); err != nil { // a check can visit every role
+				return err
+			}
 			how, option, _ := strings.Cut(strings.ToLower(strings.TrimSpace(word)), " ")
 			if !slices.Contains([]string{"member", "usage", "set"}, how) || !slices.Contains([]string{"", "with admin option", "with grant option"}, option) {
 				return unknownPrivilege(word)

@@ -297,8 +297,17 @@ func similarPattern(pattern, escape string) (string, error) {
 	return b.String(), nil
 }
 
+// similarArg converts argument k with similarPattern.
+func similarArg(c *fn.Call, k, i int, escape string) (string, error) {
+	const growth = 3 // ( becomes (?:
+	if err := c.Reserve(fn.MulSize(c.ArgSize(k, i), growth*fn.WorkFactor)); err != nil {
+		return "", err
+	}
+	return similarPattern(c.Str(k, i), escape)
+}
+
 func similarRow(c *fn.Call, i int, escape string) error {
-	text, err := similarPattern(c.Str(0, i), escape)
+	text, err := similarArg(c, 0, i, escape)
 	if err != nil {
 		return err
 	}
@@ -307,7 +316,7 @@ func similarRow(c *fn.Call, i int, escape string) error {
 
 // similarSubstring implements SUBSTRING(text SIMILAR pattern ESCAPE escape).
 func similarSubstring(c *fn.Call, i int) error {
-	text, err := similarPattern(c.Str(1, i), c.Str(2, i))
+	text, err := similarArg(c, 1, i, c.Str(2, i))
 	if err != nil {
 		return err
 	}

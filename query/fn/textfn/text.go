@@ -383,7 +383,10 @@ const dropped = rune(-1)
 
 func translate(c *fn.Call, i int) error {
 	table, err := fn.Memoize(c, func() (map[rune]rune, error) {
-		return translation(c.Str(1, i), []rune(c.Str(2, i))), c.Reserve(16 * (c.ArgSize(1, i) + c.ArgSize(2, i)))
+		if err := c.Reserve(16 * (c.ArgSize(1, i) + c.ArgSize(2, i))); err != nil {
+			return nil, err
+		}
+		return translation(c.Str(1, i), []rune(c.Str(2, i))), nil
 	}, 1, 2)
 	if err != nil {
 		return err
@@ -518,9 +521,9 @@ func decode(c *fn.Call, i int) error {
 	var err error
 	switch strings.ToLower(c.Str(1, i)) {
 	case "hex":
-		out, err = hex.DecodeString(strings.Join(strings.Fields(c.Str(0, i)), ""))
+		out, err = hex.AppendDecode(nil, withoutSpace(c.Bytes(0, i)))
 	case "base64":
-		out, err = base64.StdEncoding.DecodeString(strings.Join(strings.Fields(c.Str(0, i)), ""))
+		out, err = base64.StdEncoding.AppendDecode(nil, withoutSpace(c.Bytes(0, i)))
 	case "escape":
 		out, err = textio.ParseEscapedBytea(c.Bytes(0, i))
 	default:
@@ -530,6 +533,14 @@ func decode(c *fn.Call, i int) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "invalid %s data: %w", c.Str(1, i), err)
 	}
 	return c.PutBytes(out)
+}
+
+func withoutSpace(text []byte) []byte {
+	out := make([]byte, 0, len(text))
+	for word := range bytes.FieldsSeq(text) {
+		out = append(out, word...)
+	}
+	return out
 }
 
 func overlay(c *fn.Call, i int, n int64) error {

@@ -254,7 +254,7 @@ func IsRelativeLiteral(e plan.Expr) bool {
 // RelativeTime reports whether a literal contains now, today, tomorrow or yesterday.
 func RelativeTime(b []byte) bool {
 	notLetter := func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }
-	for _, w := range bytes.FieldsFunc(b, notLetter) {
+	for w := range bytes.FieldsFuncSeq(b, notLetter) {
 		switch strings.ToLower(string(w)) {
 		case "now", "today", "tomorrow", "yesterday":
 			return true

@@ -66,7 +66,13 @@ func (q IntervalQualifier) ChangesValues() bool {
 // WithUnits adds the units that the qualifier implies to the text of a literal. For example,
 // '1 2' DAY TO HOUR becomes '1 day 2 hour'.
 func (q IntervalQualifier) WithUnits(text string) string {
-	words := strings.Fields(text)
+	const maxWords = 1000 // more than a valid literal has
+	var words []string
+	for w := range strings.FieldsSeq(text) {
+		if words = append(words, w); len(words) > maxWords {
+			return text
+		}
+	}
 	isNumber := func(i int) bool {
 		if i < 0 {
 			return false

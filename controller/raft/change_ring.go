@@ -85,10 +85,15 @@ func weight(changes []*pb.Change, before []*pb.Segment) int {
 	}
 	for i, seg := range before {
 		// Versions of a segment share their bitmaps, except after a merge of the oldest ones or a deep copy.
+		const pointerBytes, bitmapBytes = 8, 96
 		old, next := seg.GetDeleteBitmaps(), changes[i].GetSegment().GetDeleteBitmaps()
+		size := pointerBytes * len(old)
 		if len(old) > 0 && len(next) > 0 && old[0] != next[0] {
-			n += len(old[0].Rows) / ringUnit
+			for _, b := range old {
+				size += bitmapBytes + len(b.Rows)
+			}
 		}
+		n += size / ringUnit
 	}
 	return n
 }

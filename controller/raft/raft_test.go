@@ -363,7 +363,7 @@ func raftAddress(s *streamLayer) raft.ServerAddress {
 
 func TestRingCountsReplacedBitmaps(t *testing.T) {
 	rows := make([]byte, 1<<20)
-	version := func() *pb.Segment { return &pb.Segment{DeleteBitmaps: []*pb.DeleteBitmap{{Rows: rows}}} }
+	version := func() *pb.Segment { return &pb.Segment{DeleteBitmaps: []*pb.DeleteBitmap{{}, {Rows: rows}}} }
 	var shared, replaced changeRing
 	for i := range uint64(100) {
 		seg := version()

@@ -88,6 +88,9 @@ func TestWatchOmitsEarlierDeletes(t *testing.T) {
 		{"merged", server, version("a", bitmaps[:2]...), version("a", &pb.DeleteBitmap{Index: 2, Merged: true}, bitmaps[2]), 0},
 	} {
 		s := &fakeState{}
+		for i := range maxUnpacked { // further segments may be stored serialized
+			s.segments.Set(newSegment(uint64(10+i), statusDurable, "b"))
+		}
 		s.segments.Set(tc.before)
 		c := s.setSegment(tc.watcher, tc.after)[0]
 		if sent := c.GetSegment(); int(c.KeptDeleteBitmaps) != tc.kept ||

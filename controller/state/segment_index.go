@@ -19,8 +19,8 @@ import (
 
 // segmentIndex indexes segments by position, name, server and load.
 //
-// Beyond maxUnpacked, committed segments are stored serialized, which halves their memory
-// and leaves the garbage collector little to scan. Each lookup of such a segment decodes a new
+// Beyond maxUnpacked, committed segments without deleted rows are stored serialized, which halves their
+// memory and leaves the garbage collector little to scan. Each lookup of such a segment decodes a new
 // message.
 type segmentIndex struct {
 	byKey  treemap.Map[segmentKey, indexedSegment]
@@ -192,9 +192,10 @@ func (m *segmentIndex) Set(seg *pb.Segment) {
 	}
 }
 
-// entryOf returns the entry for seg, given the number of segments already stored.
+// entryOf returns the entry for seg, given the number of segments already stored. A segment with
+// delete bitmaps stays decoded, so that its versions share the bitmaps (see withNewDeletes).
 func (m *segmentIndex) entryOf(seg *pb.Segment, others int) indexedSegment {
-	if others >= maxUnpacked && seg.Status >= pb.SegmentStatus_SEGMENT_COMMITTED {
+	if others >= maxUnpacked && seg.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && len(seg.DeleteBitmaps) == 0 {
 		return indexedSegment{packed: pack(seg)}
 	}
 	return indexedSegment{msg: seg}

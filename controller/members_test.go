@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // startCandidate starts an empty controller that knows its peers' addresses.
@@ -144,6 +145,17 @@ func testConcurrentRemovals(t *testing.T) {
 	if err := leader(t, nodes).putSettingFor(t); err != nil {
 		t.Errorf("the cluster cannot change any more: %v", err)
 	}
+}
+
+// A controller whose list of peers names only itself bootstraps a cluster.
+func TestSolePeer(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		raft, rpc := memnet.Listen(), memnet.Listen()
+		ready(t, start(t, Config{
+			ID: "only", Demo: true, DataDir: t.TempDir(), RaftListener: raft, GRPCListener: rpc, AdvertiseGRPC: rpc.Addr().String(),
+			Peers: map[string]string{"only": raft.Addr().String()}, Others: []string{rpc.Addr().String()},
+		}))
+	})
 }
 
 // A voter that restarts with an empty disk replicates the log and then votes again.

@@ -30,7 +30,7 @@ func (v *Voters) RunJoinLoop() {
 		if v.Cluster.Node.Leader() != "" && !v.Cluster.Node.Waiting() {
 			v.leaderless.Store(nil)
 			lastLeader, warned = time.Now(), ""
-		} else if others := v.others(); len(others) > 0 {
+		} else if others := v.others(); len(others) > 0 || len(v.Peers) == 1 { // a sole peer has nobody to ask
 			why := v.requestJoin(others)
 			v.leaderless.Store(&why)
 			if why != "" && why != warned && time.Since(lastLeader) > electionGrace {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -44,11 +45,16 @@ func replaceReferences(text string, stmt *sql.Statement, replace func(*sql.Refer
 		}
 		out.WriteString(text[at:r.Start])
 		out.WriteString(now)
-		if at = r.End; at < len(text) && unicode.IsLetter(rune(text[at])) { // as in ONLY(t)WHERE
+		if at = r.End; at < len(text) && startsName(text[at]) { // as in ONLY(t)WHERE
 			out.WriteByte(' ')
 		}
 	}
 	return out.String() + text[at:]
+}
+
+// startsName reports whether a keyword or an identifier can start with the byte c.
+func startsName(c byte) bool {
+	return c >= utf8.RuneSelf || c == '_' || c == '"' || unicode.IsLetter(rune(c))
 }
 
 // renamer brings the names in one stored definition up to date.

@@ -151,7 +151,9 @@ func TestViewTextOfOtherTableSyntax(t *testing.T) {
 		create table t (a int)
 		create view whole as table t union all (table only (t))
 		create view parent as select x.* from only /* no children */ t x, t * where exists (select from only(t)where a > 0)
+		create view aliases as select 1 from only(t)_x, t*"y", only(t)é
 		alter table t rename to u
+		select pg_get_viewdef('aliases') = ' select 1 from u _x, u "y", u é;' => t
 		select pg_get_viewdef('whole') = ' SELECT * FROM u t union all (SELECT * FROM u t);' => t
 		alter table u add b int
 		select replace(pg_get_viewdef('whole'), '(SELECT a FROM u)', 's') = ' SELECT * FROM s t union all (SELECT * FROM s t);' => t

@@ -59,6 +59,7 @@ func (v *View) Column(id uint32) (segment.Column, error) {
 		return c, nil
 	}
 	c = &viewColumn{view: v, pieces: p, late: !slices.Contains(v.needs.Opened, id), searched: v.searched(id), zoned: v.zoned(id)}
+	c.zoned = c.zoned || id == segment.SeqColumnID // for segment.DocsOfRows, which no query announces
 	err := p.err
 	if err == nil && !c.late {
 		c.col, err = v.openColumn(p)

@@ -112,11 +112,9 @@ test: ui
 test-all: $(if $(PKGS),ui,ui-test)
 	$(GO_TEST) -timeout 20m $(or $(PKGS),./...)
 
-# What test-all adds to test: only the packages whose tests do more without -short.
-HAS_SLOW_TESTS := testing\.Short|testutil\.(Slow|Scale)|/testutil/hostile"|/simdtest"
-SLOW_PKGS = $$($(GO) list -f '{{.Dir}}' ./... | while read -r dir; do grep -qsE '$(HAS_SLOW_TESTS)' "$$dir"/*_test.go && echo ".$${dir\#"$$PWD"}"; done)
+# What test-all adds to test: only the tests that do more without -short.
 test-slow: ui-test
-	$(GO_TEST) -timeout 20m $(SLOW_PKGS)
+	selected=$$($(GO) run ./test/slowtests) && $(GO_TEST) -timeout 20m $$selected
 
 # Statement coverage of the tests of test-all.
 cover: ui

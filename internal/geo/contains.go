@@ -54,17 +54,18 @@ func contains(a, b *Geometry, stop func() error) bool {
 	return false
 }
 
-// Locate returns p's position relative to g, which must not be a collection.
-func (g *Geometry) Locate(p Point) Place {
+// Locate returns p's position relative to g, which must not be a collection. The result is meaningless if
+// stop has failed.
+func (g *Geometry) Locate(p Point, stop func() error) Place {
 	if g.dimension() == 1 {
-		return locateOnLines(g, p)
+		return locateOnLines(g, p, stop)
 	}
 	best := Outside
 	g.eachSimple(func(s *Geometry) {
 		where := Outside
 		switch {
 		case s.Kind == KindPolygon:
-			where = locateInPolygon(s, p)
+			where = locateInPolygon(s, p, stop)
 		case len(s.Points) > 0 && s.Points[0] == p:
 			where = Inside
 		}
@@ -74,13 +75,13 @@ func (g *Geometry) Locate(p Point) Place {
 }
 
 // locateOnLines locates p on lines. An endpoint is boundary if an odd number of lines end there.
-func locateOnLines(g *Geometry, p Point) Place {
+func locateOnLines(g *Geometry, p Point, stop func() error) Place {
 	where, ends := Outside, 0
 	g.eachSimple(func(s *Geometry) {
 		if s.Empty() {
 			return
 		}
-		s.eachSegment(func(a, b Point) {
+		s.eachSegment(stop, func(a, b Point) {
 			if onSegment(a, b, p) {
 				where = Inside
 			}
@@ -104,7 +105,7 @@ func containsPoints(a, b *Geometry, stop func() error) bool {
 			if stop() != nil {
 				return
 			}
-			where := a.Locate(p)
+			where := a.Locate(p, stop)
 			all = all && where != Outside
 			inner = inner || where == Inside
 		}
@@ -120,7 +121,7 @@ func areaContainsLines(a, b *Geometry, stop func() error) bool {
 		if along {
 			return
 		}
-		where := a.Locate(mid)
+		where := a.Locate(mid, stop)
 		all = all && where != Outside
 		inner = inner || where == Inside
 	})
@@ -131,28 +132,28 @@ func areaContainsLines(a, b *Geometry, stop func() error) bool {
 // edge of a enters b, and b is not inside a hole of a.
 func areaContainsArea(a, b *Geometry, stop func() error) bool {
 	all := true
-	eachPiece(b, a, stop, func(mid Point, along bool) { all = all && (along || a.Locate(mid) != Outside) })
+	eachPiece(b, a, stop, func(mid Point, along bool) { all = all && (along || a.Locate(mid, stop) != Outside) })
 	if !all {
 		return false
 	}
 	// No edge of a may pass through the interior of b, except an edge that two adjacent polygons of
 	// a share.
 	eachPiece(a, b, stop, func(mid Point, along bool) {
-		all = all && (along || b.Locate(mid) != Inside || sharedEdge(a, mid))
+		all = all && (along || b.Locate(mid, stop) != Inside || sharedEdge(a, mid, stop))
 	})
 	b.eachSimple(func(s *Geometry) {
 		if p, ok := interiorPoint(s, stop); ok && all {
-			all = a.Locate(p) != Outside
+			all = a.Locate(p, stop) != Outside
 		}
 	})
 	return all
 }
 
 // sharedEdge reports whether p is on the boundary of more than one polygon of g.
-func sharedEdge(g *Geometry, p Point) bool {
+func sharedEdge(g *Geometry, p Point, stop func() error) bool {
 	n := 0
 	g.eachSimple(func(s *Geometry) {
-		if locateInPolygon(s, p) == OnBoundary {
+		if locateInPolygon(s, p, stop) == OnBoundary {
 			n++
 		}
 	})
@@ -173,10 +174,10 @@ func interiorPoint(g *Geometry, stop func() error) (Point, bool) {
 	best, width := Point{}, 0.0
 	for i := 1; i < len(ys) && width == 0 && stop() == nil; i++ {
 		y := ys[i-1] + (ys[i]-ys[i-1])/2
-		xs := crossings(g, y)
+		xs := crossings(g, y, stop)
 		for k := 1; k < len(xs) && stop() == nil; k++ {
 			p := Point{xs[k-1] + (xs[k]-xs[k-1])/2, y}
-			if w := xs[k] - xs[k-1]; w > width && locateInPolygon(g, p) == Inside {
+			if w := xs[k] - xs[k-1]; w > width && locateInPolygon(g, p, stop) == Inside {
 				best, width = p, w
 			}
 		}
@@ -186,9 +187,9 @@ func interiorPoint(g *Geometry, stop func() error) (Point, bool) {
 
 // crossings returns the sorted X coordinates at which a polygon's edges cross the horizontal line
 // y.
-func crossings(g *Geometry, y float64) []float64 {
+func crossings(g *Geometry, y float64, stop func() error) []float64 {
 	var xs []float64
-	g.eachSegment(func(a, b Point) {
+	g.eachSegment(stop, func(a, b Point) {
 		if (a.Y > y) != (b.Y > y) {
 			xs = append(xs, a.X+(y-a.Y)/(b.Y-a.Y)*(b.X-a.X))
 		}
@@ -216,13 +217,13 @@ type cut struct {
 func eachPiece(g, by *Geometry, stop func() error, f func(mid Point, along bool)) {
 	var cuts []cut
 	g.eachSimple(func(s *Geometry) {
-		s.eachSegment(func(a, b Point) {
+		s.eachSegment(stop, func(a, b Point) {
 			if a == b || stop() != nil {
 				return
 			}
 			cuts = append(cuts[:0], cut{0, 0}, cut{1, 0})
 			by.eachSimple(func(t *Geometry) {
-				t.eachSegment(func(c, d Point) { cuts = appendCuts(cuts, a, b, c, d) })
+				t.eachSegment(stop, func(c, d Point) { cuts = appendCuts(cuts, a, b, c, d) })
 			})
 			eachCut(cuts, a, b, stop, f)
 		})

@@ -251,7 +251,7 @@ func TestLocateInStars(t *testing.T) {
 			if math.Abs(d-radii[k]) < 1e-9 {
 				continue
 			}
-			if got := star.Locate(p) == Inside; got != (d < radii[k]) {
+			if got := star.Locate(p, never) == Inside; got != (d < radii[k]) {
 				t.Fatalf("%s: %v inside %v, want %v", star.AppendWKT(nil), p, got, d < radii[k])
 			}
 		}
@@ -319,6 +319,23 @@ func measureAll(g *Geometry) {
 	_, _, _ = Distance(g, g, testutil.NeverStop)
 	_, _ = Contains(g, g, testutil.NeverStop)
 	_, _ = Equal(g, g, testutil.NeverStop)
+}
+
+// One pass over the edges can take seconds, if their orientation needs exact arithmetic.
+func TestPassOverEdgesCanBeStopped(t *testing.T) {
+	points := make([]Point, 10*edgesPerCheck+1)
+	for _, g := range []*Geometry{{Kind: KindLineString, Points: points}, {Kind: KindPolygon, Rings: [][]Point{points}}} {
+		checks := 0
+		g.Locate(Point{X: 1, Y: 1}, func() error {
+			if checks++; checks >= 3 {
+				return errors.New("stopped")
+			}
+			return nil
+		})
+		if checks != 3 {
+			t.Errorf("%s: %d checks, want 3", g.Kind, checks)
+		}
+	}
 }
 
 // Comparing two shapes takes quadratic time.

@@ -31,8 +31,7 @@ func sign(x float64) int {
 	return 0
 }
 
-// orientExact avoids big.Rat, whose reduction of fractions is slow for extreme exponents. A pass over the edges of a
-// geometry cannot be canceled.
+// orientExact avoids big.Rat, whose reduction of fractions is slow for extreme exponents.
 func orientExact(a, b, c Point) int {
 	if !finite(a) || !finite(b) || !finite(c) {
 		panic("geo: a computed point has overflowed") // big.Float would compare infinities and give a wrong answer
@@ -69,10 +68,16 @@ const (
 	Inside
 )
 
+// edgesPerCheck is the number of edges between two calls of a stop function. An edge can take 10 µs in orientExact.
+const edgesPerCheck = 1024
+
 // locateInRing locates p relative to a ring by ray casting (the even-odd rule).
-func locateInRing(ring []Point, p Point) Place {
+func locateInRing(ring []Point, p Point, stop func() error) Place {
 	in := false
 	for i := range len(ring) - 1 {
+		if i%edgesPerCheck == 0 && stop() != nil {
+			break
+		}
 		a, b := ring[i], ring[i+1]
 		if a.X < p.X && b.X < p.X || (a.Y > p.Y) == (b.Y > p.Y) && a.Y != p.Y && b.Y != p.Y {
 			continue
@@ -92,9 +97,9 @@ func locateInRing(ring []Point, p Point) Place {
 }
 
 // locateInPolygon returns the location of a point relative to a polygon, which may have holes.
-func locateInPolygon(g *Geometry, p Point) Place {
+func locateInPolygon(g *Geometry, p Point, stop func() error) Place {
 	for i, ring := range g.Rings {
-		where := locateInRing(ring, p)
+		where := locateInRing(ring, p, stop)
 		switch {
 		case where == OnBoundary:
 			return OnBoundary
@@ -196,15 +201,15 @@ func planarDistance(a, b *Geometry, stop func() error) float64 {
 }
 
 func simpleDistance(s, t *Geometry, stop func() error) float64 {
-	if containsFirstPoint(s, t) || containsFirstPoint(t, s) {
+	if containsFirstPoint(s, t, stop) || containsFirstPoint(t, s, stop) {
 		return 0
 	}
 	least := math.Inf(1)
-	s.eachSegment(func(a, b Point) {
+	s.eachSegment(stop, func(a, b Point) {
 		if stop() != nil {
 			return
 		}
-		t.eachSegment(func(c, d Point) {
+		t.eachSegment(stop, func(c, d Point) {
 			if least > 0 {
 				least = min(least, segmentDistance(a, b, c, d))
 			}
@@ -214,8 +219,8 @@ func simpleDistance(s, t *Geometry, stop func() error) float64 {
 }
 
 // containsFirstPoint reports whether polygon s covers the first point of t.
-func containsFirstPoint(s, t *Geometry) bool {
-	return s.Kind == KindPolygon && locateInPolygon(s, t.first()) != Outside
+func containsFirstPoint(s, t *Geometry, stop func() error) bool {
+	return s.Kind == KindPolygon && locateInPolygon(s, t.first(), stop) != Outside
 }
 
 func (g *Geometry) first() Point {
@@ -226,8 +231,8 @@ func (g *Geometry) first() Point {
 }
 
 // eachSegment calls f for the edges of a point, line or polygon; a point is an
-// edge of no length.
-func (g *Geometry) eachSegment(f func(a, b Point)) {
+// edge of no length. It ends early if stop fails.
+func (g *Geometry) eachSegment(stop func() error, f func(a, b Point)) {
 	if g.Kind == KindPoint {
 		for _, p := range g.Points {
 			f(p, p)
@@ -235,8 +240,11 @@ func (g *Geometry) eachSegment(f func(a, b Point)) {
 		return
 	}
 	each := func(line []Point) {
-		for i := 1; i < len(line); i++ {
-			f(line[i-1], line[i])
+		for i := range len(line) - 1 {
+			if i%edgesPerCheck == 0 && stop() != nil {
+				return
+			}
+			f(line[i], line[i+1])
 		}
 	}
 	each(g.Points)

@@ -38,9 +38,12 @@ func Within(g *Geometry) *Region {
 		return nil
 	}
 	r := &Region{Geography: g.Geography, polygon: g}
-	g.eachSimple(func(s *Geometry) { s.eachSegment(func(_, _ Point) { r.edges++ }) })
+	g.eachSimple(func(s *Geometry) { s.eachSegment(never, func(_, _ Point) { r.edges++ }) })
 	return r
 }
+
+// never is the stop function of a Region, whose work coverBudget limits.
+func never() error { return nil }
 
 // cost estimates the work to classify a cell, in coverBudget units.
 func (r *Region) cost() int { return 32 + r.edges }
@@ -124,12 +127,12 @@ func (r *Region) inPolygon(b box) overlap {
 		if touched {
 			return
 		}
-		s.eachSegment(func(p, q Point) { touched = touched || b.reaches(p, q) })
+		s.eachSegment(never, func(p, q Point) { touched = touched || b.reaches(p, q) })
 	})
 	switch {
 	case touched:
 		return partial
-	case r.polygon.Locate(b.lo) == Inside:
+	case r.polygon.Locate(b.lo, never) == Inside:
 		return covered
 	}
 	return disjoint

@@ -74,7 +74,7 @@ func randomRegion(r *rand.Rand) (*Region, func(Point) bool) {
 		p := &star.Rings[0][i]
 		p.X, p.Y = centre.X+p.X*size, centre.Y+p.Y*size
 	}
-	return Within(star), func(p Point) bool { return star.Locate(p) == Inside }
+	return Within(star), func(p Point) bool { return star.Locate(p, never) == Inside }
 }
 
 func checkCover(t *testing.T, region *Region, has func(Point) bool, points []Point, cells cellList, level int) {

@@ -24,6 +24,9 @@ type Merger struct {
 	n     int              // number of groups
 	grown int
 	gids  []uint32
+
+	onGrowth func(bytes int64) error // may be nil
+	reported int64                   // the size after the previous batch, plus the growth reported since
 }
 
 // NewMerger returns a merger of rows with the given number of leading group
@@ -44,6 +47,20 @@ func NewMergerWith(groups int, groupTypes []schema.Type, aggs []plan.AggCall, ne
 	}
 	m.grow()
 	return m
+}
+
+// OnGrowth makes Add call f after each accumulator, with the bytes by which the merger has grown, and stop if f fails.
+// Growth cannot predict the size of states and keys, which thousands of accumulators or grouping sets can each copy.
+func (m *Merger) OnGrowth(f func(bytes int64) error) { m.onGrowth, m.reported = f, m.Bytes() }
+
+// reportSize reports that the merger holds at least size bytes.
+func (m *Merger) reportSize(size int64) error {
+	if m.onGrowth == nil {
+		return nil
+	}
+	grown := max(size-m.reported, 0)
+	m.reported += grown
+	return m.onGrowth(grown)
 }
 
 // Bytes returns the memory that the merger holds.
@@ -99,14 +116,21 @@ func (m *Merger) Add(b *column.Batch) error {
 // mergeStates merges the states of b into the groups in m.gids.
 func (m *Merger) mergeStates(b *column.Batch) error {
 	m.grow()
-	at := len(m.types)
+	at, size := len(m.types), m.table.Bytes()
+	if err := m.reportSize(size); err != nil {
+		return err
+	}
 	for i, acc := range m.accs {
 		n := len(m.specs[i].StateTypes())
 		if err := acc.Merge(m.gids, b.N, b.Cols[at:at+n]); err != nil {
 			return fmt.Errorf("could not merge partial results of %s: %w", m.specs[i].Name, err)
 		}
-		at += n
+		at, size = at+n, size+acc.Bytes()
+		if err := m.reportSize(size); err != nil {
+			return err
+		}
 	}
+	m.reported = size // less than before if an accumulator has spilled
 	return nil
 }
 

@@ -75,6 +75,13 @@ func NewSetsMerger(sets [][]int, groupTypes []schema.Type, aggs []plan.AggCall) 
 	return m
 }
 
+// OnGrowth is like Merger.OnGrowth, for all sets.
+func (m *SetsMerger) OnGrowth(f func(bytes int64) error) {
+	for _, x := range m.mergers {
+		x.OnGrowth(f)
+	}
+}
+
 // Bytes returns the memory that the merger holds.
 func (m *SetsMerger) Bytes() int64 {
 	n := int64(0)

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -57,6 +59,12 @@ func (m *mergeAgg) release() {
 	}
 	m.rt.Mem.Release(m.doneBytes)
 	m.ready, m.done, m.doneBytes, m.doneReturned, m.doneSpill, m.parts, m.rest = false, nil, 0, 0, nil, nil, nil
+}
+
+// reserve accounts for a change in the size of the merged groups.
+func (m *mergeAgg) reserve(grown int64) error {
+	m.held += grown
+	return cmp.Or(m.rt.Mem.Reserve(grown), m.rt.Check())
 }
 
 // drop releases the memory of the merged groups.
@@ -166,6 +174,7 @@ func (m *mergeAgg) merger() partialMerger {
 	n := m.node
 	if n.GroupingSets == nil {
 		x := reduce.NewMergerWith(n.Groups, m.types, n.Aggs, m.rt.newAccumulator)
+		x.OnGrowth(m.reserve)
 		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
 			finish: func() (*column.Batch, error) { return x.Finish(m.rt.aggLimits()) }}
 		if n.Groups > 0 {
@@ -174,6 +183,7 @@ func (m *mergeAgg) merger() partialMerger {
 		return p
 	}
 	x := reduce.NewSetsMerger(n.GroupingSets, m.types[:n.Groups], n.Aggs)
+	x.OnGrowth(m.reserve)
 	return partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
 		finish: func() (*column.Batch, error) { return x.Finish(n.NumberSets, m.rt.aggLimits()) }}
 }

@@ -45,9 +45,7 @@ func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 	if err := merger.add(b); err != nil {
 		return err
 	}
-	grown := merger.bytes() - m.held
-	m.held += grown
-	return m.rt.Mem.Reserve(grown)
+	return m.reserve(merger.bytes() - m.held)
 }
 
 // bufferFinalized buffers a batch of finalized groups, spilling under memory pressure.

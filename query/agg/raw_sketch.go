@@ -308,8 +308,11 @@ func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded boo
 		}
 		if !encoded {
 			(*s).Add(v, i)
-		} else if err := (*s).Merge(v.Bytes(i)); err != nil {
-			return err
+		} else {
+			v.AbortIfCanceled() // a merge takes time in proportion to the state, and v can hold the elements of arrays
+			if err := (*s).Merge(v.Bytes(i)); err != nil {
+				return err
+			}
 		}
 		if a.bytes += (*s).Bytes(); a.bytes > most {
 			return errTooLarge

@@ -103,6 +103,9 @@ func LoadZone(name string) (*time.Location, error) {
 	if name == "" {
 		return time.UTC, nil
 	}
+	if len(name) > maxZoneBytes {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "time zone name is longer than %d bytes", maxZoneBytes)
+	}
 	if l, ok := zones.Load(name); ok {
 		return l.(*time.Location), nil
 	}

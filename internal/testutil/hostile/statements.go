@@ -216,6 +216,11 @@ var ExecutionShapes = []Shape{
 	sized("long time format", 25_000_000, "SET dialect = pinot; SELECT dateTimeConvert(n, repeat('|', #), '1:DAYS:EPOCH', '1:DAYS') FROM numbers"),
 	sized("empty groups", 10_000_000, "SET dialect = pinot; SELECT regexpReplace(repeat('a', 1000), '(b)?', repeat('$1', #))"),
 	sized("repeated privilege", 4_000_000, "SELECT has_any_column_privilege('numbers', repeat('update,', #) || 'update')"),
+	sized("array of sketches", 500_000, "SET dialect = pinot; SELECT percentileRawTDigestMV(array_fill(hexToBytes("+
+		"'000000013ff00000000000003ff000000000000040c3880000000000000000013ff00000000000003ff0000000000000'), ARRAY[#]), 50) FROM numbers"),
+	sized("padded zone", 12_000_000, "SELECT count(time_bucket(n * interval '1 s', now(), repeat(' ', #) || 'utc')) FROM numbers"),
+	sized("padded bits", 10_000_000, "SELECT cardinality(array_fill(1, ARRAY[1000])::bit(#)[])"),
+	sized("states in a cube", 1_000_000, "SELECT string_agg(repeat('x', #) || n, '') FROM numbers WHERE n < 5 GROUP BY CUBE ("+each(12, "n + #", ",")+")"),
 	sized("folded ranges", 4000, "SELECT text_match('a', '/(?i)' || repeat('[B-' || chr(125000) || ']', #) || '/')"),
 	sized("wide squares", 131_000, "SELECT var_pop(9e#) FROM numbers"),
 	sized("wide squares in a window", 131_000, "SELECT var_pop(9e#) OVER () IS NULL FROM numbers"),

@@ -129,7 +129,7 @@ func (c *castArgs) each(f func(i int) error) error {
 			return err
 		}
 		converted++
-		if err := c.checkProgress(converted); err != nil {
+		if err := c.checkProgress(&row, converted); err != nil {
 			return err
 		}
 	}
@@ -138,10 +138,13 @@ func (c *castArgs) each(f func(i int) error) error {
 
 // checkProgress is called after each row. The elements of arrays can be far more than a batch, and a short text can take
 // long to convert or expand a hundredfold.
-func (c *castArgs) checkProgress(converted int) error {
+func (c *castArgs) checkProgress(row *fn.Call, converted int) error {
 	const checkRows = 64
-	if growth := len(c.out.Data) - len(c.v.Data); c.to.ID == schema.TypeJSONB && growth > fn.WideBytes {
-		return c.ctx.CheckMemory(2 * int64(growth))
+	// The output has no account if the cast is part of planning.
+	if growth := len(c.out.Data) - len(c.v.Data); growth > fn.WideBytes && (c.elements || c.to.ID == schema.TypeJSONB) {
+		if err := row.Reserve(2*growth - int(row.Reserved())); err != nil {
+			return err
+		}
 	}
 	if c.out.Wide() || c.to.ID == schema.TypeJSONPath || converted%checkRows == 0 {
 		return c.ctx.Canceled()
@@ -149,9 +152,9 @@ func (c *castArgs) checkProgress(converted int) error {
 	return nil
 }
 
-// padding returns the length to which results are blank-padded.
+// padding returns the length to which results are padded with blanks or zeros.
 func (c *castArgs) padding() int {
-	if c.to.ID == schema.TypeChar {
+	if c.to.ID == schema.TypeChar || c.to.ID == schema.TypeBit {
 		return int(c.to.Length)
 	}
 	return 0

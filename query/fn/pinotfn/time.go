@@ -546,6 +546,7 @@ func registerElementwise(r *fn.Registry, name, single string, k int) {
 			e, ok := c.Memo.(*elementCall)
 			if !ok {
 				e = &elementCall{views: make([]column.Vector, len(c.Args)), args: make([]*column.Vector, len(c.Args))}
+				e.out.ChargeTo(c.Ctx.Account())
 				c.Memo = e
 			}
 			return e.row(c, i, o.Func, at)

@@ -209,6 +209,7 @@ func TestExpansionsAreLimited(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})
 	list := strings.Repeat("n+n,", 100_000) + "n"
 	shared, names := sharedColumns(500, 300_000)
+	keys, nestedGroups := numbered(500, "#::int8"), "repeat('(', 400) || '.*' || repeat(')', 400)"
 	for _, c := range []struct{ setup, text, copied, want string }{
 		{text: "SELECT 1 FROM numbers GROUP BY ROLLUP (n" + strings.Repeat(",n", 5000) + ")", want: sqlerr.OutOfMemory},
 		{text: "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT " + list + "'", want: sqlerr.OutOfMemory},
@@ -242,6 +243,9 @@ func TestExpansionsAreLimited(t *testing.T) {
 			text: "SELECT toDateTimeMV(generateLongArray(1, 200000, 1), '''" + strings.Repeat("x", 900) + "''')"},
 		{text: "SELECT string_agg(repeat('x', 100000) || n, '') FROM numbers WHERE n < 5 GROUP BY CUBE (" + numbered(10, "n + #") + ")",
 			want: sqlerr.OutOfMemory},
+		{text: "SELECT n, " + keys + " FROM generate_series(1, 30000) n GROUP BY GROUPING SETS ((n), (" + keys + "))", want: sqlerr.OutOfMemory},
+		{text: "SELECT regexp_match('" + list[:300_000] + "', " + nestedGroups + ")", want: sqlerr.OutOfMemory},
+		{text: "SELECT count(*) FROM ROWS FROM (regexp_match(repeat('a', 300000), " + nestedGroups + "), abs(1))", want: sqlerr.OutOfMemory},
 		{text: "SELECT concat(VARIADIC string_to_array(repeat('a', 200000), NULL))", want: sqlerr.OutOfMemory},
 		{text: "SELECT percentile_disc(array_fill(0.5::float8, ARRAY[200])) WITHIN GROUP (ORDER BY repeat('x', 1000000))", want: sqlerr.OutOfMemory},
 		{text: "SELECT json_strip_nulls(concat('[', repeat('1,', 500000), '1]')::json)", want: sqlerr.OutOfMemory},

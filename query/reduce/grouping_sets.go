@@ -105,8 +105,8 @@ func (m *SetsMerger) Growth(rows int) int64 {
 // ResultBytes estimates the bytes that Finish allocates, including the concatenation of all sets.
 func (m *SetsMerger) ResultBytes() int64 {
 	n := int64(0)
-	for _, x := range m.mergers {
-		n += 2 * x.ResultBytes()
+	for i, x := range m.mergers {
+		n += 2 * (x.ResultBytes() + NullKeyBytes(m.types, m.sets[i], x.n))
 		n += column.MemoryBytes(x.table.Rows())
 	}
 	return n
@@ -166,6 +166,17 @@ func SetRows(b *column.Batch, types []schema.Type, set []int) *column.Batch {
 	}
 	out.Cols = append(out.Cols, b.Cols[len(set):]...)
 	return out
+}
+
+// NullKeyBytes returns the size of the columns that SetRows adds to the given number of rows.
+func NullKeyBytes(types []schema.Type, set []int, rows int) (n int64) {
+	for _, t := range types {
+		n += kernel.ValueBytes(t)
+	}
+	for _, k := range set {
+		n -= kernel.ValueBytes(types[k])
+	}
+	return n * int64(rows)
 }
 
 func setColumn(b *column.Batch, k int, t schema.Type, set []int) *column.Vector {

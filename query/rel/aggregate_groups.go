@@ -82,7 +82,7 @@ func (g *grouping) growth(rows int) int64 {
 
 // resultBytes estimates what finish allocates.
 func (g *grouping) resultBytes() int64 {
-	n := int64(0)
+	n := 2 * reduce.NullKeyBytes(g.a.keyTypes(), g.set, g.n) // the concatenation of the sets copies them
 	for i, a := range g.accs {
 		t := g.a.calls[i].spec.ResultType()
 		n += kernel.ValueBytes(t) * int64(g.n)

@@ -87,6 +87,7 @@ func evalOne(ctx *fn.Context, f *fn.Func, vals []column.Value) (column.Value, er
 		args[i] = ctx.NewConst(v, 1)
 	}
 	out := &column.Vector{}
+	out.ChargeTo(ctx.Account())
 	if err := f.Eval(ctx, args, 1, nil, out); err != nil {
 		return column.Value{}, err
 	}

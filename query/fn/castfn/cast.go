@@ -114,6 +114,11 @@ func (c *castArgs) each(f func(i int) error) error {
 	row := fn.Call{Ctx: c.ctx, Args: []*column.Vector{c.v}, Out: c.out}
 	defer row.Release()
 	large := fn.SizeCheckInterval(row.Args) > 0 || c.padding() > fn.SmallBytes
+	if c.elements { // fail early if the padding alone does not fit
+		if err := c.ctx.CheckMemory(int64(fn.MulSize(c.v.N-c.v.Nulls.Count(), c.padding()))); err != nil {
+			return err
+		}
+	}
 	converted := 0
 	for i := range c.v.N {
 		if !c.live(i) {

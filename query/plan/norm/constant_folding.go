@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -68,7 +69,8 @@ func (ev *evaluator) value(e plan.Expr) (column.Value, error) {
 	return column.Value{}, ErrNotConstant
 }
 
-func (ev *evaluator) call(e *plan.Call) (column.Value, error) {
+func (ev *evaluator) call(e *plan.Call) (_ column.Value, err error) {
+	defer sqlerr.RecoverAbort(&err)
 	if !ev.foldable(e.Fn) {
 		return column.Value{}, ErrNotConstant
 	}
@@ -95,14 +97,14 @@ func (ev *evaluator) call(e *plan.Call) (column.Value, error) {
 	if err := ev.ctx.Canceled(); err != nil {
 		return column.Value{}, err
 	}
-	out := column.New(e.Typ, 1)
+	out := column.NewCharged(memory, e.Typ, 1)
 	if err := e.Fn.Eval(ev.ctx, args, 1, nil, out); err != nil {
 		return column.Value{}, err
 	}
 	if out.MemoryBytes() > maxFolded {
 		return column.Value{}, ErrNotConstant
 	}
-	v := out.Value(0)
+	v := out.Detached().Value(0) // a cached plan outlives the statement
 	v.Type = e.Typ
 	return v, nil
 }

@@ -144,6 +144,10 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 			strings.ReplaceAll(numbered(5000, "i < ANY ('{#}')"), ",", " AND"),
 		"nested zone casts": "SET TimeZone = 'Europe/Paris'; SELECT count(*) FROM numbers WHERE " + strings.Repeat("CASE WHEN (", 17) + "current_date + n::int" +
 			strings.Repeat(")::timestamptz = (SELECT now() FROM numbers LIMIT 1) THEN current_date + n::int END", 17) + " IS NULL",
+		"wide state":  "SELECT sum(DISTINCT CASE WHEN i = 1 THEN 9e131000 + 1e-16383 ELSE i END) > 0 FROM generate_series(1, 100000) i",
+		"constructor": "SELECT count(ARRAY[" + numbered(30_000, "b") + "]) FROM (SELECT i > 5 b FROM generate_series(1, 100000) i OFFSET 0) s",
+		"sketch elements": pinot + "SELECT percentileRawTDigestMV(array_fill(hexToBytes(" +
+			"'000000013ff00000000000003ff000000000000040c3880000000000000000013ff00000000000003ff0000000000000'), ARRAY[100000]), 50)",
 		"sort keys in a stage": "SET exchange = on; SELECT n FROM numbers ORDER BY " + numbered(20_000, "n || '#'"),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,7 +10,6 @@ package agg
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -47,8 +46,12 @@ func (l Limits) check() error {
 	return l.Check()
 }
 
-// slowStep is the number of slow rows between two checks.
-const slowStep = 32
+// These are the numbers of rows between two checks.
+const (
+	slowStep    = 32      // see hasSlowRows
+	decimalStep = 1 << 10 // one wide value in the past makes each addition to the state slow
+	fastStep    = 1 << 16
+)
 
 // hasSlowRows reports whether one row of v can take milliseconds. That is the time to square a wide numeric, or to
 // compare even a short structured value with a large one in the state.
@@ -56,20 +59,47 @@ func hasSlowRows(v *column.Vector) bool {
 	return v.Wide() || kernel.IsStructured(schema.Type{ID: v.Type.ID})
 }
 
+// rowsPerCheck returns the number of rows of vectors that an accumulator may take at a time.
+func rowsPerCheck(vectors []*column.Vector) int {
+	step := min(fn.WideBytes/max(fn.ConstantBytes(vectors), 1), fastStep) // a constant is read, or even copied, for each row
+	for _, v := range vectors {
+		if hasSlowRows(v) {
+			step = min(step, slowStep)
+		} else if v.Kind() == schema.KindDecimal {
+			step = min(step, decimalStep)
+		}
+	}
+	return max(step, 1)
+}
+
 // Update is like acc.Update, but stops within a slow batch if check returns an error.
 func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, check func() error) error {
-	step := max(fn.WideBytes/max(fn.ConstantBytes(args), 1), 1) // a constant is read, or even copied, for each row
-	if slices.ContainsFunc(args, hasSlowRows) {
-		step = min(step, slowStep)
-	} else if n < step {
-		return acc.Update(groups, n, args)
+	if step := rowsPerCheck(args); n >= step || step <= slowStep {
+		return inSlices(acc.Update, groups, n, args, step, check)
 	}
+	return acc.Update(groups, n, args)
+}
+
+// Merge is like acc.Merge, but stops within a slow batch if check returns an error.
+func Merge(acc accum.Accumulator, groups []uint32, n int, states []*column.Vector, check func() error) error {
+	bytes := 0
+	for _, v := range states {
+		bytes += v.DataBytes()
+	}
+	if step := min(rowsPerCheck(states), 1+n*fn.WideBytes/max(bytes, 1)); n > step {
+		return inSlices(acc.Merge, groups, n, states, step, check)
+	}
+	return acc.Merge(groups, n, states)
+}
+
+// inSlices passes step rows at a time to fold, and calls check after each slice.
+func inSlices(fold func([]uint32, int, []*column.Vector) error, groups []uint32, n int, vectors []*column.Vector, step int, check func() error) error {
 	for from := 0; from < n; from += step {
-		rows, ids := (&column.Batch{N: n, Cols: args}).Slice(from, min(from+step, n)), groups
+		rows, ids := (&column.Batch{N: n, Cols: vectors}).Slice(from, min(from+step, n)), groups
 		if groups != nil {
 			ids = groups[from : from+rows.N]
 		}
-		if err := cmp.Or(acc.Update(ids, rows.N, rows.Cols), check()); err != nil {
+		if err := cmp.Or(fold(ids, rows.N, rows.Cols), check()); err != nil {
 			return err
 		}
 	}

@@ -439,7 +439,7 @@ func (a *distinct) final(from, to int, dst *column.Vector, limits Limits) error 
 	if a.spec.OrderSensitive() {
 		vals = sorted(vals, groups)
 	}
-	if err := acc.Update(groups, len(words), vals); err != nil {
+	if err := Update(acc, groups, len(words), vals, limits.check); err != nil {
 		return err
 	}
 	return inner.Final(acc, 0, to-from, dst, limits)

@@ -259,7 +259,14 @@ func (x *array) eval(fr *frame) (*column.Vector, error) {
 	}
 	x.out.ChargeTo(fr.ctx.Account())
 	x.out.Reset(x.typ)
+	const elementsPerCheck = 1 << 16
+	rowsPerCheck := 1 + elementsPerCheck/(1+len(x.vecs))
 	for i := range fr.n {
+		if i%rowsPerCheck == rowsPerCheck-1 {
+			if err := fr.ctx.Canceled(); err != nil {
+				return nil, err
+			}
+		}
 		for _, v := range x.vecs {
 			if fr.sel == nil || fr.sel.Get(i) {
 				x.out.Elems.AppendFrom(v, i)

@@ -147,7 +147,7 @@ func (g *grouping) update(i int, in aggInput, n int) error {
 		for k, v := range in.vecs {
 			in.vecs[k] = v.Flatten()
 		}
-		return g.accs[i].Merge(ids, n, in.vecs)
+		return agg.Merge(g.accs[i], ids, n, in.vecs, g.a.rt.Check)
 	}
 	return agg.Update(g.accs[i], ids, n, in.vecs, g.a.rt.Check)
 }

@@ -166,7 +166,7 @@ func (rt *queryRuntime) aggregateRows(spec *agg.Spec, rows operator, n int, dst 
 		for _, id := range b.Cols[0].Int64s[:b.N] {
 			groups = append(groups, uint32(id))
 		}
-		if err := acc.Update(groups, b.N, b.Cols[1:1+len(spec.Args)]); err != nil {
+		if err := agg.Update(acc, groups, b.N, b.Cols[1:1+len(spec.Args)], rt.Check); err != nil {
 			return err
 		}
 		grown := acc.Bytes() - held

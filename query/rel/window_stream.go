@@ -282,7 +282,7 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 		case streamedRunning:
 			v, err = c.running(peers, w.rt.aggLimits())
 		default:
-			err = c.fold(from, to)
+			err = c.fold(from, to, w.rt.Check)
 		}
 		if err != nil {
 			return err

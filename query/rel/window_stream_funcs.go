@@ -47,7 +47,7 @@ func (c *streamedCall) running(peers []uint32, limits agg.Limits) (*column.Vecto
 		if c.node.Frame.Mode != window.RowsMode {
 			next = peers[i]
 		}
-		if err := c.fold(int(from), int(next)); err != nil {
+		if err := c.fold(int(from), int(next), limits.Check); err != nil {
 			return nil, err
 		}
 		if err := c.node.Agg.Spec.Final(c.acc, 0, 1, out, limits); err != nil {
@@ -61,7 +61,7 @@ func (c *streamedCall) running(peers []uint32, limits agg.Limits) (*column.Vecto
 }
 
 // fold updates the accumulator with the rows in [from, to) that satisfy FILTER.
-func (c *streamedCall) fold(from, to int) error {
+func (c *streamedCall) fold(from, to int, check func() error) error {
 	args, n := make([]*column.Vector, len(c.in)), to-from
 	for i, v := range c.in {
 		args[i] = v.Slice(from, to)
@@ -79,5 +79,5 @@ func (c *streamedCall) fold(from, to int) error {
 			kernel.Gather(v, rows, args[i])
 		}
 	}
-	return c.acc.Update(nil, n, args)
+	return agg.Update(c.acc, nil, n, args, check)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
@@ -86,5 +87,5 @@ func (c *windowCall) accumulate(w *windows, acc accum.Accumulator, in *column.Ba
 			kernel.Gather(v, rows, args[i])
 		}
 	}
-	return acc.Update(groups, n, args)
+	return agg.Update(acc, groups, n, args, w.rt.Check)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // blockRows is the fanout of the segment tree.
@@ -38,7 +39,7 @@ func (fa *frameAggregator) segmentTree() error {
 		}
 		for k, states := range levels {
 			if s := &parts[k+1]; len(s.rows) > 0 {
-				if err := acc.Merge(s.groups, len(s.rows), s.take(states)); err != nil {
+				if err := fa.merge(acc, s.groups, s.take(states)); err != nil {
 					return err
 				}
 			}
@@ -51,6 +52,11 @@ func (fa *frameAggregator) segmentTree() error {
 		}
 	}
 	return nil
+}
+
+// merge merges states into acc. One state can hold all values of the partition.
+func (fa *frameAggregator) merge(acc accum.Accumulator, groups []uint32, states []*column.Vector) error {
+	return agg.Merge(acc, groups, len(groups), states, func() error { return fa.checkLimits(acc) })
 }
 
 // cover adds the tree nodes that exactly cover [lo, hi) to parts, which has one entry per level.
@@ -91,7 +97,7 @@ func (fa *frameAggregator) appendNodes(level, children *column.Batch, areStates 
 	}
 	acc := fa.Agg.New()
 	if acc.Grow(blocks); areStates {
-		err = acc.Merge(groups, children.N, children.Cols)
+		err = fa.merge(acc, groups, children.Cols)
 	} else {
 		err = agg.Update(acc, groups, children.N, children.Cols, fa.limits.Check)
 	}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // rowset builds the rows of a virtual relation. The columns named in newRowset get a value for each
@@ -35,6 +37,10 @@ func newRowset(def *relationDef, names ...string) *rowset {
 	return r
 }
 
+// rowsPerCheck is the number of rows after which Add checks the limits of an interruptible build. A relation such as
+// column_privileges has a row for each combination of several kinds of objects.
+const rowsPerCheck = 1 << 14
+
 // Add appends a row: a value for each of the named columns.
 func (r *rowset) Add(vals ...any) {
 	for i, v := range r.vary {
@@ -42,7 +48,21 @@ func (r *rowset) Add(vals ...any) {
 			v.Append(valueOf(v.Type, vals[i]))
 		}
 	}
-	r.batch.N++
+	if r.batch.N++; r.batch.N%rowsPerCheck == 0 {
+		r.checkLimits()
+	}
+}
+
+func (r *rowset) checkLimits() {
+	bytes := int64(0)
+	for _, v := range r.vary {
+		if v != nil {
+			bytes += 2 * v.MemoryBytes() // a vector is copied as it grows
+		}
+	}
+	if err := plan.Current().CheckMemory(bytes); err != nil {
+		sqlerr.Abort(err)
+	}
 }
 
 // Len returns the number of rows added.

@@ -1,6 +1,13 @@
 package catalog
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
 
 func TestDefinitionsHaveDistinctOIDs(t *testing.T) {
 	seen := map[uint32]bool{}
@@ -23,5 +30,18 @@ func TestRowsetFillsRemainingColumns(t *testing.T) {
 	}
 	if !c[2].IsNull(1) || c[3].Value(1).I != 1 || !c[4].IsNull(1) {
 		t.Errorf("constant columns: %+v, %+v, %+v", c[2], c[3], c[4])
+	}
+}
+
+func TestRowsetObservesMemoryLimit(t *testing.T) {
+	r := newRowset(parseDef("system t 1 v id:int8 unset:text", nil), "id")
+	err := plan.Interruptible(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)}, func() error {
+		for i := range 1 << 20 {
+			r.Add(i)
+		}
+		return nil
+	})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v after %d rows", err, r.Len())
 	}
 }

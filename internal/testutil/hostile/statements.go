@@ -226,6 +226,8 @@ var ExecutionShapes = []Shape{
 	sized("wide state of a distinct sum", 300_000,
 		"SELECT sum(DISTINCT CASE WHEN n = 1 THEN 9e131000 + 1e-16383 ELSE n END) > 0 FROM generate_series(1, #) n"),
 	repeated("long array constructor", 60_000, "SELECT count(ARRAY[%s]) FROM (SELECT n > 5 b FROM numbers OFFSET 0) t", "b", ","),
+	repeated("many ranges", 20_000, "SELECT count(*) FROM numbers WHERE %s", "(n < #0 OR n > #5)", " AND "),
+	repeated("folded comparisons", 20_000, "SELECT greatest('a'::char(10000000), %s)", "'#'", ","),
 	sized("folded ranges", 4000, "SELECT text_match('a', '/(?i)' || repeat('[B-' || chr(125000) || ']', #) || '/')"),
 	sized("wide squares", 131_000, "SELECT var_pop(9e#) FROM numbers"),
 	sized("wide squares in a window", 131_000, "SELECT var_pop(9e#) OVER () IS NULL FROM numbers"),

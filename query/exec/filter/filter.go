@@ -32,6 +32,7 @@ type Run struct {
 	part    column.Bitmap // rows of chunk on which to evaluate the predicate; nil means all
 	hit     column.Bitmap // matching rows of the current chunk
 	read    int64         // number of column values read so far, reported by Entries
+	applied int           // number of calls of apply
 }
 
 // NewRun returns the filter state for a worker.
@@ -61,12 +62,23 @@ func (r *Run) bitmap() column.Bitmap {
 
 func (r *Run) put(b column.Bitmap) { r.scratch = append(r.scratch, b) }
 
+// apply applies a part of a conjunction or disjunction. A filter can have thousands, which each read the block.
+func (r *Run) apply(part filterNode, b scan.Block, sel column.Bitmap) error {
+	const partsPerCheck = 32
+	if r.applied++; r.applied%partsPerCheck == 0 {
+		if err := r.r.Ctx.Canceled(); err != nil {
+			return err
+		}
+	}
+	return part.apply(r, b, sel)
+}
+
 // andNode applies its parts one after the other.
 type andNode struct{ parts []filterNode }
 
 func (x *andNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	for _, p := range x.parts {
-		if err := p.apply(run, b, sel); err != nil {
+		if err := run.apply(p, b, sel); err != nil {
 			return err
 		}
 		if !sel.Any() {
@@ -98,7 +110,7 @@ func (x *orNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	clear(sel)
 	for _, p := range x.parts {
 		copy(hit, left)
-		if err := p.apply(run, b, hit[:len(sel)]); err != nil {
+		if err := run.apply(p, b, hit[:len(sel)]); err != nil {
 			return err
 		}
 		kernel.Or(sel, hit[:len(sel)])

@@ -97,7 +97,8 @@ func (ev *evaluator) call(e *plan.Call) (_ column.Value, err error) {
 	if err := ev.ctx.Canceled(); err != nil {
 		return column.Value{}, err
 	}
-	out := column.NewCharged(memory, e.Typ, 1)
+	// Kernels learn of a cancellation from the accounts of their vectors.
+	args, out := (&column.Batch{N: 1, Cols: args}).Attached(memory).Cols, column.NewCharged(memory, e.Typ, 1)
 	if err := e.Fn.Eval(ev.ctx, args, 1, nil, out); err != nil {
 		return column.Value{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -37,6 +38,10 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	switch {
 	case v.Type.List:
 		if v.Type.Elem().IsText() { // quote the elements as PostgreSQL does, because schema tools compare the text
+			// The stored text omits the padding of character(n), which can be megabytes.
+			if v, err = textio.ParseText(&t.Literals, []byte(text), pgtype.Unmodified(f.Type)); err != nil {
+				return err
+			}
 			text = textio.FormatValue(&fn.Context{}, v)
 		}
 		f.Computed = sqlquote.Literal(text) + "::" + f.Type.String()

@@ -60,6 +60,10 @@ func TestDefaultsAreSpelledAsInPostgreSQL(t *testing.T) {
 	testengine.RunScript(t, `
 		create table t (a timestamp default current_timestamp, b time default localtime(3), c text[] default '{"a", "b c",null}', d date default now())
 		select column_default from information_schema.columns where table_name = 't' order by ordinal_position => CURRENT_TIMESTAMP LOCALTIME(3) '{a,"b c",NULL}'::text[] now()
+		create table padded (n int, c char(3)[] default '{"a"}')
+		select column_default from information_schema.columns where table_name = 'padded' and column_name = 'c' => '{a}'::character(3)[]
+		insert into padded values (1)
+		select octet_length(c[1]) from padded => 3
 	`)
 }
 

@@ -165,7 +165,7 @@ var universal = []string{
 // the whole system.
 var exempt = []string{
 	"cmd/", "bench", "test/clustertest", "test/simulation", "test/deploytest", "deploy/sbom", "internal/importrules",
-	"test/modeltest", "test/formats", "docs/", "examples/",
+	"test/modeltest", "test/formats", "test/slowtests", "docs/", "examples/",
 }
 
 // forbidden lists exceptions to the tree patterns in rules.

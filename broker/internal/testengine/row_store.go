@@ -62,7 +62,7 @@ func (s *rowStore) Stage(_ context.Context, t *schema.Table, rows *column.Batch,
 		if err != nil {
 			return nil, err
 		}
-		if err := seg.Append(rows.Slice(i, i+1)); err != nil {
+		if err := seg.Append(rows.Slice(i, i+1).CloneFlat()); err != nil {
 			return nil, err
 		}
 		if err := seg.Commit(mutable.Commit{}); err != nil {

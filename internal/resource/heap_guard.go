@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -66,6 +67,9 @@ func (g *heapGuard) check(heap heapState) {
 		return
 	}
 	g.canceledAt = size
+	if !slices.ContainsFunc(busiest.statements, func(a *Account) bool { return a.evicted.Load() == nil }) {
+		return
+	}
 	for _, a := range busiest.statements {
 		a.Evict(heapFullError())
 	}
@@ -98,13 +102,14 @@ type userLoad struct {
 }
 
 // busiestUser returns the user whose running statements are most active, or else oldest. It returns no
-// statements if no user has reached minSuspectTime.
+// statements if no user has reached minSuspectTime. Canceled statements count until they are overdue, because they
+// allocate until their next check, and the guard must not blame another user for that.
 func (p *Pool) busiestUser() (user string, busiest userLoad) {
 	now := uptime()
 	for _, u := range p.users() {
 		var l userLoad
 		u.each(func(a *Account) {
-			if a.user != "" && a.done != nil && a.evicted.Load() == nil { // only a statement's account has done
+			if a.user != "" && a.done != nil && !a.overdue() { // only a statement's account has done
 				l = userLoad{append(l.statements, a), l.activity + bits.OnesCount64(a.activity), l.age + now - a.opened}
 			}
 		})

@@ -12,8 +12,10 @@ func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 	pool := NewPool(1 << 20)
 	var canceled []string
 	var computing []*Account
+	accounts := map[string][]*Account{}
 	open := func(user string, done <-chan struct{}, age time.Duration) {
 		a := pool.OpenFor(user, done, 0, func(error) { canceled = append(canceled, user) })
+		accounts[user] = append(accounts[user], a)
 		if a.opened -= age; user != "waiting" {
 			computing = append(computing, a)
 		}
@@ -36,17 +38,22 @@ func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 	}
 	for i, step := range []struct {
 		live, objects uint64
+		ended         string // the user whose canceled statements end before the step
 		want          []string
 	}{
-		{900, 1000, nil}, // the collector can free enough
-		{940, 960, []string{"many", "many"}},
-		{945, 990, nil}, // no growth
-		{945, 1010, []string{"long"}},
-		{800, 800, nil},
-		{990, 990, nil}, // a waiting user is spared up to the limit
-		{1050, 1050, []string{"waiting"}},
-		{1100, 1100, nil}, // no suspect is left
+		{900, 1000, "", nil}, // the collector can free enough
+		{940, 960, "", []string{"many", "many"}},
+		{960, 980, "", nil},     // the canceled statements are still the busiest
+		{965, 990, "many", nil}, // no growth
+		{965, 1010, "", []string{"long"}},
+		{800, 800, "long", nil},
+		{990, 990, "", nil}, // a waiting user is spared up to the limit
+		{1050, 1050, "", []string{"waiting"}},
+		{1100, 1100, "waiting", nil}, // no suspect is left
 	} {
+		for _, a := range accounts[step.ended] {
+			a.Close()
+		}
 		canceled = nil
 		if guard.check(heapState{limit: 1000, live: step.live, objects: step.objects}); !slices.Equal(canceled, step.want) {
 			t.Errorf("step %d canceled %v, want %v", i, canceled, step.want)

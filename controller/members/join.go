@@ -30,7 +30,7 @@ func (v *Voters) RunJoinLoop() {
 		if v.Cluster.Node.Leader() != "" && !v.Cluster.Node.Waiting() {
 			v.leaderless.Store(nil)
 			lastLeader, warned = time.Now(), ""
-		} else if others := v.others(); len(others) > 0 || len(v.Peers) == 1 { // a sole peer has nobody to ask
+		} else if others := v.others(); len(others) > 0 || v.isAlone(time.Since(lastLeader)) {
 			why := v.requestJoin(others)
 			v.leaderless.Store(&why)
 			if why != "" && why != warned && time.Since(lastLeader) > electionGrace {
@@ -42,6 +42,12 @@ func (v *Voters) RunJoinLoop() {
 			return
 		}
 	}
+}
+
+// isAlone reports whether this controller is its only peer, and no leader has contacted it for a while. The
+// cluster may have grown since Peers was set, so a controller that has lost its disk must not bootstrap at once.
+func (v *Voters) isAlone(waited time.Duration) bool {
+	return len(v.Peers) == 1 && v.Cluster.Node.Leader() == "" && waited > electionGrace
 }
 
 // others returns the gRPC addresses of the other controllers, as far as they are

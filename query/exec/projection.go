@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -144,6 +145,9 @@ func (s *rowSink) Consume(c *scan.Chunk) error {
 // reserve reserves memory for a copy of v.
 func (s *rowSink) reserve(v *column.Vector) error {
 	n := 2 * v.MemoryBytes() // the source vector and its copy
+	if v.Const {
+		n += int64(v.N) * (kernel.ValueBytes(v.Type) + int64(fn.ResultBytes(v)))
+	}
 	if n < pool.MinReserve {
 		return nil
 	}

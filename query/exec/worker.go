@@ -45,8 +45,8 @@ type worker struct {
 	// joined counts join output rows since the last yield point.
 	joined int
 	// step is the number of rows per Consume call. It shrinks when computed strings are large.
-	step     int
-	computes bool
+	step, maxStep int
+	computes      bool
 	// cpu is the worker's handle in the CPU scheduler.
 	cpu resource.Worker
 }
@@ -58,7 +58,8 @@ func newWorker(q *query) (*worker, error) {
 	w.run = filter.NewRun(q.Task)
 	w.docs = q.Buf.Uint32s(2 * scan.ChunkRows)[:0]
 	w.sel = q.Buf.Bitmap(segment.BlockRows)
-	w.step, w.computes = scan.ChunkRows, w.reader.ComputesVariableWidth()
+	w.maxStep = maxStep(q)
+	w.step, w.computes = w.maxStep, w.reader.ComputesVariableWidth()
 	if w.computes {
 		w.step = firstStep
 	}
@@ -358,13 +359,23 @@ const (
 	stepBytes = 4 << 20
 )
 
+// maxStep returns the number of rows per Consume call at which the fixed-width parts of the query's values stay
+// near stepBytes. Each of thousands of columns can be too small to be charged.
+func maxStep(q *query) int {
+	width := int64(1)
+	for _, e := range q.Exprs {
+		width += kernel.ValueBytes(e.Expr.Type())
+	}
+	return int(min(max(2*stepBytes/width, firstStep), scan.ChunkRows))
+}
+
 // adapt adjusts the number of rows per Consume call, given the size of the strings computed for the
 // last n rows. If they were large, it also checks for cancellation and updates the memory
 // accounting.
 func (w *worker) adapt(n int) error {
 	width := w.reader.VariableBytes()
 	if width < stepBytes/2 {
-		w.step = min(max(w.step, 2*n), scan.ChunkRows)
+		w.step = min(max(w.step, 2*n), w.maxStep)
 	} else if width > stepBytes {
 		w.step = max(int(int64(n)*stepBytes/int64(width)), 1)
 	}

@@ -57,10 +57,15 @@ func (r *rowset) checkLimits() {
 	bytes := int64(0)
 	for _, v := range r.vary {
 		if v != nil {
-			bytes += 2 * v.MemoryBytes() // a vector is copied as it grows
+			bytes += v.MemoryBytes()
 		}
 	}
-	if err := plan.Current().CheckMemory(bytes); err != nil {
+	// Statements share the rows, so the pool limits them, and not the memory_limit of the statement that builds them.
+	ctx := plan.Current()
+	if pool := ctx.Account().Pool(); pool != nil && bytes > pool.Size()/3 {
+		sqlerr.Abort(sqlerr.New(sqlerr.OutOfMemory, "out of memory: %s.%s has too many rows", r.def.Schema, r.def.Name))
+	}
+	if err := ctx.Canceled(); err != nil {
 		sqlerr.Abort(err)
 	}
 }

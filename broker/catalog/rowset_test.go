@@ -33,15 +33,18 @@ func TestRowsetFillsRemainingColumns(t *testing.T) {
 	}
 }
 
+// The pool limits a catalog relation. The limit of the statement that happens to build it does not.
 func TestRowsetObservesMemoryLimit(t *testing.T) {
 	r := newRowset(parseDef("system t 1 v id:int8 unset:text", nil), "id")
-	err := plan.Interruptible(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)}, func() error {
+	memory := resource.NewPool(4<<20).Open(nil, 1<<10, nil)
+	defer memory.Close()
+	err := plan.Interruptible(&fn.Context{Context: t.Context(), Memory: memory}, func() error {
 		for i := range 1 << 20 {
 			r.Add(i)
 		}
 		return nil
 	})
-	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if sqlerr.Code(err) != sqlerr.OutOfMemory || r.Len() < 100_000 {
 		t.Errorf("got %v after %d rows", err, r.Len())
 	}
 }

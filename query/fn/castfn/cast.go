@@ -55,7 +55,7 @@ func castConst(ctx *fn.Context, v *column.Vector, to schema.Type, sel column.Bit
 }
 
 // CastValue converts one value, as CAST does.
-func CastValue(ctx *fn.Context, v column.Value, to schema.Type) (column.Value, error) {
+func CastValue(ctx *fn.Context, v column.Value, to schema.Type) (_ column.Value, err error) {
 	if v.Null {
 		return column.NullValue(to), nil
 	}
@@ -65,12 +65,13 @@ func CastValue(ctx *fn.Context, v column.Value, to schema.Type) (column.Value, e
 	if x, ok := widened(v, to); ok {
 		return x, nil
 	}
-	in, out := column.New(v.Type, 1), column.New(to, 1)
+	defer sqlerr.RecoverAbort(&err)
+	in, out := column.New(v.Type, 1), column.NewCharged(ctx.Account(), to, 1)
 	in.Append(v)
 	if err := Cast(ctx, in, to, nil, out); err != nil {
 		return column.Value{}, err
 	}
-	return out.Value(0), nil
+	return out.Detached().Value(0), nil // the value can outlive the statement
 }
 
 // widened is the fast path for integer conversions that cannot overflow.
@@ -134,7 +135,7 @@ func (c *castArgs) each(f func(i int) error) error {
 			return err
 		}
 		converted++
-		if err := c.checkProgress(&row, converted); err != nil {
+		if err := c.checkProgress(converted); err != nil {
 			return err
 		}
 	}
@@ -143,13 +144,10 @@ func (c *castArgs) each(f func(i int) error) error {
 
 // checkProgress is called after each row. The elements of arrays can be far more than a batch, and a short text can take
 // long to convert or expand a hundredfold.
-func (c *castArgs) checkProgress(row *fn.Call, converted int) error {
+func (c *castArgs) checkProgress(converted int) error {
 	const checkRows = 64
-	// The output has no account if the cast is part of planning.
-	if growth := len(c.out.Data) - len(c.v.Data); growth > fn.WideBytes && (c.elements || c.to.ID == schema.TypeJSONB) {
-		if err := row.Reserve(2*growth - int(row.Reserved())); err != nil {
-			return err
-		}
+	if growth := len(c.out.Data) - len(c.v.Data); c.to.ID == schema.TypeJSONB && growth > fn.WideBytes {
+		return c.ctx.CheckMemory(2 * int64(growth))
 	}
 	if c.out.Wide() || c.to.ID == schema.TypeJSONPath || converted%checkRows == 0 {
 		return c.ctx.Canceled()

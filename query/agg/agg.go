@@ -49,7 +49,7 @@ func (l Limits) check() error {
 // These are the numbers of rows between two checks.
 const (
 	slowStep    = 32      // see hasSlowRows
-	decimalStep = 1 << 10 // one wide value in the past makes each addition to the state slow
+	decimalStep = 1 << 10 // once a state holds a wide value, each addition to it is slow
 	fastStep    = 1 << 16
 )
 

@@ -82,7 +82,8 @@ func MulSize(a, b int) int {
 // can fail with ErrWide or a limit error. It also counts n steps, so a loop that calls it can be canceled
 // even if it appends less than it announces.
 func (c *Call) GrowOutput(n int) error {
-	if err := c.CountSteps(n); err != nil {
+	const stepsPerCall = 16
+	if err := c.CountSteps(stepsPerCall + n); err != nil {
 		return err
 	}
 	have := len(c.Out.Data)

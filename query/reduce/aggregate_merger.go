@@ -122,7 +122,14 @@ func (m *Merger) mergeStates(b *column.Batch) error {
 	}
 	for i, acc := range m.accs {
 		n := len(m.specs[i].StateTypes())
-		if err := acc.Merge(m.gids, b.N, b.Cols[at:at+n]); err != nil {
+		var refusal error
+		err := agg.Merge(acc, m.gids, b.N, b.Cols[at:at+n], func() error {
+			refusal = m.reportSize(size + acc.Bytes())
+			return refusal
+		})
+		if refusal != nil {
+			return refusal
+		} else if err != nil {
 			return fmt.Errorf("could not merge partial results of %s: %w", m.specs[i].Name, err)
 		}
 		at, size = at+n, size+acc.Bytes()

@@ -97,14 +97,26 @@ func (s *valueSet) add(v *column.Vector, j int) bool {
 	return true
 }
 
+// An entry of a valueSet takes setEntryBytes apart from its key, for which Rowwise has reserved memory.
+const setEntryBytes, entriesPerCharge = 64, 4096
+
 // distinctElements returns the distinct elements of all arguments in order of first occurrence.
 func distinctElements(c *fn.Call, i int) error {
 	seen, _ := fn.Memoize(c, func() (*valueSet, error) { return &valueSet{}, nil })
 	clear(seen.has)
 	for k := range c.Args {
 		for v, j, to := c.ElementRange(k, i); j < to; j++ {
-			if seen.add(v, j) {
-				c.Out.Elems.AppendFrom(v, j)
+			if err := c.CountSteps(setEntryBytes); err != nil {
+				return err
+			}
+			if !seen.add(v, j) {
+				continue
+			}
+			c.Out.Elems.AppendFrom(v, j)
+			if len(seen.has)%entriesPerCharge == 0 {
+				if err := c.Reserve(entriesPerCharge * setEntryBytes); err != nil {
+					return err
+				}
 			}
 		}
 	}

@@ -374,4 +374,8 @@ func TestRingCountsReplacedBitmaps(t *testing.T) {
 	if len(shared.entries) != 100 || len(replaced.entries) > 16 {
 		t.Errorf("%d entries with a shared bitmap, and %d with their own", len(shared.entries), len(replaced.entries))
 	}
+	many := &pb.Segment{DeleteBitmaps: make([]*pb.DeleteBitmap, 1024)}
+	if n := weight([]*pb.Change{{Entity: &pb.Change_Segment{Segment: many}}}, []*pb.Segment{many}); n < 32 {
+		t.Errorf("a list of 1,024 shared bitmaps weighs %d", n)
+	}
 }

@@ -2,7 +2,7 @@
 // `make test-slow` runs it in the module's root, so that it need not repeat what `make test` has run.
 //
 // A test is selected if it can reach testing.Short through the declarations of the module. The analysis
-// compares names only, and takes methods for parts of their type. It can therefore select too many tests.
+// compares names only, and treats a method as part of its receiver type. It can therefore select too many tests.
 package main
 
 import (

@@ -189,13 +189,13 @@ func testNotifyDoesNotWaitForMemory(t *testing.T) {
 	var listeners []*session.Session
 	for range 20 {
 		s := openSession(t, e, session.Options{})
-		mustAsk(t, s, "LISTEN c")
+		mustAsk(t, s, "LISTEN c0; LISTEN c1")
 		listeners = append(listeners, s)
 	}
 	const notes = 300
 	sender := openSession(t, e, session.Options{})
 	mustAsk(t, sender, "BEGIN")
-	mustAsk(t, sender, fmt.Sprintf("SELECT pg_notify('c', repeat('x', 7000) || i) FROM generate_series(1, %d) i", notes))
+	mustAsk(t, sender, fmt.Sprintf("SELECT pg_notify('c' || i / 2 %% 2, repeat('x', 7000) || i) FROM generate_series(1, %d) i", notes))
 	start, totalLost := time.Now(), 0
 	mustAsk(t, sender, "COMMIT")
 	for _, s := range listeners {

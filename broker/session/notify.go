@@ -104,37 +104,56 @@ func (n *notifier) listeners(channel string) []*Session {
 	return slices.Collect(maps.Keys(n.channels[channel]))
 }
 
+// delivery is the state of one listener during a call of send.
+type delivery struct {
+	inbox *inbox
+	lost  int // once this is positive, send no longer tries the inbox
+}
+
 // send queues notes, in order, for their listeners. It never waits for memory, because the sender has already committed.
+// A listener that loses a notification also loses the later ones, so the free memory bounds the work under locks.
 func (n *notifier) send(notes []Notification) {
-	woken := map[*Session]struct{}{}
+	bySession, byChannel := map[*Session]*delivery{}, map[string][]*delivery{}
 	for len(notes) > 0 {
-		run := 1
-		for run < len(notes) && notes[run].Channel == notes[0].Channel {
+		channel, run := notes[0].Channel, 1
+		for run < len(notes) && notes[run].Channel == channel {
 			run++
 		}
-		for _, s := range n.listeners(notes[0].Channel) {
-			s.inbox.add(notes[:run])
-			woken[s] = struct{}{}
+		if _, known := byChannel[channel]; !known {
+			byChannel[channel] = nil
+			for _, s := range n.listeners(channel) {
+				if bySession[s] == nil {
+					bySession[s] = &delivery{inbox: &s.inbox}
+				}
+				byChannel[channel] = append(byChannel[channel], bySession[s])
+			}
+		}
+		for _, d := range byChannel[channel] {
+			if d.lost > 0 {
+				d.lost += run
+			} else {
+				d.lost = run - d.inbox.add(notes[:run])
+			}
 		}
 		notes = notes[run:]
 	}
-	for s := range woken {
-		s.inbox.notify()
+	for _, d := range bySession {
+		d.inbox.notify(d.lost)
 	}
 }
 
-// add queues notes until one does not fit, and counts the rest as lost.
-func (box *inbox) add(notes []Notification) {
+// add queues notes until one does not fit, and returns how many it has queued.
+func (box *inbox) add(notes []Notification) int {
 	box.mu.Lock()
 	defer box.mu.Unlock()
 	for i, n := range notes {
 		more := inboxCharge(box.bytes+n.bytes()) - inboxCharge(box.bytes)
 		if box.closed || box.bytes+n.bytes() > maxUnreadBytes || more > 0 && !box.memory.TryReserve(more) {
-			box.lost += len(notes) - i
-			return
+			return i
 		}
 		box.list, box.bytes = append(box.list, n), box.bytes+n.bytes()
 	}
+	return len(notes)
 }
 
 // close empties the inbox and stops using its memory account. A sender may still hold the inbox.
@@ -144,8 +163,10 @@ func (box *inbox) close() {
 	box.closed, box.list, box.bytes, box.sending = true, nil, 0, 0
 }
 
-func (box *inbox) notify() {
+// notify counts lost notifications, and wakes the client.
+func (box *inbox) notify(lost int) {
 	box.mu.Lock()
+	box.lost += lost
 	wake := box.wake
 	box.mu.Unlock()
 	if wake != nil {

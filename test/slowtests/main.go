@@ -67,7 +67,16 @@ func slowTestArgs(root string) ([]string, error) {
 		return nil, errors.New("found no slow tests")
 	}
 	run := "-run=^(" + strings.Join(slices.Sorted(maps.Keys(names)), "|") + ")$"
-	return append([]string{run}, slices.Sorted(maps.Keys(packages))...), nil
+	// The whole-system tests mostly wait. If they started last, they would leave the cores idle.
+	var first, rest []string
+	for _, pkg := range slices.Sorted(maps.Keys(packages)) {
+		if strings.HasPrefix(pkg, module+"/test/") {
+			first = append(first, pkg)
+		} else {
+			rest = append(rest, pkg)
+		}
+	}
+	return slices.Concat([]string{run}, first, rest), nil
 }
 
 func (g *graph) addPackage(dir, importPath string) error {

@@ -546,7 +546,6 @@ func registerElementwise(r *fn.Registry, name, single string, k int) {
 			e, ok := c.Memo.(*elementCall)
 			if !ok {
 				e = &elementCall{views: make([]column.Vector, len(c.Args)), args: make([]*column.Vector, len(c.Args))}
-				e.out.ChargeTo(c.Ctx.Account())
 				c.Memo = e
 			}
 			return e.row(c, i, o.Func, at)
@@ -562,11 +561,19 @@ type elementCall struct {
 	out   column.Vector
 }
 
+// row applies f to the elements of argument k. It takes them in slices, because no account pays for e.out.
 func (e *elementCall) row(c *fn.Call, i int, f *fn.Func, k int) error {
+	const sliceElements = 256
 	list := c.List(k, i)
-	if list.N == 0 {
-		return c.EndList()
+	for from := 0; from < list.N; from += sliceElements {
+		if err := e.appendResults(c, i, f, k, list.Slice(from, min(from+sliceElements, list.N))); err != nil {
+			return err
+		}
 	}
+	return c.EndList()
+}
+
+func (e *elementCall) appendResults(c *fn.Call, i int, f *fn.Func, k int, list *column.Vector) error {
 	for j, a := range c.Args {
 		v := &e.views[j]
 		if e.args[j] = v; j == k {
@@ -587,5 +594,5 @@ func (e *elementCall) row(c *fn.Call, i int, f *fn.Func, k int) error {
 			c.Out.Elems.AppendFrom(&e.out, j)
 		}
 	}
-	return c.EndList()
+	return c.CountSteps(c.TotalArgSize(i)) // each slice copies the other arguments
 }

@@ -20,14 +20,17 @@ import (
 // Consumers with a stream backlog use the same slots. Priority alternates between them and queries,
 // so each gets about half under contention.
 //
-// INVARIANT: len(waiting) > 0 implies taken == slots.
+// A slot is a lease. If its holder spends more than leaseTime on one morsel, a waiter gets the slot, and
+// the holder finishes the morsel without one. A few expensive rows thus cannot stall all other queries.
+//
+// INVARIANT: len(waiting) > 0 implies len(leases) == slots.
 type CPUScheduler struct {
 	// GracePeriod is how much work a query may do without a slot. Set it before first use.
 	GracePeriod time.Duration
 	slots       int
 
 	mu        sync.Mutex // guards the fields below
-	taken     int
+	leases    []*slotLease
 	waiting   []*slotWaiter // in the order of their arrival
 	decisions int           // number of scheduling decisions
 
@@ -37,7 +40,12 @@ type CPUScheduler struct {
 // slotWaiter is a goroutine that waits for a slot.
 type slotWaiter struct {
 	priority
-	granted chan struct{} // closed when the slot is granted
+	granted chan *slotLease // buffered
+}
+
+// slotLease is a slot that a goroutine holds. It is in force while it is in CPUScheduler.leases.
+type slotLease struct {
+	renewed time.Time // guarded by CPUScheduler.mu
 }
 
 // priority determines which waiting goroutine gets the next free CPU slot.
@@ -61,6 +69,8 @@ func (s priority) magnitude() int { return bits.Len64(uint64(s.used)) / 2 }
 
 const (
 	defaultGracePeriod = 25 * time.Millisecond
+	// leaseTime is far longer than a morsel should take.
+	leaseTime = 100 * time.Millisecond
 	// Every oldestEvery-th decision picks the oldest waiter.
 	oldestEvery = 4
 )
@@ -70,55 +80,81 @@ func NewCPUScheduler(slots int) *CPUScheduler {
 	return &CPUScheduler{GracePeriod: defaultGracePeriod, slots: max(slots, 1)}
 }
 
-// acquire waits for a slot. It returns false if done is closed first.
-func (s *CPUScheduler) acquire(done <-chan struct{}, who priority) bool {
+// acquire waits for a slot. It returns nil if done is closed first. If the caller still has a slot from
+// an earlier call, it passes that as held, and keeps it unless a waiter outranks the caller.
+func (s *CPUScheduler) acquire(done <-chan struct{}, who priority, held *slotLease) *slotLease {
 	s.mu.Lock()
-	if s.taken < s.slots {
-		s.taken++
-		s.mu.Unlock()
-		return true
+	if slices.Contains(s.leases, held) {
+		if !s.yield(held, who) {
+			held.renewed = time.Now()
+			s.mu.Unlock()
+			return held
+		}
+	} else if len(s.leases) < s.slots {
+		defer s.mu.Unlock()
+		return s.newLease()
 	}
-	return s.wait(done, who)
+	w := &slotWaiter{priority: who, granted: make(chan *slotLease, 1)}
+	s.waiting = append(s.waiting, w)
+	s.mu.Unlock()
+	return s.wait(done, w)
 }
 
-// maybeYield hands the caller's slot to a waiter that outranks it, if any, and then waits like
-// acquire.
-func (s *CPUScheduler) maybeYield(done <-chan struct{}, who priority) bool {
-	s.mu.Lock()
+// yield hands held to a waiter that outranks its holder, and reports whether there was one.
+func (s *CPUScheduler) yield(held *slotLease, who priority) bool {
 	if len(s.waiting) == 0 {
-		s.mu.Unlock()
-		return true
+		return false
 	}
-	if next, must := s.next(); must || s.waiting[next].before(who, s.backlogs()) {
-		s.grant(next)
-		return s.wait(done, who)
+	next, must := s.next()
+	if !must && !s.waiting[next].before(who, s.backlogs()) {
+		return false
 	}
-	s.mu.Unlock()
+	s.endLease(held)
+	s.grant(next)
 	return true
 }
 
-// wait enqueues the caller and blocks. It is called with mu held and releases it.
-func (s *CPUScheduler) wait(done <-chan struct{}, who priority) bool {
-	w := &slotWaiter{priority: who, granted: make(chan struct{})}
-	s.waiting = append(s.waiting, w)
-	s.mu.Unlock()
+// wait blocks until w, which is in the queue, gets a slot or done is closed.
+func (s *CPUScheduler) wait(done <-chan struct{}, w *slotWaiter) *slotLease {
 	start := time.Now()
 	defer func() { s.waited.Add(int64(time.Since(start))) }()
-	select {
-	case <-w.granted:
-		return true
-	case <-done:
+	ticker := time.NewTicker(leaseTime / 2)
+	defer ticker.Stop()
+	for {
+		select {
+		case lease := <-w.granted:
+			return lease
+		case <-ticker.C:
+			s.revokeExpired()
+		case <-done:
+			s.abandon(w)
+			return nil
+		}
 	}
+}
+
+// abandon removes w from the queue. If w has just been granted a slot, abandon passes it on.
+func (s *CPUScheduler) abandon(w *slotWaiter) {
 	s.mu.Lock()
-	i := slices.Index(s.waiting, w)
-	if i >= 0 {
+	defer s.mu.Unlock()
+	if i := slices.Index(s.waiting, w); i >= 0 {
 		s.waiting = slices.Delete(s.waiting, i, i+1)
+	} else {
+		s.passOn(<-w.granted)
 	}
-	s.mu.Unlock()
-	if i < 0 {
-		s.release() // the slot was granted just as the wait was canceled, so pass it on
+}
+
+// revokeExpired passes on the slots whose holders have not come back within leaseTime.
+func (s *CPUScheduler) revokeExpired() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.waiting) > 0 {
+		i := slices.IndexFunc(s.leases, func(l *slotLease) bool { return time.Since(l.renewed) >= leaseTime })
+		if i < 0 {
+			return
+		}
+		s.passOn(s.leases[i])
 	}
-	return false
 }
 
 // waitedFor returns the cumulative wait time.
@@ -129,16 +165,34 @@ func (s *CPUScheduler) waitedFor() time.Duration {
 	return time.Duration(s.waited.Load())
 }
 
-// release passes a slot to a waiter, or frees it.
-func (s *CPUScheduler) release() {
+// release gives a slot back.
+func (s *CPUScheduler) release(lease *slotLease) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.waiting) == 0 {
-		s.taken--
-		return
+	s.passOn(lease)
+}
+
+// passOn ends a lease, unless it has been revoked, and grants the slot to a waiter if there is one.
+func (s *CPUScheduler) passOn(lease *slotLease) {
+	if s.endLease(lease) && len(s.waiting) > 0 {
+		next, _ := s.next()
+		s.grant(next)
 	}
-	next, _ := s.next()
-	s.grant(next)
+}
+
+func (s *CPUScheduler) newLease() *slotLease {
+	lease := &slotLease{renewed: time.Now()}
+	s.leases = append(s.leases, lease)
+	return lease
+}
+
+// endLease reports whether the lease was still in force.
+func (s *CPUScheduler) endLease(lease *slotLease) bool {
+	i := slices.Index(s.leases, lease)
+	if i >= 0 {
+		s.leases = slices.Delete(s.leases, i, i+1)
+	}
+	return i >= 0
 }
 
 // next returns the index of the waiter that should run next. must is true if the oldest waiter was
@@ -161,7 +215,7 @@ func (s *CPUScheduler) next() (i int, must bool) {
 func (s *CPUScheduler) backlogs() bool { return s.decisions/oldestEvery%2 == 1 }
 
 func (s *CPUScheduler) grant(i int) {
-	close(s.waiting[i].granted)
+	s.waiting[i].granted <- s.newLease()
 	s.waiting = slices.Delete(s.waiting, i, i+1)
 }
 
@@ -183,10 +237,10 @@ type CPUUsage struct {
 // Worker holds the CPU slot and measures the work time of one goroutine of a query. It is not safe
 // for concurrent use.
 type Worker struct {
-	Usage   *CPUUsage
-	hasSlot bool
-	start   time.Time
-	spent   time.Duration // work time of the current morsel
+	Usage *CPUUsage
+	slot  *slotLease // nil if the worker has none
+	start time.Time
+	spent time.Duration // work time of the current morsel
 }
 
 // Begin starts a morsel, a unit of work that should take at most a few milliseconds. It may wait
@@ -200,11 +254,7 @@ func (w *Worker) resume() {
 	u := w.Usage
 	if used := time.Duration(u.used.Load()); u.Scheduler != nil && (used >= u.Scheduler.GracePeriod || u.Backlog) {
 		runtime.Gosched() // let goroutines that need no slot run
-		if who := (priority{u.Backlog, used}); w.hasSlot {
-			w.hasSlot = u.Scheduler.maybeYield(u.Done, who)
-		} else {
-			w.hasSlot = u.Scheduler.acquire(u.Done, who)
-		}
+		w.slot = u.Scheduler.acquire(u.Done, priority{u.Backlog, used}, w.slot)
 	}
 	if u.Backlog {
 		YieldToQueries()
@@ -228,7 +278,7 @@ func (w *Worker) End() time.Duration {
 
 // MaybeYield is a preemption point within a morsel. It does nothing if the worker holds no slot.
 func (w *Worker) MaybeYield() {
-	if w.hasSlot {
+	if w.slot != nil {
 		w.End()
 		w.resume()
 	}
@@ -236,9 +286,9 @@ func (w *Worker) MaybeYield() {
 
 // Leave releases the worker's slot. It must be called when the work is done.
 func (w *Worker) Leave() {
-	if w.hasSlot {
-		w.hasSlot = false
-		w.Usage.Scheduler.release()
+	if w.slot != nil {
+		w.Usage.Scheduler.release(w.slot)
+		w.slot = nil
 	}
 }
 

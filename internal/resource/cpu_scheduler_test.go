@@ -119,6 +119,38 @@ func TestSchedulerUsesAllSlots(t *testing.T) {
 	})
 }
 
+// Workers that are stuck in a morsel lose their slots, and do not add slots when they come back.
+func TestSchedulerRevokesTheSlotsOfStuckWorkers(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		scheduler := NewCPUScheduler(2)
+		var stuck sync.WaitGroup
+		for range 2 {
+			stuck.Go(func() {
+				w := Worker{Usage: &CPUUsage{Scheduler: scheduler}}
+				w.Usage.used.Store(int64(defaultGracePeriod))
+				defer w.Leave()
+				w.Begin()
+				time.Sleep(10 * time.Second)
+				w.MaybeYield()
+			})
+		}
+		start := time.Now()
+		compute(&CPUUsage{Scheduler: scheduler}, 100*time.Millisecond)
+		if took := time.Since(start); took > 100*time.Millisecond+2*leaseTime {
+			t.Errorf("100 ms of work took %v", took)
+		}
+
+		long, stop := scans(4, scheduler)
+		defer stop()
+		stuck.Wait()
+		before := used(long)
+		time.Sleep(time.Second)
+		if got := used(long) - before; got < 1990*time.Millisecond || got > 2010*time.Millisecond {
+			t.Errorf("four queries computed %v on two cores within a second", got)
+		}
+	})
+}
+
 // TestBacklogsAndQueriesShareTheCores checks that lagging stream consumers and queries each get
 // about half of the CPU, and that the table that has used less CPU is preferred.
 func TestBacklogsAndQueriesShareTheCores(t *testing.T) {

@@ -41,12 +41,12 @@ func TestSchedulerReportsWaitTime(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		scheduler := NewCPUScheduler(1)
 		done := make(chan struct{})
-		scheduler.acquire(done, priority{})
+		slot := scheduler.acquire(done, priority{}, nil)
 		go func() {
 			time.Sleep(20 * time.Millisecond)
-			scheduler.release()
+			scheduler.release(slot)
 		}()
-		scheduler.acquire(done, priority{})
+		scheduler.acquire(done, priority{}, nil)
 		if w := scheduler.waitedFor(); w != 20*time.Millisecond {
 			t.Errorf("waited %s", w)
 		}

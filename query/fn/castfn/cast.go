@@ -146,6 +146,11 @@ func (c *castArgs) each(f func(i int) error) error {
 // long to convert or expand a hundredfold.
 func (c *castArgs) checkProgress(converted int) error {
 	const checkRows = 64
+	if converted%checkRows == 0 { // some converters append to c.out.Data directly
+		if err := c.out.Settle(); err != nil {
+			return err
+		}
+	}
 	if growth := len(c.out.Data) - len(c.v.Data); c.to.ID == schema.TypeJSONB && growth > fn.WideBytes {
 		return c.ctx.CheckMemory(2 * int64(growth))
 	}

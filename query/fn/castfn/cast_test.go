@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -123,5 +124,22 @@ func TestScaledNumericToFloat(t *testing.T) {
 				t.Errorf("%d with scale %d: got %v, want %v (%v)", x, scale, got.F, want, err)
 			}
 		}
+	}
+}
+
+// An array cannot be split, so a cast of its elements to text must stop soon after it reaches the memory limit.
+func TestCastOfAnArrayToTextIsCharged(t *testing.T) {
+	const elements, limit = 2_000_000, 1 << 20
+	array := column.New(schema.Float64.AsList(), 1)
+	for range elements {
+		array.Elems.Append(column.FloatValue(schema.Float64, -math.MaxFloat64))
+	}
+	array.Offsets, array.N = append(array.Offsets, elements), 1
+
+	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(limit)}
+	out := column.NewCharged(ctx.Memory, schema.Text.AsList(), 1)
+	err := resource.Abortable(func() error { return castfn.Cast(ctx, array, out.Type, nil, out) })
+	if sqlerr.Code(err) != sqlerr.OutOfMemory || out.Elems.N > elements/2 {
+		t.Errorf("converted %d elements: %v", out.Elems.N, err)
 	}
 }

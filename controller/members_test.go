@@ -147,14 +147,19 @@ func testConcurrentRemovals(t *testing.T) {
 	}
 }
 
-// A controller whose list of peers names only itself bootstraps a cluster.
+// A controller whose list of peers names only itself waits for a leader, says so, and then bootstraps a cluster.
 func TestSolePeer(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		raft, rpc := memnet.Listen(), memnet.Listen()
-		ready(t, start(t, Config{
+		only := start(t, Config{
 			ID: "only", Demo: true, DataDir: t.TempDir(), RaftListener: raft, GRPCListener: rpc, AdvertiseGRPC: rpc.Addr().String(),
 			Peers: map[string]string{"only": raft.Addr().String()}, Others: []string{rpc.Addr().String()},
-		}))
+		})
+		time.Sleep(5 * time.Second)
+		if health, ok := only.Health(); ok || !strings.Contains(health["raft"], "before starting a new one") {
+			t.Errorf("after 5 s, the health is %v", health)
+		}
+		ready(t, only)
 	})
 }
 

@@ -20,6 +20,8 @@ const joinPeriod = time.Second
 // electionGrace is how long a controller may be without a leader before the log warns about it.
 const electionGrace = 10 * time.Second
 
+const solePeerWait = "waiting for the leader of an existing cluster before starting a new one"
+
 // RunJoinLoop sends join requests to the other controllers whenever this controller has no leader,
 // until shutdown. A controller can be without a leader because its disk is empty, it was removed,
 // its address changed or its data directory is a copy. If no controller has a Raft log yet, the
@@ -30,7 +32,12 @@ func (v *Voters) RunJoinLoop() {
 		if v.Cluster.Node.Leader() != "" && !v.Cluster.Node.Waiting() {
 			v.leaderless.Store(nil)
 			lastLeader, warned = time.Now(), ""
-		} else if others := v.others(); len(others) > 0 || v.isAlone(time.Since(lastLeader)) {
+		} else if others := v.others(); len(others) == 0 && v.isNewSolePeer() && time.Since(lastLeader) <= electionGrace {
+			// The cluster may have grown since Peers was set, and this controller may have lost its disk.
+			if why := solePeerWait; v.leaderless.Swap(&why) == nil {
+				v.Log.Info(why)
+			}
+		} else if len(others) > 0 || v.isNewSolePeer() {
 			why := v.requestJoin(others)
 			v.leaderless.Store(&why)
 			if why != "" && why != warned && time.Since(lastLeader) > electionGrace {
@@ -44,10 +51,9 @@ func (v *Voters) RunJoinLoop() {
 	}
 }
 
-// isAlone reports whether this controller is its only peer, and no leader has contacted it for a while. The
-// cluster may have grown since Peers was set, so a controller that has lost its disk must not bootstrap at once.
-func (v *Voters) isAlone(waited time.Duration) bool {
-	return len(v.Peers) == 1 && v.Cluster.Node.Leader() == "" && waited > electionGrace
+// isNewSolePeer reports whether this controller is its only peer, and has neither a Raft log nor a leader.
+func (v *Voters) isNewSolePeer() bool {
+	return len(v.Peers) == 1 && v.Cluster.Node.Waiting() && v.Cluster.Node.Leader() == ""
 }
 
 // others returns the gRPC addresses of the other controllers, as far as they are

@@ -409,11 +409,11 @@ func (v *Vector) narrow(from, to int) {
 }
 
 func sliceBits(b Bitmap, from, to int) Bitmap {
-	if !b.Any() {
+	src, shift := b[min(from>>6, len(b)):min(Words(to), len(b))], uint(from)&63
+	if !src.Any() {
 		return nil
 	}
 	out := NewBitmap(to - from)
-	src, shift := b[min(from>>6, len(b)):], uint(from)&63
 	for i := range min(len(out), len(src)) {
 		out[i] = src[i] >> shift
 		if i+1 < len(src) {

@@ -72,7 +72,9 @@ func (s *State) withKeptDeletes(ev *pb.WatchEvent) (*pb.WatchEvent, error) {
 		}
 		changed[seg.Name] = seg
 	}
-	return &pb.WatchEvent{Index: ev.Index, ClusterId: ev.ClusterId, Changes: changes}, nil
+	ev = clusterstate.ShallowCopy(ev)
+	ev.Changes = changes
+	return ev, nil
 }
 
 // Segments iterates over the segments by name: for name, seg := range t.Segments.

@@ -38,9 +38,10 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	switch {
 	case v.Type.List:
 		if v.Type.Elem().IsText() { // quote the elements as PostgreSQL does, because schema tools compare the text
-			// The stored text omits the padding of character(n), which can be megabytes.
-			if v, err = textio.ParseText(&t.Literals, []byte(text), pgtype.Unmodified(f.Type)); err != nil {
-				return err
+			if v.Type.ID == schema.TypeChar { // the stored text omits the padding, which can be megabytes
+				if v, err = textio.ParseText(&t.Literals, []byte(text), pgtype.Unmodified(f.Type)); err != nil {
+					return err
+				}
 			}
 			text = textio.FormatValue(&fn.Context{}, v)
 		}

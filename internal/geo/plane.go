@@ -68,7 +68,7 @@ const (
 	Inside
 )
 
-// edgesPerCheck is the number of edges between two calls of a stop function. An edge can take 10 µs in orientExact.
+// edgesPerCheck is the number of edges between two checks for cancellation. An edge can take 10 µs in orientExact.
 const edgesPerCheck = 1024
 
 // locateInRing locates p relative to a ring by ray casting (the even-odd rule).

@@ -42,7 +42,7 @@ func (p *Pool) GuardHeap(ctx context.Context, log *slog.Logger) {
 type heapGuard struct {
 	pool *Pool
 	log  *slog.Logger
-	// canceledAt is the size of the heap at the last cancellation, or 0 if the heap has had room since. A heap
+	// canceledAt is the size of the heap when a user was last blamed, or 0 if the heap has had room since. A heap
 	// that is full of other things than statements does not grow, and so costs only one user's statements.
 	canceledAt uint64
 }
@@ -68,7 +68,7 @@ func (g *heapGuard) check(heap heapState) {
 	}
 	g.canceledAt = size
 	if !slices.ContainsFunc(busiest.statements, func(a *Account) bool { return a.evicted.Load() == nil }) {
-		return
+		return // the growth is put down to the statements that are still ending
 	}
 	for _, a := range busiest.statements {
 		a.Evict(heapFullError())

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
@@ -59,4 +61,28 @@ func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 			t.Errorf("step %d canceled %v, want %v", i, canceled, step.want)
 		}
 	}
+}
+
+// A canceled statement that does not end shields other users only for evictionGrace.
+func TestHeapGuardMovesOnFromOverdueStatements(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		defer overLimitNow.Store(false)
+		pool := NewPool(1 << 20)
+		var canceled []string
+		for i, user := range []string{"newer", "stuck"} {
+			a := pool.OpenFor(user, make(chan struct{}), 0, func(error) { canceled = append(canceled, user) })
+			a.opened -= time.Duration(i+1) * time.Hour
+		}
+		guard := heapGuard{pool: pool, log: slog.New(slog.DiscardHandler)}
+		f := func(after time.Duration, size uint64, want ...string) {
+			t.Helper()
+			time.Sleep(after)
+			if guard.check(heapState{limit: 1000, live: size, objects: size}); !slices.Equal(canceled, want) {
+				t.Fatalf("at %d bytes, canceled %v, want %v", size, canceled, want)
+			}
+		}
+		f(0, 1010, "stuck")
+		f(evictionGrace-time.Second, 1050, "stuck")
+		f(time.Second, 1100, "stuck", "newer")
+	})
 }

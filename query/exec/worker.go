@@ -44,7 +44,8 @@ type worker struct {
 	deferred []uint32
 	// joined counts join output rows since the last yield point.
 	joined int
-	// step is the number of rows per Consume call. It shrinks when computed strings are large.
+	// step is the number of rows per Consume call. It shrinks when computed strings are large, and is
+	// at most maxStep, which is small for very wide rows.
 	step, maxStep int
 	computes      bool
 	// cpu is the worker's handle in the CPU scheduler.
@@ -359,8 +360,8 @@ const (
 	stepBytes = 4 << 20
 )
 
-// maxStep returns the number of rows per Consume call at which the fixed-width parts of the query's values stay
-// near stepBytes. Each of thousands of columns can be too small to be charged.
+// maxStep returns the number of rows per Consume call at which the fixed-width parts of the query's values take
+// about twice stepBytes. Each of thousands of columns can be too small to be charged.
 func maxStep(q *query) int {
 	width := int64(1)
 	for _, e := range q.Exprs {

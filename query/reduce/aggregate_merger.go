@@ -49,8 +49,9 @@ func NewMergerWith(groups int, groupTypes []schema.Type, aggs []plan.AggCall, ne
 	return m
 }
 
-// OnGrowth makes Add call f after each accumulator, with the bytes by which the merger has grown, and stop if f fails.
-// Growth cannot predict the size of states and keys, which thousands of accumulators or grouping sets can each copy.
+// OnGrowth makes Add call f with the bytes by which the merger has grown, and stop if f fails. Add calls f after it has
+// inserted the keys, and during and after the merge into each accumulator. Growth cannot predict the size of states
+// and keys, which thousands of accumulators or grouping sets can each copy.
 func (m *Merger) OnGrowth(f func(bytes int64) error) { m.onGrowth, m.reported = f, m.Bytes() }
 
 // reportSize reports that the merger holds at least size bytes.

@@ -411,6 +411,41 @@ func mergeInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 	}
 }
 
+// TestSlicesEqualWhole checks the slicing that Update and Merge apply to slow batches.
+func TestSlicesEqualWhole(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	const groups, rows, step = 7, 50, 3
+	noCheck := func() error { return nil }
+	for _, s := range allSpecs(t) {
+		var args, states []*column.Vector
+		for _, typ := range s.Args {
+			args = append(args, aggtest.RandomVector(r, typ, rows))
+		}
+		for _, typ := range s.StateTypes() {
+			states = append(states, column.New(typ, 0))
+		}
+		gids := make([]uint32, rows)
+		for i := range gids {
+			gids[i] = uint32(i % groups)
+		}
+		whole, updated, merged := s.New(), s.New(), s.New()
+		for _, acc := range []accum.Accumulator{whole, updated, merged} {
+			acc.Grow(groups)
+		}
+		err := errors.Join(whole.Update(gids, rows, args), inSlices(updated.Update, gids, rows, args, step, noCheck),
+			whole.State(0, groups, states), inSlices(merged.Merge, gids[:groups], groups, states, step, noCheck))
+		if err != nil {
+			t.Fatalf("%s%v: %v", s.Name, s.Args, err)
+		}
+		want := results(t, s, whole, groups)
+		for method, acc := range map[string]accum.Accumulator{"Update": updated, "Merge": merged} {
+			if got := results(t, s, acc, groups); !near(got, want, s.FloatSum()) && !ranksDiffer(s) {
+				t.Errorf("%s%v distinct=%v, sliced %s: got %v, want %v", s.Name, s.Args, s.Distinct, method, got, want)
+			}
+		}
+	}
+}
+
 func absorbInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 	t.Helper()
 	a, ok := dst.(accum.Absorber)

@@ -3,19 +3,22 @@ package pinotfn
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/fn/mathfn"
 	"github.com/alluviumdb/alluvium/query/fn/textfn"
 )
 
+func registerWithDependencies(r *fn.Registry) {
+	mathfn.Register(r)
+	textfn.Register(r)
+	Register(r)
+}
+
 func TestFunctions(t *testing.T) {
-	register := func(r *fn.Registry) {
-		mathfn.Register(r)
-		textfn.Register(r)
-		Register(r)
-	}
-	fntest.Run(t, register, `
+	fntest.Run(t, registerWithDependencies, `
 		/(float8,float8) 1; 0 => Infinity
 		rounddecimal(float8,int4) 2.675; 2 => 2.68
 		toint(float8) 1e20 => 2147483647
@@ -37,4 +40,26 @@ func TestFunctions(t *testing.T) {
 		ipsubnetmax(text) 10.0.0.0/8 => 10.255.255.255
 		encodegeohash(float8,float8,int4) 42.6; -5.6; 5 => ezs42
 	`)
+}
+
+// The ...MV functions take a long array in slices.
+func TestElementwiseOnALongArray(t *testing.T) {
+	const elements, null = 1000, 700
+	millis := column.New(schema.Int64, elements)
+	for i := range elements {
+		if i == null {
+			millis.AppendNull()
+		} else {
+			millis.Append(column.IntValue(schema.Int64, int64(i)*1000))
+		}
+	}
+	got, err := fntest.Call(t, registerWithDependencies, "toepochsecondsmv", column.Value{Type: schema.Int64.AsList(), List: millis})
+	if err != nil || got.List.N != elements {
+		t.Fatalf("got %+v, %v", got, err)
+	}
+	for i := range elements {
+		if v := got.List.Value(i); v.Null != (i == null) || !v.Null && v.I != int64(i) {
+			t.Fatalf("element %d is %+v", i, v)
+		}
+	}
 }

@@ -141,14 +141,14 @@ var ownersOptions = map[string]bool{
 // OPERATE privilege. Encryption options require the KEYS privilege.
 func (az *Checker) checkConfig(before, after []byte) error {
 	old, next := privilegedOptions(before), privilegedOptions(after)
-	for _, parts := range []map[string]any{next, old} {
-		for name := range parts {
-			if reflect.DeepEqual(old[name], next[name]) {
+	for _, options := range []map[configOption]any{next, old} {
+		for option := range options {
+			if reflect.DeepEqual(old[option], next[option]) {
 				continue
 			}
-			need := access.Operate
-			if name == "encryption" {
-				need = access.Keys
+			name, need := cmp.Or(option.key, strings.TrimSuffix(option.section, "Config")), access.Operate
+			if strings.Contains(strings.ToLower(name), "encryption") {
+				name, need = "encryption", access.Keys
 			}
 			if !az.Privileges().Can(need) {
 				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set table option %s", name).
@@ -159,23 +159,27 @@ func (az *Checker) checkConfig(before, after []byte) error {
 	return nil
 }
 
+// configOption is the exact place of an option in a table config, so that no other key can stand in for it.
+type configOption struct {
+	section string
+	key     string // "" for the whole section
+}
+
 // privilegedOptions returns the table config options that even the table's owner needs an
 // additional privilege to change.
-func privilegedOptions(config []byte) map[string]any {
+func privilegedOptions(config []byte) map[configOption]any {
 	var all map[string]any
 	json.Unmarshal(config, &all) // the controller rejects invalid JSON
-	out := map[string]any{}
-	for name, part := range all {
+	out := map[configOption]any{}
+	for section, part := range all {
 		fields, isObject := part.(map[string]any)
-		for inner, v := range fields {
-			if low := strings.ToLower(inner); strings.Contains(low, "stream") || strings.Contains(low, "uri") {
-				out[inner] = v
-			} else if strings.Contains(low, "encryption") {
-				out["encryption"] = v
+		for key, v := range fields {
+			if low := strings.ToLower(key); strings.Contains(low, "stream") || strings.Contains(low, "uri") || strings.Contains(low, "encryption") {
+				out[configOption{section, key}] = v
 			}
 		}
-		if !ownersOptions[name] && !(isObject && len(fields) == 0) {
-			out[strings.TrimSuffix(name, "Config")] = part
+		if !ownersOptions[section] && !(isObject && len(fields) == 0) {
+			out[configOption{section: section}] = part
 		}
 	}
 	return out

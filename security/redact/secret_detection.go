@@ -66,8 +66,9 @@ var (
 	// userInfo captures a URL's user and password.
 	userInfo   = regexp.MustCompile(`://([^/\s?#:@]*)(?::([^/\s?#]*))?@`)
 	secretForm = regexp.MustCompile(`(?i)LoginModule\s|PRIVATE KEY-----|^(basic|bearer)\s+[\w+/=.~-]{8,}$|\beyJ[\w-]{8,}\.[\w-]+\.`)
-	// pair matches a name/value pair such as a=b, a: b or "a": "b".
-	pair = regexp.MustCompile(`([A-Za-z][\w.-]*)\\?["']?\s*[=:]\s*(?:\\?"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s"'&;,]+))`)
+	// pair matches a name/value pair such as a=b, a: b, "a": "b" or \"a\": \"b\". A quoted value ends where the
+	// next one of its kind could begin, because otherwise each unclosed quote would scan the rest of the text.
+	pair = regexp.MustCompile(`([A-Za-z][\w.-]*)\\?["']?\s*[=:]\s*(?:"((?:[^"\\]|\\.)*)"|\\"([^"]*?)\\?"|'([^']*)'|([^\s"'&;,]+))`)
 	port = regexp.MustCompile(`^\d{1,5}$`)
 )
 
@@ -76,7 +77,7 @@ func secretPairs(text string) []string {
 	var out []string
 	text = strings.ReplaceAll(text, "://", " ") // do not mistake "scheme:" for the name of a pair
 	for _, m := range pair.FindAllStringSubmatch(text, -1) {
-		v := cmp.Or(m[2], m[3], m[4])
+		v := cmp.Or(m[2:]...)
 		if v != "" && !isReference(v) && !port.MatchString(v) && (isSecretKey(m[1]) || strings.EqualFold(m[1], "sig")) {
 			out = append(out, v)
 		}

@@ -30,7 +30,7 @@ type Secrets map[string]string
 // ${env:…} are not secrets.
 func HideSecrets(doc []byte) ([]byte, Secrets, error) {
 	found := Secrets{}
-	out, err := editSecrets(doc, func(place, value string) (string, error) {
+	out, err := editSecrets(doc, rules{}, func(place, value string) (string, error) {
 		if value == quotedHidden {
 			return value, nil
 		}
@@ -43,7 +43,7 @@ func HideSecrets(doc []byte) ([]byte, Secrets, error) {
 // RestoreSecrets reverses HideSecrets. A placeholder that has moved is matched by its key.
 func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
 	var errs []error
-	out, err := editSecrets(doc, func(place, value string) (string, error) {
+	out, err := editSecrets(doc, rules{placeholders: true}, func(place, value string) (string, error) {
 		if value != quotedHidden {
 			return value, nil
 		}
@@ -154,10 +154,10 @@ func Values(text string, secrets []string) string {
 }
 
 // editSecrets replaces each secret with the result of edit, given its path and JSON value.
-func editSecrets(doc []byte, edit func(place, value string) (string, error)) ([]byte, error) {
+func editSecrets(doc []byte, r rules, edit func(place, value string) (string, error)) ([]byte, error) {
 	e := &secretEditor{doc: doc, dec: json.NewDecoder(bytes.NewReader(doc)), edit: edit}
 	e.dec.UseNumber()
-	if err := e.value("", rules{}); err != nil {
+	if err := e.value("", r); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
@@ -171,17 +171,22 @@ func editSecrets(doc []byte, edit func(place, value string) (string, error)) ([]
 
 // secretEditor copies a document while replacing its secrets.
 type secretEditor struct {
-	doc     []byte
-	dec     *json.Decoder
-	edit    func(place, value string) (string, error)
-	out     []byte
-	copied  int // bytes of doc already processed
-	depth   int
-	secrets int // number found so far
+	doc         []byte
+	dec         *json.Decoder
+	edit        func(place, value string) (string, error)
+	out         []byte
+	copied      int // bytes of doc already processed
+	depth       int
+	secrets     int // number found so far
+	secretBytes int // their total size
 }
 
 // rules control secret detection within a subtree.
 type rules struct {
+	// placeholders turns detection off, so that only placeholders are edited. Every node restores the secrets of
+	// every table, the controllers even while they apply a command.
+	placeholders bool
+
 	secret bool // every value is secret
 	names  bool // child keys are column names, so they do not mark secrets
 	code   bool // string values are SQL expressions, which are not scanned for embedded secrets
@@ -189,6 +194,9 @@ type rules struct {
 
 // Limits on a document. Each secret is stored with its path, and Secrets.find can visit all of them.
 const maxDepth, maxPathBytes, maxSecrets = 200, 2048, 2000
+
+// maxSecretBytes limits the total size of a document's secrets. Many placeholders can stand for the same one.
+const maxSecretBytes = 1 << 20
 
 func (e *secretEditor) value(place string, r rules) error {
 	if len(place) > maxPathBytes {
@@ -210,7 +218,7 @@ func (e *secretEditor) value(place string, r rules) error {
 		}
 		return e.array(place, r)
 	case string:
-		if v != "" && !isReference(v) && (r.secret || !r.code && holdsSecret(v)) || v == HiddenSecret {
+		if v == HiddenSecret || !r.placeholders && v != "" && !isReference(v) && (r.secret || !r.code && holdsSecret(v)) {
 			return e.replace(place, before)
 		}
 	case json.Number:
@@ -260,6 +268,9 @@ func (e *secretEditor) replace(place string, before int64) error {
 	if err != nil || v == string(e.doc[from:to]) {
 		return err
 	}
+	if e.secretBytes += max(len(v), to-from); e.secretBytes > maxSecretBytes {
+		return fmt.Errorf("the secrets of the document are longer than %d bytes in total", maxSecretBytes)
+	}
 	e.out = append(append(e.out, e.doc[e.copied:from]...), v...)
 	e.copied = to
 	return nil
@@ -267,6 +278,9 @@ func (e *secretEditor) replace(place string, before int64) error {
 
 // below returns the detection rules for the subtree under an object key.
 func (r rules) below(key string) rules {
+	if r.placeholders {
+		return r
+	}
 	if r.names {
 		return rules{secret: r.secret, code: r.code}
 	}

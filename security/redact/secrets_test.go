@@ -119,6 +119,16 @@ func TestRedactParts(t *testing.T) {
 	}
 }
 
+func TestSecretPairs(t *testing.T) {
+	for _, text := range []string{
+		`user=u password=s3cr3t`, `user="u\"" password="s3cr3t"`, `user='u' password='s3cr3t'`, `{\"user\": \"u\", \"password\": \"s3cr3t\"}`,
+	} {
+		if got := secretPairs(text); len(got) != 1 || got[0] != "s3cr3t" {
+			t.Errorf("%s: found %q", text, got)
+		}
+	}
+}
+
 func FuzzHideSecrets(f *testing.F) {
 	f.Add(`{"a":{"password":"x", "b":[1,{"token":2}]}}`)
 	f.Add(`{"password":"********"}`)
@@ -144,6 +154,16 @@ func TestWorkIsBounded(t *testing.T) {
 	for _, doc := range []string{`{"` + long + `": {"password": "x"}}`, `{"password": [` + strings.Repeat("1, ", maxSecrets) + `1]}`} {
 		if _, _, err := HideSecrets([]byte(doc)); err == nil {
 			t.Errorf("%.30s: no error", doc)
+		}
+	}
+	placeholders := "[" + strings.Repeat(`{"password": "********"}, `, 200) + "0]"
+	if out, err := RestoreSecrets([]byte(placeholders), Secrets{"/password": `"` + long + `"`}); err == nil {
+		t.Errorf("placeholders expanded to %d bytes", len(out))
+	}
+	// In quadratic time, each of these takes minutes.
+	for _, unclosed := range []string{`a=\"`, `a="\`, `a='`, `a=\`} {
+		if got := secretPairs(strings.Repeat(unclosed, 20_000) + ` " ' password=\"s3cr3t\"`); len(got) > 1 {
+			t.Errorf("%s: found %q", unclosed, got)
 		}
 	}
 	if got := Values("error: "+long, []string{long}); got != HiddenSecret {

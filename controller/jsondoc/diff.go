@@ -3,26 +3,50 @@ package jsondoc
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
+	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/rest"
 )
 
+// maxPathBytes limits the total size of the paths in a list of differences. Each path repeats the names of
+// its ancestors, so the paths can be thousands of times larger than the documents.
+const maxPathBytes = 4 << 20
+
 // Diff compares two JSON documents, ignoring whitespace, key order and null members. Arrays of
-// named objects are matched by name, so an added column is one difference.
+// named objects are matched by name, so an added column is one difference. Diff fails if a document is
+// invalid, or if the differences are too many to list.
 func Diff(path string, from, to []byte) ([]rest.Difference, error) {
-	a, err := decodeJSON(from)
-	if err != nil {
-		return nil, err
+	var out []rest.Difference
+	pathBytes := 0
+	err := compare(from, to, func(steps []string, a, b any) bool {
+		d := rest.Difference{Path: path + strings.Join(steps, ""), From: Encode(a), To: Encode(b)}
+		out, pathBytes = append(out, d), pathBytes+len(d.Path)
+		return pathBytes <= maxPathBytes
+	})
+	if pathBytes > maxPathBytes {
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "the documents have too many differences to list")
 	}
-	b, err := decodeJSON(to)
-	if err != nil {
-		return nil, err
+	return out, err
+}
+
+// A visitor receives a difference and the steps of its path. It returns false to end the comparison.
+type visitor func(steps []string, from, to any) bool
+
+func compare(from, to []byte, visit visitor) error {
+	a, errA := decodeJSON(from)
+	b, errB := decodeJSON(to)
+	if err := cmp.Or(errA, errB); err != nil {
+		return err
 	}
-	return diffValues(nil, path, a, b), nil
+	compareValues(nil, a, b, visit)
+	return nil
 }
 
 // decodeJSON preserves the text of numbers. An empty document decodes as null.
@@ -36,24 +60,27 @@ func decodeJSON(doc []byte) (v any, err error) {
 	return v, err
 }
 
-func diffValues(out []rest.Difference, path string, a, b any) []rest.Difference {
+// compareValues returns false as soon as visit does.
+func compareValues(steps []string, a, b any, visit visitor) bool {
 	if reflect.DeepEqual(a, b) {
-		return out
+		return true
 	}
 	left, okA := childrenByPath(a)
 	right, okB := childrenByPath(b)
 	if !okA || !okB {
-		return append(out, rest.Difference{Path: path, From: Encode(a), To: Encode(b)})
+		return visit(steps, a, b)
 	}
-	if !sameOrder(a, b) {
-		out = append(out, rest.Difference{Path: path + ".order", From: Encode(names(a)), To: Encode(names(b))})
+	if !sameOrder(a, b) && !visit(append(steps, ".order"), names(a), names(b)) {
+		return false
 	}
 	keys := maps.Clone(left)
 	maps.Copy(keys, right)
 	for _, k := range slices.Sorted(maps.Keys(keys)) {
-		out = diffValues(out, path+k, left[k], right[k])
+		if !compareValues(append(steps, k), left[k], right[k], visit) {
+			return false
+		}
 	}
-	return out
+	return true
 }
 
 // childrenByPath returns the children of a JSON value, keyed by ".key" for an object or by "[name]"
@@ -122,8 +149,12 @@ func Equal(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true
 	}
-	diff, err := Diff("", a, b)
-	return err == nil && len(diff) == 0
+	equal := true
+	err := compare(a, b, func([]string, any, any) bool {
+		equal = false
+		return false
+	})
+	return err == nil && equal
 }
 
 // NonNull returns doc, or nil if it is empty or JSON null.

@@ -32,3 +32,20 @@ func TestDiffJSON(t *testing.T) {
 		t.Error("truncated JSON was accepted")
 	}
 }
+
+// Each path repeats the name of the array element, so the differences are far larger than the documents.
+func TestLongPaths(t *testing.T) {
+	document := func(value int) []byte {
+		element := map[string]any{"name": strings.Repeat("n", 100_000)}
+		for key := range 100 {
+			element[fmt.Sprint(key)] = value
+		}
+		return Encode([]any{element})
+	}
+	if list, err := Diff("", document(1), document(2)); err == nil {
+		t.Errorf("Diff listed %d differences", len(list))
+	}
+	if Equal(document(1), document(2)) || !Equal(document(1), append(document(1), ' ')) {
+		t.Error("Equal is wrong")
+	}
+}

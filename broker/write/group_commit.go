@@ -22,6 +22,8 @@ const (
 	targetInFlight, maxInFlight = 2, 4
 	// groupDelay is how long a group waits for more statements while other groups are in flight.
 	groupDelay = 2 * time.Millisecond
+	// maxStagingWait is how long a group waits for its parts to be staged. Staging normally only encodes the rows.
+	maxStagingWait = 50 * time.Millisecond
 	// maxGroupedRows is the threshold for group commit: an insert with at least this many rows
 	// commits on its own.
 	maxGroupedRows = 1000
@@ -50,7 +52,6 @@ type group struct {
 	parts      []*part
 	statements int
 	begun      time.Time
-	done       chan struct{} // closed when every insert in the group has committed or failed
 }
 
 // part holds rows that inserts of one group commit write to the same table, under the same version of
@@ -61,6 +62,7 @@ type part struct {
 	bytes  int // sum of the inserts' encoded sizes
 	blocks []*pb.WriteBlock
 	err    error
+	done   chan struct{} // closed when the rows have committed or failed
 }
 
 // Insert implements txn.Writer.
@@ -74,8 +76,8 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 		}
 		return w.commitParts([]*part{p})
 	}
-	g, p := w.groups.join(t, rows, size)
-	<-g.done
+	p := w.groups.join(t, rows, size)
+	<-p.done
 	return p.err
 }
 
@@ -102,12 +104,12 @@ func (w *Writer) upload(ctx context.Context, p *part, rows *column.Batch) (err e
 }
 
 // join adds an insert's rows to the pending group commit, and starts that commit if it is due. It
-// returns the group, and the part of it that will hold the insert's outcome.
-func (c *groupCommitter) join(t *schema.Table, rows *column.Batch, size int) (*group, *part) {
+// returns the part that will hold the insert's outcome.
+func (c *groupCommitter) join(t *schema.Table, rows *column.Batch, size int) *part {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.next == nil {
-		c.next = &group{done: make(chan struct{}), begun: time.Now()}
+		c.next = &group{begun: time.Now()}
 	}
 	g := c.next
 	p := g.part(t, size)
@@ -120,7 +122,7 @@ func (c *groupCommitter) join(t *schema.Table, rows *column.Batch, size int) (*g
 	} else if g.statements == 1 {
 		time.AfterFunc(groupDelay, c.startOverdue)
 	}
-	return g, p
+	return p
 }
 
 // startOverdue starts the pending group after groupDelay, so that a stalled group commit does not
@@ -172,7 +174,7 @@ func (g *group) part(t *schema.Table, size int) *part {
 			return p
 		}
 	}
-	p := &part{table: t, rows: column.Batch{Cols: make([]*column.Vector, len(t.Schema.Fields))}}
+	p := &part{table: t, rows: column.Batch{Cols: make([]*column.Vector, len(t.Schema.Fields))}, done: make(chan struct{})}
 	for i := range t.Schema.Fields {
 		p.rows.Cols[i] = column.New(t.Schema.Fields[i].Type, 8)
 	}
@@ -182,31 +184,56 @@ func (g *group) part(t *schema.Table, size int) *part {
 
 // run stages the rows of a group and commits them.
 func (w *Writer) run(g *group) {
-	defer close(g.done)
-	var wg sync.WaitGroup
 	stage := func(p *part) error { return w.upload(w.ctx, p, &p.rows) }
-	for _, p := range g.parts[1:] {
-		safego.Go(&wg, func() error { return stage(p) }, func(err error) { p.err = err })
-	}
-	g.parts[0].err = safego.Call(func() error { return stage(g.parts[0]) })
-	wg.Wait()
-	staged := make([]*part, 0, len(g.parts))
+	w.groups.stageParts(g, stage, w.commitStaged)
+}
+
+// stageParts stages the parts of g, and passes those that are ready within maxStagingWait to commit. A later part
+// gets a commit of its own in the background, so that a table that waits for a server or for the deep store
+// does not delay the inserts into other tables.
+func (c *groupCommitter) stageParts(g *group, stage func(*part) error, commit func([]*part)) {
+	finished := make(chan *part, len(g.parts))
 	for _, p := range g.parts {
-		defer w.Release(p.blocks)
-		if p.err == nil {
-			staged = append(staged, p)
+		safego.Go(c.wg, func() error { return stage(p) }, func(err error) {
+			p.err = err
+			finished <- p
+		})
+	}
+	timeout := time.NewTimer(maxStagingWait)
+	defer timeout.Stop()
+	ready := make([]*part, 0, len(g.parts))
+	for late := false; len(ready) < len(g.parts) && !late; {
+		select {
+		case p := <-finished:
+			ready = append(ready, p)
+		case <-timeout.C:
+			late = true
 		}
 	}
-	if len(staged) == 0 || w.commitParts(staged) == nil {
-		return
+	for range len(g.parts) - len(ready) {
+		safego.Daemon(c.wg, func() { commit([]*part{<-finished}) })
 	}
-	if len(staged) == 1 || sqlerr.Code(staged[0].err) == sqlerr.TransactionUnknown {
-		return
+	commit(ready)
+}
+
+// commitStaged commits the parts that were staged without an error, and wakes the inserts of all parts.
+func (w *Writer) commitStaged(parts []*part) {
+	staged := slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.err != nil })
+	var err error
+	if len(staged) > 0 {
+		err = w.commitParts(staged)
 	}
-	// The combined commit failed. Retry each part separately, so that an error in one table does
+	// If a combined commit has failed, retry each part separately, so that an error in one table does
 	// not fail the inserts into other tables.
-	for _, p := range staged {
-		w.commitParts([]*part{p})
+	retry := err != nil && len(staged) > 1 && sqlerr.Code(err) != sqlerr.TransactionUnknown
+	for _, p := range parts {
+		if retry && slices.Contains(staged, p) {
+			p.err = nil
+			safego.Daemon(&w.wg, func() { w.commitStaged([]*part{p}) })
+			continue
+		}
+		w.Release(p.blocks)
+		close(p.done)
 	}
 }
 

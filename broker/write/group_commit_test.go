@@ -2,6 +2,7 @@ package write
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -27,14 +28,13 @@ func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 				<-stuck
 			}
 			time.Sleep(time.Millisecond)
-			close(g.done)
+			close(g.parts[0].done)
 		}}
 		table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Type: schema.Int64}}}}
 		insert := func() {
 			v := column.New(schema.Int64, 1)
 			v.Append(column.IntValue(schema.Int64, 1))
-			g, _ := c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, 8)
-			<-g.done
+			<-c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, 8).done
 		}
 		c.wg.Go(insert)
 		synctest.Wait()
@@ -66,7 +66,7 @@ func TestGroupCommitWithSlowCommits(t *testing.T) {
 		const commit = 20 * time.Millisecond
 		c := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
 			time.Sleep(commit)
-			close(g.done)
+			close(g.parts[0].done)
 		}}
 		table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Type: schema.Int64}}}}
 		begin := time.Now()
@@ -76,8 +76,7 @@ func TestGroupCommitWithSlowCommits(t *testing.T) {
 				for range 10 {
 					v := column.New(schema.Int64, 1)
 					v.Append(column.IntValue(schema.Int64, 1))
-					g, _ := c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, 8)
-					<-g.done
+					<-c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, 8).done
 				}
 			})
 		}
@@ -86,5 +85,29 @@ func TestGroupCommitWithSlowCommits(t *testing.T) {
 		if took := time.Since(begin); took > 13*commit {
 			t.Errorf("ten inserts of each client took %v, a commit %v", took, commit)
 		}
+	})
+}
+
+// A table whose staging hangs delays neither the other tables of its group nor later groups.
+func TestGroupLeavesSlowPartBehind(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		c := &groupCommitter{wg: &sync.WaitGroup{}}
+		slow, g := &part{}, &group{parts: []*part{{}, {}}}
+		g.parts = append(g.parts, slow)
+		commits := make(chan []*part, 2)
+		begin := time.Now()
+		c.stageParts(g, func(p *part) error {
+			if p == slow {
+				time.Sleep(time.Minute)
+			}
+			return nil
+		}, func(parts []*part) { commits <- parts })
+		if first := <-commits; len(first) != 2 || slices.Contains(first, slow) || time.Since(begin) > maxStagingWait {
+			t.Errorf("%d parts were committed after %v", len(first), time.Since(begin))
+		}
+		if second := <-commits; !slices.Equal(second, []*part{slow}) {
+			t.Errorf("the second commit has %d parts", len(second))
+		}
+		c.wg.Wait()
 	})
 }

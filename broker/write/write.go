@@ -240,7 +240,9 @@ func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket
 			return controllerError(err)
 		}
 	}
-	if _, err := w.view.WaitFor(ctx, assigned); err != nil {
+	// If the table is dropped meanwhile, the commit reports that.
+	known := w.view.State().Tables[t.ID] != nil
+	if _, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool { return assigned(st) || known && st.Tables[t.ID] == nil }); err != nil {
 		return sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).
 			WithHint(`Run "alluvium instance list" to check the servers.`)
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -163,7 +164,10 @@ func normalize(sql string, res *Result) *Result {
 
 // ordered reports whether a statement has a top-level ORDER BY, as opposed to one inside
 // parentheses.
-func ordered(sql string) bool {
+func ordered(sql string) bool { return orderByOffset(sql) >= 0 }
+
+// orderByOffset returns the offset of a statement's top-level ORDER BY, or -1.
+func orderByOffset(sql string) int {
 	depth := 0
 	for i := range len(sql) {
 		switch {
@@ -172,10 +176,10 @@ func ordered(sql string) bool {
 		case sql[i] == ')':
 			depth--
 		case depth == 0 && strings.HasPrefix(sql[i:], "ORDER BY"):
-			return true
+			return i
 		}
 	}
-	return false
+	return -1
 }
 
 // TestFile runs the statements in a file on both Alluvium and PostgreSQL, and compares the results.
@@ -224,7 +228,8 @@ func TestRandom(t *testing.T) {
 			return ok && code == first
 		})
 		got, want := c.query(short)
-		t.Errorf("seed %d: %s", n, Difference(short, got, want))
+		// The reduced statement may differ for another reason, such as a LIMIT that has lost its ORDER BY.
+		t.Errorf("seed %d: %s\n-- reduced from: %s", n, Difference(short, got, want), sql)
 	}
 }
 
@@ -295,5 +300,27 @@ func (c *comparer) differs(sql string) (code string, ok bool) {
 	if want.Error != "" {
 		c.rejected++
 	}
-	return got.Error, want.Error == "" && !Same(got, want)
+	return got.Error, want.Error == "" && !Same(got, want) && !c.onlyTiesDiffer(sql, got, want)
+}
+
+var decimalNumber = regexp.MustCompile(`\d+\.\d+`)
+
+// onlyTiesDiffer reports whether two results differ only in the order of equal numerics with different scales, such
+// as 0 and 0.00. SQL does not specify that order. The scales themselves must still agree.
+func (c *comparer) onlyTiesDiffer(sql string, got, want *Result) bool {
+	withoutScales := func(res *Result) string {
+		return decimalNumber.ReplaceAllStringFunc(res.String(), func(n string) string {
+			return strings.TrimSuffix(strings.TrimRight(n, "0"), ".")
+		})
+	}
+	if !strings.Contains(sql, "ORDER BY") || withoutScales(got) != withoutScales(want) {
+		return false
+	}
+	if at := orderByOffset(sql); at >= 0 { // a LIMIT can select different rows among the ties
+		got, want = c.query(sql[:at])
+	}
+	numbers := func(res *Result) []string {
+		return slices.Sorted(slices.Values(decimalNumber.FindAllString(res.String(), -1)))
+	}
+	return got.Error == "" && want.Error == "" && slices.Equal(numbers(got), numbers(want))
 }

@@ -3,6 +3,7 @@ package sqlcompare
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -203,7 +204,8 @@ func (g *generator) grouped() string {
 	from := g.from()
 	var keys []string
 	for range g.r.IntN(3) {
-		if k := g.groupKey(); k != "" {
+		// In grouping sets, PostgreSQL 15 fails to make the second copy of a constant key NULL.
+		if k := g.groupKey(); k != "" && (strings.Contains(k, "x1.") || !slices.Contains(keys, k)) {
 			keys = append(keys, k)
 		}
 	}

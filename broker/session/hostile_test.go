@@ -148,6 +148,8 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"constructor": "SELECT count(ARRAY[" + numbered(30_000, "b") + "]) FROM (SELECT i > 5 b FROM generate_series(1, 100000) i OFFSET 0) s",
 		"sketch elements": pinot + "SELECT percentileRawTDigestMV(array_fill(hexToBytes(" +
 			"'000000013ff00000000000003ff000000000000040c3880000000000000000013ff00000000000003ff0000000000000'), ARRAY[100000]), 50)",
+		"gaps between input rows": "SELECT time_bucket_gapfill('1 s', timestamp '2000-01-01' + (i * 4096 - 1) * interval '1 s', " +
+			"timestamp '2000-01-01', timestamp '2100-01-01') b, count(*) FROM generate_series(1, 60000) i GROUP BY b",
 		"folded comparisons":   "SELECT greatest('a'::char(10000000), " + numbered(20_000, "'#'") + ")",
 		"sort keys in a stage": "SET exchange = on; SELECT n FROM numbers ORDER BY " + numbered(20_000, "n || '#'"),
 	} {

@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -54,7 +55,7 @@ func gather[T any](v *column.Vector, src []T, pos []uint32, dst []T) []T {
 	n := len(pos)
 	v.N = n
 	if cap(dst) < n {
-		dst = make([]T, n)
+		dst = resource.Make[T](n)
 	}
 	dst = dst[:n]
 	for i := gatherSmall(dst, src, pos); i < n; i++ {
@@ -405,7 +406,7 @@ func GatherOuter(src *column.Vector, pos []uint32, dst *column.Vector) {
 func gatherOuter[T any](v *column.Vector, src []T, pos []uint32, dst []T) []T {
 	v.N = len(pos)
 	if cap(dst) < len(pos) {
-		dst = make([]T, len(pos))
+		dst = resource.Make[T](len(pos))
 	}
 	dst = dst[:len(pos)]
 	var zero T

@@ -124,6 +124,8 @@ type filler struct {
 	rows       []uint32 // input row of each output row, or missing
 	seriesRows []uint32 // for each output row, the input row from which its series key is copied
 	at         []int64  // time of each output row
+
+	checkedRows int // len(rows) at the last call of checkLimits
 }
 
 // missing stands in for the input row index of a row that was generated to fill a gap.
@@ -254,7 +256,7 @@ func (f *filler) series(o *order.Order, a, b uint32) error {
 	fill := func(to int64) error {
 		for ; next < to; next = f.buckets.Next(next) {
 			f.add(missing, a, next, o)
-			if len(f.rows)&(batchRows-1) == 0 {
+			if len(f.rows) >= f.checkedRows+batchRows {
 				if err := f.checkLimits(); err != nil {
 					return err
 				}
@@ -290,6 +292,7 @@ func (f *filler) add(row, place uint32, t int64, o *order.Order) {
 
 // checkLimits checks cancellation and memory, because a wide time range generates many rows.
 func (f *filler) checkLimits() error {
+	f.checkedRows = len(f.rows)
 	if err := f.rt.Check(); err != nil {
 		return err
 	}

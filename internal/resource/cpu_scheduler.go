@@ -20,8 +20,9 @@ import (
 // Consumers with a stream backlog use the same slots. Priority alternates between them and queries,
 // so each gets about half under contention.
 //
-// A slot is a lease. If its holder spends more than leaseTime on one morsel, a waiter gets the slot, and
-// the holder finishes the morsel without one. A few expensive rows thus cannot stall all other queries.
+// A slot is a lease. If a query spends more than leaseTime on one morsel, a waiter gets the slot, and the
+// query finishes the morsel without one. A few expensive rows thus cannot stall all other queries. A consumer
+// keeps its slot, because it works on a whole batch, and the others would only start equally slow ones.
 //
 // INVARIANT: len(waiting) > 0 implies len(leases) == slots.
 type CPUScheduler struct {
@@ -45,6 +46,7 @@ type slotWaiter struct {
 
 // slotLease is a slot that a goroutine holds. It is in force while it is in CPUScheduler.leases.
 type slotLease struct {
+	backlog bool
 	renewed time.Time // guarded by CPUScheduler.mu
 }
 
@@ -69,8 +71,9 @@ func (s priority) magnitude() int { return bits.Len64(uint64(s.used)) / 2 }
 
 const (
 	defaultGracePeriod = 25 * time.Millisecond
-	// leaseTime is far longer than a morsel should take.
-	leaseTime = 100 * time.Millisecond
+	// leaseTime is far longer than a morsel should take, even on a busy machine. Each revocation adds a running
+	// goroutine and slows the others, so a short lease would lead to further revocations.
+	leaseTime = time.Second
 	// Every oldestEvery-th decision picks the oldest waiter.
 	oldestEvery = 4
 )
@@ -92,7 +95,7 @@ func (s *CPUScheduler) acquire(done <-chan struct{}, who priority, held *slotLea
 		}
 	} else if len(s.leases) < s.slots {
 		defer s.mu.Unlock()
-		return s.newLease()
+		return s.newLease(who)
 	}
 	w := &slotWaiter{priority: who, granted: make(chan *slotLease, 1)}
 	s.waiting = append(s.waiting, w)
@@ -118,7 +121,7 @@ func (s *CPUScheduler) yield(held *slotLease, who priority) bool {
 func (s *CPUScheduler) wait(done <-chan struct{}, w *slotWaiter) *slotLease {
 	start := time.Now()
 	defer func() { s.waited.Add(int64(time.Since(start))) }()
-	ticker := time.NewTicker(leaseTime / 2)
+	ticker := time.NewTicker(leaseTime / 4)
 	defer ticker.Stop()
 	for {
 		select {
@@ -144,12 +147,12 @@ func (s *CPUScheduler) abandon(w *slotWaiter) {
 	}
 }
 
-// revokeExpired passes on the slots whose holders have not come back within leaseTime.
+// revokeExpired passes on the slots of queries that have not come back within leaseTime.
 func (s *CPUScheduler) revokeExpired() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.waiting) > 0 {
-		i := slices.IndexFunc(s.leases, func(l *slotLease) bool { return time.Since(l.renewed) >= leaseTime })
+		i := slices.IndexFunc(s.leases, func(l *slotLease) bool { return !l.backlog && time.Since(l.renewed) >= leaseTime })
 		if i < 0 {
 			return
 		}
@@ -180,8 +183,8 @@ func (s *CPUScheduler) passOn(lease *slotLease) {
 	}
 }
 
-func (s *CPUScheduler) newLease() *slotLease {
-	lease := &slotLease{renewed: time.Now()}
+func (s *CPUScheduler) newLease(who priority) *slotLease {
+	lease := &slotLease{backlog: who.backlog, renewed: time.Now()}
 	s.leases = append(s.leases, lease)
 	return lease
 }
@@ -215,7 +218,7 @@ func (s *CPUScheduler) next() (i int, must bool) {
 func (s *CPUScheduler) backlogs() bool { return s.decisions/oldestEvery%2 == 1 }
 
 func (s *CPUScheduler) grant(i int) {
-	s.waiting[i].granted <- s.newLease()
+	s.waiting[i].granted <- s.newLease(s.waiting[i].priority)
 	s.waiting = slices.Delete(s.waiting, i, i+1)
 }
 

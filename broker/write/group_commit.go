@@ -18,7 +18,7 @@ import (
 
 const (
 	// targetInFlight is the number of concurrent group commits while commits are fast. maxInFlight
-	// is the hard limit.
+	// is the hard limit. It does not cover late parts and retries, which commit in the background.
 	targetInFlight, maxInFlight = 2, 4
 	// groupDelay is how long a group waits for more statements while other groups are in flight.
 	groupDelay = 2 * time.Millisecond
@@ -188,8 +188,8 @@ func (w *Writer) run(g *group) {
 	w.groups.stageParts(g, stage, w.commitStaged)
 }
 
-// stageParts stages the parts of g, and passes those that are ready within maxStagingWait to commit. A later part
-// gets a commit of its own in the background, so that a table that waits for a server or for the deep store
+// stageParts stages the parts of g, and passes those that are ready within maxStagingWait to commit. Later parts
+// commit in the background, so that a table that waits for a server or for the deep store
 // does not delay the inserts into other tables.
 func (c *groupCommitter) stageParts(g *group, stage func(*part) error, commit func([]*part)) {
 	finished := make(chan *part, len(g.parts))
@@ -207,13 +207,27 @@ func (c *groupCommitter) stageParts(g *group, stage func(*part) error, commit fu
 		case p := <-finished:
 			ready = append(ready, p)
 		case <-timeout.C:
-			late = true
+			ready, late = appendFinished(ready, finished), true
 		}
 	}
-	for range len(g.parts) - len(ready) {
-		safego.Daemon(c.wg, func() { commit([]*part{<-finished}) })
+	if remaining := len(g.parts) - len(ready); remaining > 0 {
+		safego.Daemon(c.wg, func() {
+			for remaining > 0 {
+				parts := appendFinished([]*part{<-finished}, finished)
+				commit(parts)
+				remaining -= len(parts)
+			}
+		})
 	}
 	commit(ready)
+}
+
+// appendFinished appends the parts that are waiting in finished, which has no other receiver.
+func appendFinished(parts []*part, finished <-chan *part) []*part {
+	for len(finished) > 0 {
+		parts = append(parts, <-finished)
+	}
+	return parts
 }
 
 // commitStaged commits the parts that were staged without an error, and wakes the inserts of all parts.

@@ -229,6 +229,7 @@ func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket
 	if assigned(w.view.State()) {
 		return nil
 	}
+	known := w.view.State().Tables[t.ID] != nil
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	if w.view.State().Tables[t.ID].Bucket(bucket).Segment() == nil {
@@ -241,7 +242,6 @@ func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket
 		}
 	}
 	// If the table is dropped meanwhile, the commit reports that.
-	known := w.view.State().Tables[t.ID] != nil
 	if _, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool { return assigned(st) || known && st.Tables[t.ID] == nil }); err != nil {
 		return sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).
 			WithHint(`Run "alluvium instance list" to check the servers.`)

@@ -225,10 +225,13 @@ func (d *Dataset) rankingQuery(seed uint64) *Syntax {
 func (d *Dataset) limitedQuery(seed uint64) *Syntax {
 	r := rand.New(rand.NewPCG(seed, 59))
 	from := oneOf(r, "ta", "tb WHERE k > 9", "tc JOIN (SELECT k FROM tb) b USING (k)", "(SELECT k, s, max(v) v FROM td GROUP BY 1, 2) g")
-	top := seq("(SELECT k, v, s FROM ", from, " ORDER BY ", oneOf(r, "s, k, v", "v DESC, s, k"), oneOf(r, "", " LIMIT 5", " OFFSET 2", " LIMIT 9 OFFSET 1"), ") a")
+	order := oneOf(r, "s, k, v", "v DESC, s, k")
+	// PostgreSQL keeps the subquery's order within a group only if it hashes the groups.
+	inOrder := &Syntax{postgres: []any{" ORDER BY ", order}}
+	top := seq("(SELECT k, v, s FROM ", from, " ORDER BY ", order, oneOf(r, "", " LIMIT 5", " OFFSET 2", " LIMIT 9 OFFSET 1"), ") a")
 	return oneOf(r,
 		seq("SELECT k, v, s, row_number() OVER () FROM ", top),
-		seq("SELECT k, string_agg(s || v, ',') FROM ", top, " GROUP BY k"),
+		seq("SELECT k, string_agg(s || v, ','", inOrder, ") FROM ", top, " GROUP BY k"),
 		seq("SELECT count(*), sum(v + (SELECT max(k) FROM tb)) FROM ", top, oneOf(r, "", " GROUP BY s", " GROUP BY ROLLUP (s, k)")),
 		seq("SELECT k, v, s, row_number() OVER () FROM ", top, " WHERE k NOT IN (SELECT k FROM tb WHERE k > 2)"),
 		seq("SELECT 1 FROM ", top, " JOIN tb b ON a.k < b.k LIMIT 4 OFFSET 2"),

@@ -110,6 +110,15 @@ type RowError struct {
 	Sample    string // the first bytes of the record
 }
 
+// RowErrorBytes estimates the memory of a list of rejected records.
+func RowErrorBytes(list []RowError) (n int64) {
+	const structBytes = 64
+	for i := range list {
+		n += int64(structBytes + len(list[i].Offset) + len(list[i].Reason) + len(list[i].Sample))
+	}
+	return n
+}
+
 // SeqMark maps a stream position to the row sequence number that follows it.
 type SeqMark struct {
 	Offset string // order-preserving encoding defined by the stream source

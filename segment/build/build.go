@@ -178,6 +178,7 @@ type builder struct {
 	sums   *segment.RowSummer
 	perm   []uint32 // new position -> old position; nil when rows stay in place
 	footer format.Footer
+	paths  int // the JSON paths of the columns written so far
 	bases  bases
 }
 

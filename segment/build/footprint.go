@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/hnsw"
 	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
@@ -61,11 +62,11 @@ func (f Footprint) Check(pool *resource.Pool) error {
 	return nil
 }
 
-// WithoutIndexes returns the footprint without text and JSON indexes.
+// WithoutIndexes returns the footprint without text, JSON and vector indexes.
 func (f Footprint) WithoutIndexes() Footprint {
 	out := Footprint{rows: f.rows, columns: map[uint32]columnFootprint{}}
 	for id, c := range f.columns {
-		c.words, c.terms = 0, 0
+		c.words, c.terms, c.vectors = 0, 0, 0
 		out.columns[id] = c
 	}
 	return out
@@ -93,12 +94,15 @@ type columnFootprint struct {
 	entries, dictBytes int64
 	// For a text or JSON index, the first sampleBytes of the values have that many words and distinct words.
 	sampleBytes, words, terms int64
+	// For a vector index, the column has that many rows, of at most longest elements each.
+	vectors, longest int64
 }
 
 func (c columnFootprint) plus(o columnFootprint) columnFootprint {
 	c.values, c.plainBytes = c.values+o.values, c.plainBytes+o.plainBytes
 	c.entries, c.dictBytes = c.entries+o.entries, c.dictBytes+o.dictBytes
 	c.sampleBytes, c.words, c.terms = c.sampleBytes+o.sampleBytes, c.words+o.words, c.terms+o.terms
+	c.vectors, c.longest = c.vectors+o.vectors, max(c.longest, o.longest)
 	return c
 }
 
@@ -107,9 +111,9 @@ func (c columnFootprint) buildBytes() int64 {
 	p, t := c.plan, c.plan.field.Type
 	if t.Elem().Kind() != schema.KindBytes {
 		if p.dict || p.lookedUp || p.sorted || p.elements.dict {
-			return numberCopies*c.plainBytes + entryBytes*c.entries
+			return numberCopies*c.plainBytes + entryBytes*c.entries + c.indexBytes()
 		}
-		return numberCopies*c.plainBytes + 4*c.entries
+		return numberCopies*c.plainBytes + 4*c.entries + c.indexBytes()
 	}
 	// A dictionary is decoded to compare the sizes of both encodings, and to shred JSON (see needsDictionary).
 	size := c.dictBytes
@@ -122,8 +126,11 @@ func (c columnFootprint) buildBytes() int64 {
 	return stringCopies*size + entryBytes*c.entries + c.indexBytes()
 }
 
-// indexBytes returns the part of buildBytes that a text or JSON index takes.
+// indexBytes returns the part of buildBytes that a text, JSON or vector index takes.
 func (c columnFootprint) indexBytes() int64 {
+	if c.vectors > 0 {
+		return hnsw.BuildBytes(*c.plan.vector, c.vectors, c.values, c.longest)
+	}
 	return int64((wordBytes*float64(c.words)*float64(c.plainBytes) + termBytes*float64(c.terms)*float64(c.dictBytes)) / float64(max(c.sampleBytes, 1)))
 }
 
@@ -133,7 +140,14 @@ func plainFootprint(p *plan, v *column.Vector) columnFootprint {
 	if v.Kind() == schema.KindList {
 		n = int64(v.Elems.N)
 	}
-	return columnFootprint{plan: p, values: n, plainBytes: size, entries: n, dictBytes: size}
+	f := columnFootprint{plan: p, values: n, plainBytes: size, entries: n, dictBytes: size}
+	if p.vector != nil && v.Kind() == schema.KindList {
+		f.vectors = int64(v.N)
+		for i := 1; i < len(v.Offsets); i++ {
+			f.longest = max(f.longest, int64(v.Offsets[i]-v.Offsets[i-1]))
+		}
+	}
+	return f
 }
 
 // encodingBytes returns the peak memory of copying and encoding the values of v, which may be constant.
@@ -223,7 +237,7 @@ func measureMissing(p *plan, rows int64) (columnFootprint, error) {
 	v := column.NewConst(x, 1).Flatten()
 	f := plainFootprint(p, v)
 	f.sample(v)
-	f.values, f.plainBytes = f.values*rows, f.plainBytes*rows
+	f.values, f.plainBytes, f.vectors = f.values*rows, f.plainBytes*rows, f.vectors*rows
 	if v.Kind() != schema.KindBytes { // see loadMissing
 		f.entries, f.dictBytes = f.values, f.plainBytes
 	}
@@ -315,6 +329,7 @@ func (a *accumulator) buildBytes() int64 {
 		}
 	}
 	f.plan, f.values, f.entries, f.dictBytes = a.plan, max(held.values, int64(a.data.n)), held.entries, held.dictBytes
+	f.vectors, f.longest = held.vectors, held.longest
 	f.sample(values)
 	return rowBytes*int64(a.data.n) + f.buildBytes()
 }

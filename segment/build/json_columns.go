@@ -17,14 +17,14 @@ import (
 // minShreddedRows is the number of documents below which sub-columns would be mostly metadata.
 const minShreddedRows = 32
 
-// maxShreddedColumns is the number of columns and sub-columns from which a file stores further JSON columns whole. A build,
-// and every reader of the file, holds the metadata of all of them.
+// maxShreddedColumns is the number of columns and sub-columns, or of paths, from which a file stores further JSON columns whole.
+// A build, and every reader of the file, holds the metadata of all of them.
 const maxShreddedColumns = 20_000
 
 // shouldShred reports whether a JSON column should be split into one sub-column per path. It is not
 // split if the config requires a dictionary of whole documents or the PASS_THROUGH codec.
 func (b *builder) shouldShred(d *data, p *plan) bool {
-	return shred.Supports(d.typ) && d.n-d.nullCount() >= minShreddedRows && len(b.footer.Columns) < maxShreddedColumns &&
+	return shred.Supports(d.typ) && d.n-d.nullCount() >= minShreddedRows && max(len(b.footer.Columns), b.paths) < maxShreddedColumns &&
 		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary()
 }
 
@@ -111,6 +111,9 @@ func (b *builder) addShredded(d *data, p *plan) error {
 	} else {
 		sel.Forced = p.indexedPaths
 		d.paths, subs = shred.Split(d.values, d.nullBits(), sel, firstID, p.yield)
+	}
+	if d.paths != nil {
+		b.paths += len(d.paths.Paths)
 	}
 	if err := b.add(d, p); err != nil {
 		return err

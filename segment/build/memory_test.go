@@ -65,12 +65,23 @@ func memoryShapes() []memoryShape {
 	words := func(vocabulary int) generator {
 		return joined("%s", 50, func(i, k int) string { return randomText((50*i+k)%vocabulary, 8) })
 	}
+	sparse := func(v *column.Vector, i int) {
+		if i%10 != 0 {
+			v.AppendNull()
+			return
+		}
+		for k := range 2000 {
+			v.Elems.Append(column.FloatValue(schema.Float32, float64((i+1)*(k+1)%1009)))
+		}
+		v.Offsets, v.N = append(v.Offsets, uint32(v.Elems.N)), v.N+1
+	}
 	var none schema.IndexingConfig
 	inverted, search := schema.IndexingConfig{Inverted: []string{"v"}}, schema.IndexingConfig{Text: []string{"v"}}
 	paths := schema.IndexingConfig{JSON: map[string]schema.JSONIndexConfig{"v": {}}}
 	return []memoryShape{
 		{"unique numbers", schema.Int64, 200_000, none, number(1)},
 		{"indexed numbers", schema.Int64, 200_000, inverted, number(1)},
+		{"sparse vectors", schema.Float32.AsList(), 2000, schema.IndexingConfig{Vector: map[string]schema.VectorIndexConfig{"v": {Links: 256}}}, sparse},
 		{"short strings", schema.Text, 200_000, none, text(16, 1)},
 		{"wide strings", schema.Text, 4000, none, text(2000, 1)},
 		{"compressible strings", schema.Text, 4000, none, func(v *column.Vector, i int) { v.AppendString(strings.Repeat(randomText(i, 20), 100)) }},

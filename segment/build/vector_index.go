@@ -9,9 +9,12 @@ import (
 )
 
 // vector writes the vector index of a column. This dominates the build time, so it can be canceled
-// through ctx.
+// through ctx. The index is omitted if it would exceed plan.maxBytes or be far larger than the column; queries then scan.
 func (e *encodedColumn) vector(ctx context.Context, d *data, p *plan) error {
 	if p.vector == nil || d.allNull {
+		return nil
+	}
+	if p.maxBytes > 0 && plainFootprint(p, d.values).indexBytes() > p.maxBytes {
 		return nil
 	}
 	lists := *d.values

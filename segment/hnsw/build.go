@@ -24,6 +24,18 @@ const freeElements, maxExpansion = 32 << 20, 8
 // freeGraphBytes is how much larger than the input's elements the graph may be.
 const freeGraphBytes = 64 << 20
 
+// nodeBytes is what a document takes apart from its links and its elements.
+const nodeBytes = 64
+
+// BuildBytes estimates the peak memory of building and encoding the index of docs documents. Their vectors have
+// that many elements in total, and at most longest each.
+func BuildBytes(c schema.VectorIndexConfig, docs, elements, longest int64) int64 {
+	dimensions, links := cmp.Or(int64(c.Dimensions), longest), int64(cmp.Or(c.Links, schema.DefaultVectorLinks))
+	codes := min(docs*dimensions, freeElements+maxExpansion*elements)
+	graph := min(docs*(8*links+nodeBytes), freeGraphBytes+4*elements)
+	return 2 * (2*codes + graph) // Append copies everything
+}
+
 // ErrSparse is returned if the vectors are so few or so short that the index would be many times larger
 // than the column. Scanning such a column is cheap.
 var ErrSparse = errors.New("cannot build a vector index because it would be much larger than its vectors")
@@ -66,7 +78,6 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 	if (int(b.Docs())+v.N)*len(b.centre) > freeElements+maxExpansion*(b.inputElements+v.Elems.N) {
 		return ErrSparse
 	}
-	const nodeBytes = 64 // what a document takes apart from its links and its elements
 	if (int(b.Docs())+v.N)*(8*b.links+nodeBytes) > freeGraphBytes+4*(b.inputElements+v.Elems.N) {
 		return ErrSparse
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
+	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
 // Options configures Open.
@@ -272,8 +273,27 @@ func (s *Segment) Check() error {
 	return s.checkGaps()
 }
 
-// HeapBytes estimates the memory of an open segment from its number of columns and the size of its file.
-func HeapBytes(columns int, fileBytes uint64) int64 {
-	const segmentBytes, columnBytes = 1024, 1024
-	return segmentBytes + columnBytes*int64(columns) + int64(format.DirectoryBytes(fileBytes))
+// entryBytes is the approximate memory of the metadata of one column.
+const entryBytes = 1024
+
+// HeapEntries returns the size of a segment's metadata in units of one column. It counts the columns, the rejected
+// records, and the paths of JSON objects, which have no column.
+func HeapEntries(m *segment.Metadata) int {
+	n := len(m.Columns) + int(segment.RowErrorBytes(m.Errors)/entryBytes)
+	for i := range m.Columns {
+		if dir, ok := m.Columns[i].JSON.(*shred.Directory); ok {
+			for k := range dir.Paths {
+				if dir.Paths[k].Counts[segment.JSONObject] > 0 {
+					n++
+				}
+			}
+		}
+	}
+	return n
+}
+
+// HeapBytes estimates the memory of an open segment from its HeapEntries and the size of its file.
+func HeapBytes(entries int, fileBytes uint64) int64 {
+	const segmentBytes = 1024
+	return segmentBytes + entryBytes*int64(entries) + int64(format.DirectoryBytes(fileBytes))
 }

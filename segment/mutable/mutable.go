@@ -103,6 +103,7 @@ type Segment struct {
 	state        atomic.Pointer[state]
 	sealed       atomic.Bool
 	bytes        atomic.Int64
+	errorBytes   atomic.Int64 // of errors
 	packedBytes  atomic.Int64
 	columnBytes  atomic.Int64
 	growingBytes atomic.Int64
@@ -300,6 +301,7 @@ func (s *Segment) Commit(c Commit) error {
 	}
 	if n := min(len(c.Errors), MaxErrors-len(s.errors)); n > 0 {
 		s.errors = append(s.errors, c.Errors[:n]...)
+		s.errorBytes.Add(segment.RowErrorBytes(c.Errors[:n]))
 	}
 	s.marks = append(s.marks, c.Marks...)
 	s.state.Store(s.publish(s.state.Load(), c))
@@ -371,7 +373,7 @@ func (s *Segment) Oldest() (at int64, ok bool) {
 // Bytes returns the memory that the segment holds, with arrays at their full
 // capacity. Memory that only older views still hold is not counted.
 func (s *Segment) Bytes() int64 {
-	n := s.bytes.Load() + s.paths.bytes.Load()
+	n := s.bytes.Load() + s.paths.bytes.Load() + s.errorBytes.Load()
 	for _, x := range s.vectors {
 		n += x.bytes.Load()
 	}

@@ -238,6 +238,15 @@ func TestSegmentErrorsAreBounded(t *testing.T) {
 	}
 }
 
+func TestRejectedRecordsCountAsMemory(t *testing.T) {
+	s := newDemo(t)
+	before := s.Bytes()
+	mustCommit(t, s, Commit{NextOffset: "1", Records: 1, Rejected: 1, Errors: []segment.RowError{{Sample: string(make([]byte, 2000))}}})
+	if grown := s.Bytes() - before; grown < 2000 {
+		t.Errorf("the segment grew by %d bytes", grown)
+	}
+}
+
 func TestSegmentSeal(t *testing.T) {
 	s := newDemo(t)
 	mustAppend(t, s, demoBatch(0, 3))

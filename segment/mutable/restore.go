@@ -46,6 +46,7 @@ func (s *Segment) Restore(blocks []*Block, open []*Rows, at Position) error {
 		return segment.Corruptf("restored %d rows, expected %d", s.rows, at.Rows)
 	}
 	s.marks, s.errors = at.Marks, at.Errors
+	s.errorBytes.Store(segment.RowErrorBytes(at.Errors))
 	s.account()
 	s.state.Store(s.publish(&state{records: at.Records, rejected: at.Rejected}, Commit{
 		NextOffset: at.NextOffset, Mark: at.Mark,

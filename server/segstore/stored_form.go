@@ -16,17 +16,17 @@ type Summary struct {
 	FirstSeq, Bytes     uint64
 	Layout              string // see segment.Metadata.Layout
 	HasErrors           bool   // the segment describes rejected records
-	columns             int32
+	heapEntries         int32  // see immutable.HeapEntries
 }
 
 func summarize(m *segment.Metadata, bytes uint64) Summary {
 	return Summary{
 		Rows: m.NumDocs, SchemaVersion: m.SchemaVersion, FirstSeq: m.FirstSeq, Bytes: bytes, Layout: m.Layout,
-		HasErrors: len(m.Errors) > 0, columns: int32(len(m.Columns)),
+		HasErrors: len(m.Errors) > 0, heapEntries: int32(immutable.HeapEntries(m)),
 	}
 }
 
-func (s *Summary) heapBytes() int64 { return immutable.HeapBytes(int(s.columns), s.Bytes) }
+func (s *Summary) heapBytes() int64 { return immutable.HeapBytes(int(s.heapEntries), s.Bytes) }
 
 // storedForm is a segment's local file or its object in the deep store. The zero value is neither.
 type storedForm struct {
@@ -136,7 +136,7 @@ func (h *Handle) SetUnopened(def *schema.Table, seg *pb.Segment, object *blockca
 	defer h.mu.Unlock()
 	h.setStored(storedForm{object: object, Summary: Summary{
 		Rows: uint32(seg.Rows), SchemaVersion: seg.SchemaVersion, FirstSeq: seg.FirstSeq, Bytes: seg.Bytes,
-		HasErrors: seg.Rejected > 0, columns: int32(len(def.Schema.Fields)),
+		HasErrors: seg.Rejected > 0, heapEntries: int32(len(def.Schema.Fields)),
 	}})
 }
 

@@ -59,7 +59,7 @@ const (
 )
 
 // open opens column lc of a segment; c is a zero Column.
-func (c *Column) open(ctx *fn.Context, seg segment.Segment, lc *plan.LeafCol) error {
+func (c *Column) open(t *Task, seg segment.Segment, lc *plan.LeafCol) error {
 	c.Type, c.Protected = lc.Type, lc.Protected
 	if lc.Pseudo != "" {
 		return c.openPseudo(seg, lc)
@@ -69,11 +69,9 @@ func (c *Column) open(ctx *fn.Context, seg segment.Segment, lc *plan.LeafCol) er
 		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, lc.Name, err)
 	}
 	if col == nil {
-		v, err := segment.MissingValue(lc.Missing, lc.Type)
-		if err != nil {
+		if c.Const, err = t.missingValue(lc); err != nil {
 			return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, lc.Name, err)
 		}
-		c.Const = column.NewConst(v, 1)
 		return nil
 	}
 	c.Source, c.Meta, c.Dict = col, col.Meta(), col.Dictionary()
@@ -82,7 +80,7 @@ func (c *Column) open(ctx *fn.Context, seg segment.Segment, lc *plan.LeafCol) er
 	if err := c.openRangeIndex(); err != nil {
 		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, lc.Name, err)
 	}
-	return c.openDict(ctx)
+	return c.openDict(t.Ctx)
 }
 
 func (c *Column) openPseudo(seg segment.Segment, lc *plan.LeafCol) error {

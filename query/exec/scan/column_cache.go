@@ -1,6 +1,9 @@
 package scan
 
-import "github.com/alluviumdb/alluvium/segment"
+import (
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/segment"
+)
 
 // OpenCached is like Open but caches the opened columns on the segment from a plan's second
 // execution on. The cache key is the address of Leaf.Cols, which all executions of a plan share.
@@ -36,11 +39,17 @@ type seenOnce struct{}
 
 // reusable reports whether opened columns can be cached for later executions. They cannot if they
 // have NULL bitmaps, which live in this execution's buffers, or casts, which depend on its session.
+// Nobody pays for the cache, so it does not keep large defaults either.
 func reusable(cols []*Column) bool {
+	const maxConstantBytes = 4 << 10
+	constantBytes := 0
 	for _, c := range cols {
 		if c.Cast || c.Source != nil && c.HasNulls() {
 			return false
 		}
+		if c.Const != nil {
+			constantBytes += fn.ResultBytes(c.Const)
+		}
 	}
-	return true
+	return constantBytes <= maxConstantBytes
 }

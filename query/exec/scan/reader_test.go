@@ -138,6 +138,22 @@ func TestMissingAndPseudoColumns(t *testing.T) {
 	expect(t, r, 1, Chunk{N: 3}, 2, 0, 1)
 }
 
+func TestSegmentsShareADefault(t *testing.T) {
+	leaf := leafOf(schema.Text)
+	leaf.Cols[0].Missing = column.EncodeMissing(column.BytesValue(schema.Text, make([]byte, 100_000)))
+	first := openReader(t, leaf, testseg.New("first", 3)).Segment
+	var second Segment
+	if err := second.Open(first.Task, testseg.New("second", 3)); err != nil {
+		t.Fatal(err)
+	}
+	if first.Cols[0].Const != second.Cols[0].Const {
+		t.Error("each segment has its own copy")
+	}
+	if reusable(first.Cols[:1]) {
+		t.Error("the segment may cache the default")
+	}
+}
+
 func TestBuildSideOfLeftJoin(t *testing.T) {
 	build := &column.Batch{N: 2, Cols: []*column.Vector{ints(schema.Int64, 10, 20)}}
 	leaf := &plan.Leaf{

@@ -51,7 +51,7 @@ func (seg *Segment) Open(t *Task, src segment.Segment) error {
 		if seg.SubColumns != nil && slices.Contains(seg.SubColumns.Unread, i) {
 			continue
 		}
-		if err := cols[i].open(t.Ctx, src, &t.Leaf.Cols[i]); err != nil {
+		if err := cols[i].open(t, src, &t.Leaf.Cols[i]); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func OpenRecords(rows *Segment, recs segment.Segment) (*Segment, error) {
 			continue
 		}
 		c := &Column{}
-		if err := c.open(t.Ctx, recs, &t.Leaf.Cols[i]); err != nil {
+		if err := c.open(t, recs, &t.Leaf.Cols[i]); err != nil {
 			return nil, err
 		}
 		seg.Cols = append(seg.Cols, c)

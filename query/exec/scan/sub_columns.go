@@ -95,7 +95,7 @@ func (seg *Segment) openHidden() error {
 func (seg *Segment) openInput(c *Column, in *subcolumn.Input) error {
 	c.Path = in
 	if in.ID != 0 || seg.records { // records have no documents, so a path that is not a dimension is never read
-		return c.open(seg.Task.Ctx, seg.Source, &in.LeafCol)
+		return c.open(seg.Task, seg.Source, &in.LeafCol)
 	}
 	reader := seg.Meta.Column(seg.Task.Leaf.Cols[in.Parent].ID).JSON.Open(seg.Source, in.Keys)
 	c.Type, c.StoredType, c.assembled = in.Type, in.Type, reader

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -34,6 +36,32 @@ type Task struct {
 
 	mu      sync.Mutex
 	readers []*Reader // readers in use, which Release returns to readerPool
+	missing map[missingKey]*column.Vector
+}
+
+// missingKey identifies the value of a column in the segments that are older than the column.
+type missingKey struct {
+	encoded string
+	typ     schema.Type
+}
+
+// missingValue returns the constant that lc has in a segment without that column. A default can be large, so
+// all segments share one read-only vector.
+func (t *Task) missingValue(lc *plan.LeafCol) (*column.Vector, error) {
+	key := missingKey{lc.Missing, lc.Type}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.missing[key] == nil {
+		v, err := segment.MissingValue(lc.Missing, lc.Type)
+		if err != nil {
+			return nil, err
+		}
+		if t.missing == nil {
+			t.missing = map[missingKey]*column.Vector{}
+		}
+		t.missing[key] = column.NewConst(v, 1)
+	}
+	return t.missing[key], nil
 }
 
 // NewTask returns a Task, which the caller must Release. memoryLimit is in bytes; 0 means no limit.

@@ -65,7 +65,7 @@ func (seg *Segment) openTruncs() error {
 		if g, ok := storedGranularity(seg.Meta, lc, s.unit); ok {
 			id, _ := segment.TruncatedColumnID(lc.ID, g)
 			hidden := plan.LeafCol{ID: id, Name: segment.TruncatedColumnName(lc.Name, g), Type: lc.Type}
-			if err := c.open(task.Ctx, seg.Source, &hidden); err != nil {
+			if err := c.open(task, seg.Source, &hidden); err != nil {
 				return err
 			}
 			seg.hasTruncs = true

@@ -149,7 +149,7 @@ func fullConfig(t *pb.Table) ([]byte, error) {
 	if len(t.GetSecrets()) == 0 {
 		return t.GetConfigJson(), nil
 	}
-	return redact.RestoreSecrets(t.GetConfigJson(), t.GetSecrets())
+	return redact.RestoreStored(t.GetConfigJson(), t.GetSecrets())
 }
 
 // WithoutSecrets returns t without its credentials, for which its config holds only placeholders.

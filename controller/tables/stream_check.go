@@ -19,7 +19,7 @@ func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 	if !d.Config.Source().HasStream() {
 		return nil
 	}
-	config, err := redact.RestoreSecrets(d.ConfigJSON, d.secrets)
+	config, err := redact.RestoreStored(d.ConfigJSON, d.secrets)
 	if err != nil {
 		return err
 	}

@@ -30,29 +30,37 @@ type Secrets map[string]string
 // ${env:…} are not secrets.
 func HideSecrets(doc []byte) ([]byte, Secrets, error) {
 	found := Secrets{}
-	out, err := editSecrets(doc, rules{}, func(place, value string) (string, error) {
+	out, err := editSecrets(&secretEditor{doc: doc, edit: func(place, value string, _ rules) (string, error) {
 		if value == quotedHidden {
 			return value, nil
 		}
 		found[place] = value
 		return quotedHidden, nil
-	})
+	}})
 	return out, found, err
 }
 
-// RestoreSecrets reverses HideSecrets. A placeholder that has moved is matched by its key.
+// RestoreSecrets reverses HideSecrets for a document that a client has submitted. A placeholder that has moved
+// is matched by its key. It fails for a placeholder at a place where HideSecrets would then reveal the value.
 func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
+	return restore(doc, kept, rules.hidesJSON)
+}
+
+// RestoreStored is like RestoreSecrets, for the results of one call of HideSecrets. It does not scan the
+// values, because every node calls it for every table, the controllers even while they apply a command.
+func RestoreStored(doc []byte, kept Secrets) ([]byte, error) {
+	return restore(doc, kept, func(rules, string) bool { return true })
+}
+
+func restore(doc []byte, kept Secrets, allowed func(r rules, value string) bool) ([]byte, error) {
 	var errs []error
-	out, err := editSecrets(doc, rules{placeholders: true}, func(place, value string) (string, error) {
-		if value != quotedHidden {
-			return value, nil
-		}
-		if v, ok := kept.find(place); ok {
+	out, err := editSecrets(&secretEditor{doc: doc, onlyPlaceholders: true, edit: func(place, value string, r rules) (string, error) {
+		if v, ok := kept.find(place); ok && allowed(r, v) {
 			return v, nil
 		}
-		errs = append(errs, fmt.Errorf("%s: replace the placeholder %s with the actual value; no secret is stored for this setting", place, HiddenSecret))
+		errs = append(errs, fmt.Errorf("%s: replace the placeholder %s with the actual value; no stored secret can be used for this setting", place, HiddenSecret))
 		return value, nil
-	})
+	}})
 	return out, errors.Join(append(errs, err)...)
 }
 
@@ -153,11 +161,12 @@ func Values(text string, secrets []string) string {
 	return re.ReplaceAllLiteralString(text, HiddenSecret)
 }
 
-// editSecrets replaces each secret with the result of edit, given its path and JSON value.
-func editSecrets(doc []byte, r rules, edit func(place, value string) (string, error)) ([]byte, error) {
-	e := &secretEditor{doc: doc, dec: json.NewDecoder(bytes.NewReader(doc)), edit: edit}
+// editSecrets returns e.doc with each secret replaced by the result of e.edit.
+func editSecrets(e *secretEditor) ([]byte, error) {
+	doc := e.doc
+	e.dec = json.NewDecoder(bytes.NewReader(doc))
 	e.dec.UseNumber()
-	if err := e.value("", r); err != nil {
+	if err := e.value("", rules{}); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
@@ -171,9 +180,12 @@ func editSecrets(doc []byte, r rules, edit func(place, value string) (string, er
 
 // secretEditor copies a document while replacing its secrets.
 type secretEditor struct {
-	doc         []byte
+	doc []byte
+	// edit receives the path and the JSON value of a secret, and the rules at that place.
+	edit             func(place, value string, r rules) (string, error)
+	onlyPlaceholders bool
+
 	dec         *json.Decoder
-	edit        func(place, value string) (string, error)
 	out         []byte
 	copied      int // bytes of doc already processed
 	depth       int
@@ -183,13 +195,23 @@ type secretEditor struct {
 
 // rules control secret detection within a subtree.
 type rules struct {
-	// placeholders turns detection off, so that only placeholders are edited. Every node restores the secrets of
-	// every table, the controllers even while they apply a command.
-	placeholders bool
-
 	secret bool // every value is secret
 	names  bool // child keys are column names, so they do not mark secrets
 	code   bool // string values are SQL expressions, which are not scanned for embedded secrets
+}
+
+// hides reports whether a string is a secret under r.
+func (r rules) hides(v string) bool {
+	return v != "" && !isReference(v) && (r.secret || !r.code && holdsSecret(v))
+}
+
+// hidesJSON is like hides for the JSON text of a string or a number.
+func (r rules) hidesJSON(value string) bool {
+	var v string
+	if json.Unmarshal([]byte(value), &v) != nil {
+		return r.secret
+	}
+	return r.hides(v)
 }
 
 // Limits on a document. Each secret is stored with its path, and Secrets.find can visit all of them.
@@ -218,12 +240,12 @@ func (e *secretEditor) value(place string, r rules) error {
 		}
 		return e.array(place, r)
 	case string:
-		if v == HiddenSecret || !r.placeholders && v != "" && !isReference(v) && (r.secret || !r.code && holdsSecret(v)) {
-			return e.replace(place, before)
+		if v == HiddenSecret || !e.onlyPlaceholders && r.hides(v) {
+			return e.replace(place, before, r)
 		}
 	case json.Number:
-		if r.secret {
-			return e.replace(place, before)
+		if !e.onlyPlaceholders && r.secret {
+			return e.replace(place, before, r)
 		}
 	}
 	return nil
@@ -256,7 +278,7 @@ func (e *secretEditor) array(place string, r rules) error {
 
 // replace edits the value that the decoder has just read. before is an offset between the previous
 // token and that value.
-func (e *secretEditor) replace(place string, before int64) error {
+func (e *secretEditor) replace(place string, before int64, r rules) error {
 	if e.secrets++; e.secrets > maxSecrets {
 		return fmt.Errorf("the document has more than %d secrets", maxSecrets)
 	}
@@ -264,7 +286,7 @@ func (e *secretEditor) replace(place string, before int64) error {
 	for strings.IndexByte(" \t\r\n:,", e.doc[from]) >= 0 {
 		from++
 	}
-	v, err := e.edit(place, string(e.doc[from:to]))
+	v, err := e.edit(place, string(e.doc[from:to]), r)
 	if err != nil || v == string(e.doc[from:to]) {
 		return err
 	}
@@ -278,9 +300,6 @@ func (e *secretEditor) replace(place string, before int64) error {
 
 // below returns the detection rules for the subtree under an object key.
 func (r rules) below(key string) rules {
-	if r.placeholders {
-		return r
-	}
 	if r.names {
 		return rules{secret: r.secret, code: r.code}
 	}

@@ -99,6 +99,9 @@ func TestRestoreSecrets(t *testing.T) {
 	f(`{"moved":[{"password":"********"}]}`, `{"moved":[{"password":"s3cr3t"}]}`)
 	f(`{"streamConfigs":{"secret":"********"}}`, "")
 	f(`{"comment":"********"}`, "")
+	// At these places, the restored value would not be hidden again.
+	f(`{"noDictionaryConfig":{"password":"********"}}`, "")
+	f(`{"noDictionaryConfig":{"x/password":"********"}}`, "")
 }
 
 func TestRedact(t *testing.T) {

@@ -179,14 +179,15 @@ func (g *Gate) lookupVerifier(user string) (verifier string, l *Login) {
 }
 
 // password verifies a plaintext password, using the cache. Unknown users take as long as known
-// ones, to prevent enumeration.
+// ones, to prevent enumeration. A throttled client gets no quick answer from the cache, because the
+// absence of one would tell it that a guess is wrong.
 func (g *Gate) password(ctx context.Context, c Client, user, password string) (*Login, error) {
 	verifier, l := g.lookupVerifier(user)
 	if l == nil && g.providers().Directory != nil {
 		return g.directory(ctx, c, user, password)
 	}
 	a := attemptOf(c, user, l)
-	if l != nil && g.checker.Cached(verifier, password) {
+	if l != nil && !g.throttle.Delays(user, c.Addr) && g.checker.Cached(verifier, password) {
 		a.Repeated = true
 		return g.finishAttempt(a, l, nil)
 	}

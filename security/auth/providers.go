@@ -84,12 +84,13 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 }
 
 // directory verifies a password with LDAP. A success is cached for CacheTime. An expired cache
-// entry is never used, even if the LDAP server is down.
+// entry is never used, even if the LDAP server is down. Like password, it does not use the cache for a
+// throttled client.
 func (g *Gate) directory(ctx context.Context, c Client, user, password string) (*Login, error) {
 	a := Attempt{Client: c, User: user, Method: ByLDAP}
 	key := g.checker.hash(MockVerifier(g.secret, user), password)
 	l := &Login{Principal: g.bound.get(key, g.now()), Method: ByLDAP}
-	if a.Repeated = l.Principal != nil; a.Repeated {
+	if a.Repeated = l.Principal != nil && !g.throttle.Delays(user, c.Addr); a.Repeated {
 		return g.finishAttempt(a, l, nil)
 	}
 	err := g.throttled(ctx, c, user, func() (err error) {

@@ -110,6 +110,19 @@ func (th *Throttle) Wait(ctx context.Context, user, addr string) (done func(righ
 	return done, retry.Wait(ctx, wait)
 }
 
+// Delays reports whether Wait would delay or reject an attempt from addr.
+func (th *Throttle) Delays(user, addr string) bool {
+	th.mu.Lock()
+	defer th.mu.Unlock()
+	if len(th.debt) == 0 {
+		return false
+	}
+	from, now := network(addr), th.now()
+	own := th.key(user, from)
+	owes := func(k throttleKey) bool { return th.debt[k].After(now.Add(throttleBurst)) }
+	return owes(own) || !th.exempt[own].After(now) && owes(th.key("", from))
+}
+
 // add extends the wrong-password penalty of k by d, or shortens it if d is negative. The caller
 // holds mu.
 func (th *Throttle) add(k throttleKey, d time.Duration) {

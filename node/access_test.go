@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -107,6 +108,21 @@ func TestProtectedMetrics(t *testing.T) {
 		}
 		if status, _ := ask(t, n, flag, "GET /metrics", func(r *http.Request) { r.SetBasicAuth("admin", testPassword) }); status != 200 {
 			t.Errorf("metrics of %s for admin: %d", flag, status)
+		}
+	}
+	admin := login(t, n, "admin")
+	for _, step := range []struct {
+		change string
+		want   int
+	}{{"CREATE USER ann PASSWORD '" + testPassword + "'", 403}, {"GRANT MONITOR ON DATABASE alluvium TO ann", 200}} {
+		run(t, admin, step.change)
+		for _, flag := range httpFlags {
+			testutil.Eventually(t, func() error {
+				if status, _ := callAs(t, n, flag, "ann", "GET /metrics", ""); status != step.want {
+					return fmt.Errorf("metrics of %s after %s: %d", flag, step.change, status)
+				}
+				return nil
+			})
 		}
 	}
 }

@@ -310,7 +310,7 @@ func (n *Node) Addr(flag string) string {
 func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 	n.registry.MustRegister(obs.Components(name, role.Health))
 	gate := role.Gate()
-	metrics := gate.Users
+	metrics := gate.Monitors
 	if !n.cfg.ProtectMetrics {
 		metrics = auth.RequireOwnHost
 	}

@@ -1,6 +1,7 @@
 package clusterview
 
 import (
+	"maps"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -19,6 +20,14 @@ func (v *View) Account(user string) (auth.Account, bool) {
 func (v *View) Superuser(p *auth.Principal) bool {
 	users := v.State().Users
 	return access.Superuser(func(name string) *pb.User { return users[name] }, p)
+}
+
+// MayMonitor implements auth.Accounts.
+func (v *View) MayMonitor(p *auth.Principal) bool {
+	st := v.State()
+	m := access.New(maps.Values(st.Users), maps.Values(st.Objects), v.lastModel.Load())
+	v.lastModel.Store(m)
+	return m.Of(p).Can(access.Monitor)
 }
 
 // SigningKey returns a signing key of a role, or nil.

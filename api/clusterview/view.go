@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Errors that cause the watch to restart.
@@ -37,6 +38,8 @@ type View struct {
 	state    atomic.Pointer[State]
 	staleAt  atomic.Pointer[time.Time] // when the watch broke, nil while it runs
 	mismatch atomic.Pointer[string]
+	// lastModel saves MayMonitor from decoding unchanged privileges again.
+	lastModel atomic.Pointer[access.Model]
 
 	// committed is the highest log index passed to NoteCommitted since RunLagProbe last read it.
 	committed atomic.Uint64

@@ -35,7 +35,9 @@ func (u oneUser) Account(name string) (auth.Account, bool) {
 }
 
 func (oneUser) Superuser(p *auth.Principal) bool { return p.Trusted || p.User == "admin" }
-func (oneUser) Disabled(string) bool             { return false }
+
+func (u oneUser) MayMonitor(p *auth.Principal) bool { return u.Superuser(p) }
+func (oneUser) Disabled(string) bool                { return false }
 
 func newServer(t testing.TB, change func(*Config)) *Server {
 	t.Helper()

@@ -38,7 +38,7 @@ func (f *roleFlags) common(cmd *cobra.Command) {
 	fs.StringVar(&f.cfg.IdentityFile, "identity-file", "", "YAML file of identity providers: OpenID Connect, LDAP and client certificate CAs")
 	fs.StringVar(&f.cfg.EmergencyFile, "emergency-file", "",
 		"file written by 'alluvium emergency open' (default: emergency-access in the data directory). A broker that runs as a separate process has no default")
-	fs.BoolVar(&f.cfg.ProtectMetrics, "protect-metrics", false, "require authentication for /metrics")
+	fs.BoolVar(&f.cfg.ProtectMetrics, "protect-metrics", false, "require the MONITOR privilege for /metrics")
 	fs.StringVar(&f.cfg.Advertise, "advertise-host", "", "host name that other nodes use to reach this process (default: the listen address)")
 	fs.StringSliceVar(&f.cfg.Tags, "tags", nil, "tags of this instance (default DefaultTenant)")
 	fs.StringVar(&f.cfg.Pool, "pool", "",

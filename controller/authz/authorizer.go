@@ -106,28 +106,31 @@ func TableObject(st *state.State, name string) (access.Object, bool) {
 }
 
 // ObjectOfTables returns the object on which privileges are granted for a table. For a hybrid
-// table, the caller passes both tables, with the REALTIME table first.
+// table, the caller passes both tables, with the REALTIME table first. For the storage table of a
+// materialized view, the object is the view.
 func ObjectOfTables(parts []*pb.Table) (o access.Object, ok bool) {
 	if len(parts) == 0 {
 		return o, false
 	}
 	space, name := schema.SplitSchema(parts[0].Name)
 	o = access.Object{Kind: access.Table, ID: min(parts[0].Id, parts[len(parts)-1].Id), Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
-	if def, err := clusterstate.DecodeTable(parts[0]); err == nil {
+	if view := parts[0].View; view != nil {
+		o.ID = view.Id
+	} else if def, err := clusterstate.DecodeTable(parts[0]); err == nil {
 		o.Tenant = cmp.Or(def.Config.ServerTenant, schema.DefaultTenant)
 	}
 	return o, true
 }
 
-// ViewSources returns the tables that a materialized view reads, directly or indirectly. store is
-// the ID of the view's backing table. The security policies of the source tables also apply to the
-// view.
-func (az *Authorizer) ViewSources(store uint32) (from []access.Object) {
-	st := az.Cluster.State()
+// ViewSources returns the tables that a materialized view reads, directly or indirectly. parts are
+// the tables that store the view. The security policies of the source tables also apply to the view.
+func (az *Authorizer) ViewSources(parts []*pb.Table) (from []access.Object) {
+	st, store := az.Cluster.State(), min(parts[0].Id, parts[len(parts)-1].Id)
+	self, _ := ObjectOfTables(parts)
 	ids := append([]uint32{store}, st.ViewOf(st.Table(store)).GetUses()...)
 	tables := lookup.BaseTables(st, ids, 0)
 	for i := 0; i < len(tables); i++ {
-		if o, ok := ObjectOfTables(st.TablesNamed(tables[i].Name)); ok && o.ID != store {
+		if o, ok := ObjectOfTables(st.TablesNamed(tables[i].Name)); ok && o.ID != self.ID {
 			from = append(from, o)
 		}
 		recorded, _ := az.Model(st).Sources(cmp.Or(tables[i].View.GetId(), tables[i].Id))
@@ -146,9 +149,26 @@ func (az *Authorizer) ViewSources(store uint32) (from []access.Object) {
 	return from
 }
 
+// OwnerLostBase reports whether tab stores the frozen groups of a live view whose owner may no longer read the
+// view's table. The view keeps receiving groups, but SQL refuses to read it.
+func (az *Authorizer) OwnerLostBase(tab *pb.Table) bool {
+	if tab.View.GetBaseTable() == 0 {
+		return false
+	}
+	st := az.Cluster.State()
+	base, ok := ObjectOfTables(st.TablesNamed(st.Table(tab.View.BaseTable).GetName()))
+	m := az.Model(st)
+	return ok && !m.OfRole(m.Owner(tab.View.Id)).On(base, 0).Has(access.Select)
+}
+
 // Superuser implements auth.Accounts.
 func (az *Authorizer) Superuser(p *auth.Principal) bool {
 	return access.Superuser(az.Cluster.State().User, p)
+}
+
+// MayMonitor implements auth.Accounts.
+func (az *Authorizer) MayMonitor(p *auth.Principal) bool {
+	return az.Model(az.Cluster.State()).Of(p).Can(access.Monitor)
 }
 
 // Model returns the roles and grants in st, decoded for privilege checks.

@@ -142,7 +142,7 @@ func (s RoleState) object(g *GrantDoc) (access.Object, error) {
 		return s.Model.Schema(g.Name), nil
 	case access.Table:
 		raw, _ := schema.SplitTableName(g.Name)
-		if o, ok := ObjectOfTables(s.TablesNamed(raw)); ok && s.Table(o.ID).View == nil {
+		if o, ok := ObjectOfTables(s.TablesNamed(raw)); ok && s.Table(o.ID) != nil { // and not a materialized view
 			return o, nil
 		}
 	}

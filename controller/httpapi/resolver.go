@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -33,7 +34,8 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 	privileges := rs.Authz.Privileges(r.Context())
 	// The name must resolve as it does in Tables, or a handler could reach a table that was not checked.
 	raw, _ := schema.SplitTableName(r.PathValue("table"))
-	table, ofTable := authz.ObjectOfTables(rs.Cluster.State().TablesNamed(raw))
+	parts := rs.Cluster.State().TablesNamed(raw)
+	table, ofTable := authz.ObjectOfTables(parts)
 	switch reads := !rt.mutates(); {
 	case need != 0:
 	case rt.SelfService && len(privileges.Filters()) > 0:
@@ -45,14 +47,16 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the INSERT privilege on table %q", table.Name)
+	case reads && ofTable && rs.Authz.OwnerLostBase(parts[0]) && (exposesRows[rt.Path] || !privileges.Can(access.Monitor)):
+		return api.Errorf(http.StatusForbidden, "permission denied: the owner of view %q may no longer read its table", table.Name)
 	case reads && exposesRows[rt.Path]:
-		if !ofTable || privileges.ReadsAll(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), privileges.Restricted) {
+		if !ofTable || privileges.ReadsAll(table) && !slices.ContainsFunc(rs.Authz.ViewSources(parts), privileges.Restricted) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
 		hidden := func(from access.Object) bool { return privileges.Restricted(from) && !privileges.CanViewStats(from) }
-		if privileges.CanViewStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
+		if privileges.CanViewStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(parts), hidden) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)

@@ -122,6 +122,7 @@ type store map[string]Account
 
 func (s store) Account(user string) (Account, bool) { a, ok := s[user]; return a, ok }
 func (s store) Superuser(p *Principal) bool         { return p.Trusted || !p.External && s[p.User].Admin }
+func (s store) MayMonitor(p *Principal) bool        { return s.Superuser(p) }
 func (store) Disabled(string) bool                  { return false }
 
 func TestGate(t *testing.T) {
@@ -186,6 +187,26 @@ func TestGate(t *testing.T) {
 	f("open, own page", true, 200, LoopbackUser, func(r *http.Request) { r.Header.Set("Origin", "http://127.0.0.1:9000") })
 	f("open, proxied", true, 401, "", func(r *http.Request) { r.Header.Set("X-Forwarded-For", "10.0.0.1") })
 	f("open, IPv6", true, 200, LoopbackUser, func(r *http.Request) { r.RemoteAddr, r.Host = "[::1]:5", "[::1]:9000" })
+}
+
+// A throttled client must not learn from the password cache that a guess is right.
+func TestCacheDoesNotBypassThrottle(t *testing.T) {
+	v, _ := NewVerifier("secret")
+	gate := NewGate(store{"ann": {Verifier: v}}, "cluster secret", func() bool { return false })
+	gate.throttle.now = func() time.Time { return time.Unix(1000, 0) }
+	own, guesser := Client{Addr: "10.0.0.1:1"}, Client{Addr: "10.0.0.2:1"}
+	if _, err := gate.password(t.Context(), own, "ann", "secret"); err != nil {
+		t.Fatal(err)
+	}
+	gate.throttle.add(gate.throttle.key("", network(guesser.Addr)), time.Minute)
+	for _, guess := range []string{"wrong", "secret"} {
+		if _, err := gate.password(t.Context(), guesser, "ann", guess); !errors.Is(err, ErrTooManyFailures) {
+			t.Errorf("guess %q: %v", guess, err)
+		}
+	}
+	if _, err := gate.password(t.Context(), own, "ann", "secret"); err != nil {
+		t.Errorf("from the user's own address: %v", err)
+	}
 }
 
 func TestIsLoopback(t *testing.T) {

@@ -30,6 +30,8 @@ type Accounts interface {
 	// Superuser reports whether a principal is a superuser, either through its account or through
 	// one of its roles.
 	Superuser(p *Principal) bool
+	// MayMonitor reports whether a principal has the MONITOR privilege on the database.
+	MayMonitor(p *Principal) bool
 	// Disabled reports whether a role of that name exists and may not log in. Such a name is
 	// rejected whichever identity provider authenticates it.
 	Disabled(name string) bool
@@ -121,6 +123,17 @@ func (g *Gate) Admins(next http.Handler) http.Handler {
 	return g.Users(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !IsAdmin(r.Context()) {
 			writeError(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" is not an administrator")
+			return
+		}
+		next.ServeHTTP(w, r)
+	}))
+}
+
+// Monitors is middleware that requires the MONITOR privilege on the database.
+func (g *Gate) Monitors(next http.Handler) http.Handler {
+	return g.Users(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !IsAdmin(r.Context()) && !g.accounts.MayMonitor(PrincipalOf(r.Context())) {
+			writeError(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" lacks the MONITOR privilege on the database")
 			return
 		}
 		next.ServeHTTP(w, r)

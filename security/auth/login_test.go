@@ -40,6 +40,8 @@ func (u *fakeUsers) Account(user string) (a Account, ok bool) {
 	return a, ok
 }
 
+func (u *fakeUsers) MayMonitor(who *Principal) bool { return u.Superuser(who) }
+
 func (u *fakeUsers) Superuser(who *Principal) (ok bool) {
 	u.change(func() { ok = u.accounts.Superuser(who) })
 	return ok

@@ -12,6 +12,7 @@ type accountsOf map[string]auth.Account
 
 func (a accountsOf) Account(user string) (auth.Account, bool) { x, ok := a[user]; return x, ok }
 func (a accountsOf) Superuser(p *auth.Principal) bool         { return a[p.User].Admin }
+func (a accountsOf) MayMonitor(p *auth.Principal) bool        { return a.Superuser(p) }
 func (accountsOf) Disabled(string) bool                       { return false }
 
 func TestGrants(t *testing.T) {

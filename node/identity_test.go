@@ -221,6 +221,17 @@ func (ac *authCluster) checkTokens(t *testing.T) {
 	ac.call(t, "", "POST /v1/shared/"+link.Token+"/panels/0", `{}`, "I am ldap:eve.")
 	ac.call(t, "Bearer "+link.Token, "POST /sql", whoAmIJSON, "401")
 	ac.call(t, "", "POST /v1/shared/"+own+"/panels/0", `{}`, "403")
+
+	// Tokens of different tenants do not own each other's dashboards, even if they have the same subject.
+	run(t, dial(t, ac.pgURL("admin", testPassword, "")), "CREATE ROLE analysts")
+	save := func(tenant, want string) {
+		t.Helper()
+		token := ac.token(t, asAdmin, `{"roles":["analysts"],"subject":"acme","attributes":{"tenant":"`+tenant+`"}}`).Token
+		ac.call(t, "Bearer "+token, "PUT /v1/dashboards/acme", `{"panels":[{"sql":"SELECT 1"}]}`, want)
+	}
+	save("a", "200")
+	save("b", "403")
+	save("a", "200")
 }
 
 // checkRows checks, for each authentication method, that the login's roles, attributes and filters

@@ -1,6 +1,7 @@
 package dashboardapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -25,6 +26,9 @@ type docAuthor struct {
 	Author *auth.Principal `json:"author,omitempty"`
 	// RoleID is the access.ID of the owner. A later role of the same name does not own the document.
 	RoleID string `json:"roleId,omitempty"`
+	// Token is the auth.Principal.SessionOwner of the token that saved the document. Tokens of different tenants
+	// can have the same subject.
+	Token string `json:"token,omitempty"`
 }
 
 // storedDashboard is the definition of a dashboard in the cluster state.
@@ -53,9 +57,14 @@ func storedAuthor(o *pb.SQLObject) docAuthor {
 	return stored
 }
 
-// ownsDoc reports whether a user owns a document.
-func (h *handlers) ownsDoc(user string, o *pb.SQLObject) bool {
-	return user != "" && user == o.Owner && storedAuthor(o).RoleID == access.ID(h.Cluster.State().User(user))
+// ownsDoc reports whether p, which may be nil, owns a document. A token with row filters has fewer rights than
+// its user, and owns nothing.
+func (h *handlers) ownsDoc(p *auth.Principal, o *pb.SQLObject) bool {
+	if p == nil || p.User == "" || p.User != o.Owner || len(p.Filters) > 0 {
+		return false
+	}
+	author := storedAuthor(o)
+	return author.RoleID == access.ID(h.Cluster.State().User(p.User)) && cmp.Or(author.Token, p.User) == p.SessionOwner()
 }
 
 // authorOf returns the author of a dashboard or saved query, whose privileges limit what its
@@ -64,7 +73,7 @@ func (h *handlers) authorOf(o *pb.SQLObject) *auth.Principal {
 	switch author := storedAuthor(o).Author; {
 	case author != nil:
 		return author
-	case h.ownsDoc(o.Owner, o):
+	case h.ownsDoc(&auth.Principal{User: o.Owner}, o):
 		return &auth.Principal{User: o.Owner}
 	}
 	return &auth.Principal{}
@@ -74,21 +83,24 @@ func (h *handlers) authorOf(o *pb.SQLObject) *auth.Principal {
 // an administrator keeps the author, because the document still contains the owner's SQL.
 func (h *handlers) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
 	p := auth.PrincipalOf(r.Context())
-	if old != nil && !h.ownsDoc(p.User, old) {
+	if old != nil && !h.ownsDoc(p, old) {
 		return storedAuthor(old)
 	}
 	next := docAuthor{RoleID: access.ID(h.Cluster.State().User(p.User))}
+	if owner := p.SessionOwner(); owner != p.User {
+		next.Token = owner
+	}
 	if p.Trusted || p.External {
 		next.Author = &auth.Principal{User: p.User, Trusted: p.Trusted, External: p.External, Roles: p.Roles}
 	}
 	return next
 }
 
-// readsOnlyHeader returns the value of api.ReadsOnlyHeader for running the queries of o as user.
-// Unless user owns o, the value identifies o's author, so that the broker also enforces the
+// readsOnlyHeader returns the value of api.ReadsOnlyHeader for running the queries of o as p.
+// Unless p owns o, the value identifies o's author, so that the broker also enforces the
 // author's privileges.
-func (h *handlers) readsOnlyHeader(user string, o *pb.SQLObject) string {
-	if h.ownsDoc(user, o) {
+func (h *handlers) readsOnlyHeader(p *auth.Principal, o *pb.SQLObject) string {
+	if h.ownsDoc(p, o) {
 		return "1"
 	}
 	return strings.TrimSpace(string(jsondoc.Encode(h.authorOf(o))))

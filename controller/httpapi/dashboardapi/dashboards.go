@@ -122,7 +122,7 @@ func (h *handlers) infoOfDoc(r *http.Request, o *pb.SQLObject) docInfo {
 }
 
 func (h *handlers) mayChange(r *http.Request, o *pb.SQLObject) bool {
-	return auth.IsAdmin(r.Context()) || h.ownsDoc(auth.User(r.Context()), o)
+	return auth.IsAdmin(r.Context()) || h.ownsDoc(auth.PrincipalOf(r.Context()), o)
 }
 
 type dashboardResponse struct {

@@ -26,7 +26,7 @@ import (
 func (h *handlers) runPanel(w http.ResponseWriter, r *http.Request) {
 	o, d, err := h.dashboardOf(r)
 	if err == nil {
-		err = h.bindPanel(r, auth.User(r.Context()), o, d)
+		err = h.bindPanel(r, auth.PrincipalOf(r.Context()), o, d)
 	}
 	if err != nil {
 		httpapi.WriteError(w, err)
@@ -37,7 +37,7 @@ func (h *handlers) runPanel(w http.ResponseWriter, r *http.Request) {
 
 // bindPanel rewrites a panel request into a SQL request in the PostgreSQL dialect. Filter values
 // are bound as parameters, never interpolated.
-func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
+func (h *handlers) bindPanel(r *http.Request, p *auth.Principal, o *pb.SQLObject, d *dashboard.Dashboard) error {
 	n, err := strconv.Atoi(r.PathValue("panel"))
 	if err != nil || n < 0 || n >= len(d.Panels) {
 		return apierr.NotFound("the dashboard has no panel %q", r.PathValue("panel"))
@@ -68,7 +68,7 @@ func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *d
 	r.Header.Set("Content-Type", "application/json")
 	// Have the broker enforce read-only access, because a query can write indirectly through views
 	// and functions.
-	r.Header.Set(api.ReadsOnlyHeader, h.readsOnlyHeader(user, o))
+	r.Header.Set(api.ReadsOnlyHeader, h.readsOnlyHeader(p, o))
 	return nil
 }
 
@@ -226,7 +226,7 @@ func (h *handlers) getShared(r *http.Request) (any, error) {
 func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 	o, d, g, err := h.shared(r)
 	if err == nil {
-		err = h.bindPanel(r, g.user, o, d)
+		err = h.bindPanel(r, &auth.Principal{User: g.user}, o, d)
 	}
 	if err != nil {
 		httpapi.WriteError(w, err)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -36,6 +37,9 @@ func (w *Watch) Check() error {
 	w.version = version
 	now := az.identityFor(az.catalog().Access(), w.authorization, w.role).Current
 	changed := w.privileges.Superuser() != now.Superuser()
+	for _, action := range []access.Action{access.Monitor, access.Operate, access.Keys, access.Audit, access.Erase} { // they open system tables
+		changed = changed || w.privileges.Can(action) && !now.Can(action)
+	}
 	for _, oid := range w.reads {
 		o, ok := az.catalog().Protected(oid)
 		changed = changed || ok && !now.Superuser() && w.privileges.Fingerprint(o) != now.Fingerprint(o)
@@ -43,10 +47,32 @@ func (w *Watch) Check() error {
 			changed = changed || planned != az.planFingerprint(now, oid, o)
 		}
 	}
-	if changed {
+	if changed || w.viewOwnerLostAccess(now.Model()) {
 		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Retry the statement.")
 	}
 	return w.ended
+}
+
+// viewOwnerLostAccess reports whether the owner of a watched view, with whose privileges the view reads, may
+// have lost the right to read a watched relation since the statement began.
+func (w *Watch) viewOwnerLostAccess(now *access.Model) bool {
+	c, before := w.az.catalog(), w.privileges.Model()
+	owners := map[[2]string]bool{}
+	for _, oid := range w.reads {
+		if view, ok := c.Protected(oid); ok && c.Object(view.ID).GetKind() == catalog.KindView {
+			owners[[2]string{before.Owner(view.ID), now.Owner(view.ID)}] = true
+		}
+	}
+	for owner := range owners {
+		had, has := before.OfRole(owner[0]), now.OfRole(owner[1])
+		for _, oid := range w.reads {
+			o, ok := c.Protected(oid)
+			if ok && had.OnAnyColumn(o).Has(access.Select) && !has.On(o, 0).Has(access.Select) && had.Fingerprint(o) != has.Fingerprint(o) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // NewWatch returns a Watch for the relations that q reads.

@@ -260,10 +260,10 @@ func (h *Handler) ownerFilter(r *http.Request) string {
 }
 
 // identity returns a key for the request's principal. The user name alone is not enough, because a
-// user's tokens can have different filters.
+// user's tokens can have different filters, and a new user can take the name of a dropped one.
 func (h *Handler) identity(r *http.Request) string {
 	if p := auth.PrincipalOf(r.Context()); p != nil {
-		return fmt.Sprintf("%q %t %q %q %q", p.User, p.External, p.Roles, p.Attributes, p.Filters)
+		return fmt.Sprintf("%q %q %t %q %q %q", p.User, p.AccountID, p.External, p.Roles, p.Attributes, p.Filters)
 	}
 	return h.cfg.User(r)
 }

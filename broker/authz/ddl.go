@@ -2,8 +2,8 @@ package authz
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -24,7 +24,15 @@ import (
 
 // authorize checks that the session may execute the given cluster state commands. In each command
 // that creates an object, it also sets the object's owner.
+//
+// The commands may commit much later, so authorize records in the first one which tables they
+// drop and which owners it has relied on. The controllers reject the commands if either has changed.
 func (az *Checker) authorize(cmds []*pb.Command) error {
+	first := &pb.Command{}
+	if len(cmds) > 0 {
+		first = cmds[0]
+	}
+	az.expectDroppedTables(first, cmds)
 	privileges := az.Privileges()
 	if privileges.Can(access.Administer) {
 		return nil
@@ -32,6 +40,8 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 	if err := az.CheckNotReadOnly(); err != nil {
 		return err
 	}
+	owners := expectedOwners{}
+	first.ExpectedOwners = owners
 	for _, cmd := range cmds {
 		err := checkDefinitionSize(cmd)
 		if err != nil {
@@ -42,15 +52,15 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 			t := c.CreateTable.Table
 			err = cmp.Or(az.checkCreate(cmd, t.Name), az.checkConfig(nil, t.ConfigJson))
 		case *pb.Command_ChangeTable:
-			err = az.checkChangeTable(c.ChangeTable)
+			err = az.checkChangeTable(owners, c.ChangeTable)
 		case *pb.Command_DeleteTable:
-			err = az.CheckOwner(az.catalog().TableID(c.DeleteTable.Name), c.DeleteTable.Name)
+			err = az.checkOwner(owners, first.ExpectedTables[c.DeleteTable.Name], c.DeleteTable.Name)
 		case *pb.Command_DeleteSchema:
 			err = az.CheckOwner(az.catalog().TableID(c.DeleteSchema.Name), c.DeleteSchema.Name)
 		case *pb.Command_PutObject:
-			err = az.checkPutObject(cmd, c.PutObject.Object)
+			err = az.checkPutObject(owners, cmd, c.PutObject.Object)
 		case *pb.Command_DeleteObject:
-			err = az.checkModify(az.catalog().Object(c.DeleteObject.Id))
+			err = az.checkModify(owners, az.catalog().Object(c.DeleteObject.Id))
 		case *pb.Command_PutUser: // package grant authorizes role changes
 		case *pb.Command_PurgeDroppedTables: // package define selects only tables that the session owns
 		case *pb.Command_BeginJob:
@@ -65,9 +75,22 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 	return nil
 }
 
+// expectDroppedTables adds the IDs of the existing tables that cmds drop by name to first.ExpectedTables.
+func (az *Checker) expectDroppedTables(first *pb.Command, cmds []*pb.Command) {
+	expected := map[string]uint32{}
+	maps.Copy(expected, first.ExpectedTables)
+	for _, cmd := range cmds {
+		if drop := cmd.GetDeleteTable(); drop != nil {
+			if id := az.catalog().TableID(drop.Name); id != 0 {
+				expected[drop.Name] = id
+			}
+		}
+	}
+	first.ExpectedTables = expected
+}
+
 // checkCreate requires CREATE on the schema of a new relation or function.
 func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
-	raw, _, _ = strings.Cut(raw, "(")
 	space, _ := schema.SplitSchema(raw)
 	return az.checkCreateIn(cmd, az.Privileges().Model().Schema(cmp.Or(space, schema.PublicSchema)))
 }
@@ -92,19 +115,29 @@ func (az *Checker) checkCreateIn(cmd *pb.Command, in access.Object) error {
 	return nil
 }
 
+// expectedOwners maps the IDs of tables and objects to the owners that a statement was authorized against.
+type expectedOwners map[uint32]string
+
 // CheckOwner fails unless the session owns an object and may write.
 func (az *Checker) CheckOwner(id uint32, raw string) error {
+	return az.checkOwner(expectedOwners{}, id, raw)
+}
+
+// checkOwner is CheckOwner, and also adds the object's owner to owners.
+func (az *Checker) checkOwner(owners expectedOwners, id uint32, raw string) error {
 	o, ok := az.catalog().Protected(catalog.OID(id))
 	if !ok {
 		o = access.Object{Kind: access.Table, ID: id, Name: catalog.BaseName(raw)}
 	}
-	if !az.Privileges().Owns(o) {
+	privileges := az.Privileges()
+	if !privileges.Owns(o) {
 		return NotOwner(o)
 	}
+	owners[o.ID] = privileges.Model().Owner(o.ID)
 	return az.CheckNotReadOnly()
 }
 
-func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
+func (az *Checker) checkChangeTable(owners expectedOwners, c *pb.ChangeTable) error {
 	id, before := c.TableId, json.RawMessage(nil)
 	if rel := az.catalog().ByTableID(id); rel != nil && rel.Table != nil { // The OFFLINE and REALTIME parts of a hybrid table have the same owner.
 		id, before = rel.ID, rel.Table.Config.Raw
@@ -112,7 +145,7 @@ func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
 			before = rel.Offline.Config.Raw
 		}
 	}
-	if err := az.CheckOwner(id, c.Name); err != nil {
+	if err := az.checkOwner(owners, id, c.Name); err != nil {
 		return err
 	}
 	if c.Name != "" {
@@ -186,10 +219,10 @@ func privilegedOptions(config []byte) map[configOption]any {
 }
 
 // checkPutObject authorizes creating or replacing an object.
-func (az *Checker) checkPutObject(cmd *pb.Command, o *pb.SQLObject) error {
+func (az *Checker) checkPutObject(owners expectedOwners, cmd *pb.Command, o *pb.SQLObject) error {
 	old := az.catalog().Object(o.Id)
 	if old != nil {
-		if err := az.checkModify(old); err != nil || old.Name == o.Name {
+		if err := az.checkModify(owners, old); err != nil || old.Name == o.Name {
 			return err
 		}
 	}
@@ -199,11 +232,11 @@ func (az *Checker) checkPutObject(cmd *pb.Command, o *pb.SQLObject) error {
 	case catalog.KindView, catalog.KindMaterialized, catalog.KindFunction, catalog.KindSequence:
 		return az.checkCreate(cmd, o.Name)
 	}
-	return az.checkModify(o)
+	return az.checkModify(owners, o)
 }
 
 // checkModify authorizes changing or dropping an object.
-func (az *Checker) checkModify(o *pb.SQLObject) error {
+func (az *Checker) checkModify(owners expectedOwners, o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
 		return sqlerr.New(sqlerr.SerializationFailure, "the object to be modified was concurrently dropped")
@@ -215,28 +248,23 @@ func (az *Checker) checkModify(o *pb.SQLObject) error {
 		if len(o.Uses) == 0 {
 			return az.Require(access.Administer)
 		}
-		return az.CheckOwner(o.Uses[0], o.Name)
+		return az.checkOwner(owners, o.Uses[0], o.Name)
 	}
-	return az.CheckOwner(o.Id, o.Name)
+	return az.checkOwner(owners, o.Id, o.Name)
 }
 
-// CheckAlter authorizes DDL before it starts. CheckDDL would be too late for statements that read a
-// table or advance a sequence before they produce their commands. The session must own the relation
-// and be able to see all its data.
-func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
-	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(),
-		n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
-	if name == nil || az.Privileges().Can(access.Administer) {
+// CheckAlter authorizes a change of rel before it starts. CheckDDL would be too late for statements that
+// read a table or advance a sequence before they produce their commands. The session must own the relation,
+// and be able to see all its data unless the statement changes only access. A statement calls CheckAlter
+// whenever it has resolved the name, because a retry can find another relation.
+func (az *Checker) CheckAlter(rel *catalog.ResolvedRelation, onlyAccess bool) error {
+	if rel.Temporary || rel.ID >= catalog.FirstTempID || az.Privileges().Can(access.Administer) {
 		return nil
-	}
-	rel, err := az.catalog().Find(ctx, az.settings.SearchPath(), name.Schemaname, name.Relname)
-	if err != nil || rel == nil || rel.Temporary || rel.System || rel.ID >= catalog.FirstTempID {
-		return err
 	}
 	if err := az.CheckOwner(rel.ID, rel.Raw); err != nil {
 		return err
 	}
-	if o, _ := az.catalog().Protected(catalog.OID(rel.ID)); az.Privileges().Restricted(o) && !OnlyChangesAccess(n.GetAlterTableStmt()) {
+	if o, _ := az.catalog().Protected(catalog.OID(rel.ID)); az.Privileges().Restricted(o) && !onlyAccess {
 		return Denied(o).WithHint("Policies hide rows or values of the table from its owner. Use ALTER TABLE … NO FORCE ROW LEVEL SECURITY first.")
 	}
 	return nil

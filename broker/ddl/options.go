@@ -293,6 +293,23 @@ func (t *Table) Set(list []*pg.Node) error {
 	return t.applyPatches()
 }
 
+// CheckTemporary rejects the options that would change a table's rows, because a temporary table ignores its
+// config. Options that affect only speed, such as indexes, are harmless.
+func (t *Table) CheckTemporary() error {
+	option := ""
+	switch c := t.config; {
+	case t.Type == schema.Realtime || c.Stream != nil:
+		option = "a stream"
+	case t.isUpsertOrDedup():
+		option = "upsert or dedup mode"
+	case c.Retention > 0:
+		option = "a retention period"
+	default:
+		return nil
+	}
+	return sqlerr.Unsupported("a temporary table with " + option)
+}
+
 // applyPatches merges t.patches into the config. Warnings are left to the controller, which receives
 // the merged document.
 func (t *Table) applyPatches() error {

@@ -60,6 +60,8 @@ type Table struct {
 	SequenceChanges []SequenceChange
 	// References are the new foreign keys.
 	References []Reference
+	// ReferencedIDs has the ID of each table that the caller has resolved for References, by its stored name.
+	ReferencedIDs map[string]uint32
 
 	// config is the table config as declared; see pinotconf.ParseDeclaredTable.
 	config *schema.TableConfig

@@ -326,16 +326,31 @@ func (tx *Txn) RunOnCommitActions() {
 	}
 }
 
+// nextOID returns the OID of a new temporary table or view. It must not wrap around, because the object would
+// then replace a permanent one, such as a policy, in the session's catalog.
+func (t *TempSpace) nextOID() (uint32, error) {
+	const oidsPerRelation = 8
+	if t.made+1 >= (1<<32-catalog.FirstTempOID)/oidsPerRelation {
+		return 0, sqlerr.New("54000", "this session has created too many temporary tables and views").WithHint("Open a new connection.")
+	}
+	t.made++
+	return catalog.FirstTempOID + oidsPerRelation*t.made, nil
+}
+
 // AddTempTable creates an empty temporary table.
-func (tx *Txn) AddTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
+func (tx *Txn) AddTempTable(t *ddl.Table, onCommit pg.OnCommitAction) error {
 	tx.SaveTemps()
+	oid, err := tx.Temps.nextOID()
+	if err != nil {
+		return err
+	}
 	own := t.Schema.Clone()
 	own.AssignIDs()
-	tx.Temps.made++
-	x := &TempTable{oid: catalog.FirstTempOID + 8*tx.Temps.made, onCommit: onCommit}
+	x := &TempTable{oid: oid, onCommit: onCommit}
 	tx.setDefinition(x, &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}})
 	tx.Temps.tables = append(slices.Clone(tx.Temps.tables), x)
 	tx.Temps.version++
+	return nil
 }
 
 // RedefineTemporary replaces the definition and the rows of a temporary table.

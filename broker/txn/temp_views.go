@@ -15,7 +15,7 @@ import (
 // uncommitted DDL.
 
 // ApplyTempViewDDL applies the commands for temporary views, and returns the remaining commands.
-func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
+func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) ([]*pb.Command, error) {
 	var others []*pb.Command
 	for _, c := range cmds {
 		o := c.GetPutObject().GetObject()
@@ -23,7 +23,9 @@ func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
 		switch id := c.GetDeleteObject().GetId(); {
 		case space == catalog.TempSchema:
 			tx.SaveTemps()
-			tx.Temps.putView(o)
+			if err := tx.Temps.putView(o); err != nil {
+				return nil, err
+			}
 			tx.keepForUndo(viewBytes(o))
 		case id >= catalog.FirstTempID:
 			tx.SaveTemps()
@@ -32,7 +34,7 @@ func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
 			others = append(others, c)
 		}
 	}
-	return others
+	return others, nil
 }
 
 // viewBytes estimates the memory of a view. The session's catalog keeps its syntax tree, which can
@@ -40,14 +42,18 @@ func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
 func viewBytes(o *pb.SQLObject) int64 { return 4<<10 + 256*int64(len(o.Definition)) }
 
 // putView adds a view, or replaces the one with its id.
-func (t *TempSpace) putView(o *pb.SQLObject) {
+func (t *TempSpace) putView(o *pb.SQLObject) error {
 	if o.Id == 0 {
-		t.made++
-		o.Id = catalog.ObjectID(catalog.FirstTempOID + 8*t.made)
+		oid, err := t.nextOID()
+		if err != nil {
+			return err
+		}
+		o.Id = catalog.ObjectID(oid)
 	}
 	o.Version++
 	t.views = append(without(t.views, o.Id), o)
 	t.version++
+	return nil
 }
 
 // dropView drops a view and its dependents.

@@ -2,11 +2,13 @@ package state
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -18,6 +20,26 @@ var grantedKinds = map[string]access.Kind{
 // GrantedKind returns the kind under which privileges on a SQL object are granted; for example, a
 // view is treated as a table. It returns "" if the object does not support grants.
 func GrantedKind(o *pb.SQLObject) access.Kind { return grantedKinds[o.Kind] }
+
+// checkExpectations fails if a table name or an owner has changed since the broker authorized cmd.
+func (s *State) checkExpectations(cmd *pb.Command) error {
+	if len(cmd.ExpectedTables)+len(cmd.ExpectedOwners) == 0 {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(cmd.ExpectedTables)) { // all replicas must report the same error
+		// If the table is gone and no other has its name, the command itself reports that.
+		tab := s.Table(cmd.ExpectedTables[name])
+		if tab.GetName() != name && (tab != nil || len(s.TablesNamed(name)) > 0) {
+			return apierr.Conflict("table %q was renamed or replaced concurrently", name)
+		}
+	}
+	for id, owner := range cmd.ExpectedOwners {
+		if s.Owner(id) != owner && (s.Table(id) != nil || s.Object(id) != nil) {
+			return apierr.Conflict("the owner of an object that the statement changes was changed concurrently")
+		}
+	}
+	return nil
+}
 
 // putUser creates, alters or drops a role. The grants and policies of dropped tables do not prevent
 // dropping a role. They lose it instead, so that a new role of that name inherits nothing.

@@ -144,6 +144,9 @@ func newTx(s *State, index uint64, cmd *pb.Command) *tx {
 }
 
 func (t *tx) run(cmd *pb.Command) (proto.Message, error) {
+	if err := t.checkExpectations(cmd); err != nil {
+		return nil, err
+	}
 	res, err := t.runBasic(cmd)
 	if cmd.MissingOk && errors.Is(err, api.ErrNotFound) { // a deletion finds this out before it changes anything
 		return nil, nil

@@ -216,8 +216,10 @@ func (objs *objectCatalog) AdvanceSequence(c *pb.AllocateSequence) (proto.Messag
 
 // InitACL sets the owner of a new table or object and applies its creator's default privileges.
 func (objs *objectCatalog) InitACL(e logEntry, kind access.Kind, id uint32, raw string) {
-	raw, _, _ = strings.Cut(raw, "(") // strip a function's parameter list
 	space, name := schema.SplitSchema(raw)
+	if kind == access.Function {
+		name, _, _ = strings.Cut(name, "(") // strip the parameter list
+	}
 	o := access.Object{Kind: kind, ID: id, Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
 	acl := access.Initial(o, cmp.Or(e.Command.Owner, e.Command.User), e.Command.Owner, func(name string) *pb.SQLObject {
 		return objs.Named(access.KindACL, name)

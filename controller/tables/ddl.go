@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -53,15 +55,24 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 		d.changes = nil
 	}
 	before := d.st
+	// Brokers record owners only for users other than administrators.
+	ordinary := slices.ContainsFunc(r.Commands, func(c *pb.Command) bool { return c.Owner != "" || len(c.ExpectedOwners) > 0 })
+	tables, owners := map[string]uint32{}, map[uint32]string{} // those of a command that changes nothing pass to the next
 	for _, cmd := range r.Commands {
+		if err := d.checkSchemaName(cmd); err != nil && ordinary {
+			return nil, err
+		}
 		next, err := d.check(ctx, cmd)
 		if err != nil {
 			return nil, err
 		}
+		maps.Copy(tables, cmd.ExpectedTables)
+		maps.Copy(owners, cmd.ExpectedOwners)
 		if next == nil { // nothing would change
 			continue
 		}
-		next.Owner = cmd.Owner
+		next.Owner, next.ExpectedTables, next.ExpectedOwners = cmd.Owner, tables, owners
+		tables, owners = map[string]uint32{}, map[uint32]string{}
 		if err := cmp.Or(d.apply(next, r.User), ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -115,6 +126,16 @@ func (d *ddlChecker) apply(cmd *pb.Command, user string) error {
 	next, res := d.st.ApplyPart(d.st.Index+1, cmd)
 	d.st, d.changes = next, append(d.changes, res.Changes...)
 	return res.Err()
+}
+
+// checkSchemaName keeps a user other than an administrator from giving a table the name of a stored schema. The
+// table would replace the schema, and its owner would also own the table that an operator later creates for it.
+func (d *ddlChecker) checkSchemaName(cmd *pb.Command) error {
+	name := cmp.Or(cmd.GetCreateTable().GetTable().GetName(), cmd.GetChangeTable().GetName())
+	if name == "" || d.st.Schema(name) == nil || len(d.st.TablesNamed(name)) > 0 {
+		return nil
+	}
+	return apierr.Conflict("the name %q is reserved by a stored table schema; an operator can free it with DELETE /schemas/%s", name, name)
 }
 
 // check validates a command and returns the form to propose, or nil for a no-op.

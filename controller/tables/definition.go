@@ -215,16 +215,15 @@ func (mgr *Manager) checkExpressions(t *schema.Table) error {
 
 // storedSecrets returns the secrets of the existing table that a config names.
 func (mgr *Manager) storedSecrets(configJSON []byte) redact.Secrets {
-	var doc struct {
-		TableName string `json:"tableName"`
-		TableType string `json:"tableType"`
-	}
+	var doc map[string]any // a struct would also match keys in another case, which the parser ignores
 	if json.Unmarshal(configJSON, &doc) != nil {
 		// The syntax error is reported later, when the whole config is parsed.
 		return nil
 	}
-	name, typ := schema.SplitTableName(doc.TableName)
-	return mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))).GetSecrets()
+	tableName, _ := doc["tableName"].(string)
+	tableType, _ := doc["tableType"].(string)
+	name, typ := schema.SplitTableName(tableName)
+	return mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), tableType))).GetSecrets()
 }
 
 func redacted(err error, secrets redact.Secrets) error {
@@ -311,7 +310,7 @@ func CreateCommand(d *Definition) *pb.Command {
 // CheckNew checks a new table against the cluster: its encryption key, the available servers and
 // their versions.
 func (mgr *Manager) CheckNew(ctx context.Context, d *Definition) error {
-	if err := mgr.checkKeyChange(ctx, schema.Encryption{}, d.Config.Encryption); err != nil {
+	if err := cmp.Or(mgr.checkKeyChange(ctx, schema.Encryption{}, d.Config.Encryption), mgr.checkCounterpartOwner(ctx, d)); err != nil {
 		return err
 	}
 	return cmp.Or(mgr.CheckPlacement(ctx, d.Type, d.Config), CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))

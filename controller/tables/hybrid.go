@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // MatchingTable returns the table in list with the type of d, or else the first.
@@ -38,6 +39,21 @@ func (mgr *Manager) CheckHybrid(list []*Definition) error {
 		return err
 	}
 	return cmp.Or(checkHybridPair(list[0].Schema, list[0].Config, def.Config), mgr.checkRowsHaveTimes(list[0].Name))
+}
+
+// checkCounterpartOwner rejects a new table that would form a hybrid table with the table of another user, who
+// would then own both. That user may have chosen the name for this purpose.
+func (mgr *Manager) checkCounterpartOwner(ctx context.Context, d *Definition) error {
+	st := mgr.Cluster.State()
+	other := st.Counterpart(&pb.Table{Name: d.Name, Type: string(d.Type)})
+	if other == nil {
+		return nil
+	}
+	if owner := st.TableOwner(other); owner != "" && owner != auth.User(ctx) && !st.User(owner).GetAdmin() {
+		return apierr.Conflict("table %s_%s belongs to role %q, which would also own the new table; transfer it to an administrator first",
+			other.Name, other.Type, owner)
+	}
+	return nil
 }
 
 // checkRowsHaveTimes rejects making a hybrid table of a table that was created without a time column.

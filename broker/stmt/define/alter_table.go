@@ -31,9 +31,13 @@ func alterTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 
 func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *pg.AlterTableStmt, retried bool) error {
 	rel, err := object.FindOrSkip(ctx, env, ex, a.Relation, a.MissingOk)
-	switch {
-	case rel == nil || err != nil:
+	if rel == nil || err != nil {
 		return err
+	}
+	if err := env.Authz.CheckAlter(rel, authz.OnlyChangesAccess(a)); err != nil {
+		return err
+	}
+	switch {
 	case authz.OnlyChangesAccess(a):
 		return grant.AlterAccess(ctx, env, ex, rel, a)
 	case rel.Temporary:

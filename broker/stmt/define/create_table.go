@@ -159,7 +159,9 @@ func addTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Tab
 		return addPendingTable(ctx, env, ex, t, at, nil)
 	}
 	object.ReportNotices(ex, t)
-	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, ddl.CreateTableCommand(tableOf(t)))
+	create := ddl.CreateTableCommand(tableOf(t))
+	create.ExpectedTables = t.ReferencedIDs
+	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, create)
 }
 
 // addPendingTable creates a table inside a transaction, under a hidden name until the commit.
@@ -188,7 +190,9 @@ func addPendingTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *
 		return sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")
 	}
 	before := env.Txn.Savepoint()
-	err = renameTable(ctx, env, ex, made.Id, made.Version, at.Raw)
+	rename := ddl.RenameTableCommand(made.Id, made.Version, at.Raw)
+	rename.ExpectedTables = t.ReferencedIDs // the foreign keys take effect with the rename
+	err = object.Apply(ctx, env, ex, sqlerr.DuplicateTable, rename)
 	if err != nil || env.Txn.Savepoint() == before {
 		env.Txn.DDLApplier.Abandon(hidden)
 		return err
@@ -209,8 +213,4 @@ func createdTable(res *pb.ApplyDDLResponse, name string) *pb.Table {
 func tableOf(t *ddl.Table) *pb.Table {
 	stored, configJSON := t.Stored()
 	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), Schema: stored, ConfigJson: configJSON}
-}
-
-func renameTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, id, version uint32, raw string) error {
-	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, ddl.RenameTableCommand(id, version, raw))
 }

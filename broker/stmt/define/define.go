@@ -113,9 +113,6 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 			return err
 		}
 	}
-	if err := env.Authz.CheckAlter(ex.Ctx, p.Parsed.Node); err != nil {
-		return err
-	}
 	tag, err := h(ex.Ctx, env, ex, p)
 	ex.Tag = tag
 	return err

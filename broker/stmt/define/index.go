@@ -86,6 +86,9 @@ func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 
 func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.IndexStmt, retried bool) error {
 	rel, err := object.RequireRelation(ctx, env, x.Relation)
+	if err == nil {
+		err = env.Authz.CheckAlter(rel, false)
+	}
 	switch {
 	case err != nil:
 		return err

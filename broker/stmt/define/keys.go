@@ -16,6 +16,7 @@ import (
 // resolveForeignKeys resolves the tables that t's new foreign keys reference, and checks the
 // REFERENCES privilege. raw is the stored name of t, which is needed to recognize self-references.
 func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw string) error {
+	t.ReferencedIDs = map[string]uint32{}
 	for _, ref := range t.References {
 		f, loc := t.Foreign(ref.Name), int(ref.To.Location)
 		keys, other := t.Keys(), t.Schema
@@ -32,6 +33,7 @@ func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw st
 				WithDetail("Views, temporary tables and tables that ingest from a stream cannot be referenced.")
 		default:
 			f.Table, keys, other = rel.Raw, rel.Table.Keys(), rel.Table.Schema
+			t.ReferencedIDs[rel.Raw] = rel.Table.ID
 		}
 		if err := matchKey(f, keys, other, t.Schema); err != nil {
 			return err

@@ -280,6 +280,9 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	const tag = "REFRESH MATERIALIZED VIEW"
 	n := p.Parsed.Node.GetRefreshMatViewStmt()
 	rel, err := object.RequireRelation(ctx, env, n.Relation)
+	if err == nil {
+		err = env.Authz.CheckAlter(rel, false)
+	}
 	switch {
 	case err != nil:
 		return tag, err

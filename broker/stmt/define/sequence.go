@@ -62,6 +62,9 @@ func alterSequence(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *st
 		if rel == nil || err != nil {
 			return tag, err
 		}
+		if err := env.Authz.CheckAlter(rel, false); err != nil {
+			return tag, err
+		}
 		if rel.Object == nil || rel.Object.Kind != catalog.KindSequence {
 			return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", a.Sequence.Relname)
 		}

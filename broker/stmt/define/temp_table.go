@@ -95,14 +95,16 @@ func makeTemporary(env *stmt.Env, t *ddl.Table, onCommit pg.OnCommitAction) erro
 	if !env.Authz.Privileges().On(access.Cluster, 0).Has(access.Temporary) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create temporary tables in database %q", env.Authz.Database)
 	}
+	if err := t.CheckTemporary(); err != nil {
+		return err
+	}
 	if onCommit == pg.OnCommitAction_ONCOMMIT_DROP && !env.Txn.IsOpen() {
 		return nil
 	}
 	if len(t.Schema.Fields) == 0 {
 		return sqlerr.Unsupported("a table without columns")
 	}
-	env.Txn.AddTempTable(t, onCommit)
-	return nil
+	return env.Txn.AddTempTable(t, onCommit)
 }
 
 // renameTemporary executes ALTER TABLE … RENAME for a temporary table.
@@ -146,6 +148,9 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 	}
 	limitTemporary(ctx, env, ex, t)
 	if err := t.Alter(a.Cmds); err != nil {
+		return err
+	}
+	if err := t.CheckTemporary(); err != nil {
 		return err
 	}
 	if len(t.Unverified().Keys)+len(t.References)+len(t.SerialColumns) > 0 {

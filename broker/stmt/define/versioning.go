@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -33,15 +31,14 @@ func addVersioning(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *st
 	if env.Txn.DefersCommit() {
 		return "", sqlerr.New(sqlerr.ActiveTransaction, "ADD SYSTEM VERSIONING and ADD PERIOD cannot run inside a transaction block")
 	}
-	alter := &pg.AlterTableStmt{Relation: c.Table, Objtype: pg.ObjectType_OBJECT_TABLE}
-	if err := env.Authz.CheckAlter(ctx, &pg.Node{Node: &pg.Node_AlterTableStmt{AlterTableStmt: alter}}); err != nil {
-		return "", err
-	}
 	return c.Name, retryChange(ctx, env, ex, func(bool) error { return addVersioningOnce(ctx, env, ex, c) })
 }
 
 func addVersioningOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	rel, err := object.RequireRelation(ctx, env, c.Table)
+	if err == nil {
+		err = env.Authz.CheckAlter(rel, false)
+	}
 	switch {
 	case err != nil:
 		return err

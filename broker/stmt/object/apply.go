@@ -19,8 +19,9 @@ import (
 // Apply authorizes and executes DDL commands, or adds them to the open transaction. whenTaken is
 // the SQLSTATE to report for a conflict, such as a name that another session has just taken.
 func Apply(ctx context.Context, env *stmt.Env, ex *stmt.Execution, whenTaken string, cmds ...*pb.Command) error {
-	if cmds = env.Txn.ApplyTempViewDDL(cmds); len(cmds) == 0 {
-		return nil
+	cmds, err := env.Txn.ApplyTempViewDDL(cmds)
+	if err != nil || len(cmds) == 0 {
+		return err
 	}
 	if err := Admit(ctx, env, cmds...); err != nil {
 		return err
@@ -103,7 +104,7 @@ func ChangeCommand(table *schema.Table, t *ddl.Table) (*pb.Command, error) {
 	if c.Schema == nil && c.ConfigJson == nil {
 		return nil, nil
 	}
-	return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: c}}, nil
+	return &pb.Command{ExpectedTables: t.ReferencedIDs, Body: &pb.Command_ChangeTable{ChangeTable: c}}, nil
 }
 
 // EditTable changes the definition of a table.

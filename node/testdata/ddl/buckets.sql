@@ -22,6 +22,12 @@ CREATE TEMP TABLE spread3 (k int) WITH (buckets = 2); INSERT INTO spread3 VALUES
 > CREATE TABLE
 > INSERT 0 1
 > 1
+CREATE TEMP TABLE merged (k int PRIMARY KEY) WITH (mode = upsert)
+> ERROR 0A000
+CREATE TEMP TABLE expiring (t timestamp) WITH (time_column = t, retention = '1 day')
+> ERROR 0A000
+CREATE TEMP TABLE fed (k int) WITH (stream = kafka, stream.topic = 't', stream.brokers = '127.0.0.1:1')
+> ERROR 0A000
 CREATE MATERIALIZED VIEW spread4 WITH (buckets = 3) AS SELECT k FROM spread
 > SELECT 1
 INSERT INTO spread VALUES (2)

@@ -77,11 +77,12 @@ func memoryShapes() []memoryShape {
 	}
 	var none schema.IndexingConfig
 	inverted, search := schema.IndexingConfig{Inverted: []string{"v"}}, schema.IndexingConfig{Text: []string{"v"}}
+	nearest := schema.IndexingConfig{Vector: map[string]schema.VectorIndexConfig{"v": {Distance: schema.DistanceCosine, Links: 256}}}
 	paths := schema.IndexingConfig{JSON: map[string]schema.JSONIndexConfig{"v": {}}}
 	return []memoryShape{
 		{"unique numbers", schema.Int64, 200_000, none, number(1)},
 		{"indexed numbers", schema.Int64, 200_000, inverted, number(1)},
-		{"sparse vectors", schema.Float32.AsList(), 2000, schema.IndexingConfig{Vector: map[string]schema.VectorIndexConfig{"v": {Links: 256}}}, sparse},
+		{"sparse vectors", schema.Float32.AsList(), 2000, nearest, sparse},
 		{"short strings", schema.Text, 200_000, none, text(16, 1)},
 		{"wide strings", schema.Text, 4000, none, text(2000, 1)},
 		{"compressible strings", schema.Text, 4000, none, func(v *column.Vector, i int) { v.AppendString(strings.Repeat(randomText(i, 20), 100)) }},

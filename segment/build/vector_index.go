@@ -26,6 +26,7 @@ func (e *encodedColumn) vector(ctx context.Context, d *data, p *plan) error {
 	case err != nil:
 		return err
 	}
+	p.yield()
 	e.buffer(format.RoleVector, b.Append(nil))
 	return nil
 }

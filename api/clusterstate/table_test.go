@@ -1,13 +1,16 @@
 package clusterstate
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 func TestDecodeTable(t *testing.T) {
@@ -41,5 +44,35 @@ func TestDecodeTable(t *testing.T) {
 	second.Columns[1].Id = 0
 	if _, err := DecodeTable(tab); err == nil {
 		t.Error("a column without id is decoded")
+	}
+}
+
+// Controllers decode a table while they apply the Raft log, and every process does so for each change of it.
+// Its owner therefore must not be able to make that slow.
+func BenchmarkDecodeTable(b *testing.B) {
+	wide := &pb.Schema{NextColumnId: 1601}
+	var names []string
+	for id := uint32(1600); id > 0; id-- {
+		names = append(names, fmt.Sprintf("%024d", id))
+		wide.Columns = append(wide.Columns, &pb.Column{Id: id, Name: names[len(names)-1], Type: uint32(schema.TypeText)})
+	}
+	list := `["` + strings.Join(names, `","`) + `"]`
+	for _, c := range []struct{ name, config string }{
+		{"plain", `"tableIndexConfig":{}`},
+		{"indexes", `"tableIndexConfig":{"fstIndexColumns":` + list + `,"textIndexColumns":` + list + `,"invertedIndexColumns":` + list + `}`},
+		{"note", `"metadata":{"customConfigs":{"password":"abc","note":"` + strings.Repeat("x", 800_000) + `"}}`},
+	} {
+		tab := &pb.Table{Id: 1, Name: "t", Schema: wide}
+		var err error
+		if tab.ConfigJson, tab.Secrets, err = redact.HideSecrets([]byte(`{"tableName":"t","tableType":"OFFLINE",` + c.config + `}`)); err != nil {
+			b.Fatal(err)
+		}
+		b.Run(c.name, func(b *testing.B) {
+			for b.Loop() {
+				if _, err := DecodeTable(tab); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

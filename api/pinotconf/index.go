@@ -31,7 +31,7 @@ func (r *tableReader) readIndexing(o *object) {
 	r.readJSONIndexes(o)
 	ix.Range = o.names("rangeIndexColumns")
 	for _, column := range o.names("textIndexColumns") {
-		addOnce(&ix.Text, column)
+		r.addColumn(&ix.Text, column)
 	}
 	for _, column := range o.names("fstIndexColumns") {
 		r.addFST(o, "fstIndexColumns", column)
@@ -40,7 +40,7 @@ func (r *tableReader) readIndexing(o *object) {
 	// Pinot's multi-column text index is implemented as a separate text index on each column.
 	if m := o.child("multiColumnTextIndexConfig"); m != nil {
 		for _, column := range m.names("columns") {
-			addOnce(&ix.Text, column)
+			r.addColumn(&ix.Text, column)
 		}
 		m.ignoreFilled("properties", "perColumnProperties")
 		m.done()
@@ -82,16 +82,25 @@ func (r *tableReader) readSorted(o *object) {
 func (r *tableReader) readNoDictionaryConfig(o *object) {
 	for _, column := range slices.Sorted(maps.Keys(o.keys)) {
 		if codec, ok := o.str(column); ok {
-			addOnce(&r.cfg.Indexing.NoDictionary, column)
+			r.addColumn(&r.cfg.Indexing.NoDictionary, column)
 			r.setCodec(o, column, column, codec)
 		}
 	}
 }
 
-func addOnce(list *[]string, name string) {
-	if !slices.Contains(*list, name) {
-		*list = append(*list, name)
+// addColumn adds a name to one of the config's lists of columns. sortExtended later removes duplicates.
+func (r *tableReader) addColumn(list *[]string, name string) {
+	*list = append(*list, name)
+	if !slices.Contains(r.extended, list) {
+		r.extended = append(r.extended, list)
+	}
+}
+
+// sortExtended sorts the lists that addColumn has extended, and removes their duplicates.
+func (r *tableReader) sortExtended() {
+	for _, list := range r.extended {
 		slices.Sort(*list)
+		*list = slices.Compact(*list)
 	}
 }
 
@@ -143,7 +152,7 @@ func (r *tableReader) readEncoding(o *object, column string) {
 	switch {
 	case !ok || column == "":
 	case strings.EqualFold(encoding, "RAW"):
-		addOnce(&r.cfg.Indexing.NoDictionary, column)
+		r.addColumn(&r.cfg.Indexing.NoDictionary, column)
 	case strings.EqualFold(encoding, "DICTIONARY"):
 		// Pinot emits DICTIONARY by default, so it does not force a dictionary. Only check for
 		// conflicts.
@@ -175,7 +184,7 @@ func (r *tableReader) addIndex(o *object, key, kind, column string) {
 	}
 	switch strings.ToUpper(kind) {
 	case "INVERTED":
-		addOnce(&r.cfg.Indexing.Inverted, column)
+		r.addColumn(&r.cfg.Indexing.Inverted, column)
 	case "SORTED":
 		if s := r.cfg.Indexing.SortedColumn; s != "" && s != column {
 			o.fail(key, "only one sorted column is allowed, and the table is already sorted by %q", s)
@@ -185,9 +194,9 @@ func (r *tableReader) addIndex(o *object, key, kind, column string) {
 		r.addJSON(column, schema.JSONIndexConfig{})
 	case "TIMESTAMP": // configured by timestampConfig
 	case "RANGE":
-		addOnce(&r.cfg.Indexing.Range, column)
+		r.addColumn(&r.cfg.Indexing.Range, column)
 	case "TEXT":
-		addOnce(&r.cfg.Indexing.Text, column)
+		r.addColumn(&r.cfg.Indexing.Text, column)
 	case "FST":
 		r.addFST(o, key, column)
 	case "H3":
@@ -203,7 +212,7 @@ func (r *tableReader) addIndex(o *object, key, kind, column string) {
 func (r *tableReader) readIndexes(o *object, column string) {
 	if inv := o.child("inverted"); inv != nil {
 		if !inv.boolean("disabled", false) {
-			addOnce(&r.cfg.Indexing.Inverted, column)
+			r.addColumn(&r.cfg.Indexing.Inverted, column)
 		}
 		inv.ignore("version")
 		inv.done()
@@ -213,7 +222,7 @@ func (r *tableReader) readIndexes(o *object, column string) {
 	}
 	if dict := o.child("dictionary"); dict != nil {
 		if dict.boolean("disabled", false) {
-			addOnce(&r.cfg.Indexing.NoDictionary, column)
+			r.addColumn(&r.cfg.Indexing.NoDictionary, column)
 		} else if ix := &r.cfg.Indexing; slices.Contains(ix.Inverted, column) && slices.Contains(ix.NoDictionary, column) {
 			ix.NoDictionary = slices.DeleteFunc(ix.NoDictionary, func(c string) bool { return c == column })
 			o.warn("dictionary", "a dictionary-encoded column cannot also be stored RAW")
@@ -229,7 +238,7 @@ func (r *tableReader) readIndexes(o *object, column string) {
 	}
 	if x := o.child("range"); x != nil {
 		if !x.boolean("disabled", false) {
-			addOnce(&r.cfg.Indexing.Range, column)
+			r.addColumn(&r.cfg.Indexing.Range, column)
 		}
 		x.ignore("version")
 		x.done()

@@ -9,7 +9,7 @@ import (
 // readTextIndex reads the object that configures a text index.
 func (r *tableReader) readTextIndex(o *object, column string) {
 	if !o.boolean("disabled", false) {
-		addOnce(&r.cfg.Indexing.Text, column)
+		r.addColumn(&r.cfg.Indexing.Text, column)
 	}
 	o.ignore("fst", "rawValue", "queryCache", "useANDForMultiTermQueries", "stopWordsInclude", "stopWordsExclude",
 		"luceneUseCompoundFile", "luceneMaxBufferSizeMB", "luceneAnalyzerClass", "luceneAnalyzerClassArgs",
@@ -22,7 +22,7 @@ func (r *tableReader) readTextIndex(o *object, column string) {
 // addFST implements Pinot's FST index with a dictionary. Dictionaries are sorted, so the prefix of
 // a LIKE pattern or regexp maps to a range of dictionary entries and needs no automaton.
 func (r *tableReader) addFST(o *object, key, column string) {
-	addOnce(&r.cfg.Indexing.FST, column)
+	r.addColumn(&r.cfg.Indexing.FST, column)
 	o.warn(key, "no separate FST index is built for column %q, because its sorted dictionary supports the same queries", column)
 }
 

@@ -118,6 +118,8 @@ type tableReader struct {
 	// refresh is true if segmentPushType is REFRESH (each load replaces all rows).
 	// batchIngestionConfig can override it.
 	refresh bool
+	// extended holds the lists of cfg to which addColumn has added names.
+	extended []*[]string
 }
 
 func (r *tableReader) read(o *object) {
@@ -128,6 +130,7 @@ func (r *tableReader) read(o *object) {
 	for _, f := range o.children("fieldConfigList") {
 		r.readFieldConfig(f)
 	}
+	r.sortExtended()
 	r.readIngestion(o.child("ingestionConfig"))
 	r.readStream(o)
 	r.readPlacement(o)

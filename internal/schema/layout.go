@@ -40,14 +40,18 @@ func (t *Table) Layout() string {
 // For restricts the config to the columns of s, so that rows of an older schema are sealed without
 // indexes on newer columns. A star-tree is dropped if any of its columns is missing.
 func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
-	has := func(name string) bool { return s.Index(name) >= 0 }
+	fields := make(map[string]*Field, len(s.Fields))
+	for i := range s.Fields {
+		fields[s.Fields[i].Name] = &s.Fields[i]
+	}
+	has := func(name string) bool { return fields[name] != nil }
 	out := *ix
 	if !has(ix.SortedColumn) {
 		out.SortedColumn = ""
 	}
 	// Drop dictionaries and inverted indexes on columns whose type cannot be dictionary-encoded.
 	// The config is valid for the current schema, but a column may have had another type in s.
-	encodable := func(name string) bool { return has(name) && s.Fields[s.Index(name)].Type.AllowsDictionary() }
+	encodable := func(name string) bool { return has(name) && fields[name].Type.AllowsDictionary() }
 	out.Inverted, out.NoDictionary = filterNames(ix.Inverted, encodable), filterNames(ix.NoDictionary, has)
 	out.Dictionary, out.Range = filterNames(ix.Dictionary, encodable), filterNames(ix.Range, has)
 	out.Text, out.FST, out.Geo = filterNames(ix.Text, has), filterNames(ix.FST, has), filterKeys(ix.Geo, has)

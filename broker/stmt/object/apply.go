@@ -34,7 +34,21 @@ func Admit(ctx context.Context, env *stmt.Env, cmds ...*pb.Command) error {
 	if err := env.Authz.CheckDDL(cmds...); err != nil || env.Authz.Privileges().Superuser() {
 		return err
 	}
-	return env.Changes.Wait(ctx, env.Authz.User, resource.CatalogChangeBytes+proto.Size(&pb.Batch{Commands: cmds}))
+	bytes := resource.CatalogChangeBytes + proto.Size(&pb.Batch{Commands: cmds})
+	for _, cmd := range cmds {
+		// However small a change is, every node decodes the table's whole config again.
+		if c := cmd.GetChangeTable(); c != nil && c.ConfigJson == nil {
+			bytes += configBytes(env.Catalog().ByTableID(c.TableId))
+		}
+	}
+	return env.Changes.Wait(ctx, env.Authz.User, bytes)
+}
+
+func configBytes(rel *catalog.ResolvedRelation) int {
+	if rel == nil || rel.Table == nil {
+		return 0
+	}
+	return len(rel.Table.Config.Raw)
 }
 
 // Create creates an object. uses lists the IDs of the objects that it depends on.

@@ -15,6 +15,8 @@ type rowset struct {
 	def   *relationDef
 	batch column.Batch
 	vary  []*column.Vector // vectors of the named columns; nil if the query does not read the column
+	// checkedBytes is the size of the vectors when the limits were last checked.
+	checkedBytes int64
 }
 
 // newRowset returns an empty rowset for def. names lists the columns whose values are passed to
@@ -37,29 +39,27 @@ func newRowset(def *relationDef, names ...string) *rowset {
 	return r
 }
 
-// rowsPerCheck is the number of rows after which Add checks the limits of an interruptible build. A relation such as
-// column_privileges has a row for each combination of several kinds of objects.
-const rowsPerCheck = 1 << 14
+// Add checks the limits of an interruptible build after this many rows or bytes. A relation such as column_privileges
+// has a row for each combination of several kinds of objects, and one row of pg_views can take a megabyte.
+const rowsPerCheck, bytesPerCheck = 1 << 14, 1 << 20
 
 // Add appends a row: a value for each of the named columns.
 func (r *rowset) Add(vals ...any) {
+	bytes := int64(0)
 	for i, v := range r.vary {
 		if v != nil {
 			v.Append(valueOf(v.Type, vals[i]))
-		}
-	}
-	if r.batch.N++; r.batch.N%rowsPerCheck == 0 {
-		r.checkLimits()
-	}
-}
-
-func (r *rowset) checkLimits() {
-	bytes := int64(0)
-	for _, v := range r.vary {
-		if v != nil {
 			bytes += v.MemoryBytes()
 		}
 	}
+	if r.batch.N++; r.batch.N%rowsPerCheck == 0 || bytes > r.checkedBytes+bytesPerCheck {
+		r.checkLimits(bytes)
+	}
+}
+
+// checkLimits aborts the build if it is canceled, or if rows of the given size are too large.
+func (r *rowset) checkLimits(bytes int64) {
+	r.checkedBytes = bytes
 	// Statements share the rows, so the pool limits them, and not the memory_limit of the statement that builds them.
 	ctx := plan.Current()
 	if pool := ctx.Account().Pool(); pool != nil && bytes > pool.Size()/3 {

@@ -35,16 +35,18 @@ func TestRowsetFillsRemainingColumns(t *testing.T) {
 
 // The pool limits a catalog relation. The limit of the statement that happens to build it does not.
 func TestRowsetObservesMemoryLimit(t *testing.T) {
-	r := newRowset(parseDef("system t 1 v id:int8 unset:text", nil), "id")
-	memory := resource.NewPool(4<<20).Open(nil, 1<<10, nil)
-	defer memory.Close()
-	err := plan.Interruptible(&fn.Context{Context: t.Context(), Memory: memory}, func() error {
-		for i := range 1 << 20 {
-			r.Add(i)
+	for _, width := range []int{8, 100 << 10} {
+		r := newRowset(parseDef("system t 1 v body:text unset:text", nil), "body")
+		memory := resource.NewPool(4<<20).Open(nil, 1<<10, nil)
+		defer memory.Close()
+		err := plan.Interruptible(&fn.Context{Context: t.Context(), Memory: memory}, func() error {
+			for range 8 << 20 / width {
+				r.Add(make([]byte, width))
+			}
+			return nil
+		})
+		if bytes := r.Len() * width; sqlerr.Code(err) != sqlerr.OutOfMemory || bytes < 512<<10 || bytes > 4<<20 {
+			t.Errorf("got %v after %d rows of %d bytes", err, r.Len(), width)
 		}
-		return nil
-	})
-	if sqlerr.Code(err) != sqlerr.OutOfMemory || r.Len() < 100_000 {
-		t.Errorf("got %v after %d rows", err, r.Len())
 	}
 }

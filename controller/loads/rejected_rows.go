@@ -15,11 +15,22 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
+// maxTextBytes limits the offset and the reason of an entry. The log stops at the first entry that does not fit, so one
+// long entry would hide all later ones.
+const maxTextBytes = 2048
+
 // LogRejected adds the rows that a file load into a temporal table has skipped to the log and the metric.
 // Such a load is a COPY, so it has no segments that carry them.
 func (mgr *Manager) LogRejected(ctx context.Context, tab *pb.Table, rows rest.RejectedRows) error {
 	if !tab.Temporal {
 		return apierr.Invalid("table %q is not temporal: the segments of its loads carry their rejected rows", tab.Name)
+	}
+	bytes := 0
+	for _, r := range rows.First {
+		bytes += min(len(r.Offset), maxTextBytes) + min(len(r.Reason), maxTextBytes)
+	}
+	if err := mgr.Cluster.LimitRate(ctx, bytes); err != nil {
+		return err
 	}
 	return mgr.logRejected(ctx, tab, rows)
 }
@@ -47,8 +58,6 @@ func logEntries(cfg *schema.TableConfig, rows rest.RejectedRows) ([]segment.RowE
 	if rows.Count > math.MaxUint32 { // a few huge counts would overflow the metric
 		return nil, apierr.Invalid(`"count" must not exceed %d`, uint32(math.MaxUint32))
 	}
-	// The log stops at the first entry that does not fit, so one long entry would hide all later ones.
-	const maxTextBytes = 2048
 	clip := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxTextBytes)], "") }
 	list := make([]segment.RowError, len(rows.First))
 	for i, r := range rows.First {

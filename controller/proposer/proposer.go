@@ -122,8 +122,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	}
 }
 
-// LimitRate waits until the user of a request may make a change of the given size. Routes that need no
-// privilege call it before they propose a command. Administrators never wait.
+// LimitRate waits until the user of a request may make a change of the given size. Routes that are open to
+// ordinary users call it before they propose a command. Administrators never wait.
 func (p *Proposer) LimitRate(ctx context.Context, bytes int) error {
 	if !auth.IsAdmin(ctx) && p.limiter.Wait(ctx, auth.User(ctx), resource.CatalogChangeBytes+bytes) != nil {
 		return api.Errorf(http.StatusTooManyRequests, "too many changes by user %q: %v", auth.User(ctx), context.Cause(ctx))

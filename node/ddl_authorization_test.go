@@ -125,17 +125,33 @@ func TestStorageOfAViewHasItsPrivileges(t *testing.T) {
 	check("GRANT SELECT ON stored TO eve", http.StatusOK)
 }
 
-// A live view keeps receiving the groups of its table after the table has a new owner.
+const (
+	createCalls = "CREATE TABLE calls (at timestamptz, units int) WITH (time_column = at, retention = '30 days')"
+	createDaily = "CREATE MATERIALIZED VIEW daily WITH (retention = '20 years') AS SELECT time_bucket('1 day', at) AS day, sum(units) AS units FROM calls GROUP BY 1"
+)
+
+func TestFormerOwnerKeepsNoExpiredRows(t *testing.T) {
+	t.Parallel()
+	f := newOwnerFixture(t)
+	run(t, f.eve, createCalls, createDaily)
+	run(t, f.admin, "CREATE ROLE heir", "CREATE ROLE team", "GRANT team TO eve")
+	f.expect(f.admin, "ALTER TABLE calls OWNER TO heir", "ERROR 2BP01")
+	run(t, f.admin, "ALTER TABLE calls OWNER TO team")
+	f.expect(f.admin, "REASSIGN OWNED BY team TO heir", "ERROR 2BP01")
+	run(t, f.admin, "REASSIGN OWNED BY team, eve TO heir", "ALTER MATERIALIZED VIEW daily OWNER TO eve", "ALTER TABLE calls OWNER TO eve")
+}
+
+// A live view keeps receiving the groups of its table after the view's owner has left the role that owns the table.
 func TestFormerOwnerCannotDownloadFrozenGroups(t *testing.T) {
 	t.Parallel()
 	f := newOwnerFixture(t)
-	run(t, f.eve, "CREATE TABLE calls (at timestamptz, units int) WITH (time_column = at, retention = '30 days')",
-		"CREATE MATERIALIZED VIEW daily WITH (retention = '20 years') AS SELECT time_bucket('1 day', at) AS day, sum(units) AS units FROM calls GROUP BY 1")
+	run(t, f.eve, createCalls, createDaily)
+	run(t, f.admin, "CREATE ROLE team", "GRANT team TO eve", "ALTER TABLE calls OWNER TO team")
 	for _, want := range []int{http.StatusOK, http.StatusForbidden} {
 		if status, body := callAs(t, f.node, "controller-addr", "eve", "GET /segments/daily", ""); status != want {
 			t.Errorf("%d %s, want %d", status, body, want)
 		}
-		run(t, f.admin, "ALTER TABLE calls OWNER TO admin", "REVOKE ALL ON calls FROM eve")
+		run(t, f.admin, "REVOKE team FROM eve")
 	}
 }
 

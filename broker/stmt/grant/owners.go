@@ -2,11 +2,13 @@ package grant
 
 import (
 	"context"
+	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -38,6 +40,9 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o acces
 		// way, so that restoring a dump changes nothing.
 		return nil
 	}
+	if err := checkKeepingViews(env, o, owner, nil); err != nil {
+		return err
+	}
 	edits.Of(o).SetOwner(owner)
 	for _, part := range env.Catalog().Objects() { // owned sequences follow their table
 		if part.Kind == catalog.KindSequence && len(part.Uses) > 0 && part.Uses[0] == o.ID {
@@ -48,6 +53,25 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o acces
 		edits.Of(access.Object{Kind: access.Table, ID: rel.Store.ID}).SetOwner(owner)
 	}
 	return edits.Apply(ctx, ex)
+}
+
+// checkKeepingViews rejects giving the table o to heir if that leaves a live view with its own retention to a role that
+// no longer owns the table. Such a view keeps the table's data after it expires, and stops the expiry if its query fails.
+// The views of the roles in reassigned go to heir as well.
+func checkKeepingViews(env *stmt.Env, o access.Object, heir string, reassigned []string) error {
+	if o.ID == 0 {
+		return nil
+	}
+	model := env.Authz.Privileges().Model()
+	for _, view := range env.Catalog().Rollups(o.ID) {
+		owner := model.Owner(view.ID)
+		if view.Store == 0 || owner == "" || slices.Contains(reassigned, owner) || model.OfRole(owner).Has(heir) {
+			continue
+		}
+		return sqlerr.New(ddl.DependentObjects, "cannot change the owner of a table whose expired rows are kept by materialized view %q of role %q", view.Name, owner).
+			WithHint("First give the view to %q, or drop it.", heir)
+	}
+	return nil
 }
 
 // AlterOwner executes ALTER FUNCTION and ALTER SCHEMA … OWNER TO.

@@ -385,9 +385,13 @@ func ReassignOwned(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *st
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", heir)
 	}
 	for o, acl := range env.Authz.Privileges().Model().ACLs() {
-		if slices.Contains(roles[:len(roles)-1], acl.Owner) {
-			edits.Of(o).SetOwner(heir)
+		if !slices.Contains(roles[:len(roles)-1], acl.Owner) {
+			continue
 		}
+		if err := checkKeepingViews(env, o, heir, roles); err != nil {
+			return tag, err
+		}
+		edits.Of(o).SetOwner(heir)
 	}
 	return tag, edits.Apply(ctx, ex)
 }

@@ -120,20 +120,20 @@ func (g *Gate) UsersAndEndpointTokens(next http.Handler, endpointOf func(*http.R
 
 // Admins is middleware that requires an administrator.
 func (g *Gate) Admins(next http.Handler) http.Handler {
-	return g.Users(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !IsAdmin(r.Context()) {
-			writeError(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" is not an administrator")
-			return
-		}
-		next.ServeHTTP(w, r)
-	}))
+	return g.usersWho(IsAdmin, "is not an administrator", next)
 }
 
 // Monitors is middleware that requires the MONITOR privilege on the database.
 func (g *Gate) Monitors(next http.Handler) http.Handler {
+	mayMonitor := func(ctx context.Context) bool { return IsAdmin(ctx) || g.accounts.MayMonitor(PrincipalOf(ctx)) }
+	return g.usersWho(mayMonitor, "lacks the MONITOR privilege on the database", next)
+}
+
+// usersWho is like Users, but answers 403 with the given reason unless allowed accepts the request's context.
+func (g *Gate) usersWho(allowed func(context.Context) bool, reason string, next http.Handler) http.Handler {
 	return g.Users(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !IsAdmin(r.Context()) && !g.accounts.MayMonitor(PrincipalOf(r.Context())) {
-			writeError(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" lacks the MONITOR privilege on the database")
+		if !allowed(r.Context()) {
+			writeError(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" "+reason)
 			return
 		}
 		next.ServeHTTP(w, r)

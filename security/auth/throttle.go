@@ -61,28 +61,17 @@ func NewThrottle(now func() time.Time) *Throttle {
 // Wait blocks until an attempt from addr (host:port) may proceed. The caller must call done once
 // with the outcome.
 func (th *Throttle) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
-	from := network(addr)
-	keys := []throttleKey{th.key(user, from), th.key("", from)}
 	costs := [...]time.Duration{userPenalty, addressPenalty}
 	var charged [len(costs)]bool
-	var wait time.Duration
 	th.mu.Lock()
 	now := th.now()
-	if th.exempt[keys[0]].After(now) {
-		keys = keys[:1]
-	}
-	for i, k := range keys {
-		if until, owes := th.debt[k]; owes && until.After(now) {
-			wait = max(wait, until.Sub(now)-throttleBurst)
-			charged[i] = true
-		}
-	}
+	keys, wait := th.delay(user, addr, now)
 	if wait > maxThrottleWait {
 		th.mu.Unlock()
 		return nil, ErrTooManyFailures
 	}
 	for i, k := range keys {
-		if charged[i] {
+		if charged[i] = th.debt[k].After(now); charged[i] {
 			// Charge the penalty in advance, so that concurrent attempts wait progressively longer.
 			// done refunds it if the password is correct.
 			th.debt[k] = th.debt[k].Add(costs[i])
@@ -117,10 +106,24 @@ func (th *Throttle) Delays(user, addr string) bool {
 	if len(th.debt) == 0 {
 		return false
 	}
-	from, now := network(addr), th.now()
-	own := th.key(user, from)
-	owes := func(k throttleKey) bool { return th.debt[k].After(now.Add(throttleBurst)) }
-	return owes(own) || !th.exempt[own].After(now) && owes(th.key("", from))
+	_, wait := th.delay(user, addr, th.now())
+	return wait > 0
+}
+
+// delay returns how long an attempt must wait, and the keys whose penalties apply to it: the user's at that
+// address, and then the address's unless the user is exempt from it. The caller holds mu.
+func (th *Throttle) delay(user, addr string, now time.Time) (keys []throttleKey, wait time.Duration) {
+	from := network(addr)
+	keys = []throttleKey{th.key(user, from)}
+	if !th.exempt[keys[0]].After(now) {
+		keys = append(keys, th.key("", from))
+	}
+	for _, k := range keys {
+		if until := th.debt[k]; until.After(now) {
+			wait = max(wait, until.Sub(now)-throttleBurst)
+		}
+	}
+	return keys, wait
 }
 
 // add extends the wrong-password penalty of k by d, or shortens it if d is negative. The caller

@@ -103,7 +103,7 @@ func (s *CPUScheduler) acquire(done <-chan struct{}, who priority, held *slotLea
 	return s.wait(done, w)
 }
 
-// yield hands held to a waiter that outranks its holder, and reports whether there was one.
+// yield passes the slot of the lease held to a waiter that outranks the holder, and reports whether there was one.
 func (s *CPUScheduler) yield(held *slotLease, who priority) bool {
 	if len(s.waiting) == 0 {
 		return false

@@ -68,7 +68,7 @@ func (g *heapGuard) check(heap heapState) {
 	}
 	g.canceledAt = size
 	if !slices.ContainsFunc(busiest.statements, func(a *Account) bool { return a.evicted.Load() == nil }) {
-		return // the growth is put down to the statements that are still ending
+		return // the canceled statements that are still ending explain the growth
 	}
 	for _, a := range busiest.statements {
 		a.Evict(heapFullError())

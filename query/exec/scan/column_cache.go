@@ -39,7 +39,7 @@ type seenOnce struct{}
 
 // reusable reports whether opened columns can be cached for later executions. They cannot if they
 // have NULL bitmaps, which live in this execution's buffers, or casts, which depend on its session.
-// Nobody pays for the cache, so it does not keep large defaults either.
+// No memory account is charged for the cache, so it does not keep large defaults either.
 func reusable(cols []*Column) bool {
 	const maxConstantBytes = 4 << 10
 	constantBytes := 0

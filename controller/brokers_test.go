@@ -198,3 +198,17 @@ func testBrokerTenants(t *testing.T) {
 		t.Errorf("brokers %v", online)
 	}
 }
+
+// Clients send their passwords to the listed brokers, so an operator must not be able to add a host.
+func TestAnnouncedBrokerIsNotListed(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, func(*Config) {})
+		newFakeBroker(t, n, "Broker_a", "DefaultTenant_BROKER")
+		if status, body := n.call(t, "POST", "/instances", `{"host":"elsewhere","port":8099,"type":"BROKER","tags":["DefaultTenant_BROKER"]}`); status != 200 {
+			t.Fatal(status, body)
+		}
+		if _, body := n.call(t, "GET", "/v2/brokers/tenants/DefaultTenant", ""); !strings.Contains(body, "Broker_a") || strings.Contains(body, "elsewhere") {
+			t.Error(body)
+		}
+	})
+}

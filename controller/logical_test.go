@@ -31,7 +31,7 @@ func logicalConfig(tables ...string) string {
 func startWithRegionalTables(t *testing.T) *testNode {
 	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
-	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: cmdversion.Newest})
+	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, HttpAddr: "b:1", CommandVersion: cmdversion.Newest})
 	for name, more := range map[string][]string{"us": {"state", "note"}, "eu": {"note"}} {
 		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
 			"offline":{"tableName":%[1]q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1","timeColumnName":"day"}}}`,

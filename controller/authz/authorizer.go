@@ -149,6 +149,19 @@ func (az *Authorizer) ViewSources(parts []*pb.Table) (from []access.Object) {
 	return from
 }
 
+// RequireAllRows returns an error unless the caller may read all rows and columns of the table that is stored in parts.
+// For a materialized view, no policy or mask may restrict the caller on its sources. parts may be empty.
+func (az *Authorizer) RequireAllRows(ctx context.Context, parts []*pb.Table) error {
+	table, ok := ObjectOfTables(parts)
+	if !ok || auth.IsAdmin(ctx) {
+		return nil
+	}
+	if privileges := az.Privileges(ctx); privileges.ReadsAll(table) && !slices.ContainsFunc(az.ViewSources(parts), privileges.Restricted) {
+		return nil
+	}
+	return Forbidden(ctx, "the SELECT privilege on all rows and columns of table %q", table.Name)
+}
+
 // OwnerLostBase reports whether tab stores the frozen groups of a live view whose owner may no longer read the
 // view's table. The view keeps receiving groups, but SQL refuses to read it.
 func (az *Authorizer) OwnerLostBase(tab *pb.Table) bool {

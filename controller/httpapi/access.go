@@ -2,8 +2,12 @@ package httpapi
 
 import (
 	"cmp"
+	"io"
 	"net/http"
+	"time"
 
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -21,7 +25,8 @@ var readableByAll = setOf(
 	"/v1/dashboards", "/v1/dashboards/{dashboard}", "/v1/savedQueries", "/v2/brokers/tenants/{tenant}", "/logicalTables",
 )
 
-// exposesRows lists the paths that return row values and so require unrestricted SELECT.
+// exposesRows lists the paths that return stored rows. They require unrestricted SELECT, and also ownership, because
+// a segment's file can still hold deleted rows and dropped columns.
 var exposesRows = setOf("/segments/{table}/{segment}")
 
 // actions lists the routes that require a privilege other than the default OPERATE, because they
@@ -51,16 +56,49 @@ func setOf(items ...string) map[string]bool {
 	return set
 }
 
-// requirePrivilege is middleware that rejects callers who lack the privilege that rt requires.
+// requirePrivilege is middleware that rejects callers who lack the privilege that rt requires. A client decides how long
+// its request takes, so the login and the privilege are checked again while the body arrives, and before each change.
 func (ro *router) requirePrivilege(rt *Route, next http.Handler) http.Handler {
 	need := cmp.Or(rt.Needs, actions[rt.Method+" "+rt.Path])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !auth.IsAdmin(r.Context()) {
-			if err := ro.srv.Resolve.CheckAccess(r, rt, need); err != nil {
-				WriteError(w, err)
-				return
+		login := auth.LoginOf(r.Context())
+		check := func() error {
+			if err := ro.srv.Gate.Recheck(login); err != nil {
+				return api.Errorf(http.StatusUnauthorized, "%v", err)
 			}
+			if login.Admin {
+				return nil
+			}
+			return ro.srv.Resolve.CheckAccess(r, rt, need)
 		}
-		next.ServeHTTP(w, r)
+		if err := check(); err != nil {
+			WriteError(w, err)
+			return
+		}
+		checked := r.WithContext(proposer.WithAuthority(r.Context(), check))
+		if r.Body != http.NoBody {
+			checked.Body = &authorizedBody{ReadCloser: r.Body, check: check, checked: time.Now()}
+		}
+		next.ServeHTTP(w, checked)
 	})
+}
+
+// authorizedBody is a request body that fails once its sender has lost the right to make the request.
+type authorizedBody struct {
+	io.ReadCloser
+	check   func() error
+	checked time.Time
+}
+
+// Read implements io.Reader.
+func (b *authorizedBody) Read(p []byte) (int, error) {
+	const checkInterval = 400 * time.Millisecond
+	n, err := b.ReadCloser.Read(p)
+	if time.Since(b.checked) >= checkInterval {
+		if denied := b.check(); denied != nil {
+			return 0, denied
+		}
+		b.checked = time.Now()
+	}
+	return n, err
 }

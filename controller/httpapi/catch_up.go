@@ -13,10 +13,11 @@ const (
 	LatestValue  = "latest"
 )
 
-// catchUpForRead catches up with the leader if the request asks for a linearizable read.
-func (ro *router) catchUpForRead(next http.Handler) http.Handler {
+// catchUpForRead catches up with the leader if the request asks for a linearizable read. It also does for a route
+// that returns rows, which a revoked user must not get from a controller that is cut off.
+func (ro *router) catchUpForRead(rt *Route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get(LatestHeader) == LatestValue {
+		if r.Header.Get(LatestHeader) == LatestValue || exposesRows[rt.Path] {
 			if err := ro.srv.Cluster.CatchUp(r.Context()); err != nil {
 				WriteError(w, err)
 				return

@@ -87,6 +87,8 @@ func ReadBody(r *http.Request) ([]byte, error) {
 	switch {
 	case errors.As(err, &tooLong):
 		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "request body exceeds %d bytes", tooLong.Limit)
+	case errors.As(err, new(*api.Error)):
+		return nil, err
 	case err != nil && sqlerr.Code(err) == sqlerr.OutOfMemory:
 		return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	case err != nil:

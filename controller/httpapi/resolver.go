@@ -50,10 +50,10 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 	case reads && ofTable && rs.Authz.OwnerLostBase(parts[0]) && (exposesRows[rt.Path] || !privileges.Can(access.Monitor)):
 		return api.Errorf(http.StatusForbidden, "permission denied: the owner of view %q may no longer read its table", table.Name)
 	case reads && exposesRows[rt.Path]:
-		if !ofTable || privileges.ReadsAll(table) && !slices.ContainsFunc(rs.Authz.ViewSources(parts), privileges.Restricted) {
-			return nil
+		if ofTable && !privileges.Owns(table) {
+			return authz.Forbidden(r.Context(), "ownership of table %q", table.Name)
 		}
-		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
+		return rs.Authz.RequireAllRows(r.Context(), parts)
 	case reads && ofTable:
 		hidden := func(from access.Object) bool { return privileges.Restricted(from) && !privileges.CanViewStats(from) }
 		if privileges.CanViewStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(parts), hidden) {
@@ -178,6 +178,11 @@ func (rs *Resolver) BrokersOf(r *http.Request, tenant string) []Broker {
 	out := []Broker{}
 	for in := range rs.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_BROKER || !assign.HasTag(in, assign.BrokerTag(tenant)) {
+			continue
+		}
+		// An operator can announce any host, but only a process with the cluster secret can register its address.
+		// Clients send their passwords to the brokers in this list.
+		if in.HttpAddr == "" {
 			continue
 		}
 		if up := observed[in.Id].Serves(); want == "ONLINE" && !up || want == "OFFLINE" && up {

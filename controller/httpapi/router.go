@@ -137,7 +137,7 @@ func (ro *router) add(rt *Route) {
 	case rt.mutates():
 		h = ro.syncedOnly(ro.srv.Gate.Users(ro.catchUpForWrite(ro.requirePrivilege(rt, h))))
 	default:
-		h = ro.syncedOnly(ro.srv.Gate.Users(ro.catchUpForRead(ro.requirePrivilege(rt, h))))
+		h = ro.syncedOnly(ro.srv.Gate.Users(ro.catchUpForRead(rt, ro.requirePrivilege(rt, h))))
 	}
 	mux := ro.mux
 	if rt.Literal {

@@ -161,6 +161,9 @@ func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 	if p.Node == nil {
 		return nil, raft.ErrNotLeader
 	}
+	if err := p.checkAuthority(ctx); err != nil {
+		return nil, err
+	}
 	if p.Node.IsLeader() {
 		return p.ApplyAsLeader(ctx, cmd)
 	}

@@ -31,6 +31,18 @@ func (g *Gate) validate(l *Login) error {
 	return nil
 }
 
+// Recheck returns an error if a login is no longer valid, or was an administrator's and no longer is. Like Watch, it
+// accepts all logins by cluster secret or loopback.
+func (g *Gate) Recheck(l *Login) error {
+	if l.Method == BySecret || l.Method == ByLoopback {
+		return nil
+	}
+	if l.Admin && !g.accounts.Superuser(l.Principal) {
+		return loginError("the user is no longer an administrator")
+	}
+	return g.validate(l)
+}
+
 // currentVerifier returns the current SCRAM password verifier of the account that l depends on: its
 // user, the creator of its token, or the emergency user. It returns "" if there is no password, and
 // an error if the account may no longer log in. For an application token, it returns the key's salt.

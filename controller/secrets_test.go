@@ -75,6 +75,17 @@ func testSecretsOfTables(t *testing.T) {
 	if status, body := n.call(t, "POST", "/tables", other); status != 400 || !strings.Contains(body, "with the actual value") {
 		t.Errorf("placeholder without a stored secret: %d %s", status, body)
 	}
+	for _, change := range [][2]string{{"localhost:9092", "elsewhere:9092"}, {"SASL_SSL", "SASL_PLAINTEXT"}} {
+		redirected := strings.Replace(changed, change[0], change[1], 1)
+		if status, body := n.call(t, "POST", "/tables/validate", redirected); status != 400 || !strings.Contains(body, "with the actual value") {
+			t.Errorf("the stored secret is used with %s: %d %s", change[1], status, body)
+		}
+		must("POST", "/tables/validate", strings.Replace(secretConfig(""), change[0], change[1], 1))
+	}
+	guesses := strings.Replace(changed, `["user"]`, `["hunter1 hunter2"]`, 1)
+	if status, body := n.call(t, "PUT", "/tables/events", guesses); status != 400 || !strings.Contains(body, "hunter1 hunter2") {
+		t.Errorf("the error tells which guess is right: %d %s", status, body)
+	}
 	if strings.Contains(log.String(), "hunter2") {
 		t.Errorf("the log shows the password")
 	}

@@ -238,18 +238,12 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 			k.Name = schema.DefaultPrimaryKeyName(name)
 		}
 	}
-	var source *pb.Table
-	for tab := range bk.Cluster.State().Tables() {
-		if clusterstate.Lineage(tab) == m.Table.Lineage && (source == nil || tab.Name == m.Table.Name) {
-			source = tab
-		}
-	}
-	secrets := source.GetSecrets()
-	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
+	source := bk.Cluster.State().SourceOf(m)
+	if _, err := redact.RestoreSecrets(config, source.GetSecrets()); err != nil {
 		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v",
 			apierr.OneLine(err))
 	}
-	d, err := bk.Tables.Define(secrets, config, renamed)
+	d, err := bk.Tables.Define(source, config, renamed)
 	if err != nil {
 		return nil, err
 	}

@@ -74,8 +74,12 @@ func (t *tx) transferAccess(tab *pb.Table) {
 	}
 }
 
-// hasSecurityPolicies reports whether policies hide rows or values of a table.
+// hasSecurityPolicies reports whether policies may hide rows or values of a table. That is always so for the storage
+// table of a materialized view, which is subject to the policies of the view's sources.
 func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
+	if tab.View != nil {
+		return true
+	}
 	id := tab.Id
 	if other := s.Counterpart(tab); other != nil {
 		id = min(id, other.Id)

@@ -129,6 +129,17 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	return m, err
 }
 
+// SourceOf returns the table that m was taken from or, if that table no longer has its name, another one with
+// the same lineage. It returns nil if there is none.
+func (s *State) SourceOf(m *pb.Manifest) (source *pb.Table) {
+	for tab := range s.Tables() {
+		if clusterstate.Lineage(tab) == m.GetTable().GetLineage() && (source == nil || tab.Name == m.Table.Name) {
+			source = tab
+		}
+	}
+	return source
+}
+
 // SplitManifest splits a manifest into one manifest per table: two for a hybrid table, and
 // otherwise one.
 func SplitManifest(m *pb.Manifest) []*pb.Manifest {
@@ -308,7 +319,8 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		}
 		named += len(m.Segments)
 	}
-	if c.Manifest.GetHasPolicies() {
+	// The original table may have got its policies after the backup.
+	if source := t.base.SourceOf(c.Manifest); c.Manifest.GetHasPolicies() || source != nil && t.base.hasSecurityPolicies(source) {
 		t.enableRowSecurity(t.TableByName(c.Table))
 	}
 	return nil

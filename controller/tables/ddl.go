@@ -188,7 +188,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.mgr.Define(tab.GetSecrets(), configJSON, cmp.Or(c.Schema, tab.Schema))
+	def, err := d.mgr.Define(tab, configJSON, cmp.Or(c.Schema, tab.Schema))
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (mgr *Manager) PlanRewrite(c *pb.ChangeTable) (*pb.Table, *pb.BucketLayout,
 	if err != nil {
 		return nil, nil, err
 	}
-	next, err := mgr.Define(tab.GetSecrets(), c.ConfigJson, tab.Schema)
+	next, err := mgr.Define(tab, c.ConfigJson, tab.Schema)
 	if err != nil {
 		return nil, nil, err
 	}

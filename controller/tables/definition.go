@@ -9,6 +9,7 @@
 package tables
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -144,7 +145,7 @@ func (mgr *Manager) DefineAs(name string, tab *pb.Table, configJSON []byte, s *p
 	if configJSON, err = pinotconf.RenameTable(configJSON, name); err != nil {
 		return nil, err
 	}
-	return mgr.Define(tab.GetSecrets(), configJSON, s)
+	return mgr.Define(tab, configJSON, s)
 }
 
 // RenamedSchema returns a copy of s for a table with another name.
@@ -161,7 +162,7 @@ func RenamedSchema(s *pb.Schema, name string) (_ *pb.Schema, err error) {
 // schema if that is nil. It removes secrets from the config, errors and warnings.
 func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
 	st := mgr.Cluster.State()
-	d, err := mgr.parse(mgr.storedSecrets(configJSON), configJSON, func(name string) (*Definition, error) {
+	d, err := mgr.parse(mgr.storedTable(configJSON), configJSON, func(name string) (*Definition, error) {
 		if schemaJSON == nil {
 			return storedDefinition(st, name)
 		}
@@ -174,16 +175,17 @@ func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
 	return d.matchTo(st.TableByName(d.Name).GetSchema())
 }
 
-// Define is like Parse for a schema that has IDs. kept has the values of the config's masked secrets.
-func (mgr *Manager) Define(kept redact.Secrets, configJSON []byte, s *pb.Schema) (*Definition, error) {
-	return mgr.parse(kept, configJSON, func(string) (*Definition, error) { return definitionOf(s) })
+// Define is like Parse for a schema that has IDs. The values of the config's masked secrets come from stored,
+// which may be nil.
+func (mgr *Manager) Define(stored *pb.Table, configJSON []byte, s *pb.Schema) (*Definition, error) {
+	return mgr.parse(stored, configJSON, func(string) (*Definition, error) { return definitionOf(s) })
 }
 
 // schemaSource returns the schema for the table config with the given table name.
 type schemaSource func(table string) (*Definition, error)
 
-func (mgr *Manager) parse(kept redact.Secrets, configJSON []byte, source schemaSource) (*Definition, error) {
-	full, err := redact.RestoreSecrets(configJSON, kept)
+func (mgr *Manager) parse(stored *pb.Table, configJSON []byte, source schemaSource) (*Definition, error) {
+	full, err := redact.RestoreSecrets(configJSON, stored.GetSecrets())
 	if err != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
 	}
@@ -195,13 +197,26 @@ func (mgr *Manager) parse(kept redact.Secrets, configJSON []byte, source schemaS
 	if err == nil {
 		err = mgr.checkKeyName(d.Config.Encryption.Key)
 	}
+	if len(secrets) > 0 && (err != nil || len(d.Warnings) > 0) {
+		// Messages quote the caller's text, so redacting them would tell the caller which of its guesses is
+		// a secret. The messages about the config with placeholders need no redaction.
+		public, publicErr := mgr.parseUnredacted(shown, source)
+		if publicErr != nil {
+			return nil, publicErr
+		}
+		if err == nil {
+			d.Warnings = public.Warnings
+		}
+	}
 	if err != nil {
 		return nil, redacted(err, secrets)
 	}
-	d.ConfigJSON, d.secrets = shown, secrets
-	for i := range d.Warnings {
-		d.Warnings[i] = secrets.Redact(d.Warnings[i])
+	if !bytes.Equal(full, configJSON) {
+		if err := checkSameDestinations(stored, d.Config.Stream); err != nil {
+			return nil, err
+		}
 	}
+	d.ConfigJSON, d.secrets = shown, secrets
 	return d, nil
 }
 
@@ -213,8 +228,8 @@ func (mgr *Manager) checkExpressions(t *schema.Table) error {
 	return errors.Join(mgr.CheckTable(t), mgr.checkViewQuery(t))
 }
 
-// storedSecrets returns the secrets of the existing table that a config names.
-func (mgr *Manager) storedSecrets(configJSON []byte) redact.Secrets {
+// storedTable returns the existing table that a config names, or nil.
+func (mgr *Manager) storedTable(configJSON []byte) *pb.Table {
 	var doc map[string]any // a struct would also match keys in another case, which the parser ignores
 	if json.Unmarshal(configJSON, &doc) != nil {
 		// The syntax error is reported later, when the whole config is parsed.
@@ -223,7 +238,7 @@ func (mgr *Manager) storedSecrets(configJSON []byte) redact.Secrets {
 	tableName, _ := doc["tableName"].(string)
 	tableType, _ := doc["tableType"].(string)
 	name, typ := schema.SplitTableName(tableName)
-	return mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), tableType))).GetSecrets()
+	return mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), tableType)))
 }
 
 func redacted(err error, secrets redact.Secrets) error {

@@ -67,7 +67,7 @@ func (mgr *Manager) ChangeKey(ctx context.Context, tab *pb.Table, e KeyChange, b
 	if err != nil {
 		return err
 	}
-	d, err := mgr.Define(tab.Secrets, config, tab.Schema)
+	d, err := mgr.Define(tab, config, tab.Schema)
 	if err != nil || d.Config.Encryption == clusterstate.Encryption(tab.ConfigJson) {
 		return err
 	}

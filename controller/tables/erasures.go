@@ -30,7 +30,7 @@ func (mgr *Manager) KeepErasures(tab *pb.Table, d *Definition, o ChangeOptions) 
 	if config == nil {
 		return err
 	}
-	next, err := mgr.Define(d.secrets, config, d.Stored)
+	next, err := mgr.Define(&pb.Table{ConfigJson: d.ConfigJSON, Secrets: d.secrets}, config, d.Stored)
 	if err != nil {
 		return err
 	}

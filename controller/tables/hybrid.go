@@ -128,7 +128,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 				return err
 			}
 		}
-		if next, err = mgr.Define(other.GetSecrets(), config, d.Stored); err != nil {
+		if next, err = mgr.Define(other, config, d.Stored); err != nil {
 			return err
 		}
 	}

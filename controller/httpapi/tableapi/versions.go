@@ -219,7 +219,7 @@ func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 	}
 	var d *tables.Definition
 	if v.Schema.GetName() == tab.Schema.GetName() {
-		d, err = h.Tables.Define(tab.Secrets, v.ConfigJson, v.Schema)
+		d, err = h.Tables.Define(tab, v.ConfigJson, v.Schema)
 	} else {
 		d, err = h.Tables.DefineAs(tab.Name, tab, v.ConfigJson, v.Schema)
 	}
@@ -254,7 +254,7 @@ func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.Tables.Define(tab.Secrets, configJSON, clusterstate.EncodeSchema(s))
+	d, err := h.Tables.Define(tab, configJSON, clusterstate.EncodeSchema(s))
 	if err != nil {
 		return nil, err
 	}

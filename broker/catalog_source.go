@@ -249,7 +249,7 @@ func (s *source) Jobs() []catalog.Job {
 	for _, n := range slices.Backward(slices.Sorted(maps.Keys(jobs))) {
 		j := jobs[n]
 		out = append(out, catalog.Job{
-			ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: strings.TrimPrefix(j.Status.String(), "JOB_"), Owner: j.Owner,
+			ID: j.Id, Kind: j.Kind, Subject: j.Subject, Table: j.TableId, Status: strings.TrimPrefix(j.Status.String(), "JOB_"), Owner: j.Owner,
 			Done: int64(j.Done), Total: int64(j.Total), Error: j.Error, Created: micros(j.CreatedMicros), Changed: micros(j.ChangedMicros),
 			Finished: micros(j.FinishedMicros), Parameters: string(j.Parameters), Progress: string(j.Progress),
 		})

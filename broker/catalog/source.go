@@ -314,6 +314,7 @@ type Key struct {
 // Job is a long-running cluster operation. Times of events that have not happened are zero.
 type Job struct {
 	ID, Kind, Subject string
+	Table             uint32 // ID of the job's table, or 0
 	Status            string // RUNNING, PAUSED, DONE, FAILED or CANCELLED
 	Owner             string // "" if the cluster itself started the job
 	Done, Total       int64  // completed and total steps

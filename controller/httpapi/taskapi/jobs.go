@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/security/auth"
@@ -58,8 +57,9 @@ func (h *Handlers) seesJobValues(r *http.Request, j *pb.Job) bool {
 	if !clusterstate.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
 		return true
 	}
-	table, ok := authz.TableObject(h.Cluster.State(), h.Cluster.State().Table(j.TableId).GetName())
-	return ok && h.Authz.Privileges(r.Context()).ReadsAll(table)
+	st := h.Cluster.State()
+	parts := st.TablesNamed(st.Table(j.TableId).GetName())
+	return len(parts) > 0 && h.Authz.RequireAllRows(r.Context(), parts) == nil
 }
 
 // redactedJob is like httpapi.JobInfoOf, but hides the job's parameters and errors unless the

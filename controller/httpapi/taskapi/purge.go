@@ -12,14 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
-	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func (h *Handlers) postWipe(r *http.Request) (any, error) {
@@ -84,12 +82,11 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 			return nil, apierr.Invalid("where: %v", err)
 		}
 	}
+	// The number of rows that a predicate matches, and whether it fails, reveal the table's values.
+	if err := h.Authz.RequireAllRows(r.Context(), h.Cluster.State().TablesNamed(tab.Name)); err != nil {
+		return nil, err
+	}
 	if req.DryRun {
-		// Match counts for arbitrary predicates would leak the table's values, so a dry run
-		// requires full read access.
-		if table, _ := authz.TableObject(h.Cluster.State(), tab.Name); !auth.IsAdmin(r.Context()) && !h.Authz.Privileges(r.Context()).ReadsAll(table) {
-			return nil, authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
-		}
 		return h.countMatches(r, tab, req.Where)
 	}
 	if err := h.GC.CheckUpsertPurge(tab, def, req.Filtered); err != nil && !keepsRows {

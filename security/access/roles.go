@@ -25,7 +25,7 @@ func CheckName(name string) error {
 		return fmt.Errorf("a name must be 1 to %d bytes long, not %d", maxRoleName, len(name))
 	case strings.ContainsFunc(name, bad) || strings.TrimSpace(name) != name:
 		return fmt.Errorf("name %q contains invalid characters", name)
-	case Reserved(name):
+	case Reserved(name), name == auth.TokenUser, name == auth.ClusterUser, name == auth.EmergencyUser:
 		return fmt.Errorf("role name %q is reserved", name)
 	}
 	return nil

@@ -382,6 +382,18 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	if err := conn.QueryRow(t.Context(), "SELECT sum(twice)::text FROM other WHERE s < e").Scan(&got); err != nil || got != "8" {
 		t.Errorf("generated columns: %q, %v", got, err)
 	}
+	// Another table's commit must not make the files look loaded, even if it has taken their token.
+	if _, err := conn.Exec(t.Context(), "CREATE TABLE third (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING"); err != nil {
+		t.Fatal(err)
+	}
+	if err := conn.QueryRow(t.Context(), `SELECT regexp_replace(token, '[0-9]+$', table_id::text) FROM system.commits, system.tables
+		WHERE commit = 2 AND table_name = 'third'`).Scan(&got); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := conn.Exec(t.Context(), "BEGIN; PUT INTO px VALUES (9, '', '2024-01-01', NULL); COMMIT TOKEN '"+got+"'"); err != nil {
+		t.Fatal(err)
+	}
+	in.run(load("--lenient", "--table", "third"), 1, "already used by commit 3")
 	in.write("c.csv", []byte("k,v,vf,vt\n"))
 	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", address,
 		"--table", "px", filepath.Join(in.dir, "c.csv")), 0, "no rows")

@@ -51,7 +51,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 		return fmt.Errorf("%w; pass the broker's PostgreSQL address with --sql", err)
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
-	earlier, err := commitOf(ctx, conn, token)
+	earlier, err := commitOf(ctx, conn, in.table.Name, token)
 	if err != nil || earlier > 0 && in.opt.key == "" {
 		if err == nil {
 			fmt.Fprintf(in.out, "nothing to do: commit %d already contains these files; use --again to commit them again\n", earlier)
@@ -78,7 +78,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 			fmt.Fprintf(in.out, "warning: could not add the skipped rows to system.ingestion_errors: %v\n", err)
 		}
 	}
-	commit, err := commitOf(ctx, conn, token)
+	commit, err := commitOf(ctx, conn, in.table.Name, token)
 	if err != nil {
 		return err
 	}
@@ -96,11 +96,11 @@ func withoutGenerated(t *schema.Table) *schema.Table {
 	return &out
 }
 
-// commitOf returns the number of the commit with the given idempotency token, or 0 if there is
-// none.
-func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, error) {
-	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1"
-	result := conn.ExecParams(ctx, query, [][]byte{[]byte(token)}, nil, nil, nil).Read()
+// commitOf returns the number of the commit to table with the given idempotency token, or 0 if there is
+// none. Any writer can use the token for another table, which must not make the files look loaded.
+func commitOf(ctx context.Context, conn *pgconn.PgConn, table, token string) (int64, error) {
+	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1 AND $2 = ANY (tables)"
+	result := conn.ExecParams(ctx, query, [][]byte{[]byte(token), []byte(table)}, nil, nil, nil).Read()
 	if result.Err != nil {
 		return 0, result.Err
 	}

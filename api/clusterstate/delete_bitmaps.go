@@ -1,9 +1,13 @@
 package clusterstate
 
 import (
+	"errors"
+	"math"
+
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
 // DeleteIndex returns the log index of the last delete in seg, or 0.
@@ -25,13 +29,26 @@ func DeletedRowCount(seg *pb.Segment) (n uint64) {
 // LiveRowCount returns the number of rows of an ended segment that are not marked as deleted.
 func LiveRowCount(seg *pb.Segment) uint64 { return seg.Rows - min(seg.Rows, DeletedRowCount(seg)) }
 
-// ParseDeleteBitmap decodes and validates an untrusted delete bitmap.
+// ParseDeleteBitmap decodes and validates an untrusted delete bitmap in linear time.
 func ParseDeleteBitmap(raw []byte) (*roaring.Bitmap, error) {
-	rows := roaring.New()
-	if err := rows.UnmarshalBinary(raw); err != nil {
-		return nil, err
+	// The library's Validate takes quadratic time in a container's runs, and controllers call this while they apply the log.
+	if _, err := encoding.CheckBitmap(raw, math.MaxUint32); err != nil {
+		return nil, errors.New(err.Error()) // not segment.ErrCorrupt, because no file is damaged
 	}
-	return rows, rows.Validate()
+	rows := roaring.New()
+	return rows, rows.UnmarshalBinary(raw)
+}
+
+// EncodeDeleteBitmap compacts rows in place and encodes them for ParseDeleteBitmap.
+func EncodeDeleteBitmap(rows *roaring.Bitmap) []byte {
+	// roaring.AddOffset can leave a bitmap container with so few rows that the format requires an array. ToBytes
+	// fails only for such a container, and RunOptimize converts it.
+	rows.RunOptimize()
+	raw, err := rows.ToBytes()
+	if err != nil {
+		panic(err)
+	}
+	return raw
 }
 
 // UnionDeleteBitmaps decodes the given delete bitmaps and returns their union.

@@ -1,7 +1,6 @@
 package locks
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -77,8 +76,7 @@ type Rows struct {
 func (r Rows) message() *pb.Lock {
 	l := &pb.Lock{TableId: r.Table, Segment: r.Segment, Shared: r.Mode == ForShare, BlocksReferences: r.Mode == ForUpdate}
 	if r.Numbers != nil {
-		r.Numbers.RunOptimize()
-		l.Rows, _ = r.Numbers.ToBytes() // serializing to memory cannot fail
+		l.Rows = clusterstate.EncodeDeleteBitmap(r.Numbers)
 	}
 	return l
 }
@@ -405,16 +403,35 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 	return granted, err
 }
 
-const largeCommandBytes = 16 << 10
+const (
+	largeCommandBytes = 16 << 10
+	// A user's commands in flight share slotsPerUser slots. A request for the rows of up to segmentsPerSlot
+	// segments takes one, and a large command takes half of them.
+	slotsPerUser, segmentsPerSlot = 16, 4
+)
 
-// update sends a change of the session's locks. A user has only a few large commands in flight, because
-// each is copied several times without a charge, and other users' commits queue behind it.
-func (h *Holder) update(ctx context.Context, change *pb.UpdateLocks) (outcome pb.LockOutcome, index uint64, err error) {
-	if logBytes(change) <= largeCommandBytes {
-		return h.m.update(ctx, h.lease, change)
+// update sends a change of the session's locks. A user has only a few costly commands in flight, because other users'
+// commits queue behind them. A large command is copied several times without a charge, and a request for rows makes
+// the controllers read the delete bitmaps of their segments.
+func (h *Holder) update(ctx context.Context, change *pb.UpdateLocks) (pb.LockOutcome, uint64, error) {
+	segments := 0
+	for _, l := range change.GetSession().GetRequested() {
+		if isRowLock(l) {
+			segments++
+		}
 	}
-	canceled := h.m.largeCommands.Run(ctx, h.user, func() { outcome, index, err = h.m.update(ctx, h.lease, change) })
-	return outcome, index, cmp.Or(canceled, err)
+	slots := (segments + segmentsPerSlot - 1) / segmentsPerSlot
+	if logBytes(change) > largeCommandBytes {
+		slots = max(slots, slotsPerUser/2)
+	}
+	if slots > 0 {
+		release, err := h.m.commandSlots.Acquire(ctx, h.user, slots)
+		if err != nil {
+			return 0, 0, err
+		}
+		defer release()
+	}
+	return h.m.update(ctx, h.lease, change)
 }
 
 func isRowLock(l *pb.Lock) bool { return l.TableId != 0 && l.TableMode == 0 }

@@ -48,13 +48,13 @@ type Config struct {
 
 // Manager maintains the lease of one broker. It is safe for concurrent use.
 type Manager struct {
-	cfg           Config
-	started       time.Time
-	ctx           context.Context
-	cancel        context.CancelFunc
-	wg            sync.WaitGroup
-	limiter       resource.LogLimiter
-	largeCommands resource.KeyedSlots
+	cfg          Config
+	started      time.Time
+	ctx          context.Context
+	cancel       context.CancelFunc
+	wg           sync.WaitGroup
+	limiter      resource.LogLimiter
+	commandSlots resource.KeyedSlots // by user; see Holder.update
 
 	// mu guards the fields below and the fields of every lease. It is acquired after Holder.mu.
 	mu       sync.Mutex
@@ -74,6 +74,7 @@ type lease struct {
 // NewManager returns a manager, which must be closed.
 func NewManager(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, started: time.Now(), released: make(chan struct{})}
+	m.commandSlots.PerKey = slotsPerUser
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }

@@ -14,7 +14,7 @@ import (
 // wait while it is applied. The large commits of a user therefore take turns.
 const (
 	slotsPerUser = 16
-	// keysPerSlot key hashes take one slot, and so do segmentsPerSlot segments with deleted, read or referenced rows.
+	// keysPerSlot key hashes take one slot, and so do up to segmentsPerSlot segments with deleted, read or referenced rows.
 	keysPerSlot     = MaxListedKeys / slotsPerUser
 	segmentsPerSlot = 16
 	// rowSetsPerSlot covers long transactions, which send a set of rows for each statement and segment.
@@ -26,7 +26,7 @@ const (
 // commitSlots are taken after the slots of CheckMerges, and a holder waits only for the controllers.
 var commitSlots = resource.KeyedSlots{PerKey: slotsPerUser}
 
-// awaitTurn waits until the commit of s may be sent. A small commit never waits. After maxSlotWait, awaitTurn fails
+// awaitTurn waits until the commit of s may be sent. A small insert never waits. After maxSlotWait, awaitTurn fails
 // with SQLSTATE 53400.
 func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ error) {
 	slots := s.countSlots()
@@ -58,5 +58,6 @@ func (s *WriteSet) countSlots() int {
 			rowSets++
 		}
 	}
-	return keys/keysPerSlot + len(segments)/segmentsPerSlot + rowSets/rowSetsPerSlot
+	// Even a single row makes the controllers read all delete bitmaps of its segment.
+	return keys/keysPerSlot + (len(segments)+segmentsPerSlot-1)/segmentsPerSlot + rowSets/rowSetsPerSlot
 }

@@ -46,7 +46,8 @@ func TestLargeCommitsTakeTurns(t *testing.T) {
 		}
 		f("many segments", "ann", deletes(100), true)
 		f("many keys", "ann", keys, true)
-		f("many statements on one segment", "ann", deletes(1), false)
+		f("one segment", "ann", deletes(1), true)
+		f("an insert", "ann", &WriteSet{changes: []Change{{Block: &pb.WriteBlock{}}}}, false)
 		f("another user", "bob", keys, false)
 		if err := txnOf("ann").sendCommit(t.Context(), keys, nil); sqlerr.Code(err) != sqlerr.ConfigLimitExceeded || !errors.Is(err, sqlerr.ErrQuota) {
 			t.Errorf("sending a large commit: %v", err)

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // RowSet is a set of rows of one table, as a bitmap of row numbers for each segment. The zero value
@@ -78,7 +77,7 @@ func (s *RowSet) Has(segment []byte, row int64) bool {
 // blocks are the blocks that the transaction itself has written. Servers expose consecutive
 // uncommitted blocks as one segment named after the first block, so Encode maps the row numbers of
 // such a segment back to the individual blocks.
-func (s *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.SegmentRows, err error) {
+func (s *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.SegmentRows) {
 	for i, b := range blocks {
 		rows := s.BySegment[clusterstate.UncommittedSegment(b.Id)]
 		if rows == nil {
@@ -86,20 +85,16 @@ func (s *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.SegmentRows, err err
 		}
 		delete(s.BySegment, clusterstate.UncommittedSegment(b.Id))
 		for _, b := range blocks[i:] {
-			if out, err = appendSegmentRows(out, b.Id, below(rows, b.Rows)); err != nil {
-				return nil, err
-			}
+			out = appendSegmentRows(out, b.Id, below(rows, b.Rows))
 			if rows = roaring.AddOffset64(rows, -int64(b.Rows)); rows.IsEmpty() {
 				break
 			}
 		}
 	}
 	for name, rows := range s.BySegment {
-		if out, err = appendSegmentRows(out, name, rows); err != nil {
-			return nil, err
-		}
+		out = appendSegmentRows(out, name, rows)
 	}
-	return out, nil
+	return out
 }
 
 // below returns the row numbers that are less than n.
@@ -109,16 +104,11 @@ func below(rows *roaring.Bitmap, n uint64) *roaring.Bitmap {
 	return out
 }
 
-func appendSegmentRows(out []*pb.SegmentRows, name string, rows *roaring.Bitmap) ([]*pb.SegmentRows, error) {
+func appendSegmentRows(out []*pb.SegmentRows, name string, rows *roaring.Bitmap) []*pb.SegmentRows {
 	if rows.IsEmpty() {
-		return out, nil
+		return out
 	}
-	rows.RunOptimize()
-	raw, err := rows.ToBytes()
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "could not serialize the row bitmap: %w", err)
-	}
-	return append(out, &pb.SegmentRows{Segment: name, Rows: raw}), nil
+	return append(out, &pb.SegmentRows{Segment: name, Rows: clusterstate.EncodeDeleteBitmap(rows)})
 }
 
 // ReadSet holds, by table ID, rows that a transaction depends on: those that it read FOR UPDATE, or
@@ -187,38 +177,36 @@ func (tx *Txn) ReadBytes() int64 {
 // Changes returns one Change per table, which makes the commit fail if another transaction has
 // modified a row in the read set. It omits the transaction's own uncommitted rows, which no other
 // transaction can modify.
-func (s ReadSet) Changes() (out []Change, err error) {
+func (s ReadSet) Changes() (out []Change) {
 	for _, table := range slices.Sorted(maps.Keys(s)) {
 		var readRows []*pb.SegmentRows
 		for _, segment := range slices.Sorted(maps.Keys(s[table].BySegment)) {
 			if strings.HasPrefix(segment, clusterstate.UncommittedSegment("")) {
 				continue
 			}
-			if readRows, err = appendSegmentRows(readRows, segment, s[table].BySegment[segment]); err != nil {
-				return nil, err
-			}
+			readRows = appendSegmentRows(readRows, segment, s[table].BySegment[segment])
 		}
 		if len(readRows) > 0 {
 			out = append(out, Change{Table: table, ReadRows: readRows})
 		}
 	}
-	return out, nil
+	return out
 }
 
 // References is like Changes for referenced rows. The commit fails only if they are locked.
-func (s ReadSet) References() ([]Change, error) {
-	changes, err := s.Changes()
+func (s ReadSet) References() []Change {
+	changes := s.Changes()
 	for i := range changes {
 		changes[i].ReadRows, changes[i].ReferencedRows = nil, changes[i].ReadRows
 	}
-	return changes, err
+	return changes
 }
 
 // addReadSet adds the read set to the commit. The read set precedes all other changes, because they
 // may alter or drop the tables that it refers to.
-func (tx *Txn) addReadSet() error {
+func (tx *Txn) addReadSet() {
 	if tx.Writes.empty() || len(tx.ReadSet)+len(tx.Referenced) == 0 {
-		return nil
+		return
 	}
 	if len(tx.Writes.definitions()) > 0 {
 		// The transaction may have created a foreign key. Other sessions do not know it yet and
@@ -226,11 +214,5 @@ func (tx *Txn) addReadSet() error {
 		tx.ReadSet.Merge(tx.Referenced)
 		tx.Referenced = nil
 	}
-	readRows, err := tx.ReadSet.Changes()
-	if err != nil {
-		return err
-	}
-	referenced, err := tx.Referenced.References()
-	tx.Writes.changes = slices.Concat(readRows, referenced, tx.Writes.changes)
-	return err
+	tx.Writes.changes = slices.Concat(tx.ReadSet.Changes(), tx.Referenced.References(), tx.Writes.changes)
 }

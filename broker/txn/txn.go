@@ -120,9 +120,7 @@ func (tx *Txn) CommitWrites(ctx context.Context) error {
 	if err := tx.FlushWrites(ctx); err != nil {
 		return err
 	}
-	if err := tx.addReadSet(); err != nil {
-		return err
-	}
+	tx.addReadSet()
 	return tx.commit(ctx, &tx.Writes)
 }
 

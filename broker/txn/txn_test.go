@@ -92,9 +92,9 @@ func TestFailedCommitReleasesBlocks(t *testing.T) {
 func TestRowSetMapsRowsToOwnBlocks(t *testing.T) {
 	var set txn.RowSet
 	set.AddRow([]byte(clusterstate.UncommittedSegment("a")), 12)
-	dead, err := set.Encode([]*pb.WriteBlock{{Id: "a", Rows: 10}, {Id: "b", Rows: 10}})
-	if err != nil || len(dead) != 1 || dead[0].Segment != "b" {
-		t.Fatalf("got %v, %v; want rows of block b", dead, err)
+	dead := set.Encode([]*pb.WriteBlock{{Id: "a", Rows: 10}, {Id: "b", Rows: 10}})
+	if len(dead) != 1 || dead[0].Segment != "b" {
+		t.Fatalf("got %v; want rows of block b", dead)
 	}
 	rows := roaring.New()
 	if err := rows.UnmarshalBinary(dead[0].Rows); err != nil || !slices.Equal(rows.ToArray(), []uint32{2}) {

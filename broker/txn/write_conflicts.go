@@ -142,11 +142,7 @@ func (s *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 func (tx *Txn) CheckDeletes(ctx context.Context, table uint32, deleted *RowSet) error {
 	own := tx.Writes.Of(table)
 	if deleted != nil {
-		rows, err := deleted.Encode(own.Blocks)
-		if err != nil {
-			return err
-		}
-		own.Deletes = append(own.Deletes, rows...)
+		own.Deletes = append(own.Deletes, deleted.Encode(own.Blocks)...)
 	}
 	committed := slices.DeleteFunc(own.Deletes, func(d *pb.SegmentRows) bool {
 		return slices.ContainsFunc(own.Blocks, func(b *pb.WriteBlock) bool { return b.Id == d.Segment })

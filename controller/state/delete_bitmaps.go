@@ -85,9 +85,7 @@ func uniteBySegment(deletes []*pb.SegmentRows) (out []*pb.SegmentRows, _ error) 
 			all.Or(rows)
 			version = min(version, d.Version)
 		}
-		all.RunOptimize()
-		raw, _ := all.ToBytes() // cannot fail: serializes to memory
-		out[i] = &pb.SegmentRows{Segment: first.Segment, Rows: raw, Version: version}
+		out[i] = &pb.SegmentRows{Segment: first.Segment, Rows: clusterstate.EncodeDeleteBitmap(all), Version: version}
 	}
 	return out, nil
 }
@@ -112,46 +110,63 @@ func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
 
 // blockDeletes holds rows that one transaction both inserted and deleted.
 type blockDeletes struct {
-	rows     *pb.SegmentRows
+	sets     []*pb.SegmentRows
 	firstSeq uint64 // sequence number of the block's first row, once assigned
 }
 
-// splitDeletes separates the deletes in w into those that target existing segments and those that
+// splitDeletes separates the deletes in w into those that target existing segments and, by block ID, those that
 // target rows that w itself inserts.
-func splitDeletes(w *pb.TableWrites) (old []*pb.SegmentRows, fresh []*blockDeletes) {
+func splitDeletes(w *pb.TableWrites) (old []*pb.SegmentRows, fresh map[string]*blockDeletes) {
+	if len(w.Deletes) == 0 {
+		return nil, nil
+	}
+	inserted := make(map[string]bool, len(w.Blocks))
+	for _, b := range w.Blocks {
+		inserted[b.Id] = true
+	}
+	fresh = map[string]*blockDeletes{}
 	for _, d := range w.Deletes {
-		if slices.ContainsFunc(w.Blocks, func(b *pb.WriteBlock) bool { return b.Id == d.Segment }) {
-			fresh = append(fresh, &blockDeletes{rows: d})
-			continue
+		switch block := fresh[d.Segment]; {
+		case !inserted[d.Segment]:
+			old = append(old, d)
+		case block == nil:
+			fresh[d.Segment] = &blockDeletes{sets: []*pb.SegmentRows{d}}
+		default:
+			block.sets = append(block.sets, d)
 		}
-		old = append(old, d)
 	}
 	return old, fresh
 }
 
 // resolveBlockDeletes handles deletes of rows that an earlier command of the same transaction
 // inserted. Such deletes identify rows by write block, and resolveBlockDeletes converts them to
-// positions in a segment.
-func (t *tx) resolveBlockDeletes(tab *pb.Table, deletes []*pb.SegmentRows) []*pb.SegmentRows {
-	out := slices.Clone(deletes)
-	for i, d := range out {
-		if t.Segment(d.Segment) != nil {
-			continue
-		}
-		for b := range t.TableBlocks(tab.Id) {
-			if b.Id != d.Segment || b.TimeMicros != t.cmd.TimeMicros {
-				continue
-			}
-			rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
-			seg := t.segmentAt(tab.Id, b.FirstSeq)
-			if err != nil || seg == nil {
-				break // keep the block ID as the segment name, which markDeleted then rejects
-			}
-			raw, _ := roaring.AddOffset64(rows, int64(b.FirstSeq-seg.FirstSeq)).ToBytes() // cannot fail: serializes to memory
-			out[i] = &pb.SegmentRows{Segment: seg.Name, Rows: raw, Version: t.Index}
+// positions in a segment. An entry that it cannot convert keeps the block ID as its segment name, which markDeleted rejects.
+func (t *tx) resolveBlockDeletes(tab *pb.Table, deletes []*pb.SegmentRows) ([]*pb.SegmentRows, error) {
+	if !slices.ContainsFunc(deletes, func(d *pb.SegmentRows) bool { return t.Segment(d.Segment) == nil }) {
+		return deletes, nil
+	}
+	out, err := uniteBySegment(deletes)
+	if err != nil {
+		return nil, err
+	}
+	firstSeqs := map[string]uint64{}
+	for b := range t.TableBlocks(tab.Id) {
+		if b.TimeMicros == t.cmd.TimeMicros {
+			firstSeqs[b.Id] = b.FirstSeq
 		}
 	}
-	return out
+	for i, d := range out {
+		firstSeq, isBlock := firstSeqs[d.Segment]
+		if !isBlock {
+			continue
+		}
+		rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
+		if seg := t.segmentAt(tab.Id, firstSeq); err == nil && seg != nil {
+			rows = roaring.AddOffset64(rows, int64(firstSeq-seg.FirstSeq))
+			out[i] = &pb.SegmentRows{Segment: seg.Name, Rows: clusterstate.EncodeDeleteBitmap(rows), Version: t.Index}
+		}
+	}
+	return out, nil
 }
 
 // segmentAt returns the segment that holds, or will hold, the row with the given sequence number.
@@ -166,21 +181,24 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 
 // deleteNewRows deletes rows inserted by this commit. They use up sequence numbers but are never
 // visible.
-func (t *tx) deleteNewRows(tab *pb.Table, deletes []*blockDeletes) error {
+func (t *tx) deleteNewRows(tab *pb.Table, deletes map[string]*blockDeletes) error {
 	if len(deletes) == 0 {
 		return nil
 	}
 	bySegment := map[string]*roaring.Bitmap{}
-	for _, d := range deletes {
-		seg := t.writeSegment(tab.Id, schema.BucketOfSeq(d.firstSeq))
-		rows, err := clusterstate.ParseDeleteBitmap(d.rows.Rows)
-		if err != nil || seg == nil {
-			return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
+	for _, id := range slices.Sorted(maps.Keys(deletes)) { // all replicas must report the same error
+		block := deletes[id]
+		seg := t.writeSegment(tab.Id, schema.BucketOfSeq(block.firstSeq))
+		for _, d := range block.sets {
+			rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
+			if err != nil || seg == nil {
+				return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, id, err)
+			}
+			if bySegment[seg.Name] == nil {
+				bySegment[seg.Name] = roaring.New()
+			}
+			bySegment[seg.Name].Or(roaring.AddOffset64(rows, int64(block.firstSeq-seg.FirstSeq)))
 		}
-		if bySegment[seg.Name] == nil {
-			bySegment[seg.Name] = roaring.New()
-		}
-		bySegment[seg.Name].Or(roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
 	written := t.written(tab.Id)
 	for _, name := range slices.Sorted(maps.Keys(bySegment)) {
@@ -278,8 +296,7 @@ func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap, written uint
 // newDeleteBitmap encodes rows as a delete bitmap, copying the log index, timestamp and other
 // metadata from at.
 func newDeleteBitmap(rows *roaring.Bitmap, at *pb.DeleteBitmap) *pb.DeleteBitmap {
-	rows.RunOptimize()
-	raw, _ := rows.ToBytes() // cannot fail: serializes to memory
+	raw := clusterstate.EncodeDeleteBitmap(rows)
 	return &pb.DeleteBitmap{Index: at.Index, TimeMicros: at.TimeMicros, Written: at.Written, Merged: at.Merged, Count: rows.GetCardinality(), Rows: raw}
 }
 

@@ -129,7 +129,11 @@ func (t *tx) write(w *pb.TableWrites) error {
 		}
 	}
 	old, fresh := splitDeletes(w)
-	if err := t.markDeleted(tab, t.resolveBlockDeletes(tab, old)); err != nil {
+	old, err := t.resolveBlockDeletes(tab, old)
+	if err != nil {
+		return err
+	}
+	if err := t.markDeleted(tab, old); err != nil {
 		return err
 	}
 	if tab.Temporal {
@@ -172,7 +176,7 @@ func columnsModified(tab *pb.Table) error {
 // appendBlocks adds the row blocks in w to a table. It assigns their row sequence numbers, and
 // records their stream offsets. fresh lists the rows that the same transaction
 // deleted from these blocks; appendBlocks sets each element's firstSeq.
-func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDeletes) error {
+func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh map[string]*blockDeletes) error {
 	first := t.Partition(tab.Id, clusterstate.WritePartition)
 	if !first.GetOpened() {
 		return apierr.Conflict("table %q has no servers ready to accept rows yet", tab.Name)
@@ -214,10 +218,8 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		p.InlineBytes += uint64(len(b.Data))
 		t.blocks.Set(blockKey(tab.Id, b.FirstSeq), b)
 		t.changed(blockChange(b))
-		for _, d := range fresh {
-			if d.rows.Segment == b.Id {
-				d.firstSeq = b.FirstSeq
-			}
+		if d := fresh[b.Id]; d != nil {
+			d.firstSeq = b.FirstSeq
 		}
 	}
 	for _, p := range changed {

@@ -138,7 +138,7 @@ var rules = []rule{
 	}},
 
 	{"api", []string{"api/pb", "security/auth", "security/certs"}},
-	{"api/clusterstate", []string{"api/pb", "api/pinotconf", "internal/schema", "security/redact"}},
+	{"api/clusterstate", []string{"api/pb", "api/pinotconf", "internal/schema", "security/redact", "segment/encoding"}},
 	{"api/rest", []string{"api", "api/clusterstate", "api/pb", "internal/schema", "security/certs", "internal/settings"}},
 
 	// The controller, server and broker never import each other. Only the server combines segment,

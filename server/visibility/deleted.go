@@ -132,7 +132,7 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 	if next < end {
 		return nil, missing
 	}
-	return deleted.ToBytes()
+	return clusterstate.EncodeDeleteBitmap(deleted), nil
 }
 
 // union decodes and unites delete bitmaps. This work precedes the scan, so the CPU scheduler does not cover it. Without

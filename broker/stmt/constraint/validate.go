@@ -46,9 +46,9 @@ func Validate(env *stmt.Env, ex *stmt.Execution, t *schema.Table, list *ddl.Cons
 			return err
 		}
 	}
-	changes, err := held.Changes()
-	if err != nil || len(changes) == 0 {
-		return err
+	changes := held.Changes()
+	if len(changes) == 0 {
+		return nil
 	}
 	return env.Txn.Apply(ex.Ctx, changes...)
 }

@@ -465,9 +465,8 @@ func (w *tableWriter) checkKeys(ex *stmt.Execution) error {
 		w.env.Txn.Referenced.Merge(held)
 		return nil
 	}
-	changes, err := held.References()
-	w.more = append(w.more, changes...)
-	return err
+	w.more = append(w.more, held.References()...)
+	return nil
 }
 
 // takeChanges transfers the staged blocks to the caller, who must commit or discard them.
@@ -490,10 +489,7 @@ func (w *tableWriter) finishWithDeletes() error {
 		}
 		return w.env.Txn.DeleteTempRows(w.temp, w.deleted)
 	}
-	deleted, err := w.deleted.Encode(w.env.Txn.Writes.Of(w.table.ID).Blocks)
-	if err != nil {
-		return err
-	}
+	deleted := w.deleted.Encode(w.env.Txn.Writes.Of(w.table.ID).Blocks)
 	if err := w.flush(); err != nil {
 		return err
 	}

@@ -74,3 +74,21 @@ INSERT INTO zz (name) VALUES ('z') RETURNING id
 > 1
 DROP TABLE aa, zz CASCADE
 > DROP TABLE
+
+-- After DDL, a transaction deletes many of its own rows, whose positions in the segment lie on both sides of 65,536.
+CREATE TABLE shifted AS SELECT generate_series(1, 60000) AS i
+> SELECT 60000
+BEGIN
+> BEGIN
+INSERT INTO shifted SELECT generate_series(60001, 80000)
+> INSERT 0 20000
+COMMENT ON TABLE shifted IS 'splits the commit'
+> COMMENT
+DELETE FROM shifted WHERE i > 60000 AND i % 2 = 0
+> DELETE 10000
+COMMIT
+> COMMIT
+SELECT count(*), max(i) FROM shifted
+> 70000|79999
+DROP TABLE shifted
+> DROP TABLE

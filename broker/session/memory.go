@@ -2,10 +2,12 @@ package session
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -22,6 +24,9 @@ type sessionMemory struct {
 	message, tree, plan int64
 	statements          int64 // named prepared statements
 	frontEnd            int64 // see Retain
+
+	// tables counts the named statements that keep each definition alive. statements includes each definition once.
+	tables map[*schema.Table]int
 
 	pipeline    *stmt.Pipeline // the front end's, or nil
 	pinned      *stmt.Prepared // see Pin
@@ -44,6 +49,7 @@ const (
 func (s *Session) openMemory() {
 	pool := s.eng.cfg.Memory
 	s.memory.reservation.Account = pool.OpenFor(s.opt.User, nil, pool.Size()/2, s.abort)
+	s.memory.tables = map[*schema.Table]int{}
 	s.inbox.memory = s.memory.reservation.Account
 }
 
@@ -53,10 +59,10 @@ func (s *Session) reserve(n int64) error {
 	m := &s.memory
 	request := m.message + m.tree + m.plan
 	if unnamed := s.stored[""]; unnamed != nil {
-		request += unnamed.Bytes()
+		request += unnamed.Bytes() + unnamed.TableBytes()
 	}
 	if p := m.pinned; p != nil && p.Charged == 0 && p != s.stored[""] {
-		request += p.Bytes()
+		request += p.Bytes() + p.TableBytes()
 	}
 	if m.pipeline != nil {
 		request += m.pipeline.OutcomeBytes
@@ -100,9 +106,27 @@ func (s *Session) settle() {
 // recharge records the current size of a named prepared statement, and ignores other statements.
 func (s *Session) recharge(p *stmt.Prepared) {
 	if p.Charged > 0 {
-		s.memory.statements += p.Bytes() - p.Charged
-		p.Charged = p.Bytes()
+		s.memory.charge(p, p.Bytes(), p.KeptTables())
 	}
+}
+
+// charge replaces the charge for the named statement p with one for bytes and for the definitions of tables.
+func (m *sessionMemory) charge(p *stmt.Prepared, bytes int64, tables []*schema.Table) {
+	m.statements += bytes - p.Charged
+	if !slices.Equal(tables, p.ChargedTables) {
+		for _, t := range tables {
+			if m.tables[t]++; m.tables[t] == 1 {
+				m.statements += t.Bytes()
+			}
+		}
+		for _, t := range p.ChargedTables {
+			if m.tables[t]--; m.tables[t] == 0 {
+				m.statements -= t.Bytes()
+				delete(m.tables, t)
+			}
+		}
+	}
+	p.Charged, p.ChargedTables = bytes, tables
 }
 
 // ReserveMessage charges the session for the client's message that the front end is about to read,
@@ -131,14 +155,16 @@ func (s *Session) dropStalePlans() {
 	for name, p := range s.stored {
 		if name != "" && p.Kind != stmt.KindDDL && (p.Query != nil || p.Statement != nil || p.Inner != nil) {
 			s.stored[name] = p.WithoutPlan()
-			p.Charged = 0 // a portal may still use p
+			p.Charged, p.ChargedTables = 0, nil // a portal may still use p
 		}
 	}
 }
 
 // PortalBytes estimates what a named portal keeps alive of p. The portal can outlive the statement and
 // its catalog.
-func (s *Session) PortalBytes(p *stmt.Prepared) int64 { return p.Bytes() + s.txn.PinnedCatalogBytes() }
+func (s *Session) PortalBytes(p *stmt.Prepared) int64 {
+	return p.Bytes() + p.TableBytes() + s.txn.PinnedCatalogBytes()
+}
 
 // HeldBytes returns the memory that the session is charged for, apart from its running statements.
 func (s *Session) HeldBytes() int64 { return s.memory.reservation.Held() }

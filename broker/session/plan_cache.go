@@ -4,7 +4,6 @@ import (
 	"container/list"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -92,14 +91,11 @@ const maxTexts = 256
 // larger than its text.
 const maxParsedText = 4 << 10
 
-// maxIdle is how long an entry of an lruCache may go unused. Plans of an older catalog are never used
-// again, and they keep the definitions of dropped tables alive.
-const maxIdle = 24 * time.Hour
-
-// lruCache is a least-recently-used cache that limits the number, the size and the idle time of its
-// entries. It is safe for concurrent use.
+// lruCache is a least-recently-used cache that limits the number and the size of its entries. It is safe for
+// concurrent use.
 type lruCache[K comparable, V any] struct {
 	mu              sync.Mutex
+	epoch           uint64
 	limit           int
 	bytes, maxBytes int64
 	order           *list.List // elements are *lruEntry, most recently used first
@@ -110,7 +106,6 @@ type lruEntry[K comparable, V any] struct {
 	key   K
 	value V
 	bytes int64
-	used  time.Time
 }
 
 func newLRU[K comparable, V any](limit int, maxBytes int64) *lruCache[K, V] {
@@ -126,9 +121,7 @@ func (c *lruCache[K, V]) get(k K) (v V) {
 		return v
 	}
 	c.order.MoveToFront(el)
-	e := el.Value.(*lruEntry[K, V])
-	e.used = time.Now()
-	return e.value
+	return el.Value.(*lruEntry[K, V]).value
 }
 
 // put replaces the entry of a key. It does not cache a value that would displace many others.
@@ -141,15 +134,22 @@ func (c *lruCache[K, V]) put(k K, v V, bytes int64) {
 	if bytes > c.maxBytes/4 {
 		return
 	}
-	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v, bytes, time.Now()})
-	for c.bytes += bytes; c.order.Len() > c.limit || c.bytes > c.maxBytes || c.hasIdle(); {
+	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v, bytes})
+	for c.bytes += bytes; c.order.Len() > c.limit || c.bytes > c.maxBytes; {
 		c.remove(c.order.Back())
 	}
 }
 
-func (c *lruCache[K, V]) hasIdle() bool {
-	oldest := c.order.Back()
-	return oldest != nil && time.Since(oldest.Value.(*lruEntry[K, V]).used) > maxIdle
+// startEpoch empties the cache, unless epoch equals that of the previous call. For plans, it is the catalog version.
+// Plans of an older catalog are never used again, and they keep its definitions alive without a charge.
+func (c *lruCache[K, V]) startEpoch(epoch uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.epoch != epoch {
+		c.epoch, c.bytes = epoch, 0
+		c.order.Init()
+		clear(c.byKey)
+	}
 }
 
 func (c *lruCache[K, V]) remove(el *list.Element) {

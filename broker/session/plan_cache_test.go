@@ -33,6 +33,12 @@ func TestPlanCacheEvictsLRU(t *testing.T) {
 	if c.get(planKey{text: "a", zone: "Asia/Tokyo"}) != nil {
 		t.Error("the plan was reused for another time zone")
 	}
+	if c.startEpoch(0); c.get(key("a")) == nil {
+		t.Error("a plan of the current catalog was dropped")
+	}
+	if c.startEpoch(1); c.get(key("a")) != nil || c.order.Len() != 0 || c.bytes != 0 {
+		t.Error("a plan of an older catalog was kept")
+	}
 }
 
 func TestCacheLimitsBytes(t *testing.T) {

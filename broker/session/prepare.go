@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -92,8 +94,11 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 	if parsed.Node.GetSelectStmt() == nil || syntax.WritesInWith(parsed.Node) {
 		planning, done := s.beginPlanning(ctx, "")
 		defer done()
-		defer func(outer *fn.Context) { s.env.Planning = outer }(s.env.Planning)
+		defer func(outer *fn.Context, kept map[*schema.Table]bool) { s.env.Planning, s.env.KeptTables = outer, kept }(s.env.Planning, s.env.KeptTables)
 		ctx, s.env.Planning = planning.Context, planning
+		if s.env.KeptTables == nil {
+			s.env.KeptTables = map[*schema.Table]bool{}
+		}
 	}
 	before := s.env.PlannedBytes
 	p, err := s.prepareByKind(ctx, parsed, types)
@@ -101,6 +106,11 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 		return nil, err
 	}
 	p.PlanBytes = s.env.PlannedBytes - before
+	if p.Query != nil {
+		p.Tables = p.Query.Tables
+	} else {
+		p.Tables = slices.Collect(maps.Keys(s.env.KeptTables))
+	}
 	return p, nil
 }
 
@@ -229,7 +239,7 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 	p.CatalogVersion, p.SystemTime = key.catalog, key.past
 	if q := s.eng.plans.get(key); q != nil && !q.Stale(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
-		s.env.PlannedBytes += q.Bytes
+		s.env.RecordPlan(q)
 		p.Query = q
 	} else {
 		s.eng.metrics.planMiss.Inc()
@@ -240,6 +250,7 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 		if !s.txn.HasLocalCatalog() && !q.Uncacheable {
 			// Only shareable plans are cached. A plan that uses uncommitted DDL or temporary tables
 			// is specific to this session, and caching it could keep the temporary rows in memory.
+			s.eng.plans.startEpoch(s.txn.Shared.Version())
 			putPlan(s.eng.plans, key, q, parsed.SharedBytes())
 		}
 		p.Query = q
@@ -289,10 +300,9 @@ func (s *Session) store(name string, p *stmt.Prepared) error {
 	p.StoredAt = s.eng.now()
 	p.TreeBytes += entryBytes + int64(len(name))
 	if name != "" {
-		p.Charged = p.Bytes()
+		s.memory.charge(p, p.Bytes(), p.KeptTables())
 	}
 	s.stored[name] = p
-	s.memory.statements += p.Charged
 	err := s.reserve(0)
 	if err != nil {
 		s.DropPrepared(name)
@@ -350,8 +360,7 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 // DropPrepared drops a prepared statement, if it exists.
 func (s *Session) DropPrepared(name string) {
 	if p := s.stored[name]; p != nil {
-		s.memory.statements -= p.Charged
-		p.Charged = 0
+		s.memory.charge(p, 0, nil)
 		delete(s.stored, name)
 	}
 }

@@ -76,8 +76,24 @@ func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Opt
 	if opt.Guard != nil {
 		q.Access, q.AccessVersion = opt.Guard.Checked()
 	}
-	env.PlannedBytes += q.Bytes
+	env.RecordPlan(q)
 	return q, nil
+}
+
+// RecordPlan records that the statement that is being prepared keeps q.
+func (env *Env) RecordPlan(q *compiler.Query) {
+	env.PlannedBytes += q.Bytes
+	env.KeepTables(q.Tables...)
+}
+
+// KeepTables records that the statement that is being prepared keeps the definitions of tables alive.
+func (env *Env) KeepTables(tables ...*schema.Table) {
+	if env.KeptTables == nil {
+		return // a plain query lists its tables in its plan
+	}
+	for _, t := range tables {
+		env.KeptTables[t] = true
+	}
 }
 
 // CompileRule plans a row-level security predicate or a mask; see compiler.PrepareRule.
@@ -109,7 +125,7 @@ func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) err
 	}
 	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query,
 		next.CatalogVersion, next.SystemTime, next.Constants, next.locking
-	p.PlanBytes = next.Query.Bytes
+	p.PlanBytes, p.Tables = next.Query.Bytes, next.Query.Tables
 	return nil
 }
 

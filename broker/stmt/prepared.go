@@ -75,6 +75,9 @@ type Prepared struct {
 	// set only for a stored statement. Charged is the part of the session's budget that a named
 	// statement holds.
 	TreeBytes, PlanBytes, Charged int64
+	// Tables lists the definitions that the statement keeps alive, even after DDL has replaced them. Bytes omits them,
+	// because statements share them. ChargedTables are those for which a named statement is charged.
+	Tables, ChargedTables []*schema.Table
 	// ColumnBytes is the memory of Columns if they are a copy (see CopyColumns), and otherwise 0.
 	ColumnBytes int64
 
@@ -95,6 +98,22 @@ func (p *Prepared) Bytes() int64 {
 		return n + max(p.PlanBytes, p.Inner.PlanBytes)
 	}
 	return n + p.PlanBytes
+}
+
+// KeptTables returns Tables, together with those of an inner statement that has been planned again on its own.
+func (p *Prepared) KeptTables() []*schema.Table {
+	if p.Inner == nil || slices.Equal(p.Tables, p.Inner.Tables) {
+		return p.Tables
+	}
+	return slices.Concat(p.Tables, p.Inner.Tables)
+}
+
+// TableBytes estimates the memory of KeptTables.
+func (p *Prepared) TableBytes() (n int64) {
+	for _, t := range p.KeptTables() {
+		n += t.Bytes()
+	}
+	return n
 }
 
 // ParameterBytes estimates the memory of the statement's lists of parameter types.
@@ -118,7 +137,7 @@ func (p *Prepared) CopyColumns(columns []plan.OutCol) {
 // WithoutPlan returns a copy of a stored statement that needs Env.Reprepare before it can run.
 func (p *Prepared) WithoutPlan() *Prepared {
 	out := *p
-	out.Query, out.Statement, out.Inner, out.locking, out.Unplanned = nil, nil, nil, nil, true
+	out.Query, out.Statement, out.Inner, out.locking, out.Tables, out.Unplanned = nil, nil, nil, nil, nil, true
 	return &out
 }
 
@@ -244,7 +263,8 @@ func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 	if !SameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	next.StoredAt, next.FromSQL, next.TreeBytes, next.Charged = p.StoredAt, p.FromSQL, p.TreeBytes, p.Charged
+	next.StoredAt, next.FromSQL, next.TreeBytes = p.StoredAt, p.FromSQL, p.TreeBytes
+	next.Charged, next.ChargedTables = p.Charged, p.ChargedTables
 	*p = *next
 	return nil
 }

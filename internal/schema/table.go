@@ -198,6 +198,39 @@ type TableConfig struct {
 // DefaultTenant is the tenant of tables and instances that name none.
 const DefaultTenant = "DefaultTenant"
 
+// Bytes estimates the memory of the definition. It returns 0 for a nil table.
+func (t *Table) Bytes() int64 {
+	// A config's lists of short names take several times as much as their JSON.
+	const tableBytes, entryBytes, nameBytes, configCopies = 1 << 10, 320, 32, 6
+	if t == nil {
+		return 0
+	}
+	s := t.Schema
+	n := tableBytes + entryBytes*(len(s.Fields)+len(s.Checks)+len(s.Uniques)+len(s.UniqueIndexes)+len(s.ForeignKeys))
+	for i := range s.Fields {
+		f := &s.Fields[i]
+		n += len(f.Default) + len(f.Computed) + len(f.Missing) + len(f.Transform) + len(f.Comment)
+	}
+	for i := range s.Checks {
+		n += len(s.Checks[i].Expression)
+	}
+	for i := range s.UniqueIndexes {
+		for _, expression := range s.UniqueIndexes[i].Expressions() {
+			n += nameBytes + len(expression)
+		}
+	}
+	for i := range s.Uniques {
+		n += nameBytes * len(s.Uniques[i].Columns)
+	}
+	for i := range s.ForeignKeys {
+		n += 2 * nameBytes * len(s.ForeignKeys[i].Columns)
+	}
+	if t.Config != nil {
+		n += configCopies * len(t.Config.Raw)
+	}
+	return int64(n)
+}
+
 // NewTable builds a Table, applying the config's per-column settings to a copy of the schema.
 func NewTable(id, version uint32, name string, typ TableType, s *Schema, cfg *TableConfig) *Table {
 	c := *s

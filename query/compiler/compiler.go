@@ -32,6 +32,8 @@ type Query struct {
 	ParamTypes []schema.Type
 	// Bytes is the estimated memory of the plan. It is 0 if planning had no memory account.
 	Bytes int64
+	// Tables lists the definitions that the plan keeps alive. Bytes omits those that the plan shares with the catalog.
+	Tables []*schema.Table
 
 	// Restartable is true if an execution may be abandoned and restarted with another plan. That
 	// requires a plan with joins pushed down into its table scans (leaves), and without volatile
@@ -233,6 +235,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		Volatile:      logical.IsVolatile(b.Query),
 		Uncacheable:   b.Uncacheable,
 		Written:       readsWritableTable(root),
+		Tables:        tablesOf(root),
 		NestedLocking: b.NestedLocking,
 		Calls:         b.Calls,
 	}

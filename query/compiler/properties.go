@@ -37,6 +37,16 @@ func (q *Query) ReadsTables() (reads bool) {
 	return reads
 }
 
+// tablesOf returns the distinct definitions of the tables that a plan reads.
+func tablesOf(root plan.Node) (out []*schema.Table) {
+	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, _ bool) {
+		if !slices.Contains(out, l.Table) {
+			out = append(out, l.Table)
+		}
+	})
+	return out
+}
+
 // readsWritableTable reports whether a plan reads a table that accepts SQL writes.
 func readsWritableTable(root plan.Node) (yes bool) {
 	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, _ bool) {

@@ -68,6 +68,7 @@ func (up *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.S
 		if up.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Keys, func(c string) bool { return slices.Contains(up.set, c) }) {
 			continue
 		}
+		env.KeepTables(ref.Table)
 		key := freedKey{Referrer: ref, from: len(sel.TargetList) + 2, trimmed: constraint.PaddedColumns(ref, up.table)}
 		for _, c := range ref.Key.Keys {
 			sel.TargetList = append(sel.TargetList, syntax.ResTarget(syntax.InternalColumn(name, c)))

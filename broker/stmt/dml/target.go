@@ -60,6 +60,7 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 			r.Relname).At(loc).
 			WithHint("%s", streamHint(rel.Table))
 	}
+	env.KeepTables(rel.Table)
 	return rel.Table, nil
 }
 

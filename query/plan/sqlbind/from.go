@@ -143,6 +143,7 @@ func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar, restricted boo
 	if found.View != nil {
 		return b.view(found.View)
 	}
+	current := found
 	// Views and restrictions refer to the current columns, and writes must produce them. Those keep
 	// the current definition, and the scan fails if the snapshot lacks a column that it needs.
 	if b.opt.TableAtSnapshot != nil && found.Table != nil && b.nested == 0 && !restricted && r != b.stmt.Target {
@@ -154,6 +155,9 @@ func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar, restricted boo
 	found, err := b.historicalSchema(found)
 	if err != nil {
 		return nil, err
+	}
+	if found.Table != current.Table || found.Offline != current.Offline { // each reference has its own copy of a past definition
+		plan.Charge(b.Ctx, int(found.Table.Bytes()+found.Offline.Bytes()))
 	}
 	rel := logical.NewTableRelation(found, found.Qualifier())
 	if found.Table != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -39,6 +40,9 @@ func undropTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	space, name := schema.SplitSchema(d.Name)
 	at := &pg.RangeVar{Schemaname: cmp.Or(space, schema.PublicSchema), Relname: name, Location: v.Location}
 	if _, _, err := object.ResolveUnusedName(ctx, env, ex, at, false); err != nil {
+		return tag, err
+	}
+	if err := object.LimitRate(ctx, env, proto.Size(d.Table)); err != nil { // every node receives the definition again
 		return tag, err
 	}
 	cmds := []*pb.Command{{Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: d.Id}}}}

@@ -31,17 +31,25 @@ func Apply(ctx context.Context, env *stmt.Env, ex *stmt.Execution, whenTaken str
 
 // Admit authorizes DDL commands, and waits until the user may add them to the controllers' log.
 func Admit(ctx context.Context, env *stmt.Env, cmds ...*pb.Command) error {
-	if err := env.Authz.CheckDDL(cmds...); err != nil || env.Authz.Privileges().Superuser() {
+	if err := env.Authz.CheckDDL(cmds...); err != nil {
 		return err
 	}
-	bytes := resource.CatalogChangeBytes + proto.Size(&pb.Batch{Commands: cmds})
+	bytes := proto.Size(&pb.Batch{Commands: cmds})
 	for _, cmd := range cmds {
 		// However small a change is, every node decodes the table's whole config again.
 		if c := cmd.GetChangeTable(); c != nil && c.ConfigJson == nil {
 			bytes += configBytes(env.Catalog().ByTableID(c.TableId))
 		}
 	}
-	return env.Changes.Wait(ctx, env.Authz.User, bytes)
+	return LimitRate(ctx, env, bytes)
+}
+
+// LimitRate waits until the user may make a change of the catalog that has the given size. Administrators never wait.
+func LimitRate(ctx context.Context, env *stmt.Env, bytes int) error {
+	if env.Authz.Privileges().Superuser() {
+		return nil
+	}
+	return env.Changes.Wait(ctx, env.Authz.User, resource.CatalogChangeBytes+bytes)
 }
 
 func configBytes(rel *catalog.ResolvedRelation) int {

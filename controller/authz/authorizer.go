@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -116,8 +115,8 @@ func ObjectOfTables(parts []*pb.Table) (o access.Object, ok bool) {
 	o = access.Object{Kind: access.Table, ID: min(parts[0].Id, parts[len(parts)-1].Id), Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
 	if view := parts[0].View; view != nil {
 		o.ID = view.Id
-	} else if def, err := clusterstate.DecodeTable(parts[0]); err == nil {
-		o.Tenant = cmp.Or(def.Config.ServerTenant, schema.DefaultTenant)
+	} else {
+		o.Tenant = summaryOf(parts[0]).tenant
 	}
 	return o, true
 }
@@ -141,8 +140,8 @@ func (az *Authorizer) ViewSources(parts []*pb.Table) (from []access.Object) {
 				tables = append(tables, source)
 			}
 		}
-		if def, err := clusterstate.DecodeTable(tables[i]); err == nil && lookup.ViewQuery(def.Config) != "" {
-			sources := lookup.SourcesOfQuery(az.TableNames, st, tables[i], lookup.ViewQuery(def.Config))
+		if query := summaryOf(tables[i]).viewQuery; query != "" {
+			sources := lookup.SourcesOfQuery(az.TableNames, st, tables[i], query)
 			tables = append(tables, slices.DeleteFunc(sources, func(t *pb.Table) bool { return slices.Contains(tables, t) })...)
 		}
 	}

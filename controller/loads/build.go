@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 )
 
 // FileLoad is a request to build segments from files.
@@ -75,7 +76,7 @@ func (l *FileLoad) SetOptions(values map[string]string) error {
 // BuildAndCommit has a server build the segments of an open load, and commits the load.
 func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
 	if names, unused, err = mgr.stageBuilt(ctx, tab, l, load); err != nil {
-		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if the abort fails, the load expires later
+		mgr.Abort(proposer.ForCleanup(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if the abort fails, the load expires later
 		return nil, nil, nil, err
 	}
 	if l, err = mgr.refresh(l); err != nil {

@@ -166,7 +166,7 @@ func (mgr *Manager) loadPushed(ctx context.Context, p *Push, tab *pb.Table, load
 		return nil, err
 	}
 	if _, _, unused, err = mgr.BuildAndCommit(ctx, tab, l, load); err != nil {
-		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // no effect if the load has already ended
+		mgr.Abort(proposer.ForCleanup(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // no effect if the load has already ended
 	}
 	return unused, err
 }

@@ -34,7 +34,7 @@ func (p *Proposer) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
 	key := NewKey()
 	if err = p.proposeParts(ctx, key, raw, cmd.Version); err != nil {
 		// Discard the chunks. If this fails too, a later chunked command removes them.
-		_, _ = p.Propose(context.WithoutCancel(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key}}})
+		_, _ = p.Propose(ForCleanup(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key}}})
 	}
 	return err
 }

@@ -103,15 +103,19 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	cmd.User = cmp.Or(cmd.User, auth.User(ctx))
 	hasTime := cmd.TimeMicros != 0
 	backoff := retry.Backoff{Min: MinBackoff, Max: MaxBackoff}
-	for {
+	for uncertain := false; ; {
 		// Give each attempt a fresh timestamp. A new leader does not know the old leader's closed
 		// timestamp, so a stale one could commit at a time that readers have already queried.
 		if !hasTime {
 			cmd.TimeMicros = p.Now().UnixMicro()
 		}
-		res, err := p.proposeOnce(ctx, cmd)
+		err := p.checkAuthority(ctx, uncertain)
 		if err == nil {
-			return res, rejectionError(res)
+			var res *pb.ApplyResponse
+			if res, err = p.proposeOnce(ctx, cmd); err == nil {
+				return res, rejectionError(res)
+			}
+			uncertain = uncertain || !errors.Is(err, raft.ErrNotLeader)
 		}
 		if !IsRetryable(err) {
 			return nil, err
@@ -160,9 +164,6 @@ func IsRetryable(err error) bool {
 func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if p.Node == nil {
 		return nil, raft.ErrNotLeader
-	}
-	if err := p.checkAuthority(ctx); err != nil {
-		return nil, err
 	}
 	if p.Node.IsLeader() {
 		return p.ApplyAsLeader(ctx, cmd)

@@ -1,10 +1,12 @@
 package proposer_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proposer/proposertest"
 )
 
@@ -32,5 +34,16 @@ func TestLeaderHooks(t *testing.T) {
 	}
 	if got, want := applied, 1; got != want {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestCleanupNeedsNoAuthority(t *testing.T) {
+	p, denied := proposertest.New(t), errors.New("denied")
+	request := proposer.WithAuthority(t.Context(), func() error { return denied })
+	if _, err := p.Propose(request, putSetting("", "change")); !errors.Is(err, denied) {
+		t.Errorf("a change: %v", err)
+	}
+	if _, err := p.Propose(proposer.ForCleanup(request), putSetting("", "cleanup")); err != nil {
+		t.Errorf("a cleanup: %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -59,7 +60,7 @@ func Check(t *schema.Table, where string) error {
 	return err
 }
 
-// Docs returns the IDs of the documents in seg that satisfy the predicate.
+// Docs returns the IDs of the documents in seg that satisfy the predicate. Its errors quote no values.
 func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bitmap, error) {
 	out := roaring.New()
 	run := c.ctx
@@ -71,7 +72,21 @@ func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bit
 		}
 		return nil
 	})
+	if err != nil && ctx.Err() == nil {
+		return nil, withoutValues(err)
+	}
 	return out, err
+}
+
+// withoutValues withholds the message of an error that can quote a row's value. Conditions are evaluated by tasks,
+// whose errors are logged, and stored where every user with the MONITOR privilege sees them.
+func withoutValues(err error) error {
+	switch code := sqlerr.Code(err); code[:2] {
+	case "53", "57", "58", "XX": // resources, cancellation, I/O and corruption do not depend on a row
+		return err
+	default:
+		return sqlerr.New(code, "the condition failed for a row with SQLSTATE %s; a SELECT with the same condition shows the error", code)
+	}
 }
 
 // docIDSegment wraps a segment so that the system column _seq (the row's sequence number) returns

@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/security/privacy"
 	"github.com/alluviumdb/alluvium/segment"
@@ -49,28 +48,13 @@ func purge(ctx context.Context, w *Work) error {
 	var purged uint64
 	for i, seg := range w.Attempt.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "reading "+seg.Name)
-		n, err := w.rewrite(ctx, seg, w.purgedVersion(seg), func(file segment.Segment) (*roaring.Bitmap, error) { return matchingDocs(ctx, cond, file) })
+		n, err := w.rewrite(ctx, seg, w.purgedVersion(seg), func(file segment.Segment) (*roaring.Bitmap, error) { return cond.Docs(ctx, file) })
 		if err != nil {
 			return err
 		}
 		purged += n
 	}
 	return w.Result(map[string]uint64{"rowsPurged": purged})
-}
-
-// matchingDocs is like cond.Docs, but withholds the message of an error that can quote a value. A subtask's errors are
-// logged, and stored where every user with the MONITOR privilege sees them.
-func matchingDocs(ctx context.Context, cond *match.Condition, seg segment.Segment) (*roaring.Bitmap, error) {
-	docs, err := cond.Docs(ctx, seg)
-	if err == nil || ctx.Err() != nil {
-		return docs, err
-	}
-	switch code := sqlerr.Code(err); code[:2] {
-	case "53", "57", "58", "XX": // resources, cancellation, I/O and corruption do not depend on a row
-		return nil, err
-	default:
-		return nil, sqlerr.New(code, "the predicate failed for a row with SQLSTATE %s; a dry run of the purge shows the error", code)
-	}
 }
 
 // purgeKeys purges an upsert or dedup partition. The subtask includes all of its segments, because
@@ -84,7 +68,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 	segs, gone := make([]segment.Segment, len(pieces)), make([]*roaring.Bitmap, len(pieces))
 	for i, p := range pieces {
 		segs[i] = p.Segment
-		if gone[i], err = matchingDocs(ctx, cond, p.Segment); err != nil {
+		if gone[i], err = cond.Docs(ctx, p.Segment); err != nil {
 			return fmt.Errorf("segment %s: %w", w.Attempt.Replaces[i].Name, err)
 		}
 	}

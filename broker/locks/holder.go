@@ -405,22 +405,21 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 
 const (
 	largeCommandBytes = 16 << 10
-	// A user's commands in flight share slotsPerUser slots. A request for the rows of up to segmentsPerSlot
-	// segments takes one, and a large command takes half of them.
-	slotsPerUser, segmentsPerSlot = 16, 4
+	// A user's commands in flight share slotsPerUser slots. A request for rows takes one for each
+	// segment, and a large command takes half of them.
+	slotsPerUser = 64
 )
 
 // update sends a change of the session's locks. A user has only a few costly commands in flight, because other users'
 // commits queue behind them. A large command is copied several times without a charge, and a request for rows makes
 // the controllers read the delete bitmaps of their segments.
 func (h *Holder) update(ctx context.Context, change *pb.UpdateLocks) (pb.LockOutcome, uint64, error) {
-	segments := 0
+	slots := 0
 	for _, l := range change.GetSession().GetRequested() {
 		if isRowLock(l) {
-			segments++
+			slots++
 		}
 	}
-	slots := (segments + segmentsPerSlot - 1) / segmentsPerSlot
 	if logBytes(change) > largeCommandBytes {
 		slots = max(slots, slotsPerUser/2)
 	}

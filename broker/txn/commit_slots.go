@@ -11,14 +11,14 @@ import (
 )
 
 // A commit is copied several times on its way into the Raft log, where no account covers it, and all later commits
-// wait while it is applied. The large commits of a user therefore take turns.
+// wait while it is applied. The costly commits of a user therefore take turns.
 const (
-	slotsPerUser = 16
+	slotsPerUser = 64
 	// keysPerSlot key hashes take one slot, and so do up to segmentsPerSlot segments with deleted, read or referenced rows.
 	keysPerSlot     = MaxListedKeys / slotsPerUser
-	segmentsPerSlot = 16
+	segmentsPerSlot = 4
 	// rowSetsPerSlot covers long transactions, which send a set of rows for each statement and segment.
-	rowSetsPerSlot = 4096
+	rowSetsPerSlot = 1024
 	// maxSlotWait is needed because a client cannot cancel a COMMIT. It is long, because a timeout rolls back the transaction.
 	maxSlotWait = 2 * time.Minute
 )
@@ -26,8 +26,8 @@ const (
 // commitSlots are taken after the slots of CheckMerges, and a holder waits only for the controllers.
 var commitSlots = resource.KeyedSlots{PerKey: slotsPerUser}
 
-// awaitTurn waits until the commit of s may be sent. A small insert never waits. After maxSlotWait, awaitTurn fails
-// with SQLSTATE 53400.
+// awaitTurn waits until the commit of s may be sent. A small insert without foreign keys never waits. After
+// maxSlotWait, awaitTurn fails with SQLSTATE 53400.
 func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ error) {
 	slots := s.countSlots()
 	if slots == 0 {
@@ -43,7 +43,7 @@ func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ er
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, maxSlotWait,
-		sqlerr.QuotaExceeded("timed out waiting for the controllers to finish this user's other large commits"))
+		sqlerr.QuotaExceeded("timed out waiting for the controllers to finish this user's other commits"))
 	defer cancel()
 	return commitSlots.Acquire(ctx, tx.User, slots)
 }

@@ -54,5 +54,12 @@ func TestLargeCommitsTakeTurns(t *testing.T) {
 		}
 		release()
 		f("afterwards", "ann", keys, false)
+		for range 50 { // an application's connections commit small changes together
+			release, err := txnOf("ann").awaitTurn(t.Context(), deletes(1))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer release()
+		}
 	})
 }

@@ -33,10 +33,13 @@ func LiveRowCount(seg *pb.Segment) uint64 { return seg.Rows - min(seg.Rows, Dele
 func ParseDeleteBitmap(raw []byte) (*roaring.Bitmap, error) {
 	// The library's Validate takes quadratic time in a container's runs, and controllers call this while they apply the log.
 	if _, err := encoding.CheckBitmap(raw, math.MaxUint32); err != nil {
-		return nil, errors.New(err.Error()) // not segment.ErrCorrupt, because no file is damaged
+		return nil, errors.New("malformed Roaring bitmap") // not segment.ErrCorrupt, because no file is damaged
 	}
 	rows := roaring.New()
-	return rows, rows.UnmarshalBinary(raw)
+	if err := rows.UnmarshalBinary(raw); err != nil {
+		return nil, err
+	}
+	return rows, nil
 }
 
 // EncodeDeleteBitmap compacts rows in place and encodes them for ParseDeleteBitmap.

@@ -124,11 +124,7 @@ func (part *Partition) recordLateRows(ctx context.Context, rows []uint64) error 
 		if late.IsEmpty() {
 			continue
 		}
-		raw, err := late.ToBytes()
-		if err != nil {
-			return err
-		}
-		writes.Deletes = append(writes.Deletes, &pb.SegmentRows{Segment: seg.Name, Version: st.Index, Rows: raw})
+		writes.Deletes = append(writes.Deletes, &pb.SegmentRows{Segment: seg.Name, Version: st.Index, Rows: clusterstate.EncodeDeleteBitmap(late)})
 	}
 	if len(writes.Deletes) == 0 {
 		return nil

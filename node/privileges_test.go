@@ -177,6 +177,8 @@ func TestRolesOverHTTP(t *testing.T) {
 	// The backing table of a materialized view is protected like its source tables.
 	run(t, admin, "CREATE VIEW between_them AS SELECT * FROM a", "CREATE MATERIALIZED VIEW kept AS SELECT y FROM between_them")
 	store := answer(admin, "SELECT table_name FROM system.tables WHERE table_name LIKE 'kept%'")
+	f("old", "GET /segments/"+store+"/any", "", 403, "ownership")
+	run(t, admin, "ALTER MATERIALIZED VIEW kept OWNER TO old")
 	f("old", "GET /segments/"+store+"/any", "", 404, "has no segment")
 	const preview, record = "POST /v1/tables/a/preview", `{"record": "{}"}`
 	f("ann", preview, record, 403, "MONITOR")
@@ -184,7 +186,7 @@ func TestRolesOverHTTP(t *testing.T) {
 	run(t, admin, "CREATE MASK ys ON a (y) AS NULL")
 	f("old", preview, record, 403, "")
 	f("ops", preview, record, 422, "")
-	f("old", "GET /segments/"+store+"/any", "", 403, "")
+	f("old", "GET /segments/"+store+"/any", "", 403, "permission denied")
 	f("old", "GET /tables/"+store+"/size", "", 403, "")
 	f("ops", "GET /tables/"+store+"/size", "", 200, "")
 

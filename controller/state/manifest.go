@@ -129,11 +129,15 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	return m, err
 }
 
-// SourceOf returns the table that m was taken from or, if that table no longer has its name, another one with
-// the same lineage. It returns nil if there is none.
+// SourceOf returns the table of m's lineage that has the name in m. If there is none, it returns the table that began
+// the lineage, or else any copy, or nil.
 func (s *State) SourceOf(m *pb.Manifest) (source *pb.Table) {
 	for tab := range s.Tables() {
-		if clusterstate.Lineage(tab) == m.GetTable().GetLineage() && (source == nil || tab.Name == m.Table.Name) {
+		switch {
+		case clusterstate.Lineage(tab) != m.GetTable().GetLineage():
+		case tab.Name == m.Table.Name:
+			return tab
+		case source == nil || tab.Lineage == "":
 			source = tab
 		}
 	}

@@ -200,11 +200,12 @@ func (mgr *Manager) parse(stored *pb.Table, configJSON []byte, source schemaSour
 	if len(secrets) > 0 && (err != nil || len(d.Warnings) > 0) {
 		// Messages quote the caller's text, so redacting them would tell the caller which of its guesses is
 		// a secret. The messages about the config with placeholders need no redaction.
-		public, publicErr := mgr.parseUnredacted(shown, source)
-		if publicErr != nil {
+		switch public, publicErr := mgr.parseUnredacted(shown, source); {
+		case err != nil && publicErr != nil:
 			return nil, publicErr
-		}
-		if err == nil {
+		case publicErr != nil:
+			d.Warnings = nil
+		case err == nil:
 			d.Warnings = public.Warnings
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // others can read them on the way.
 var destinationKey = regexp.MustCompile(`(?i)broker\.list|bootstrap\.servers|url|endpoint|security\.protocol|sasl\.mechanism|truststore\.(location|certificates)`)
 
-// checkSameDestinations rejects a stream that connects in another way than every stream of the table stored, whose
+// checkSameDestinations rejects a stream that connects in another way than the stream of the table stored whose
 // secrets it reuses. Otherwise a user who may change a config but not read its secrets could send them to any address.
 func checkSameDestinations(stored *pb.Table, next *schema.StreamConfig) error {
 	config, err := redact.RestoreStored(stored.GetConfigJson(), stored.GetSecrets())
@@ -27,10 +27,14 @@ func checkSameDestinations(stored *pb.Table, next *schema.StreamConfig) error {
 	if old, _, _, _, _ := pinotconf.ParsePartialPinotTable(config); old != nil { // an invalid config must remain repairable
 		known = destinationsOf(old.Stream)
 	}
-	for _, destination := range destinationsOf(next) {
-		if !slices.ContainsFunc(known, func(old map[string]string) bool { return maps.Equal(old, destination) }) {
-			return apierr.Invalid("table config: the stream's addresses or security settings have changed, so its stored secrets "+
-				"cannot be kept: replace each placeholder %s with the actual value", redact.HiddenSecret)
+	for i, destination := range destinationsOf(next) {
+		allowed := known
+		if i < len(known) { // a secret is restored by its position in the config
+			allowed = known[i : i+1]
+		}
+		if !slices.ContainsFunc(allowed, func(old map[string]string) bool { return maps.Equal(old, destination) }) {
+			return apierr.Invalid("table config: the stored secrets belong to other stream addresses or security settings: submit this config "+
+				"with the actual value in place of each placeholder %s (for a restore, in --table-config)", redact.HiddenSecret)
 		}
 	}
 	return nil

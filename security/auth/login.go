@@ -106,8 +106,8 @@ const (
 	errNeedsTLS     = loginError("token and LDAP authentication require TLS: connect with sslmode=verify-full")
 )
 
-// TokenUser is the user name with which a PostgreSQL client sends a token as its password. A real
-// user of that name takes precedence.
+// TokenUser is the user name with which a PostgreSQL client sends a token as its password. No
+// role can have this name.
 const TokenUser = "token"
 
 // Observe registers f to be called synchronously for every Attempt. An error from f rejects the

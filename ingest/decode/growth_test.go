@@ -2,6 +2,7 @@ package decode
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -28,6 +29,28 @@ func TestGrowthIsLimited(t *testing.T) {
 		copies = append(copies, schema.Field{Name: fmt.Sprint("c", i), Type: schema.Text, Path: "$.a"})
 	}
 	f(copies, `{"a":"`+strings.Repeat("x", 1<<20)+`"}`)
+}
+
+func TestLargeDefaultsAreExpandedOnlyForRecords(t *testing.T) {
+	const length = 1 << 20
+	var fields []schema.Field
+	for i := range 100 {
+		fields = append(fields, schema.Field{Name: fmt.Sprint("c", i), Type: schema.Type{ID: schema.TypeChar, Length: length}, Default: "a", HasDefault: true})
+	}
+	opt := Options{DefaultsOmitted: func(*schema.Field) bool { return true }}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	d := decoderOf(t, "json", opt, fields...)
+	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 50*length {
+		t.Errorf("the decoder allocated %d bytes", after.TotalAlloc-before.TotalAlloc)
+	}
+	if out := decodeAll(d, `{}`); len(out.Rejected) != 1 || !strings.Contains(out.Rejected[0].Reason, reasonGrowth) {
+		t.Errorf("got the rejections %v", out.Rejected)
+	}
+	// Forty defaults fit into a record only if each counts once.
+	if out := decodeAll(decoderOf(t, "json", opt, fields[:40]...), `{}`); out.Rows.N != 1 || len(out.Rows.Cols[39].Data) != length {
+		t.Errorf("got %d rows and the rejections %v", out.Rows.N, out.Rejected)
+	}
 }
 
 func TestDeepPathIsRejected(t *testing.T) {

@@ -85,6 +85,31 @@ type target struct {
 type replacement struct {
 	value  *column.Vector // one row
 	reason string         // if set, the record is rejected instead
+	// convert, if set, produces the replacement when a record needs it, and counts its expansion in g. Padding and
+	// exponents can turn a short default into megabytes, which a decoder must not hold for each of its columns.
+	convert func(g *growth) replacement
+}
+
+// maxKeptDefault is the size in bytes up to which a default is converted only once.
+const maxKeptDefault = 2 << 10
+
+// resolve calls r.convert, and keeps a small result in r. g may be nil.
+func (r *replacement) resolve(g *growth) *replacement {
+	var before growth
+	if g != nil {
+		before = *g
+	}
+	out := r.convert(g)
+	if out.reason != "" {
+		return &out
+	}
+	if g != nil { // the value counts when it is appended
+		g.record, g.batch = before.record, before.batch
+	}
+	if VectorBytes(out.value) <= maxKeptDefault {
+		*r = out
+	}
+	return &out
 }
 
 // newTarget builds the target that converts and stores the values of a field.
@@ -113,7 +138,7 @@ func (t *target) setReplacements(f *schema.Field, opt Options) error {
 		t.null.value = column.NewConst(column.IntValue(t.typ, int64(schema.OpPut)), 1).Flatten()
 	case opt.FillDefault != nil && opt.FillDefault(f):
 		text, _ := f.NullReplacement()
-		if t.null = parseDefault(f, text, opt); t.null.reason != "" {
+		if t.null = parseDefault(f, text, opt, nil); t.null.reason != "" {
 			return errors.New(t.null.reason)
 		}
 	case f.Name == opt.TimeColumn:
@@ -125,8 +150,8 @@ func (t *target) setReplacements(f *schema.Field, opt Options) error {
 	case opt.DefaultsOmitted == nil || !opt.DefaultsOmitted(f):
 		t.omitted = t.null
 	case constant:
-		opt.PostgresInput = true
-		t.omitted = parseDefault(f, text, opt)
+		field, input := *f, Options{PostgresInput: true, VerbatimJSON: opt.VerbatimJSON}
+		t.omitted.convert = func(g *growth) replacement { return parseDefault(&field, text, input, g) }
 	default:
 		t.omitted.reason = "missing value (only INSERT, COPY and HTTP ingestion can evaluate the column's DEFAULT)"
 	}
@@ -134,8 +159,8 @@ func (t *target) setReplacements(f *schema.Field, opt Options) error {
 }
 
 // parseDefault converts the text of a default. Pinot writes it like a value in a record, and gives an
-// array its only element.
-func parseDefault(f *schema.Field, text string, opt Options) replacement {
+// array its only element. g may be nil.
+func parseDefault(f *schema.Field, text string, opt Options, g *growth) replacement {
 	plain := schema.Field{Name: f.Name, Type: f.Type, MaxLength: f.MaxLength}
 	if !opt.PostgresInput {
 		plain.Format = f.Format
@@ -144,6 +169,7 @@ func parseDefault(f *schema.Field, text string, opt Options) replacement {
 	if err != nil {
 		return replacement{reason: err.Error()}
 	}
+	fill.e.growth = cmp.Or(g, fill.e.growth)
 	if reason := fill.Cell([]byte(text)); reason != "" {
 		return replacement{reason: "invalid default: " + reason}
 	}
@@ -152,6 +178,9 @@ func parseDefault(f *schema.Field, text string, opt Options) replacement {
 
 // replace appends r for a value that the record does not have. It returns a rejection reason, or "".
 func (t *target) replace(r *replacement) string {
+	if r.convert != nil {
+		r = r.resolve(t.growth)
+	}
 	switch {
 	case r.reason != "":
 		return r.reason

@@ -76,8 +76,9 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 	if !c.valid && !utf8.Valid(line) {
 		return c.inputError("22021", "invalid byte sequence for encoding \"UTF8\"")
 	}
-	if len(line) > fn.SmallBytes { // the line is split before its fields are counted
-		const bytesPerField = 80 // the list grows by copying
+	// The line is split before its fields are counted, and the list stays while COPY waits for the client.
+	const bytesPerField = 80 // the list grows by copying
+	if bytesPerField*len(line) > fn.SmallBytes {
 		if err := c.partsBuffer.Cover(c.ex.Memory, bytesPerField*int64(bytes.Count(line, []byte{c.opt.Delimiter}))); err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -133,17 +134,20 @@ func resolveAlteration(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 }
 
 // storeConstantDefaults stores the default of a new column in the definition t, instead of in the
-// existing rows, if it is the same for all of them.
+// existing rows, if it is the same for all of them. Every node holds the definition, so large values go into the rows.
 func storeConstantDefaults(env *stmt.Env, ex *stmt.Execution, old *schema.Table, t *ddl.Table) error {
+	const maxBytes = 1 << 20
+	bytes := 0
 	for _, x := range t.Fills {
 		if x.Replaces != 0 {
 			continue
 		}
 		v, constant, err := constraint.ConstantDefault(env, ex, old, x.Field)
-		if err != nil {
+		if err := cmp.Or(err, ex.FnCtx.Canceled()); err != nil {
 			return err
 		}
-		if constant {
+		if constant && bytes+fn.ValueBytes(v) <= maxBytes {
+			bytes += fn.ValueBytes(v)
 			t.SetMissing(x.Field.Name, column.EncodeMissing(v))
 		}
 	}

@@ -40,6 +40,8 @@ var StoredShapes = []Shape{
 	sized("repeated and unique rows", 1000, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) FROM generate_series(1, #)",
 		"INSERT INTO t SELECT repeat('y', 100) || i FROM generate_series(1, 5000) i", seal)),
 	sized("computed default", 1_000_000, steps("CREATE TABLE t (n int, s text DEFAULT repeat('x', #) || current_date)", Post+each(4000, `{"n":1}`, "\n"))),
+	repeated("padded defaults", 200, steps("CREATE TABLE t (n int, %s)", Post+`{"n":1}`), "c# char(10485760) DEFAULT 'a'", ","),
+	repeated("added padded defaults", 150, steps("CREATE TABLE t AS SELECT 1 n", "ALTER TABLE t %s"), "ADD c# char(10485760) DEFAULT 'a'", ","),
 	repeated("posted exponents", 1_200_000, steps("CREATE TABLE t (a jsonb[][])", Post+`{"a":[[%s]]}`), "1e999", ","),
 	repeated("posted duplicate keys", 750_000, steps("CREATE TABLE t (a float8)", Post+"{%s}"), `"a":5e-324`, ","),
 	repeated("posted keys in the wrong case", 1_500_000, steps("CREATE TABLE t ("+each(1500, "c# int", ",")+")",

@@ -17,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
+	"github.com/alluviumdb/alluvium/internal/interruptible"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -283,7 +284,7 @@ func (ir *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 }
 
 func (ir *ingestRequest) openBody(in *bulk.CopyIn) (io.ReadCloser, error) {
-	raw := http.MaxBytesReader(ir.w, ir.r.Body, maxIngestBody)
+	raw := interruptible.NewReader(http.MaxBytesReader(ir.w, ir.r.Body, maxIngestBody), in.Canceled)
 	switch strings.ToLower(strings.Join(ir.r.Header.Values("Content-Encoding"), ",")) {
 	case "", "identity":
 		return io.NopCloser(raw), nil
@@ -312,6 +313,9 @@ func (ir *ingestRequest) openBody(in *bulk.CopyIn) (io.ReadCloser, error) {
 func (ir *ingestRequest) unreadableBody(err error) error {
 	if why, aborted := errors.AsType[*sqlerr.Error](context.Cause(ir.r.Context())); aborted {
 		return why // the body is not at fault, so the client must send it again
+	}
+	if canceled, ok := errors.AsType[*sqlerr.Error](err); ok {
+		return canceled
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return errBodyTooLarge

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/interruptible"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -187,7 +188,7 @@ func (r *avroReader) unpack(b []byte) ([]byte, error) {
 func (r *avroReader) decompressWithin(b []byte, limit int) (out []byte, err error) {
 	switch r.codec {
 	case "deflate":
-		out, err = io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))
+		out, err = io.ReadAll(io.LimitReader(flate.NewReader(interruptible.NewReader(bytes.NewReader(b), r.memory.ctx.Err)), int64(limit)+1))
 	case "zstandard":
 		z, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit))) // fails only for invalid options
 		defer z.Close()

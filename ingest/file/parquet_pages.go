@@ -18,6 +18,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/interruptible"
 )
 
 // Values of the PageType enum.
@@ -361,7 +362,7 @@ func (d *pageDecoder) decompress(src []byte, size int) ([]byte, error) {
 	}
 	d.buf = reuseBuffer(d.buf, size+zstdSlack)
 	dst := d.buf[: size : size+zstdSlack]
-	return dst, corrupt(decompressPage(d.codec, dst, src))
+	return dst, corrupt(decompressPage(d.Budget.Memory.ctx, d.codec, dst, src))
 }
 
 var errPageSize = errors.New("page does not decompress to its declared size")
@@ -374,7 +375,7 @@ var zstdPages = sync.OnceValues(func() (*zstd.Decoder, error) {
 
 // decompressPage decompresses src, which must fill dst exactly. Sizes declared inside src are
 // untrusted and never used to allocate memory.
-func decompressPage(codec compress.Compression, dst, src []byte) error {
+func decompressPage(ctx context.Context, codec compress.Compression, dst, src []byte) error {
 	switch codec {
 	case compress.Codecs.Snappy:
 		if n, err := snappy.DecodedLen(src); err != nil || n != len(dst) {
@@ -394,7 +395,7 @@ func decompressPage(codec compress.Compression, dst, src []byte) error {
 		copy(dst, out) // a no-op unless the decoder moved to another buffer
 		return err
 	case compress.Codecs.Gzip:
-		r, err := gzip.NewReader(bytes.NewReader(src))
+		r, err := gzip.NewReader(interruptible.NewReader(bytes.NewReader(src), ctx.Err))
 		if err != nil {
 			return err
 		}
@@ -404,7 +405,7 @@ func decompressPage(codec compress.Compression, dst, src []byte) error {
 		if err != nil {
 			return err
 		}
-		return readExactly(c.NewReader(bytes.NewReader(src)), dst)
+		return readExactly(c.NewReader(interruptible.NewReader(bytes.NewReader(src), ctx.Err)), dst)
 	case compress.Codecs.Lz4:
 		return lz4Any(dst, src)
 	case lz4Raw:

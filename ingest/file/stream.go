@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+
+	"github.com/alluviumdb/alluvium/internal/interruptible"
 )
 
 // stream reads and decompresses a file sequentially, through a buffer that grows to fit the longest
@@ -31,17 +33,13 @@ const (
 	maxRecordBytes = 256 << 20
 )
 
-// counter counts the bytes read before decompression. It fails once its context is done.
+// counter counts the bytes read before decompression.
 type counter struct {
-	ctx context.Context
-	r   io.Reader
-	n   int64
+	r io.Reader
+	n int64
 }
 
 func (c *counter) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
 	n, err := c.r.Read(p)
 	c.n += int64(n)
 	return n, err
@@ -55,7 +53,7 @@ func openStream(ctx context.Context, in Input, opt Options) (*stream, error) {
 	}
 	s := &stream{in: in, blob: b, closer: func() {}, memory: newReservation(ctx, opt.pool)}
 	if s.src, err = b.Stream(ctx); err == nil {
-		s.raw = counter{ctx: ctx, r: s.src}
+		s.raw = counter{r: interruptible.NewReader(s.src, ctx.Err)}
 		err = s.decompress()
 	}
 	if err == nil {

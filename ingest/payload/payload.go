@@ -44,6 +44,7 @@ type decoder struct {
 	maxBytes int
 
 	source  bytes.Reader
+	checked io.Reader // if set, reads source and can be interrupted
 	gzip    gzip.Reader
 	zlib    io.Reader
 	zstd    *zstd.Decoder
@@ -129,20 +130,21 @@ func (d *decoder) decompress(codec string, value []byte) ([]byte, error) {
 
 // openSource returns a reused decompressor that reads d.source.
 func (d *decoder) openSource(codec string) (_ io.Reader, err error) {
+	input := cmp.Or[io.Reader](d.checked, &d.source)
 	switch codec {
 	case "gzip":
-		return &d.gzip, d.gzip.Reset(&d.source)
+		return &d.gzip, d.gzip.Reset(input)
 	case "zlib":
 		if r, ok := d.zlib.(zlib.Resetter); ok {
-			return d.zlib, r.Reset(&d.source, nil)
+			return d.zlib, r.Reset(input, nil)
 		}
-		d.zlib, err = zlib.NewReader(&d.source)
+		d.zlib, err = zlib.NewReader(input)
 		return d.zlib, err
 	}
 	if d.zstd != nil {
-		return d.zstd, d.zstd.Reset(&d.source)
+		return d.zstd, d.zstd.Reset(input)
 	}
 	// With a concurrency of 1, the decoder starts no goroutine and needs no Close.
-	d.zstd, err = zstd.NewReader(&d.source, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(max(d.maxBytes, minZstdWindow))))
+	d.zstd, err = zstd.NewReader(input, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(max(d.maxBytes, minZstdWindow))))
 	return d.zstd, err
 }

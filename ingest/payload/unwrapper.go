@@ -2,8 +2,10 @@ package payload
 
 import (
 	"bytes"
+	"context"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/interruptible"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
@@ -16,8 +18,13 @@ type Unwrapper struct {
 	Produced int
 }
 
-// NewUnwrapper returns an Unwrapper that rejects values larger than maxBytes after decompression.
-func NewUnwrapper(maxBytes int) *Unwrapper { return &Unwrapper{decoder: decoder{maxBytes: maxBytes}} }
+// NewUnwrapper returns an Unwrapper that rejects values larger than maxBytes after decompression. Once ctx has
+// ended, it fails for all compressed values.
+func NewUnwrapper(ctx context.Context, maxBytes int) *Unwrapper {
+	u := &Unwrapper{decoder: decoder{maxBytes: maxBytes}}
+	u.checked = interruptible.NewReader(&u.source, ctx.Err)
+	return u
+}
 
 // Unwrap decompresses a gzip or zstd value. If the value is a CloudWatch Logs subscription message,
 // Unwrap returns its events, one per line, in the form that NewLogDecoder describes.

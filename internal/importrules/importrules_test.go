@@ -47,6 +47,7 @@ var rules = []rule{
 	{"internal/editdist", nil},
 	{"internal/plural", nil},
 	{"internal/retry", nil},
+	{"internal/interruptible", nil},
 	{"internal/timebudget", []string{"internal/retry", "internal/vfs"}},
 	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},
@@ -158,7 +159,7 @@ var rules = []rule{
 // universal lists the small libraries that every package may import.
 var universal = []string{
 	"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/saferegexp", "internal/sqlquote",
-	"internal/timebudget",
+	"internal/timebudget", "internal/interruptible",
 }
 
 // exempt lists the directory trees that may import any package, because they wire together or test

@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/interruptible"
 )
 
 // dirStore stores objects as files below a root. Files are written to tempDir, synced and moved, so
@@ -132,7 +134,7 @@ func (ds *dirStore) writeTemp(ctx context.Context, r io.Reader, size int64) (str
 	if err != nil {
 		return "", err
 	}
-	n, err := io.Copy(out, ctxReader{ctx, r})
+	n, err := io.Copy(out, interruptible.NewReader(r, ctx.Err))
 	if err == nil && n != size {
 		err = fmt.Errorf("%w: got %d bytes, expected %d", ErrSize, n, size)
 	}
@@ -144,19 +146,6 @@ func (ds *dirStore) writeTemp(ctx context.Context, r io.Reader, size int64) (str
 		return "", err
 	}
 	return path, nil
-}
-
-// ctxReader is a reader that fails once its context is done, which makes io.Copy cancelable.
-type ctxReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (c ctxReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
 }
 
 // makeDir durably creates a directory and its parents.

@@ -2,6 +2,7 @@ package pushed
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ const maxFirehoseText = 1 << 30
 // addFirehose adds the records of an Amazon Data Firehose delivery, a valid JSON array of objects such
 // as {"data": "e30="}. The data of each is read like a JSON body.
 func (b *batcher) addFirehose(records []byte) (err error) {
-	unwrapper, buffers := payload.NewUnwrapper(maxRecordBytes), resource.Reservation{Account: b.held.Account}
+	unwrapper, buffers := payload.NewUnwrapper(b.ctx, maxRecordBytes), resource.Reservation{Account: b.held.Account}
 	defer func() { buffers.Account.Release(buffers.Held()) }()
 	jsontext.EachItem(records, func(record []byte) bool {
 		err = b.addFirehoseRecord(unwrapper, &buffers, record)
@@ -38,7 +39,7 @@ func (b *batcher) addFirehoseRecord(unwrapper *payload.Unwrapper, buffers *resou
 		text, invalid = firehoseText(unwrapper, record)
 		refused = buffers.Set(max(buffers.Held(), copies*int64(unwrapper.Produced-before)))
 	})
-	if err := cmp.Or(canceled, refused); err != nil {
+	if err := cmp.Or(canceled, refused, context.Cause(b.ctx)); err != nil { // an interrupted record is not invalid
 		return err
 	}
 	switch {

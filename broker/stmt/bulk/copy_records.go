@@ -78,6 +78,9 @@ func (c *CopyIn) reject(r *RecordsReport, line int32, reason string, record []by
 // Reserve charges n bytes of buffered input to the statement until it ends.
 func (c *CopyIn) Reserve(n int64) error { return c.ex.Memory.Reserve(n) }
 
+// Canceled returns an error if the statement was canceled or timed out. It waits while the process is overloaded.
+func (c *CopyIn) Canceled() error { return c.ex.FnCtx.Canceled() }
+
 // Fail records err as the statement's outcome and returns the error for the client.
 func (c *CopyIn) Fail(err error) error {
 	c.ex.Err = c.ex.ClientError(err)

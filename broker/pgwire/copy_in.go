@@ -36,6 +36,9 @@ func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 		if err != nil {
 			return asConnectionFailure(err) // the next receive fails as well and ends the connection
 		}
+		if err := c.session.Admit(c.ctx); err != nil {
+			return asConnectionFailure(err)
+		}
 		switch m := msg.(type) {
 		case *pgproto3.CopyData:
 			if err := in.Write(m.Data); err != nil {
@@ -50,6 +53,9 @@ func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 			return sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %s", m.Message)
 		case *pgproto3.Flush, *pgproto3.Sync:
 			// Ignore these. Extended-protocol clients send them before they see CopyInResponse.
+			if err := in.Canceled(); err != nil {
+				return err
+			}
 		default:
 			return protocolError("unexpected message %s during COPY from stdin", messageName(msg))
 		}

@@ -122,6 +122,11 @@ func protocolFloods() []flood {
 		copyFlood("COPY of slow values", "numeric", strings.Repeat("9e131000\n", 10_000)),
 		copyFlood("COPY of arrays", "numeric[]", strings.Repeat("{9e131000}\n", 10_000)),
 		copyFlood("COPY of empty fields", "text", strings.Repeat("\t", maxFloodText)+"\n"),
+		messages("COPY of a wide header", 1, &pgproto3.Query{String: "CREATE TEMP TABLE t (n int); COPY t FROM STDIN (FORMAT csv, HEADER)"},
+			&pgproto3.CopyData{Data: []byte(strings.Repeat(",", 65_000) + "\n")}),
+		messages("COPY without data", 1, slices.Concat(
+			[]pgproto3.FrontendMessage{&pgproto3.Query{String: "CREATE TEMP TABLE t (n int); COPY t FROM STDIN"}},
+			slices.Repeat([]pgproto3.FrontendMessage{&pgproto3.Flush{}}, 100_000))...),
 		copyFlood("COPY of spaced bytes", "bytea", `\\x`+strings.Repeat("00 ", maxFloodText/3)+"\n"),
 		messages("escaped bytes", 1, &pgproto3.Query{String: "SET bytea_output = escape; COPY (SELECT a" + strings.Repeat(", a", 43) +
 			" FROM (SELECT ARRAY[decode(repeat('5c', 1000000), 'hex')] a OFFSET 0) s) TO STDOUT"}),

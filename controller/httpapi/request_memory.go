@@ -20,11 +20,14 @@ func (srv *Server) chargeRequest(rt *Route, next http.Handler) http.Handler {
 		next.ServeHTTP(w, r)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if rt.File || auth.IsAdmin(r.Context()) {
+		switch {
+		case auth.IsAdmin(r.Context()):
 			next.ServeHTTP(w, r)
-			return
+		case rt.File:
+			httpmemory.Serve(nil, auth.User(r.Context()), w, r, next.ServeHTTP) // only throttles
+		default:
+			httpmemory.Serve(srv.Memory, auth.User(r.Context()), w, r, charged)
 		}
-		httpmemory.Serve(srv.Memory, auth.User(r.Context()), w, r, charged)
 	})
 }
 

@@ -3,6 +3,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -113,7 +114,9 @@ func (cp *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exe
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
 	in := &CopyIn{copyFromPlan: cp, ex: ex, txn: env.Txn, writer: cp.loader.Begin(env, ex)}
 	if cp.address != "" {
-		in.begin()
+		if err := in.begin(); err != nil {
+			return err
+		}
 		return in.load(env.Files)
 	}
 	ex.Transfer = in
@@ -135,6 +138,7 @@ type CopyIn struct {
 	buffers     resource.Buffers // charge for fields and rest
 	partsBuffer resource.Buffers // charge for parts
 	parsedBytes int              // size of the buffered values that addParsed has added
+	uncharged   int              // number of values parsed since endRow last charged the buffers
 	// need is the length that rest must reach before it is searched again for a complete row.
 	need  int
 	n     int             // buffered rows
@@ -159,17 +163,29 @@ func (c *CopyIn) Columns() int { return len(c.cols) }
 // IsBinary reports whether the input has the binary format.
 func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
 
+const (
+	// columnBytes is the memory of an empty copyField with its vector, and maxValueBytes that of the widest value of a fixed size.
+	columnBytes, maxValueBytes = 512, 24
+	// valuesPerCharge is how many values are parsed between two charges. A chunk can grow many times as it is parsed.
+	valuesPerCharge = 8 << 10
+)
+
 // begin allocates the parser's buffers. It is called lazily, because LoadRecords does not use the
 // parser.
-func (c *CopyIn) begin() {
-	const initialValues = 16 << 10 // they are allocated before they are charged
+func (c *CopyIn) begin() error {
+	const initialValues = 16 << 10
+	rows := min(1024, initialValues/max(len(c.cols), 1))
+	if err := c.chargeBuffers(len(c.cols) * rows * maxValueBytes); err != nil {
+		return err
+	}
 	c.fields = make([]copyField, len(c.cols))
 	for i, at := range c.cols {
 		f := &c.table.Schema.Fields[at]
-		c.fields[i] = newCopyField(f, c.opt, min(1024, initialValues/len(c.cols)))
+		c.fields[i] = newCopyField(f, c.opt, rows)
 	}
 	c.parts = make([]csvtext.Field, 0, len(c.cols)+1)
 	c.csv = csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Postgres, Delimiter: c.opt.Delimiter, Quote: c.opt.Quote, Escape: c.opt.Escape})
+	return nil
 }
 
 // Write parses the next chunk of input. It does not retain data.
@@ -193,6 +209,9 @@ func (c *CopyIn) Write(data []byte) (err error) {
 	if err != nil {
 		return err
 	}
+	if len(data) > fn.SmallBytes { // the last row's fields would keep the chunk alive, or a copy of its quoted text
+		c.parts, c.csv = nil, csvtext.NewTokenizer(c.csv.Dialect)
+	}
 	if err := c.chargeBuffers(len(data) - used); err != nil {
 		return err
 	}
@@ -208,7 +227,9 @@ func (c *CopyIn) Write(data []byte) (err error) {
 // parseRows parses complete rows and returns the number of bytes consumed.
 func (c *CopyIn) parseRows(data []byte, last bool) (int, error) {
 	if c.fields == nil {
-		c.begin()
+		if err := c.begin(); err != nil {
+			return 0, err
+		}
 	}
 	if c.IsBinary() {
 		return c.takeBinary(data, last)
@@ -241,6 +262,12 @@ func (c *CopyIn) Close() { c.writer.Close() }
 func (c *CopyIn) endRow() error {
 	c.n++
 	c.lines = append(c.lines, c.line)
+	if c.uncharged += len(c.fields); c.uncharged >= valuesPerCharge {
+		c.uncharged = 0
+		if err := cmp.Or(c.chargeBuffers(len(c.rest)+valuesPerCharge*maxValueBytes), c.Canceled()); err != nil {
+			return err
+		}
+	}
 	if c.n < txn.BlockRows && c.parsedBytes < txn.BlockBytes && (c.n%256 != 0 || c.writer.MayBuffer(c.size())) {
 		return nil
 	}
@@ -249,7 +276,7 @@ func (c *CopyIn) endRow() error {
 
 // chargeBuffers charges the statement for the buffered rows, and for the given bytes of input.
 func (c *CopyIn) chargeBuffers(input int) error {
-	n := int64(input)
+	n := int64(input + columnBytes*len(c.cols))
 	for i := range c.fields {
 		n += c.fields[i].v.MemoryBytes()
 	}

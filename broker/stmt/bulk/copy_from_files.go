@@ -123,7 +123,9 @@ func (c *CopyIn) applyLinePartitions() {
 const readBufferBytes = 1 << 20
 
 func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
-	c.begin()
+	if err := c.begin(); err != nil {
+		return err
+	}
 	c.begun, c.ended, c.line, c.rest, c.need = false, false, 0, c.rest[:0], 0
 	in, err := store.Get(c.ex.Ctx, object.Key)
 	if err != nil {

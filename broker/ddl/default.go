@@ -31,18 +31,17 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	if null {
 		return nil
 	}
-	v, err := textio.ParseText(&t.Literals, []byte(text), f.Type)
+	typ := f.Type
+	if typ.ID == schema.TypeChar || typ.ID == schema.TypeBit { // the stored text omits the padding, which can be megabytes
+		typ = pgtype.Unmodified(typ)
+	}
+	v, err := textio.ParseText(&t.Literals, []byte(text), typ)
 	if err != nil {
 		return err
 	}
 	switch {
 	case v.Type.List:
 		if v.Type.Elem().IsText() { // quote the elements as PostgreSQL does, because schema tools compare the text
-			if v.Type.ID == schema.TypeChar { // the stored text omits the padding, which can be megabytes
-				if v, err = textio.ParseText(&t.Literals, []byte(text), pgtype.Unmodified(f.Type)); err != nil {
-					return err
-				}
-			}
 			text = textio.FormatValue(&fn.Context{}, v)
 		}
 		f.Computed = sqlquote.Literal(text) + "::" + f.Type.String()

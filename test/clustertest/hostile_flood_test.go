@@ -124,6 +124,9 @@ func protocolFloods() []flood {
 		copyFlood("COPY of empty fields", "text", strings.Repeat("\t", maxFloodText)+"\n"),
 		messages("COPY of a wide header", 1, &pgproto3.Query{String: "CREATE TEMP TABLE t (n int); COPY t FROM STDIN (FORMAT csv, HEADER)"},
 			&pgproto3.CopyData{Data: []byte(strings.Repeat(",", 65_000) + "\n")}),
+		messages("COPY of wide rows", 1, &pgproto3.Query{String: "CREATE TEMP TABLE t (" + columns(1590, "numeric") + "); COPY t FROM STDIN"},
+			&pgproto3.CopyData{Data: []byte(strings.Repeat(strings.Repeat("1\t", 1589)+"1\n", 20))}),
+		messages("padded defaults", 1, &pgproto3.Query{String: "CREATE TEMP TABLE t (" + columns(20, "char(10485760) DEFAULT 'a'") + ")"}),
 		messages("COPY without data", 1, slices.Concat(
 			[]pgproto3.FrontendMessage{&pgproto3.Query{String: "CREATE TEMP TABLE t (n int); COPY t FROM STDIN"}},
 			slices.Repeat([]pgproto3.FrontendMessage{&pgproto3.Flush{}}, 100_000))...),
@@ -146,6 +149,15 @@ func protocolFloods() []flood {
 		messages("short statements", 5000, &pgproto3.Query{String: "SELECT 1"}),
 		messages("password changes", 20, &pgproto3.Query{String: "ALTER ROLE guest PASSWORD '" + Password + "'"}),
 	}
+}
+
+// columns returns the definitions of n columns of one type.
+func columns(n int, columnType string) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = fmt.Sprintf("c%d %s", i, columnType)
+	}
+	return strings.Join(list, ", ")
 }
 
 // copyFlood returns a flood that starts to copy data into a column of the given type.

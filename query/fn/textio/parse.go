@@ -54,6 +54,13 @@ func ParseText(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) {
 		oid, err := parseReg(ctx, string(s), t)
 		return column.IntValue(t, int64(oid)), err
 	}
+	if padding := int64(t.Length); padding > fn.SmallBytes && (t.ID == schema.TypeChar || t.ID == schema.TypeBit) && ctx != nil {
+		// The caller charges the value if it keeps it, but hundreds of statements must not pad at once.
+		if err := ctx.Memory.Reserve(padding); err != nil {
+			return column.Value{}, err
+		}
+		defer ctx.Memory.Release(padding)
+	}
 	b, err := parseBytes(s, t)
 	return column.BytesValue(t, b), err
 }

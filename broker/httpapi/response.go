@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -229,16 +230,31 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 func appendString[T string | []byte](dst []byte, s T) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c >= 0x7f || c == '"' || c == '\\' {
-			return appendEscaped(dst, string(s))
+			return appendEscaped(dst, s)
 		}
 	}
 	return append(append(append(dst, '"'), s...), '"')
 }
 
-func appendEscaped(dst []byte, s string) []byte {
+// appendEscaped encodes s in parts, because the encoder makes several copies of its output, which can be six times as long as s.
+func appendEscaped[T string | []byte](dst []byte, s T) []byte {
+	const partBytes = 16 << 10
+	size := len(s) + len(`""`)
+	for i := range len(s) {
+		if s[i] < ' ' {
+			size += len(`\u0000`) - 1
+		}
+	}
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)
-	enc.Encode(s) // cannot fail for a string
-	return append(dst, bytes.TrimSuffix(buf.Bytes(), []byte("\n"))...)
+	for dst = append(slices.Grow(dst, size), '"'); len(s) > 0; buf.Reset() {
+		n := min(len(s), partBytes)
+		for n < min(len(s), partBytes+utf8.UTFMax) && !utf8.RuneStart(s[n]) {
+			n++
+		}
+		enc.Encode(string(s[:n])) // cannot fail for a string
+		dst, s = append(dst, buf.Bytes()[len(`"`):buf.Len()-len("\"\n")]...), s[n:]
+	}
+	return append(dst, '"')
 }

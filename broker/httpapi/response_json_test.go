@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -38,5 +39,15 @@ func TestResponseMatchesEncodingJSON(t *testing.T) {
 	d := dataSchema{[]string{"a", `b"`}, []string{"INT", "STRING"}}
 	if want, err := json.Marshal(d); err != nil || string(d.appendTo(nil)) != string(want) {
 		t.Errorf("%s, want %s (%v)", d.appendTo(nil), want, err)
+	}
+}
+
+func TestLongStringIsEscapedInParts(t *testing.T) {
+	for shift := range 12 {
+		s := strings.Repeat("a", shift) + strings.Repeat("\x01é\U0001F600\"\xff\x80\n", 5000)
+		want, _ := json.Marshal(s)
+		if got := appendString([]byte("["), s); string(got) != "["+string(want) {
+			t.Errorf("shift %d: got %d bytes, want %d", shift, len(got)-1, len(want))
+		}
 	}
 }

@@ -429,3 +429,19 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 		t.Def, t.Err = clusterstate.DecodeTable(p)
 	}
 }
+
+// ReplacedBytes estimates the memory of the definitions in s that the later state now no longer has.
+func (s *State) ReplacedBytes(now *State) (n int64) {
+	const decodedFactor = 4 // how much larger a message is in memory than on the wire
+	for id, t := range s.Tables {
+		if current := now.Tables[id]; current == nil || current.Def != t.Def {
+			n += t.Def.Bytes() + decodedFactor*int64(proto.Size(t.msg))
+		}
+	}
+	for id, o := range s.Objects {
+		if now.Objects[id] != o {
+			n += int64(proto.Size(o))
+		}
+	}
+	return n
+}

@@ -26,7 +26,8 @@ type sessionMemory struct {
 	frontEnd            int64 // see Retain
 
 	// tables counts the named statements that keep each definition alive. statements includes each definition once.
-	tables map[*schema.Table]int
+	tables   map[*schema.Table]int
+	snapshot snapshotCharge
 
 	pipeline    *stmt.Pipeline // the front end's, or nil
 	pinned      *stmt.Prepared // see Pin
@@ -98,6 +99,7 @@ func (s *Session) resize(size *int64, n int64) error {
 // settle adjusts the reservation after the session has changed. Some growth is known only afterward,
 // such as that of a prepared statement that was planned again. If it does not fit, the session ends.
 func (s *Session) settle() {
+	s.watchSnapshot(s.txn.Snapshot.Pinned())
 	if err := s.reserve(0); err != nil {
 		s.abort(err)
 	}

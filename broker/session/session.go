@@ -113,6 +113,7 @@ func (s *Session) Close() {
 	s.eng.notifier.listen(s, listenChange{})
 	s.dropAllPrepared() // a stored result can keep the session reachable
 	s.inbox.close()
+	s.watchSnapshot(nil)
 	s.memory.reservation.Account.Close()
 	s.memory = sessionMemory{}
 	s.eng.unregister(s)

@@ -157,6 +157,7 @@ func (s *Session) dropStalePlans() {
 	for name, p := range s.stored {
 		if name != "" && p.Kind != stmt.KindDDL && (p.Query != nil || p.Statement != nil || p.Inner != nil) {
 			s.stored[name] = p.WithoutPlan()
+			s.recharge(s.stored[name])
 			p.Charged, p.ChargedTables = 0, nil // a portal may still use p
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -91,8 +92,12 @@ const maxTexts = 256
 // larger than its text.
 const maxParsedText = 4 << 10
 
-// lruCache is a least-recently-used cache that limits the number and the size of its entries. It is safe for
-// concurrent use.
+// maxIdle is how long an entry of an lruCache may go unused. Texts and responses can hold values that have
+// since been erased.
+const maxIdle = 24 * time.Hour
+
+// lruCache is a least-recently-used cache that limits the number, the size and the idle time of its
+// entries. It is safe for concurrent use.
 type lruCache[K comparable, V any] struct {
 	mu              sync.Mutex
 	epoch           uint64
@@ -106,6 +111,7 @@ type lruEntry[K comparable, V any] struct {
 	key   K
 	value V
 	bytes int64
+	used  time.Time
 }
 
 func newLRU[K comparable, V any](limit int, maxBytes int64) *lruCache[K, V] {
@@ -121,7 +127,9 @@ func (c *lruCache[K, V]) get(k K) (v V) {
 		return v
 	}
 	c.order.MoveToFront(el)
-	return el.Value.(*lruEntry[K, V]).value
+	e := el.Value.(*lruEntry[K, V])
+	e.used = time.Now()
+	return e.value
 }
 
 // put replaces the entry of a key. It does not cache a value that would displace many others.
@@ -134,8 +142,8 @@ func (c *lruCache[K, V]) put(k K, v V, bytes int64) {
 	if bytes > c.maxBytes/4 {
 		return
 	}
-	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v, bytes})
-	for c.bytes += bytes; c.order.Len() > c.limit || c.bytes > c.maxBytes; {
+	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v, bytes, time.Now()})
+	for c.bytes += bytes; c.order.Len() > c.limit || c.bytes > c.maxBytes || c.hasIdle(); {
 		c.remove(c.order.Back())
 	}
 }
@@ -150,6 +158,11 @@ func (c *lruCache[K, V]) startEpoch(epoch uint64) {
 		c.order.Init()
 		clear(c.byKey)
 	}
+}
+
+func (c *lruCache[K, V]) hasIdle() bool {
+	oldest := c.order.Back()
+	return oldest != nil && time.Since(oldest.Value.(*lruEntry[K, V]).used) > maxIdle
 }
 
 func (c *lruCache[K, V]) remove(el *list.Element) {

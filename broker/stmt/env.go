@@ -64,7 +64,7 @@ type Env struct {
 	Planning *fn.Context
 	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
 	PlannedBytes int64
-	// KeptTables collects the calls of KeepTables while Planning is set.
+	// KeptTables collects the definitions that are passed to KeepTables. It is nil unless Planning is set.
 	KeptTables map[*schema.Table]bool
 	// LookupBytes is the size of the plans that PrepareLookup has cached since it last emptied its cache.
 	LookupBytes int64

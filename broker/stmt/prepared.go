@@ -102,10 +102,15 @@ func (p *Prepared) Bytes() int64 {
 
 // KeptTables returns Tables, together with those of an inner statement that has been planned again on its own.
 func (p *Prepared) KeptTables() []*schema.Table {
-	if p.Inner == nil || slices.Equal(p.Tables, p.Inner.Tables) {
-		return p.Tables
+	tables := slices.Clip(p.Tables)
+	if p.Inner != nil {
+		for _, t := range p.Inner.Tables {
+			if !slices.Contains(p.Tables, t) {
+				tables = append(tables, t)
+			}
+		}
 	}
-	return slices.Concat(p.Tables, p.Inner.Tables)
+	return tables
 }
 
 // TableBytes estimates the memory of KeptTables.

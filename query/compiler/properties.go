@@ -40,8 +40,10 @@ func (q *Query) ReadsTables() (reads bool) {
 // tablesOf returns the distinct definitions of the tables that a plan reads.
 func tablesOf(root plan.Node) (out []*schema.Table) {
 	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, _ bool) {
-		if !slices.Contains(out, l.Table) {
-			out = append(out, l.Table)
+		for _, t := range []*schema.Table{l.Table, l.Offline} {
+			if t != nil && !slices.Contains(out, t) {
+				out = append(out, t)
+			}
 		}
 	})
 	return out

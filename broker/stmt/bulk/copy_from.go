@@ -325,7 +325,7 @@ func (c *CopyIn) flush() error {
 
 // locateError finds the line that caused a batch to fail, by converting its rows one at a time.
 func (c *CopyIn) locateError(src *column.Batch, err error) error {
-	for i := range src.N {
+	for i := 0; i < src.N && c.Canceled() == nil; i++ {
 		one := &column.Batch{N: 1, Cols: make([]*column.Vector, len(src.Cols))}
 		for k, v := range src.Cols {
 			one.Cols[k] = v.Gather([]int{i})

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/interruptible"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -103,7 +104,7 @@ func (c *CopyIn) applyPartitions(inFile, defaulted func(i int) bool) {
 // applyLinePartitions calls applyPartitions for a text or CSV file whose first line is in c.parts.
 // The file has the partition columns if the line has a field for every column of the COPY, or if the
 // line is a header that names them.
-func (c *CopyIn) applyLinePartitions() {
+func (c *CopyIn) applyLinePartitions() error {
 	first := c.parts
 	c.applyPartitions(func(i int) bool {
 		if complete := len(first) == len(c.cols); complete || !c.opt.Header {
@@ -115,8 +116,9 @@ func (c *CopyIn) applyLinePartitions() {
 			return name == want || strings.ToLower(name) == want
 		})
 	}, func(int) bool { return false })
-	c.begin()
+	err := c.begin()
 	c.parts = first
+	return err
 }
 
 // readBufferBytes is the read buffer size in bytes.
@@ -134,7 +136,7 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 	defer in.Close()
 	var src io.Reader = in
 	if strings.HasSuffix(object.Key, ".gz") {
-		if src, err = gzip.NewReader(in); err != nil {
+		if src, err = gzip.NewReader(interruptible.NewReader(in, c.Canceled)); err != nil {
 			return err
 		}
 	}

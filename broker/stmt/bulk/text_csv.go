@@ -94,7 +94,9 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 	if !c.begun {
 		c.begun = true
 		if len(c.partitions) > 0 {
-			c.applyLinePartitions()
+			if err := c.applyLinePartitions(); err != nil {
+				return err
+			}
 		}
 		if c.opt.Header {
 			return c.checkHeader()

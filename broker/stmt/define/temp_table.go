@@ -163,7 +163,8 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		return err
 	}
 	if len(x.Blocks) > 0 && len(t.Fills) > 0 { // reshape does not evaluate expressions
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add a column with a non-constant default to a temporary table that contains rows")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add a column with a non-constant default to a temporary table that contains rows").
+			WithDetail("Constant defaults of more than 1 MiB in total are not supported either.")
 	}
 	object.ReportNotices(ex, t)
 	unverified, fields, before := t.Unverified(), t.Schema.Fields, *x

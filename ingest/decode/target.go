@@ -88,10 +88,9 @@ type replacement struct {
 	// convert, if set, produces the replacement when a record needs it, and counts its expansion in g. Padding and
 	// exponents can turn a short default into megabytes, which a decoder must not hold for each of its columns.
 	convert func(g *growth) replacement
+	// keptBytes is the size up to which the result of convert is kept for later records.
+	keptBytes int
 }
-
-// maxKeptDefault is the size in bytes up to which a default is converted only once.
-const maxKeptDefault = 2 << 10
 
 // resolve calls r.convert, and keeps a small result in r. g may be nil.
 func (r *replacement) resolve(g *growth) *replacement {
@@ -106,7 +105,7 @@ func (r *replacement) resolve(g *growth) *replacement {
 	if g != nil { // the value counts when it is appended
 		g.record, g.batch = before.record, before.batch
 	}
-	if VectorBytes(out.value) <= maxKeptDefault {
+	if VectorBytes(out.value) <= r.keptBytes {
 		*r = out
 	}
 	return &out
@@ -151,6 +150,7 @@ func (t *target) setReplacements(f *schema.Field, opt Options) error {
 		t.omitted = t.null
 	case constant:
 		field, input := *f, Options{PostgresInput: true, VerbatimJSON: opt.VerbatimJSON}
+		t.omitted.keptBytes = 2<<10 + 4*len(text) // any default that does not expand, such as an array of digits
 		t.omitted.convert = func(g *growth) replacement { return parseDefault(&field, text, input, g) }
 	default:
 		t.omitted.reason = "missing value (only INSERT, COPY and HTTP ingestion can evaluate the column's DEFAULT)"
@@ -170,7 +170,9 @@ func parseDefault(f *schema.Field, text string, opt Options, g *growth) replacem
 		return replacement{reason: err.Error()}
 	}
 	fill.e.growth = cmp.Or(g, fill.e.growth)
-	if reason := fill.Cell([]byte(text)); reason != "" {
+	if reason := fill.Cell([]byte(text)); reason == reasonGrowth {
+		return replacement{reason: reason}
+	} else if reason != "" {
 		return replacement{reason: "invalid default: " + reason}
 	}
 	return replacement{value: fill.Finish()}

@@ -297,7 +297,7 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 		return tab, name, err
 	}
 	if _, err := mgr.stageFile(ctx, tab, l, name, f); err != nil {
-		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if the abort fails, the load expires later
+		mgr.Abort(proposer.ForCleanup(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if the abort fails, the load expires later
 		return nil, "", err
 	}
 	if l, err = mgr.refresh(l); err == nil {

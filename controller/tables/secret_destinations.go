@@ -29,7 +29,7 @@ func checkSameDestinations(stored *pb.Table, next *schema.StreamConfig) error {
 	}
 	for i, destination := range destinationsOf(next) {
 		allowed := known
-		if i < len(known) { // a secret is restored by its position in the config
+		if i < len(known) { // swapping two streams must not swap their secrets
 			allowed = known[i : i+1]
 		}
 		if !slices.ContainsFunc(allowed, func(old map[string]string) bool { return maps.Equal(old, destination) }) {

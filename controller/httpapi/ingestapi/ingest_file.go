@@ -129,7 +129,7 @@ func (h *Handlers) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, 
 		// The table definition is out of date. Segments built from it could lack a column that
 		// ALTER TABLE has just added and backfilled.
 		const reason = "the table was changed while the file was being received"
-		h.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // if the abort fails, the load expires later
+		h.Loads.Abort(proposer.ForCleanup(ctx), &pb.AbortLoad{Load: l.Id, Reason: reason}) // if the abort fails, the load expires later
 		return nil, apierr.Conflict("%s: send the file again", reason)
 	}
 	l, names, unused, err := h.Loads.BuildAndCommit(ctx, tab, l, load)

@@ -83,6 +83,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		}
 	}
 	// The number of rows that a predicate matches, and whether it fails, reveal the table's values.
+	// A purge of dropped columns alone has no predicate.
 	if err := h.Authz.RequireAllRows(r.Context(), h.Cluster.State().TablesNamed(tab.Name)); err != nil && (!keepsRows || req.DryRun) {
 		return nil, err
 	}

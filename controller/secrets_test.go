@@ -140,3 +140,25 @@ func checkWatch(t *testing.T, n *testNode, tab *pb.Table) {
 		t.Error("the state lost the secrets")
 	}
 }
+
+func TestSwappedStreamsDoNotSwapSecrets(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, func(*Config) {})
+		stream := func(name, password string) string {
+			return `{"streamType":"kafka","stream.kafka.topic.name":"` + name + `","stream.kafka.broker.list":"` + name + `:9092",
+			"security.protocol":"SASL_SSL","sasl.mechanism":"PLAIN","sasl.username":"u","sasl.password":"` + password + `"}`
+		}
+		f := func(path, first, second string, want int) {
+			t.Helper()
+			config := `{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
+			"ingestionConfig":{"streamIngestionConfig":{"streamConfigMaps":[` + first + "," + second + `]}}}`
+			if status, body := n.call(t, "POST", path, config); status != want {
+				t.Fatalf("%s: %d %s", path, status, body)
+			}
+		}
+		n.call(t, "POST", "/schemas", testSchema)
+		f("/tables", stream("a", "first secret"), stream("b", "second secret"), 200)
+		f("/tables/validate", stream("a", "********"), stream("b", "********"), 200)
+		f("/tables/validate", stream("b", "********"), stream("a", "********"), 400)
+	})
+}

@@ -14,6 +14,8 @@ func TestRoleAttributes(t *testing.T) {
 		alter role r login superuser
 		select rolcanlogin, rolsuper from pg_roles where rolname = 'r' => t|t
 		create role pg_r => 42939
+		create role token => 42939
+		create role emergency => 42939
 		alter role missing login => 42704
 		drop role missing => 42704
 		drop role if exists missing

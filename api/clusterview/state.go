@@ -430,18 +430,43 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 	}
 }
 
-// ReplacedBytes estimates the memory of the definitions in s that the later state now no longer has.
-func (s *State) ReplacedBytes(now *State) (n int64) {
-	const decodedFactor = 4 // how much larger a message is in memory than on the wire
-	for id, t := range s.Tables {
-		if current := now.Tables[id]; current == nil || current.Def != t.Def {
-			n += t.Def.Bytes() + decodedFactor*int64(proto.Size(t.msg))
-		}
+// ReplacedTableBytes estimates the memory of def, or returns 0 if s or counted has it. It adds def to counted, so
+// that a caller who sums over several holders counts each definition once.
+func (s *State) ReplacedTableBytes(def *schema.Table, counted map[any]bool) int64 {
+	def = def.Visible()
+	if def == nil || counted[def] {
+		return 0
 	}
-	for id, o := range s.Objects {
-		if now.Objects[id] != o {
-			n += int64(proto.Size(o))
+	if current := s.Tables[def.ID]; current != nil && current.Def.Visible() == def {
+		return 0
+	}
+	counted[def] = true
+	return def.Bytes()
+}
+
+// ReplacedBytes is like ReplacedTableBytes for all tables and objects of the earlier state old.
+func (s *State) ReplacedBytes(old *State, counted map[any]bool) (n int64) {
+	if old.TablesVersion == s.TablesVersion || counted[old.TablesVersion] {
+		return 0
+	}
+	counted[old.TablesVersion] = true
+	messageBytes := func(m, current proto.Message) int64 {
+		if m == current || counted[m] {
+			return 0
 		}
+		counted[m] = true
+		return int64(proto.Size(m))
+	}
+	const decodedFactor = 4 // how much larger a table's message is in memory than on the wire
+	for id, t := range old.Tables {
+		var current *pb.Table
+		if now := s.Tables[id]; now != nil {
+			current = now.msg
+		}
+		n += s.ReplacedTableBytes(t.Def, counted) + decodedFactor*messageBytes(t.msg, current)
+	}
+	for id, o := range old.Objects {
+		n += messageBytes(o, s.Objects[id])
 	}
 	return n
 }

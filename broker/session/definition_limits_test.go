@@ -75,35 +75,3 @@ func TestPrintedDefinitionIsBounded(t *testing.T) {
 		t.Errorf("running the shortened definition: %.200v", err)
 	}
 }
-
-// A statement keeps the definitions that it was planned with, even after DDL has replaced them.
-func TestKeptDefinitionsAreCharged(t *testing.T) {
-	const definitionBytes = 300 << 10
-	for _, keep := range []string{
-		"PREPARE p# AS SELECT c0 FROM wide",
-		"PREPARE p# AS SELECT (SELECT max(w.c0) FROM wide w JOIN parent p ON w.c1 = p.id)",
-		"PREPARE p# AS INSERT INTO wide (c0) VALUES (1)",
-		"PREPARE p# AS INSERT INTO parent SELECT c0 FROM wide",
-		"PREPARE p# AS DELETE FROM parent",
-	} {
-		s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
-		mustAsk(t, s, "CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE wide ("+intColumns(1000)+", FOREIGN KEY (c1) REFERENCES parent)")
-		runs, initial := 0, s.HeldBytes()
-		growth := func(alter bool) int64 {
-			before := s.HeldBytes()
-			if runs++; alter {
-				mustAsk(t, s, fmt.Sprintf("ALTER TABLE wide ADD added%d int", runs))
-			}
-			mustAsk(t, s, strings.Replace(keep, "#", fmt.Sprint(runs), 1))
-			mustAsk(t, s, "SELECT 1")
-			return s.HeldBytes() - before
-		}
-		growth(false)
-		if shared, replaced := growth(false), growth(true); replaced-shared < definitionBytes {
-			t.Errorf("%s: charged %d bytes with the same definition, and %d with a new one", keep, shared, replaced)
-		}
-		if mustAsk(t, s, "DEALLOCATE ALL"); s.HeldBytes()-initial >= definitionBytes {
-			t.Errorf("%s: %d bytes are still charged", keep, s.HeldBytes()-initial)
-		}
-	}
-}

@@ -117,19 +117,20 @@ type Config struct {
 // Engine opens sessions and keeps what they share: the plan cache and the list
 // of running queries. It is safe for concurrent use.
 type Engine struct {
-	cfg       Config
-	now       func() time.Time
-	plans     *planCache
-	services  *stmt.Services
-	texts     *textCache
-	responses *responseCache
-	latest    recentTexts
-	metrics   *metrics
-	log       *queryLog
-	nextID    atomic.Uint64
-	sequences sequenceCache
-	notifier  notifier
-	parsers   resource.KeyedSlots
+	cfg         Config
+	now         func() time.Time
+	plans       *planCache
+	services    *stmt.Services
+	texts       *textCache
+	responses   *responseCache
+	latest      recentTexts
+	metrics     *metrics
+	log         *queryLog
+	nextID      atomic.Uint64
+	sequences   sequenceCache
+	notifier    notifier
+	parsers     resource.KeyedSlots
+	definitions *definitionLedger
 
 	mu       sync.Mutex // guards the fields below
 	lastPID  int32
@@ -157,6 +158,7 @@ func New(cfg Config) *Engine {
 		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts), caches/8), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
 		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8), log: newQueryLog(),
+		definitions: &definitionLedger{pool: cfg.Memory, state: cfg.ClusterState, holders: map[*definitionHolder]struct{}{}},
 	}
 	e.services = &stmt.Services{
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,

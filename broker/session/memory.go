@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
@@ -25,10 +24,6 @@ type sessionMemory struct {
 	statements          int64 // named prepared statements
 	frontEnd            int64 // see Retain
 
-	// tables counts the named statements that keep each definition alive. statements includes each definition once.
-	tables   map[*schema.Table]int
-	snapshot snapshotCharge
-
 	pipeline    *stmt.Pipeline // the front end's, or nil
 	pinned      *stmt.Prepared // see Pin
 	tempVersion int            // see dropStalePlans
@@ -50,7 +45,7 @@ const (
 func (s *Session) openMemory() {
 	pool := s.eng.cfg.Memory
 	s.memory.reservation.Account = pool.OpenFor(s.opt.User, nil, pool.Size()/2, s.abort)
-	s.memory.tables = map[*schema.Table]int{}
+	s.definitions = &definitionHolder{session: s, statements: map[*stmt.Prepared][]*schema.Table{}}
 	s.inbox.memory = s.memory.reservation.Account
 }
 
@@ -60,9 +55,9 @@ func (s *Session) reserve(n int64) error {
 	m := &s.memory
 	request := m.message + m.tree + m.plan
 	if unnamed := s.stored[""]; unnamed != nil {
-		request += unnamed.Bytes() + unnamed.TableBytes()
+		request += unnamed.Bytes()
 	}
-	if p := m.pinned; p != nil && p.Charged == 0 && p != s.stored[""] {
+	if p := m.pinned; p != nil && !s.definitions.hasStatement(p) {
 		request += p.Bytes() + p.TableBytes()
 	}
 	if m.pipeline != nil {
@@ -99,36 +94,33 @@ func (s *Session) resize(size *int64, n int64) error {
 // settle adjusts the reservation after the session has changed. Some growth is known only afterward,
 // such as that of a prepared statement that was planned again. If it does not fit, the session ends.
 func (s *Session) settle() {
-	s.watchSnapshot(s.txn.Snapshot.Pinned())
+	s.definitions.keepSnapshot(s.txn.Snapshot.Pinned())
 	if err := s.reserve(0); err != nil {
 		s.abort(err)
 	}
 }
 
-// recharge records the current size of a named prepared statement, and ignores other statements.
+// recharge records what a stored statement holds now, and ignores other statements.
 func (s *Session) recharge(p *stmt.Prepared) {
-	if p.Charged > 0 {
-		s.memory.charge(p, p.Bytes(), p.KeptTables())
+	if s.definitions.hasStatement(p) {
+		s.charge(p, p.Charged > 0)
 	}
 }
 
-// charge replaces the charge for the named statement p with one for bytes and for the definitions of tables.
-func (m *sessionMemory) charge(p *stmt.Prepared, bytes int64, tables []*schema.Table) {
-	m.statements += bytes - p.Charged
-	if !slices.Equal(tables, p.ChargedTables) {
-		for _, t := range tables {
-			if m.tables[t]++; m.tables[t] == 1 {
-				m.statements += t.Bytes()
-			}
-		}
-		for _, t := range p.ChargedTables {
-			if m.tables[t]--; m.tables[t] == 0 {
-				m.statements -= t.Bytes()
-				delete(m.tables, t)
-			}
-		}
+// charge records what the stored statement p holds. Session.reserve counts the unnamed statement with the request.
+func (s *Session) charge(p *stmt.Prepared, named bool) {
+	s.definitions.keepStatement(p)
+	if named {
+		s.memory.statements += p.Bytes() - p.Charged
+		p.Charged = p.Bytes()
 	}
-	p.Charged, p.ChargedTables = bytes, tables
+}
+
+// uncharge undoes charge. A portal that still uses p pays for it separately.
+func (s *Session) uncharge(p *stmt.Prepared) {
+	s.definitions.dropStatement(p)
+	s.memory.statements -= p.Charged
+	p.Charged = 0
 }
 
 // ReserveMessage charges the session for the client's message that the front end is about to read,
@@ -156,9 +148,9 @@ func (s *Session) dropStalePlans() {
 	s.memory.tempVersion = s.txn.TempVersion()
 	for name, p := range s.stored {
 		if name != "" && p.Kind != stmt.KindDDL && (p.Query != nil || p.Statement != nil || p.Inner != nil) {
+			s.uncharge(p)
 			s.stored[name] = p.WithoutPlan()
-			s.recharge(s.stored[name])
-			p.Charged, p.ChargedTables = 0, nil // a portal may still use p
+			s.charge(s.stored[name], true)
 		}
 	}
 }

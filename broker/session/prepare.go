@@ -299,9 +299,7 @@ func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement,
 func (s *Session) store(name string, p *stmt.Prepared) error {
 	p.StoredAt = s.eng.now()
 	p.TreeBytes += entryBytes + int64(len(name))
-	if name != "" {
-		s.memory.charge(p, p.Bytes(), p.KeptTables())
-	}
+	s.charge(p, name != "")
 	s.stored[name] = p
 	err := s.reserve(0)
 	if err != nil {
@@ -322,7 +320,7 @@ func (s *Session) StoreEmpty(name string) error {
 // unnamed statement.
 func (s *Session) checkCanStore(name string) error {
 	if name == "" {
-		delete(s.stored, "")
+		s.DropPrepared("")
 		return nil
 	}
 	if s.stored[name] != nil {
@@ -360,7 +358,7 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 // DropPrepared drops a prepared statement, if it exists.
 func (s *Session) DropPrepared(name string) {
 	if p := s.stored[name]; p != nil {
-		s.memory.charge(p, 0, nil)
+		s.uncharge(p)
 		delete(s.stored, name)
 	}
 }

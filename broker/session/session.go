@@ -69,15 +69,16 @@ type Session struct {
 	sequences *sessionSequences
 	audit     *auditLogger
 
-	block    blockState
-	stored   map[string]*stmt.Prepared
-	cursors  *cursor.Set
-	inbox    inbox
-	channels map[string]struct{} // the channels that the session listens to
-	memory   sessionMemory
-	throttle resource.Throttle
-	changed  map[string]bool // reported settings that changed since the last ParamChanges
-	running  atomic.Pointer[stmt.Running]
+	block       blockState
+	stored      map[string]*stmt.Prepared
+	cursors     *cursor.Set
+	inbox       inbox
+	channels    map[string]struct{} // the channels that the session listens to
+	memory      sessionMemory
+	definitions *definitionHolder
+	throttle    resource.Throttle
+	changed     map[string]bool // reported settings that changed since the last ParamChanges
+	running     atomic.Pointer[stmt.Running]
 	// cancelUnlisted cancels the parsing or planning of a statement, or a fetch of spooled rows, which may
 	// not be listed as running. It is nil at other times.
 	cancelUnlisted atomic.Pointer[context.CancelCauseFunc]
@@ -113,7 +114,7 @@ func (s *Session) Close() {
 	s.eng.notifier.listen(s, listenChange{})
 	s.dropAllPrepared() // a stored result can keep the session reachable
 	s.inbox.close()
-	s.watchSnapshot(nil)
+	s.definitions.close()
 	s.memory.reservation.Account.Close()
 	s.memory = sessionMemory{}
 	s.eng.unregister(s)

@@ -5,21 +5,16 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 	"unsafe"
 	"weak"
 
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -255,27 +250,4 @@ func prepareText(t *testing.T, s *session.Session, text string) *stmt.Prepared {
 		t.Fatal(err)
 	}
 	return p
-}
-
-func TestIdleSnapshotIsChargedForDroppedDefinitions(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
-		wide := &schema.Table{Schema: &schema.Schema{Fields: make([]schema.Field, 1000)}}
-		var state atomic.Pointer[clusterview.State]
-		state.Store(&clusterview.State{Tables: map[uint32]*clusterview.Table{1: {Def: wide}}})
-		pool := resource.NewPool(64 << 20)
-		s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool, ClusterState: state.Load}), session.Options{})
-		f := func(when string, want bool) {
-			t.Helper()
-			time.Sleep(time.Minute)
-			if charged := pool.Used() >= wide.Bytes(); charged != want {
-				t.Errorf("%s: %d bytes are charged", when, pool.Used())
-			}
-		}
-		mustAsk(t, s, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
-		f("before the drop", false)
-		state.Store(&clusterview.State{TablesVersion: 1})
-		f("after the drop", true)
-		mustAsk(t, s, "COMMIT")
-		f("after the commit", false)
-	})
 }

@@ -80,7 +80,7 @@ func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Opt
 	return q, nil
 }
 
-// RecordPlan records that the statement that is being prepared keeps q.
+// RecordPlan adds the memory and the table definitions of q to those of the statement that is being prepared.
 func (env *Env) RecordPlan(q *compiler.Query) {
 	env.PlannedBytes += q.Bytes
 	env.KeepTables(q.Tables...)

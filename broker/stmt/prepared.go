@@ -76,8 +76,8 @@ type Prepared struct {
 	// statement holds.
 	TreeBytes, PlanBytes, Charged int64
 	// Tables lists the definitions that the statement keeps alive, even after DDL has replaced them. Bytes omits them,
-	// because statements share them. ChargedTables are those for which a named statement is charged.
-	Tables, ChargedTables []*schema.Table
+	// because statements share them.
+	Tables []*schema.Table
 	// ColumnBytes is the memory of Columns if they are a copy (see CopyColumns), and otherwise 0.
 	ColumnBytes int64
 
@@ -268,8 +268,7 @@ func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 	if !SameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	next.StoredAt, next.FromSQL, next.TreeBytes = p.StoredAt, p.FromSQL, p.TreeBytes
-	next.Charged, next.ChargedTables = p.Charged, p.ChargedTables
+	next.StoredAt, next.FromSQL, next.TreeBytes, next.Charged = p.StoredAt, p.FromSQL, p.TreeBytes, p.Charged
 	*p = *next
 	return nil
 }

@@ -126,9 +126,13 @@ func (c *lruCache[K, V]) get(k K) (v V) {
 	if el == nil {
 		return v
 	}
+	e, now := el.Value.(*lruEntry[K, V]), time.Now()
+	if now.Sub(e.used) > maxIdle {
+		c.remove(el)
+		return v
+	}
 	c.order.MoveToFront(el)
-	e := el.Value.(*lruEntry[K, V])
-	e.used = time.Now()
+	e.used = now
 	return e.value
 }
 

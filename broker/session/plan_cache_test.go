@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -50,6 +51,20 @@ func TestCacheLimitsBytes(t *testing.T) {
 	if c.get(4) || !c.get(5) || c.get(10) || c.bytes != 100 {
 		t.Errorf("the cache holds %d entries with %d bytes", c.order.Len(), c.bytes)
 	}
+}
+
+func TestCacheDoesNotReturnIdleEntries(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		c := newLRU[int, bool](10, 100)
+		c.put(1, true, 1)
+		c.put(2, true, 1)
+		time.Sleep(maxIdle - time.Minute)
+		c.get(2)
+		time.Sleep(2 * time.Minute)
+		if c.get(1) || !c.get(2) {
+			t.Error("only the entry that was used within maxIdle should remain")
+		}
+	})
 }
 
 // TestTextsAreParsedOnce checks the cache of parsed statements, including a change of dialect and

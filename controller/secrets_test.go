@@ -141,7 +141,7 @@ func checkWatch(t *testing.T, n *testNode, tab *pb.Table) {
 	}
 }
 
-func TestSwappedStreamsDoNotSwapSecrets(t *testing.T) {
+func TestSecretsStayWithTheirStream(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := startSingleNode(t, func(*Config) {})
 		stream := func(name, password string) string {
@@ -160,5 +160,15 @@ func TestSwappedStreamsDoNotSwapSecrets(t *testing.T) {
 		f("/tables", stream("a", "first secret"), stream("b", "second secret"), 200)
 		f("/tables/validate", stream("a", "********"), stream("b", "********"), 200)
 		f("/tables/validate", stream("b", "********"), stream("a", "********"), 400)
+		f("/tables/validate", stream("a", "********"), stream("c", "********"), 400)
+		f("/tables/validate", stream("a", "********"), stream("c", "third secret"), 200)
+
+		// A placeholder for a stream that has no stored password must not get that of the other stream.
+		if status, body := n.call(t, "DELETE", "/tables/events", ""); status != 200 {
+			t.Fatalf("%d %s", status, body)
+		}
+		n.call(t, "POST", "/schemas", testSchema)
+		f("/tables", stream("a", "first secret"), stream("b", "${env:ALLUVIUM_TEST_PASSWORD}"), 200)
+		f("/tables/validate", stream("a", "********"), stream("b", "********"), 400)
 	})
 }

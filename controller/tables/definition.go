@@ -213,7 +213,7 @@ func (mgr *Manager) parse(stored *pb.Table, configJSON []byte, source schemaSour
 		return nil, redacted(err, secrets)
 	}
 	if !bytes.Equal(full, configJSON) {
-		if err := checkSameDestinations(stored, d.Config.Stream); err != nil {
+		if err := checkSameDestinations(stored, configJSON, d.Config.Stream); err != nil {
 			return nil, err
 		}
 	}

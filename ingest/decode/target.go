@@ -92,7 +92,8 @@ type replacement struct {
 	keptBytes int
 }
 
-// resolve calls r.convert, and keeps a small result in r. g may be nil.
+// resolve produces the replacement for the current record. It fails, with a reason in the result, if the expansion
+// exceeds the limit in g, which may be nil. A small result replaces r, so that later records need no conversion.
 func (r *replacement) resolve(g *growth) *replacement {
 	var before growth
 	if g != nil {

@@ -97,7 +97,7 @@ func withoutGenerated(t *schema.Table) *schema.Table {
 }
 
 // commitOf returns the number of the commit to table with the given idempotency token, or 0 if there is
-// none. Any writer can use the token for another table, which must not make the files look loaded.
+// none. Tokens are not scoped to a table, so the query ignores a commit that used the token elsewhere.
 func commitOf(ctx context.Context, conn *pgconn.PgConn, table, token string) (int64, error) {
 	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1 AND $2 = ANY (tables)"
 	result := conn.ExecParams(ctx, query, [][]byte{[]byte(token), []byte(table)}, nil, nil, nil).Read()

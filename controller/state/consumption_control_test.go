@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -31,12 +29,22 @@ func commitLoad(id, segments uint64) *pb.Command {
 
 func TestCloneKeepsPauseThatGuardsKeys(t *testing.T) {
 	m := newMachine(t)
-	m.must(bareTable("t"))
-	manifest := proto.CloneOf(m.manifestOf(m.st.TableByName("t")))
-	manifest.Table.Pause = &pb.TablePause{Code: clusterstate.TableRepartitioned}
-	m.must(adoption("u", manifest))
-	if p := m.st.TableByName("u").Pause; !GuardsKeys(p) {
+	id := m.table()
+	cloneAs := func(name string) *pb.Table {
+		cmd := adoption(name, m.manifestOf(m.st.Table(id)))
+		cmd.GetBatch().Commands[0].GetCreateTable().Table.Type = "REALTIME"
+		m.must(cmd)
+		return m.st.TableByName(name)
+	}
+	pause := pauseTable(id, true)
+	pause.GetPauseTable().Code = clusterstate.TableDuplicateKeys
+	m.must(pause)
+	if p := cloneAs("paused").Pause; !GuardsKeys(p) {
 		t.Errorf("the clone's pause is %v", p)
+	}
+	m.must(pauseTable(id, false))
+	if tab := cloneAs("resumed"); tab.Pause != nil || !tab.DuplicateKeysAccepted {
+		t.Errorf("after the operator has accepted the duplicates, the clone is %v", tab)
 	}
 }
 

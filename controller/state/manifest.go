@@ -166,7 +166,10 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 		LastBucket:    tab.LastBucket,
 		Layouts:       tab.Layouts,
 	}}
-	m.Table.FormerSortColumns = tab.FormerSortColumns
+	m.Table.FormerSortColumns, m.Table.DuplicateKeysAccepted = tab.FormerSortColumns, tab.DuplicateKeysAccepted
+	if GuardsKeys(tab.Pause) {
+		m.Table.Pause = tab.Pause
+	}
 	if tab.Temporal {
 		m.Table.Temporal, m.Table.Horizon = true, withoutHolds(seal.Horizon)
 		m.Table.Ancestors = append(slices.Clip(tab.Ancestors), &pb.Ancestor{TableId: tab.Id, Last: seal.Head})

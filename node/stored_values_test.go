@@ -69,7 +69,9 @@ func TestCopiesHideMaskedValues(t *testing.T) {
 		"CREATE MASK hidden ON secret (s) AS NULL")
 	f.request("admin", "POST /v1/backups/unmasked/restore", `{"name": "restored"}`, http.StatusOK)
 	f.request("admin", "POST /v1/tables/stored/clone", `{"name": "cloned"}`, http.StatusOK)
-	for _, table := range []string{"restored", "cloned"} {
+	run(t, f.admin, "DROP TABLE secret CASCADE")
+	f.request("admin", "POST /v1/backups/unmasked/restore", `{"name": "after_drop"}`, http.StatusOK)
+	for _, table := range []string{"restored", "cloned", "after_drop"} {
 		query := "SELECT count(s) FROM " + table
 		testutil.Eventually(t, func() error {
 			if got := answer(f.admin, query); got != "1" {

@@ -3325,6 +3325,7 @@ type Backup struct {
 	Rows           uint64                 `protobuf:"varint,8,opt,name=rows,proto3" json:"rows,omitempty"` // excluding deleted rows
 	Bytes          uint64                 `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Files          []uint64               `protobuf:"fixed64,10,rep,packed,name=files,proto3" json:"files,omitempty"`                                 // hashes of the files' object keys
+	HasPolicies    bool                   `protobuf:"varint,11,opt,name=has_policies,json=hasPolicies,proto3" json:"has_policies,omitempty"`          // the table had row-level security or masking policies when it was dropped
 	OfflineLineage string                 `protobuf:"bytes,200,opt,name=offline_lineage,json=offlineLineage,proto3" json:"offline_lineage,omitempty"` // for a hybrid table: Table.lineage of the OFFLINE table
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3428,6 +3429,13 @@ func (x *Backup) GetFiles() []uint64 {
 		return x.Files
 	}
 	return nil
+}
+
+func (x *Backup) GetHasPolicies() bool {
+	if x != nil {
+		return x.HasPolicies
+	}
+	return false
 }
 
 func (x *Backup) GetOfflineLineage() string {
@@ -19956,7 +19964,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04gaps\x18\x04 \x03(\v2\x18.alluvium.cluster.v1.GapR\x04gaps\x12!\n" +
 	"\floaded_files\x18\x05 \x03(\x06R\vloadedFiles\x12!\n" +
 	"\fhas_policies\x18\x06 \x01(\bR\vhasPolicies\x128\n" +
-	"\aoffline\x18\xc8\x01 \x01(\v2\x1d.alluvium.cluster.v1.ManifestR\aoffline\"\x8f\x02\n" +
+	"\aoffline\x18\xc8\x01 \x01(\v2\x1d.alluvium.cluster.v1.ManifestR\aoffline\"\xb2\x02\n" +
 	"\x06Backup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05table\x18\x02 \x01(\tR\x05table\x12\x18\n" +
@@ -19969,7 +19977,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04rows\x18\b \x01(\x04R\x04rows\x12\x14\n" +
 	"\x05bytes\x18\t \x01(\x04R\x05bytes\x12\x14\n" +
 	"\x05files\x18\n" +
-	" \x03(\x06R\x05files\x12(\n" +
+	" \x03(\x06R\x05files\x12!\n" +
+	"\fhas_policies\x18\v \x01(\bR\vhasPolicies\x12(\n" +
 	"\x0foffline_lineage\x18\xc8\x01 \x01(\tR\x0eofflineLineage\"\xfc\x02\n" +
 	"\fDroppedTable\x120\n" +
 	"\x05table\x18\x01 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x12 \n" +

@@ -173,7 +173,9 @@ func (bk *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest
 		return nil, fmt.Errorf("%w: %s has checksum %08x, expected %08x", ErrManifestLost, b.Uri, crc, b.Crc)
 	}
 	m := &pb.Manifest{}
-	return m, proto.Unmarshal(raw, m)
+	err = proto.Unmarshal(raw, m)
+	m.HasPolicies = m.HasPolicies || b.HasPolicies
+	return m, err
 }
 
 // DefinitionsOf returns the definition of a manifest's table, or of both tables if it is hybrid,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
@@ -98,6 +99,23 @@ func (t *tx) putBackup(c *pb.PutBackup) error {
 	}
 	t.backups.Set(b.Name, b)
 	return nil
+}
+
+// markBackupsWithPolicies records in the backups of tab, which is about to be dropped, whether it has policies. The table
+// may have got them after a backup, and a restore can no longer look them up.
+func (t *tx) markBackupsWithPolicies(tab *pb.Table) {
+	isSource := func(b *pb.Backup) bool { // as in SourceOf: the table has the backup's name, or began the lineage
+		return b.Lineage == clusterstate.Lineage(tab) && (tab.Lineage == "" || b.Table == tab.Name || b.Table == tab.Name+"_"+tab.Type)
+	}
+	backups := slices.DeleteFunc(slices.Collect(t.Backups()), func(b *pb.Backup) bool { return b.HasPolicies || !isSource(b) })
+	if committed := t.base.Table(tab.Id); len(backups) == 0 || committed == nil || !t.base.hasSecurityPolicies(committed) {
+		return
+	}
+	for _, b := range backups {
+		b = clone(b)
+		b.HasPolicies = true
+		t.backups.Set(b.Name, b)
+	}
 }
 
 // deleteBackup deletes a backup, and releases its manifest and unreferenced files.

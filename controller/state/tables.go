@@ -184,6 +184,7 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 		versions = slices.AppendSeq(versions, t.TableVersions(d.Table.Id))
 	}
 	for _, tab := range list {
+		t.markBackupsWithPolicies(tab)
 		t.dropTable(tab, kept != nil)
 	}
 	for _, d := range kept {

@@ -220,6 +220,10 @@ func (m *metadata) latest() (int64, error) {
 			return id, nil
 		case s != nil && s.Summary["operation"] == "replace" && s.Parent != nil:
 			id = *s.Parent
+		case s == nil:
+			return 0, sqlerr.New(sqlerr.ObjectNotInState,
+				"snapshot %d of the Iceberg table at %s was written by another program and has expired, so COPY cannot tell whether it changed rows", id, m.Location).
+				WithHint("Use a different location, and expire the snapshots of other programs only after the next COPY.")
 		default:
 			return 0, sqlerr.New(sqlerr.ObjectNotInState,
 				"the rows of the Iceberg table at %s were modified by another program (snapshot %d)", m.Location, *m.Current).

@@ -188,3 +188,6 @@ func (t *Table) probeLatestVersion(ctx context.Context, n int) (int, error) {
 		n++
 	}
 }
+
+// HasSnapshot reports whether the table has a current snapshot.
+func (t *Table) HasSnapshot() bool { return t.meta.Current != nil }

@@ -68,13 +68,17 @@ func (m typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err err
 	case *file.FixedLenByteArrayColumnChunkWriter:
 		values := make([]parquet.FixedLenByteArray, len(l.At))
 		for k, i := range l.At {
-			if m.digits == 0 {
+			switch {
+			case m.digits == 0:
 				values[k] = v.Bytes(i)
-				continue
+			case v.Kind() == schema.KindInt64: // the scale exceeds the precision
+				unscaled := column.Int128From(v.Int64s[i])
+				values[k], err = bytesOf(unscaled, m.length), firstOf(err, m.check(unscaled))
+			default:
+				var own error
+				values[k], own = m.decimal(v.Decimals[i])
+				err = firstOf(err, own)
 			}
-			var own error
-			values[k], own = m.decimal(v.Decimals[i])
-			err = firstOf(err, own)
 		}
 		if err == nil {
 			_, err = to.WriteBatch(values, l.Def, l.Rep)

@@ -32,6 +32,7 @@ type Writer struct {
 	prefix string            // name prefix for new files
 	open   map[string]*part  // Iceberg partitions being written, by their encoded partition values
 	size   int64             // approximate bytes of buffered rows and open files
+	parts  int64             // number of partitions that were begun
 	files  []*dataFile
 	ended  map[string]bool // content hashes of the finished files (see stemOf)
 }
@@ -81,7 +82,10 @@ func stemOf(path string) string {
 func (w *Writer) Partitions() []Partition { return w.layout.Partitions }
 
 // Size returns the writer's approximate memory use in bytes.
-func (w *Writer) Size() int64 { return w.size }
+func (w *Writer) Size() int64 {
+	const columnBytes = 512 // a column's empty vector in a partition, and its statistics in that partition's files
+	return w.size + w.parts*columnBytes*int64(len(w.shape.Columns))
+}
 
 // Add copies rows into the snapshot.
 func (w *Writer) Add(ctx context.Context, b *column.Batch) error {
@@ -144,6 +148,7 @@ func (w *Writer) append(ctx context.Context, key string, b *column.Batch, from, 
 			p.values = append(p.values, x.value(b.Cols[x.Column], from))
 		}
 		w.open[key] = p
+		w.parts++
 	}
 	p.rows.Extend(b.Slice(from, to))
 	p.held, w.size = p.held+size, w.size+size

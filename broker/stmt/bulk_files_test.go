@@ -55,6 +55,7 @@ func TestColumnarExports(t *testing.T) {
 	testengine.RunScriptWith(t, session.Config{Files: localBucket{dir: dir}}, `
 		copy (select id, id % 2 odd from events) to 's3://b/parquet/' (format parquet, partition_by (odd)) => COPY 3
 		copy (select id, product from events) to 's3://b/iceberg/' (format iceberg) => COPY 3
+		copy (select 0::numeric(5,20) a, 0.001::numeric(2,4) b, 0::numeric(2,12) c, 100::numeric(2,-2) d, 0::numeric(20,30) e) to 's3://b/scales/' (format iceberg) => COPY 1
 		copy (select 1 / (id - 3) x from events) to 's3://b/failed/' (format parquet) => 22012
 		copy events to 's3://b/failed/' (format parquet, partition_by (missing)) => 42703
 	`)
@@ -69,6 +70,47 @@ func TestColumnarExports(t *testing.T) {
 			t.Errorf("%s: got %v (%v), want %d files", pattern, got, err, want)
 		}
 	}
+}
+
+// lostReplies stores the objects whose keys end in suffix, but reports a failure.
+type lostReplies struct {
+	localBucket
+	suffix string
+}
+
+func (b lostReplies) Open(ctx context.Context, address string) (objstore.Store, string, error) {
+	store, prefix, err := b.localBucket.Open(ctx, address)
+	return lossyStore{store, b.suffix}, prefix, err
+}
+
+type lossyStore struct {
+	objstore.Store
+	suffix string
+}
+
+func (s lossyStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+	if err := s.Store.PutIfAbsent(ctx, key, r, size, opts...); err != nil || !strings.HasSuffix(key, s.suffix) {
+		return err
+	}
+	return errors.New("connection reset")
+}
+
+// A failed COPY leaves either nothing or a complete export.
+func TestCopyToFilesWithLostReply(t *testing.T) {
+	for suffix, want := range map[string]int{".csv": 0, "_SUCCESS": 2} {
+		dir := t.TempDir()
+		testengine.RunScriptWith(t, session.Config{Files: lostReplies{localBucket{dir: dir}, suffix}}, `copy events to 's3://b/out/' (format csv) => 58030`)
+		if got, err := filepath.Glob(filepath.Join(dir, "out/*")); err != nil || len(got) != want {
+			t.Errorf("after a lost reply for %s: got %v (%v), want %d files", suffix, got, err, want)
+		}
+	}
+}
+
+func TestOpenPartitionsAreCharged(t *testing.T) {
+	testengine.RunScriptWith(t, session.Config{Files: localBucket{dir: t.TempDir()}, Memory: resource.NewPool(32 << 20)}, `
+		copy (select n, n m from generate_series(1, 50000) n) to 's3://b/parquet/' (format parquet, partition_by (n)) => 53200
+		copy (select n, n m from generate_series(1, 50000) n) to 's3://b/iceberg/' (format iceberg, partition_by (n)) => 53200
+	`)
 }
 
 // costlyParquet needs 1 GiB from the scope in which a file is opened, as a conversion to jsonb could.

@@ -13,6 +13,11 @@ import (
 // The library would omit only the bound that is too long. Arrow's readers before version 18 take a missing maximum
 // for the empty string, and so skip row groups that match a filter.
 func WriteByteArrays(to *file.ByteArrayColumnChunkWriter, values []parquet.ByteArray, l Levels) error {
+	for i, v := range values {
+		if v == nil { // the library's statistics mistake a nil value for an absent one
+			values[i] = parquet.ByteArray{}
+		}
+	}
 	if stats, ok := to.PageStatistics().(*metadata.ByteArrayStatistics); ok {
 		limit, text := int(to.Properties().MaxStatsSize()), !to.Descr().LogicalType().IsNone()
 		for _, v := range values {

@@ -114,7 +114,7 @@ func decimals(l Levels, length int) []parquet.FixedLenByteArray {
 // because the column's statistics refer to them until the row group ends.
 func byteArrays(l Levels) []parquet.ByteArray {
 	out := make([]parquet.ByteArray, len(l.At))
-	buf := []byte{} // the library's statistics mistake a nil value for an absent one
+	var buf []byte
 	for k, i := range l.At {
 		start := len(buf)
 		if l.Values.Type.ID == schema.TypeBytea {

@@ -27,6 +27,8 @@ const (
 	// files together reach copyOpenBytes.
 	copyFileBytes = 64 << 20
 	copyOpenBytes = 256 << 20
+	// openFileBytes is the memory of an open file without rows. A Parquet file also has encoders for each column.
+	openFileBytes, parquetColumnBytes = 8 << 10, 16 << 10
 	// cleanupTimeout limits how long a failed COPY spends deleting the files that it has written.
 	cleanupTimeout = 30 * time.Second
 )
@@ -86,6 +88,10 @@ func (f *copyToFiles) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 		out.undo()
 		return err
 	}
+	// A failed request may still create the marker, so the files must not be deleted from here on.
+	if err := out.put(prefix+successMark, nil); err != nil {
+		return ex.ClientError(sqlerr.New(sqlerr.Code(err), "all data files were written, but the marker may be missing: %w", err))
+	}
 	ex.Tag = "COPY " + strconv.FormatInt(n, 10)
 	return nil
 }
@@ -111,7 +117,7 @@ type fileSetWriter struct {
 	store   objstore.Store
 	prefix  string
 	open    map[string]*outputFile // the file being written in each partition directory
-	size    int64                  // bytes of the rows in all open files
+	size    int64                  // total size of the open files
 	memory  resource.Reservation
 	written []string // keys of the uploaded objects
 	text    []byte   // scratch buffer; never nil, because hive.DirName takes nil for NULL
@@ -120,15 +126,14 @@ type fileSetWriter struct {
 // outputFile is a file that is being built in memory.
 type outputFile struct {
 	dir     string
-	size    int64 // bytes of its rows before encoding
+	size    int64 // bytes of its rows before encoding, and of its encoders
 	data    bytes.Buffer
 	line    []byte
 	lines   *CopyWriter             // encoder for the text and CSV formats
 	parquet *columnar.ParquetWriter // encoder for the Parquet format
 }
 
-// writeAll writes all rows of ex to files and then writes the _SUCCESS marker. It fails if the
-// destination is not empty.
+// writeAll writes all rows of ex to files. It fails if the destination is not empty.
 func (w *fileSetWriter) writeAll(ex *stmt.Execution) (n int64, err error) {
 	err = w.store.List(w.ctx, w.prefix, func(i objstore.Info) error {
 		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", w.address, i.Key).
@@ -161,7 +166,7 @@ func (w *fileSetWriter) writeAll(ex *stmt.Execution) (n int64, err error) {
 			return 0, ex.ClientError(err)
 		}
 	}
-	return n, ex.ClientError(w.put(w.prefix+successMark, nil))
+	return n, nil
 }
 
 func (w *fileSetWriter) add(b *column.Batch) error {
@@ -243,7 +248,7 @@ func (w *fileSetWriter) file(dir string) (*outputFile, error) {
 	if f := w.open[dir]; f != nil {
 		return f, nil
 	}
-	f := &outputFile{dir: dir}
+	f := &outputFile{dir: dir, size: openFileBytes}
 	var cols []plan.OutCol
 	for i, c := range w.query.Columns {
 		if !slices.Contains(w.by, i) {
@@ -259,6 +264,7 @@ func (w *fileSetWriter) file(dir string) (*outputFile, error) {
 		if f.parquet, err = columnar.NewParquet(&f.data, list, 1<<20); err != nil {
 			return nil, err
 		}
+		f.size += parquetColumnBytes * int64(len(cols))
 	} else {
 		f.lines = NewCopyWriter(w.opt, w.fn, cols)
 		if w.opt.Header {
@@ -266,6 +272,7 @@ func (w *fileSetWriter) file(dir string) (*outputFile, error) {
 		}
 	}
 	w.open[dir] = f
+	w.size += f.size
 	return f, nil
 }
 
@@ -289,10 +296,13 @@ func (w *fileSetWriter) uploadFile(f *outputFile) error {
 }
 
 func (w *fileSetWriter) put(key string, data []byte) error {
-	if err := w.store.PutIfAbsent(w.ctx, key, bytes.NewReader(data), int64(len(data))); err != nil {
+	err := w.store.PutIfAbsent(w.ctx, key, bytes.NewReader(data), int64(len(data)))
+	if !errors.Is(err, objstore.ErrExists) { // any other failure may have created the object
+		w.written = append(w.written, key)
+	}
+	if err != nil {
 		return fileError(w.store.URI(key), err)
 	}
-	w.written = append(w.written, key)
 	return nil
 }
 

@@ -184,6 +184,10 @@ func (ci *copyToIceberg) snapshot(env *stmt.Env, ex *stmt.Execution, t *iceberg.
 		if state, then, err = ci.commit(env, ex); err != nil {
 			return 0, err
 		}
+		if state.ID == 0 && t.HasSnapshot() { // an empty snapshot would hide the commits that were exported before
+			return 0, sqlerr.New(sqlerr.UnknownCommit, "nothing to copy: table %q has no commit in this transaction's view, but the Iceberg table has snapshots",
+				catalog.BaseName(ci.table.Name)).WithHint("Retry in a new transaction, or use a different location.")
+		}
 	}
 	shape, err := ci.shape(then)
 	if err != nil {
@@ -263,6 +267,11 @@ func (ci *copyToIceberg) commit(env *stmt.Env, ex *stmt.Execution) (*iceberg.Sna
 	log := env.Txn.Writer
 	if log == nil {
 		return nil, nil, sqlerr.Unsupported("COPY of a temporal table to Iceberg on this server")
+	}
+	if wait := env.CatchUpFunc(ex); wait != nil { // the query would wait too, but only after its commit has been chosen
+		if _, err := wait(); err != nil {
+			return nil, nil, err
+		}
 	}
 	to := env.Txn.BaseCommit()
 	if ci.asOf.Node != nil {

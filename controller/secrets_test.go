@@ -5,12 +5,16 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -170,5 +174,57 @@ func TestSecretsStayWithTheirStream(t *testing.T) {
 		n.call(t, "POST", "/schemas", testSchema)
 		f("/tables", stream("a", "first secret"), stream("b", "${env:ALLUVIUM_TEST_PASSWORD}"), 200)
 		f("/tables/validate", stream("a", "********"), stream("b", "********"), 400)
+	})
+}
+
+func TestSealedSecretsOfTables(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, func(*Config) {})
+		n.call(t, "POST", "/schemas", testSchema)
+		if status, body := n.call(t, "POST", "/tables", secretConfig("")); status != 200 {
+			t.Fatalf("%d %s", status, body)
+		}
+		seal, _ := archive.Seal("forgotten")
+		sealed := n.State().WithSecrets(seal)
+		// The state machine decodes tables while it replays an archive.
+		if _, err := clusterstate.DecodeTable(sealed.TableByName("events")); err != nil {
+			t.Error(err)
+		}
+		dir := t.TempDir()
+		if _, err := recovery.Restore(t.Context(), recovery.RestoreConfig{DataDir: dir, Imported: sealed}); err != nil {
+			t.Fatal(err)
+		}
+		n.stop()
+		startSingleNode(t, func(c *Config) { c.DataDir = dir }).stop()
+		if _, err := recovery.Restore(t.Context(), recovery.RestoreConfig{DataDir: dir}); err != nil {
+			t.Errorf("recovering the restored cluster from its log: %v", err)
+		}
+	})
+}
+
+func TestPartsOfLargeCommandHaveNoSecrets(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		secrets := map[string]string{"/password": `"hunter2"`}
+		n := startSingleNode(t, nil)
+		create := &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: &pb.Table{
+			Name: "events", Type: "OFFLINE", Schema: clusterstate.MustParseSchema([]byte(testSchema)), ConfigJson: []byte(`{}`), Secrets: secrets,
+		}}}}
+		padding := &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "padding", Value: strings.Repeat("x", 5<<20)}}}
+		if err := n.cluster.ProposeLarge(t.Context(), &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{create, padding}}}}); err != nil {
+			t.Fatal(err)
+		}
+		if got := n.State().TableByName("events").GetSecrets(); !maps.Equal(got, secrets) {
+			t.Errorf("the table has the secrets %v", got)
+		}
+		testutil.Eventually(t, func() error {
+			st, err := archive.Read(t.Context(), n.gc.DeepStore, n.State().ClusterID, "not the secret")
+			if err != nil || st.TableByName("events") == nil {
+				return fmt.Errorf("the table is not archived: %w", err)
+			}
+			if got := st.TableByName("events").Secrets["/password"]; !archive.Sealed(got) {
+				return fmt.Errorf("the archive reveals %s", got)
+			}
+			return nil
+		})
 	})
 }

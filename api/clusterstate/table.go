@@ -149,6 +149,13 @@ func fullConfig(t *pb.Table) ([]byte, error) {
 	if len(t.GetSecrets()) == 0 {
 		return t.GetConfigJson(), nil
 	}
+	for _, secret := range t.GetSecrets() {
+		// An archive that is replayed without the cluster secret has encrypted values. Its commands must have
+		// the same effects, so the placeholders stand in for them.
+		if !json.Valid([]byte(secret)) {
+			return t.GetConfigJson(), nil
+		}
+	}
 	return redact.RestoreStored(t.GetConfigJson(), t.GetSecrets())
 }
 

@@ -268,3 +268,27 @@ func TestWriterWithNewSecret(t *testing.T) {
 		})
 	}
 }
+
+// A restore may lack the cluster secret, and the garbage collector never uses it.
+func TestReplayWithoutSecretHasSameEffects(t *testing.T) {
+	store, _ := newStore(t)
+	h := newHistory(t, "c1")
+	w := h.writer(t, store, "secret")
+	put := func(c *pb.PutUser) {
+		t.Helper()
+		h.apply(t, &pb.Command{Body: &pb.Command_PutUser{PutUser: c}})
+		if err := w.Write(t.Context(), h.st); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put(&pb.PutUser{User: &pb.User{Name: "root", Admin: true, ScramVerifier: verifier}})
+	put(&pb.PutUser{User: &pb.User{Name: "ann", Admin: true, ScramVerifier: verifier}})
+	put(&pb.PutUser{User: &pb.User{Name: "ann", ScramVerifier: verifier}, Checked: true, Before: h.st.User("ann")})
+	st, err := Read(t.Context(), store, "c1", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if seal, _ := Seal("secret"); h.st.User("ann").Admin || text(t, st) != text(t, h.st.WithSecrets(seal)) {
+		t.Errorf("the cluster has %v, and the replay %v", h.st.User("ann"), st.User("ann"))
+	}
+}

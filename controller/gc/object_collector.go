@@ -187,8 +187,11 @@ func (oc *objectCollector) deleteBlockObjects(ctx context.Context, oldest *state
 	if err != nil {
 		return err
 	}
-	committed := oldest.BlockObjects()
-	objects = slices.DeleteFunc(objects, func(o objstore.Info) bool { return committed[o.Key] != nil || oldest.IsLeased(o.Key) })
+	// oldest is the result of a replay. A defect in that must not delete rows that the cluster has now.
+	committed, current := oldest.BlockObjects(), oc.Cluster.State().BlockObjects()
+	objects = slices.DeleteFunc(objects, func(o objstore.Info) bool {
+		return committed[o.Key] != nil || oldest.IsLeased(o.Key) || current[o.Key] != nil
+	})
 	return forEach(ctx, objects, maxDeletes, func(ctx context.Context, o objstore.Info) error { return oc.DeepStore.Delete(ctx, o.Key) })
 }
 

@@ -3,11 +3,13 @@ package proposer
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 const (
@@ -27,22 +29,27 @@ func (p *Proposer) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
 	if _, res := p.stampVersion(cmd); res != nil {
 		return rejectionError(res)
 	}
+	join := &pb.JoinParts{Key: NewKey(), Secrets: map[string]string{}}
+	cmd = proto.CloneOf(cmd)
+	state.MapSecrets(cmd, func(secret string) string {
+		reference := strconv.Itoa(len(join.Secrets))
+		join.Secrets[reference] = secret
+		return reference
+	})
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
 		return err
 	}
-	key := NewKey()
-	if err = p.proposeParts(ctx, key, raw, cmd.Version); err != nil {
+	if err = p.proposeParts(ctx, join, raw, cmd.Version); err != nil {
 		// Discard the chunks. If this fails too, a later chunked command removes them.
-		_, _ = p.Propose(ForCleanup(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key}}})
+		_, _ = p.Propose(ForCleanup(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: join.Key}}})
 	}
 	return err
 }
 
-func (p *Proposer) proposeParts(ctx context.Context, key string, raw []byte, version uint32) error {
-	join := &pb.JoinParts{Key: key}
+func (p *Proposer) proposeParts(ctx context.Context, join *pb.JoinParts, raw []byte, version uint32) error {
 	for data := range slices.Chunk(raw, partBytes) {
-		if _, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: key, Number: join.Parts, Data: data}}}); err != nil {
+		if _, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: join.Key, Number: join.Parts, Data: data}}}); err != nil {
 			return err
 		}
 		join.Parts++

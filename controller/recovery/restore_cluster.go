@@ -128,7 +128,7 @@ func Restore(ctx context.Context, cfg RestoreConfig) (*Restored, error) {
 		}
 		st = st.Recovered(res.Cluster, time.Now())
 	} else {
-		st = res.resetPasswords(st).ForNewCluster(res.Cluster)
+		st = withoutSealedSecrets(res.resetPasswords(st)).ForNewCluster(res.Cluster)
 	}
 	if !cfg.DryRun {
 		res.OldDir, err = raft.Seed(RaftDir(cfg.DataDir), st, cfg.Cipher)
@@ -274,6 +274,20 @@ func (res *Restored) resetPasswords(st *state.State) *state.State {
 		st = st.WithoutPassword(u)
 	}
 	return st
+}
+
+// withoutSealedSecrets returns st without the stream credentials that cannot be decrypted. Later restores and
+// wipes would take them as a sign that the new cluster's own secret is wrong.
+func withoutSealedSecrets(st *state.State) *state.State {
+	if !hasSealedSecrets(st) {
+		return st
+	}
+	return st.WithSecrets(func(secret string) string {
+		if archive.Sealed(secret) {
+			return ""
+		}
+		return secret
+	})
 }
 
 func hasSealedSecrets(st *state.State) (sealed bool) {

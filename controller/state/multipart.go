@@ -59,6 +59,9 @@ func (ps *commandParts) Join(e logEntry, c *pb.JoinParts) (*pb.Command, error) {
 	if proto.Unmarshal(raw, whole) != nil || whole.GetJoinParts() != nil || whole.Version > outer.Version {
 		return nil, apierr.Invalid("could not reassemble a multipart command from its parts")
 	}
+	if len(c.Secrets) > 0 {
+		MapSecrets(whole, func(reference string) string { return c.Secrets[reference] })
+	}
 	whole.User, whole.TimeMicros = outer.User, outer.TimeMicros
 	return whole, nil
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
-// MapSecrets applies f, in place, to every stream credential and password verifier in m.
+// MapSecrets applies f, in place, to every stream credential and password verifier in m. It removes
+// those for which f returns "".
 func MapSecrets(m proto.Message, f func(string) string) { mapSecrets(m.ProtoReflect(), f) }
 
 func mapSecrets(m protoreflect.Message, f func(string) string) {
@@ -16,7 +17,11 @@ func mapSecrets(m protoreflect.Message, f func(string) string) {
 		switch {
 		case d.IsMap() && d.Name() == "secrets":
 			v.Map().Range(func(k protoreflect.MapKey, secret protoreflect.Value) bool {
-				v.Map().Set(k, protoreflect.ValueOfString(f(secret.String())))
+				if mapped := f(secret.String()); mapped != "" {
+					v.Map().Set(k, protoreflect.ValueOfString(mapped))
+				} else {
+					v.Map().Clear(k)
+				}
 				return true
 			})
 		case d.Name() == "scram_verifier":

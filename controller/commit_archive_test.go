@@ -83,9 +83,15 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 // temporalTable creates a temporal table that accepts rows.
 func temporalTable(t *testing.T, n *testNode) *pb.Table {
 	t.Helper()
+	return writableTable(t, n, `,"temporalConfig":{"mode":"FORWARD","keyColumns":["id"],"validFrom":"vf"}`)
+}
+
+// writableTable creates a table that accepts rows. extraConfig is appended to the members of its config.
+func writableTable(t *testing.T, n *testNode, extraConfig string) *pb.Table {
+	t.Helper()
 	if _, err := n.EnsureTable(t.Context(), []byte(`{"schemaName":"r","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"vf","dataType":"DATE"}]}`),
-		[]byte(`{"tableName":"r","tableType":"OFFLINE","segmentsConfig":{"replication":"1"},"tenants":{},"metadata":{},"tableIndexConfig":{},
- "temporalConfig":{"mode":"FORWARD","keyColumns":["id"],"validFrom":"vf"}}`)); err != nil {
+		[]byte(`{"tableName":"r","tableType":"OFFLINE","segmentsConfig":{"replication":"1"},"tenants":{},"metadata":{},"tableIndexConfig":{}`+
+			extraConfig+"}")); err != nil {
 		t.Fatal(err)
 	}
 	tab := n.State().TableByName("r")
@@ -116,6 +122,19 @@ func testEraseByNumbers(t *testing.T) {
 	if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits != "" {
 		t.Errorf("nothing was written, and ERASE waits until %s: %v", waits, err)
 	}
+}
+
+// A segment can end before it has all committed rows. The rest goes to a segment that is newer than the purge.
+func TestPurgeCoversNewerSegmentWithOlderRows(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		tab := writableTable(t, n, "")
+		job := &pb.Job{TableId: tab.Id, Number: n.State().Index, CreatedMicros: 1, Parameters: []byte(`{"where":"id = 1","written":5}`)}
+		if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits == "" {
+			t.Errorf("the purge does not wait for the segment: %v", err)
+		}
+	})
 }
 
 // commitRow commits one row to a temporal table.

@@ -124,8 +124,8 @@ type Config struct {
 	// PreviewRecord returns the rows that a record yields, or why it is rejected. If it is nil,
 	// records cannot be previewed.
 	PreviewRecord func(t *schema.Table, record []byte) (rows []map[string]string, rejection string, err error)
-	// CheckCondition validates a predicate on a table's rows. It may be nil.
-	CheckCondition func(t *schema.Table, where string) error
+	// ConditionColumns validates a predicate on a table's rows, and returns the IDs of its columns by name. It may be nil.
+	ConditionColumns func(t *schema.Table, where string) (map[string]uint32, error)
 	// Memory is the pool that the HTTP requests of ordinary users are charged to; nil means unlimited.
 	Memory *resource.Pool
 	// Standalone is set if the process also runs the other roles.

@@ -164,7 +164,7 @@ func (c *Controller) routes() []httpapi.Route {
 		(&taskapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Jobs: c.jobs,
 			Boundaries: c.boundaries, Loads: c.loads, GC: c.gc, Subtasks: c.subtasks, Resolve: resolve, Now: cfg.Now,
-			CheckCondition: cfg.CheckCondition,
+			ConditionColumns: cfg.ConditionColumns,
 		}).Routes(),
 		(&authapi.Handlers{Cluster: c.cluster, Authz: c.authz, Log: c.log, Gate: c.gate}).Routes(),
 		dashboardapi.New(dashboardapi.Config{

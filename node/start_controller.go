@@ -88,7 +88,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword,
 		Demo: n.cfg.Demo, Version: obs.BuildVersion(),
 		PreviewRecord: transform.Preview,
-		CheckTable:    n.checkTable, CheckCondition: match.Check, TableNames: sqltree.TableNames,
+		CheckTable:    n.checkTable, ConditionColumns: match.Columns, TableNames: sqltree.TableNames,
 		ReadsOnly: sqltree.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles,
 		FindPartitions: findPartitions, Suggest: n.suggest, Memory: n.memory, Standalone: n.standalone,
 		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset,

@@ -78,6 +78,8 @@ type BackupInfo struct {
 	Rows     uint64 `json:"rows"`
 	Bytes    uint64 `json:"bytes"`
 	Manifest string `json:"manifest"`
+	// TableExists is false if the table has been dropped or renamed, even if an unrelated table has its name now.
+	TableExists bool `json:"tableExists"`
 	// Warnings says what a new backup omits.
 	Warnings []string `json:"warnings,omitempty"`
 }

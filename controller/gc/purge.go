@@ -25,8 +25,10 @@ const KindPurge = clusterstate.JobPurge
 type PurgeParameters struct {
 	Where string `json:"where"`
 	Now   int64  `json:"nowMicros"`
-	// BucketEnds holds, for each hash bucket of a temporal table, the row sequence number that the
-	// bucket had reached when ERASE ran. Rows written later are not erased.
+	// Columns has the IDs of the columns in Where, by name; see match.Condition.CheckColumns.
+	Columns map[string]uint32 `json:"columns,omitempty"`
+	// BucketEnds holds, for each hash bucket, the row sequence number that the bucket had reached when
+	// the purge was requested. In a temporal table, rows written later are not erased.
 	clusterstate.BucketEnds
 	// Erasure makes the purge also discard the stored contents of records that ingestion rejected.
 	// They may hold personal data, but the predicate cannot match them because they never became
@@ -122,7 +124,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table no longer exists"}, nil
 	}
 	var how PurgeParameters
-	if json.Unmarshal(job.Parameters, &how) == nil && tab.Temporal && how.Layout != clusterstate.LayoutID(tab) {
+	if json.Unmarshal(job.Parameters, &how) == nil && how.Layout != clusterstate.LayoutID(tab) {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the buckets of the table changed concurrently"}, nil
 	}
 	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab)}
@@ -244,11 +246,13 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 	for seg := range st.TableSegments(job.TableId) {
 		there := seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
 		made := seg.EndReason == "task" && seg.CommittedMicros > job.CreatedMicros
-		// For a temporal table, compare row sequence numbers instead of creation times. They are
-		// immune to clock skew, and cover rows that were committed but not yet in a segment when
-		// the job began.
+		// Row sequence numbers are immune to clock skew, and cover rows that were committed but not yet in
+		// a segment when the job began. A temporal table has no other rows.
+		written := seg.FirstSeq < how.Of(schema.BucketOfPartition(seg.Partition))
 		if temporal {
-			there, made = seg.FirstSeq < how.Of(schema.BucketOfPartition(seg.Partition)), seg.EndReason == "task" && seg.Load > job.Number
+			there, made = written, seg.EndReason == "task" && seg.Load > job.Number
+		} else if schema.IsWritePartition(seg.Partition) {
+			there = there || written
 		}
 		switch {
 		case !clusterstate.Visible(seg) || !there || made || seen[seg.Name]:

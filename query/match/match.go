@@ -5,6 +5,7 @@ package match
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -54,10 +55,34 @@ func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
 	return &Condition{leaf: leaf, ctx: ctx, engine: exec.New(exec.Config{Workers: -1, CacheBytes: -1})}, nil
 }
 
-// Check returns the error that Compile would return.
-func Check(t *schema.Table, where string) error {
-	_, err := Compile(t, where, 0)
-	return err
+// Columns maps the names of the columns that a predicate reads to their IDs. It fails like Compile.
+func Columns(t *schema.Table, where string) (map[string]uint32, error) {
+	c, err := Compile(t, where, 0)
+	if err != nil {
+		return nil, err
+	}
+	return c.columns(), nil
+}
+
+func (c *Condition) columns() map[string]uint32 {
+	ids := map[string]uint32{}
+	for _, col := range c.leaf.Cols {
+		if col.Pseudo == "" {
+			ids[col.Name] = col.ID
+		}
+	}
+	return ids
+}
+
+// CheckColumns fails if a name in the predicate refers to another column than in earlier, a result of Columns.
+// Jobs store predicates as text, and ALTER TABLE can give a name to another column while they run.
+func (c *Condition) CheckColumns(earlier map[string]uint32) error {
+	for name, id := range c.columns() {
+		if was, ok := earlier[name]; ok && was != id {
+			return fmt.Errorf("column %q was replaced after the condition was given", name)
+		}
+	}
+	return nil
 }
 
 // Docs returns the IDs of the documents in seg that satisfy the predicate. Its errors quote no values.

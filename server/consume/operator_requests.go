@@ -51,9 +51,11 @@ type commitRequest struct {
 // hasRowsBeforeRequest reports whether the segment has all SQL writes that were committed before
 // the request to end it. A forced commit or a purge would otherwise miss acknowledged rows. The
 // wait is limited to ProposeTimeout, because a block can be unavailable.
+//
+// A stream has no such point. A lagging replica defers to the others, which may have served more rows.
 func (c *Consumer) hasRowsBeforeRequest() bool {
 	if !schema.IsWritePartition(c.seg.Partition) {
-		return true
+		return !c.defersToReplicas()
 	}
 	if c.commitRequest.at.IsZero() {
 		written := c.env.View.State().Tables[c.table.ID].BucketOf(c.seg.Partition).NextSeq()

@@ -156,16 +156,12 @@ func docs(ctx context.Context, cond *match.Condition, segs []segment.Segment) ([
 	return out, nil
 }
 
-// Erased returns, per segment, the documents that match where and whose sequence number is below
+// Erased returns, per segment, the documents that match cond and whose sequence number is below
 // their bucket's entry in ends. It returns an error if a legal hold protects any of them.
 func Erased(
-	ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64,
+	ctx context.Context, st *clusterview.State, t *clusterview.Table, cond *match.Condition,
 	ends clusterstate.BucketEnds, segs []segment.Segment,
 ) ([]*roaring.Bitmap, error) {
-	cond, err := match.Compile(t.Def, where, now)
-	if err != nil {
-		return nil, fmt.Errorf("predicate: %w", err)
-	}
 	gone, err := docs(ctx, cond, segs)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/expiry"
 )
@@ -29,15 +30,23 @@ func expire(ctx context.Context, w *Work) error {
 // erase rewrites the segments of a temporal table without the keys that ERASE selects.
 func erase(ctx context.Context, w *Work) error {
 	var how struct {
-		Where string `json:"where"`
-		Now   int64  `json:"nowMicros"`
+		Where   string            `json:"where"`
+		Now     int64             `json:"nowMicros"`
+		Columns map[string]uint32 `json:"columns"`
 		clusterstate.BucketEnds
 	}
 	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-		return expiry.Erased(ctx, st, t, how.Where, how.Now, how.BucketEnds, segs)
+		cond, err := match.Compile(t.Def, how.Where, how.Now)
+		if err == nil {
+			err = cond.CheckColumns(how.Columns)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("predicate: %w", err)
+		}
+		return expiry.Erased(ctx, st, t, cond, how.BucketEnds, segs)
 	})
 }
 

@@ -20,10 +20,11 @@ import (
 // purge rewrites segments without the rows that match a predicate.
 func purge(ctx context.Context, w *Work) error {
 	var how struct {
-		Where          string   `json:"where"`
-		Now            int64    `json:"nowMicros"`
-		Erasure        bool     `json:"erasure"`
-		DroppedColumns []uint32 `json:"droppedColumns"`
+		Where          string            `json:"where"`
+		Now            int64             `json:"nowMicros"`
+		Columns        map[string]uint32 `json:"columns"`
+		Erasure        bool              `json:"erasure"`
+		DroppedColumns []uint32          `json:"droppedColumns"`
 	}
 	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
@@ -33,6 +34,9 @@ func purge(ctx context.Context, w *Work) error {
 		return err
 	}
 	cond, err := match.Compile(def, how.Where, how.Now)
+	if err == nil {
+		err = cond.CheckColumns(how.Columns)
+	}
 	if err != nil {
 		return fmt.Errorf("predicate: %w", err)
 	}

@@ -67,6 +67,12 @@ func (c command) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	}
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
 	ex.Tag = c.Name
+	// These commands act on the latest commit that this broker knows. ERASE, for example, spares later rows.
+	if commandColumns[c.Name] == nil && env.CatchUp != nil {
+		if _, err := env.CatchUp(ex.Ctx, stmt.CatchUpStrict); err != nil {
+			return err
+		}
+	}
 	return commandHandlers[c.Name](env, ex, c.Command)
 }
 

@@ -26,9 +26,10 @@ import (
 
 // checkKeyCondition checks that a predicate references only key columns, and does not depend on the
 // time or on session settings. Servers and other sessions evaluate it later and must select the
-// same keys.
-func checkKeyCondition(ex *stmt.Execution, t *schema.Table, where string) error {
+// same keys. It returns the IDs of the predicate's columns by name.
+func checkKeyCondition(ex *stmt.Execution, t *schema.Table, where string) (map[string]uint32, error) {
 	var words []string
+	columns := map[string]uint32{}
 	now, foreign := ex.FnCtx.NowMicros, false
 	for _, ctx := range []fn.Context{
 		{NowMicros: now}, {NowMicros: now + int64(400*24*time.Hour/time.Microsecond)},
@@ -37,31 +38,32 @@ func checkKeyCondition(ex *stmt.Execution, t *schema.Table, where string) error 
 		ctx.Context = ex.Ctx
 		leaf, err := compiler.FilteredLeafOf(&ctx, t, where)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if leaf == nil || leaf.Filter == nil || len(leaf.Joins) > 0 {
-			return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must filter on the key columns of table %q", catalog.BaseName(t.Name))
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must filter on the key columns of table %q", catalog.BaseName(t.Name))
 		}
 		for _, c := range leaf.Cols {
 			if !t.Temporal().InKey(c.Name) {
-				return sqlerr.New(sqlerr.InvalidParameter,
+				return nil, sqlerr.New(sqlerr.InvalidParameter,
 					"the WHERE condition references %s, which is not a key column of table %q",
 					c.Name, catalog.BaseName(t.Name)).
 					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
 			}
+			columns[c.Name] = c.ID
 		}
 		words = append(words, plan.ConditionKey(leaf.Filter))
 		foreign = foreign || norm.DependsOnSession(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
 	}
 	switch {
 	case words[0] != words[1]:
-		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the current time")
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the current time")
 	case foreign:
-		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the session's time zone or date style").
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the session's time zone or date style").
 			WithHint("Compare the columns directly with ISO dates such as '2024-01-31', or with timestamps that include a time zone, " +
 				"such as '2024-01-31 09:00+01'.")
 	}
-	return nil
+	return columns, nil
 }
 
 // eraseFrom executes ERASE FROM, which removes all versions of some keys regardless of retention.
@@ -78,7 +80,8 @@ func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	ends := bucketEnds(env.Txn.Writer.Log().State, t)
-	if err := checkKeyCondition(ex, t, c.Where); err != nil {
+	columns, err := checkKeyCondition(ex, t, c.Where)
+	if err != nil {
 		return err
 	}
 	for o := range f.Objects() {
@@ -92,10 +95,11 @@ func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	params, err := json.Marshal(struct {
-		Where string `json:"where"`
-		Now   int64  `json:"nowMicros"`
+		Where   string            `json:"where"`
+		Now     int64             `json:"nowMicros"`
+		Columns map[string]uint32 `json:"columns"`
 		clusterstate.BucketEnds
-	}{c.Where, ex.FnCtx.NowMicros, ends})
+	}{c.Where, ex.FnCtx.NowMicros, columns, ends})
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func createHold(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold's end (commit %d) is before its start (commit %d)", h.To, h.From)
 	}
 	if h.Where != "" {
-		if err := checkKeyCondition(ex, t, h.Where); err != nil {
+		if _, err := checkKeyCondition(ex, t, h.Where); err != nil {
 			return err
 		}
 	}

@@ -71,7 +71,7 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			targets, tables := found.targets, found.tables
+			targets := found.targets
 			out, r := cmd.OutOrStdout(), &receipt{
 				Tables:         []erasedTable{},
 				DeletedBackups: []string{},
@@ -86,7 +86,7 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			person := valuePattern(args)
 			// List backups after the purge, to include any that were taken while it ran.
 			if err := errors.Join(r.handleViews(cmd, c, targets, found.tables, refreshViews),
-				r.handleBackups(cmd, c, targets, tables, deleteBackups), r.checkRejectedRecords(cmd, c, person)); err != nil {
+				r.handleBackups(cmd, c, targets, deleteBackups), r.checkRejectedRecords(cmd, c, person)); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}
 			if r.Wipe, err = wipe(cmd, c); err != nil {
@@ -209,7 +209,7 @@ func (t *target) addIngestionFilter(cmd *cobra.Command, c *rest.Client) error {
 	return c.Do(cmd.Context(), "PUT", "/tables/"+url.PathEscape(t.name), next, nil)
 }
 
-func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*target, tables []string, deletes bool) error {
+func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*target, deletes bool) error {
 	backups, err := c.Backups(cmd.Context())
 	if err != nil {
 		return err
@@ -223,9 +223,9 @@ func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*t
 			r.DeletedBackups = append(r.DeletedBackups, b.Name)
 		case affected:
 			r.Left = append(r.Left, fmt.Sprintf("backup %q of table %q: use --delete-backups to delete it", b.Name, b.Table))
-		case !slices.Contains(tables, b.Table):
+		case !b.TableExists:
 			r.Left = append(r.Left,
-				fmt.Sprintf("backup %q: table %q no longer exists, so its columns are unknown; delete the backup, or restore it and erase again",
+				fmt.Sprintf("backup %q: table %q was dropped or renamed, so its columns are unknown; delete the backup, or restore it and erase again",
 					b.Name, b.Table))
 		}
 	}

@@ -9,10 +9,12 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -63,10 +65,11 @@ type backupList struct {
 	Backups []rest.BackupInfo `json:"backups"`
 }
 
-func backupInfoOf(b *pb.Backup) rest.BackupInfo {
+func backupInfoOf(st *state.State, b *pb.Backup) rest.BackupInfo {
 	table, _ := schema.SplitTableName(b.GetTable())
+	exists := slices.ContainsFunc(st.TablesNamed(table), func(tab *pb.Table) bool { return clusterstate.Lineage(tab) == b.GetLineage() })
 	return rest.BackupInfo{Name: b.GetName(), Table: table, Created: b.GetTimeMicros() / 1000, User: b.GetUser(),
-		Segments: len(b.GetFiles()), Rows: b.GetRows(), Bytes: b.GetBytes(), Manifest: b.GetUri()}
+		Segments: len(b.GetFiles()), Rows: b.GetRows(), Bytes: b.GetBytes(), Manifest: b.GetUri(), TableExists: exists}
 }
 
 func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }
@@ -87,8 +90,9 @@ func readManifestRequest(r *http.Request, into any) error {
 
 func (h *Handlers) listBackups(*http.Request) (any, error) {
 	out := backupList{Backups: []rest.BackupInfo{}}
-	for b := range h.Cluster.State().Backups() {
-		out.Backups = append(out.Backups, backupInfoOf(b))
+	st := h.Cluster.State()
+	for b := range st.Backups() {
+		out.Backups = append(out.Backups, backupInfoOf(st, b))
 	}
 	return out, nil
 }
@@ -115,7 +119,8 @@ func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 		return nil, err
 	}
 	b, err := h.Backups.Create(r.Context(), name, m)
-	info, st := backupInfoOf(b), h.Cluster.State()
+	st := h.Cluster.State()
+	info := backupInfoOf(st, b)
 	for _, id := range st.FrozenInto(tab.Id) {
 		info.Warnings = append(info.Warnings,
 			fmt.Sprintf("the backup omits the groups that materialized view %q keeps for expired rows: %s", st.Table(id).Name, copyTotals))

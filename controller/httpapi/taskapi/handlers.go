@@ -32,8 +32,8 @@ type Handlers struct {
 	Subtasks   *subtasks.Scheduler
 	Resolve    *httpapi.Resolver
 
-	Now            func() time.Time
-	CheckCondition func(t *schema.Table, where string) error
+	Now              func() time.Time
+	ConditionColumns func(t *schema.Table, where string) (map[string]uint32, error)
 }
 
 // Routes returns the routes of this package.

@@ -77,8 +77,9 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	if strings.TrimSpace(req.Where) == "" {
 		return nil, apierr.Invalid(`field "where" is required: specify a predicate for the rows to purge`)
 	}
-	if h.CheckCondition != nil {
-		if err := h.CheckCondition(def, req.Where); err != nil {
+	how := gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.Filtered, DroppedColumns: columnIDs}
+	if h.ConditionColumns != nil {
+		if how.Columns, err = h.ConditionColumns(def, req.Where); err != nil {
 			return nil, apierr.Invalid("where: %v", err)
 		}
 	}
@@ -93,7 +94,9 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	if err := h.GC.CheckUpsertPurge(tab, def, req.Filtered); err != nil && !keepsRows {
 		return nil, err
 	}
-	params, err := json.Marshal(gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.Filtered, DroppedColumns: columnIDs})
+	ends := h.Cluster.State().BucketEnds(tab)
+	how.BucketEnds = clusterstate.BucketEnds{First: ends[0], Others: ends[1:], Layout: clusterstate.LayoutID(tab)}
+	params, err := json.Marshal(how)
 	if err != nil {
 		return nil, err
 	}

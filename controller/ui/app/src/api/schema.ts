@@ -129,6 +129,7 @@ export interface BackupInfo {
   "rows": number;
   "segments": number;
   "table": string;
+  "tableExists": boolean;
   "user": string;
   "warnings"?: string[];
 }

@@ -427,8 +427,8 @@ func testLateRowsDoNotBlockOfflineMove(t *testing.T) {
 		{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: "CONSUMING", Rows: 5, HasTime: true}}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "rows from before the last segment are late", func() bool { return l.boundaries.SealedBefore(realtime, now-4*day, now-2*day) })
-	if l.boundaries.SealedBefore(realtime, now-2*day, now) {
+	eventually(t, "rows from before the last segment are late", func() bool { return l.boundaries.SealedBefore(l.State(), realtime, now-4*day, now-2*day) })
+	if l.boundaries.SealedBefore(l.State(), realtime, now-2*day, now) {
 		t.Error("SealedBefore is true before the partition has reached that time")
 	}
 }

@@ -69,6 +69,24 @@ func (c *batchCluster) orphans() {
 	c.eventually("SELECT count(*) FROM sales", 12)
 }
 
+// A rollup follows the table's current columns, not those that a segment was built with.
+func TestRollupAfterAlter(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	c := newBatchCluster(t)
+	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
+	load := c.begin(`{"key":"all","mode":"append"}`)
+	c.stage(load, "s", 70, 1, day(1))
+	c.commit(load, 1)
+	c.eventually("SELECT count(*) FROM sales", 70)
+	script(t, connect(t, c.Node), "ALTER TABLE sales ADD visits int DEFAULT 1", "ALTER TABLE sales SET (metrics = 'visits')")
+	c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"sales",
+		"settings":{"1day.mergeType":"rollup","1day.bufferTimePeriod":"0s","1day.roundBucketTimePeriod":"1d"}}`)
+	c.eventually("SELECT count(*) FROM sales", 7)
+	c.eventually("SELECT sum(visits)::bigint FROM sales", 70)
+	c.eventually("SELECT max(n)::bigint FROM sales", 1)
+}
+
 // Merges, rollups, rewrites and purges are atomic for concurrent queries.
 func TestTasksUnderQueries(t *testing.T) {
 	testutil.Slow(t)

@@ -396,10 +396,12 @@ func (t *tx) abortLoad(c *pb.AbortLoad) (proto.Message, error) {
 
 // abortFileLoads aborts a table's open loads of input files. It is used after ALTER TABLE has
 // rewritten or validated the table's rows, because such a load builds its segments with the columns
-// that the table had when the load began.
+// that the table had when the load began. It also aborts the attempts of merges, which then start again: a rollup
+// would change rows after their validation.
 func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 	for _, l := range slices.Collect(t.TableLoads(tableID)) {
-		if l.Status != pb.LoadStatus_LOAD_OPEN || l.Mode == pb.LoadMode_LOAD_SWAP || l.Mode == pb.LoadMode_LOAD_REREAD {
+		keepsValues := l.Mode == pb.LoadMode_LOAD_REREAD || l.Mode == pb.LoadMode_LOAD_SWAP && t.JobByNumber(l.Job).GetKind() != schema.TaskMerge
+		if l.Status != pb.LoadStatus_LOAD_OPEN || keepsValues {
 			continue
 		}
 		if _, err := t.abortLoad(&pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {

@@ -297,7 +297,9 @@ func consumerReports(tab *pb.Table, observed map[string]members.Observation) map
 // consumers have caught up. Once a partition has sealed a row with a timestamp of at least late,
 // its older unsealed rows are ignored. Otherwise a few late arrivals in each segment would keep the
 // result false forever. Times are in microseconds.
-func (b *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
+//
+// st must be the state from which the caller takes the sealed segments. In a later state, more may be sealed.
+func (b *Boundaries) SealedBefore(st *state.State, tab *pb.Table, before, late int64) bool {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return false
@@ -307,7 +309,7 @@ func (b *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 	// visits a partition's sealed segments first, so the mark is final when it reaches the
 	// consuming segment.
 	passed := map[uint32]bool{}
-	for seg := range b.Cluster.State().TableSegments(tab.Id) {
+	for seg := range st.TableSegments(tab.Id) {
 		if !clusterstate.Visible(seg) {
 			continue
 		}
@@ -342,7 +344,11 @@ func (b *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, er
 	st := b.Cluster.State()
 	kept := len(names)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		_, newest, ok := clusterstate.SegmentTimes(def, st.Segment(name))
+		seg := st.Segment(name)
+		if seg == nil { // deleted since the caller has listed it
+			return false
+		}
+		_, newest, ok := clusterstate.SegmentTimes(def, seg)
 		return ok && newest >= until
 	})
 	if kept -= len(names); kept > 0 {

@@ -69,6 +69,10 @@ func planMerge(s *Scope) ([]Subtask, error) {
 	if !s.Def.CanRollUp() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
 		return nil, fmt.Errorf("table %q cannot be rolled up because it has a primary, unique or foreign key", s.Def.Name)
 	}
+	if s.Def.Type == schema.Realtime && s.State.Counterpart(s.Table) != nil && slices.ContainsFunc(levels, mergeLevel.rounds) {
+		return nil, fmt.Errorf("roundBucketTimePeriod cannot be used for the REALTIME table of hybrid table %q, "+
+			"because it could move rows behind the time boundary: set it for the OFFLINE table instead", s.Def.Name)
+	}
 	if len(levels) == 0 {
 		for run := range m.runs() {
 			if m.inPlace(run[0]) {
@@ -343,6 +347,9 @@ type mergeLevel struct {
 	sums           map[string]string
 }
 
+// rounds reports whether the level changes the times of rows.
+func (l mergeLevel) rounds() bool { return l.rollUp && l.round > 0 }
+
 // mergeLevels parses the levels of a MergeRollupTask config, in ascending order of bucket size.
 func mergeLevels(c schema.TaskConfig) []mergeLevel {
 	names := map[string]bool{}
@@ -419,6 +426,11 @@ func (m *merger) bucketOf(seg *pb.Segment, l *mergeLevel) (int64, bool) {
 	oldest, newest, ok := clusterstate.SegmentTimes(m.s.Def, seg)
 	width := l.bucket.Microseconds()
 	if !ok || newest > m.s.Now.Add(-l.buffer).UnixMicro() || !m.inPlace(seg) && oldest/width != newest/width {
+		return 0, false
+	}
+	// In a hybrid table, queries read the rows after the boundary from the REALTIME table. Rounding their copies
+	// down to the boundary would count them twice.
+	if b := m.s.Table.Boundary; l.rounds() && m.s.State.Counterpart(m.s.Table) != nil && (b == nil || seg.MaxTime > b.Time) {
 		return 0, false
 	}
 	return oldest / width, true

@@ -20,7 +20,7 @@ const idleCheckInterval = 10 * time.Minute
 // unchanged tables. It is safe for concurrent use.
 type Planner struct {
 	// Sealed is passed on as Scope.Sealed. Set it before calling Due.
-	Sealed func(tab *pb.Table, before, late int64) bool
+	Sealed func(st *state.State, tab *pb.Table, before, late int64) bool
 
 	mu          sync.Mutex
 	last        *state.State          // cluster state at the previous call of Due

@@ -153,7 +153,7 @@ func floorTo(at, width int64) int64 {
 func (m *mover) complete(to int64) bool {
 	buffer := m.s.Settings.Period("bufferTimePeriod", moveBuffer).Microseconds()
 	if m.s.Sealed != nil {
-		return m.s.Sealed(m.s.Table, to, to+buffer)
+		return m.s.Sealed(m.s.State, m.s.Table, to, to+buffer)
 	}
 	return !slices.ContainsFunc(m.open, func(seg *pb.Segment) bool {
 		return seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || seg.CreatedMicros < to+buffer

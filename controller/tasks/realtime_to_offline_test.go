@@ -64,7 +64,7 @@ func (h *hybridFixture) state() *state.State {
 }
 
 // subtasks plans the subtasks at the given time, in hours since 1970.
-func (h *hybridFixture) subtasks(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
+func (h *hybridFixture) subtasks(now int64, sealed func(*state.State, *pb.Table, int64, int64) bool) ([]Subtask, error) {
 	h.t.Helper()
 	def, err := clusterstate.DecodeTable(h.realtime)
 	if err != nil {
@@ -75,7 +75,7 @@ func (h *hybridFixture) subtasks(now int64, sealed func(*pb.Table, int64, int64)
 }
 
 // plan formats the planned work: the input segments, the range of hours and the new watermark.
-func (h *hybridFixture) plan(now int64, sealed func(*pb.Table, int64, int64) bool) string {
+func (h *hybridFixture) plan(now int64, sealed func(*state.State, *pb.Table, int64, int64) bool) string {
 	h.t.Helper()
 	subtasks, err := h.subtasks(now, sealed)
 	if err != nil || len(subtasks) == 0 {
@@ -91,8 +91,8 @@ func (h *hybridFixture) plan(now int64, sealed func(*pb.Table, int64, int64) boo
 
 func TestMovesBucketAfterBucket(t *testing.T) {
 	h := newHybridFixture(t)
-	all := func(*pb.Table, int64, int64) bool { return true }
-	f := func(what string, now int64, sealed func(*pb.Table, int64, int64) bool, want string) {
+	all := func(*state.State, *pb.Table, int64, int64) bool { return true }
+	f := func(what string, now int64, sealed func(*state.State, *pb.Table, int64, int64) bool, want string) {
 		t.Helper()
 		if got := h.plan(now, sealed); got != want {
 			t.Errorf("%s: %s\nwant %s", what, got, want)
@@ -105,7 +105,7 @@ func TestMovesBucketAfterBucket(t *testing.T) {
 	f("the first bucket", 1000, all, `a b of 100 to 110, then {"watermarkMs":396000000}`)
 	f("rows may still come", 114, all, "nothing <nil>")
 	f("the buffer is over", 115, all, `a b of 100 to 110, then {"watermarkMs":396000000}`)
-	f("rows are not sealed", 1000, func(_ *pb.Table, before, _ int64) bool { return before <= 109*3600*1e6 }, "nothing <nil>")
+	f("rows are not sealed", 1000, func(_ *state.State, _ *pb.Table, before, _ int64) bool { return before <= 109*3600*1e6 }, "nothing <nil>")
 
 	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":396000000}`}
 	f("the next", 1000, all, `b of 110 to 120, then {"watermarkMs":432000000}`)
@@ -216,5 +216,26 @@ func TestMovesWaitForLoads(t *testing.T) {
 		if subtasks, err := planOffline(&Scope{State: st, Now: time.Unix(1000*3600, 0), Table: h.realtime, Def: def}); len(subtasks) != want || err != nil {
 			t.Errorf("%d units, want %d; %v", len(subtasks), want, err)
 		}
+	}
+}
+
+func TestRoundingStaysBehindTheBoundary(t *testing.T) {
+	h := newHybridFixture(t)
+	h.add(h.offline, "before", 0, 23)
+	h.add(h.offline, "across", 24, 47)
+	h.offline.Boundary = &pb.TimeBoundary{Time: 42}
+	plan := func(tab *pb.Table) ([]Subtask, error) {
+		def, err := clusterstate.DecodeTable(tab)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return planMerge(&Scope{State: h.state(), Now: time.Unix(1000*3600, 0), Table: tab, Def: def,
+			Settings: schema.TaskConfig{"day.mergeType": "rollup", "day.roundBucketTimePeriod": "1d"}})
+	}
+	if got, err := plan(h.offline); err != nil || len(got) != 1 || got[0].Replaces[0] != "before" {
+		t.Errorf("the OFFLINE table has the subtasks %+v (%v)", got, err)
+	}
+	if _, err := plan(h.realtime); err == nil {
+		t.Error("the REALTIME table may round its times")
 	}
 }

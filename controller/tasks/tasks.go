@@ -69,7 +69,7 @@ type Scope struct {
 	// Sealed reports whether all rows older than the time before are in sealed segments. It ignores
 	// stragglers that arrived after a row with a timestamp of at least late. Times are Unix
 	// microseconds. If Sealed is nil, the planner relies on segment metadata alone.
-	Sealed func(tab *pb.Table, before, late int64) bool
+	Sealed func(st *state.State, tab *pb.Table, before, late int64) bool
 }
 
 // Type is a type of task.

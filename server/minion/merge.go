@@ -89,6 +89,15 @@ type mergeSettings struct {
 	Round  map[string]int64  `json:"round"`
 }
 
+// schemaVersion returns the schema version with which seg is merged, or 0 for the current one. A rollup needs the
+// current one, because columns may have been added, or changed between metric and dimension.
+func (how mergeSettings) schemaVersion(seg *pb.Segment) uint32 {
+	if how.RollUp {
+		return 0
+	}
+	return seg.SchemaVersion
+}
+
 // merge merges the input segments, with optional rollup. The controller knows only the sizes of
 // their files, so merge writes several segments if their values do not fit in memory together.
 func merge(ctx context.Context, w *Work) error {
@@ -118,7 +127,7 @@ func (w *Work) mergeLeading(ctx context.Context, segs []*pb.Segment, how mergeSe
 	}
 	sizes := make([]build.Footprint, len(pieces))
 	for i, p := range pieces {
-		if sizes[i], err = w.measure(ctx, p.Segment, segs[i].SchemaVersion); err != nil {
+		if sizes[i], err = w.measure(ctx, p.Segment, how.schemaVersion(segs[i])); err != nil {
 			return 0, fmt.Errorf("segment %s: %w", segs[i].Name, err)
 		}
 	}
@@ -154,13 +163,16 @@ func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build
 	if len(how.Round) > 0 {
 		extendMaxTime(seg, segs)
 	}
-	cfg, err := w.Config(seg.SchemaVersion, meta)
+	cfg, err := w.Config(how.schemaVersion(seg), meta)
 	if err != nil {
 		return err
 	}
 	path := w.file()
 	var res build.Result
 	if how.RollUp {
+		if !cfg.Table.CanRollUp() {
+			return fmt.Errorf("table %q cannot be rolled up because it has got a key since the task was planned", cfg.Table.Name)
+		}
 		res, err = w.rollUp(ctx, path, pieces, cfg, how.Sums, how.Round)
 	} else {
 		res, err = build.Merge(ctx, w.m.fs, path, pieces, cfg)

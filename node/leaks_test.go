@@ -446,6 +446,13 @@ func TestNestedAuthorRecordsNothing(t *testing.T) {
 	}
 }
 
+func TestCopyConditionHasItsAuthorsPrivileges(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "CREATE TABLE inbox (n int)", "CREATE SEQUENCE orders", "GRANT CREATE ON SCHEMA public TO ann")
+	run(t, login(t, f.node, "ann"), "CREATE FUNCTION bait(n int) RETURNS bool LANGUAGE sql AS $$SELECT setval('orders', 1) > 0$$")
+	f.want(f.admin, "COPY inbox FROM STDIN WHERE bait(n)", "ERROR 42501")
+}
+
 // Another user's view cannot read the system tables that show activity.
 func TestActivityIsHiddenFromAuthors(t *testing.T) {
 	f := newRollupFixture(t)

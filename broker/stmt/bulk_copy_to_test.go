@@ -14,6 +14,7 @@ func TestOutputQuoting(t *testing.T) {
 		copy (select '"\') to stdout (format csv, escape '\') => "\"\\"
 		copy (select '\.') to stdout (format csv) => "\."
 		copy (select null, '\N', e'a\n\t', 'a,b') to stdout (delimiter ',') => \N,\\N,a\n\t,a\,b
+		copy (select e'a\tb') to stdout => a\tb
 		create temp table t (a int)
 		copy (delete from t) to stdout => 0A000
 	`)

@@ -72,6 +72,20 @@ func TestColumnarExports(t *testing.T) {
 	}
 }
 
+func TestCopyWhereNeedsPrivileges(t *testing.T) {
+	testengine.RunScriptWith(t, session.Config{}, `
+		create table inbox (n int)
+		create function hidden(n int) returns bool language sql as 'select n > 0'
+		create function shared(n int) returns bool language sql as 'select n > 0'
+		revoke execute on function hidden from public
+		create user bob
+		grant insert on inbox to bob
+		set role bob
+		copy inbox from stdin where shared(n) << 0;1; => COPY 1
+		copy inbox from stdin where hidden(n) << 0;1; => 42501
+	`)
+}
+
 // lostReplies stores the objects whose keys end in suffix, but reports a failure.
 type lostReplies struct {
 	localBucket

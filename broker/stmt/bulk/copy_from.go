@@ -370,7 +370,7 @@ func (cp *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.
 	if err != nil {
 		return err
 	}
-	if cp.where, err = constraint.CompileCheck(ctx, env, cp.table, schema.Check{Expression: text}); err != nil {
+	if cp.where, err = constraint.CompileFilter(ctx, env, cp.table, text); err != nil {
 		return err
 	}
 	for _, f := range cp.where.Fields {

@@ -197,7 +197,7 @@ var copyEscapes = [...]byte{'\b': 'b', '\t': 't', '\n': 'n', '\v': 'v', '\f': 'f
 func (o *Options) appendEscaped(dst, v []byte) []byte {
 	for _, c := range v {
 		switch {
-		case int(c) < len(copyEscapes) && copyEscapes[c] != 0 && c != o.Delimiter:
+		case int(c) < len(copyEscapes) && copyEscapes[c] != 0:
 			dst = append(dst, '\\', copyEscapes[c])
 		case c == '\\' || c == o.Delimiter:
 			dst = append(dst, '\\', c)

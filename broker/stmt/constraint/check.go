@@ -36,6 +36,48 @@ func CompileCheck(ctx context.Context, env *stmt.Env, t *schema.Table, c schema.
 	return &RowCheck{name: c.Name, RowExpr: *x}, nil
 }
 
+// CompileFilter compiles a statement's condition on the rows that it is about to write to t. Unlike a stored
+// expression, the condition is subject to the session's search path and privileges.
+func CompileFilter(ctx context.Context, env *stmt.Env, t *schema.Table, text string) (*RowCheck, error) {
+	parsed, rows, err := selectFromRows(t, text)
+	if err != nil {
+		return nil, err
+	}
+	opt := plan.Options{
+		Catalog: plan.Overlay{Base: env.PlanCatalog(), Relations: map[string]*plan.Relation{rowsName: rows}},
+		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(),
+	}
+	if guard := env.Authz.Guard(ctx, parsed); guard != nil {
+		opt.Guard = ownRowsGuard{guard, rows}
+	}
+	q, err := env.Compile(ctx, parsed, opt)
+	if err != nil {
+		return nil, err
+	}
+	x, err := bindRowExpr(ctx, env, q, text, "a WHERE condition of COPY")
+	if err != nil {
+		return nil, err
+	}
+	if typ := x.Expr.Type(); typ != schema.Bool {
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of WHERE must be type boolean, not type %s", typ)
+	}
+	return &RowCheck{RowExpr: *x}, nil
+}
+
+// ownRowsGuard lets a statement read the rows that it supplies itself.
+type ownRowsGuard struct {
+	plan.Guard
+	rows *plan.Relation
+}
+
+// Relation implements plan.Guard.
+func (g ownRowsGuard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
+	if r.Table == g.rows.Table {
+		return nil, nil
+	}
+	return g.Guard.Relation(r, use)
+}
+
 // Check rejects rows that violate a row policy or a CHECK constraint.
 func (r *Rules) Check(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	if r == nil {

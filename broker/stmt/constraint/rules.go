@@ -246,6 +246,11 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 	if err != nil {
 		return nil, err
 	}
+	return bindRowExpr(ctx, env, q, text, what)
+}
+
+// bindRowExpr extracts the expression from q, the plan of a result of selectFromRows.
+func bindRowExpr(ctx context.Context, env *stmt.Env, q *compiler.Query, text, what string) (*RowExpr, error) {
 	planning, done := env.BeginPlanning(ctx, "")
 	defer done()
 	root, err := q.Bind(planning, nil)
@@ -263,17 +268,28 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 
 // AnalyzeExpression plans SELECT text FROM t, where text is a stored expression. It checks no privileges.
 func AnalyzeExpression(ctx context.Context, env *stmt.Env, t *schema.Table, text string) (*compiler.Query, error) {
-	const table = "t"
-	parsed, err := selectExpression(text, sql.From(sql.Table("", table, "")))
+	parsed, rows, err := selectFromRows(t, text)
 	if err != nil {
 		return nil, err
+	}
+	return env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: catalogFor(env, t), Relations: map[string]*plan.Relation{rowsName: rows}})
+}
+
+// rowsName is the name of the relation that selectFromRows reads.
+const rowsName = "t"
+
+// selectFromRows returns the query SELECT text FROM rows, where rows has the columns of t.
+func selectFromRows(t *schema.Table, text string) (_ *sql.Statement, rows *plan.Relation, err error) {
+	parsed, err := selectExpression(text, sql.From(sql.Table("", rowsName, "")))
+	if err != nil {
+		return nil, nil, err
 	}
 	numbered, own := *t, *t.Schema // the columns of a new table have no IDs yet
 	numbered.Schema, own.Fields = &own, append([]schema.Field(nil), own.Fields...)
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
 	}
-	return env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: catalogFor(env, t), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
+	return parsed, &plan.Relation{Table: &numbered}, nil
 }
 
 // rowExprOf extracts the expression from the plan of SELECT expr FROM table. It fails unless the

@@ -70,6 +70,20 @@ func TestIngestReinfersTypes(t *testing.T) {
 	in.run(program(t.Context(), "table", "list", "--controller", "http://"+in.addrs["controller-addr"]), 0, `^(?s:[^_]*)$`)
 }
 
+// A table is never replaced unless the same run has created it, even if its definition was inferred.
+func TestIngestKeepsExistingTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	in := install(t)
+	in.write("a.csv", []byte("id,secret\n1,x\n"))
+	in.write("table.json", []byte(`{"tableName":"orders","tableType":"OFFLINE","description":"Proposed from the table's first files.",
+		"segmentsConfig":{"replication":"1"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`))
+	in.write("schema.json", []byte(`{"schemaName":"orders","dimensionFieldSpecs":[{"name":"id","dataType":"LONG"}]}`))
+	in.run(program(t.Context(), "apply", "-f", filepath.Join(in.dir, "schema.json"), "-f", filepath.Join(in.dir, "table.json"),
+		"--controller", "http://"+in.addrs["controller-addr"]), 2, "created")
+	in.run(in.ingestInferred("--lenient", filepath.Join(in.dir, "a.csv")), 0, "already exists; its definition is unchanged", "loaded 1 row")
+}
+
 // Skipped input is reported and reflected in the exit status.
 func TestIngestReportsSkippedInput(t *testing.T) {
 	testutil.Slow(t)

@@ -367,6 +367,9 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	in.run(load("--replace", "--yes"), 1, "--replace does not apply")
 	in.run(load("--message", "it's a file"), loadcmd.ExitSkipped, "committed 3 rows as commit 1, ", "skipped: .*other")
 	in.run(load("--lenient"), 0, "nothing to do: commit 1 already contains")
+	respelled := load("--lenient")
+	respelled.Dir, respelled.Args[len(respelled.Args)-3] = in.dir, "./a.csv"
+	in.run(respelled, 0, "nothing to do: commit 1 already contains")
 	var got string
 	const ask = "SELECT string_agg(concat_ws('|', k, v, vf, vt), ';' ORDER BY k, vf) || (SELECT string_agg(commit || message || rows, '') FROM system.commits) FROM px"
 	if err := conn.QueryRow(t.Context(), ask).Scan(&got); err != nil ||

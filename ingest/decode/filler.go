@@ -283,6 +283,9 @@ func (f *Filler) Instant(micros int64) string {
 	case t.op == opDate && t.putDays(micros):
 		return f.done("")
 	case t.op == opText:
+		if !isISODay(pgtime.FloorDiv(micros, pgtime.MicrosPerDay)) {
+			return f.textOf(schema.Timestamp, micros)
+		}
 		f.buf = time.UnixMicro(micros).UTC().AppendFormat(f.buf[:0], "2006-01-02 15:04:05.999999")
 		return f.done(t.putText(f.buf))
 	case t.op == opJSON:

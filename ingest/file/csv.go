@@ -198,7 +198,9 @@ func (r *csvReader) record() (bool, error) {
 		case status == csvtext.Incomplete || end == 0:
 			return false, nil
 		}
-		r.collapseDoubledDelimiters()
+		if !r.collapseDoubledDelimiters() {
+			return false, r.rows.corrupt("the delimiter of this file is doubled, so a field that contains a single one must be quoted")
+		}
 		r.at, r.length = r.at+end, end
 		r.sawQuotes = r.sawQuotes || r.Delimiter == '\t' && r.anyQuoted()
 		if !r.blank() || len(r.names) == 1 {

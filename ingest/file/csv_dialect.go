@@ -165,16 +165,23 @@ func (s *csvSplitter) anyQuoted() bool {
 	return slices.ContainsFunc(s.Fields, func(f csvtext.Field) bool { return f.Quoted })
 }
 
-// collapseDoubledDelimiters drops the empty cells inside doubled delimiters.
-func (s *csvSplitter) collapseDoubledDelimiters() {
+// collapseDoubledDelimiters drops the empty cells inside doubled delimiters. It returns false if the record has
+// a single delimiter outside quotes.
+func (s *csvSplitter) collapseDoubledDelimiters() bool {
 	if !s.doubled {
-		return
+		return true
+	}
+	for i := 1; i < len(s.Fields); i += 2 {
+		if !s.isEmpty(i) {
+			return false
+		}
 	}
 	n := (len(s.Fields) + 1) / 2
 	for i := range n {
 		s.Fields[i] = s.Fields[2*i]
 	}
 	s.Fields = s.Fields[:n]
+	return true
 }
 
 // records splits text, and yields the number and status of each record up to the first invalid one.

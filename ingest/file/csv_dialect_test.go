@@ -67,6 +67,10 @@ func TestDialects(t *testing.T) {
 	if got, err := texts(writeTemp(t, "a.csv", []byte("id,txt\n1,\"a\"\n")), Options{NoQuotes: true}); got != `1|"a"` {
 		t.Fatalf("without quoting: %q (%v)", got, err)
 	}
+	late := "id||txt\n" + strings.Repeat("1||a\n", 1000) + "2||AC|DC\n"
+	if got, err := texts(writeTemp(t, "a.csv", []byte(late)), Options{}); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a single delimiter among doubled ones: %.20q (%v)", got, err)
+	}
 	// The first escaped quote comes after the part of the file that dialect detection examines.
 	const many = 60_000
 	long := "id,txt\n" + strings.Repeat("1,\"the text of a row\"\n", many)

@@ -203,18 +203,7 @@ func (inf *inferrer) table(s *schema.Schema, time int, inverted []string) (json.
 	if inf.opt.Stream != nil {
 		doc["tableType"], index["streamConfigs"] = string(schema.Realtime), inf.opt.Stream
 	} else {
-		doc["tableType"], doc["description"] = string(schema.Offline), proposedDescription
+		doc["tableType"], doc["description"] = string(schema.Offline), "Proposed from the table's first files."
 	}
 	return json.MarshalIndent(doc, "", "  ")
-}
-
-// proposedDescription marks the table configs that Infer generated.
-const proposedDescription = "Proposed from the table's first files."
-
-// Proposed reports whether a JSON table config carries the marker set by Infer.
-func Proposed(config []byte) bool {
-	var doc struct {
-		Description string `json:"description"`
-	}
-	return json.Unmarshal(config, &doc) == nil && doc.Description == proposedDescription
 }

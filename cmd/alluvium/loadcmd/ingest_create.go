@@ -27,10 +27,8 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 		if err := in.checkDocuments(ctx, def); err != nil {
 			return nil, err
 		}
-		if in.inferred, err = in.isAbandoned(ctx, def); err == nil && !in.inferred {
-			fmt.Fprintf(in.out, "table %s already exists; its definition is unchanged\n", in.opt.table)
-		}
-		return def, err
+		fmt.Fprintf(in.out, "table %s already exists; its definition is unchanged\n", in.opt.table)
+		return def, nil
 	case !rest.HasStatus(err, http.StatusNotFound):
 		return def, err
 	case !in.opt.create:
@@ -130,21 +128,6 @@ func comparableConfig(doc []byte) (any, error) {
 		cfg.Raw = nil
 	}
 	return cfg, err
-}
-
-// isAbandoned reports whether an earlier ingest inferred the table from files but never committed a
-// load.
-func (in *ingestion) isAbandoned(ctx context.Context, def *schema.Table) (bool, error) {
-	if in.opt.schemaFile != "" || in.opt.tableConfig != "" || !file.Proposed(def.Config.Raw) {
-		return false, nil
-	}
-	loads, err := in.c.Loads(ctx, def.Name)
-	for _, l := range loads {
-		if l.Status == "COMMITTED" {
-			return false, err
-		}
-	}
-	return true, err
 }
 
 // createTable creates the table from --schema and --table-config. A document that was not given is

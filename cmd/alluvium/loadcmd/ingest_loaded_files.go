@@ -19,11 +19,8 @@ func fileFingerprint(in file.Input) (string, error) {
 // skipLoadedFiles fingerprints the inputs and, in append mode, removes those that are already
 // loaded. done is true if no input remains.
 func (in *ingestion) skipLoadedFiles(ctx context.Context) (done bool, err error) {
-	in.req.Files = make([]string, len(in.inputs))
-	for i := range in.inputs {
-		if in.req.Files[i], err = fileFingerprint(in.inputs[i]); err != nil {
-			return false, err
-		}
+	if in.req.Files, err = fingerprintsOf(in.inputs); err != nil {
+		return false, err
 	}
 	in.req.AllowReload = in.opt.again || in.opt.key != ""
 	if in.req.Mode != "append" || in.req.AllowReload {
@@ -63,4 +60,14 @@ func (in *ingestion) nothingToDo(loads []rest.LoadInfo) {
 		return
 	}
 	fmt.Fprintf(in.out, "nothing to do: %d earlier runs already loaded these files; use --again to load them again\n", len(loads))
+}
+
+func fingerprintsOf(inputs []file.Input) (files []string, err error) {
+	files = make([]string, len(inputs))
+	for i := range inputs {
+		if files[i], err = fileFingerprint(inputs[i]); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
 }

@@ -101,7 +101,12 @@ func (in *ingestion) attempt(ctx context.Context) error {
 		return err
 	}
 	if in.req.Key = in.opt.key; in.req.Key == "" {
-		in.req.Key = in.idempotencyKey()
+		// A resumed load keeps the segments that it has staged, so the inputs must be the same and in the same order.
+		files := make([]string, len(in.inputs))
+		for i, f := range in.inputs {
+			files[i] = fmt.Sprintf("%q %d %q", f.Path, f.Bytes, f.Version)
+		}
+		in.req.Key = in.idempotencyKey(files)
 	}
 	if in.load, err = in.begin(ctx); err != nil {
 		return err
@@ -175,17 +180,17 @@ func (in *ingestion) begin(ctx context.Context) (rest.LoadInfo, error) {
 
 var errTableChanged = errors.New("the table was altered before the load was resumed")
 
-// idempotencyKey hashes the inputs and options, so that rerunning a command refers to the same
+// idempotencyKey hashes descriptions of the input files and the options, so that rerunning a command refers to the same
 // load, even after the table is altered.
-func (in *ingestion) idempotencyKey() string {
+func (in *ingestion) idempotencyKey(files []string) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q %q %d\n", in.req.Mode, in.req.From, in.req.To, in.opt.rowsPerSegment)
 	fmt.Fprintf(h, "%q %d %d %q %q %q\n", in.file.Format, in.file.Delimiter, in.file.Escape, in.file.Encoding, in.file.Null, in.file.Header)
 	if in.file.NoQuotes {
 		fmt.Fprintln(h, "no quotes")
 	}
-	for _, i := range in.inputs {
-		fmt.Fprintf(h, "%q %d %q\n", i.Path, i.Bytes, i.Version)
+	for _, f := range files {
+		fmt.Fprintln(h, f)
 	}
 	if in.opt.again {
 		io.CopyN(h, rand.Reader, 16) // crypto/rand never fails

@@ -39,8 +39,14 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	start := time.Now()
 	token := in.opt.key
 	if token == "" {
-		// All tables share one namespace of idempotency tokens, so include the table ID.
-		token = fmt.Sprintf("%s-%d", in.idempotencyKey(), in.table.ID)
+		files, err := fingerprintsOf(in.inputs)
+		if err != nil {
+			return err
+		}
+		// The same files must give the same token however they are named or ordered, because committing them again
+		// would revert later corrections. All tables share one namespace of tokens, so include the table ID.
+		slices.Sort(files)
+		token = fmt.Sprintf("%s-%d", in.idempotencyKey(files), in.table.ID)
 	}
 	address, err := in.sqlAddress()
 	if err != nil {

@@ -35,7 +35,9 @@ func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	nulls, err := s.index(col.Name, nullIndex)
 	if nulls != nil && nulls.Size() > 0 {
 		c.held = int(nulls.Size())
-		c.nulls, err = readBitmap(nulls, 0, nulls.Size())
+		if err = s.Reserve(c.held); err == nil {
+			c.nulls, err = readBitmap(nulls, 0, nulls.Size())
+		}
 	}
 	if err != nil {
 		return nil, err

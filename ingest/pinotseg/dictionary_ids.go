@@ -7,8 +7,6 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-
-	"github.com/RoaringBitmap/roaring/v2"
 )
 
 // idReader returns the dictionary IDs of successive rows. They are valid until the next call.
@@ -210,6 +208,12 @@ func (s *Segment) invert(col Column, n int) (*invertedIDs, error) {
 	if r == nil {
 		return nil, cmp.Or(err, unsupported("a column that has neither a forward nor an inverted index"))
 	}
+	if s.Rows > maxHeldIDs {
+		return nil, corrupt("the inverted index has an invalid size: %d rows", s.Rows)
+	}
+	if err := s.Reserve(int(min(r.Size(), maxBufferBytes)) + 4*s.Rows); err != nil { // the offsets and any one bitmap, and the IDs
+		return nil, err
+	}
 	offsets, err := read(r, 0, 4*int64(n+1))
 	if err != nil {
 		return nil, err
@@ -217,27 +221,24 @@ func (s *Segment) invert(col Column, n int) (*invertedIDs, error) {
 	// The offsets are relative to the start of the index or, in some Pinot releases, to the start
 	// of the bitmaps.
 	shift, total := int64(len(offsets))-word(offsets, 0), uint64(0)
-	postings := make([]*roaring.Bitmap, n)
-	for id := range postings {
-		if postings[id], err = readBitmap(r, word(offsets, 4*id)+shift, word(offsets, 4*id+4)-word(offsets, 4*id)); err != nil {
-			return nil, err
-		}
-		total += postings[id].GetCardinality()
-	}
-	if total != uint64(s.Rows) || total > maxHeldIDs {
-		return nil, corrupt("the inverted index has an invalid size: %d entries for %d rows", total, s.Rows)
-	}
-	if err := s.Reserve(4 * s.Rows); err != nil {
-		return nil, err
-	}
 	// A row that appears in no bitmap keeps this invalid ID, and later fails the dictionary lookup.
 	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows)
-	for id, rows := range postings {
+	for id := range n {
+		rows, err := readBitmap(r, word(offsets, 4*id)+shift, word(offsets, 4*id+4)-word(offsets, 4*id))
+		if err != nil {
+			return nil, err
+		}
+		if total += rows.GetCardinality(); total > uint64(s.Rows) {
+			break
+		}
 		for row := range rows.Iterate { // roaring.Values would panic on an empty run container
 			if int(row) < len(ids) {
 				ids[row] = uint32(id)
 			}
 		}
+	}
+	if total != uint64(s.Rows) {
+		return nil, corrupt("the inverted index has an invalid size: %d entries for %d rows", total, s.Rows)
 	}
 	return &invertedIDs{ids}, nil
 }

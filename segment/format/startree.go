@@ -118,9 +118,12 @@ func (t *StarTree) read(r *reader, limit uint64) {
 	t.Metrics = make([][]Column, r.count(2))
 	for i := range t.Metrics {
 		key := r.string()
-		t.Metrics[i] = make([]Column, r.count(2))
-		for k := range t.Metrics[i] {
-			t.readColumn(r, &t.Metrics[i][k], limit)
+		for range r.count(2) { // a damaged count must not decide how much is allocated
+			var state Column
+			if t.readColumn(r, &state, limit); r.err != nil {
+				return
+			}
+			t.Metrics[i] = append(t.Metrics[i], state)
 		}
 		m.Metrics = append(m.Metrics, segment.StarTreeMetricMeta{Key: key, States: len(t.Metrics[i])})
 	}

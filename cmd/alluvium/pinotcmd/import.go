@@ -206,7 +206,7 @@ func (im *importer) importTable(ctx context.Context, name string, existing []str
 			fmt.Fprintf(im.out, "  FAILED to copy the segments of %s: %v\n", t.copies[i].table, err)
 		}
 	}
-	if t.suspended != nil && im.yes && err == nil {
+	if t.suspended != nil && !t.suspended.resumed && im.yes && err == nil {
 		if err = t.resumeTask(ctx); err != nil {
 			fmt.Fprintf(im.out, "  FAILED to enable the task that moves rows to the OFFLINE table: %v\n", err)
 		}

@@ -189,7 +189,9 @@ func (t *tableImport) resume(ctx context.Context) error {
 	if err == nil {
 		err = t.ours.Do(ctx, http.MethodGet, t.path(), nil, &ours)
 	}
-	t.suspended = suspendedTaskIn(ours["REALTIME"])
+	if err == nil {
+		t.suspended, err = t.earlierTask(ctx, ours["REALTIME"])
+	}
 	for _, typ := range slices.Sorted(maps.Keys(ours)) {
 		if err == nil && theirs[typ] != nil && whyNotCopyable(ours[typ]) == "" {
 			err = t.resumeType(ctx, typ, streamsOf(ours[typ]))

@@ -1,6 +1,7 @@
 package pinotcmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,6 +24,19 @@ import (
 type suspendedTask struct {
 	watermark int64 // Unix milliseconds; 0 if Pinot has moved no rows
 	earlier   bool  // an earlier run of the import saved the watermark in the table config
+	resumed   bool  // an earlier run has enabled the task again, and the watermark is that of Alluvium's task
+}
+
+// taskMetadata is the response of both Pinot and Alluvium at watermarkPath.
+type taskMetadata struct{ SimpleFields struct{ WatermarkMs string } }
+
+// watermark returns Unix milliseconds, or 0 if the task has no watermark.
+func (m taskMetadata) watermark() (int64, error) {
+	millis, err := strconv.ParseInt(cmp.Or(m.SimpleFields.WatermarkMs, "0"), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("invalid watermark for %s: %w", schema.TaskRealtimeToOffline, err)
+	}
+	return millis, nil
 }
 
 func moveTaskOf(config map[string]any) map[string]any {
@@ -51,15 +65,14 @@ func (t *tableImport) suspendTask(ctx context.Context, configs map[string]map[st
 	if !t.segments || task == nil || configs["OFFLINE"] == nil || whyNotCopyable(configs["OFFLINE"]) != "" {
 		return nil
 	}
-	var node struct{ SimpleFields struct{ WatermarkMs string } }
+	var node taskMetadata
 	if err := t.getFromPinot(ctx, t.watermarkPath(), &node); err != nil {
 		return err
 	}
 	t.suspended = &suspendedTask{}
-	if text := node.SimpleFields.WatermarkMs; text != "" {
-		if t.suspended.watermark, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return fmt.Errorf("invalid watermark for %s: %w", schema.TaskRealtimeToOffline, err)
-		}
+	if t.suspended.watermark, err = node.watermark(); err != nil {
+		return err
+	} else if t.suspended.watermark != 0 {
 		t.note("%s resumes at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.suspended.watermark).UTC().Format(time.RFC3339))
 	}
 	task[schema.TaskEnabled] = "false"
@@ -75,6 +88,20 @@ func suspendedTaskIn(config map[string]any) *suspendedTask {
 		return nil
 	}
 	return &suspendedTask{watermark: watermark, earlier: true}
+}
+
+// earlierTask returns the task of a table that an earlier run has created, or nil if it has none. Even if that run
+// was complete, Pinot may since have moved rows that Alluvium's task is going to move too.
+func (t *tableImport) earlierTask(ctx context.Context, config map[string]any) (*suspendedTask, error) {
+	if task := suspendedTaskIn(config); task != nil || moveTaskOf(config) == nil {
+		return task, nil
+	}
+	var node taskMetadata
+	if err := t.ours.Do(ctx, http.MethodGet, t.watermarkPath(), nil, &node); err != nil {
+		return nil, err
+	}
+	watermark, err := node.watermark()
+	return &suspendedTask{watermark: watermark, earlier: true, resumed: true}, err
 }
 
 // beforeWatermark filters out the OFFLINE segments that start at or after the watermark of the

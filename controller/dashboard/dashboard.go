@@ -93,12 +93,13 @@ const (
 
 // Size limits, needed because the cluster state holds all dashboards in memory.
 const (
-	maxPanels  = 40
-	maxFilters = 20
-	maxOptions = 200
-	maxText    = 200
-	maxSQL     = 32 << 10
-	maxRefresh = 24 * 60 * 60
+	maxPanels     = 40
+	maxFilters    = 20
+	maxOptions    = 200
+	maxEmbedRoles = 200
+	maxText       = 200
+	maxSQL        = 32 << 10
+	maxRefresh    = 24 * 60 * 60
 )
 
 var views = []string{"", "table", "number", "line", "area", "bar", "scatter", "pie"}
@@ -137,6 +138,8 @@ func (d *Dashboard) check() error {
 	switch {
 	case len(d.Panels) > maxPanels || len(d.Filters) > maxFilters:
 		return fmt.Errorf("a dashboard can have at most %d panels and %d filters, got %d and %d", maxPanels, maxFilters, len(d.Panels), len(d.Filters))
+	case len(d.EmbedRoles) > maxEmbedRoles:
+		return fmt.Errorf("embedRoles can have at most %d roles, got %d", maxEmbedRoles, len(d.EmbedRoles))
 	case d.RefreshSeconds < 0 || d.RefreshSeconds > maxRefresh:
 		return fmt.Errorf("refreshSeconds must be between 0 and %d, not %d", maxRefresh, d.RefreshSeconds)
 	}

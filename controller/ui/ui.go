@@ -52,6 +52,7 @@ func handler(files fs.FS) http.Handler {
 		w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 		w.Header().Add("Vary", "Accept-Encoding")
 		if !packed.serve(w, r) {
+			r.Header.Del("Range") // browsers need none, and thousands of ranges make an expensive response
 			static.ServeHTTP(w, r)
 		}
 	})

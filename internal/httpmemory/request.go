@@ -32,7 +32,7 @@ const (
 )
 
 // Serve calls next with a Request of the given user in the context of r. It first waits while the
-// process is overloaded, and so does each read of the body. pool may be nil.
+// process is overloaded. pool may be nil.
 func Serve(pool *resource.Pool, user string, w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	m := &Request{cancel: cancel, control: http.NewResponseController(w)}
@@ -50,22 +50,7 @@ func Serve(pool *resource.Pool, user string, w http.ResponseWriter, r *http.Requ
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	r = r.WithContext(context.WithValue(ctx, requestKey{}, m))
-	if r.Body != http.NoBody {
-		r.Body = throttledBody{r.Body, func() { _ = throttle.Admit(ctx) }} // after Abort, the read deadline ends the request
-	}
-	next(w, r)
-}
-
-// throttledBody waits before each read, because a body in tiny chunks takes much CPU time to receive.
-type throttledBody struct {
-	io.ReadCloser
-	wait func()
-}
-
-func (r throttledBody) Read(b []byte) (int, error) {
-	r.wait()
-	return r.ReadCloser.Read(b)
+	next(w, r.WithContext(context.WithValue(ctx, requestKey{}, m)))
 }
 
 func headerBytes(r *http.Request) int64 {

@@ -10,8 +10,12 @@ import (
 
 func (o *Options) metrics() http.Handler {
 	opts := promhttp.HandlerOpts{EnableOpenMetrics: true}
-	all, broker := promhttp.HandlerFor(o.Gatherer, opts), promhttp.HandlerFor(o.Broker, opts)
+	all, broker := newScrapeCache(promhttp.HandlerFor(o.Gatherer, opts)), newScrapeCache(promhttp.HandlerFor(o.Broker, opts))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("name[]") { // requests share their responses
+			http.Error(w, "filtering metrics with name[] is not supported", http.StatusBadRequest)
+			return
+		}
 		if o.Broker != nil && r.URL.Query().Get("role") == "broker" {
 			broker.ServeHTTP(w, r)
 			return

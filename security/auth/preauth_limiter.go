@@ -24,7 +24,8 @@ const (
 // most slots, preferring silent connections, then the oldest. Logins take milliseconds, so a
 // connection flood does not lock out other clients. It is safe for concurrent use.
 //
-// Its Listener also limits the authenticated connections of each user, to twice the number of slots.
+// Its Listener also limits the authenticated connections of each user, to twice the number of slots, and
+// throttles them while the process is overloaded.
 type PreAuthLimiter struct {
 	slots int
 
@@ -150,7 +151,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pendingConn{Conn: c, slot: l.limiter.Acquire(c)}, nil
+	return &pendingConn{Conn: c, slot: l.limiter.Acquire(c), throttle: newConnThrottle()}, nil
 }
 
 // pendingConn is a connection that holds a slot until it authenticates.
@@ -159,6 +160,7 @@ type pendingConn struct {
 	slot             *Slot
 	active, admitted atomic.Bool
 	header           headerCounter
+	throttle         *connThrottle
 }
 
 // Read implements net.Conn.
@@ -169,6 +171,16 @@ func (pc *pendingConn) Read(p []byte) (int, error) {
 	}
 	if !pc.header.add(p[:n]) {
 		return 0, errTooManyHeaders
+	}
+	pc.throttle.afterRead(n)
+	return n, err
+}
+
+// Write implements net.Conn.
+func (pc *pendingConn) Write(p []byte) (int, error) {
+	n, err := pc.Conn.Write(p)
+	if err == nil {
+		pc.throttle.afterWrite()
 	}
 	return n, err
 }
@@ -188,12 +200,14 @@ func (pc *pendingConn) Close() error {
 	}
 	s.user, s.closed = "", true
 	l.mu.Unlock()
+	pc.throttle.cancel()
 	return pc.Conn.Close()
 }
 
 // admit counts the connection against the user of its first login, and releases its slot. It returns
 // false if that user has too many connections. The user "" has no limit.
 func (pc *pendingConn) admit(user string) bool {
+	pc.throttle.setUser(user)
 	if pc.admitted.Load() {
 		return true
 	}

@@ -1,0 +1,60 @@
+package auth
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
+
+// AnonymousUser is the name under which requests without a login are throttled and charged. No role can have it.
+const AnonymousUser = ":anonymous"
+
+const (
+	// freeRequestBytes is how much of a request is read without waiting. That is enough for a health probe, and for
+	// the header that names the user. A load balancer sends the requests of many users over one connection.
+	freeRequestBytes = 16 << 10
+	// minReadBytes is what even the shortest read counts as.
+	minReadBytes = 512
+)
+
+// connThrottle makes a connection wait while the process is overloaded; see resource.Throttle. Unlike a handler, it
+// also covers the work of the HTTP server itself, such as discarding a body, and the routes that need no login.
+type connThrottle struct {
+	ctx    context.Context // ends when the connection is closed
+	cancel context.CancelFunc
+	// current is the throttle of the latest login. It is nil for an administrator.
+	current  atomic.Pointer[resource.Throttle]
+	received atomic.Int64 // bytes since the last write
+}
+
+func newConnThrottle() *connThrottle {
+	t := &connThrottle{}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.setUser(AnonymousUser)
+	return t
+}
+
+// setUser sets the user who is responsible for the connection from now on. The user "" never waits.
+func (t *connThrottle) setUser(user string) {
+	if user == "" {
+		t.current.Store(nil)
+	} else if old := t.current.Load(); old == nil || old.User != user {
+		t.current.Store(&resource.Throttle{User: user})
+	}
+}
+
+// afterRead is called when n bytes have been received.
+func (t *connThrottle) afterRead(n int) {
+	if throttle := t.current.Load(); throttle != nil && n > 0 && t.received.Add(int64(max(n, minReadBytes))) > freeRequestBytes {
+		_ = throttle.Admit(t.ctx) // the next read reports that the connection is closed
+	}
+}
+
+// afterWrite is called when a part of a response has been sent. An anonymous connection has only one request.
+func (t *connThrottle) afterWrite() {
+	if throttle := t.current.Load(); throttle != nil && throttle.User != AnonymousUser {
+		t.received.Store(0)
+		_ = throttle.Admit(t.ctx)
+	}
+}

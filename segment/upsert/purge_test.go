@@ -94,6 +94,37 @@ func TestPurged(t *testing.T) {
 	}
 }
 
+// A snapshot reads the inputs of a merge, possibly with an index that was built from its output.
+func TestHideCompacted(t *testing.T) {
+	for s := range uint64(*runs) {
+		rng := rand.New(rand.NewPCG(s+1, 10))
+		p := newPartition(t, rng)
+		for range 3 {
+			p.grow(1+rng.IntN(100), 30)
+			p.seal()
+		}
+		old := p.index()
+		defer old.Close()
+		p.follow(old)
+		end, inputs, at := old.Next(), slices.Clone(p.files), rng.IntN(2)
+		want := p.visibleRows(old, end)
+		p.join(at, true)
+
+		fresh := p.index()
+		defer fresh.Close()
+		p.follow(fresh)
+		for _, input := range inputs[at : at+2] {
+			if err := fresh.HideCompacted(input, p.files[at]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p.files = inputs
+		if got := p.visibleRows(fresh, end); !slices.Equal(got, want) {
+			t.Errorf("seed %d: rows %v are visible, want %v", s+1, got, want)
+		}
+	}
+}
+
 // A partial upsert must not inherit values from erased or purged rows.
 func TestMergeSkipsErasedRows(t *testing.T) {
 	for _, u := range []*schema.UpsertConfig{{Compare: "at"}, {Comparisons: []string{"at", "other"}}} {

@@ -3,6 +3,7 @@ package upsert
 import (
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -61,6 +62,56 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 		m.of, m.id = sealed.Identity(), new(segment.Identity)
 	}
 	return segment.Mask(seg, m.docs, m.id), nil
+}
+
+// HideCompacted prepares Visible for old, a segment that a merge has replaced with merged. The index may have been
+// built from merged, and then knows nothing of the rows that the merge has dropped. No snapshot that is still
+// valid can see those rows, so HideCompacted marks them as dead.
+func (x *Index) HideCompacted(old, merged segment.Segment) error {
+	from, err := newReader(old, &Rule{})
+	if err != nil {
+		return err
+	}
+	kept, err := newReader(merged, &Rule{})
+	if err != nil {
+		return err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.err != nil {
+		return x.err
+	}
+	row, doc := from.first, merged.NumDocs()
+	hideUpTo := func(end uint64) {
+		for ; row < min(end, from.end); row++ {
+			x.dead.kill(row, row, time.Time{})
+		}
+	}
+	if row < kept.end {
+		if doc, err = kept.docOf(row); err != nil {
+			return err
+		}
+	}
+	for doc < merged.NumDocs() && row < from.end {
+		if x.rows.seqs, err = kept.numbers(doc, int(min(batchRows, merged.NumDocs()-doc)), &x.rows); err != nil {
+			return err
+		}
+		for _, seq := range x.rows.seqs {
+			hideUpTo(seq)
+			row, doc = seq+1, doc+1
+		}
+	}
+	hideUpTo(from.end)
+	delete(x.masks, old.Metadata().Name)
+	x.compacted[old.Metadata().Name] = true
+	return nil
+}
+
+// HidesCompacted reports whether HideCompacted has been called for the named segment.
+func (x *Index) HidesCompacted(name string) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.compacted[name]
 }
 
 // SupersededCount is the number of a segment's rows that the primary-key index hides, along with
@@ -124,6 +175,7 @@ func (x *Index) PruneMasks(there func(name string) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	maps.DeleteFunc(x.masks, func(name string, _ *cachedMask) bool { return !there(name) })
+	maps.DeleteFunc(x.compacted, func(name string, _ bool) bool { return !there(name) })
 }
 
 // visibleDocs returns the documents that a reader of the rows before end sees. The caller must set

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/privacy"
@@ -107,6 +108,44 @@ func (part *Partition) reset() {
 	// Close outside part.mu to avoid a deadlock: the index calls find, which takes part.mu, while
 	// it holds its own lock.
 	old.Close()
+}
+
+// Visible is like upsert.Index.Visible, but seg may also be a segment that a merge has replaced.
+func (part *Partition) Visible(ctx context.Context, seg segment.Segment, end uint64) (segment.Segment, error) {
+	x, m := part.Index(), seg.Metadata()
+	t := part.env.View.State().Tables[part.id.Table]
+	if known := t.Segment(m.Name); t != nil && (known == nil || known.RetiredIndex > 0) && !x.HidesCompacted(m.Name) && !ReplacedByPurge(t, m) {
+		if err := part.hideCompacted(ctx, x, t, seg); err != nil {
+			return nil, err
+		}
+	}
+	return x.Visible(seg, end)
+}
+
+// hideCompacted calls x.HideCompacted with the latest merge of old, if that has dropped any rows.
+func (part *Partition) hideCompacted(ctx context.Context, x *upsert.Index, t *clusterview.Table, old segment.Segment) error {
+	m, latest := old.Metadata(), (*pb.Segment)(nil)
+	for seg := range t.From(part.id.Partition, 0) {
+		covers := seg.FirstSeq <= m.FirstSeq && m.FirstSeq < seg.FirstSeq+clusterstate.SeqCount(seg)
+		if covers && !seg.Staged && seg.Purged > 0 && seg.VisibleIndex >= latest.GetVisibleIndex() {
+			latest = seg
+		}
+	}
+	if latest == nil || latest.Name == m.Name {
+		return nil
+	}
+	h := part.owner.segments.Get(latest.Name)
+	if h == nil {
+		return &segstore.MissingError{Segments: []string{m.Name}}
+	}
+	merged, err := part.owner.segments.OpenMapped(ctx, h)
+	if _, missing := errors.AsType[*segstore.MissingError](err); missing {
+		return &segstore.MissingError{Segments: []string{m.Name}}
+	} else if err != nil {
+		return err
+	}
+	defer merged.Release()
+	return segment.Guard(func() error { return x.HideCompacted(old, merged) })
 }
 
 // Covers reports whether the index has all rows of an ended segment, or all rows before a consuming

@@ -62,9 +62,9 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, memory *resource.
 			pending[m.Partition] = true
 			continue
 		}
-		out[i], err = part.Index().Visible(seg, end)
+		out[i], err = part.Visible(ctx, seg, end)
 		if errors.Is(err, upsert.ErrClosed) && part.Index().Next() >= end { // the index was just replaced
-			out[i], err = part.Index().Visible(seg, end)
+			out[i], err = part.Visible(ctx, seg, end)
 		}
 		if !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m) {
 			// After a purge, the index may no longer know which rows of the old segment are

@@ -16,8 +16,10 @@ const (
 	// maxScrapesInFlight is the number of different responses that may be on their way to clients before
 	// further requests get the latest of them.
 	maxScrapesInFlight = 4
-	// scrapeWriteTimeout is how long a client has to read a response. It also bounds the age of a shared one.
+	// scrapeWriteTimeout is how long a client has to read a response.
 	scrapeWriteTimeout = 30 * time.Second
+	// maxScrapeAge is the age from which a response is no longer shared, however many are in flight.
+	maxScrapeAge = 5 * time.Second
 )
 
 // scrapeCache bounds the CPU time and the memory of /metrics, which needs no login by default. It gathers one
@@ -40,6 +42,7 @@ type scrapeFormat struct {
 // scrape is a recorded response. It implements http.ResponseWriter.
 type scrape struct {
 	number  uint64
+	at      time.Time
 	header  http.Header
 	status  int
 	body    bytes.Buffer
@@ -83,8 +86,9 @@ func (c *scrapeCache) acquire(r *http.Request) *scrape {
 		return nil
 	}
 	s := c.latest[format]
-	if s == nil || s.number <= arrived && (s.readers.Load() == 0 || c.inFlight.Load() < maxScrapesInFlight) {
-		s = &scrape{number: c.gathered.Add(1), header: http.Header{}, status: http.StatusOK}
+	crowded := s != nil && s.readers.Load() > 0 && c.inFlight.Load() >= maxScrapesInFlight && time.Since(s.at) < maxScrapeAge
+	if s == nil || s.number <= arrived && !crowded {
+		s = &scrape{number: c.gathered.Add(1), at: time.Now(), header: http.Header{}, status: http.StatusOK}
 		shared := r.Clone(context.WithoutCancel(r.Context())) // nothing but the format may depend on this request
 		shared.URL.RawQuery, shared.Header = "", http.Header{"Accept": r.Header["Accept"]}
 		if format.gzip {

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // stalledClient does not read its response until release is closed.
@@ -40,8 +41,10 @@ func TestSlowScrapersShareResponses(t *testing.T) {
 			synctest.Wait()
 		}
 		expect("beside slow clients", 2+maxScrapesInFlight)
+		time.Sleep(maxScrapeAge)
+		expect("later beside slow clients", 3+maxScrapesInFlight)
 		close(release)
 		synctest.Wait()
-		expect("after the slow clients", 3+maxScrapesInFlight)
+		expect("after the slow clients", 4+maxScrapesInFlight)
 	})
 }

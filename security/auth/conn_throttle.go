@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
@@ -16,21 +17,22 @@ const (
 	freeRequestBytes = 16 << 10
 	// minReadBytes is what even the shortest read counts as.
 	minReadBytes = 512
+	// maxConnWait limits one wait, which neither a deadline nor closing the connection interrupts. A request that
+	// was aborted to reclaim its memory must end soon.
+	maxConnWait = time.Second
 )
 
 // connThrottle makes a connection wait while the process is overloaded; see resource.Throttle. Unlike a handler, it
 // also covers the work of the HTTP server itself, such as discarding a body, and the routes that need no login.
 type connThrottle struct {
-	ctx    context.Context // ends when the connection is closed
-	cancel context.CancelFunc
 	// current is the throttle of the latest login. It is nil for an administrator.
 	current  atomic.Pointer[resource.Throttle]
 	received atomic.Int64 // bytes since the last write
+	wait     func(*resource.Throttle)
 }
 
 func newConnThrottle() *connThrottle {
-	t := &connThrottle{}
-	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t := &connThrottle{wait: awaitAdmission}
 	t.setUser(AnonymousUser)
 	return t
 }
@@ -47,7 +49,7 @@ func (t *connThrottle) setUser(user string) {
 // afterRead is called when n bytes have been received.
 func (t *connThrottle) afterRead(n int) {
 	if throttle := t.current.Load(); throttle != nil && n > 0 && t.received.Add(int64(max(n, minReadBytes))) > freeRequestBytes {
-		_ = throttle.Admit(t.ctx) // the next read reports that the connection is closed
+		t.wait(throttle)
 	}
 }
 
@@ -55,6 +57,12 @@ func (t *connThrottle) afterRead(n int) {
 func (t *connThrottle) afterWrite() {
 	if throttle := t.current.Load(); throttle != nil && throttle.User != AnonymousUser {
 		t.received.Store(0)
-		_ = throttle.Admit(t.ctx)
+		t.wait(throttle)
 	}
+}
+
+func awaitAdmission(throttle *resource.Throttle) {
+	ctx, cancel := context.WithTimeout(context.Background(), maxConnWait)
+	defer cancel()
+	_ = throttle.Admit(ctx) // the connection continues either way
 }

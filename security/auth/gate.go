@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // Account is a local user that may log in.
@@ -78,16 +80,17 @@ const ClusterUser = "cluster"
 // cluster, application or OIDC token, cluster secret or, in open mode, loopback origin. It is safe for
 // concurrent use.
 type Gate struct {
-	accounts Accounts
-	findKey  func(role, name string) *SigningKey // nil rejects application tokens
-	secret   string
-	open     func() bool
-	now      func() time.Time
-	checker  *Checker
-	throttle *Throttle
-	bound    bindings
-	verified verifiedTokens
-	trusts   atomic.Pointer[Providers]
+	accounts    Accounts
+	findKey     func(role, name string) *SigningKey // nil rejects application tokens
+	secret      string
+	open        func() bool
+	now         func() time.Time
+	checker     *Checker
+	derivations resource.KeyedSlots // limits the concurrent password checks of each user
+	throttle    *Throttle
+	bound       bindings
+	verified    verifiedTokens
+	trusts      atomic.Pointer[Providers]
 
 	mu        sync.Mutex // serializes updates of observers
 	observers atomic.Pointer[[]func(Attempt) error]

@@ -192,6 +192,12 @@ func (g *Gate) password(ctx context.Context, c Client, user, password string) (*
 		return g.finishAttempt(a, l, nil)
 	}
 	return g.finishAttempt(a, l, g.throttled(ctx, c, user, func() error {
+		// A user can choose an expensive verifier, and spell a correct password in ways that miss the cache.
+		release, err := g.derivations.Acquire(ctx, user, 1)
+		if err != nil {
+			return err
+		}
+		defer release()
 		return wrongUnless(g.checker.Check(verifier, password) && l != nil)
 	}))
 }

@@ -200,7 +200,6 @@ func (pc *pendingConn) Close() error {
 	}
 	s.user, s.closed = "", true
 	l.mu.Unlock()
-	pc.throttle.cancel()
 	return pc.Conn.Close()
 }
 

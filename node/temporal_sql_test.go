@@ -291,7 +291,7 @@ func checkCopies(t *testing.T, conn *pgx.Conn, dir string) {
 	// A table without commits must not replace an earlier export with an empty snapshot.
 	const create, export = "CREATE TABLE replaced (k int, KEY (k)) WITH SYSTEM VERSIONING", "COPY replaced TO 'file://%s/replaced' (FORMAT iceberg)"
 	script(t, conn, create, "PUT INTO replaced VALUES (1)", fmt.Sprintf(export, dir), "DROP TABLE replaced", create)
-	expectAnswer(t, conn, fmt.Sprintf(export, dir), "ERROR TM005")
+	expectAnswer(t, conn, fmt.Sprintf(export, dir), "ERROR 55000")
 	script(t, conn, "DROP TABLE replaced")
 	if _, err := answers(conn, fmt.Sprintf(`SET TIME ZONE 'Asia/Tokyo'; CREATE TABLE hours (id int PRIMARY KEY, at timestamptz);
 		INSERT INTO hours SELECT i, timestamptz '2024-01-01 00:00+00' + i * 7 %% 48 * interval '1 hour' FROM generate_series(1, 100) i;

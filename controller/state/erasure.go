@@ -29,7 +29,7 @@ func (t *tx) abortUnfilteredLoads(purge *pb.Job) error {
 		DroppedColumns []uint32 `json:"droppedColumns"`
 	}
 	if json.Unmarshal(purge.Parameters, &how) == nil && (how.Erasure || len(how.DroppedColumns) > 0) {
-		return t.abortFileLoads(purge.TableId, "an erasure began while the load was in progress; repeat the load")
+		return t.abortRowChangingLoads(purge.TableId, "an erasure began while the load was in progress; repeat the load")
 	}
 	return nil
 }

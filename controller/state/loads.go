@@ -394,11 +394,10 @@ func (t *tx) abortLoad(c *pb.AbortLoad) (proto.Message, error) {
 	return l, nil
 }
 
-// abortFileLoads aborts a table's open loads of input files. It is used after ALTER TABLE has
-// rewritten or validated the table's rows, because such a load builds its segments with the columns
-// that the table had when the load began. It also aborts the attempts of merges, which then start again: a rollup
-// would change rows after their validation.
-func (t *tx) abortFileLoads(tableID uint32, reason string) error {
+// abortRowChangingLoads aborts the open loads that could undo what ALTER TABLE has just rewritten or
+// validated. A load of input files builds its segments with the columns that the table had when it began.
+// A merge may be a rollup, which the state cannot tell, so its attempt starts again.
+func (t *tx) abortRowChangingLoads(tableID uint32, reason string) error {
 	for _, l := range slices.Collect(t.TableLoads(tableID)) {
 		keepsValues := l.Mode == pb.LoadMode_LOAD_REREAD || l.Mode == pb.LoadMode_LOAD_SWAP && t.JobByNumber(l.Job).GetKind() != schema.TaskMerge
 		if l.Status != pb.LoadStatus_LOAD_OPEN || keepsValues {

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Deep store files are reference-counted. A file has an owner, the segment for which it was
@@ -104,11 +105,18 @@ func (t *tx) putBackup(c *pb.PutBackup) error {
 // markBackupsWithPolicies records in the backups of tab, which is about to be dropped, whether it has policies. The table
 // may have got them after a backup, and a restore can no longer look them up.
 func (t *tx) markBackupsWithPolicies(tab *pb.Table) {
-	isSource := func(b *pb.Backup) bool { // as in SourceOf: the table has the backup's name, or began the lineage
-		return b.Lineage == clusterstate.Lineage(tab) && (tab.Lineage == "" || b.Table == tab.Name || b.Table == tab.Name+"_"+tab.Type)
+	committed := t.base.Table(tab.Id)
+	if committed == nil {
+		return
 	}
-	backups := slices.DeleteFunc(slices.Collect(t.Backups()), func(b *pb.Backup) bool { return b.HasPolicies || !isSource(b) })
-	if committed := t.base.Table(tab.Id); len(backups) == 0 || committed == nil || !t.base.hasSecurityPolicies(committed) {
+	backups := slices.DeleteFunc(slices.Collect(t.Backups()), func(b *pb.Backup) bool {
+		if b.HasPolicies || b.Lineage != clusterstate.Lineage(tab) {
+			return true
+		}
+		name, _ := schema.SplitTableName(b.Table)
+		return t.base.SourceOf(&pb.Manifest{Table: &pb.Table{Name: name, Lineage: b.Lineage}}).GetId() != tab.Id
+	})
+	if len(backups) == 0 || !t.base.hasSecurityPolicies(committed) {
 		return
 	}
 	for _, b := range backups {

@@ -131,7 +131,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
 	if c.Validated {
-		if err := t.abortFileLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
+		if err := t.abortRowChangingLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
 			return nil, err
 		}
 	}

@@ -70,8 +70,8 @@ func planMerge(s *Scope) ([]Subtask, error) {
 		return nil, fmt.Errorf("table %q cannot be rolled up because it has a primary, unique or foreign key", s.Def.Name)
 	}
 	if s.Def.Type == schema.Realtime && s.State.Counterpart(s.Table) != nil && slices.ContainsFunc(levels, mergeLevel.rounds) {
-		return nil, fmt.Errorf("roundBucketTimePeriod cannot be used for the REALTIME table of hybrid table %q, "+
-			"because it could move rows behind the time boundary: set it for the OFFLINE table instead", s.Def.Name)
+		return nil, fmt.Errorf("MergeRollupTask cannot round times in the REALTIME table of hybrid table %q, "+
+			"because it could move rows behind the time boundary: set roundBucketTimePeriod for the OFFLINE table instead", s.Def.Name)
 	}
 	if len(levels) == 0 {
 		for run := range m.runs() {

@@ -176,6 +176,9 @@ func (s *csvSplitter) collapseDoubledDelimiters() bool {
 			return false
 		}
 	}
+	if len(s.Fields)%2 == 0 {
+		return false
+	}
 	n := (len(s.Fields) + 1) / 2
 	for i := range n {
 		s.Fields[i] = s.Fields[2*i]

@@ -121,7 +121,7 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 }
 
 // defersToReplicas reports whether this replica is lagging and should, for now, let another replica
-// end a segment that is due because of its age or a schema change.
+// end a segment that is due because of its age, a schema change or a forced commit.
 func (c *Consumer) defersToReplicas() bool {
 	return c.completion.shouldDeferProposal(len(c.seg.Replicas) > 1 && (c.reader.Backlogged() || c.h.Cold.Load()), time.Now())
 }

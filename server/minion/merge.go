@@ -171,7 +171,7 @@ func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build
 	var res build.Result
 	if how.RollUp {
 		if !cfg.Table.CanRollUp() {
-			return fmt.Errorf("table %q cannot be rolled up because it has got a key since the task was planned", cfg.Table.Name)
+			return fmt.Errorf("table %q cannot be rolled up because it gained a key after the task was planned", cfg.Table.Name)
 		}
 		res, err = w.rollUp(ctx, path, pieces, cfg, how.Sums, how.Round)
 	} else {

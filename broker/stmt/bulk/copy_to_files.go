@@ -112,25 +112,27 @@ func fileError(address string, err error) error {
 // files are in Hive-style column=value directories.
 type fileSetWriter struct {
 	*copyToFiles
-	ctx     context.Context
-	fn      *fn.Context
-	store   objstore.Store
-	prefix  string
-	open    map[string]*outputFile // the file being written in each partition directory
-	size    int64                  // total size of the open files
-	memory  resource.Reservation
-	written []string // keys of the uploaded objects
-	text    []byte   // scratch buffer; never nil, because hive.DirName takes nil for NULL
+	ctx      context.Context
+	fn       *fn.Context
+	store    objstore.Store
+	prefix   string
+	open     map[string]*outputFile // the file being written in each partition directory
+	size     int64                  // bytes of the rows in all open files
+	overhead int64                  // of all open files; closing files to lower it would make them tiny
+	memory   resource.Reservation
+	written  []string // keys of the uploaded objects
+	text     []byte   // scratch buffer; never nil, because hive.DirName takes nil for NULL
 }
 
 // outputFile is a file that is being built in memory.
 type outputFile struct {
-	dir     string
-	size    int64 // bytes of its rows before encoding, and of its encoders
-	data    bytes.Buffer
-	line    []byte
-	lines   *CopyWriter             // encoder for the text and CSV formats
-	parquet *columnar.ParquetWriter // encoder for the Parquet format
+	dir      string
+	size     int64 // bytes of its rows before encoding
+	overhead int64 // memory of its encoders
+	data     bytes.Buffer
+	line     []byte
+	lines    *CopyWriter             // encoder for the text and CSV formats
+	parquet  *columnar.ParquetWriter // encoder for the Parquet format
 }
 
 // writeAll writes all rows of ex to files. It fails if the destination is not empty.
@@ -240,7 +242,7 @@ func (w *fileSetWriter) append(dir string, b *column.Batch) error {
 		}
 		return w.uploadFile(largest)
 	}
-	return w.memory.Set(w.size)
+	return w.memory.Set(w.size + w.overhead)
 }
 
 // file returns the open file of a directory, creating it if necessary.
@@ -248,7 +250,7 @@ func (w *fileSetWriter) file(dir string) (*outputFile, error) {
 	if f := w.open[dir]; f != nil {
 		return f, nil
 	}
-	f := &outputFile{dir: dir, size: openFileBytes}
+	f := &outputFile{dir: dir, overhead: openFileBytes}
 	var cols []plan.OutCol
 	for i, c := range w.query.Columns {
 		if !slices.Contains(w.by, i) {
@@ -264,7 +266,7 @@ func (w *fileSetWriter) file(dir string) (*outputFile, error) {
 		if f.parquet, err = columnar.NewParquet(&f.data, list, 1<<20); err != nil {
 			return nil, err
 		}
-		f.size += parquetColumnBytes * int64(len(cols))
+		f.overhead += parquetColumnBytes * int64(len(cols))
 	} else {
 		f.lines = NewCopyWriter(w.opt, w.fn, cols)
 		if w.opt.Header {
@@ -272,7 +274,7 @@ func (w *fileSetWriter) file(dir string) (*outputFile, error) {
 		}
 	}
 	w.open[dir] = f
-	w.size += f.size
+	w.overhead += f.overhead
 	return f, nil
 }
 
@@ -291,8 +293,8 @@ func (w *fileSetWriter) uploadFile(f *outputFile) error {
 	if err := w.put(fmt.Sprintf("%s%spart-%05d.%s", w.prefix, f.dir, len(w.written), ending), f.data.Bytes()); err != nil {
 		return err
 	}
-	w.size -= f.size
-	return w.memory.Set(w.size)
+	w.size, w.overhead = w.size-f.size, w.overhead-f.overhead
+	return w.memory.Set(w.size + w.overhead)
 }
 
 func (w *fileSetWriter) put(key string, data []byte) error {

@@ -185,7 +185,7 @@ func (ci *copyToIceberg) snapshot(env *stmt.Env, ex *stmt.Execution, t *iceberg.
 			return 0, err
 		}
 		if state.ID == 0 && t.HasSnapshot() { // an empty snapshot would hide the commits that were exported before
-			return 0, sqlerr.New(sqlerr.UnknownCommit, "nothing to copy: table %q has no commit in this transaction's view, but the Iceberg table has snapshots",
+			return 0, sqlerr.New(sqlerr.ObjectNotInState, "nothing to copy: table %q has no commit in this transaction's view, but the Iceberg table has snapshots",
 				catalog.BaseName(ci.table.Name)).WithHint("Retry in a new transaction, or use a different location.")
 		}
 	}

@@ -69,7 +69,7 @@ func (c command) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	ex.Tag = c.Name
 	// These commands act on the latest commit that this broker knows. ERASE, for example, spares later rows.
 	if commandColumns[c.Name] == nil && env.CatchUp != nil {
-		if _, err := env.CatchUp(ex.Ctx, stmt.CatchUpStrict); err != nil {
+		if _, err := env.CatchUp(ex.Ctx, stmt.CatchUpBeforeWrite); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// The same files must give the same token however they are named or ordered, because committing them again
+		// The same files must give the same token however their paths are spelled or ordered, because committing them again
 		// would revert later corrections. All tables share one namespace of tokens, so include the table ID.
 		slices.Sort(files)
 		token = fmt.Sprintf("%s-%d", in.idempotencyKey(files), in.table.ID)

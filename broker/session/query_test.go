@@ -550,3 +550,11 @@ func TestEndedRequestRunsNoCommand(t *testing.T) {
 		t.Errorf("got %v, want the error of a terminated session", err)
 	}
 }
+
+func TestStartupParametersMustBeUTF8(t *testing.T) {
+	params := map[string]string{"commit_message": "\xff"}
+	_, err := testengine.NewWritable(t, session.Config{}).Open(session.Options{User: "admin", Database: testengine.Database, Params: params})
+	if sqlerr.Code(err) != "22021" {
+		t.Errorf("got %v, want SQLSTATE 22021", err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/cursor"
@@ -124,6 +125,9 @@ func (s *Session) Close() {
 // parameter.
 func (s *Session) applyLogin(params map[string]string) error {
 	for name, value := range params {
+		if !utf8.ValidString(name) || !utf8.ValidString(value) { // settings become text values and commit messages
+			return sqlerr.New("22021", `invalid byte sequence for encoding "UTF8" in a startup parameter`)
+		}
 		switch strings.ToLower(name) {
 		case "user", "database", "replication":
 			continue

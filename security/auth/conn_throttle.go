@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,9 +18,6 @@ const (
 	freeRequestBytes = 16 << 10
 	// minReadBytes is what even the shortest read counts as.
 	minReadBytes = 512
-	// maxConnWait limits one wait, which neither a deadline nor closing the connection interrupts. A request that
-	// was aborted to reclaim its memory must end soon.
-	maxConnWait = time.Second
 )
 
 // connThrottle makes a connection wait while the process is overloaded; see resource.Throttle. Unlike a handler, it
@@ -29,10 +27,16 @@ type connThrottle struct {
 	current  atomic.Pointer[resource.Throttle]
 	received atomic.Int64 // bytes since the last write
 	wait     func(*resource.Throttle)
+
+	mu     sync.Mutex      // guards the fields below
+	ctx    context.Context // of the waits; see setDeadline
+	cancel context.CancelFunc
 }
 
 func newConnThrottle() *connThrottle {
-	t := &connThrottle{wait: awaitAdmission}
+	t := &connThrottle{}
+	t.wait = t.awaitAdmission
+	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.setUser(AnonymousUser)
 	return t
 }
@@ -61,8 +65,25 @@ func (t *connThrottle) afterWrite() {
 	}
 }
 
-func awaitAdmission(throttle *resource.Throttle) {
-	ctx, cancel := context.WithTimeout(context.Background(), maxConnWait)
-	defer cancel()
-	_ = throttle.Admit(ctx) // the connection continues either way
+func (t *connThrottle) awaitAdmission(throttle *resource.Throttle) {
+	t.mu.Lock()
+	ctx := t.ctx
+	t.mu.Unlock()
+	_ = throttle.Admit(ctx) // the next read or write reports why the wait has ended
+}
+
+// setDeadline ends the current waits, and limits later ones to the deadline, which may be zero. A request that was
+// aborted to reclaim its memory must not stay in the queue. A fixed limit would not do: a thousand connections that
+// each run briefly after it still overload the process.
+func (t *connThrottle) setDeadline(deadline time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, had := t.ctx.Deadline(); !had && deadline.IsZero() {
+		return
+	}
+	if t.cancel(); deadline.IsZero() {
+		t.ctx, t.cancel = context.WithCancel(context.Background())
+	} else {
+		t.ctx, t.cancel = context.WithDeadline(context.Background(), deadline)
+	}
 }

@@ -185,6 +185,13 @@ func (pc *pendingConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// SetWriteDeadline implements net.Conn. The read deadline does not limit throttling, because the HTTP server
+// changes it for every request.
+func (pc *pendingConn) SetWriteDeadline(t time.Time) error {
+	pc.throttle.setDeadline(t)
+	return pc.Conn.SetWriteDeadline(t)
+}
+
 // NetConn returns the connection as it was accepted.
 func (pc *pendingConn) NetConn() net.Conn { return pc.Conn }
 
@@ -200,6 +207,7 @@ func (pc *pendingConn) Close() error {
 	}
 	s.user, s.closed = "", true
 	l.mu.Unlock()
+	pc.throttle.setDeadline(time.Now())
 	return pc.Conn.Close()
 }
 

@@ -1,6 +1,7 @@
 package upsert
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -107,20 +108,28 @@ func TestHideCompacted(t *testing.T) {
 		defer old.Close()
 		p.follow(old)
 		end, inputs, at := old.Next(), slices.Clone(p.files), rng.IntN(2)
-		want := p.visibleRows(old, end)
+		early := inputs[at+1].Metadata().FirstSeq
+		want, wantEarly := p.visibleRows(old, end), p.visibleRows(old, early)
 		p.join(at, true)
 
 		fresh := p.index()
 		defer fresh.Close()
 		p.follow(fresh)
 		for _, input := range inputs[at : at+2] {
-			if err := fresh.HideCompacted(input, p.files[at]); err != nil {
+			if err := fresh.HideCompacted(input, p.files[at], nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 		p.files = inputs
 		if got := p.visibleRows(fresh, end); !slices.Equal(got, want) {
 			t.Errorf("seed %d: rows %v are visible, want %v", s+1, got, want)
+		}
+		// The merge may have dropped a row that a read between its inputs still saw.
+		if _, err := fresh.Visible(inputs[at], early); !errors.Is(err, ErrSnapshotTooOld) {
+			p.files = inputs[:at+1]
+			if got := p.visibleRows(fresh, early); !slices.Equal(got, wantEarly) {
+				t.Errorf("seed %d: rows %v are visible before row %d, want %v", s+1, got, early, wantEarly)
+			}
 		}
 	}
 }

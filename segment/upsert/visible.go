@@ -37,6 +37,8 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 		return nil, x.err
 	case end > x.next:
 		return nil, fmt.Errorf("segment %s: rows up to %d are not in the primary key index yet", seg.Metadata().Name, end)
+	case end < x.compacted[seg.Metadata().Name]:
+		return nil, ErrSnapshotTooOld
 	}
 	changed := x.dead.changed(r.first, r.end)
 	if changed == 0 {
@@ -65,9 +67,11 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 }
 
 // HideCompacted prepares Visible for old, a segment that a merge has replaced with merged. The index may have been
-// built from merged, and then knows nothing of the rows that the merge has dropped. No snapshot that is still
-// valid can see those rows, so HideCompacted marks them as dead.
-func (x *Index) HideCompacted(old, merged segment.Segment) error {
+// built from merged, and then knows nothing of the rows that the merge has dropped. HideCompacted marks those as dead.
+//
+// They are invisible from the end of merged on, but the index cannot tell which row superseded them. Visible therefore
+// rejects earlier reads of old, unless all of them are in late, which holds offsets as for IndexRowsExcept and may be nil.
+func (x *Index) HideCompacted(old, merged segment.Segment, late *roaring.Bitmap) error {
 	from, err := newReader(old, &Rule{})
 	if err != nil {
 		return err
@@ -82,8 +86,12 @@ func (x *Index) HideCompacted(old, merged segment.Segment) error {
 		return x.err
 	}
 	row, doc := from.first, merged.NumDocs()
+	var oldestRead uint64
 	hideUpTo := func(end uint64) {
 		for ; row < min(end, from.end); row++ {
+			if !x.dead.has(row) && (late == nil || !late.Contains(uint32(row-from.first))) {
+				oldestRead = kept.end
+			}
 			x.dead.kill(row, row, time.Time{})
 		}
 	}
@@ -103,7 +111,7 @@ func (x *Index) HideCompacted(old, merged segment.Segment) error {
 	}
 	hideUpTo(from.end)
 	delete(x.masks, old.Metadata().Name)
-	x.compacted[old.Metadata().Name] = true
+	x.compacted[old.Metadata().Name] = max(oldestRead, x.compacted[old.Metadata().Name]) // a concurrent call may have come first
 	return nil
 }
 
@@ -111,7 +119,8 @@ func (x *Index) HideCompacted(old, merged segment.Segment) error {
 func (x *Index) HidesCompacted(name string) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.compacted[name]
+	_, ok := x.compacted[name]
+	return ok
 }
 
 // SupersededCount is the number of a segment's rows that the primary-key index hides, along with
@@ -175,7 +184,7 @@ func (x *Index) PruneMasks(there func(name string) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	maps.DeleteFunc(x.masks, func(name string, _ *cachedMask) bool { return !there(name) })
-	maps.DeleteFunc(x.compacted, func(name string, _ bool) bool { return !there(name) })
+	maps.DeleteFunc(x.compacted, func(name string, _ uint64) bool { return !there(name) })
 }
 
 // visibleDocs returns the documents that a reader of the rows before end sees. The caller must set

@@ -145,7 +145,11 @@ func (part *Partition) hideCompacted(ctx context.Context, x *upsert.Index, t *cl
 		return err
 	}
 	defer merged.Release()
-	return segment.Guard(func() error { return x.HideCompacted(old, merged) })
+	late, err := clusterstate.UnionDeleteBitmaps(t.Segment(m.Name).GetDeleteBitmaps())
+	if err != nil {
+		return err
+	}
+	return segment.Guard(func() error { return x.HideCompacted(old, merged, late) })
 }
 
 // Covers reports whether the index has all rows of an ended segment, or all rows before a consuming

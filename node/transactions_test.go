@@ -402,3 +402,18 @@ func TestUncommittedSchemasInSeveralBuckets(t *testing.T) {
 	mustAnswer(t, conn, "SELECT count(*), sum(a), sum(b) FROM altered_buckets", "200|200|200")
 	run(t, conn, "ROLLBACK", "DROP TABLE altered_buckets")
 }
+
+// A refresh that began earlier must not commit its older result after that of a later one.
+func TestRefreshesTakeTurns(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE turn_rows (n int)", "CREATE MATERIALIZED VIEW turns WITH (refresh = manual) AS SELECT count(*) FROM turn_rows",
+		"BEGIN", "REFRESH MATERIALIZED VIEW turns")
+	script(t, b, "INSERT INTO turn_rows VALUES (1)", "SET lock_timeout = '50ms'")
+	expectAnswer(t, b, "REFRESH MATERIALIZED VIEW turns", "ERROR 55P03")
+	expectAnswer(t, b, "TABLE turns", "0")
+	script(t, a, "COMMIT")
+	script(t, b, "RESET lock_timeout", "REFRESH MATERIALIZED VIEW turns")
+	expectAnswer(t, b, "TABLE turns", "1")
+	script(t, a, "DROP TABLE turn_rows CASCADE")
+}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -99,7 +100,8 @@ func (s *Session) checkLockable(rel *catalog.ResolvedRelation, mode clusterstate
 }
 
 // lockForSchemaChange makes ALTER TABLE, DROP TABLE and TRUNCATE wait until no other session holds
-// a table lock on their tables. It leaves unknown names for the statement to report.
+// a table lock on their tables. REFRESH also waits for other refreshes of its view, which could otherwise
+// commit an older result later. Unknown names are left for the statement to report.
 func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) error {
 	if s.eng.cfg.Locks == nil || p.Statement == nil || s.txn.CheckWritable() != nil || s.authz.CheckNotReadOnly() != nil {
 		return nil
@@ -116,7 +118,13 @@ func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) err
 			return err
 		}
 		rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
-		if err == nil && rel != nil && rel.Table != nil && !rel.Temporary {
+		switch {
+		case err != nil || rel == nil || rel.Temporary:
+		case p.Parsed.Node.GetRefreshMatViewStmt() != nil:
+			if store := cmp.Or(rel.Store, rel.Table); store != nil {
+				wanted = append(wanted, locks.Table{ID: store.ID, Mode: clusterstate.ShareUpdateExclusive})
+			}
+		case rel.Table != nil:
 			wanted = append(wanted, locks.Table{ID: rel.ID, Mode: clusterstate.SchemaChange})
 		}
 	}
@@ -126,9 +134,12 @@ func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) err
 	return s.awaitTableLocks(ctx, wanted)
 }
 
-// alteredRelations returns the relations that a statement alters, drops or truncates by name.
+// alteredRelations returns the relations that a statement alters, drops, truncates or refreshes by name.
 func alteredRelations(n *pg.Node) (names []*pg.RangeVar) {
-	for _, name := range []*pg.RangeVar{n.GetAlterTableStmt().GetRelation(), n.GetRenameStmt().GetRelation(), n.GetAlterObjectSchemaStmt().GetRelation()} {
+	for _, name := range []*pg.RangeVar{
+		n.GetAlterTableStmt().GetRelation(), n.GetRenameStmt().GetRelation(), n.GetAlterObjectSchemaStmt().GetRelation(),
+		n.GetRefreshMatViewStmt().GetRelation(),
+	} {
 		if name != nil {
 			names = append(names, name)
 		}

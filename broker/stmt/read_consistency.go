@@ -41,6 +41,11 @@ func (env *Env) CatchUpFunc(ex *Execution) func() (time.Duration, error) {
 	return env.catchUpFunc(ex.Ctx, ex, false)
 }
 
+// CatchUpForAnyTable is like CatchUpFunc, for a statement that reads commits without a plan that names their tables.
+func (env *Env) CatchUpForAnyTable(ex *Execution) func() (time.Duration, error) {
+	return env.catchUpFunc(ex.Ctx, ex, true)
+}
+
 // catchUpFunc is like CatchUpFunc. anyTable is true if the statement fixes a snapshot in which later
 // statements can read tables that it does not read itself.
 func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) func() (time.Duration, error) {
@@ -63,7 +68,7 @@ func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) f
 }
 
 // catchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
-// prepared query notices that its plan is stale. A transaction that already has a snapshot does not
+// prepared statement notices that its plan is stale. A transaction that already has a snapshot does not
 // wait.
 func (env *Env) catchUpBeforeReplan(ctx context.Context, ex *Execution) error {
 	if env.CatchUp == nil || ex.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {

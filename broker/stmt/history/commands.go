@@ -67,11 +67,15 @@ func (c command) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	}
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
 	ex.Tag = c.Name
-	// These commands act on the latest commit that this broker knows. ERASE, for example, spares later rows.
-	if commandColumns[c.Name] == nil && env.CatchUp != nil {
-		if _, err := env.CatchUp(ex.Ctx, stmt.CatchUpBeforeWrite); err != nil {
-			return err
-		}
+	// The commands act on the latest commit that this broker knows. ERASE, for example, spares later rows.
+	var err error
+	if changes := commandColumns[c.Name] == nil || c.Name == "EXPIRE"; changes && env.CatchUp != nil {
+		_, err = env.CatchUp(ex.Ctx, stmt.CatchUpBeforeWrite)
+	} else if wait := env.CatchUpForAnyTable(ex); wait != nil {
+		_, err = wait()
+	}
+	if err != nil {
+		return err
 	}
 	return commandHandlers[c.Name](env, ex, c.Command)
 }

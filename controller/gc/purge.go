@@ -244,13 +244,14 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 		return nil, "", fmt.Errorf("invalid parameters of job %s: %w", job.Id, err)
 	}
 	for seg := range st.TableSegments(job.TableId) {
-		there := seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
-		made := seg.EndReason == "task" && seg.CommittedMicros > job.CreatedMicros
-		// Row sequence numbers are immune to clock skew, and cover rows that were committed but not yet in
+		// Log indexes decide where they can, because the controllers that stamp commands have different clocks.
+		there := seg.VisibleIndex < job.Number || seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
+		made := seg.EndReason == "task" && min(seg.Load, seg.VisibleIndex) > job.Number // a restored segment's Load can be a placeholder
+		// Row sequence numbers also cover rows that were committed but not yet in
 		// a segment when the job began. A temporal table has no other rows.
 		written := seg.FirstSeq < how.Of(schema.BucketOfPartition(seg.Partition))
 		if temporal {
-			there, made = written, seg.EndReason == "task" && seg.Load > job.Number
+			there = written
 		} else if schema.IsWritePartition(seg.Partition) {
 			there = there || written
 		}

@@ -104,7 +104,10 @@ func (r *rollupSource) fold(d *data, agg Aggregate) (*data, error) {
 	case schema.KindInt64:
 		out.values.Int64s = foldNumbers(r, d, seen, d.values.Int64s, agg)
 	case schema.KindFloat32:
-		out.values.Float32s = foldNumbers(r, d, seen, d.values.Float32s, agg)
+		// Sums are rounded only once. In float32, a million times 0.1 would be off by a percent.
+		for _, x := range foldGroups(r, d, seen, func(row int) float64 { return float64(d.values.Float32s[row]) }, combineNumbers[float64](agg)) {
+			out.values.Float32s = append(out.values.Float32s, float32(x))
+		}
 	case schema.KindFloat64:
 		out.values.Float64s = foldNumbers(r, d, seen, d.values.Float64s, agg)
 	case schema.KindDecimal:
@@ -141,8 +144,12 @@ func foldGroups[T any](r *rollupSource, d *data, seen column.Bitmap, value func(
 	return out
 }
 
-func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, seen column.Bitmap, values []T, agg Aggregate) []T {
-	return foldGroups(r, d, seen, func(row int) T { return values[row] }, func(a, b T) T {
+func foldNumbers[T int32 | int64 | float64](r *rollupSource, d *data, seen column.Bitmap, values []T, agg Aggregate) []T {
+	return foldGroups(r, d, seen, func(row int) T { return values[row] }, combineNumbers[T](agg))
+}
+
+func combineNumbers[T int32 | int64 | float64](agg Aggregate) func(a, b T) T {
+	return func(a, b T) T {
 		switch agg {
 		case Min:
 			// SQL orders NaN above every number.
@@ -154,7 +161,7 @@ func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, 
 			return max(a, b)
 		}
 		return a + b
-	})
+	}
 }
 
 func (agg Aggregate) combineNumerics(a, b column.Numeric) column.Numeric {

@@ -2,6 +2,7 @@ package build
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -90,5 +91,24 @@ func TestRollupMinOrdersNaNLast(t *testing.T) {
 	got := foldNumbers(r, &data{}, column.NewBitmap(3), []float64{nan, 1, 2, nan, nan, nan}, Min)
 	if got[0] != 1 || got[1] != 2 || !math.IsNaN(got[2]) {
 		t.Errorf("got %v, want [1 2 NaN]", got)
+	}
+}
+
+func TestRollupRoundsSumOfRealsOnce(t *testing.T) {
+	const rows = 100_000
+	def := &schema.Table{Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{
+		{ID: 1, Name: "x", Type: schema.Float32, Role: schema.Metric}}}}
+	fs, in := vfs.NewMem(), &column.Vector{Type: schema.Float32, N: rows, Float32s: slices.Repeat([]float32{0.1}, rows)}
+	pieces := []MergeInput{{Segment: buildStreamed(t, fs, "a", def, 0, &column.Batch{N: rows, Cols: []*column.Vector{in}})}}
+	if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{}); err != nil {
+		t.Fatal(err)
+	}
+	var got column.Vector
+	c, err := open(t, fs, "m").Column(1)
+	if err == nil {
+		err = c.Read(0, 1, &got)
+	}
+	if err != nil || got.Float32s[0] != rows/10 {
+		t.Errorf("got %v (%v), want %d", got.Float32s, err, rows/10)
 	}
 }

@@ -186,7 +186,7 @@ func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
 		return isPlaceholder(text)
 	case avroschema.String, avroschema.Bytes:
 		b := ahead.Sized()
-		return string(b) == placeholder || string(b) == placeholderMap
+		return slices.ContainsFunc(placeholderStrings, func(s string) bool { return s == string(b) }) || string(b) == placeholderMap
 	}
 	return false
 }

@@ -208,11 +208,14 @@ const (
 	maxPlaceholderBytes = 192
 )
 
+// placeholderStrings holds the placeholder as text, and as the string forms of binary.handling.mode.
+var placeholderStrings = []string{placeholder, base64.StdEncoding.EncodeToString([]byte(placeholder)), hex.EncodeToString([]byte(placeholder))}
+
 // placeholders holds each form of Debezium's placeholder for an unchanged value, as compact JSON.
 var placeholders = func() map[string]bool {
 	forms := map[string]bool{placeholderMap: true, strconv.Quote(placeholderMap): true, `["` + placeholderUUID + `"]`: true}
 	raw := []byte(placeholder)
-	for _, s := range []string{placeholder, base64.StdEncoding.EncodeToString(raw), hex.EncodeToString(raw)} {
+	for _, s := range placeholderStrings {
 		forms[`"`+s+`"`], forms[`["`+s+`"]`] = true, true
 	}
 	integers := bytes.ReplaceAll(fmt.Append(nil, raw), []byte(" "), []byte(","))

@@ -69,7 +69,10 @@ func TestCopiesHideMaskedValues(t *testing.T) {
 		"CREATE MASK hidden ON secret (s) AS NULL")
 	f.request("admin", "POST /v1/backups/unmasked/restore", `{"name": "restored"}`, http.StatusOK)
 	f.request("admin", "POST /v1/tables/stored/clone", `{"name": "cloned"}`, http.StatusOK)
-	run(t, f.admin, "DROP TABLE secret CASCADE")
+	run(t, f.admin, "DROP TABLE secret CASCADE", "CREATE TABLE secret (unrelated int)")
+	if list := f.request("admin", "GET /v1/backups", "", http.StatusOK); !strings.Contains(list, `"tableExists":false`) {
+		t.Errorf("the backup is attributed to another table of the same name: %s", list)
+	}
 	f.request("admin", "POST /v1/backups/unmasked/restore", `{"name": "after_drop"}`, http.StatusOK)
 	for _, table := range []string{"restored", "cloned", "after_drop"} {
 		query := "SELECT count(s) FROM " + table

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // With linearizable reads, a prepared statement must see the new table after another broker has
@@ -31,5 +32,29 @@ func TestLinearizableDefinitions(t *testing.T) {
 	hear = func() { put("2") }
 	if a, err := execute(ctx, s, p); err != nil || len(a.rows) != 1 || a.rows[0] != "2" {
 		t.Errorf("%+v, %v", a, err)
+	}
+}
+
+// These statements choose a commit or a table before they read anything, so they must catch up first.
+func TestStatementsCatchUpFirst(t *testing.T) {
+	var behind error
+	catchUp := func(_ context.Context, mode stmt.CatchUpMode) (time.Duration, error) {
+		if mode == stmt.CatchUpNone {
+			return 0, nil
+		}
+		return 0, behind
+	}
+	s := openSession(t, testengine.NewWritable(t, session.Config{CatchUp: catchUp}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE t (k int)")
+	insert := prepareText(t, s, "INSERT INTO t VALUES (1)")
+	behind = sqlerr.New(sqlerr.CannotConnectNow, "the broker is behind")
+	for _, text := range []string{"ERASE FROM t WHERE k = 1", "CREATE TAG 'now'", "EXPIRE t", "VERIFY t", "SHOW SNAPSHOT"} {
+		if _, err := ask(s, text); sqlerr.Code(err) != sqlerr.CannotConnectNow {
+			t.Errorf("%s: got %v, want %v", text, err, behind)
+		}
+	}
+	mustAsk(t, s, "SET read_consistency = linearizable")
+	if _, err := execute(ctx, s, insert); sqlerr.Code(err) != sqlerr.CannotConnectNow {
+		t.Errorf("a prepared INSERT: got %v, want %v", err, behind)
 	}
 }

@@ -246,3 +246,15 @@ func TestPurgeAfterReread(t *testing.T) {
 		}
 	}
 }
+
+func TestValidatingAlterRestartsMerges(t *testing.T) {
+	m, tab, names := streamed(t, 2)
+	job := m.job(beginJob(tab))
+	m.must(beginSwap(job.Number, 0, "w", tab, names...))
+	attempt := m.index
+	m.must(&pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{TableId: tab, ExpectedVersion: m.st.Table(tab).Version, Validated: true}}})
+	if got := m.st.Load(attempt).GetStatus(); got != pb.LoadStatus_LOAD_ABORTED {
+		t.Errorf("the attempt is %v", got)
+	}
+	m.must(beginSwap(job.Number, 0, "w", tab, names...))
+}

@@ -151,21 +151,21 @@ func (r *rollupSource) dimension(f *schema.Field) (*data, error) {
 func floorMod(v, width int64) int64 { return ((v % width) + width) % width }
 
 func (r *rollupSource) load(f *schema.Field) (*data, error) {
-	if f.Role != schema.Metric {
-		d, err := r.dimension(f)
-		if err == nil && d != nil {
-			d.reorder(r.first)
-			d.n, d.manyValues = len(r.first), false
-			d.trim()
-		}
-		return d, err
+	load := r.dimension
+	if f.Role == schema.Metric {
+		load = r.all.load
 	}
-	d, err := r.all.load(f)
-	if err != nil || d.allNull {
-		if d != nil {
-			d.n = len(r.first)
-		}
-		return d, err
+	d, err := load(f)
+	switch {
+	case err != nil || d == nil:
+		return nil, err
+	case d.allNull: // d may have buffers for the rows before the rollup, which reorder would keep
+		return &data{typ: d.typ, n: len(r.first), allNull: true}, nil
+	case f.Role != schema.Metric:
+		d.reorder(r.first)
+		d.n, d.manyValues = len(r.first), false
+		d.trim()
+		return d, nil
 	}
 	d.materialise()
 	out, err := r.fold(d, r.aggregate(f))

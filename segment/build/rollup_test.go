@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -110,5 +111,20 @@ func TestRollupRoundsSumOfRealsOnce(t *testing.T) {
 	}
 	if err != nil || got.Float32s[0] != rows/10 {
 		t.Errorf("got %v (%v), want %d", got.Float32s, err, rows/10)
+	}
+}
+
+func TestRollupOfAllNullColumns(t *testing.T) {
+	const rows = 1000
+	for _, typ := range []schema.Type{schema.Text, schema.JSONB, schema.Int64, schema.Text.AsList()} {
+		def := &schema.Table{Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{
+			{ID: 1, Name: "d", Type: typ}, {ID: 2, Name: "n", Type: schema.Int64, Role: schema.Metric}}}}
+		nulls := func(typ schema.Type) *column.Vector { return column.NewConst(column.NullValue(typ), rows).Flatten() }
+		fs, in := vfs.NewMem(), &column.Batch{N: rows, Cols: []*column.Vector{nulls(typ), nulls(schema.Int64)}}
+		pieces := []MergeInput{{Segment: buildStreamed(t, fs, "a", def, 0, in)}}
+		res, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}, Memory: resource.NewPool(1 << 30)}, Rollup{})
+		if err != nil || res.Metadata.NumDocs != 1 || res.Metadata.Columns[0].Nulls != 1 {
+			t.Errorf("%s: got %+v (%v), want one row of NULLs", typ, res.Metadata, err)
+		}
 	}
 }

@@ -89,7 +89,7 @@ func (d *deadSet) kill(row, cause uint64, now time.Time) {
 	}
 	i := row % segment.BlockRows
 	b.bits[i/64] |= 1 << (i % 64)
-	b.changed = max(b.changed, cause+1)
+	b.changed = cause + 1
 	if row != cause {
 		d.note(undoEntry{cause, row}, now)
 	}

@@ -68,7 +68,7 @@ type Index struct {
 	watermark watermark
 	rows      batch
 	masks     map[string]*cachedMask // cached bitmaps of each segment's visible rows, by segment name
-	compacted map[string]uint64      // oldest read position of each segment that was passed to HideCompacted
+	compacted map[string]compaction  // results of HideCompacted, by segment name
 	// marks records the index's state at recent segment boundaries, so that Save can write a
 	// checkpoint as of one of them. evictedAt is the sequence number at which keys were last
 	// evicted. Save cannot use a boundary before evictedAt, because the evicted keys are gone.
@@ -90,7 +90,7 @@ func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
 		next:        first,
 		keys:        newKeyMap(arena),
 		masks:       map[string]*cachedMask{},
-		compacted:   map[string]uint64{},
+		compacted:   map[string]compaction{},
 		watermark:   newWatermark(),
 	}
 	x.keys.base = schema.BucketOfSeq(first).FirstSeq()

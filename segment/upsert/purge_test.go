@@ -111,12 +111,13 @@ func TestHideCompacted(t *testing.T) {
 		early := inputs[at+1].Metadata().FirstSeq
 		want, wantEarly := p.visibleRows(old, end), p.visibleRows(old, early)
 		p.join(at, true)
+		merged := p.files[at]
 
 		fresh := p.index()
 		defer fresh.Close()
 		p.follow(fresh)
 		for _, input := range inputs[at : at+2] {
-			if err := fresh.HideCompacted(input, p.files[at], nil); err != nil {
+			if err := fresh.HideCompacted(input, merged, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -124,7 +125,13 @@ func TestHideCompacted(t *testing.T) {
 		if got := p.visibleRows(fresh, end); !slices.Equal(got, want) {
 			t.Errorf("seed %d: rows %v are visible, want %v", s+1, got, want)
 		}
-		// The merge may have dropped a row that a read between its inputs still saw.
+		// The index that saw the inputs can answer a read between them. The other one may have to reject it.
+		if err := old.HideCompacted(inputs[at], merged, nil); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := old.Visible(inputs[at], early); err != nil {
+			t.Errorf("seed %d: the old index rejects a read before row %d: %v", s+1, early, err)
+		}
 		if _, err := fresh.Visible(inputs[at], early); !errors.Is(err, ErrSnapshotTooOld) {
 			p.files = inputs[:at+1]
 			if got := p.visibleRows(fresh, early); !slices.Equal(got, wantEarly) {

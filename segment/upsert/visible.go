@@ -3,7 +3,6 @@ package upsert
 import (
 	"fmt"
 	"maps"
-	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -37,19 +36,22 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 		return nil, x.err
 	case end > x.next:
 		return nil, fmt.Errorf("segment %s: rows up to %d are not in the primary key index yet", seg.Metadata().Name, end)
-	case end < x.compacted[seg.Metadata().Name]:
+	case end < x.compacted[seg.Metadata().Name].oldestRead:
 		return nil, ErrSnapshotTooOld
 	}
-	changed := x.dead.changed(r.first, r.end)
-	if changed == 0 {
+	name, grows := seg.Metadata().Name, seg.Metadata().Consuming
+	changed, dropped := x.dead.changed(r.first, r.end), x.compacted[name].docs
+	if changed == 0 && (dropped == nil || dropped.IsEmpty()) {
 		return seg, nil
 	}
-	name, grows := seg.Metadata().Name, seg.Metadata().Consuming
 	m := x.masks[name]
 	if m == nil || m.rows != seg.NumDocs() || m.end != end && changed > min(end, m.end) {
 		docs, err := x.visibleDocs(r, end, changed > end)
 		if err != nil {
 			return nil, err
+		}
+		if dropped != nil {
+			docs.AndNot(dropped)
 		}
 		newest := m == nil || m.end <= end
 		if m = (&cachedMask{rows: seg.NumDocs(), end: end, docs: docs}); newest {
@@ -66,11 +68,18 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 	return segment.Mask(seg, m.docs, m.id), nil
 }
 
+// compaction describes the rows of a segment that a merge has dropped, and that the index never saw.
+type compaction struct {
+	docs       *roaring.Bitmap
+	oldestRead uint64 // a reader of fewer rows may have seen some of docs
+}
+
 // HideCompacted prepares Visible for old, a segment that a merge has replaced with merged. The index may have been
-// built from merged, and then knows nothing of the rows that the merge has dropped. HideCompacted marks those as dead.
+// built from merged, and then knows nothing of the rows that the merge has dropped.
 //
-// They are invisible from the end of merged on, but the index cannot tell which row superseded them. Visible therefore
-// rejects earlier reads of old, unless all of them are in late, which holds offsets as for IndexRowsExcept and may be nil.
+// Those rows are invisible from the end of merged on, but the index cannot tell which rows superseded them. Visible
+// therefore rejects earlier reads of old, unless the dropped rows were never visible. late lists such rows as for
+// IndexRowsExcept, and may be nil.
 func (x *Index) HideCompacted(old, merged segment.Segment, late *roaring.Bitmap) error {
 	from, err := newReader(old, &Rule{})
 	if err != nil {
@@ -85,33 +94,45 @@ func (x *Index) HideCompacted(old, merged segment.Segment, late *roaring.Bitmap)
 	if x.err != nil {
 		return x.err
 	}
-	row, doc := from.first, merged.NumDocs()
-	var oldestRead uint64
-	hideUpTo := func(end uint64) {
-		for ; row < min(end, from.end); row++ {
-			if !x.dead.has(row) && (late == nil || !late.Contains(uint32(row-from.first))) {
-				oldestRead = kept.end
+	stored := roaring.New() // offsets from the first row of old
+	if from.first < kept.end {
+		doc, err := kept.docOf(from.first)
+		if err == nil {
+			err = x.eachRow(kept, doc, from.end, func(_ uint32, row uint64) { stored.Add(uint32(row - from.first)) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c := compaction{docs: roaring.New()}
+	err = x.eachRow(from, 0, from.end, func(doc uint32, row uint64) {
+		if offset := uint32(row - from.first); !stored.Contains(offset) && !x.dead.has(row) {
+			if c.docs.Add(doc); late == nil || !late.Contains(offset) {
+				c.oldestRead = kept.end
 			}
-			x.dead.kill(row, row, time.Time{})
 		}
+	})
+	if err == nil {
+		delete(x.masks, old.Metadata().Name)
+		x.compacted[old.Metadata().Name] = c
 	}
-	if row < kept.end {
-		if doc, err = kept.docOf(row); err != nil {
+	return err
+}
+
+// eachRow calls f with the documents of r from doc on, and their sequence numbers, as long as those are below end.
+func (x *Index) eachRow(r *reader, doc uint32, end uint64, f func(doc uint32, row uint64)) (err error) {
+	for n := r.seg.NumDocs(); doc < n; {
+		if x.rows.seqs, err = r.numbers(doc, int(min(batchRows, n-doc)), &x.rows); err != nil {
 			return err
 		}
-	}
-	for doc < merged.NumDocs() && row < from.end {
-		if x.rows.seqs, err = kept.numbers(doc, int(min(batchRows, merged.NumDocs()-doc)), &x.rows); err != nil {
-			return err
-		}
-		for _, seq := range x.rows.seqs {
-			hideUpTo(seq)
-			row, doc = seq+1, doc+1
+		for _, row := range x.rows.seqs {
+			if row >= end {
+				return nil
+			}
+			f(doc, row)
+			doc++
 		}
 	}
-	hideUpTo(from.end)
-	delete(x.masks, old.Metadata().Name)
-	x.compacted[old.Metadata().Name] = max(oldestRead, x.compacted[old.Metadata().Name]) // a concurrent call may have come first
 	return nil
 }
 
@@ -184,7 +205,7 @@ func (x *Index) PruneMasks(there func(name string) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	maps.DeleteFunc(x.masks, func(name string, _ *cachedMask) bool { return !there(name) })
-	maps.DeleteFunc(x.compacted, func(name string, _ uint64) bool { return !there(name) })
+	maps.DeleteFunc(x.compacted, func(name string, _ compaction) bool { return !there(name) })
 }
 
 // visibleDocs returns the documents that a reader of the rows before end sees. The caller must set

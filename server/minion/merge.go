@@ -259,7 +259,7 @@ func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.Mer
 }
 
 // dropReplaced marks the superseded rows of an upsert or dedup table for removal. It does nothing
-// unless all the given segments are too old for any snapshot read to need those rows.
+// unless all the given segments are older than the undo log, without which no snapshot can read those rows.
 func (w *Work) dropReplaced(records []*pb.Segment, pieces []build.MergeInput) error {
 	def, err := clusterstate.DecodeTable(w.Attempt.Table)
 	if err != nil {

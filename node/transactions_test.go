@@ -415,5 +415,9 @@ func TestRefreshesTakeTurns(t *testing.T) {
 	script(t, a, "COMMIT")
 	script(t, b, "RESET lock_timeout", "REFRESH MATERIALIZED VIEW turns")
 	expectAnswer(t, b, "TABLE turns", "1")
+	script(t, a, "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE turn_rows")
+	script(t, b, "INSERT INTO turn_rows VALUES (2)", "REFRESH MATERIALIZED VIEW turns")
+	expectAnswer(t, a, "REFRESH MATERIALIZED VIEW turns", "ERROR 40001")
+	script(t, a, "ROLLBACK", "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE turn_rows", "REFRESH MATERIALIZED VIEW turns", "COMMIT")
 	script(t, a, "DROP TABLE turn_rows CASCADE")
 }

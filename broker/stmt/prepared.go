@@ -216,7 +216,7 @@ const (
 // autocommit mode, a serialization failure causes p to be prepared again and retried. A failed attempt
 // commits nothing.
 func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Statement) error) error {
-	if err := env.catchUpBeforeReplan(ex.Ctx, ex); err != nil {
+	if err := env.CatchUpBeforeReplan(ex.Ctx, ex); err != nil {
 		return err
 	}
 	if err := env.ReprepareIfStale(ex.Ctx, p); err != nil {

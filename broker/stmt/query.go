@@ -179,7 +179,7 @@ func VirtualRef(name string) *pg.RangeVar { return sql.Table("", sql.HiddenName(
 
 // RunQuery binds the parameters and starts the operators.
 func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params []column.Value) error {
-	if err := env.catchUpBeforeReplan(ctx, ex); err != nil {
+	if err := env.CatchUpBeforeReplan(ctx, ex); err != nil {
 		return err
 	}
 	if err := env.Replan(ctx, p); err != nil {

@@ -64,13 +64,18 @@ func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) f
 	case anyTable || ex.Prepared.readsWritableTables():
 		mode = CatchUpWrites
 	}
-	return func() (time.Duration, error) { return env.CatchUp(ctx, mode) }
+	return func() (time.Duration, error) {
+		if ex.caughtUp { // since this function was created
+			return 0, nil
+		}
+		return env.CatchUp(ctx, mode)
+	}
 }
 
-// catchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
+// CatchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
 // prepared statement notices that its plan is stale. A transaction that already has a snapshot does not
 // wait.
-func (env *Env) catchUpBeforeReplan(ctx context.Context, ex *Execution) error {
+func (env *Env) CatchUpBeforeReplan(ctx context.Context, ex *Execution) error {
 	if env.CatchUp == nil || ex.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
 		return nil
 	}

@@ -23,6 +23,10 @@ import (
 // statementTimeout limits the statements of Execute, so that a frozen broker cannot block them forever.
 const statementTimeout = 30 * time.Minute
 
+// lockTimeout keeps a user's idle transaction from blocking the refreshes of other views. It outlasts the locks of a
+// crashed broker.
+const lockTimeout = 20 * time.Second
+
 // ErrBrokerLost means that a broker accepted a connection and closed it without a response, as it does when it crashes.
 var ErrBrokerLost = errors.New("lost the connection")
 
@@ -35,6 +39,7 @@ func (c *Client) Execute(ctx context.Context, tables []*pb.Table, statement stri
 	settings := map[string]any{
 		"allow_partial": "off", "read_consistency": "linearizable", "default_transaction_isolation": "read committed",
 		"default_transaction_read_only": "off", "statement_timeout": statementTimeout.Milliseconds(),
+		"lock_timeout": lockTimeout.Milliseconds(),
 	}
 	request := map[string]any{"sql": statement, "settings": settings}
 	res, err := c.postQuery(ctx, slices.Collect(slices.Chunk(tables, 1)), request)

@@ -107,6 +107,9 @@ func (cp *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exe
 	if err := env.Txn.CheckWritable(); err != nil {
 		return err
 	}
+	if err := env.CatchUpBeforeReplan(ctx, ex); err != nil {
+		return err
+	}
 	if err := env.ReprepareIfStale(ctx, p); err != nil {
 		return err
 	}

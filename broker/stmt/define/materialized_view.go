@@ -377,6 +377,12 @@ func scheduledTimeout(env *stmt.Env, view uint32) time.Duration {
 
 // replaceRows replaces the rows of store with those of source, or with none. The transaction must defer its commit.
 func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared, none bool) error {
+	// The refresh lock cannot help a transaction whose snapshot is older than the previous refresh.
+	if then := env.Txn.Snapshot.Pinned(); then != nil && env.Txn.Repeatable() &&
+		then.Tables[store.ID].Written() != env.ClusterState().Tables[store.ID].Written() {
+		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: the materialized view was refreshed after the snapshot was taken").
+			WithHint("The transaction might succeed if retried.")
+	}
 	if err := recordSources(ctx, env, ex, store, source); err != nil {
 		return err
 	}

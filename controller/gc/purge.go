@@ -257,7 +257,7 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 		}
 		switch {
 		case !clusterstate.Visible(seg) || !there || made || seen[seg.Name]:
-		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.CreatedMicros > job.CreatedMicros && st.Table(job.TableId).GetDisabled() != nil:
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.VisibleIndex > job.Number && st.Table(job.TableId).GetDisabled() != nil:
 			waits = "the table is disabled, and has rows that are in no segment yet" // another seal would not include them either
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
 			waits = "segment " + seg.Name + " is being sealed"

@@ -62,7 +62,7 @@ var rules = []rule{
 	{"test/codecs", []string{"api/...", "security/audit"}},
 	{"internal/testutil/hostile", []string{"internal/testutil", "internal/column", "internal/schema", "internal/sqlerr"}},
 	{"internal/obs", nil},
-	{"security/auth", nil},
+	{"security/auth", []string{"internal/resource"}},
 	{"security/certs", nil},
 	{"security/identity/identitytest", []string{"security/certs"}},
 	{"security/identity", []string{"security/auth", "security/certs"}},

@@ -78,7 +78,8 @@ func (c *scrapeCache) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // acquire returns the response to r and counts a reader of it. It returns nil if the client has left.
 func (c *scrapeCache) acquire(r *http.Request) *scrape {
 	arrived := c.gathered.Load()
-	format := scrapeFormat{expfmt.NegotiateIncludingOpenMetrics(r.Header), strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")}
+	exposition := expfmt.NegotiateAccept(r.Header, expfmt.DefaultOpenMetricsAcceptedFormats()...)
+	format := scrapeFormat{exposition, strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")}
 	select {
 	case c.lock <- struct{}{}:
 		defer func() { <-c.lock }()

@@ -30,8 +30,8 @@ const (
 // timeout. catchUp implements session.Config.CatchUp.
 func (b *Broker) catchUp(ctx context.Context, mode stmt.CatchUpMode) (staleness time.Duration, err error) {
 	switch mode {
-	case stmt.CatchUpBeforeWrite:
-		if b.isOnlyBroker() && b.view.Stale() == 0 || b.confirmWithin(ctx, writeCatchUpTimeout) {
+	case stmt.CatchUpBeforeWrite, stmt.CatchUpBeforeCommand:
+		if mode == stmt.CatchUpBeforeWrite && b.isOnlyBroker() && b.view.Stale() == 0 || b.confirmWithin(ctx, writeCatchUpTimeout) {
 			return 0, nil
 		}
 		return 0, sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").

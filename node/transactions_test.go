@@ -407,16 +407,16 @@ func TestUncommittedSchemasInSeveralBuckets(t *testing.T) {
 func TestRefreshesTakeTurns(t *testing.T) {
 	n := sharedNode(t)
 	a, b := connect(t, n), connect(t, n)
-	script(t, a, "CREATE TABLE turn_rows (n int)", "CREATE MATERIALIZED VIEW turns WITH (refresh = manual) AS SELECT count(*) FROM turn_rows",
+	script(t, a, "CREATE TABLE turn_rows (n int)", "CREATE MATERIALIZED VIEW turns WITH (refresh = manual) AS TABLE turn_rows",
 		"BEGIN", "REFRESH MATERIALIZED VIEW turns")
 	script(t, b, "INSERT INTO turn_rows VALUES (1)", "SET lock_timeout = '50ms'")
 	expectAnswer(t, b, "REFRESH MATERIALIZED VIEW turns", "ERROR 55P03")
-	expectAnswer(t, b, "TABLE turns", "0")
+	expectAnswer(t, b, "SELECT count(*) FROM turns", "0")
 	script(t, a, "COMMIT")
 	script(t, b, "RESET lock_timeout", "REFRESH MATERIALIZED VIEW turns")
 	expectAnswer(t, b, "TABLE turns", "1")
 	script(t, a, "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE turn_rows")
-	script(t, b, "INSERT INTO turn_rows VALUES (2)", "REFRESH MATERIALIZED VIEW turns")
+	script(t, b, "DELETE FROM turn_rows", "REFRESH MATERIALIZED VIEW turns") // the result is empty
 	expectAnswer(t, a, "REFRESH MATERIALIZED VIEW turns", "ERROR 40001")
 	script(t, a, "ROLLBACK", "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE turn_rows", "REFRESH MATERIALIZED VIEW turns", "COMMIT")
 	script(t, a, "DROP TABLE turn_rows CASCADE")

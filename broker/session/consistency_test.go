@@ -39,7 +39,7 @@ func TestLinearizableDefinitions(t *testing.T) {
 func TestStatementsCatchUpFirst(t *testing.T) {
 	var behind error
 	catchUp := func(_ context.Context, mode stmt.CatchUpMode) (time.Duration, error) {
-		if mode == stmt.CatchUpNone {
+		if mode == stmt.CatchUpNone || mode == stmt.CatchUpBeforeWrite { // a single broker skips the latter
 			return 0, nil
 		}
 		return 0, behind

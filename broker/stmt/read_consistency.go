@@ -29,6 +29,9 @@ const (
 	// CatchUpWrites, but fails if no controller responds. Otherwise a DELETE that finds no row in a
 	// stale state would have nothing to commit, and would wrongly report success.
 	CatchUpBeforeWrite
+	// CatchUpBeforeCommand is like CatchUpBeforeWrite, but also waits for the commits of servers. It therefore
+	// applies even in a cluster with a single broker.
+	CatchUpBeforeCommand
 	// CatchUpStrict waits for every committed change, as linearizable reads require. It fails if no
 	// controller responds.
 	CatchUpStrict
@@ -41,9 +44,19 @@ func (env *Env) CatchUpFunc(ex *Execution) func() (time.Duration, error) {
 	return env.catchUpFunc(ex.Ctx, ex, false)
 }
 
-// CatchUpForAnyTable is like CatchUpFunc, for a statement that reads commits without a plan that names their tables.
-func (env *Env) CatchUpForAnyTable(ex *Execution) func() (time.Duration, error) {
-	return env.catchUpFunc(ex.Ctx, ex, true)
+// CatchUpForCommand waits before a command that acts on the latest commit known to this broker. A command that
+// changes nothing waits as a query does, so it still works while no controller is reachable.
+func (env *Env) CatchUpForCommand(ex *Execution, changes bool) (err error) {
+	switch level := env.Settings.Parsed().Consistency; {
+	case env.CatchUp == nil:
+	case changes:
+		_, err = env.CatchUp(ex.Ctx, CatchUpBeforeCommand)
+	case level == settings.ReadLinearizable:
+		_, err = env.CatchUp(ex.Ctx, CatchUpStrict)
+	case level == settings.ReadLatest:
+		_, err = env.CatchUp(ex.Ctx, CatchUpWrites)
+	}
+	return err
 }
 
 // catchUpFunc is like CatchUpFunc. anyTable is true if the statement fixes a snapshot in which later

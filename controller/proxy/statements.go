@@ -56,6 +56,8 @@ func (c *Client) Execute(ctx context.Context, tables []*pb.Table, statement stri
 		return outcome.Warnings, nil
 	case err != nil:
 		return nil, fmt.Errorf("could not read the broker's response with status %s: %w", res.Status, err)
+	case outcome.SQLState == "55P03": // see lockTimeout
+		return nil, api.Errorf(http.StatusServiceUnavailable, "%s", outcome.Error)
 	case res.StatusCode == http.StatusConflict && !strings.HasPrefix(outcome.SQLState, "40"):
 		return nil, errors.New(outcome.Error) // for example a constraint violation, which a retry would repeat
 	}

@@ -11,6 +11,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -378,8 +379,7 @@ func scheduledTimeout(env *stmt.Env, view uint32) time.Duration {
 // replaceRows replaces the rows of store with those of source, or with none. The transaction must defer its commit.
 func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared, none bool) error {
 	// The refresh lock cannot help a transaction whose snapshot is older than the previous refresh.
-	if then := env.Txn.Snapshot.Pinned(); then != nil && env.Txn.Repeatable() &&
-		then.Tables[store.ID].Written() != env.ClusterState().Tables[store.ID].Written() {
+	if then := env.Txn.Snapshot.Pinned(); then != nil && env.Txn.Repeatable() && wasRefreshed(then.Tables[store.ID], env.ClusterState().Tables[store.ID]) {
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: the materialized view was refreshed after the snapshot was taken").
 			WithHint("The transaction might succeed if retried.")
 	}
@@ -395,6 +395,13 @@ func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *
 	ex.Runner = env.OpenRunner(ex, false) // sees the truncation
 	_, err := dml.FillTable(env, ex, store, source, none)
 	return err
+}
+
+// wasRefreshed reports whether a view's storage table was refreshed between two states. Either may lack the table.
+// A refresh with an empty result writes no rows.
+func wasRefreshed(then, now *clusterview.Table) bool {
+	return then.Written() != now.Written() ||
+		then != nil && now != nil && then.RefreshStatus().GetSucceededMicros() != now.RefreshStatus().GetSucceededMicros()
 }
 
 // recordSources updates access.ACL.Sources in the transaction that fills store with the rows of source.

@@ -68,14 +68,8 @@ func (c command) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
 	ex.Tag = c.Name
 	// The commands act on the latest commit that this broker knows. ERASE, for example, spares later rows.
-	if changes := commandColumns[c.Name] == nil || c.Name == "EXPIRE" && !c.DryRun; changes && env.CatchUp != nil {
-		if _, err := env.CatchUp(ex.Ctx, stmt.CatchUpStrict); err != nil { // servers commit too, so even a single broker waits
-			return ex.ClientError(sqlerr.New(sqlerr.CannotConnectNow, "cannot run %s because no controller is reachable", c.Name))
-		}
-	} else if wait := env.CatchUpForAnyTable(ex); wait != nil {
-		if _, err := wait(); err != nil {
-			return err
-		}
+	if err := env.CatchUpForCommand(ex, commandColumns[c.Name] == nil || c.Name == "EXPIRE" && !c.DryRun); err != nil {
+		return ex.ClientError(err)
 	}
 	return commandHandlers[c.Name](env, ex, c.Command)
 }

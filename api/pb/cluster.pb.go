@@ -1538,8 +1538,10 @@ type RefreshStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	SucceededMicros int64                  `protobuf:"varint,1,opt,name=succeeded_micros,json=succeededMicros,proto3" json:"succeeded_micros,omitempty"` // 0 if no refresh has succeeded
 	// The time and the error of the latest background refresh, if it failed and none has succeeded since.
-	FailedMicros  int64  `protobuf:"varint,2,opt,name=failed_micros,json=failedMicros,proto3" json:"failed_micros,omitempty"`
-	Error         string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	FailedMicros int64  `protobuf:"varint,2,opt,name=failed_micros,json=failedMicros,proto3" json:"failed_micros,omitempty"`
+	Error        string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// The log index of the latest REFRESH. A scheduled refresh that is skipped advances only succeeded_micros.
+	ReplacedIndex uint64 `protobuf:"varint,4,opt,name=replaced_index,json=replacedIndex,proto3" json:"replaced_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1593,6 +1595,13 @@ func (x *RefreshStatus) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *RefreshStatus) GetReplacedIndex() uint64 {
+	if x != nil {
+		return x.ReplacedIndex
+	}
+	return 0
 }
 
 // Ancestor is the source of a copied temporal table. The copy inherits the source's commits up to
@@ -5195,7 +5204,7 @@ type StreamPosition struct {
 	Offset     []byte                 `protobuf:"bytes,2,opt,name=offset,proto3" json:"offset,omitempty"` // offset of the next record to ingest
 	OffsetText string                 `protobuf:"bytes,3,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
 	Stream     string                 `protobuf:"bytes,4,opt,name=stream,proto3" json:"stream,omitempty"` // identity of the stream; see Partition.stream
-	Mark       string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`     // record fingerprint for streams without an identity; see ingest.Position.Mark
+	Mark       string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`     // record fingerprint; see ingest.Position.Mark
 	Done       bool                   `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`    // the stream partition is closed and has been fully consumed
 	Moves      uint32                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`  // number of times that an operator has changed the offset
 	// A time in Unix ms at which all of the stream's partitions were known, or 0. The table has a
@@ -19775,11 +19784,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1d\n" +
 	"\n" +
 	"base_table\x18\x02 \x01(\rR\tbaseTable\x126\n" +
-	"\x17refresh_interval_micros\x18\x03 \x01(\x03R\x15refreshIntervalMicros\"u\n" +
+	"\x17refresh_interval_micros\x18\x03 \x01(\x03R\x15refreshIntervalMicros\"\x9c\x01\n" +
 	"\rRefreshStatus\x12)\n" +
 	"\x10succeeded_micros\x18\x01 \x01(\x03R\x0fsucceededMicros\x12#\n" +
 	"\rfailed_micros\x18\x02 \x01(\x03R\ffailedMicros\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"9\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12%\n" +
+	"\x0ereplaced_index\x18\x04 \x01(\x04R\rreplacedIndex\"9\n" +
 	"\bAncestor\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\"\xd9\x01\n" +

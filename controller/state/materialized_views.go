@@ -116,11 +116,18 @@ func (t *tx) recordRefresh(table uint32, failure string) {
 		return
 	}
 	tab := clone(t.Table(table))
-	if failure == "" {
-		tab.Refresh = &pb.RefreshStatus{SucceededMicros: t.cmd.TimeMicros}
-	} else {
-		tab.Refresh = &pb.RefreshStatus{SucceededMicros: tab.Refresh.GetSucceededMicros(), FailedMicros: t.cmd.TimeMicros, Error: failure}
+	old := tab.Refresh
+	tab.Refresh = &pb.RefreshStatus{SucceededMicros: t.cmd.TimeMicros, ReplacedIndex: old.GetReplacedIndex()}
+	if failure != "" {
+		tab.Refresh.SucceededMicros, tab.Refresh.FailedMicros, tab.Refresh.Error = old.GetSucceededMicros(), t.cmd.TimeMicros, failure
 	}
+	t.setTable(tab)
+}
+
+// recordReplacement records a REFRESH that replaces the rows of a storage table in this log entry.
+func (t *tx) recordReplacement(table uint32) {
+	tab := clone(t.Table(table))
+	tab.Refresh = &pb.RefreshStatus{SucceededMicros: t.cmd.TimeMicros, ReplacedIndex: t.Index}
 	t.setTable(tab)
 }
 

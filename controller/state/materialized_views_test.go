@@ -55,3 +55,24 @@ func TestExpiryMustFreezeEachSegmentOnce(t *testing.T) {
 		t.Error("a scheduled load would add the frozen rows again")
 	}
 }
+
+// A scheduled refresh whose inputs are unchanged is recorded as a success, but conflicts with no snapshot.
+func TestOnlyARefreshThatReplacesRowsRecordsItsIndex(t *testing.T) {
+	m, base := offline(t)
+	m.must(putSchema("totals", "a"))
+	create := createTable("totals", "a")
+	create.GetCreateTable().Table.Type = "OFFLINE"
+	m.must(create)
+	store := m.st.TableByName("totals").Id
+	m.must(putObject(&pb.SQLObject{
+		Kind: "materialized view", Name: "stored", Uses: []uint32{base, store}, Definition: fmt.Appendf(nil, `{"store":%d}`, store),
+	}, 0))
+	m.must(m.writes(store, &pb.TableWrites{Truncate: true}))
+	replaced := m.index
+	for _, failure := range []string{"", "no broker"} {
+		m.must(&pb.Command{Body: &pb.Command_RecordRefresh{RecordRefresh: &pb.RecordRefresh{TableId: store, Error: failure}}})
+		if got := m.st.Table(store).Refresh; got.ReplacedIndex != replaced || got.Error != failure {
+			t.Errorf("the status is %v, want index %d and error %q", got, replaced, failure)
+		}
+	}
+}

@@ -125,7 +125,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if w.Truncate && !tab.Temporal {
 		t.truncate(tab)
 		if tab.View != nil { // only REFRESH truncates a storage table
-			t.recordRefresh(tab.Id, "")
+			t.recordReplacement(tab.Id)
 		}
 	}
 	old, fresh := splitDeletes(w)

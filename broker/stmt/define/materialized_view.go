@@ -401,7 +401,7 @@ func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *
 // A refresh with an empty result writes no rows.
 func wasRefreshed(then, now *clusterview.Table) bool {
 	return then.Written() != now.Written() ||
-		then != nil && now != nil && then.RefreshStatus().GetSucceededMicros() != now.RefreshStatus().GetSucceededMicros()
+		then != nil && now != nil && then.RefreshStatus().GetReplacedIndex() != now.RefreshStatus().GetReplacedIndex()
 }
 
 // recordSources updates access.ACL.Sources in the transaction that fills store with the rows of source.

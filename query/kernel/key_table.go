@@ -14,6 +14,7 @@ type KeyTable struct {
 	hashes []uint32
 	ends   []int // end of each key in data
 	data   []byte
+	starts []int // start of each key in data, if the table borrows data; otherwise nil
 }
 
 // NewKeyTable returns an empty table.
@@ -21,24 +22,34 @@ func NewKeyTable() *KeyTable {
 	return &KeyTable{seed: maphash.MakeSeed(), slots: make([]uint32, 64), mask: 63}
 }
 
+// NewBorrowingKeyTable returns an empty table that does not copy its keys. Every key passed to Find must have
+// the form data[from:to], and data must not change while the table is in use.
+func NewBorrowingKeyTable(data []byte) *KeyTable {
+	t := NewKeyTable()
+	t.data, t.starts = data, []int{}
+	return t
+}
+
 // Len returns the number of keys.
 func (t *KeyTable) Len() int { return len(t.ends) }
 
-// Bytes returns the memory that the table holds.
+// Bytes returns the memory that the table holds or borrows.
 func (t *KeyTable) Bytes() int64 {
-	return int64(cap(t.data)) + int64(len(t.slots)+cap(t.hashes))*4 + int64(cap(t.ends))*8
+	return int64(cap(t.data)) + int64(len(t.slots)+cap(t.hashes))*4 + int64(cap(t.starts)+cap(t.ends))*8
 }
 
 // Key returns the key with ID i. The result aliases the table's memory.
 func (t *KeyTable) Key(i int) []byte {
 	from := 0
-	if i > 0 {
+	if t.starts != nil {
+		from = t.starts[i]
+	} else if i > 0 {
 		from = t.ends[i-1]
 	}
 	return t.data[from:t.ends[i]:t.ends[i]]
 }
 
-// Find returns the ID of key, inserting a copy of the key if it is new.
+// Find returns the ID of key, inserting the key if it is new.
 func (t *KeyTable) Find(key []byte) (n uint32, isNew bool) {
 	if len(t.ends)*4 >= len(t.slots)*3 {
 		t.grow()
@@ -50,8 +61,13 @@ func (t *KeyTable) Find(key []byte) (n uint32, isNew bool) {
 			return n, false
 		}
 	}
-	t.data = append(t.data, key...)
-	t.ends = append(t.ends, len(t.data))
+	if t.starts != nil {
+		from := cap(t.data) - cap(key)
+		t.starts, t.ends = append(t.starts, from), append(t.ends, from+len(key))
+	} else {
+		t.data = append(t.data, key...)
+		t.ends = append(t.ends, len(t.data))
+	}
 	t.hashes = append(t.hashes, h)
 	t.slots[at] = uint32(len(t.ends))
 	return uint32(len(t.ends) - 1), true

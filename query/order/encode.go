@@ -122,10 +122,17 @@ func loadPrefix(data []byte, n uint32) uint64 {
 	return binary.LittleEndian.Uint64(data) & (1<<(8*n) - 1)
 }
 
+// maxCopiedText is the average length up to which intern copies strings, so that the distinct ones are close together
+// in memory. Copies of longer strings would far exceed BytesPerRow, which is all that callers charge.
+const maxCopiedText = 32
+
 // intern encodes each value as its ID in the returned table, whose keys sort like the values.
 func intern(dst []uint64, v *column.Vector) *kernel.KeyTable {
 	table := kernel.NewKeyTable()
 	if kernel.IsBytewise(v.Type) {
+		if n := len(dst); n > 0 && int(v.Offsets[n]-v.Offsets[0]) > n*maxCopiedText {
+			table = kernel.NewBorrowingKeyTable(v.Data)
+		}
 		internStrings(dst, v, table)
 		return table
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // Codes in the first packet of a connection (protocol 3.0, section "Message
@@ -127,7 +128,9 @@ func (c *conn) startTLS() error {
 	if _, err := c.net.Write([]byte{'S'}); err != nil {
 		return err
 	}
-	t := tls.Server(c.net, c.srv.cfg.TLS)
+	raw, done := auth.ThrottleHandshake(c.ctx, c.net)
+	defer done()
+	t := tls.Server(raw, c.srv.cfg.TLS)
 	if err := t.HandshakeContext(c.ctx); err != nil {
 		return fmt.Errorf("%w: %w", errHandshake, err)
 	}

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -72,9 +73,8 @@ func (t *connThrottle) awaitAdmission(throttle *resource.Throttle) {
 	_ = throttle.Admit(ctx) // the next read or write reports why the wait has ended
 }
 
-// setDeadline ends the current waits, and limits later ones to the deadline, which may be zero. A request that was
-// aborted to reclaim its memory must not stay in the queue. A fixed limit would not do: a thousand connections that
-// each run briefly after it still overload the process.
+// setDeadline limits throttling to the deadline, or removes the limit if the deadline is zero. It also wakes the
+// current waiters, so that a request that was aborted to reclaim its memory leaves the queue.
 func (t *connThrottle) setDeadline(deadline time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -86,4 +86,27 @@ func (t *connThrottle) setDeadline(deadline time.Time) {
 	} else {
 		t.ctx, t.cancel = context.WithDeadline(context.Background(), deadline)
 	}
+}
+
+// ThrottleHandshake wraps conn so that reads wait as those of an anonymous HTTP request do, until ctx ends or done is
+// called. A TLS handshake that arrives in tiny records costs much more CPU time than it takes to send.
+func ThrottleHandshake(ctx context.Context, conn net.Conn) (wrapped net.Conn, done func()) {
+	t := newConnThrottle()
+	t.ctx, t.cancel = context.WithCancel(ctx)
+	return &throttledConn{conn, t}, func() {
+		t.setUser("")
+		t.cancel()
+	}
+}
+
+type throttledConn struct {
+	net.Conn
+	throttle *connThrottle
+}
+
+// Read implements net.Conn.
+func (c *throttledConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.throttle.afterRead(n)
+	return n, err
 }

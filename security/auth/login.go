@@ -192,7 +192,8 @@ func (g *Gate) password(ctx context.Context, c Client, user, password string) (*
 		return g.finishAttempt(a, l, nil)
 	}
 	return g.finishAttempt(a, l, g.throttled(ctx, c, user, func() error {
-		// A user can choose an expensive verifier, and spell a correct password in ways that miss the cache.
+		// Key derivations take turns by user. The throttle above slows only wrong passwords, but a user can
+		// choose an expensive verifier and send many spellings of the correct password that miss the cache.
 		release, err := g.derivations.Acquire(ctx, user, 1)
 		if err != nil {
 			return err

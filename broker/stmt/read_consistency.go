@@ -44,8 +44,8 @@ func (env *Env) CatchUpFunc(ex *Execution) func() (time.Duration, error) {
 	return env.catchUpFunc(ex.Ctx, ex, false)
 }
 
-// CatchUpForCommand waits before a command that acts on the latest commit known to this broker. A command that
-// changes nothing waits as a query does, so it still works while no controller is reachable.
+// CatchUpForCommand waits before a history command, such as ERASE. If changes is false, it waits only as long as a
+// query would, and then lets the command use the commits that this broker knows.
 func (env *Env) CatchUpForCommand(ex *Execution, changes bool) (err error) {
 	switch level := env.Settings.Parsed().Consistency; {
 	case env.CatchUp == nil:

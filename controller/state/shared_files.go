@@ -110,16 +110,16 @@ func (t *tx) markBackupsWithPolicies(tab *pb.Table) {
 		return
 	}
 	backups := slices.DeleteFunc(slices.Collect(t.Backups()), func(b *pb.Backup) bool {
-		if b.HasPolicies || b.Lineage != clusterstate.Lineage(tab) {
-			return true
-		}
-		name, _ := schema.SplitTableName(b.Table)
-		return t.base.SourceOf(&pb.Manifest{Table: &pb.Table{Name: name, Lineage: b.Lineage}}).GetId() != tab.Id
+		return b.HasPolicies || b.Lineage != clusterstate.Lineage(tab)
 	})
 	if len(backups) == 0 || !t.base.hasSecurityPolicies(committed) {
 		return
 	}
 	for _, b := range backups {
+		name, _ := schema.SplitTableName(b.Table)
+		if t.base.SourceOf(&pb.Manifest{Table: &pb.Table{Name: name, Lineage: b.Lineage}}).GetId() != tab.Id {
+			continue
+		}
 		b = clone(b)
 		b.HasPolicies = true
 		t.backups.Set(b.Name, b)

@@ -3,6 +3,7 @@ package upsert
 import (
 	"fmt"
 	"maps"
+	"math"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -244,19 +245,9 @@ func (x *Index) visibleDocs(r *reader, end uint64, back bool) (*roaring.Bitmap, 
 // gather sets a bit in words for each visible document of r's segment. It reads each document's
 // sequence number, so it works for segments whose numbers are not consecutive.
 func (x *Index) gather(r *reader, words []uint64) error {
-	b := &x.rows
-	for doc, n := uint32(0), r.seg.NumDocs(); doc < n; {
-		list, err := r.numbers(doc, int(min(batchRows, n-doc)), b)
-		if err != nil {
-			return err
+	return x.eachRow(r, 0, math.MaxUint64, func(doc uint32, row uint64) {
+		if !x.dead.has(row) {
+			words[doc/64] |= 1 << (doc % 64)
 		}
-		b.seqs = list
-		for _, seq := range list {
-			if !x.dead.has(seq) {
-				words[doc/64] |= 1 << (doc % 64)
-			}
-			doc++
-		}
-	}
-	return nil
+	})
 }

@@ -24,9 +24,9 @@ func (r *runner) alter(st step, plan func(columns []column) (action string, a *a
 		return nil
 	}
 	rejections := []string{sqlerr.FeatureNotSupported, dependentObjectsStillExist}
-	if a.rewrite != nil {
+	if a.rewrite != nil || strings.HasSuffix(action, " TYPE numeric") {
 		// The node may also reject a type change if an index on the column does not support the new
-		// type.
+		// type. For example, a range index without a dictionary supports integers, but not numeric.
 		rejections = append(rejections, sqlerr.InvalidParameter)
 	}
 	return r.write(st, session, statement{sql: "ALTER TABLE " + r.name + " " + action, change: change{alteration: a}, rejections: rejections})

@@ -166,7 +166,7 @@ func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
 	if b.allowance >= 0 {
 		b.allowance += maxJSONExpansion * len(doc)
 	}
-	records := b.flatten(b.root, doc)
+	records := b.toRecords(b.flatten(b.root, doc))
 	if len(records) == 0 {
 		records = [][]uint32{nil}
 	}
@@ -209,24 +209,55 @@ func (b *JSONBuilder) AddRecords(records [][]uint32) error {
 	return nil
 }
 
-// flatten returns the records of a value, or nil if it contains no indexed scalar.
-func (b *JSONBuilder) flatten(n *jsonNode, value []byte) [][]uint32 {
+// flatValue is a flattened JSON value. Both fields are empty if it contains no indexed scalar.
+type flatValue struct {
+	// records holds the records of the value's arrays that flatten to several.
+	records [][]uint32
+	// shared holds all other terms. They belong to every record of the enclosing array element or
+	// document, including the records of sibling values.
+	shared []uint32
+}
+
+// toRecords returns the records of an array element or a document.
+func (b *JSONBuilder) toRecords(v flatValue) [][]uint32 {
+	if len(v.records) == 0 {
+		if len(v.shared) == 0 {
+			return nil
+		}
+		return [][]uint32{v.shared}
+	}
+	copied := 4 * len(v.records) * len(v.shared)
+	b.addFlattened(copied)
+	if b.allowance -= copied; b.abandoned() {
+		return nil
+	}
+	for i := range v.records {
+		v.records[i] = append(v.records[i], v.shared...)
+	}
+	return v.records
+}
+
+func (b *JSONBuilder) flatten(n *jsonNode, value []byte) flatValue {
 	i := jsontext.SkipSpace(value, 0)
 	if n.skip || i >= len(value) || b.abandoned() {
-		return nil
+		return flatValue{}
 	}
 	switch value[i] {
 	case '{':
 		return b.flattenObject(n, value)
 	case '[':
-		return b.flattenArray(n, value)
+		records := b.flattenArray(n, value)
+		if len(records) == 1 {
+			return flatValue{shared: records[0]}
+		}
+		return flatValue{records: records}
 	}
 	text, ok := jsontext.Scalar(value)
 	if !ok || n.partial {
-		return nil
+		return flatValue{}
 	}
 	b.addFlattened(recordBytes)
-	return [][]uint32{{b.term(n, text)}}
+	return flatValue{shared: []uint32{b.term(n, text)}}
 }
 
 func (b *JSONBuilder) term(n *jsonNode, text []byte) uint32 {
@@ -240,39 +271,14 @@ func (b *JSONBuilder) term(n *jsonNode, text []byte) uint32 {
 	return t
 }
 
-// flattenObject returns the flattened records of a JSON object. The terms of members that flatten
-// to a single record, such as scalars, are copied into every record of the members that flatten to
-// several (arrays).
-func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
-	var single []uint32
-	var many [][]uint32
+func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) (out flatValue) {
 	eachLastMember(value, func(key, v []byte) {
-		if b.abandoned() {
-			return
-		}
-		switch records := b.flatten(b.member(n, key), v); len(records) {
-		case 0:
-		case 1:
-			single = append(single, records[0]...)
-		default:
-			many = append(many, records...)
+		if !b.abandoned() {
+			member := b.flatten(b.member(n, key), v)
+			out.records, out.shared = append(out.records, member.records...), append(out.shared, member.shared...)
 		}
 	})
-	if len(many) == 0 {
-		if len(single) == 0 {
-			return nil
-		}
-		return [][]uint32{single}
-	}
-	copied := 4 * len(many) * len(single)
-	b.addFlattened(copied)
-	if b.allowance -= copied; b.abandoned() {
-		return nil
-	}
-	for i := range many {
-		many[i] = append(many[i], single...)
-	}
-	return many
+	return out
 }
 
 // eachLastMember calls f for each member of a JSON object, passing the unquoted key. If a key is
@@ -297,7 +303,7 @@ func (b *JSONBuilder) flattenArray(n *jsonNode, value []byte) [][]uint32 {
 	e := b.elementOf(n)
 	k := 0
 	jsontext.EachItem(value, func(v []byte) bool {
-		records := b.flatten(e, v)
+		records := b.toRecords(b.flatten(e, v))
 		if len(records) > 0 {
 			at := b.term(n.position, strconv.AppendInt(nil, int64(k), 10))
 			for i := range records {

@@ -1,9 +1,12 @@
 package index
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -206,4 +209,44 @@ func TestJSONIndexOfQuadraticSizeIsAbandoned(t *testing.T) {
 			t.Errorf("%.20s: got %v", doc, err)
 		}
 	}
+}
+
+// Random conditions rarely name two paths that exist in one document, so this test takes the paths from the document.
+func TestJSONConjunctionsOfExistingPaths(t *testing.T) {
+	for seed := range testutil.Scale[uint64](1000, 10000) {
+		r := rand.New(rand.NewPCG(seed, 4))
+		docs := []string{fmt.Sprintf(`{"a": %s, "b": %s}`, randomJSON(r, 4), randomJSON(r, 4))}
+		var parsed any
+		if err := json.Unmarshal([]byte(docs[0]), &parsed); err != nil {
+			t.Fatal(err)
+		}
+		x, err := OpenJSON(buildJSON(t, segment.JSONOptions{}, docs), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tests := testsOfScalars(r, "$", parsed)
+		for range min(len(tests), 10) {
+			pick := func() string { return tests[r.IntN(len(tests))] }
+			checkJSON(t, x, pick()+" AND "+pick(), docs)
+			checkJSON(t, x, fmt.Sprintf("%s AND (%s OR %s) AND NOT (%s AND %s)", pick(), pick(), pick(), pick(), pick()), docs)
+		}
+	}
+}
+
+// testsOfScalars returns, for each scalar in v, a test that it satisfies.
+func testsOfScalars(r *rand.Rand, path string, v any) (out []string) {
+	switch v := v.(type) {
+	case nil:
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			out = append(out, testsOfScalars(r, path+"."+key, v[key])...)
+		}
+	case []any:
+		for i, element := range v {
+			out = append(out, testsOfScalars(r, path+[]string{"[*]", fmt.Sprintf("[%d]", i)}[r.IntN(2)], element)...)
+		}
+	default:
+		out = append(out, fmt.Sprintf("%q = '%v'", path, v))
+	}
+	return out
 }

@@ -45,6 +45,9 @@ type Func struct {
 	// NullCall is true for CALLED ON NULL INPUT. Otherwise the function is strict: the evaluator
 	// sets the result to NULL where any argument is NULL, and Eval may produce any value there.
 	NullCall bool
+	// PinotOnly marks functions that exist only in Pinot's dialect. PostgreSQL may have a different function with the
+	// same name and types. Registry.AddPinot sets it.
+	PinotOnly bool
 	// NeedsSession marks functions that only a broker can evaluate.
 	NeedsSession bool
 	// ProcessorDependent marks functions whose result can differ between processors, because they use the

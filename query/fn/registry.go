@@ -149,6 +149,7 @@ func (r *Registry) MarkProcessorDependent(first schema.Type, names ...string) {
 // are only used if none of them matches.
 func (r *Registry) AddPinot(name string, fns ...*Func) {
 	for _, f := range fns {
+		f.PinotOnly = !slices.ContainsFunc(r.Base[f.Name], func(o Overload) bool { return o.Func == f })
 		r.Pinot[name] = append(r.Pinot[name], Overload{Args: f.Args, Func: f})
 	}
 }

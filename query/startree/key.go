@@ -88,6 +88,10 @@ func (p *keyPrinter) expr(e plan.Expr) {
 		p.expr(e.Arg)
 		fmt.Fprintf(&p.b, " as %s)", e.Typ)
 	case *plan.Call:
+		p.ok = p.ok && !norm.ReadsSettings(e) // the dialect is one of them
+		if e.Fn.PinotOnly {
+			p.b.WriteString("pinot.")
+		}
 		p.b.WriteString(e.Fn.Name)
 		p.list(e.Args)
 		fmt.Fprintf(&p.b, "::%s", e.Typ)

@@ -33,10 +33,11 @@ func zoneOnly(c *plan.Call) bool {
 	return false
 }
 
-// readsClock reports whether a cast may parse clock-dependent strings such as 'today'.
+// readsClock reports whether a cast may parse clock-dependent strings such as 'today', or uses the time zone's
+// current offset.
 func readsClock(c *plan.Cast) bool {
 	to := leafType(c.Typ)
-	return maybeText(c.Arg.Type()) && (to.IsTime() || to.ID == schema.TypeTime)
+	return maybeText(c.Arg.Type()) && (to.IsTime() || to.ID == schema.TypeTime) || to.ID == schema.TypeTimeTZ
 }
 
 func maybeText(t schema.Type) bool {

@@ -170,7 +170,7 @@ func styledText(t schema.Type) bool {
 // HasClock reports whether type t accepts relative input such as 'now'.
 func HasClock(t schema.Type) bool {
 	e := t.Elem()
-	return e.IsTime() || e.ID == schema.TypeTime
+	return e.IsTime() || e.ID == schema.TypeTime || e.ID == schema.TypeTimeTZ
 }
 
 // DependsOnSession reports whether the value of an expression depends on session settings, such as
@@ -217,7 +217,7 @@ func ReadsSettings(e plan.Expr) bool {
 	case *plan.Cast:
 		from, to := e.Arg.Type(), e.Typ
 		return !sessionCast(from, to) && (settingsCast(from.Elem(), to.Elem()) || from.Elem().IsText() && HasClock(to) ||
-			from.ID == schema.TypeRecord || to.ID == schema.TypeTimeTZ)
+			from.ID == schema.TypeRecord)
 	}
 	return false
 }
@@ -241,7 +241,7 @@ func reproducibleCall(c *plan.Call) bool {
 
 // zoneCast reports whether a conversion depends on the session's time zone.
 func zoneCast(from, to schema.Type) bool {
-	return (from.ID == schema.TypeTimestampTZ) != (to.ID == schema.TypeTimestampTZ)
+	return (from.ID == schema.TypeTimestampTZ) != (to.ID == schema.TypeTimestampTZ) || from.ID != schema.TypeTimeTZ && to.ID == schema.TypeTimeTZ
 }
 
 // IsRelativeLiteral reports whether the node e is a literal such as 'now'::timestamp.

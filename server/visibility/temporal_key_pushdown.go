@@ -97,7 +97,7 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 		return slices.Compact(codes), nil
 	}
 	n := keys.Cardinality(key)
-	if n > maxEvaluatedKeys {
+	if n > maxEvaluatedKeys || isNormalized(typ) && !onlyCompares(cond) {
 		return nil, nil
 	}
 	prog, err := eval.Compile(cond, nil)
@@ -120,6 +120,31 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 		codes = append(codes, set.Positions(uint32(from), nil)...)
 	}
 	return codes, nil
+}
+
+// isNormalized reports whether the key dictionary may hold another representation of a value than the rows do,
+// such as 1.5 for 1.50, or 0 for -0.
+func isNormalized(t schema.Type) bool {
+	return t.Kind() == schema.KindDecimal || t.Kind() == schema.KindFloat32 || t.Kind() == schema.KindFloat64
+}
+
+// onlyCompares reports whether cond does nothing with columns but compare them, so that equal values give the same result.
+func onlyCompares(cond plan.Expr) bool {
+	return !plan.Contains(cond, func(e plan.Expr) (readsColumn bool) {
+		switch e := e.(type) {
+		case *plan.In, *plan.IsNull:
+			return false
+		case *plan.Call:
+			if plan.IsComparison(e.Fn.Name) {
+				return false
+			}
+		}
+		plan.EachChild(e, func(arg plan.Expr) {
+			_, isColumn := arg.(*plan.ColRef)
+			readsColumn = readsColumn || isColumn
+		})
+		return readsColumn
+	})
 }
 
 // equalTo returns the constants of "column = constant" or "column IN (constants)", provided that

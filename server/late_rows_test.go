@@ -64,3 +64,35 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string, down bool) {
 	c.stream.Add(0, record("a", 1000, 3))
 	c.awaitTotal(2, 1010)
 }
+
+func TestLateRowsOfAWritableTableStayHidden(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		const create = "CREATE TABLE e (id int PRIMARY KEY, ver int) WITH (mode = upsert, compare_by = ver, stream.writable = true, " + fedStream + ")"
+		if _, err := conn.Exec(t.Context(), create); err != nil {
+			t.Fatal(err)
+		}
+		const query = "SELECT id, ver FROM e ORDER BY id"
+		time.Sleep(3 * time.Second) // the table finds the start of its stream
+		c.stream.Add(0, `{"id":1,"ver":10}`)
+		awaitResult(t, conn, query, "1 10\n")
+		c.call("POST", "/tables/e/forceCommit", nil)
+		time.Sleep(10 * time.Second)
+		c.stream.Add(0, `{"id":1,"ver":5}`, `{"id":2,"ver":1}`)
+		awaitResult(t, conn, query, "1 10\n2 1\n")
+
+		oldest := c.srv.View().State().TableByName("e").Sorted()[0]
+		c.call("POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"0s"}`))
+		c.srv.Close()
+		drop := &pb.DeleteSegments{TableId: oldest.TableId, Segments: []string{oldest.Name}, Retain: true}
+		if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: drop}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute) // long enough for the controller to drop retired segments
+		c.start()
+		eventually(t, "the deleted segment is dropped", func() bool { return c.ctl.State().Segment(oldest.Name) == nil })
+		awaitResult(t, conn, query, "2 1\n")
+	})
+}

@@ -5,7 +5,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // lateRowCheck finds the deleted segments of upsert and dedup tables that must stay. A row of such a segment can be
@@ -43,7 +42,7 @@ func (c *lateRowCheck) needs(seg *pb.Segment) bool {
 // partition cannot have out-of-order rows.
 func (c *lateRowCheck) firstVisibleKeyedRow(id partitionID) uint64 {
 	def, err := clusterstate.DecodeTable(c.st.Table(id.table))
-	if err != nil || !def.Model().HasKeyIndex() || def.Source() != schema.SourceStream {
+	if err != nil || !def.Model().HasKeyIndex() {
 		return 0
 	}
 	for seg := range c.st.PartitionSegments(id.table, id.partition) {

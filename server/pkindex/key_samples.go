@@ -16,17 +16,16 @@ const (
 	sampleRound = 30 * time.Second
 )
 
-// SampleKeys returns a sample of each index of a table that consumes its stream directly. Only such
-// tables rely on producers to keep a key in one partition. It waits for the lock of each index.
+// SampleKeys returns a sample of each index. It has key hashes only for a table that consumes its stream directly,
+// because only such tables rely on producers to keep a key in one partition. It waits for the lock of their indexes.
 func (s *Set) SampleKeys(now time.Time) (out []*pb.KeySample) {
 	round := uint64(now.UnixNano() / int64(sampleRound))
 	for _, part := range s.All() {
+		sample := &pb.KeySample{TableId: part.id.Table, Partition: part.id.Partition, LateRowsRecorded: part.lateRowsRecorded.Load()}
 		if part.def.Source() == schema.SourceStream {
-			out = append(out, &pb.KeySample{
-				TableId: part.id.Table, Partition: part.id.Partition,
-				Hashes: part.Index().SampleKeys(round, sampledKeys), LateRowsRecorded: part.lateRowsRecorded.Load(),
-			})
+			sample.Hashes = part.Index().SampleKeys(round, sampledKeys)
 		}
+		out = append(out, sample)
 	}
 	return out
 }

@@ -12,6 +12,9 @@ import (
 // StoredResult is a spooled query result that a client reads in pages. It outlives its session, is
 // not safe for concurrent use, and must be closed.
 type StoredResult struct {
+	// Stale holds the warnings that the result may lack recent rows.
+	Stale []string
+
 	cursor *Cursor
 	ctx    *fn.Context
 	id     string

@@ -112,6 +112,7 @@ func (h *Handler) storeResult(
 	}
 	sr := &storedResponse{user: h.identity(r), account: h.cfg.User(r), timeout: s.Timeout(), result: answer, resp: *newResponse(answer.QueryID())}
 	sr.resp.addStats(answer.Stats())
+	sr.resp.Warnings = slices.Clip(append(sr.resp.Warnings, answer.Stale...)) // every page shares the slice
 	sr.resp.NumRowsResultSet, sr.resp.BrokerID = answer.Count(), h.cfg.BrokerID
 	sr.resp.cursorPage = &cursorPage{
 		BrokerHost: h.cfg.Host, BrokerPort: h.cfg.Port, SubmissionTimeMs: start.UnixMilli(), ExpirationTimeMs: start.Add(storedResultTTL).UnixMilli(),

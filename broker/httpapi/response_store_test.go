@@ -179,3 +179,15 @@ func TestPagesHaveTheTimeoutOfTheirQuery(t *testing.T) {
 		t.Errorf("got %s", raw)
 	}
 }
+
+func TestRestartedBrokerIssuesNewRequestIDs(t *testing.T) {
+	firstID := func() string {
+		h := newHandler(t, testengine.New(t), func(*Config) {})
+		defer h.Close()
+		_, page := getPage(t, h, "POST", "/query/sql?getCursor=true&numRows=1", manyNumbers)
+		return page.RequestID
+	}
+	if before, after := firstID(), firstID(); before == after {
+		t.Errorf("both results have the ID %q", before)
+	}
+}

@@ -27,7 +27,7 @@ func (s *Session) parameterized(key textKey) []sql.Statement {
 	if !ok {
 		return nil
 	}
-	key.text = p.Text
+	key.text, key.pattern = p.Text, true
 	known := s.eng.texts.get(key)
 	if known == nil {
 		known = []sql.Statement{} // an empty list caches the fact that the query cannot be parameterized
@@ -73,7 +73,7 @@ func (s *Session) planParameterized(ctx context.Context, p *stmt.Prepared, parse
 		return err
 	}
 	if len(p.DeclaredTypes) == 0 {
-		putText(s.eng.texts, textKey{parsed.Pattern, pinot}, []sql.Statement{})
+		putText(s.eng.texts, textKey{text: parsed.Pattern, pinot: pinot, pattern: true}, []sql.Statement{})
 	}
 	return nil
 }

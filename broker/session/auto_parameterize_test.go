@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // TestAutoParameterizedStatementsShareAPlan compares each query with a variant whose constants are
@@ -126,4 +127,15 @@ func TestAutoParameterizedErrorPositions(t *testing.T) {
 	f("SELECT id FROM events WHERE qty = 10 AND day = '2024-01-02'", "", "")
 	f("SELECT id FROM events WHERE qty = 5000 AND day = '2024-13-02'", sqlerr.DatetimeOverflow, "'2024-13")
 	f("SELECT id FROM events WHERE qty = 10 AND day = '2024-01-03'", "", "")
+}
+
+// The cache entry of a pattern holds the constants of another session's query.
+func TestPatternIsNotAValidQuery(t *testing.T) {
+	engine := testengine.New(t).Engine(session.Config{})
+	const query = "SELECT n FROM numbers WHERE n = 77"
+	run(t, openSession(t, engine, session.Options{}), query)
+	pattern, _ := sql.PatternOf(query)
+	if stmts, err := openSession(t, engine, session.Options{}).Parse(pattern.Text); sqlerr.Code(err) != "22021" {
+		t.Errorf("got %v, %v; want SQLSTATE 22021", stmts, err)
+	}
 }

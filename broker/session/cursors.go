@@ -129,5 +129,11 @@ func (s *Session) StoreResult(ctx context.Context, p *stmt.Prepared, params []co
 	if err != nil {
 		return nil, err
 	}
-	return cursor.StoreResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.Watch, s.eng.cfg.Spill.For(s.opt.User))
+	result, err := cursor.StoreResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.Watch,
+		s.eng.cfg.Spill.For(s.opt.User))
+	if err != nil {
+		return nil, err
+	}
+	result.Stale = query.Stale()
+	return result, nil
 }

@@ -160,6 +160,8 @@ func New(cfg Config) *Engine {
 		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8), log: newQueryLog(),
 		definitions: &definitionLedger{pool: cfg.Memory, state: cfg.ClusterState, holders: map[*definitionHolder]struct{}{}},
 	}
+	// Clients keep the IDs of stored results, so a restarted broker must not issue the same IDs again.
+	e.nextID.Store(uint64(cfg.Now().UnixMicro()))
 	e.services = &stmt.Services{
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,
 		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,

@@ -76,6 +76,9 @@ func putPlan(c *planCache, k planKey, q *compiler.Query, sharedBytes int64) {
 type textKey struct {
 	text  string
 	pinot bool
+	// pattern is true if text is an sql.Pattern. Its entry holds the constants of the query that created it, so
+	// a client that sends the pattern as SQL must not find that entry.
+	pattern bool
 }
 
 // textCache caches parsed statements, which are immutable.

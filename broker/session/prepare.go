@@ -53,7 +53,7 @@ func (s *Session) parseCached(text string) ([]sql.Statement, error) {
 	if s.settings.Parsed().Escapes {
 		text = sql.Unescape(text)
 	}
-	key := textKey{text, s.settings.Dialect() == fn.Pinot}
+	key := textKey{text: text, pinot: s.settings.Dialect() == fn.Pinot}
 	if stmts := s.eng.texts.get(key); stmts != nil {
 		return stmts, nil
 	}

@@ -53,6 +53,7 @@ type target struct {
 	fromArrival   bool
 	probe         bool    // the column only records whether the value is an explicit null (see NullProbe)
 	lenient       bool    // treat an inconvertible value as a null (Options.Lenient)
+	sampled       bool    // see Options.SampledTypes
 	automatic     bool    // an inconvertible value goes to the unknown fields (schema.Field.Automatic)
 	flatKey       *node   // the top-level key that also stands for the column's nested path, or nil
 	pinot         bool    // Pinot's formats are accepted too (see Options.PostgresInput)
@@ -214,6 +215,7 @@ func (t *target) tolerate() bool {
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
 	lenient := opt.ContinueOnErrorFor(f)
 	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, scope: newScope(&opt)}
+	t.sampled = opt.SampledTypes
 	t.maxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	t.vec = column.New(typ, 0)
 	t.keepsTags = typ.ID == schema.TypeNested || opt.TypedJSON != nil && opt.TypedJSON(f)

@@ -75,6 +75,11 @@ func (t *target) parseTime(s []byte) string {
 		}
 		return fmt.Sprintf("%q does not match the column's time format", clip(s, maxValueBytes))
 	}
+	if t.sampled && t.op == opDate {
+		if _, ok := timetext.ParseDate(bytes.TrimSpace(s)); !ok {
+			return fmt.Sprintf("%q is not a plain date", clip(s, maxValueBytes))
+		}
+	}
 	// Pinot's TIMESTAMP is a number of milliseconds, or text whose zone is applied instead of ignored.
 	pinot := t.pinot && t.op == opInstant
 	if pinot {

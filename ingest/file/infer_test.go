@@ -2,12 +2,14 @@ package file
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
 
 	"github.com/alluviumdb/alluvium/api/pinotconf"
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -82,6 +84,43 @@ func TestOffsetsNeedTimeZone(t *testing.T) {
 	for text, want := range map[string]schema.Type{"2024-05-06T07:08:09Z": schema.Timestamp, "2024-05-06T07:08:09-05:00": schema.TimestampTZ} {
 		if got := (cellShape([]byte(text)) | shapeDate).typ(); got != want {
 			t.Errorf("%s is inferred as %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestInferredTypeHoldsAllValues(t *testing.T) {
+	for cells, want := range map[string]schema.Type{
+		"1 1.5": schema.Float64, "1 9007199254740993": schema.Int64, "1.5 9007199254740993": schema.Numeric, "1.5 12345678901234567891": schema.Numeric,
+	} {
+		var g typeGuess
+		for cell := range strings.FieldsSeq(cells) {
+			g.cell([]byte(cell))
+		}
+		if got := g.typ(); got != want {
+			t.Errorf("%s: got %s, want %s", cells, got, want)
+		}
+	}
+	for _, types := range [][3]schema.Type{
+		{{ID: schema.TypeNumeric, Precision: 20, Scale: 2}, {ID: schema.TypeNumeric, Precision: 22, Scale: 2}, schema.Numeric},
+		{schema.Int64, schema.Numeric, schema.Numeric},
+		{schema.Int32, schema.Float32, schema.Float64},
+		{schema.Int32.AsList(), schema.Int64.AsList(), schema.Int64.AsList()},
+		{schema.TimestampTZ, schema.Timestamp, schema.TimestampTZ},
+	} {
+		var g typeGuess
+		g.declare(types[0])
+		if g.declare(types[1]); g.typ() != types[2] {
+			t.Errorf("files with %s and %s: got %s, want %s", types[0], types[1], g.typ(), types[2])
+		}
+	}
+}
+
+func TestSampledDateColumnRejectsTimes(t *testing.T) {
+	path := writeTemp(t, "a.csv", []byte("day\n2024-05-06\n2024-05-06 17:30:00\n"))
+	days := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "day", Type: schema.Date}}}
+	for _, sampled := range []bool{false, true} {
+		if _, err := readAll(path, days, Options{Decode: decode.Options{SampledTypes: sampled}}); errors.Is(err, ErrMismatch) != sampled {
+			t.Errorf("SampledTypes is %v: got %v", sampled, err)
 		}
 	}
 }

@@ -17,8 +17,9 @@ import (
 type shape uint16
 
 const (
-	shapeInt shape = 1 << iota
-	shapeBig       // an integer that overflows int64
+	shapeInt  shape = 1 << iota
+	shapeLong       // an integer that float64 would round
+	shapeBig        // an integer that overflows int64, or a declared decimal
 	shapeDouble
 	shapeBool
 	shapeDate
@@ -41,24 +42,31 @@ type typeGuess struct {
 func (g *typeGuess) declare(t schema.Type) {
 	if g.declared.ID != schema.TypeInvalid && g.declared != t {
 		g.mixed = true
-		g.shapes |= shapeOf(g.declared) | shapeOf(t)
+		for _, t := range []schema.Type{g.declared, t} {
+			g.shapes |= shapeOf(t.Elem())
+			g.list, g.single = g.list || t.List, g.single || !t.List
+		}
 		return
 	}
 	g.declared = t
 }
 
-// shapeOf returns the value category of a declared type. It is used to find a common type when
+// shapeOf returns the value category of a declared scalar type. It is used to find a common type when
 // files declare different types for a column.
 func shapeOf(t schema.Type) shape {
 	switch {
 	case t.IsInteger():
 		return shapeInt
+	case t.ID == schema.TypeNumeric:
+		return shapeBig
 	case t.IsNumeric():
 		return shapeDouble
-	case t.ID == schema.TypeBool && !t.List:
+	case t.ID == schema.TypeBool:
 		return shapeBool
-	case t.ID == schema.TypeDate && !t.List:
+	case t.ID == schema.TypeDate:
 		return shapeDate
+	case t.ID == schema.TypeTimestampTZ:
+		return shapeOffset
 	case t.IsTime():
 		return shapeTimestamp
 	}
@@ -104,8 +112,11 @@ func numberShape(s string) shape {
 	if strings.ContainsAny(s, ".eE") {
 		return shapeDouble
 	}
-	if _, err := strconv.ParseInt(s, 10, 64); err != nil {
+	switch n, err := strconv.ParseInt(s, 10, 64); {
+	case err != nil:
 		return shapeBig
+	case n > 1<<53 || n < -1<<53:
+		return shapeLong
 	}
 	return shapeInt
 }
@@ -164,12 +175,12 @@ func (s shape) typ() schema.Type {
 	switch {
 	case s == 0:
 		return schema.Text
-	case s == shapeInt:
+	case s&^(shapeInt|shapeLong) == 0:
 		return schema.Int64
-	case s&^(shapeInt|shapeBig) == 0:
-		return schema.Numeric
-	case s&^(shapeInt|shapeBig|shapeDouble) == 0:
+	case s&^(shapeInt|shapeDouble) == 0:
 		return schema.Float64
+	case s&^(shapeInt|shapeLong|shapeBig|shapeDouble) == 0:
+		return schema.Numeric
 	case s == shapeBool:
 		return schema.Bool
 	case s == shapeDate:

@@ -211,11 +211,11 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (rest.LoadInfo, error) 
 		staged[s.Name] = true
 	}
 	files, late := in.file, lateColumns{known: in.unused}
-	files.Unused = late.add
+	files.Unused, files.Decode.SampledTypes = late.add, in.inferred && !in.readAll
 	sum, err := load.Build(ctx, load.Options{
 		Table: in.table, Dir: in.dir, FS: scratchFS{vfs.OS}, Load: strconv.FormatUint(in.load.ID, 10), RowsPerSegment: in.opt.rowsPerSegment,
 		Workers: in.opt.workers, File: files, Progress: in.progress.update, Done: func(name string) bool { return staged[name] },
-		Strict: in.inferred && !in.readAll, // a mismatch may mean that the types inferred from the sample are wrong
+		Strict: files.Decode.SampledTypes, // a mismatch may mean that the types inferred from the sample are wrong
 	}, in.inputs, in.stage)
 	if err != nil {
 		return rest.LoadInfo{}, err

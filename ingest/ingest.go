@@ -39,9 +39,8 @@ type Position struct {
 	// stream.
 	Stream string
 	Offset Offset
-	// Mark is the fingerprint of a record before Offset (see RawBatch.Mark), or "" if unknown. If
-	// the source has no stream IDs, the reader uses it to detect that the stream was deleted and
-	// recreated.
+	// Mark is the fingerprint of a record before Offset (see RawBatch.Mark), or "" if unknown. The
+	// reader uses it to detect that the stream was truncated or, if the source has no stream IDs, recreated.
 	Mark string
 }
 
@@ -130,7 +129,7 @@ type RawBatch struct {
 	Lag           int64
 	LagMillis     int64
 	// Mark is the fingerprint of the last record, to be passed back in Position.Mark. It is "" if
-	// the source identifies streams by ID and so needs no fingerprint.
+	// the source needs no fingerprint.
 	Mark string
 	// Origin is the file that the records come from, if any.
 	Origin string
@@ -214,6 +213,8 @@ func (e *ReplacedError) Error() string {
 // stream.
 type OutOfRangeError struct {
 	Wanted, Earliest, Latest Offset
+	// Rewritten is set if the stream was truncated at this offset, before Wanted, and has grown again.
+	Rewritten Offset
 	// Missing is the number of lost records, -1 if unknown.
 	Missing int64
 	// Reason explains the loss. It is "" if the records expired by retention.
@@ -223,6 +224,9 @@ type OutOfRangeError struct {
 func (e *OutOfRangeError) Error() string {
 	if e.Reason != "" {
 		return e.Reason
+	}
+	if e.Rewritten != "" {
+		return "the stream was truncated, and consumed offsets now belong to other records"
 	}
 	if e.Missing < 0 {
 		return "offset is out of the stream's range (the number of missing records is not known)"

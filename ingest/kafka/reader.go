@@ -31,15 +31,15 @@ type reader struct {
 	decompressor *fetchDecompressor
 	partition    int32
 	next         int64
-	// stream is the ID of the topic that r.next is an offset in, or "" if unknown. If the brokers
-	// do not support topic IDs, noTopicID is set and the topic is identified by mark, the
-	// fingerprint of a consumed record. verified is set once identify has confirmed that the topic
+	// stream is the ID of the topic that r.next is an offset in, or "" if unknown. mark is the
+	// fingerprint of a consumed record. It reveals a truncated log, and identifies the topic if the
+	// brokers do not support topic IDs. verified is set once identify has confirmed that the topic
 	// was not recreated.
-	stream, mark        string
-	noTopicID, verified bool
-	records             []ingest.Record
-	polled              []*kgo.Record
-	batch               ingest.RawBatch
+	stream, mark string
+	verified     bool
+	records      []ingest.Record
+	polled       []*kgo.Record
+	batch        ingest.RawBatch
 	// attempt counts consecutive failures. It is atomic because connection hooks run on the
 	// client's goroutines.
 	attempt atomic.Int64
@@ -179,6 +179,9 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 			}
 			continue
 		}
+		if err := r.awaitEpochCheck(ctx, fetches); err != nil {
+			return nil, err
+		}
 		// Return records before checking errors and ctx. Polled records are not redelivered,
 		// whereas a persistent error recurs.
 		if b := r.buildBatch(fetches); b != nil {
@@ -285,11 +288,7 @@ func (r *reader) buildBatch(fetches kgo.Fetches) *ingest.RawBatch {
 	if end >= 0 {
 		b.HighWatermark, b.Lag = encodeOffset(max(end, r.next)), max(end-r.next, 0)
 	}
-	b.Mark = ""
-	if n := len(r.polled); r.noTopicID && n > 0 {
-		r.mark = markOf(r.polled[n-1]).String()
-		b.Mark = r.mark
-	}
+	b.Mark = r.mark
 	switch {
 	case b.Lag == 0:
 		b.LagMillis = 0
@@ -300,6 +299,9 @@ func (r *reader) buildBatch(fetches kgo.Fetches) *ingest.RawBatch {
 }
 
 func (r *reader) takeRecords(records []*kgo.Record) {
+	if n := len(records); n > 0 && records[n-1].Offset >= r.next {
+		r.mark = markOf(records[n-1]).String()
+	}
 	for _, rec := range records {
 		if rec.Offset < r.next {
 			continue

@@ -77,7 +77,7 @@ func (r *reader) identify(ctx context.Context) error {
 			return err
 		}
 	}
-	r.stream, r.noTopicID, r.verified = cmp.Or(r.stream, t.id), t.id == "", true
+	r.stream, r.verified = cmp.Or(r.stream, t.id), true
 	return nil
 }
 
@@ -116,18 +116,30 @@ func (r *reader) fromOtherTopic(fetches kgo.Fetches) bool {
 type mark struct {
 	offset, millis int64
 	sum            uint32
+	epoch          int32 // of the leader that wrote the record, or -1 if unknown; see checkEpoch
 }
 
 func markOf(rec *kgo.Record) mark {
 	sum := crc32c.Update(crc32c.Sum(rec.Key), rec.Value)
-	return mark{rec.Offset, rec.Timestamp.UnixMilli(), sum}
+	return mark{rec.Offset, rec.Timestamp.UnixMilli(), sum, rec.LeaderEpoch}
 }
 
-func (m mark) String() string { return fmt.Sprintf("%d:%d:%08x", m.offset, m.millis, m.sum) }
+func (m mark) String() string {
+	return fmt.Sprintf("%d:%d:%08x:%d", m.offset, m.millis, m.sum, m.epoch)
+}
 
+// parseMark decodes a mark. The epoch is optional.
 func parseMark(text string) (m mark, ok bool) {
-	n, err := fmt.Sscanf(text, "%d:%d:%x", &m.offset, &m.millis, &m.sum)
-	return m, err == nil && n == 3
+	m.epoch = -1
+	n, _ := fmt.Sscanf(text, "%d:%d:%x:%d", &m.offset, &m.millis, &m.sum, &m.epoch) // n tells whether enough was read
+	return m, n >= 3
+}
+
+// matches reports whether rec has the content of the marked record.
+func (m mark) matches(rec *kgo.Record) bool {
+	other := markOf(rec)
+	other.epoch = m.epoch
+	return other == m
 }
 
 // checkMark compares the fingerprint of a consumed record (the mark) with the topic's current
@@ -153,7 +165,7 @@ func (r *reader) checkMark(ctx context.Context) error {
 			return err
 		}
 		// A missing record proves nothing, because log compaction may have removed it.
-		same = rec.Offset != m.offset || markOf(rec) == m
+		same = rec.Offset != m.offset || m.matches(rec)
 	default:
 		// The partition ends before the marked record. It was recreated if its first record is
 		// newer than the marked one, and merely truncated otherwise.

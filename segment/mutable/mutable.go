@@ -71,8 +71,8 @@ type Config struct {
 type Commit struct {
 	// NextOffset is the stream offset after the last consumed record.
 	NextOffset string
-	// Mark is a fingerprint of the last record. It is used to detect that the stream was recreated
-	// if the stream has no unique ID. An empty string keeps the previous mark.
+	// Mark is a fingerprint of the last record. It is used to detect that the stream was truncated or recreated.
+	// An empty string keeps the previous mark.
 	Mark string
 	// Records counts consumed stream records, and Rejected counts rejected ones.
 	Records, Rejected uint64

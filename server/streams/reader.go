@@ -366,6 +366,11 @@ func (r *Reader) Summarize(b *ingest.RawBatch, rows int, rejected writelog.Rejec
 // GapError describes a gap and how to resume.
 func (r *Reader) GapError(out *ingest.OutOfRangeError) error {
 	call := "POST /tables/" + r.stream.table.Def().Name + "/resumeConsumption?consumeFrom="
+	if out.Rewritten != "" {
+		at := r.FormatOffset(out.Rewritten)
+		return fmt.Errorf("the stream was truncated at offset %s, and the consumed offsets from there to %s now belong to other records: "+
+			"use %soffset:%[1]s to ingest those records", at, r.FormatOffset(out.Wanted), call)
+	}
 	if out.Earliest <= out.Wanted {
 		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: "+
 			"use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream",

@@ -1,0 +1,62 @@
+package kafka
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/alluviumdb/alluvium/ingest"
+)
+
+func TestLeaderChangeWithAndWithoutTruncation(t *testing.T) {
+	for _, truncated := range []bool{false, true} {
+		fx := newFixture(t, 1, nil)
+		fx.produce(0, 10)
+		running := fx.reader(0)
+		var at ingest.Position
+		for at.Offset != encodeOffset(10) {
+			b, err := running.Fetch(fx.ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			at = ingest.Position{Offset: b.Next, Mark: b.Mark}
+		}
+		if truncated {
+			fx.endFirstEpochAt(5)
+		}
+		fx.cluster.ShufflePartitionLeaders()
+		fx.produce(10, 2)
+		reopened, err := fx.src.Open(fx.ctx, 0, at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { reopened.Close() })
+		for _, r := range []ingest.Reader{running, reopened} {
+			if !truncated {
+				if _, next := fx.read(r, 2); next != 12 {
+					t.Errorf("after a clean election, the reader is at %d, want 12", next)
+				}
+				continue
+			}
+			for range 2 { // the error must last
+				var out *ingest.OutOfRangeError
+				if _, err := r.Fetch(fx.ctx); !errors.As(err, &out) || out.Rewritten != encodeOffset(5) {
+					t.Fatalf("got %v, want an error for the truncation at offset 5", err)
+				}
+			}
+		}
+	}
+}
+
+// endFirstEpochAt makes the broker answer as if an unclean election had truncated partition 0.
+func (fx *fixture) endFirstEpochAt(offset int64) {
+	fx.cluster.ControlKey(kmsg.OffsetForLeaderEpoch.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		fx.cluster.KeepControl()
+		response := request.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+		response.Topics = []kmsg.OffsetForLeaderEpochResponseTopic{
+			{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: offset}}},
+		}
+		return response, nil, true
+	})
+}

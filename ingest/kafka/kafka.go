@@ -33,7 +33,7 @@ type Source struct {
 	committed  bool  // isolation level read_committed
 	metadata   bool  // include record headers
 	fetchBytes int32 // size limit of one fetch response
-	only       partitionSet
+	only       schema.PartitionSet
 	admin      *kadm.Client
 	onRetry    ingest.RetryFunc
 	broker     string // first seed broker, for error messages
@@ -80,7 +80,7 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	}
 	out := make([]ingest.Partition, 0, len(t.leaders))
 	for _, p := range slices.Sorted(maps.Keys(t.leaders)) {
-		if s.only.has(uint32(p)) {
+		if s.only.Has(uint32(p)) {
 			out = append(out, ingest.Partition{ID: uint32(p), Name: strconv.Itoa(int(p)), Stream: t.id})
 		}
 	}

@@ -92,7 +92,7 @@ type options struct {
 	client     []kgo.Opt
 	committed  bool
 	fetchBytes int32
-	only       partitionSet
+	only       schema.PartitionSet
 	broker     string    // first seed broker, for error messages
 	iam        *iamLogin // nil unless MSK IAM authentication is used
 }
@@ -116,7 +116,7 @@ func readOptions(ctx context.Context, cfg *schema.StreamConfig) (options, []stri
 	if o.fetchBytes, err = fetchBytes(p.get("max.partition.fetch.bytes")); err != nil {
 		return o, nil, err
 	}
-	if o.only, err = parsePartitionSet(p.get("partition.ids")); err != nil {
+	if o.only, err = schema.ParsePartitionSet(p.get("partition.ids")); err != nil {
 		return o, nil, err
 	}
 	o.committed, o.broker = committed, brokers[0]

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestSubsetOfPartitions(t *testing.T) {
@@ -24,7 +26,7 @@ func TestSubsetOfPartitions(t *testing.T) {
 	f(" ", "[0 1 2 3 4 5] <nil>")
 	f("6-9", "none of the 6 partitions")
 	for _, ids := range []string{"x", "-1", "3-1", "1-", "1-2-3", "4294967296"} {
-		if _, err := parsePartitionSet(ids); err == nil {
+		if _, err := schema.ParsePartitionSet(ids); err == nil {
 			t.Errorf("%q is taken", ids)
 		}
 	}

@@ -160,9 +160,13 @@ func WithMissed[P interface{ GetStream() string }](parts []ingest.Partition, cfg
 		listed[p.ID] = true
 	}
 	out := slices.Clip(parts)
+	all := cfg.WithTransactionTopic().All()
 	for _, p := range parts {
 		if schema.IsWritePartition(p.ID) {
 			continue // buckets never expire, and their IDs are not consecutive
+		}
+		if place := int(of(p.Stream, p.ID).place); place < len(all) && all[place].PartitionSubset() != "" {
+			continue // the unlisted partitions exist, but belong to other tables
 		}
 		for id := next[of(p.Stream, p.ID)]; id > 0 && id < p.ID; id++ {
 			if !listed[id] {

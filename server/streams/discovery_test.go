@@ -38,3 +38,10 @@ func TestAddedBucketsMissNoPartitions(t *testing.T) {
 		t.Errorf("got %d partitions", len(got))
 	}
 }
+
+func TestPartitionsOutsideASubsetAreNotMissed(t *testing.T) {
+	cfg := &schema.StreamConfig{Properties: map[string]string{"stream.kafka.partition.ids": "0,7"}}
+	if got := WithMissed([]ingest.Partition{{ID: 0}, {ID: 7}}, cfg, map[uint32]*pb.Partition{0: {}}); len(got) != 2 {
+		t.Errorf("got partitions %v", got)
+	}
+}

@@ -12,16 +12,16 @@ func (r *tableReader) readBatchIngestion(o *object) {
 		return
 	}
 	r.readFrequency(o, "segmentIngestionFrequency")
-	b := &schema.BatchConfig{}
 	switch kind, _ := o.str("segmentIngestionType"); strings.ToUpper(kind) {
 	case "":
-		b.Refresh = r.refresh
 	case "APPEND":
+		r.refresh = false
 	case "REFRESH":
-		b.Refresh = true
+		r.refresh = true
 	default:
 		o.fail("segmentIngestionType", "%q is neither APPEND nor REFRESH", kind)
 	}
+	b := &schema.BatchConfig{Refresh: r.refresh}
 	for _, m := range o.children("batchConfigMaps") {
 		s := readBatchSource(m)
 		if b.Sources = append(b.Sources, s); s.Delimiter != b.Sources[0].Delimiter || s.Header != b.Sources[0].Header || s.Null != b.Sources[0].Null {

@@ -39,21 +39,21 @@ func CheckChange(old, next *schema.TableConfig) error {
 			"a retention period works without a time column")
 	refuse(changesVersions && !gainsTimeColumn,
 		"upsertConfig and dedupConfig cannot change, because they determine which existing rows are visible; create a new table")
-	for _, a := range old.Ingestion.Aggregations {
-		now, stays := next.Ingestion.Combines()[a.Column]
-		refuse(stays && now != a.Combine,
-			"ingestionConfig.aggregationConfigs: the aggregation of %q cannot change from %s: existing rows are already aggregated",
-			a.Column, a.Combine)
-	}
+	metric := old.Ingestion.CombinesDifferently(&next.Ingestion)
+	refuse(metric != "", "ingestionConfig.aggregationConfigs: the aggregation of %q cannot change: existing rows are already aggregated", metric)
 	if old.Stream != nil && next.Stream != nil {
 		refuse(old.Stream.Kind != next.Stream.Kind, "streamType cannot change from %s to %s: create a new table", old.Stream.Kind, next.Stream.Kind)
 		refuse(old.Stream.Kind == "s3" && old.Stream.Topic != next.Stream.Topic,
 			"stream.s3.topic.name cannot change from %s to %s: offsets refer to files in the current location; create a new table",
 			old.Stream.Topic, next.Stream.Topic)
+		refuse(old.Stream.Kind == "s3" && !keepsRecordNumbers(old.Stream, next.Stream),
+			"stream.s3.format cannot change, and stream.s3.columns cannot be added or removed: offsets count the records of a file; create a new table")
 		refuse(old.Stream.Writable != next.Stream.Writable, "%s cannot change after the table is created; create a new table", keyWritable)
 		refuse(old.Stream.Decoder != next.Stream.Decoder || old.Stream.Format != next.Stream.Format,
 			"the decoder cannot change: replayed records would produce different rows")
 		refuse(old.Stream.Metadata && !next.Stream.Metadata, "metadata.populate cannot be disabled: replayed records would produce different rows")
+		refuse(!keepsPartitions(old.Stream, next.Stream),
+			"partition.ids cannot exclude partitions that it has included, because the table would keep reading them; create a new table")
 		refuse(!keepsTopics(old.Stream, next.Stream),
 			"streamConfigMaps: streams can be added only at the end, because their positions determine partition numbers")
 	}
@@ -61,6 +61,38 @@ func CheckChange(old, next *schema.TableConfig) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// keepsRecordNumbers reports whether two S3 streams divide a file into the same records. With the property columns,
+// the first line of a CSV file is a record, not a header.
+func keepsRecordNumbers(old, next *schema.StreamConfig) bool {
+	layout := func(s *schema.StreamConfig) (format string, namesColumns bool) {
+		for key, value := range s.Properties {
+			switch schema.S3PropertyName(key) {
+			case "format":
+				format = strings.ToLower(value)
+			case "columns":
+				namesColumns = true
+			}
+		}
+		return format, namesColumns
+	}
+	oldFormat, oldNames := layout(old)
+	nextFormat, nextNames := layout(next)
+	return oldFormat == nextFormat && oldNames == nextNames
+}
+
+// keepsPartitions reports whether each stream of next selects at least the partitions that it did in old.
+func keepsPartitions(old, next *schema.StreamConfig) bool {
+	was, is := old.All(), next.All()
+	for i := range min(len(was), len(is)) {
+		before, errBefore := schema.ParsePartitionSet(was[i].PartitionSubset())
+		after, errAfter := schema.ParsePartitionSet(is[i].PartitionSubset())
+		if errBefore == nil && errAfter == nil && !after.Covers(before) { // the source reports an invalid list
+			return false
+		}
+	}
+	return true
 }
 
 // keepsTopics reports whether a multi-stream table keeps its existing topics in order. Partition

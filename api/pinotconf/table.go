@@ -132,6 +132,10 @@ func (r *tableReader) read(o *object) {
 	}
 	r.sortExtended()
 	r.readIngestion(o.child("ingestionConfig"))
+	if r.refresh && r.typ == schema.Offline && r.cfg.Retention > 0 { // Pinot never expires the rows of such a table
+		r.cfg.Retention = 0
+		o.warn("segmentsConfig.retentionTimeValue", "has no effect in a table whose segmentIngestionType is REFRESH")
+	}
 	r.readStream(o)
 	r.readPlacement(o)
 	r.readQuota(o.child("quota"))

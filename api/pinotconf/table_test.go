@@ -265,3 +265,69 @@ func TestPlacement(t *testing.T) {
 		t.Errorf("placement %s, want %s", got, want)
 	}
 }
+
+func TestKeySectionsAreEnabledByDefault(t *testing.T) {
+	for section, want := range map[string][2]bool{
+		`"upsertConfig":{"comparisonColumn":"at"}`: {true, false},
+		`"upsertConfig":{"mode":"NONE"}`:           {},
+		`"dedupConfig":{"metadataTTL":100}`:        {false, true},
+		`"dedupConfig":{"dedupEnabled":false}`:     {},
+	} {
+		cfg, _, _, _, err := ParsePinotTable([]byte(tableDoc(","+section, "")))
+		if err != nil || [2]bool{cfg.Upsert != nil, cfg.Dedup != nil} != want {
+			t.Errorf("%s: got %+v, %v; want upsert and dedup to be %v", section, cfg, err, want)
+		}
+	}
+}
+
+func TestRefreshTablesHaveNoRetention(t *testing.T) {
+	for kind, expires := range map[string]bool{"APPEND": true, "REFRESH": false} {
+		cfg, _, _, warnings, err := ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE",
+"segmentsConfig":{"timeColumnName":"at","retentionTimeUnit":"DAYS","retentionTimeValue":"30"},
+"ingestionConfig":{"batchIngestionConfig":{"segmentIngestionType":"` + kind + `"}}}`))
+		if err != nil || (cfg.Retention > 0) != expires || (len(warnings) == 0) != expires {
+			t.Errorf("%s: got %+v, %q, %v", kind, cfg, warnings, err)
+		}
+	}
+}
+
+func TestPartitionSubsetCanOnlyGrow(t *testing.T) {
+	f := func(from, to string, allowed bool) {
+		t.Helper()
+		var configs []*schema.TableConfig
+		for _, ids := range []string{from, to} {
+			cfg, _, _, _, err := ParsePinotTable([]byte(tableDoc("", `,"stream.kafka.partition.ids":"`+ids+`"`)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			configs = append(configs, cfg)
+		}
+		if err := CheckChange(configs[0], configs[1]); (err == nil) != allowed {
+			t.Errorf("from %q to %q: got %v", from, to, err)
+		}
+	}
+	f("0-3", "0-3,7", true)
+	f("0-3", "2-3,0-1", true)
+	f("0-3", "", true)
+	f("0-3", "0-1,3", false)
+	f("0-3", "1-9", false)
+	f("", "0-3", false)
+}
+
+func TestAggregationOfAMetricCannotChange(t *testing.T) {
+	highest := schema.TableConfig{Ingestion: schema.Ingestion{Aggregations: []schema.Aggregation{{Column: "p", Combine: "max"}}}}
+	sums := schema.TableConfig{Ingestion: schema.Ingestion{SumMetrics: true}}
+	if CheckChange(&highest, &sums) == nil || CheckChange(&sums, &highest) == nil || CheckChange(&highest, &highest) != nil {
+		t.Error("want exactly the changes between max and aggregateMetrics to be refused")
+	}
+}
+
+func TestRecordsOfS3FilesKeepTheirNumbers(t *testing.T) {
+	with := func(key, value string) *schema.TableConfig {
+		return &schema.TableConfig{Stream: &schema.StreamConfig{Kind: "s3", Properties: map[string]string{key: value}}}
+	}
+	plain, named := with("stream.s3.poll", "1m"), with("stream.s3.columns", "a,b")
+	if CheckChange(plain, named) == nil || CheckChange(plain, with("format", "csv")) == nil || CheckChange(named, with("stream.columns", "x,y")) != nil {
+		t.Error("want a new format and the removal of the header to be refused, and new column names to be accepted")
+	}
+}

@@ -81,10 +81,10 @@ func (r *tableReader) readUpsert(o *object) {
 	mode, _ := o.str("mode")
 	u := &schema.UpsertConfig{}
 	switch strings.ToUpper(mode) {
-	case "", "NONE":
+	case "NONE":
 		o.silent(o.unreadKeys()...)
 		return
-	case "FULL":
+	case "", "FULL":
 	case "PARTIAL":
 		u.Partial = true
 	default:
@@ -161,7 +161,7 @@ func (o *object) period(key string) float64 {
 }
 
 func (r *tableReader) readDedup(o *object) {
-	on := o.boolean("dedupEnabled", false)
+	on := o.boolean("dedupEnabled", true)
 	d := &schema.DedupConfig{TTL: o.period("metadataTTL")}
 	d.Time, _ = o.str("dedupTimeColumn")
 	o.ignoreFilled(ignoredUpsertKeys...)

@@ -148,7 +148,7 @@ func (m *merger) aggregate(run []*pb.Segment) {
 // ingested. Rows from before rollup was configured are never rolled up.
 func (m *merger) wasAggregated(seg *pb.Segment) bool {
 	then, err := clusterstate.DecodeTableAt(m.s.Table, seg.SchemaVersion)
-	return err == nil && then.Config.Ingestion.RollsUp()
+	return err == nil && then.Config.Ingestion.RollsUp() && then.Config.Ingestion.CombinesDifferently(&m.s.Def.Config.Ingestion) == ""
 }
 
 // age returns the time that a segment must have been sealed before it is rewritten.

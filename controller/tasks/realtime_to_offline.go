@@ -170,7 +170,7 @@ func (m *mover) subtask(offline *pb.Table, from, to int64) ([]Subtask, error) {
 		RollUp: strings.EqualFold(cmp.Or(c["mergeType"], c["collectorType"]), "rollup"),
 	}
 	if how.RollUp {
-		how.Sums = map[string]string{}
+		how.Sums = m.s.Def.Config.Ingestion.Combines()
 		for key, value := range c {
 			if column, ok := strings.CutSuffix(key, ".aggregationType"); ok {
 				how.Sums[column] = strings.ToLower(value)

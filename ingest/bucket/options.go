@@ -42,15 +42,11 @@ const DefaultEndpoint = "alluvium.s3.default.endpoint"
 var awsNames = []string{"region", "endpoint", "accessKey", "secretKey", "roleArn", "externalId", "roleSessionName", "stsEndpoint", "requesterPays"}
 
 // propertyOf returns the name of a property in lower case and without its prefix.
-func propertyOf(key string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(key), "stream."), "s3.")
-}
-
 // KnowsProperty reports whether the source reads the stream property with this key.
 func KnowsProperty(key string) bool {
 	// Set the property on throwaway options to find out whether its name is recognized. An error
 	// about the empty value is irrelevant.
-	known, _ := new(options).set(propertyOf(key), "")
+	known, _ := new(options).set(schema.S3PropertyName(key), "")
 	return known
 }
 
@@ -61,7 +57,7 @@ func readOptions(cfg *schema.StreamConfig) (o options, warnings []string, err er
 	}
 	o.s3.S3Endpoint = cfg.Properties[DefaultEndpoint]
 	for _, key := range slices.Sorted(maps.Keys(cfg.Properties)) {
-		known, err := o.set(propertyOf(key), cfg.Properties[key])
+		known, err := o.set(schema.S3PropertyName(key), cfg.Properties[key])
 		if err != nil {
 			return o, nil, fmt.Errorf("%s: %w", key, err)
 		}

@@ -78,6 +78,24 @@ func (ing *Ingestion) Combines() map[string]string {
 	return out
 }
 
+// CombinesDifferently returns a metric that ing and other both aggregate, but with different functions, or "".
+func (ing *Ingestion) CombinesDifferently(other *Ingestion) string {
+	function := func(rules *Ingestion, column string) string {
+		if a := rules.Aggregation(column); a != nil {
+			return a.Combine
+		} else if rules.SumMetrics {
+			return "sum"
+		}
+		return ""
+	}
+	for _, a := range slices.Concat(ing.Aggregations, other.Aggregations) {
+		if x, y := function(ing, a.Column), function(other, a.Column); x != "" && y != "" && x != y {
+			return a.Column
+		}
+	}
+	return ""
+}
+
 // Aggregation returns a metric's aggregation, or nil.
 func (ing *Ingestion) Aggregation(column string) *Aggregation {
 	if i := slices.IndexFunc(ing.Aggregations, func(a Aggregation) bool { return a.Column == column }); i >= 0 {

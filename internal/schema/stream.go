@@ -141,5 +141,10 @@ func (s *StreamConfig) PartitionSubset() (ids string) {
 	return ids
 }
 
+// S3PropertyName returns the key of an S3 stream's property without the optional prefixes "stream." and "s3.".
+func S3PropertyName(key string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(key), "stream."), "s3.")
+}
+
 // All returns s followed by its additional streams.
 func (s *StreamConfig) All() []*StreamConfig { return append([]*StreamConfig{s}, s.Others...) }

@@ -49,8 +49,8 @@ func (s *pinotSegment) number(key string) int64 {
 // whyNotCopyable returns the reason that a table's segments cannot be copied, or "" if they can.
 func whyNotCopyable(config map[string]any) string {
 	streams := streamsOf(config)
-	switch mode, _ := objectAt(config, "upsertConfig")["mode"].(string); {
-	case mode != "" && mode != "NONE", objectAt(config, "dedupConfig")["dedupEnabled"] == true:
+	switch upsert, dedup := objectAt(config, "upsertConfig"), objectAt(config, "dedupConfig"); {
+	case upsert != nil && upsert["mode"] != "NONE", dedup != nil && dedup["dedupEnabled"] != false:
 		return "upsert and deduplication state can only be rebuilt from the stream"
 	case len(streams) > 0 && kindOf(streams[0]) != "kafka":
 		return "segment end offsets are supported only for Kafka"

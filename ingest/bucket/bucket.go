@@ -11,6 +11,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -154,22 +155,28 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 	return at.offset(), err
 }
 
-// searchTime returns the position of the first file modified at or after micros. The files of a
-// ledger entry are sorted by modification time.
-func (s *Source) searchTime(ctx context.Context, micros int64) (position, error) {
-	var failed error
-	first := func(entry int) int { // index of the entry's first matching file, or -1
-		e, err := s.ledger.entry(ctx, uint64(entry))
+// maxClockSkew is the most by which the clock of S3 may be ahead of a server's.
+const maxClockSkew = 5 * time.Minute
+
+// searchTime returns the position of the first file modified at or after micros. Modification times ascend only within
+// a ledger entry, because a slow upload appears late. But no file is discovered before it is modified, so a binary
+// search can skip the entries that were discovered earlier.
+func (s *Source) searchTime(ctx context.Context, micros int64) (at position, failed error) {
+	length := s.ledger.length()
+	at.entry = uint64(sort.Search(int(length), func(i int) bool {
+		e, err := s.ledger.entry(ctx, uint64(i))
+		failed = cmp.Or(failed, err)
+		return err != nil || e.Discovered+maxClockSkew.Microseconds() >= micros
+	}))
+	for ; failed == nil && at.entry < length; at.entry++ {
+		e, err := s.ledger.entry(ctx, at.entry)
 		if err != nil {
-			failed = err
-			return 0
+			return at, err
 		}
-		return slices.IndexFunc(e.Files, func(f ledgerFile) bool { return f.Modified >= micros })
-	}
-	length := int(s.ledger.length())
-	at := position{entry: uint64(sort.Search(length, func(i int) bool { return first(i) >= 0 }))}
-	if int(at.entry) < length {
-		at.file = uint32(first(int(at.entry)))
+		if i := slices.IndexFunc(e.Files, func(f ledgerFile) bool { return f.Modified >= micros }); i >= 0 {
+			at.file = uint32(i)
+			break
+		}
 	}
 	return at, failed
 }

@@ -449,3 +449,14 @@ func TestOptions(t *testing.T) {
 	f("s3://b", "stream.poll", "0s", "must be a duration")
 	f("s3://b", "stream.delimiter", "::", "single byte")
 }
+
+func TestStartAtTimeWithALateFile(t *testing.T) {
+	s := newFixture(t).source()
+	for _, modified := range []int64{200_000, 50_000, 300_000} {
+		must(t, s.ledger.add(t.Context(), []ledgerFile{{Key: fmt.Sprint(modified), Modified: modified}}))
+	}
+	at, err := s.Resolve(t.Context(), 0, ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 100})
+	if got := s.FormatOffset(at); err != nil || got != "0:0:0" {
+		t.Errorf("got %s, %v; want the first file", got, err)
+	}
+}

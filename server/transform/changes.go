@@ -7,6 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // changeRules adapts a pipeline to change data capture events, which are not always complete rows.
@@ -34,9 +36,6 @@ type changeRules struct {
 	// ignoresDeletes is true if an upsert table has no column in which to record that a row was
 	// deleted.
 	ignoresDeletes bool
-	// filtersMarkers is true if the table's filter also applies to delete and TRUNCATE events. That
-	// is the case if it uses event metadata, as in __op = 'd'.
-	filtersMarkers bool
 
 	batch []ingest.Change // the change event of each record in the current batch
 }
@@ -74,22 +73,69 @@ func (c *compiler) changeRules() *changeRules {
 	if col := s.Index(cfg.TimeColumn); fromRow(col) && s.Fields[col].Format.Kind != schema.FormatSimpleDate {
 		r.time, r.commitTime = col, c.filler(s.Fields[col])
 	}
-	r.filtersMarkers = p.filter != nil && p.filter.usesMetadata()
 	return r
+}
+
+// markerFilter compiles the part of the table's filter that applies to delete and TRUNCATE events, whose row values
+// are only placeholders. It keeps the terms that use nothing but event metadata, such as __op = 'd', and takes the
+// other terms to be false.
+func (c *compiler) markerFilter(filter *rule) *value {
+	readsRow := func(e plan.Expr) bool {
+		ref, ok := e.(*plan.ColRef)
+		return ok && c.p.filter.inputs[ref.Index].usesRow()
+	}
+	var reduce func(e plan.Expr, unknown bool) plan.Expr
+	reduceAll := func(args []plan.Expr, unknown bool) (out []plan.Expr) {
+		for _, arg := range args {
+			out = append(out, reduce(arg, unknown))
+		}
+		return out
+	}
+	reduce = func(e plan.Expr, unknown bool) plan.Expr {
+		switch e := e.(type) {
+		case *plan.And:
+			return &plan.And{Args: reduceAll(e.Args, unknown)}
+		case *plan.Or:
+			return &plan.Or{Args: reduceAll(e.Args, unknown)}
+		case *plan.Not:
+			return &plan.Not{Arg: reduce(e.Arg, !unknown)}
+		}
+		if plan.Contains(e, readsRow) {
+			return &plan.Const{Value: column.BoolValue(unknown)}
+		}
+		return e
+	}
+	s := &step{ctx: fn.Context{Dialect: filter.dialect, UncheckedJSONB: true}, inputs: c.p.filter.inputs}
+	c.compileStep(s, filter, reduce(filter.bound, false), schema.Bool)
+	return c.computed(schema.Field{Name: c.p.filter.name, Type: schema.Bool}, s)
 }
 
 // usesMetadata reports whether a value depends on anything but the source row.
 func (v *value) usesMetadata() bool {
-	visited := map[*value]bool{} // values share inputs, so there can be exponentially many paths to one
-	var uses func(v *value) bool
-	uses = func(v *value) bool {
-		if v == nil || visited[v] {
-			return false
+	return v.dependsOn(map[*value]bool{}, func(v *value) bool { return v.metadata })
+}
+
+// usesRow reports whether a value depends on the source row. A column that is computed from metadata does not, although
+// a field of the row with the column's name would override it.
+func (v *value) usesRow() bool {
+	visited := map[*value]bool{}
+	return v.dependsOn(visited, func(v *value) bool {
+		if v.own != nil && v.usesMetadata() {
+			visited[v.own] = true
 		}
-		visited[v] = true
-		return v.metadata || uses(v.own) || slices.ContainsFunc(v.inputs, uses)
+		return len(v.inputs) == 0 && !v.metadata
+	})
+}
+
+// dependsOn reports whether matches is true for v or any value that v is computed from. It skips the values in
+// visited, because values share inputs, so there can be exponentially many paths to one.
+func (v *value) dependsOn(visited map[*value]bool, matches func(*value) bool) bool {
+	if v == nil || visited[v] {
+		return false
 	}
-	return uses(v)
+	visited[v] = true
+	return matches(v) || v.own.dependsOn(visited, matches) ||
+		slices.ContainsFunc(v.inputs, func(in *value) bool { return in.dependsOn(visited, matches) })
 }
 
 // availability describes how the values that an event omits affect a pipeline value.
@@ -195,11 +241,13 @@ func (r *changeRules) unchangedColumns(p *pipeline, read []int) (columns []int, 
 	return columns, ""
 }
 
-// exemptMarkers keeps the table's filter from dropping delete and TRUNCATE markers, whose non-key
-// values are only placeholders.
+// exemptMarkers keeps the table's filter from dropping delete and TRUNCATE markers because of their
+// row values, which are only placeholders.
 func (r *changeRules) exemptMarkers(p *pipeline) {
-	if p.filter != nil && !r.filtersMarkers {
-		override(p.filter, func(row int) (column.Value, bool) { return column.BoolValue(false), r.isMarker(p.origin[row]) })
+	if p.filter != nil {
+		override(p.filter, func(row int) (column.Value, bool) {
+			return column.BoolValue(isTrue(p.markerFilter.vec, row)), r.isMarker(p.origin[row])
+		})
 	}
 }
 

@@ -75,3 +75,16 @@ func TestSharedInputsAreVisitedOnce(t *testing.T) {
 		t.Error("the value does not inherit the properties of its only field")
 	}
 }
+
+func TestOnlyMetadataFiltersOutDeletes(t *testing.T) {
+	const deleteEvent = `{"op":"d","before":{"id":1,"status":""}}`
+	f := func(rules, want string) {
+		t.Helper()
+		expect(t, changeTable(t, "id:INT! op:STRING gone:BOOLEAN", rules, &schema.UpsertConfig{Deleted: "gone"}), deleteEvent, want)
+	}
+	f(filter("status <> 'open' OR __op = 'r'"), "1|NULL|t")
+	f(filter("NOT (status = 'open' AND __op <> 'r')"), "1|NULL|t")
+	f(filter("status <> 'open' AND __op = 'd'"), "1|NULL|t")
+	f(filter("status = 'open' OR __op = 'd'"), "")
+	f(transforms("op", "__op")+","+filter("op = 'd'"), "")
+}

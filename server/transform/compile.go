@@ -29,10 +29,13 @@ type rule struct {
 	always bool
 
 	// bound is the type-checked expression. typeRule sets it, along with types.
-	bound   plan.Expr
-	types   []schema.Type // type of each input in expr.Names
+	bound plan.Expr
+	types []schema.Type // type of each input in expr.Names
+	// copied is the undeclared record field, with the column's type and format, if the rule only copies it to a column.
+	copied  schema.Field
 	typing  bool
 	emitted bool
+	inlined bool // see inlineAliases
 }
 
 // compiler builds a pipeline in two passes. It first infers the types of all expressions and source
@@ -63,10 +66,15 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	c.opt.VerbatimJSON = c.keepsWhitespace
 	c.opt.TypedJSON = func(f *schema.Field) bool { return strings.HasPrefix(f.Name, arrayField) && c.field(f.Name) == nil }
 	filter, checks := c.readRules(), c.readChecks()
+	if len(c.errs) == 0 {
+		c.inlineAliases()
+	}
 	c.opt.Strict = c.withInputs(opt.Strict)
 	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
 	for _, r := range c.rules {
-		c.typeRule(r)
+		if !r.inlined {
+			c.typeRule(r)
+		}
 	}
 	if len(c.errs) > 0 {
 		return nil, errors.Join(c.errs...)
@@ -77,6 +85,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	}
 	if filter != nil {
 		c.p.filter = c.emit(filter, schema.Field{Name: "filterFunction", Type: schema.Bool}, nil)
+		if streamed && cfg.ReadsChanges() && len(c.errs) == 0 {
+			c.p.markerFilter = c.markerFilter(filter)
+		}
 	}
 	for _, r := range checks {
 		s := c.stepOf(r, schema.Bool)
@@ -92,7 +103,7 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 		c.p.changes = c.changeRules()
 	}
 	for _, r := range c.rules {
-		if !r.emitted {
+		if !r.emitted && !r.inlined {
 			c.p.ineffective = append(c.p.ineffective, fmt.Errorf("%s: the result is unused because column %q does not exist in the schema", r.where, r.name))
 		}
 	}
@@ -179,6 +190,38 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 	return r
 }
 
+// inlineAliases makes the rules that use an intermediate value such as p = price read the record's field instead.
+// Its type then follows from each use, whereas the alias itself could only be text.
+func (c *compiler) inlineAliases() {
+	for _, r := range c.rules {
+		for i, id := range r.expr.Names {
+			if field, aliases := c.aliasedField(id.Name); len(aliases) > 0 && field != r.name && !slices.Contains(aliases, r) {
+				r.expr.Names[i].Name = field
+				for _, alias := range aliases {
+					alias.inlined = true
+				}
+			}
+		}
+	}
+}
+
+// aliasedField follows intermediate values that are bare names, and returns the undeclared record field at their end.
+// aliases is empty if name is no such value.
+func (c *compiler) aliasedField(name string) (field string, aliases []*rule) {
+	for c.field(name) == nil && !c.unnests(name) {
+		r := c.byName[name]
+		if _, declared := c.cfg.Ingestion.SourceTypes[name]; declared {
+			break
+		} else if r == nil {
+			return name, aliases
+		} else if !r.expr.IsName() || slices.Contains(aliases, r) {
+			break
+		}
+		name, aliases = r.expr.Names[0].Name, append(aliases, r)
+	}
+	return "", nil
+}
+
 func (r *rule) describe() string {
 	if r.name == "" {
 		return r.where
@@ -229,6 +272,7 @@ func (c *compiler) typeRule(r *rule) {
 			as.Length = 0
 		}
 	}
+	r.expr.Exact = to != nil && (to.Type == schema.Int64 || to.Type.ID == schema.TypeNumeric)
 	var err error
 	if r.bound, err = r.expr.Bind(types, as); err != nil {
 		c.fail(r.describe(), err)
@@ -236,6 +280,9 @@ func (c *compiler) typeRule(r *rule) {
 	}
 	for i, f := range loose {
 		f.Name, f.Type = r.expr.Names[i].Name, types[i]
+		if r.expr.IsName() && to != nil {
+			r.copied = f
+		}
 		if old, ok := c.sources[f.Name]; ok && old != f { // conflicting types: read a string and cast at each use
 			f.Type, f.Format = schema.Text, schema.TimeFormat{}
 		}
@@ -406,13 +453,23 @@ func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 	r.emitted = true
 	s := &step{ctx: fn.Context{Dialect: r.dialect, UncheckedJSONB: true}}
 	for _, id := range r.expr.Names {
-		if id.Name == r.name {
+		switch {
+		case r.copied.Name != "" && r.copied != c.sources[id.Name] && !c.unnests(id.Name):
+			// Other rules use the field as another type. A cast from text would not follow the decoder's rules.
+			s.inputs = append(s.inputs, c.read(r.copied, id.Name))
+		case id.Name == r.name:
 			s.inputs = append(s.inputs, c.raw(id.Name))
-		} else {
+		default:
 			s.inputs = append(s.inputs, c.named(id.Name))
 		}
 	}
-	e := plan.Rewrite(r.bound, func(e plan.Expr) plan.Expr {
+	c.compileStep(s, r, r.bound, to)
+	return s
+}
+
+// compileStep sets the program of s, whose inputs are those of rule r, to e.
+func (c *compiler) compileStep(s *step, r *rule, e plan.Expr, to schema.Type) {
+	e = plan.Rewrite(e, func(e plan.Expr) plan.Expr {
 		if ref, ok := e.(*plan.ColRef); ok && s.inputs[ref.Index].typ != ref.Typ {
 			return &plan.Cast{Arg: &plan.ColRef{Index: ref.Index, Typ: s.inputs[ref.Index].typ}, Typ: ref.Typ}
 		}
@@ -426,7 +483,6 @@ func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 	if err != nil {
 		c.fail(r.describe(), err)
 	}
-	return s
 }
 
 // listAsJSON converts an array expression to JSON if the target is scalar.

@@ -25,6 +25,7 @@ type pipeline struct {
 	parts          []*recordPart
 	levels         []*level
 	filter         *value // nil for none
+	markerFilter   *value // replaces filter for delete and TRUNCATE events; see compiler.markerFilter
 	columns        []output
 	checks         []*step // the CHECK constraints
 	steps          []*step // those of all levels, and the checks

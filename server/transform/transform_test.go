@@ -529,3 +529,22 @@ func TestPrivacy(t *testing.T) {
 		t.Errorf("without the key: %v", err)
 	}
 }
+
+func TestUndeclaredNumbersKeepTheirValue(t *testing.T) {
+	expect(t, table(t, "id:INT", transforms("p", "price", "q", "p")+","+filter("q < 9")), `{"id":1,"price":10}`, "1", `{"id":2,"price":8}`, "")
+	expect(t, table(t, "n:INT", transforms("x", "a", "y", "b", "n", "greatest(x, y)")), `{"a":10,"b":9}`, "10")
+	expect(t, table(t, "more:BOOLEAN", transforms("more", "coalesce(a, c) > coalesce(b, c)")), `{"a":10,"b":9}`, "t")
+	expect(t, table(t, "x:LONG y:LONG z:BIG_DECIMAL", transforms("x", "coalesce(a, 0)", "y", "nullif(a, 0)", "z", "coalesce(b, 0)")),
+		`{"a":1234567890123456789,"b":12345678901234567.89}`, "1234567890123456789|1234567890123456789|12345678901234567.89")
+	expect(t, table(t, "listed:BOOLEAN", transforms("listed", "a IN (0, 1234567890123456789)")),
+		`{"a":1234567890123456788}`, "f", `{"a":1234567890123456789}`, "t")
+}
+
+func TestUsesOfAFieldAreIndependent(t *testing.T) {
+	expect(t, table(t, "x:TIMESTAMP y:STRING", transforms("x", "a", "y", "a")+","+filter("a IS NULL")),
+		`{"a":"2024-01-01T10:00:00+02:00"}`, "2024-01-01 08:00:00|2024-01-01T10:00:00+02:00",
+		`{"a":1704096000000}`, "2024-01-01 08:00:00|1704096000000", `{"a":null}`, "")
+	expect(t, table(t, "s:STRING n:DOUBLE", transforms("s", "v", "n", "CASE WHEN kind = 'number' THEN v * 2 END")),
+		`{"kind":"number","v":2}`, "2|4", `{"kind":"word","v":"two"}`, "two|NULL")
+	expect(t, table(t, "y:STRING x:BYTES", transforms("y", "a", "x", "a")), `{"a":"3031"}`, `3031|\x3031`)
+}

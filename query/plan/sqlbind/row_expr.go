@@ -25,7 +25,10 @@ import (
 // record. It cannot read the clock or any table.
 type RowExpr struct {
 	// Names lists the referenced fields. A dotted name, quoted or not, is a single name.
-	Names   []sql.Ident
+	Names []sql.Ident
+	// Exact is set by a caller that stores the result as a bigint or numeric. Bind then does not read a field as a
+	// float if COALESCE, NULLIF, GREATEST or LEAST can return it unchanged.
+	Exact   bool
 	dialect fn.Dialect
 	stmt    *sql.Statement
 	root    *pg.Node // the syntax tree, with Names[i] replaced by parameter $(i+1)
@@ -152,8 +155,13 @@ func (e *RowExpr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
 // typeBySiblings infers the type of each untyped field from the other operands of its operator.
 // Binding such fields as text might succeed, but would compare numbers as strings, so that 10 < 9.
 func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
+	returned := choices(e.root)
 	alike := func(numbers bool, nodes ...*pg.Node) {
+		nodes = choices(nodes...)
 		if t := e.siblingType(types, loose, nodes, numbers); t.ID != schema.TypeInvalid {
+			if t == schema.Float64 && e.Exact && slices.Contains(returned, nodes[0]) {
+				t = schema.Numeric
+			}
 			for _, n := range nodes {
 				if i := int(n.GetParamRef().GetNumber()) - 1; slices.Contains(loose, i) {
 					types[i] = t
@@ -182,9 +190,27 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
 	})
 }
 
+// choices replaces each COALESCE, NULLIF, GREATEST and LEAST among nodes by the arguments that it can return.
+func choices(nodes ...*pg.Node) (out []*pg.Node) {
+	for _, n := range nodes {
+		switch {
+		case n.GetCoalesceExpr() != nil:
+			out = append(out, choices(n.GetCoalesceExpr().Args...)...)
+		case n.GetMinMaxExpr() != nil:
+			out = append(out, choices(n.GetMinMaxExpr().Args...)...)
+		case n.GetAExpr().GetKind() == pg.A_Expr_Kind_AEXPR_NULLIF:
+			out = append(out, choices(n.GetAExpr().Lexpr)...)
+		default:
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
 // siblingType returns the type for the untyped fields among some operands, or the zero Type to
 // leave them unchanged. If numbers is set, the default is a float.
 func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node, numbers bool) schema.Type {
+	numeric := false // an operand is a number, but a later one may still need more precision than a float has
 	for _, n := range nodes {
 		if i := int(n.GetParamRef().GetNumber()) - 1; n == nil || slices.Contains(loose, i) && types[i] == schema.Text {
 			continue
@@ -197,14 +223,15 @@ func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node
 		case t.List:
 		case t.ID == schema.TypeNumeric && n.GetAConst() == nil, t == schema.Int64 && !numbers:
 			return schema.Numeric // comparing a bigint or numeric as a float would lose precision
-		case t.IsNumeric():
-			return schema.Float64
+		case t.IsNumeric() || numeric:
+			numeric = true
+			continue
 		case t == schema.Bool || t.IsTime():
 			return typecheck.PlainType(t)
 		}
 		return schema.Type{}
 	}
-	if numbers {
+	if numbers || numeric {
 		return schema.Float64
 	}
 	return schema.Type{}

@@ -21,3 +21,18 @@ func TestCachedPlansReadTheClock(t *testing.T) {
 		}
 	}
 }
+
+func TestAggregatesReturnValuesOfTheirOwnGroup(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "CREATE TABLE variants (g int, iv interval, n numeric)",
+		"INSERT INTO variants VALUES (1, '1 mon', 1.0), (2, '30 days', 1.000), (2, '30 days', 1.000)")
+	for call, want := range map[string]string{
+		"array_agg(DISTINCT iv)":                         `{"1 mon"}, {"30 days"}`,
+		"sum(DISTINCT n)":                                "1.0, 1.000",
+		"mode() WITHIN GROUP (ORDER BY iv)":              "1 mon, 30 days",
+		"percentile_disc(0.5) WITHIN GROUP (ORDER BY n)": "1.0, 1.000",
+	} {
+		expectAnswer(t, conn, "SELECT ("+call+")::text FROM variants GROUP BY g ORDER BY g", want)
+	}
+	script(t, conn, "DROP TABLE variants")
+}

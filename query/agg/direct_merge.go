@@ -106,11 +106,15 @@ func (a *distinct) Absorb(groups []uint32, other accum.Accumulator) error {
 		return nil
 	}
 	a.ensureIntern()
+	if a.perGroup {
+		o.pairs.Each(func(g uint32, w uint64) { a.add(groups[g], uint64(a.internRow(groups[g], o.vals, int(w)))) })
+		return nil
+	}
 	// The two accumulators intern values independently. ids translates a value ID of o to the ID of
 	// the same value in a.
 	ids := make([]uint32, o.vals[0].N)
 	for i := range ids {
-		ids[i] = a.internRow(o.vals, i)
+		ids[i] = a.internRow(0, o.vals, i)
 	}
 	o.pairs.Each(func(g uint32, w uint64) { a.add(groups[g], uint64(ids[w])) })
 	return nil

@@ -38,6 +38,8 @@ type distinct struct {
 	intern *kernel.KeyTable
 	vals   []*column.Vector
 	key    []byte
+	// perGroup is true if groups do not share the entries of intern; see hasVariants.
+	perGroup bool
 	// listed and starts cache the result of list for all groups, because State and Final are called
 	// for many group ranges.
 	listed []uint64
@@ -48,7 +50,7 @@ type distinct struct {
 const maxListedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
-	a := &distinct{spec: s, strings: countsStrings(s)}
+	a := &distinct{spec: s, strings: countsStrings(s), perGroup: s.ID != idCount && hasVariants(s.Args...)}
 	if !a.fitsInWord() {
 		a.intern = kernel.NewKeyTable()
 		for _, t := range s.Args {
@@ -154,7 +156,8 @@ func (a *distinct) updateWide(groups []uint32, n int, args []*column.Vector) {
 		if skipsNull && first.IsNull(i) {
 			continue
 		}
-		a.add(accum.Group(groups, i), uint64(a.internRow(args, i)))
+		g := accum.Group(groups, i)
+		a.add(g, uint64(a.internRow(g, args, i)))
 	}
 }
 
@@ -169,14 +172,16 @@ func (a *distinct) updateDecimals(groups []uint32, n int, args []*column.Vector)
 		if v.Nulls.Get(i) {
 			continue
 		}
-		e := &recent[d.Coef.Lo%uint64(len(recent))]
-		if e.row == 0 || v.Decimals[e.row-1] != d || d.IsWide() {
-			e.id = a.internRow(args, i)
-		} else if accum.Group(groups, int(e.row-1)) == accum.Group(groups, i) {
+		e, g := &recent[d.Coef.Lo%uint64(len(recent))], accum.Group(groups, i)
+		hit := e.row != 0 && v.Decimals[e.row-1] == d && !d.IsWide()
+		if hit && accum.Group(groups, int(e.row-1)) == g {
 			continue
 		}
+		if !hit || a.perGroup {
+			e.id = a.internRow(g, args, i)
+		}
 		e.row = uint32(i + 1)
-		a.add(accum.Group(groups, i), uint64(e.id))
+		a.add(g, uint64(e.id))
 	}
 }
 
@@ -189,13 +194,13 @@ func (a *distinct) ensureIntern() {
 	}
 }
 
-// internRow returns the ID of the tuple in row i, and assigns one if the tuple is new.
-func (a *distinct) internRow(args []*column.Vector, i int) uint32 {
+// internRow returns the ID of the tuple in row i, which belongs to group g, and assigns one if the tuple is new.
+func (a *distinct) internRow(g uint32, args []*column.Vector, i int) uint32 {
 	if a.strings {
 		a.vals[0].Inherit(args[0])
 		return a.internString(args[0].Bytes(i))
 	}
-	a.key = a.key[:0]
+	a.key = startInternKey(a.key, a.perGroup, g)
 	for _, v := range args {
 		a.key = kernel.AppendKey(a.key, v, i)
 	}

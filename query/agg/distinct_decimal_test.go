@@ -20,7 +20,7 @@ func TestDistinctDecimalsAgreeWithInterning(t *testing.T) {
 			groups[i] = r.Uint32N(3)
 			args[0].Append(column.Value{Type: schema.Numeric, Null: r.IntN(9) == 0, D: column.DecimalFromInt64(10*r.Int64N(50), uint8(r.IntN(2)))})
 			if !args[0].IsNull(i) {
-				plain.add(groups[i], uint64(plain.internRow(args, i)))
+				plain.add(groups[i], uint64(plain.internRow(groups[i], args, i)))
 			}
 		}
 		if cached.updateWide(groups, len(groups), args); !slices.Equal(cached.n, plain.n) {

@@ -115,20 +115,21 @@ func (a *valueCounts) addUnsorted(t *tally, n int, b []byte) bool {
 func (a *valueCounts) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*valueCounts)
 	for g := range groups {
-		a.absorb(&a.st[groups[g]], &o.st[g], o)
+		a.absorb(groups[g], &o.st[g], o)
 	}
 	return nil
 }
 
-// absorb merges from, which is a group of the accumulator o, into t.
-func (a *valueCounts) absorb(t, from *tally, o *valueCounts) {
+// absorb merges from, which is a group of the accumulator o, into group g.
+func (a *valueCounts) absorb(g uint32, from *tally, o *valueCounts) {
+	t := &a.st[g]
 	before := t.size()
 	words := from.words
 	if a.wide != nil {
 		from.fold()
 		words = make([]uint64, len(from.words))
 		for i, w := range from.words {
-			words[i] = a.wide.id(o.wide.vals, int(w))
+			words[i] = a.wide.id(g, o.wide.vals, int(w))
 		}
 		words, from.counts = sortRuns(words, from.counts, cmp.Compare[uint64])
 	}
@@ -166,21 +167,22 @@ func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) err
 		if states[0].IsNull(i) {
 			return accum.ErrCorruptState
 		}
-		if err := a.mergeState(&a.st[accum.Group(groups, i)], states[0].Bytes(i)); err != nil {
+		if err := a.mergeState(accum.Group(groups, i), states[0].Bytes(i)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// mergeState adds the values of an encoded state to t.
-func (a *valueCounts) mergeState(t *tally, state []byte) error {
+// mergeState adds the values of an encoded state to group g.
+func (a *valueCounts) mergeState(g uint32, state []byte) error {
+	t := &a.st[g]
 	state, err := accum.ReadHeader(state, a.cfg.ID)
 	if err != nil {
 		return err
 	}
 	d := accum.Decoder{Rest: state}
-	words, counts, err := a.decodeCounts(&d)
+	words, counts, err := a.decodeCounts(g, &d)
 	if err != nil {
 		return err
 	}
@@ -195,12 +197,12 @@ func (a *valueCounts) mergeState(t *tally, state []byte) error {
 	return d.Err("unsorted values")
 }
 
-// decodeCounts parses the frequency table of a state into sorted words and their counts.
-func (a *valueCounts) decodeCounts(d *accum.Decoder) (words []uint64, counts []int64, err error) {
+// decodeCounts parses the frequency table of a state of group g into sorted words and their counts.
+func (a *valueCounts) decodeCounts(g uint32, d *accum.Decoder) (words []uint64, counts []int64, err error) {
 	n, total := d.Length(), uint64(0)
 	words, counts = make([]uint64, 0, n), make([]int64, 0, n)
 	for k := range n {
-		w := a.decodeWord(d, words, k)
+		w := a.decodeWord(g, d, words, k)
 		c := d.Uvarint()
 		total += c
 		if d.Failed = d.Failed || c == 0 || c > accum.MaxCount || total > accum.MaxCount; d.Failed {
@@ -218,13 +220,13 @@ func (a *valueCounts) decodeCounts(d *accum.Decoder) (words []uint64, counts []i
 	return words, counts, d.Err("counted values")
 }
 
-func (a *valueCounts) decodeWord(d *accum.Decoder, words []uint64, k int) uint64 {
+func (a *valueCounts) decodeWord(g uint32, d *accum.Decoder, words []uint64, k int) uint64 {
 	if a.wide != nil {
 		v := column.New(a.cfg.Type, 1)
 		if d.Value(v); d.Failed {
 			return 0
 		}
-		return a.wide.id(v, 0)
+		return a.wide.id(g, v, 0)
 	}
 	w := d.Uvarint()
 	if k > 0 {

@@ -37,7 +37,7 @@ func (s *Spec) oneGroup() *valueCounts {
 // load replaces the only group of a by an encoded state, and returns its values in ascending order.
 func (a *valueCounts) load(state []byte) (_ ranking, err error) {
 	a.st[0] = tally{}
-	err = a.mergeState(&a.st[0], state)
+	err = a.mergeState(0, state)
 	return a.counts(0), err
 }
 

@@ -18,7 +18,7 @@ import (
 // ID.
 
 // valueCounts keeps a frequency table per group, for exact percentiles and mode. Of equal values
-// with different representations (1.0 and 1.00), the first is kept.
+// with different representations (1.0 and 1.00), the group's first is kept.
 //
 // The state is one bytes column: the header, the uvarint number of values, and the values in
 // ascending order, each with its uvarint count. Values of up to 64 bits are encoded as
@@ -62,6 +62,8 @@ type internTable struct {
 	ids  *kernel.KeyTable
 	vals *column.Vector
 	key  []byte
+	// perGroup is true if groups do not share entries; see hasVariants.
+	perGroup bool
 }
 
 const (
@@ -102,13 +104,13 @@ func newRankAccumulator(cfg rankConfig, finish func(*column.Vector, ranking) err
 	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:
 		a.selects = cfg.RanksOnly
 	default:
-		a.wide = &internTable{ids: kernel.NewKeyTable(), vals: column.New(cfg.Type, 0)}
+		a.wide = &internTable{ids: kernel.NewKeyTable(), vals: column.New(cfg.Type, 0), perGroup: hasVariants(cfg.Type)}
 	}
 	return a
 }
 
-func (t *internTable) id(v *column.Vector, i int) uint64 {
-	t.key = kernel.AppendKey(t.key[:0], v, i)
+func (t *internTable) id(group uint32, v *column.Vector, i int) uint64 {
+	t.key = kernel.AppendKey(startInternKey(t.key, t.perGroup, group), v, i)
 	id, isNew := t.ids.Find(t.key)
 	if isNew {
 		t.vals.AppendFrom(v, i)
@@ -144,8 +146,8 @@ func (a *valueCounts) Update(groups []uint32, n int, args []*column.Vector) erro
 		countWords(a, groups, v, v.Bools[:n], accum.OrderBool)
 	default:
 		for i := range n {
-			if !v.IsNull(i) {
-				a.add(accum.Group(groups, i), a.wide.id(v, i))
+			if g := accum.Group(groups, i); !v.IsNull(i) {
+				a.add(g, a.wide.id(g, v, i))
 			}
 		}
 	}

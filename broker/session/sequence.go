@@ -174,24 +174,33 @@ func (s *sessionSequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err 
 	if err != nil {
 		return 0, err
 	}
-	if o := s.txn.UncommittedSequence(seq); o != nil {
-		s.numbers.mu.Lock()
-		o.Allocated++
-		n := o.Allocated - 1
-		s.numbers.mu.Unlock()
-		def, err := catalog.ReadSequence(o)
-		if err != nil {
-			return 0, err
+	uncommitted := s.withUncommitted(seq, func(at *txn.SequencePosition) {
+		def := *seq.Sequence
+		def.Last, def.Called = at.Last, at.Called
+		if v, err = valueAt(seq.Object.Name, &def, 0); err == nil {
+			at.Last, at.Called = v, true
 		}
-		v, err = valueAt(o.Name, def, n)
-		if err != nil {
-			return 0, err
-		}
-	} else if v, err = s.cache.get(seq.Object.Id).nextValue(ctx, s.txn.DDLApplier, seq); err != nil {
+	})
+	if !uncommitted {
+		v, err = s.cache.get(seq.Object.Id).nextValue(ctx, s.txn.DDLApplier, seq)
+	}
+	if err != nil {
 		return 0, err
 	}
 	s.numbers.set(oid, v, true)
 	return v, nil
+}
+
+// withUncommitted calls f with the position of seq if the transaction has created or altered seq, and reports
+// whether it has.
+func (s *sessionSequences) withUncommitted(seq *catalog.ResolvedSequence, f func(*txn.SequencePosition)) bool {
+	s.numbers.mu.Lock()
+	defer s.numbers.mu.Unlock()
+	at := s.txn.UncommittedSequence(seq)
+	if at != nil {
+		f(at)
+	}
+	return at != nil
 }
 
 // CurrentValue implements fn.Sequences.
@@ -209,7 +218,7 @@ func (s *sessionSequences) CurrentValue(oid uint32) (int64, error) {
 	return v, nil
 }
 
-// SetValue implements fn.Sequences. Like nextval it cannot be rolled back.
+// SetValue implements fn.Sequences. Like nextval it is rolled back only together with a CREATE or ALTER of the sequence.
 func (s *sessionSequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bool) error {
 	if err := s.checkWritable("setval"); err != nil {
 		return err
@@ -228,13 +237,12 @@ func (s *sessionSequences) SetValue(ctx *fn.Context, oid uint32, value int64, ca
 		if called {
 			s.numbers.set(oid, value, false)
 		}
+		if s.withUncommitted(seq, func(at *txn.SequencePosition) { at.Last, at.Called = value, called }) {
+			return nil
+		}
 		put, err := ddl.PutObjectCommand(ddl.CopyObject(seq.Object, seq.Object.Name), catalog.Definition{Sequence: &next})
 		if err != nil {
 			return err
-		}
-		if o := s.txn.UncommittedSequence(seq); o != nil {
-			o.Definition, o.Allocated = put.GetPutObject().Object.Definition, 0
-			return nil
 		}
 		_, err = s.txn.DDLApplier.ApplyDDL(ctx, s.txn.NewDDLRequest(put))
 		if attempt < maxSetAttempts && errors.Is(err, api.ErrConflict) {
@@ -250,11 +258,12 @@ func (s *sessionSequences) SequenceState(ctx *fn.Context, oid uint32) (last int6
 	if err != nil {
 		return 0, false, err
 	}
-	o := s.txn.UncommittedSequence(seq)
-	if o == nil {
-		if o, err = s.txn.DDLApplier.AllocateSequence(ctx, seq.Object.Id, 0); err != nil {
-			return 0, false, txn.AllocationError(err)
-		}
+	if s.withUncommitted(seq, func(at *txn.SequencePosition) { last, called = at.Last, at.Called }) {
+		return last, called, nil
+	}
+	o, err := s.txn.DDLApplier.AllocateSequence(ctx, seq.Object.Id, 0)
+	if err != nil {
+		return 0, false, txn.AllocationError(err)
 	}
 	def, err := catalog.ReadSequence(o)
 	if err != nil {

@@ -75,19 +75,6 @@ func (tx *Txn) SharedVersion() uint64 {
 	return tx.Shared.Version() ^ tx.settings.Parsed().RoleHash
 }
 
-// UncommittedSequence returns the catalog object of sequence seq if this transaction created seq,
-// and nil otherwise. Until the transaction commits, the returned object tracks the values allocated
-// from the sequence.
-func (tx *Txn) UncommittedSequence(seq *catalog.ResolvedSequence) *pb.SQLObject {
-	for i := range tx.Writes.changes {
-		put := tx.Writes.changes[i].Command.GetPutObject()
-		if put != nil && put.ExpectedVersion == 0 && put.Object.Id == seq.Object.Id {
-			return put.Object
-		}
-	}
-	return nil
-}
-
 // ApplyDDL executes commands, or validates them and adds them to the open transaction. The caller
 // must have authorized them. warn receives the controller's warnings.
 func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, warn func(string)) error {

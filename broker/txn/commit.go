@@ -133,6 +133,9 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet, limits []*pb.DriftLi
 		return unsentError{err}
 	}
 	defer release()
+	if err := s.storeSequencePositions(); err != nil {
+		return unsentError{err}
+	}
 	cmds := s.commands()
 	if len(cmds) == 0 {
 		return nil

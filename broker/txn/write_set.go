@@ -48,6 +48,8 @@ type Change struct {
 	Effects []*pb.Change
 	// ddlBytes estimates the memory of Effects and of their commands.
 	ddlBytes int64
+	// position is set once a sequence that Command creates or alters has been used.
+	position *SequencePosition
 
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()

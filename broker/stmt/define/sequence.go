@@ -85,7 +85,9 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 	if err != nil {
 		return nil, err
 	}
-	if env.Txn.UncommittedSequence(&catalog.ResolvedSequence{Sequence: def, Object: o}) == nil {
+	if at := env.Txn.UncommittedSequence(&catalog.ResolvedSequence{Sequence: def, Object: o}); at != nil {
+		def.Last, def.Called = at.Last, at.Called
+	} else {
 		now, err := env.Txn.DDLApplier.AllocateSequence(ctx, o.Id, 1)
 		if err != nil {
 			return nil, txn.AllocationError(err)
@@ -104,15 +106,12 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 			def.Last, def.Called = def.LastOf(now.Allocated - 1)
 		}
 	}
-	before := *def
 	if err := sequenceOptions(ctx, env, def, options, false); err != nil {
 		return nil, err
 	}
-	if *def == before {
-		// The count of allocated values must be reset, which happens only when the stored
-		// definition changes. The options changed nothing, so force a difference.
-		def.Set++
-	}
+	// The count of allocated values must be reset, which happens only when the stored definition
+	// changes. The options may have changed nothing, so force a difference.
+	def.Set++
 	next.Uses = ownerOf(def)
 	return ddl.PutObjectCommand(next, catalog.Definition{Sequence: def})
 }

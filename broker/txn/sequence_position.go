@@ -1,0 +1,76 @@
+package txn
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+)
+
+// SequencePosition is the state of a sequence that the transaction has created or altered. The controllers cannot
+// allocate values from a definition that is not committed, so nextval and setval change this position instead, and
+// the commit stores it in the definition. Last and Called are as in catalog.Sequence.
+type SequencePosition struct {
+	Last   int64
+	Called bool
+}
+
+// UncommittedSequence returns the position of seq if this transaction has created or altered seq, and nil
+// otherwise. Calls, and uses of the result, must not be concurrent.
+func (tx *Txn) UncommittedSequence(seq *catalog.ResolvedSequence) *SequencePosition {
+	c := tx.Writes.latestRedefinition(seq.Object.Id)
+	if c == nil {
+		return nil
+	}
+	if c.position == nil {
+		c.position = &SequencePosition{seq.Last, seq.Called}
+	}
+	return c.position
+}
+
+// latestRedefinition returns the latest CREATE SEQUENCE or ALTER SEQUENCE of a sequence, or nil. A rename, or a
+// type change of the sequence's column, leaves its position as it is and does not count.
+func (s *WriteSet) latestRedefinition(id uint32) (latest *Change) {
+	var previous *pb.PutObject
+	for i := range s.changes {
+		put := s.changes[i].Command.GetPutObject()
+		if put == nil || put.Object.Id != id {
+			continue
+		}
+		// ALTER SEQUENCE of a committed sequence states how many values have been allocated.
+		first := put.ExpectedVersion == 0 || put.Object.Allocated != 0
+		if first || latest != nil && !put.KeepAllocated && !bytes.Equal(put.Object.Definition, previous.Object.Definition) {
+			latest = &s.changes[i]
+		}
+		previous = put
+	}
+	return latest
+}
+
+// storeSequencePositions writes each SequencePosition into the last command for its sequence. Only the commit may
+// call it, because latestRedefinition then no longer tells a rename from a redefinition.
+func (s *WriteSet) storeSequencePositions() error {
+	for i := range s.changes {
+		c := &s.changes[i]
+		id := c.Command.GetPutObject().GetObject().GetId()
+		if c.position == nil || s.latestRedefinition(id) != c {
+			continue
+		}
+		var last *pb.SQLObject
+		for _, cmd := range s.definitions() {
+			if o := cmd.GetPutObject().GetObject(); o.GetId() == id {
+				last = o
+			}
+		}
+		def, err := catalog.ReadSequence(last)
+		if err != nil {
+			return err
+		}
+		def.Last, def.Called = c.position.Last, c.position.Called
+		if last.Definition, err = json.Marshal(catalog.Definition{Sequence: def}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

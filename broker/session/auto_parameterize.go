@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"strings"
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -63,8 +64,7 @@ func (s *Session) planParameterized(ctx context.Context, p *stmt.Prepared, parse
 	if len(p.DeclaredTypes) == 0 && s.planPattern(ctx, p, parsed) == nil {
 		return nil
 	}
-	pinot := s.settings.Dialect() == fn.Pinot
-	stmts, err := s.parse(parsed.Text, pinot)
+	stmts, err := s.parse(parsed.Text, parsed.Pinot)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (s *Session) planParameterized(ctx context.Context, p *stmt.Prepared, parse
 		return err
 	}
 	if len(p.DeclaredTypes) == 0 {
-		putText(s.eng.texts, textKey{text: parsed.Pattern, pinot: pinot, pattern: true}, []sql.Statement{})
+		putText(s.eng.texts, textKey{text: parsed.Pattern, pinot: parsed.Pinot, pattern: true}, []sql.Statement{})
 	}
 	return nil
 }
@@ -132,8 +132,9 @@ func parsesStably(text string, t schema.Type) bool {
 		return false
 	case t.IsText():
 		return true
-	case t.ID == schema.TypeDate, t.ID == schema.TypeTimestamp: // exclude relative values such as 'today'
-		return text != "" && text[0] >= '0' && text[0] <= '9'
+	case t.ID == schema.TypeDate, t.ID == schema.TypeTimestamp:
+		// Exclude relative values such as 'today', and plain numbers, which Pinot's dialect reads as milliseconds.
+		return strings.Contains(text, "-") && text[0] >= '0' && text[0] <= '9'
 	}
 	return false
 }

@@ -129,13 +129,16 @@ func TestAutoParameterizedErrorPositions(t *testing.T) {
 	f("SELECT id FROM events WHERE qty = 10 AND day = '2024-01-03'", "", "")
 }
 
-// The cache entry of a pattern holds the constants of another session's query.
-func TestPatternIsNotAValidQuery(t *testing.T) {
+// The cache entry of a pattern holds the constants of another session's query. A text that has a known
+// pattern bypasses the parser.
+func TestPatternsDoNotAdmitInvalidText(t *testing.T) {
 	engine := testengine.New(t).Engine(session.Config{})
-	const query = "SELECT n FROM numbers WHERE n = 77"
+	const query = "SELECT id FROM events WHERE product = 'x'"
 	run(t, openSession(t, engine, session.Options{}), query)
 	pattern, _ := sql.PatternOf(query)
-	if stmts, err := openSession(t, engine, session.Options{}).Parse(pattern.Text); sqlerr.Code(err) != "22021" {
-		t.Errorf("got %v, %v; want SQLSTATE 22021", stmts, err)
+	for _, text := range []string{pattern.Text, strings.Replace(query, "'x'", "'\xff'", 1)} {
+		if stmts, err := openSession(t, engine, session.Options{}).Parse(text); sqlerr.Code(err) != "22021" {
+			t.Errorf("%q: got %v, %v; want SQLSTATE 22021", text, stmts, err)
+		}
 	}
 }

@@ -106,7 +106,7 @@ func planExplained(ctx context.Context, env *stmt.Env, p *stmt.Prepared, inner *
 	if err != nil {
 		return err
 	}
-	p.Query, p.ParamTypes, p.CatalogVersion, p.SystemTime = q, q.ParamTypes, env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
+	p.Query, p.ParamTypes, p.CatalogVersion, p.Resolution = q, q.ParamTypes, env.Txn.CatalogVersion(), env.Settings.Resolution()
 	return nil
 }
 

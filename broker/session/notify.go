@@ -196,7 +196,8 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 	return list, lost
 }
 
-// Notify sends a notification. In a transaction, it is deduplicated and deferred until commit.
+// Notify queues a notification, unless it is a duplicate. It is sent when the transaction commits or, outside
+// a transaction, when the statement succeeds.
 func (s *Session) Notify(channel, payload string) error {
 	switch {
 	case s.opt.ReadsOnly:
@@ -209,10 +210,6 @@ func (s *Session) Notify(channel, payload string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "payload string too long")
 	}
 	note := Notification{s.pid, strings.Clone(channel), strings.Clone(payload)}
-	if !s.txn.IsOpen() {
-		s.eng.notifier.send([]Notification{note})
-		return nil
-	}
 	if slices.Contains(s.block.notes, note) {
 		return nil
 	}
@@ -244,6 +241,18 @@ func (s *Session) commitNotifications() {
 		s.eng.notifier.listen(s, c)
 	}
 	s.eng.notifier.send(s.block.notes)
+}
+
+// endStatementNotifications sends the notifications of a statement that ran outside a transaction, or discards
+// them if the statement failed.
+func (s *Session) endStatementNotifications(failure error) {
+	if s.txn.IsOpen() || len(s.block.notes) == 0 {
+		return
+	}
+	if failure == nil {
+		s.eng.notifier.send(s.block.notes)
+	}
+	s.block.notes, s.block.notificationBytes = nil, 0
 }
 
 func (s *Session) notification(n *pg.Node) (tag string, err error) {

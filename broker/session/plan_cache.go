@@ -18,15 +18,16 @@ import (
 
 // planKey is everything that a plan depends on.
 type planKey struct {
-	text       string
-	types      string // parameter types, encoded by packTypes so that the key is comparable
-	dialect    fn.Dialect
-	searchPath string
-	zone       string
-	styles     pgtype.Styles
-	limit      int64
-	pinot      plan.PinotRules
-	catalog    uint64
+	text        string
+	types       string // parameter types, encoded by packTypes so that the key is comparable
+	dialect     fn.Dialect
+	pinotSyntax bool // see sql.Statement.Pinot
+	searchPath  string
+	zone        string
+	styles      pgtype.Styles
+	limit       int64
+	pinot       plan.PinotRules
+	catalog     uint64
 	// privileges identifies the user's privileges, and is "" for unrestricted access. explaining
 	// keeps plans for EXPLAIN separate, because they omit details that the user may not see.
 	privileges  string

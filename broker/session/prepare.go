@@ -226,7 +226,7 @@ func (s *Session) planQuery(ctx context.Context, p *stmt.Prepared, parsed *sql.S
 		if err != nil {
 			return err
 		}
-		p.Query, p.Columns, p.CatalogVersion, p.SystemTime = q, q.Columns, s.txn.CatalogVersion(), s.settings.Parsed().SystemTimeText
+		p.Query, p.Columns, p.CatalogVersion, p.Resolution = q, q.Columns, s.txn.CatalogVersion(), s.settings.Resolution()
 		return nil
 	}
 	if parsed.Pattern != "" {
@@ -236,7 +236,7 @@ func (s *Session) planQuery(ctx context.Context, p *stmt.Prepared, parsed *sql.S
 }
 
 func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement, key planKey) error {
-	p.CatalogVersion, p.SystemTime = key.catalog, key.past
+	p.CatalogVersion, p.Resolution = key.catalog, s.settings.Resolution()
 	if q := s.eng.plans.get(key); q != nil && !q.Stale(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
 		s.env.RecordPlan(q)
@@ -273,6 +273,7 @@ func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
 		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: p.Dialect, searchPath: p.SearchPath, zone: p.Zone, styles: p.Styles,
 		limit: s.env.DefaultLimit(), catalog: version, privileges: privileges, explaining: s.authz.Explaining, keepSubqueries: p.KeepSubqueries,
 		past: p.SystemTimeText, pinot: s.env.Pinot, disabledRules: p.DisabledRules, readsOnly: s.authz.ReadsOnly, confinement: s.env.Confinement,
+		pinotSyntax: parsed.Pinot,
 	}
 }
 
@@ -421,7 +422,7 @@ func (s *Session) reparse(parsed *sql.Statement) (*sql.Statement, error) {
 	if parsed.Pattern == "" {
 		return parsed, nil
 	}
-	list, err := s.parse(parsed.Text, false)
+	list, err := s.parse(parsed.Text, parsed.Pinot)
 	if err != nil {
 		return nil, err
 	}

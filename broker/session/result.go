@@ -236,6 +236,7 @@ func (r *Result) Close() {
 		r.exec.LeaveAdmission()
 		r.session.eng.end(r.session, r.exec.Running)
 	}
+	r.session.endStatementNotifications(r.exec.Err)
 	r.session.record(r)
 	r.session.recharge(r.exec.Prepared)
 	r.session.dropStalePlans()

@@ -43,6 +43,19 @@ type Parsed struct {
 	audited map[string]string
 }
 
+// Resolution holds the settings, besides the role, that determine which tables, columns and rows the names
+// in a statement refer to. A prepared statement must be planned again if they change.
+type Resolution struct {
+	SearchPath, SystemTime string
+	RowSecurityOff         bool
+}
+
+// Resolution returns the current Resolution.
+func (vals *Values) Resolution() Resolution {
+	p := vals.Parsed()
+	return Resolution{SearchPath: p.SearchPath, SystemTime: p.SystemTimeText, RowSecurityOff: p.RowSecurityOff}
+}
+
 // Parsed returns the current settings. The result is cached until the next change.
 func (vals *Values) Parsed() *Parsed {
 	if vals.cache == nil {

@@ -103,7 +103,7 @@ func (env *Env) CompileRule(ctx context.Context, table *plan.Relation, x *plan.R
 	return compiler.PrepareRule(planning, table, x, masked, guard)
 }
 
-// Replan plans a query again if the catalog, the role, system_time or the table sizes have changed.
+// Replan plans a query again if the catalog, the role, settings.Resolution or the table sizes have changed.
 // It fails if the parameter types or result columns would change, because the client has cached
 // them.
 func (env *Env) Replan(ctx context.Context, p *Prepared) error {
@@ -112,7 +112,7 @@ func (env *Env) Replan(ctx context.Context, p *Prepared) error {
 
 // ReplanWith is like Replan, but calls planInto to build the new plan.
 func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) error {
-	moved := p.SystemTime != env.Settings.Parsed().SystemTimeText || p.Query.Uncacheable && !p.StoredAt.IsZero()
+	moved := p.Resolution != env.Settings.Resolution() || p.Query.Uncacheable && !p.StoredAt.IsZero()
 	if p.CatalogVersion == env.Txn.CatalogVersion() && !moved && !p.Query.Stale(env.Statistics) {
 		return nil
 	}
@@ -123,8 +123,8 @@ func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) err
 	if !SameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query,
-		next.CatalogVersion, next.SystemTime, next.Constants, next.locking
+	p.Parsed, p.Query, p.CatalogVersion, p.Resolution, p.Constants, p.locking = next.Parsed, next.Query,
+		next.CatalogVersion, next.Resolution, next.Constants, next.locking
 	p.PlanBytes, p.Tables = next.Query.Bytes, next.Query.Tables
 	return nil
 }

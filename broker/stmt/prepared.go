@@ -9,6 +9,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -56,9 +57,8 @@ type Prepared struct {
 	// SharedVersion is like CatalogVersion, but ignores uncommitted DDL and temporary objects (see
 	// Txn.SharedVersion). It is set for statements that write.
 	SharedVersion uint64
-	// SystemTime is the value of the time travel setting system_time when the statement was
-	// planned.
-	SystemTime    string
+	// Resolution holds the settings with which the statement's names were resolved.
+	Resolution    settings.Resolution
 	DeclaredTypes []schema.Type
 	// Constants are the parameter values of an auto-parameterized query.
 	Constants []column.Value
@@ -246,16 +246,16 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 // privileges or resolving names, so that a concurrent change makes p stale.
 func (env *Env) RecordVersions(p *Prepared) {
 	p.SharedVersion, p.CatalogVersion = env.Txn.SharedVersion(), env.Txn.CatalogVersion()
-	p.SystemTime = env.Settings.Parsed().SystemTimeText
+	p.Resolution = env.Settings.Resolution()
 }
 
-// ReprepareIfStale prepares a statement again if the catalog, the role or system_time has changed.
+// ReprepareIfStale prepares a statement again if the catalog, the role or settings.Resolution has changed.
 // Its table may have new columns or foreign keys. A Statement that checks privileges while it is
 // prepared must call ReprepareIfStale before each execution, and then use the new p.Statement.
 func (env *Env) ReprepareIfStale(ctx context.Context, p *Prepared) error {
 	// Only a stored statement can be older than the transaction's own DDL.
 	missesDDL := !p.StoredAt.IsZero() && p.CatalogVersion != env.Txn.CatalogVersion()
-	if !missesDDL && p.SharedVersion == env.Txn.SharedVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText {
+	if !missesDDL && p.SharedVersion == env.Txn.SharedVersion() && p.Resolution == env.Settings.Resolution() {
 		return nil
 	}
 	return env.Reprepare(ctx, p)

@@ -71,7 +71,7 @@ func (r *replanner) replan(j *plan.LeafJoin) {
 	p.Query.RecordRestart(table)
 	stats := costmodel.WithMinRows(p.Query.WithFeedback(env.Statistics), table, j.SwapRows)
 	q, err := env.planWith(r.ctx, p.Parsed, ParamTypes(p, p.Parsed), env.Settings.Parsed().KeepSubqueries, env.PlanCatalog(), stats)
-	if err == nil && p.CatalogVersion == env.Txn.CatalogVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText && q.CanReplace(p.Query) {
+	if err == nil && p.CatalogVersion == env.Txn.CatalogVersion() && p.Resolution == env.Settings.Resolution() && q.CanReplace(p.Query) {
 		p.Query = q
 	}
 }

@@ -126,7 +126,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	if err != nil {
 		return err
 	}
-	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
+	p.CatalogVersion, p.Resolution = env.Txn.CatalogVersion(), env.Settings.Resolution()
 	own := &pg.SelectStmt{}
 	syntax.CopySelect(own, parsed.Node.GetSelectStmt())
 	lp := &lockingPlan{}

@@ -42,6 +42,9 @@ const maxConstants = 16
 // PatternOf auto-parameterizes text. It returns false unless text is a single simple SELECT with
 // constants that are safe to replace.
 func PatternOf(text string) (p Pattern, ok bool) {
+	if !isValidText(text) { // the parser reports this, but does not see a text whose pattern is known
+		return p, false
+	}
 	f := patternFinder{s: scanner{text: text}, out: make([]byte, 0, len(text)+8)}
 	var buf [longestKeyword]byte
 	for {

@@ -34,6 +34,9 @@ type Statement struct {
 	// Text[Offset:End].
 	Text        string
 	Offset, End int
+	// Pinot is true if the text was parsed in Pinot's dialect. The session's dialect can differ by the
+	// time the statement is planned.
+	Pinot bool
 	// Options holds Pinot query options from preceding SET statements and the OPTION(…) suffix,
 	// or is nil.
 	Options map[string]string
@@ -108,13 +111,16 @@ func ParseQuick(text string, pinot bool, stop func() error) ([]Statement, error)
 	return parseText(text, pinot, true, &parseWork{text: text, stop: stop, quick: true})
 }
 
+// isValidText reports whether text is UTF-8 without NUL characters.
+func isValidText(text string) bool { return utf8.ValidString(text) && strings.IndexByte(text, 0) < 0 }
+
 // parseText implements Parse. With compact set, long lists of constants are kept outside the tree
 // (extIntegers, extComparisons).
 func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, error) {
 	if len(text) > MaxTextBytes {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is larger than %d bytes", MaxTextBytes)
 	}
-	if !utf8.ValidString(text) || strings.IndexByte(text, 0) >= 0 {
+	if !isValidText(text) {
 		return nil, sqlerr.New(invalidByteSequence, "invalid byte sequence for encoding \"UTF8\"")
 	}
 	if pinot {
@@ -255,7 +261,7 @@ func (s *source) statement(raw *pg.RawStmt) Statement {
 		end = start + int(raw.StmtLen)
 	}
 	start = skipSpace(s.text, start)
-	st := Statement{Node: raw.Stmt, Text: s.text, Offset: min(start, end), extensions: s.exts}
+	st := Statement{Node: raw.Stmt, Text: s.text, Offset: min(start, end), Pinot: s.pinot, extensions: s.exts}
 	for _, e := range s.exts {
 		switch {
 		case e.Kind == extPut && skipSpace(s.text, e.End) == start:

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"context"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+func TestPreparedStatementsFollowTheSearchPath(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	for _, tenant := range []string{"tenant_a", "tenant_b"} {
+		script(t, conn, "CREATE SCHEMA "+tenant, "CREATE TABLE "+tenant+".t (v text)", "INSERT INTO "+tenant+".t VALUES ('"+tenant+"')")
+	}
+	script(t, conn, "SET search_path = tenant_a", "PREPARE q AS SELECT v FROM t ORDER BY v", "PREPARE i(text) AS INSERT INTO t VALUES ($1)",
+		"PREPARE u AS UPDATE t SET v = v || '!'", "PREPARE d AS DELETE FROM t", "SET search_path = tenant_b", "EXECUTE i('new')", "EXECUTE u")
+	expectAnswer(t, conn, "EXECUTE q", "new!, tenant_b!")
+	script(t, conn, "EXECUTE d", "SET search_path = tenant_a")
+	expectAnswer(t, conn, "EXECUTE q", "tenant_a")
+	script(t, conn, "DROP SCHEMA tenant_a, tenant_b CASCADE")
+}
+
+func TestSequencesThatATransactionAlters(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "BEGIN", "CREATE SEQUENCE moved", "CREATE TABLE moved_ids (id int DEFAULT nextval('moved'), v int)",
+		"INSERT INTO moved_ids (v) VALUES (1), (2)", "ALTER SEQUENCE moved OWNED BY moved_ids.id", "INSERT INTO moved_ids (v) VALUES (3)", "COMMIT",
+		"INSERT INTO moved_ids (v) VALUES (4)")
+	expectAnswer(t, conn, "SELECT id FROM moved_ids ORDER BY v", "1, 2, 3, 4")
+
+	script(t, conn, "BEGIN", "TRUNCATE moved_ids RESTART IDENTITY", "INSERT INTO moved_ids (v) VALUES (1), (2)", "COMMIT", "INSERT INTO moved_ids (v) VALUES (3)")
+	expectAnswer(t, conn, "SELECT id FROM moved_ids ORDER BY v", "1, 2, 3")
+
+	script(t, conn, "BEGIN", "ALTER SEQUENCE moved RESTART WITH 100")
+	expectAnswer(t, conn, "SELECT nextval('moved')", "100")
+	script(t, conn, "SAVEPOINT s", "ALTER SEQUENCE moved RESTART WITH 7", "SELECT nextval('moved')", "ROLLBACK TO s")
+	expectAnswer(t, conn, "SELECT nextval('moved')", "101")
+	script(t, conn, "SELECT setval('moved', 500)", "ALTER SEQUENCE moved RENAME TO renamed")
+	expectAnswer(t, conn, "SELECT nextval('renamed')", "501")
+	script(t, conn, "COMMIT")
+	expectAnswer(t, conn, "SELECT nextval('renamed')", "502")
+	script(t, conn, "DROP TABLE moved_ids")
+}
+
+func TestFailedStatementSendsNoNotification(t *testing.T) {
+	n := sharedNode(t)
+	listener, sender := connect(t, n), connect(t, n)
+	script(t, listener, "LISTEN outcomes")
+	expectAnswer(t, sender, "SELECT pg_notify('outcomes', 'failed'), 1 / (random() * 0)::int", "ERROR 22012")
+	script(t, sender, "SELECT pg_notify('outcomes', 'succeeded')")
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
+	defer cancel()
+	if got, err := listener.WaitForNotification(ctx); err != nil || got.Payload != "succeeded" {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestSharedPlansDependOnHowTheTextWasParsed(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, `CREATE TABLE keyword_column ("user" text, at timestamp)`, "INSERT INTO keyword_column VALUES ('stored', '2024-01-31')",
+		"SET dialect = pinot; SELECT user FROM keyword_column")
+	script(t, b, "SET dialect = pinot")
+	expectAnswer(t, b, "SELECT user FROM keyword_column", "stored")
+	for range 2 { // only the first execution can be auto-parameterized
+		expectAnswer(t, b, "SELECT count(*) FROM keyword_column WHERE at = '240131'", "0")
+	}
+	script(t, b, "RESET dialect", "DROP TABLE keyword_column")
+}

@@ -28,9 +28,10 @@ type debezium struct {
 	changes []ingest.Change // one entry per record of the current batch
 	// schemas caches embedded schemas by their text, which repeats in every event.
 	schemas      map[string]*connectType
-	schemaValues int        // total size of schemas
-	source       sourceInfo // of the current event
-	text         *Filler    // formats values that are stored inside a JSON array
+	schemaValues int            // total size of schemas
+	source       sourceInfo     // of the current event
+	flattened    *ingest.Change // the latest event of the batch that is a plain row
+	text         *Filler        // formats values that are stored inside a JSON array
 }
 
 const (
@@ -80,7 +81,7 @@ func NewDebezium(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 
 // Decode implements ingest.Decoder.
 func (dbz *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
-	dbz.changes = dbz.changes[:0]
+	dbz.changes, dbz.flattened = dbz.changes[:0], nil
 	for i := range records {
 		change := ingest.Change{Time: records[i].Timestamp}
 		if records[i].Value == nil && records[i].RejectReason == "" {
@@ -176,11 +177,30 @@ func (dbz *debezium) fillMetadata(op []byte) (reason string) {
 // noteFlattened handles an event that Debezium has flattened to a plain row. It marks the event as
 // a delete if the row's __deleted column is true.
 func (dbz *debezium) noteFlattened() {
+	dbz.flattened = dbz.current()
 	for _, t := range dbz.d.root.targetsOf(changeDeleted) {
 		if row := t.at.row; t.vec.N > row && t.op == opBool && t.elem == nil && !t.vec.IsNull(row) && t.vec.Bools[row] {
 			dbz.current().Op = ingest.ChangeDelete
 		}
 	}
+}
+
+// retryFlattenedDelete decodes a rejected record again as a delete, whose dummy values must not get it rejected
+// (see begin), and reports whether it is one. A flattened event says so only in __deleted, after those values.
+func (dbz *debezium) retryFlattenedDelete(r *ingest.Record) bool {
+	change := dbz.current()
+	if dbz.flattened != change || len(dbz.d.root.targetsOf(changeDeleted)) == 0 {
+		return false
+	}
+	before := *change
+	dbz.setLenient(true)
+	defer dbz.setLenient(false)
+	if dbz.d.decodeRecord(r) == "" && change.Op == ingest.ChangeDelete {
+		return true
+	}
+	dbz.d.discardRecord()
+	*change = before
+	return false
 }
 
 // noteUnchanged marks the columns at and below n as unchanged by the current event. It is called

@@ -57,6 +57,8 @@ func TestDebezium(t *testing.T) {
 	f(`{"schema":null,"payload":null}`, "")
 	f(`{"id":3,"name":"x","op":"t","payload":{"id":4}}`, "3 x - - -")
 	f(`{"id":2,"name":"flat","__deleted":"true"}`, "2 flat 1 - -")
+	f(`{"id":2,"name":"flat","__source_ts_ms":"","__deleted":"true"}`, "2 flat 1 - -") // a dummy value
+	f(`{"id":2,"name":"flat","__source_ts_ms":"","__deleted":"false"}`, `__source_ts_ms: invalid input syntax for type bigint: ""`)
 	f("", "") // the tombstone that follows a delete
 	f(`{"before":null,"after":{"id":1,`, "malformed JSON at byte 31: unexpected end of record, expected a key")
 }

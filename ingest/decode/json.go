@@ -226,6 +226,9 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 // the rejection reason, or "" if the record is now accepted.
 func (d *jsonDecoder) retry(r *ingest.Record, reason string) string {
 	d.discardRecord()
+	if d.changes != nil && d.changes.retryFlattenedDelete(r) {
+		return ""
+	}
 	if !d.usedAlias {
 		return reason
 	}

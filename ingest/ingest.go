@@ -213,7 +213,8 @@ func (e *ReplacedError) Error() string {
 // stream.
 type OutOfRangeError struct {
 	Wanted, Earliest, Latest Offset
-	// Rewritten is set if the stream was truncated at this offset, before Wanted, and has grown again.
+	// Rewritten is set if the stream was truncated at or before this offset, which precedes Wanted,
+	// and has grown again.
 	Rewritten Offset
 	// Missing is the number of lost records, -1 if unknown.
 	Missing int64

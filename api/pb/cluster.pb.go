@@ -9365,7 +9365,7 @@ type KeySample struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	TableId   uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	Hashes    []uint64               `protobuf:"fixed64,3,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
+	Hashes    []uint64               `protobuf:"fixed64,3,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // empty unless the table consumes its stream directly
 	// The out-of-order rows that lost to a row before this sequence number are marked as deleted in the cluster state.
 	LateRowsRecorded uint64 `protobuf:"varint,4,opt,name=late_rows_recorded,json=lateRowsRecorded,proto3" json:"late_rows_recorded,omitempty"`
 	unknownFields    protoimpl.UnknownFields

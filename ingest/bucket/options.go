@@ -41,7 +41,6 @@ const DefaultEndpoint = "alluvium.s3.default.endpoint"
 // case, such as access_key.
 var awsNames = []string{"region", "endpoint", "accessKey", "secretKey", "roleArn", "externalId", "roleSessionName", "stsEndpoint", "requesterPays"}
 
-// propertyOf returns the name of a property in lower case and without its prefix.
 // KnowsProperty reports whether the source reads the stream property with this key.
 func KnowsProperty(key string) bool {
 	// Set the property on throwaway options to find out whether its name is recognized. An error

@@ -21,6 +21,7 @@ const (
 	shapeLong       // an integer that float64 would round
 	shapeBig        // an integer that overflows int64, or a declared decimal
 	shapeDouble
+	shapeFloat // a number with an exponent, or a declared float, which may be out of the range of numeric
 	shapeBool
 	shapeDate
 	shapeTimestamp
@@ -60,7 +61,7 @@ func shapeOf(t schema.Type) shape {
 	case t.ID == schema.TypeNumeric:
 		return shapeBig
 	case t.IsNumeric():
-		return shapeDouble
+		return shapeFloat
 	case t.ID == schema.TypeBool:
 		return shapeBool
 	case t.ID == schema.TypeDate:
@@ -109,7 +110,10 @@ func numeric(t []byte) bool {
 }
 
 func numberShape(s string) shape {
-	if strings.ContainsAny(s, ".eE") {
+	if strings.ContainsAny(s, "eE") {
+		return shapeFloat
+	}
+	if strings.Contains(s, ".") {
 		return shapeDouble
 	}
 	switch n, err := strconv.ParseInt(s, 10, 64); {
@@ -181,6 +185,8 @@ func (s shape) typ() schema.Type {
 		return schema.Float64
 	case s&^(shapeInt|shapeLong|shapeBig|shapeDouble) == 0:
 		return schema.Numeric
+	case s&^(shapeInt|shapeLong|shapeBig|shapeDouble|shapeFloat) == 0:
+		return schema.Float64
 	case s == shapeBool:
 		return schema.Bool
 	case s == shapeDate:

@@ -55,7 +55,8 @@ func firstRecordFrom(fetches kgo.Fetches, offset int64) *kgo.Record {
 	return nil
 }
 
-// checkEpoch returns an OutOfRangeError if the epoch of the marked record now ends before that record.
+// checkEpoch returns an OutOfRangeError if the epoch of the marked record now ends before that record, or if the
+// log does not have that epoch at all. The broker then answers with an earlier epoch.
 func (r *reader) checkEpoch(ctx context.Context, m mark) error {
 	var request kadm.OffsetForLeaderEpochRequest
 	request.Add(r.src.topic, r.partition, m.epoch)
@@ -67,7 +68,9 @@ func (r *reader) checkEpoch(ctx context.Context, m mark) error {
 		return nil
 	case err != nil:
 		return fmt.Errorf("kafka: could not check partition %d of %s for truncation: %w", r.partition, r.src.topic, err)
-	case !answered || answer.EndOffset < 0 || answer.EndOffset > m.offset:
+	case !answered || answer.EndOffset < 0:
+		return nil
+	case answer.EndOffset > m.offset && (answer.LeaderEpoch >= m.epoch || answer.LeaderEpoch < 0):
 		return nil
 	}
 	first, end, err := r.src.bounds(ctx, uint32(r.partition))
@@ -76,7 +79,7 @@ func (r *reader) checkEpoch(ctx context.Context, m mark) error {
 	}
 	return &ingest.OutOfRangeError{
 		Wanted: encodeOffset(r.next), Earliest: encodeOffset(first), Latest: encodeOffset(end), Missing: -1,
-		Rewritten: encodeOffset(answer.EndOffset),
+		Rewritten: encodeOffset(min(answer.EndOffset, m.offset)),
 	}
 }
 

@@ -60,3 +60,19 @@ func (fx *fixture) endFirstEpochAt(offset int64) {
 		return response, nil, true
 	})
 }
+
+// A former leader returns with its own log, which lacks the epoch of the consumed records.
+func TestLogWithoutTheConsumedEpoch(t *testing.T) {
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 10)
+	fx.endFirstEpochAt(10)
+	r, err := fx.src.Open(fx.ctx, 0, ingest.Position{Offset: encodeOffset(8), Mark: mark{offset: 7, epoch: 1}.String()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	var out *ingest.OutOfRangeError
+	if _, err := r.Fetch(fx.ctx); !errors.As(err, &out) || out.Rewritten != encodeOffset(7) {
+		t.Errorf("got %v, want an error for a truncation at offset 7 or earlier", err)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 // An intern table keeps one representation of equal values, such as '1 mon' and '30 days', or 1.0 and 1.00.
 // An aggregate must return values of its own group, so groups do not share the entries of such types.
+// Floats are not interned, and -0 becomes 0.
 
 // hasVariants reports whether equal values of any of the types can differ in more than the sign of a zero.
 func hasVariants(types ...schema.Type) bool {

@@ -269,8 +269,7 @@ func (r *blockSink) Recover(ctx context.Context, err error) error {
 	case out.Earliest > out.Wanted && r.f.table.Config.OnGap == schema.GapResume:
 		return r.skipTo(out.Earliest, r.at.Stream, &pb.Gap{Missing: out.Missing, Reason: out.Reason})
 	}
-	// The controllers move the offsets of a feeder only on a seek, or when a paused table resumes.
-	r.progress.SetState(streams.ConsumerStoppedGap, fmt.Errorf("%w; pause the table before that request", r.reader.GapError(out)))
+	r.progress.SetState(streams.ConsumerStoppedGap, r.reader.GapError(out))
 	r.reader.Sleep(ctx, streams.GapRecheck)
 	return nil
 }

@@ -363,29 +363,36 @@ func (r *Reader) Summarize(b *ingest.RawBatch, rows int, rejected writelog.Rejec
 	return s
 }
 
-// GapError describes a gap and how to resume.
+// GapError describes a gap and how to resume after it. The advice is for this partition only, because a position
+// would skip or repeat records in others.
 func (r *Reader) GapError(out *ingest.OutOfRangeError) error {
-	call := "POST /tables/" + r.stream.table.Def().Name + "/resumeConsumption?consumeFrom="
+	def := r.stream.table.Def()
+	resume := func(from string) string {
+		if def.Source() != schema.SourceStream { // a feeder does not take resume requests
+			return fmt.Sprintf("alluvium table seek %s %s --partitions %d", def.Name, from, r.partition)
+		}
+		return fmt.Sprintf("POST /tables/%s/resumeConsumption?consumeFrom=%s&partitions=%d", def.Name, from, r.partition)
+	}
 	if out.Rewritten != "" {
 		at := r.FormatOffset(out.Rewritten)
-		return fmt.Errorf("the stream was truncated at offset %s, and the consumed offsets from there to %s now belong to other records: "+
-			"use %soffset:%[1]s to ingest those records", at, r.FormatOffset(out.Wanted), call)
+		return fmt.Errorf("the stream was truncated at offset %s or, after several unclean elections, earlier; the consumed offsets up to %s "+
+			"now belong to other records: use %s to ingest those records", at, r.FormatOffset(out.Wanted), resume("offset:"+at))
 	}
 	if out.Earliest <= out.Wanted {
 		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: "+
-			"use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream",
-			r.FormatOffset(out.Wanted), r.FormatOffset(out.Latest), call, call)
+			"use %s to continue with new records, or %s to re-ingest the whole stream",
+			r.FormatOffset(out.Wanted), r.FormatOffset(out.Latest), resume("largest"), resume("smallest"))
 	}
 	if out.Reason != "" {
-		return fmt.Errorf("%s; use %ssmallest to resume after the gap", out.Reason, call)
+		return fmt.Errorf("%s; use %s to resume after the gap", out.Reason, resume("smallest"))
 	}
 	missing := "an unknown number"
 	if out.Missing >= 0 {
 		missing = fmt.Sprint(out.Missing)
 	}
 	return fmt.Errorf(`records expired from the stream before they were consumed: requested offset %s, but the earliest is %s (%s missing); `+
-		`use %ssmallest to resume there, or set "alluvium.on.gap": "resume" in the table's streamConfigs to resume automatically`,
-		r.FormatOffset(out.Wanted), r.FormatOffset(out.Earliest), missing, call)
+		`use %s to resume there, or set "alluvium.on.gap": "resume" in the table's streamConfigs to resume automatically`,
+		r.FormatOffset(out.Wanted), r.FormatOffset(out.Earliest), missing, resume("smallest"))
 }
 
 // SwitchTimer measures how long a source has been reporting a different stream ID, as happens when

@@ -99,6 +99,8 @@ func (c *compiler) markerFilter(filter *rule) *value {
 			return &plan.Or{Args: reduceAll(e.Args, unknown)}
 		case *plan.Not:
 			return &plan.Not{Arg: reduce(e.Arg, !unknown)}
+		case *plan.Case:
+			return reduceCase(e, readsRow, func(result plan.Expr) plan.Expr { return reduce(result, unknown) }, unknown)
 		}
 		if plan.Contains(e, readsRow) {
 			return &plan.Const{Value: column.BoolValue(unknown)}
@@ -108,6 +110,26 @@ func (c *compiler) markerFilter(filter *rule) *value {
 	s := &step{ctx: fn.Context{Dialect: filter.dialect, UncheckedJSONB: true}, inputs: c.p.filter.inputs}
 	c.compileStep(s, filter, reduce(filter.bound, false), schema.Bool)
 	return c.computed(schema.Field{Name: c.p.filter.name, Type: schema.Bool}, s)
+}
+
+// reduceCase applies reduce to the results of a boolean CASE. From the first condition that reads the row, the result
+// is unknown.
+func reduceCase(e *plan.Case, readsRow func(plan.Expr) bool, reduce func(plan.Expr) plan.Expr, unknown bool) plan.Expr {
+	out := &plan.Case{Typ: e.Typ}
+	if e.Else != nil {
+		out.Else = reduce(e.Else)
+	}
+	for _, when := range e.Whens {
+		if plan.Contains(when.Cond, readsRow) {
+			out.Else = &plan.Const{Value: column.BoolValue(unknown)}
+			break
+		}
+		out.Whens = append(out.Whens, plan.When{Cond: when.Cond, Then: reduce(when.Then)})
+	}
+	if len(out.Whens) == 0 {
+		return out.Else
+	}
+	return out
 }
 
 // usesMetadata reports whether a value depends on anything but the source row.

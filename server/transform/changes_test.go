@@ -86,5 +86,7 @@ func TestOnlyMetadataFiltersOutDeletes(t *testing.T) {
 	f(filter("NOT (status = 'open' AND __op <> 'r')"), "1|NULL|t")
 	f(filter("status <> 'open' AND __op = 'd'"), "1|NULL|t")
 	f(filter("status = 'open' OR __op = 'd'"), "")
+	f(filter("CASE WHEN __op = 'd' THEN true ELSE status = 'open' END"), "")
+	f(filter("CASE WHEN status = '' THEN true ELSE __op = 'd' END"), "1|NULL|t")
 	f(transforms("op", "__op")+","+filter("op = 'd'"), "")
 }

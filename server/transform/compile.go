@@ -452,10 +452,10 @@ func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 	r.emitted = true
 	s := &step{ctx: fn.Context{Dialect: r.dialect, UncheckedJSONB: true}}
+	readAsText := r.copied.Name != "" && r.copied != c.sources[r.copied.Name] && !c.unnests(r.copied.Name) // for another rule
 	for _, id := range r.expr.Names {
 		switch {
-		case r.copied.Name != "" && r.copied != c.sources[id.Name] && !c.unnests(id.Name):
-			// Other rules use the field as another type. A cast from text would not follow the decoder's rules.
+		case readAsText && (to.List || to.ID == schema.TypeJSON || to.ID == schema.TypeJSONB): // text has lost the structure
 			s.inputs = append(s.inputs, c.read(r.copied, id.Name))
 		case id.Name == r.name:
 			s.inputs = append(s.inputs, c.raw(id.Name))
@@ -463,7 +463,11 @@ func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 			s.inputs = append(s.inputs, c.named(id.Name))
 		}
 	}
-	c.compileStep(s, r, r.bound, to)
+	e := r.bound
+	if readAsText { // the step converts its result by the decoder's rules, which a cast would not follow
+		e = &plan.ColRef{Typ: s.inputs[0].typ}
+	}
+	c.compileStep(s, r, e, to)
 	return s
 }
 

@@ -536,6 +536,7 @@ func TestUndeclaredNumbersKeepTheirValue(t *testing.T) {
 	expect(t, table(t, "more:BOOLEAN", transforms("more", "coalesce(a, c) > coalesce(b, c)")), `{"a":10,"b":9}`, "t")
 	expect(t, table(t, "x:LONG y:LONG z:BIG_DECIMAL", transforms("x", "coalesce(a, 0)", "y", "nullif(a, 0)", "z", "coalesce(b, 0)")),
 		`{"a":1234567890123456789,"b":12345678901234567.89}`, "1234567890123456789|1234567890123456789|12345678901234567.89")
+	expect(t, table(t, "x:LONG y:DOUBLE", transforms("x", "coalesce(nullif(a, ''), 0)", "y", "nullif(a, '') * 2")), `{"a":"10"}`, "10|20", `{"a":""}`, "0|NULL")
 	expect(t, table(t, "listed:BOOLEAN", transforms("listed", "a IN (0, 1234567890123456789)")),
 		`{"a":1234567890123456788}`, "f", `{"a":1234567890123456789}`, "t")
 }
@@ -546,5 +547,7 @@ func TestUsesOfAFieldAreIndependent(t *testing.T) {
 		`{"a":1704096000000}`, "2024-01-01 08:00:00|1704096000000", `{"a":null}`, "")
 	expect(t, table(t, "s:STRING n:DOUBLE", transforms("s", "v", "n", "CASE WHEN kind = 'number' THEN v * 2 END")),
 		`{"kind":"number","v":2}`, "2|4", `{"kind":"word","v":"two"}`, "two|NULL")
+	expect(t, table(t, "x:INT", transforms("x", "a")+","+filter("a = 'n/a'")), `{"a":"n/a"}`, "", `{"a":5}`, "5", `{"a":"five"}`, "refused: x: ")
+	expect(t, table(t, "y:STRING x:INT[] z:JSON", transforms("y", "a", "x", "a", "z", "a")), `{"a":[1,2]}`, "[1,2]|{1,2}|[1,2]", `{"a":"3"}`, `3|{3}|"3"`)
 	expect(t, table(t, "y:STRING x:BYTES", transforms("y", "a", "x", "a")), `{"a":"3031"}`, `3031|\x3031`)
 }

@@ -190,7 +190,8 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
 	})
 }
 
-// choices replaces each COALESCE, NULLIF, GREATEST and LEAST among nodes by the arguments that it can return.
+// choices replaces each COALESCE, NULLIF, GREATEST and LEAST among nodes by the arguments that it can return. It keeps
+// a call such as NULLIF(price, 'n/a'), whose argument must remain text.
 func choices(nodes ...*pg.Node) (out []*pg.Node) {
 	for _, n := range nodes {
 		switch {
@@ -198,7 +199,7 @@ func choices(nodes ...*pg.Node) (out []*pg.Node) {
 			out = append(out, choices(n.GetCoalesceExpr().Args...)...)
 		case n.GetMinMaxExpr() != nil:
 			out = append(out, choices(n.GetMinMaxExpr().Args...)...)
-		case n.GetAExpr().GetKind() == pg.A_Expr_Kind_AEXPR_NULLIF:
+		case n.GetAExpr().GetKind() == pg.A_Expr_Kind_AEXPR_NULLIF && n.GetAExpr().Rexpr.GetAConst().GetSval() == nil:
 			out = append(out, choices(n.GetAExpr().Lexpr)...)
 		default:
 			out = append(out, n)

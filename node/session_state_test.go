@@ -46,7 +46,10 @@ func TestFailedStatementSendsNoNotification(t *testing.T) {
 	listener, sender := connect(t, n), connect(t, n)
 	script(t, listener, "LISTEN outcomes")
 	expectAnswer(t, sender, "SELECT pg_notify('outcomes', 'failed'), 1 / (random() * 0)::int", "ERROR 22012")
-	script(t, sender, "SELECT pg_notify('outcomes', 'succeeded')")
+	script(t, sender, "CREATE TABLE notifying (a text)", "INSERT INTO notifying VALUES ('x')")
+	expectAnswer(t, sender, "ALTER TABLE notifying ALTER a TYPE int USING CASE WHEN pg_notify('outcomes', 'nested') IS NOT NULL THEN 1 / (random() * 0)::int END",
+		"ERROR 22012")
+	script(t, sender, "DROP TABLE notifying", "SELECT pg_notify('outcomes', 'succeeded')")
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	if got, err := listener.WaitForNotification(ctx); err != nil || got.Payload != "succeeded" {
@@ -65,4 +68,12 @@ func TestSharedPlansDependOnHowTheTextWasParsed(t *testing.T) {
 		expectAnswer(t, b, "SELECT count(*) FROM keyword_column WHERE at = '240131'", "0")
 	}
 	script(t, b, "RESET dialect", "DROP TABLE keyword_column")
+}
+
+func TestRolledBackRenameKeepsNoSequenceRange(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "CREATE SEQUENCE tentative", "SELECT nextval('tentative')", "BEGIN", "ALTER SEQUENCE tentative RENAME TO tentative2",
+		"SELECT nextval('tentative2')", "ROLLBACK", "SELECT setval('tentative', 10)")
+	expectAnswer(t, conn, "SELECT nextval('tentative')", "11")
+	script(t, conn, "DROP SEQUENCE tentative")
 }

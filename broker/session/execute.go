@@ -35,7 +35,7 @@ type ExecuteOptions struct {
 // query are read from the Result. The caller must close the Result.
 func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
 	r := s.newResult(p)
-	r.exec.Paused, r.exec.Pipeline = opt.Paused, opt.Pipeline
+	r.fromClient, r.exec.Paused, r.exec.Pipeline = true, opt.Paused, opt.Pipeline
 	s.memory.pipeline = cmp.Or(opt.Pipeline, s.memory.pipeline)
 	if p.Parsed == nil {
 		r.empty = true

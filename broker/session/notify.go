@@ -57,7 +57,8 @@ type inbox struct {
 
 // pendingNotifications are the NOTIFY, LISTEN and UNLISTEN statements that take effect at commit.
 type pendingNotifications struct {
-	notes []Notification
+	notes  []Notification
+	queued map[Notification]bool // the members of notes
 	// on lists the pending LISTEN and UNLISTEN statements. The channel "" means all channels.
 	on []listenChange
 	// notificationBytes is the memory of all entries that the transaction has added to both lists.
@@ -210,14 +211,18 @@ func (s *Session) Notify(channel, payload string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "payload string too long")
 	}
 	note := Notification{s.pid, strings.Clone(channel), strings.Clone(payload)}
-	if slices.Contains(s.block.notes, note) {
+	if s.block.queued[note] {
 		return nil
 	}
-	if err := s.reserve(note.bytes()); err != nil {
+	size := note.bytes() + entryBytes
+	if err := s.reserve(size); err != nil {
 		return err
 	}
-	s.block.notes = append(s.block.notes, note)
-	s.block.notificationBytes += note.bytes()
+	if s.block.queued == nil {
+		s.block.queued = map[Notification]bool{}
+	}
+	s.block.notes, s.block.queued[note] = append(s.block.notes, note), true
+	s.block.notificationBytes += size
 	return nil
 }
 
@@ -252,7 +257,7 @@ func (s *Session) endStatementNotifications(failure error) {
 	if failure == nil {
 		s.eng.notifier.send(s.block.notes)
 	}
-	s.block.notes, s.block.notificationBytes = nil, 0
+	s.block.pendingNotifications = pendingNotifications{}
 }
 
 func (s *Session) notification(n *pg.Node) (tag string, err error) {

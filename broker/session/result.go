@@ -27,6 +27,8 @@ type Result struct {
 	cursor  *cursor.Cursor    // the cursor that a FETCH reads
 	empty   bool
 	closed  bool
+	// fromClient is false for a statement that runs as part of another.
+	fromClient bool
 }
 
 func (s *Session) newResult(p *stmt.Prepared) *Result {
@@ -236,7 +238,9 @@ func (r *Result) Close() {
 		r.exec.LeaveAdmission()
 		r.session.eng.end(r.session, r.exec.Running)
 	}
-	r.session.endStatementNotifications(r.exec.Err)
+	if r.fromClient {
+		r.session.endStatementNotifications(r.exec.Err)
+	}
 	r.session.record(r)
 	r.session.recharge(r.exec.Prepared)
 	r.session.dropStalePlans()

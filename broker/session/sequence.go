@@ -66,12 +66,9 @@ func (c *sequenceCache) get(id uint32) *cachedRange {
 func (r *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, seq *catalog.ResolvedSequence) (int64, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.version < seq.Object.Version && r.def != nil && *r.def == *seq.Sequence {
-		// Only the version has changed, for example after a rename, so the cached range is still
-		// valid.
-		r.version = seq.Object.Version
-	}
-	if r.next == r.end || r.version < seq.Object.Version {
+	// A new version with the same definition, as after a rename, leaves the range valid. r must not adopt that
+	// version, because it may be uncommitted, and another change can commit under the same number.
+	if r.next == r.end || r.version < seq.Object.Version && *r.def != *seq.Sequence {
 		count := min(max(2*r.size, minAllocation), maxAllocation, seq.MaxPrefetch())
 		count = max(count, min(uint64(seq.Cache), maxAllocation))
 		o, err := def.AllocateSequence(ctx, seq.Object.Id, count)

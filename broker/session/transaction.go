@@ -305,6 +305,9 @@ func (s *Session) rollbackTo(name string) error {
 	s.block.onCommit = sp.onCommit.Clone()
 	s.txn.RollbackTo(sp.writes)
 	s.txn.Deferred = sp.deferred
+	for _, note := range s.block.notes[sp.notes:] {
+		delete(s.block.queued, note)
+	}
 	s.block.notes, s.block.on = s.block.notes[:sp.notes], s.block.on[:sp.listens]
 	s.txn.Locks.Load().RollbackTo(sp.locks)
 	s.block.failed = false

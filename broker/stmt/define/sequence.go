@@ -329,9 +329,12 @@ func newSequence(ctx context.Context, env *stmt.Env, n ddl.SerialColumn) (*catal
 // followColumn returns the command that makes f, a column whose type has changed, the owner of its
 // sequence again. As in PostgreSQL, the sequence of an identity column takes the new type, and those
 // of its limits that were the limits of the old type change with it.
-func followColumn(seq *catalog.ResolvedSequence, f *schema.Field) (*pb.Command, error) {
+func followColumn(env *stmt.Env, seq *catalog.ResolvedSequence, f *schema.Field) (*pb.Command, error) {
 	def := *seq.Sequence
 	def.Column = f.ID
+	if at := env.Txn.UncommittedSequence(seq); at != nil {
+		def.Last, def.Called = at.Last, at.Called
+	}
 	if was, ok := pgtype.ParseTypeName(def.Type); ok && f.Identity != "" {
 		wasLeast, wasMost := boundsOf(was)
 		least, most := boundsOf(f.Type)

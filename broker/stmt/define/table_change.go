@@ -258,7 +258,7 @@ func (c *tableChange) updateAttachments(ctx context.Context, table *schema.Table
 			continue
 		}
 		if seq := names.Sequence(names.SequenceOf(c.rel.ID, was.ID)); seq != nil {
-			add(followColumn(seq, f))
+			add(followColumn(c.env, seq, f))
 		}
 	}
 	for o, x := range indexesOf(c.env, c.rel.ID) {

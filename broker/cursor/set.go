@@ -25,10 +25,12 @@ func NewSet(spill *resource.Spill, now func() time.Time, beginFetch FetchLimits)
 
 // Spec describes a new cursor or portal.
 type Spec struct {
-	Name, Text string
-	Columns    []plan.OutCol
-	Savepoints int   // savepoints open at declaration; determines whether ROLLBACK TO closes the cursor
-	Bytes      int64 // memory of the statement and its parameters
+	// Materialize makes Declare run the query to its end, because its input has no snapshots.
+	Materialize bool
+	Name, Text  string
+	Columns     []plan.OutCol
+	Savepoints  int   // savepoints open at declaration; determines whether ROLLBACK TO closes the cursor
+	Bytes       int64 // memory of the statement and its parameters
 	// Start runs the query. After an error, the Source must be nil.
 	Start func() (Source, *authz.Watch, error)
 }
@@ -59,12 +61,12 @@ func (s *Set) Declare(spec Spec, options int32, inTransaction bool) error {
 	if !c.Is(optionNoScroll) {
 		c.spool = &spool{spill: s.spill, inMemory: !c.Is(optionScroll)}
 	}
-	if c.Is(OptionHold) && !inTransaction {
+	if held := c.Is(OptionHold) && !inTransaction; held || spec.Materialize {
 		if err := c.materialize(s.spill); err != nil {
 			c.close()
 			return err
 		}
-		c.held = true
+		c.held = held
 	}
 	c.Suspend()
 	s.byName[c.name] = c

@@ -6,6 +6,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -78,6 +79,7 @@ func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *p
 	}
 	spec := s.cursorSpec(ctx, d.Portalname, p.Text(), p.Inner, params)
 	spec.Bytes = sql.TreeBytes(spec.Text) + p.Parsed.SharedBytes() + p.PlanBytes + p.TableBytes() + s.txn.PinnedCatalogBytes() + ParameterBytes(params)
+	spec.Materialize = p.Inner.Query != nil && plan.ReadsVirtual(p.Inner.Query.Root, catalog.TempSchema)
 	if err := s.reserve(spec.Bytes + cursor.SpoolMemoryBytes); err != nil {
 		return err
 	}

@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -191,7 +194,10 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 	if err := p.checkLockable(); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	env.Begin(ctx, ex, p.Text())
+	if err := env.openQueryRunner(ex, p); err != nil {
+		return err
+	}
 	if err := env.checkDumpable(ex, p); err != nil {
 		return err
 	}
@@ -217,6 +223,29 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 	return nil
 }
 
+// openQueryRunner sets ex.Runner. Scans start only when rows are fetched, and a cursor must not see what other
+// statements change in the meantime, so a paused query fixes the data that it reads now.
+func (env *Env) openQueryRunner(ex *Execution, p *Prepared) error {
+	if !ex.Paused || !p.Query.ReadsTables() || env.ClusterState == nil {
+		ex.Runner = env.OpenRunner(ex, false)
+		return nil
+	}
+	if err := env.Txn.FlushWrites(ex.Ctx); err != nil {
+		return err
+	}
+	reading := env.Txn.ReadSnapshot(true)
+	if p.locking == nil { // FOR UPDATE may have to read what was committed while it waited for a lock
+		reading.State(func() (_ *clusterview.State, staleness time.Duration, err error) {
+			if catchUp := env.CatchUpFunc(ex); catchUp != nil {
+				staleness, err = catchUp()
+			}
+			return env.ClusterState(), staleness, err
+		})
+	}
+	ex.Runner = env.openRunner(ex, false, env.Settings.Parsed().Snapshot, reading, env.Txn.VisibleWrites(reading).Clone())
+	return nil
+}
+
 // BeginWithRunner calls Begin and opens the runner that executes the statement's table scans (plan
 // leaves).
 func (env *Env) BeginWithRunner(ctx context.Context, ex *Execution, text string, trace bool) {
@@ -234,7 +263,12 @@ func (env *Env) OpenRunner(ex *Execution, trace bool) leaf.Runner {
 // and reading tracks a snapshot that several statements share. If neither is set, the runner reads
 // the latest data.
 func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
-	p, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
+	return env.openRunner(ex, trace, name, reading, env.Txn.VisibleWrites(reading))
+}
+
+// openRunner is like OpenRunnerAt, for the given uncommitted writes.
+func (env *Env) openRunner(ex *Execution, trace bool, name string, reading *snapshot.Tracker, writes *txn.WriteSet) leaf.Runner {
+	p := env.Settings.Parsed()
 	return env.NewRunner(leaf.Options{
 		QueryID:        ex.Running.ID,
 		User:           env.Authz.User,

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"google.golang.org/protobuf/proto"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -270,6 +271,9 @@ func (s *WriteSet) effects() (effects []*pb.Change, bytes int64) {
 	}
 	return effects, bytes
 }
+
+// Clone returns a copy for reading, which later writes and rollbacks do not change.
+func (s *WriteSet) Clone() *WriteSet { return &WriteSet{slices.Clone(s.changes)} }
 
 // definitions returns the DDL commands.
 func (s *WriteSet) definitions() (out []*pb.Command) {

@@ -212,23 +212,39 @@ func EachLeaf(n Node, seen map[*CTE]bool, f func(*Leaf)) {
 
 // EachLeafIn is like EachLeaf, and also reports whether each leaf can run more than once.
 func EachLeafIn(n Node, seen map[*CTE]bool, again bool, f func(l *Leaf, again bool)) {
-	if l, ok := n.(*Leaf); ok {
-		f(l, again)
-	}
+	eachNode(n, seen, again, func(n Node, again bool) {
+		if l, ok := n.(*Leaf); ok {
+			f(l, again)
+		}
+	})
+}
+
+// ReadsVirtual reports whether a plan, including its subqueries and CTEs, scans a virtual table of the given schema.
+func ReadsVirtual(root Node, schemaName string) (reads bool) {
+	eachNode(root, map[*CTE]bool{}, false, func(n Node, _ bool) {
+		scan, ok := n.(*VirtualScan)
+		reads = reads || ok && scan.Rel.Schema == schemaName
+	})
+	return reads
+}
+
+// eachNode is like EachLeafIn, for all nodes.
+func eachNode(n Node, seen map[*CTE]bool, again bool, f func(n Node, again bool)) {
+	f(n, again)
 	if s, ok := n.(*CTEScan); ok && !seen[s.CTE] {
 		seen[s.CTE] = true
-		EachLeafIn(s.CTE, seen, again || s.CTE.Correlated || s.CTE.Recursive, f)
+		eachNode(s.CTE, seen, again || s.CTE.Correlated || s.CTE.Recursive, f)
 	}
 	for _, e := range NodeExprs(n) {
 		Walk(e, func(x Expr) bool {
 			if q, ok := x.(*Subquery); ok {
-				EachLeafIn(q.Plan, seen, again || q.Correlated, f)
+				eachNode(q.Plan, seen, again || q.Correlated, f)
 			}
 			return true
 		})
 	}
 	for _, in := range n.Inputs() {
-		EachLeafIn(in, seen, again, f)
+		eachNode(in, seen, again, f)
 	}
 }
 

@@ -77,3 +77,45 @@ func TestRolledBackRenameKeepsNoSequenceRange(t *testing.T) {
 	expectAnswer(t, conn, "SELECT nextval('tentative')", "11")
 	script(t, conn, "DROP SEQUENCE tentative")
 }
+
+func TestCursorDoesNotSeeLaterChanges(t *testing.T) {
+	n := sharedNode(t)
+	conn, other := connect(t, n), connect(t, n)
+	for _, create := range []string{"CREATE TEMP TABLE", "CREATE TABLE"} {
+		script(t, conn, create+" declared (v int)", "INSERT INTO declared VALUES (1), (2)", "CREATE TEMP VIEW declared_view AS TABLE declared",
+			"BEGIN", "INSERT INTO declared VALUES (3)", "DECLARE held CURSOR WITH HOLD FOR TABLE declared ORDER BY v",
+			"DECLARE plain NO SCROLL CURSOR FOR TABLE declared_view ORDER BY v", "DELETE FROM declared", "INSERT INTO declared VALUES (4)")
+		expectAnswer(t, conn, "FETCH ALL plain", "1, 2, 3")
+		script(t, conn, "COMMIT")
+		expectAnswer(t, conn, "FETCH ALL held", "1, 2, 3")
+		script(t, conn, "CLOSE held", "DROP VIEW declared_view", "DROP TABLE declared")
+	}
+	script(t, conn, "CREATE TABLE declared (v int)", "INSERT INTO declared VALUES (1)", "BEGIN", "DECLARE c CURSOR FOR TABLE declared")
+	script(t, other, "DELETE FROM declared")
+	expectAnswer(t, conn, "FETCH ALL c", "1")
+	script(t, conn, "COMMIT", "DROP TABLE declared")
+}
+
+func TestResetAllKeepsTheRole(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	login := answer(conn, "SELECT current_user")
+	script(t, conn, "CREATE ROLE pooled", "SET ROLE pooled", "RESET ALL")
+	expectAnswer(t, conn, "SELECT current_user", "pooled")
+	script(t, conn, "DISCARD ALL", "BEGIN", "SET LOCAL ROLE pooled", "RESET ALL")
+	expectAnswer(t, conn, "SELECT current_user", "pooled")
+	script(t, conn, "COMMIT")
+	expectAnswer(t, conn, "SELECT current_user", login)
+	script(t, conn, "DROP ROLE pooled")
+}
+
+func TestPositionOfTheTemporarySchema(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "CREATE TABLE shadowed AS SELECT 'permanent' AS kind", "SET search_path = pg_temp, public",
+		"CREATE TEMP TABLE shadowed AS SELECT 'temporary' AS kind")
+	expectAnswer(t, conn, "TABLE shadowed", "temporary")
+	expectAnswer(t, conn, "CREATE TABLE meant_to_be_temporary (v int)", "ERROR 0A000")
+	script(t, conn, "SET search_path = public, pg_temp", "UPDATE shadowed SET kind = kind || '!'")
+	expectAnswer(t, conn, "TABLE shadowed", "permanent!")
+	script(t, conn, "DROP TABLE shadowed")
+	expectAnswer(t, conn, "TABLE shadowed", "temporary")
+}

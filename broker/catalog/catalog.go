@@ -5,6 +5,7 @@ package catalog
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -162,7 +163,7 @@ func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, 
 	spaces := []string{in}
 	if in == "" {
 		in = "pg_catalog"
-		spaces = append([]string{tempSpace}, path...)
+		spaces = withTempSpace(path)
 	} else if _, exists := c.snapshot().namespaceOID(schemaName); exists {
 		spaces[0] = schemaName
 	}
@@ -194,6 +195,15 @@ func (c *Catalog) withSchema(r *plan.Relation, schemaName string) *plan.Relation
 		r.Schema = e.namespace
 	}
 	return r
+}
+
+// withTempSpace returns the schemas in which to look for a relation. As in PostgreSQL, temporary relations come first
+// unless the search path has pg_temp.
+func withTempSpace(path []string) []string {
+	if slices.Contains(path, tempSpace) {
+		return path
+	}
+	return append([]string{tempSpace}, path...)
 }
 
 // findUserRelation returns the relation from the first of the schemas that contains name.

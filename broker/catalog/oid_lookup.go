@@ -19,7 +19,7 @@ func (c *Catalog) LookupRegclass(searchPath []string, name string) (oid uint32, 
 	quoted := strings.Contains(name, `"`)
 	switch len(parts) {
 	case 1:
-		for _, s := range append([]string{"pg_catalog", tempSpace}, searchPath...) {
+		for _, s := range append([]string{"pg_catalog"}, withTempSpace(searchPath)...) {
 			if oid, ok := c.lookupIn(s, parts[0], quoted); ok {
 				return oid, true
 			}

@@ -83,11 +83,11 @@ func (s *Session) resetSetting(name string, local bool) error {
 	return nil
 }
 
-// resetAll returns all settings to their values at login.
+// resetAll returns the settings to their values at login. As in PostgreSQL, the session keeps its role.
 func (s *Session) resetAll() {
-	next := s.settings.AtLogin()
+	next := s.settings.AtLoginExceptRoles()
 	if s.txn.IsOpen() {
-		s.block.onCommit = next.Clone()
+		s.block.onCommit = s.block.onCommit.AtLoginExceptRoles()
 		next.CopyModes(s.settings)
 	}
 	s.restore(next)

@@ -102,7 +102,7 @@ func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 		}
 		s.dropAllPrepared()
 		s.cursors.Close("")
-		s.resetAll()
+		s.restore(s.settings.AtLogin())
 		s.txn.Temps.Close()
 		s.sequences.Discard()
 		s.listen("", false)

@@ -27,6 +27,17 @@ func (vals *Values) AtLogin() *Values {
 	return next
 }
 
+// AtLoginExceptRoles is like AtLogin, but keeps session_authorization and role.
+func (vals *Values) AtLoginExceptRoles() *Values {
+	next := vals.AtLogin()
+	for _, name := range []string{"session_authorization", "role"} {
+		if source, changed := vals.source[name]; changed {
+			next.put(name, vals.values[name], source)
+		}
+	}
+	return next
+}
+
 // BeginTransaction initializes the new transaction's isolation level and read-only mode from the
 // corresponding default_ settings.
 func (vals *Values) BeginTransaction() {

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
@@ -30,7 +31,7 @@ import (
 // table. They are immutable and shared by sessions. A nil *Rules has no rules.
 type Rules struct {
 	catalog  uint64                  // catalog version at compile time
-	path     string                  // search path at compile time; another path can resolve a regclass literal differently
+	settings literalSettings         // at compile time
 	bytes    int64                   // estimated memory
 	defaults map[int]*compiler.Query // DEFAULT expressions, by column index
 	checks   []RowCheck
@@ -73,14 +74,21 @@ func (x *RowExpr) evalSelected(ctx *fn.Context, rows *column.Batch, sel column.B
 	return v, stmt.MarkRowError(err)
 }
 
+// literalSettings are the settings that can change the meaning of a regclass, date or time literal.
+type literalSettings struct {
+	searchPath, zone string
+	styles           pgtype.Styles
+}
+
 // RulesOf returns the cached or newly compiled rules of a table, or nil if it has none.
 func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
 	if !hasRules(t.Schema) {
 		return nil, nil
 	}
-	k, version, path := &env.Constraints, env.Catalog().Version(), env.Settings.Parsed().SearchPath
+	k, version, p := &env.Constraints, env.Catalog().Version(), env.Settings.Parsed()
+	current := literalSettings{p.SearchPath, p.Zone, p.Styles}
 	r, _ := k.Get(t).(*Rules)
-	if r != nil && r.catalog == version && r.path == path {
+	if r != nil && r.catalog == version && r.settings == current {
 		env.PlannedBytes += r.bytes
 		return r, checkSideEffects(env, r, t)
 	}
@@ -88,7 +96,7 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 	if err != nil {
 		return nil, err
 	}
-	r.catalog, r.path = version, path
+	r.catalog, r.settings = version, current
 	k.Put(t, r, r.bytes)
 	return r, checkSideEffects(env, r, t)
 }

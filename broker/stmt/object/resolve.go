@@ -41,6 +41,10 @@ func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, erro
 	if schemaName == "" {
 		schemaName = schema.PublicSchema
 		for _, p := range env.Settings.SearchPath() {
+			if p == catalog.TempSchema {
+				return Name{}, sqlerr.Unsupported("creating an object while pg_temp is first in search_path").At(loc).
+					WithHint("Write TEMPORARY, or name the schema.")
+			}
 			if _, ok := env.Catalog().LookupRegnamespace(sqlquote.Ident(p)); ok && p != "pg_catalog" {
 				schemaName = p
 				break

@@ -11,13 +11,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// readWatermarks provides monotonic reads on replicated consuming partitions. It records how many
-// rows of each partition this broker's queries have seen. Replicas lag each other, so each fragment
-// carries the watermark and the server waits to reach it; otherwise COUNT(*) could decrease after a
-// failover. A partition stays tracked if it shrinks to one replica, which may be the lagging one.
+// readWatermarks provides monotonic reads on the consuming partitions of streams. It records how many
+// rows of each partition this broker's queries have seen. Each fragment carries the watermark and the
+// server waits to reach it; otherwise COUNT(*) could decrease after a failover to a lagging replica. A sole
+// replica needs this too: its own watermark is only as recent as its disk or its last heartbeat.
 type readWatermarks struct {
 	mu sync.Mutex
 	m  map[partitionKey]uint64
+	// kept is the size of m after the last eviction.
+	kept int
 }
 
 type partitionKey struct{ table, partition uint32 }
@@ -44,8 +46,7 @@ func (l *leafRun) marks(st *clusterview.State, asg *routing.Assignment) (out []p
 
 // marks returns the row position that a server must have ingested in each of asg's consuming
 // partitions before it reads them. The partitions that are tracked for monotonic reads come first,
-// and shared is their number. A stream partition that was never replicated is not tracked, and its
-// position is 0.
+// and shared is their number.
 func (w *readWatermarks) marks(st *clusterview.State, table uint32, asg *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	var rest []plan.SnapshotMark
 	for _, name := range asg.Consuming {
@@ -58,14 +59,8 @@ func (w *readWatermarks) marks(st *clusterview.State, table uint32, asg *routing
 			continue
 		}
 		w.mu.Lock()
-		rows, known := w.m[partitionKey{table, seg.Partition}]
+		out = append(out, plan.SnapshotMark{Partition: seg.Partition, Seq: w.m[partitionKey{table, seg.Partition}]})
 		w.mu.Unlock()
-		mark := plan.SnapshotMark{Partition: seg.Partition, Seq: rows}
-		if known || len(seg.Replicas) > 1 {
-			out = append(out, mark)
-		} else {
-			rest = append(rest, mark)
-		}
 	}
 	if out == nil {
 		return rest, 0
@@ -85,11 +80,11 @@ func (w *readWatermarks) note(st *clusterview.State, table uint32, asked []plan.
 	if w.m == nil {
 		w.m = map[partitionKey]uint64{}
 	}
+	if len(w.m) > 2*w.kept {
+		w.evictDropped(st)
+	}
 	for i, x := range shown {
 		key := partitionKey{table, x.Partition}
-		if _, known := w.m[key]; !known {
-			w.evictDropped(st)
-		}
 		if cut := i < len(asked) && x.Rows < asked[i].Seq; cut && w.m[key] == asked[i].Seq || x.Rows > w.m[key] {
 			w.m[key] = x.Rows
 		}
@@ -103,4 +98,5 @@ func (w *readWatermarks) evictDropped(st *clusterview.State) {
 			delete(w.m, key)
 		}
 	}
+	w.kept = len(w.m)
 }

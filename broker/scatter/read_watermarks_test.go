@@ -13,8 +13,8 @@ import (
 )
 
 // The read watermark (the number of rows that queries have seen in a partition) must carry over to
-// another replica, and must drop if the stream loses rows. Tracking starts once a partition is
-// replicated, and continues if it returns to one replica.
+// another replica, and must drop if the stream loses rows. A sole replica is tracked too, because
+// it can lose its disk.
 func TestReadWatermarks(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -38,8 +38,9 @@ func TestReadWatermarks(t *testing.T) {
 		}
 		g.place("s1", "a")
 		f(90, "[{0 0}]")
+		f(95, "[{0 90}]")
 		g.place("s1", "a", "b")
-		f(100, "[{0 0}]")
+		f(100, "[{0 95}]")
 		f(150, "[{0 100}]")
 		g.servers["a"].setPing(func(context.Context) error { return errors.New("gone") })
 		g.sc.fleet.Peer("a").StartProbe()

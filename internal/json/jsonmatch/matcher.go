@@ -32,6 +32,7 @@ type pathNode struct {
 	tests    []*Cond // tests whose path ends at this node
 	members  []memberNode
 	elements []elementNode
+	united   bool // made by union, so members can repeat a key
 }
 
 type memberNode struct {
@@ -74,6 +75,30 @@ func (n *pathNode) child(s Step) *pathNode {
 	}
 	n.members = append(n.members, memberNode{s.Key, &pathNode{}})
 	return n.members[len(n.members)-1].node
+}
+
+// union returns a node with the tests and children of both nodes. n may be nil. The paths $.a[*] and $.a[0] reach the same
+// value, and their tests must agree on which element of a nested array they see.
+func (n *pathNode) union(other *pathNode) *pathNode {
+	if n == nil {
+		return other
+	}
+	return &pathNode{slices.Concat(n.tests, other.tests), slices.Concat(n.members, other.members), slices.Concat(n.elements, other.elements), true}
+}
+
+// distinctMembers returns one member for each key.
+func (n *pathNode) distinctMembers() (out []memberNode) {
+	if !n.united {
+		return n.members
+	}
+	for _, m := range n.members {
+		if i := slices.IndexFunc(out, func(x memberNode) bool { return x.key == m.key }); i >= 0 {
+			out[i].node = out[i].node.union(m.node)
+		} else {
+			out = append(out, m)
+		}
+	}
+	return out
 }
 
 // Match reports whether doc satisfies the condition. Invalid JSON has no values. It fails with
@@ -159,7 +184,7 @@ func (m *Matcher) forms(n *pathNode, value []byte) ([]uint64, error) {
 // sets of passed predicates, and objectForms returns every union of one bit set per member.
 func (m *Matcher) objectForms(n *pathNode, value []byte) (out []uint64, err error) {
 	out = nothing
-	for _, member := range n.members {
+	for _, member := range n.distinctMembers() {
 		v := jsontext.Field(value, member.key)
 		if v == nil {
 			continue
@@ -231,18 +256,14 @@ func (m *Matcher) arrayForms(n *pathNode, value []byte) (out []uint64, err error
 // elementForms returns the test results (see forms) for array element k, which both path steps [k]
 // and [*] can reach.
 func (m *Matcher) elementForms(n *pathNode, v []byte, k int) ([]uint64, error) {
-	out := nothing
+	var element *pathNode
 	for _, e := range n.elements {
-		if e.index != AnyElement && e.index != k {
-			continue
-		}
-		forms, err := m.forms(e.node, v)
-		if err != nil {
-			return nil, err
-		}
-		if out, err = combine(out, forms); err != nil {
-			return nil, err
+		if e.index == AnyElement || e.index == k {
+			element = element.union(e.node)
 		}
 	}
-	return out, nil
+	if element == nil {
+		return nothing, nil
+	}
+	return m.forms(element, v)
 }

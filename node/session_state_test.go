@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgproto3"
+
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -114,8 +116,31 @@ func TestPositionOfTheTemporarySchema(t *testing.T) {
 		"CREATE TEMP TABLE shadowed AS SELECT 'temporary' AS kind")
 	expectAnswer(t, conn, "TABLE shadowed", "temporary")
 	expectAnswer(t, conn, "CREATE TABLE meant_to_be_temporary (v int)", "ERROR 0A000")
-	script(t, conn, "SET search_path = public, pg_temp", "UPDATE shadowed SET kind = kind || '!'")
+	script(t, conn, "CREATE INDEX shadowed_kind ON public.shadowed (kind)", "CREATE INDEX shadowed_kind ON shadowed (kind)")
+	script(t, conn, "SET search_path = public, pg_temp", "DROP INDEX shadowed_kind", "DROP INDEX pg_temp.shadowed_kind", "UPDATE shadowed SET kind = kind || '!'")
 	expectAnswer(t, conn, "TABLE shadowed", "permanent!")
 	script(t, conn, "DROP TABLE shadowed")
 	expectAnswer(t, conn, "TABLE shadowed", "temporary")
+}
+
+func TestRollbackClosesAPortalThatSawItsWrites(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "CREATE TABLE bound_rows (v int)", "BEGIN")
+	wire := conn.PgConn().Frontend()
+	wire.SendParse(&pgproto3.Parse{Query: "TABLE bound_rows"})
+	wire.SendBind(&pgproto3.Bind{DestinationPortal: "early"})
+	wire.SendSync(&pgproto3.Sync{})
+	if err := wire.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	for ready := false; !ready; {
+		msg, err := conn.PgConn().ReceiveMessage(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, ready = msg.(*pgproto3.ReadyForQuery)
+	}
+	script(t, conn, "SAVEPOINT s", "INSERT INTO bound_rows VALUES (1), (2)", "FETCH 1 early", "ROLLBACK TO s")
+	expectAnswer(t, conn, "FETCH ALL early", "ERROR 34000")
+	script(t, conn, "ROLLBACK", "DROP TABLE bound_rows")
 }

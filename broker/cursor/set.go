@@ -109,6 +109,14 @@ func (s *Set) ReleaseSavepoint(i int) {
 	}
 }
 
+// NoteStart records that the query of a portal starts inside the given number of savepoints. The query sees their
+// writes, so it cannot continue after they are rolled back.
+func (s *Set) NoteStart(name string, savepoints int) {
+	if c := s.byName[name]; c != nil {
+		c.saves = max(c.saves, savepoints)
+	}
+}
+
 // RollbackTo closes the cursors that were declared after savepoint i.
 func (s *Set) RollbackTo(i int) {
 	s.closeIf(func(c *Cursor) bool { return !c.held && c.saves > i })

@@ -24,6 +24,7 @@ func (s *Session) Bind(ctx context.Context, name string, p *stmt.Prepared, param
 
 func (s *Session) cursorSpec(ctx context.Context, name, text string, query *stmt.Prepared, params []column.Value) cursor.Spec {
 	start := func() (cursor.Source, *authz.Watch, error) {
+		s.cursors.NoteStart(name, len(s.block.saves))
 		r, err := s.Execute(ctx, query, params, ExecuteOptions{Paused: true})
 		if err != nil {
 			return nil, nil, err

@@ -224,7 +224,8 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 }
 
 // openQueryRunner sets ex.Runner. Scans start only when rows are fetched, and a cursor must not see what other
-// statements change in the meantime, so a paused query fixes the data that it reads now.
+// statements change in the meantime, so a paused query fixes the commits that it reads now. The positions of
+// streams are fixed by the first scan of each table.
 func (env *Env) openQueryRunner(ex *Execution, p *Prepared) error {
 	if !ex.Paused || !p.Query.ReadsTables() || env.ClusterState == nil {
 		ex.Runner = env.OpenRunner(ex, false)
@@ -241,6 +242,9 @@ func (env *Env) openQueryRunner(ex *Execution, p *Prepared) error {
 			}
 			return env.ClusterState(), staleness, err
 		})
+		if err := reading.CatchUpError(); err != nil {
+			return err
+		}
 	}
 	ex.Runner = env.openRunner(ex, false, env.Settings.Parsed().Snapshot, reading, env.Txn.VisibleWrites(reading).Clone())
 	return nil

@@ -3,6 +3,7 @@ package file
 import (
 	"bytes"
 	"encoding/json"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -21,7 +22,7 @@ const (
 	shapeLong       // an integer that float64 would round
 	shapeBig        // an integer that overflows int64, or a declared decimal
 	shapeDouble
-	shapeFloat // a number with an exponent, or a declared float, which may be out of the range of numeric
+	shapeFloat // a number with too many digits for numeric, or a declared float
 	shapeBool
 	shapeDate
 	shapeTimestamp
@@ -110,10 +111,10 @@ func numeric(t []byte) bool {
 }
 
 func numberShape(s string) shape {
-	if strings.ContainsAny(s, "eE") {
-		return shapeFloat
-	}
-	if strings.Contains(s, ".") {
+	if strings.ContainsAny(s, ".eE") {
+		if x, _ := strconv.ParseFloat(s, 64); x != 0 && (math.Abs(x) < 1e-20 || math.Abs(x) >= 1e38) {
+			return shapeFloat
+		}
 		return shapeDouble
 	}
 	switch n, err := strconv.ParseInt(s, 10, 64); {

@@ -3,6 +3,8 @@ package startree
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -14,5 +16,25 @@ func TestExpressionsOfABuildShareOneLimit(t *testing.T) {
 	}
 	if second.Reserve(1) == nil {
 		t.Error("the second expression has its own limit")
+	}
+}
+
+func TestMetricsDistinguishFunctionsOfDialects(t *testing.T) {
+	fields := []schema.Field{{ID: 1, Name: "shop", Type: schema.Text}, {ID: 2, Name: "price", Type: schema.Float64}}
+	table := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Name: "t", Fields: fields}}
+	for argument, same := range map[string]bool{"substr(shop, 2)": false, "price": true} {
+		stored := schema.StarTreeMetric{Function: "MAX", Expression: argument}
+		met, err := Compiler{}.compile(table, &stored)
+		if err != nil {
+			t.Fatal(err)
+		}
+		leaf, err := compiler.PinotLeafOf(fn.Background(t.Context(), fn.Pinot), table, "SELECT max("+argument+") FROM t")
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, _ := metricKey(met.call, met.cols)
+		if got, _ := metricKey(&leaf.Aggs[0], leaf.Cols); (got == want) != same {
+			t.Errorf("%s has the key %q in PostgreSQL's dialect and %q in Pinot's", argument, want, got)
+		}
 	}
 }

@@ -289,6 +289,10 @@ func covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 
 // has reports whether t stores call, or metrics from which it can be derived.
 func (r *rollup) has(t *schema.StarTreeConfig, call *plan.AggCall) bool {
+	isPinot := func(e plan.Expr) bool { c, ok := e.(*plan.Call); return ok && c.Fn.PinotOnly }
+	if slices.ContainsFunc(call.Args, func(a plan.Expr) bool { return plan.Contains(a, isPinot) }) {
+		return false // a view stores PostgreSQL's function of that name
+	}
 	same := func(function string) bool {
 		m := r.metricFor(call)
 		m.Function = function

@@ -292,6 +292,13 @@ func (dp *dropPlan) function(f *pg.ObjectWithArgs) error {
 
 func (dp *dropPlan) index(ctx context.Context, name []string) error {
 	v := syntax.RangeVarOf(name)
+	if path := dp.env.Settings.SearchPath(); v.Schemaname == "" {
+		for _, space := range path[:max(slices.Index(path, catalog.TempSchema), 0)] {
+			if o := indexNamed(dp.env, space, v.Relname); o != nil {
+				return dropIndex(ctx, dp.env, dp.ex, o)
+			}
+		}
+	}
 	if dp.env.Txn.DropTemporaryIndex(v) {
 		return nil
 	}

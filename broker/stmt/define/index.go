@@ -111,7 +111,7 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 		name = indexName(env, rel, x)
 	}
 	space, _ := schema.SplitSchema(rel.Raw)
-	at, err := object.ResolveNewName(env, space, name, -1)
+	at, err := object.ResolveNewName(env, cmp.Or(space, schema.PublicSchema), name, -1)
 	if err != nil {
 		return err
 	}

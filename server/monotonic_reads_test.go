@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/server/consume"
@@ -255,4 +256,25 @@ func (c *cluster) queryWithWatermark(t *testing.T, seen uint64) (stats.Leaf, err
 		}
 	}
 	return c.srv.Execute(t.Context(), "q", f, func(*column.Batch) error { return nil })
+}
+
+// A broker has seen rows that no longer exist anywhere. Queries must not wait for them, although no record arrives.
+func TestIdlePartitionThatLostItsRows(t *testing.T) {
+	for name, partitions := range map[string]int{"the new stream is empty": 1, "the new stream lacks the partition": 0} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newCluster(t, 1, 1000, "")
+				c.add(0, 0, 150)
+				c.awaitEvents(150)
+				c.srv.Close()
+				c.fs = vfs.NewMem()
+				c.stream.Recreate(partitions)
+				c.start()
+				time.Sleep(2 * time.Minute)
+				if _, err := c.queryWithWatermark(t, 150); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
 }

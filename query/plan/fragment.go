@@ -21,7 +21,7 @@ type Fragment struct {
 	// the query. If one has been sealed since, the server also reads its successors, so that a
 	// broker with stale routing misses no rows. Added in wire version 3.
 	Consuming []string
-	// ReadWatermarks holds, for each replicated partition, the highest sequence number that the
+	// ReadWatermarks holds, for each consuming partition, the highest sequence number that the
 	// broker's queries have read up to. A lagging replica waits until it reaches these watermarks,
 	// which keeps reads monotonic. The response reports the new watermarks. Added in wire version
 	// 4.

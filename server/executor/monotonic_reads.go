@@ -119,7 +119,8 @@ func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Re
 	}
 	for _, seg := range segs {
 		meta := seg.Metadata()
-		if i, ok := at[meta.Partition]; ok {
+		// The file of a loaded segment names partition 0. A placeholder has the partition of the cluster state.
+		if i, ok := at[meta.Partition]; ok && (meta.Streamed || segstore.IsClosed(seg)) {
 			out[i].Rows = max(out[i].Rows, meta.FirstSeq+uint64(meta.NumDocs))
 		}
 	}

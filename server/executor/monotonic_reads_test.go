@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/writelog"
@@ -67,5 +68,20 @@ func TestAcquireBelowWatermark(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+type describedSegment struct {
+	segment.Segment
+	meta segment.Metadata
+}
+
+func (s *describedSegment) Metadata() *segment.Metadata { return &s.meta }
+
+func TestLoadedRowsAreNotPartOfAStreamPartition(t *testing.T) {
+	loaded := &describedSegment{meta: segment.Metadata{NumDocs: 1000}}
+	consumed := &describedSegment{meta: segment.Metadata{Streamed: true, NumDocs: 100}}
+	if got := partitionEnds([]segment.Segment{loaded, consumed}, []plan.SnapshotMark{{Partition: 0}}); got[0].Rows != 100 {
+		t.Errorf("partition 0 ends at %d, want 100", got[0].Rows)
 	}
 }

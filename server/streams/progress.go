@@ -232,8 +232,8 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 	if sample != nil {
 		sample(r)
 	}
-	if r.State == ConsumerConsuming && r.LagRecords < 0 && r.LagMillis < 0 {
-		r.LagRecords, r.LagMillis = 0, 0 // no batch yet, but the stream has responded without records
+	if sawNoRecords(r) {
+		r.LagRecords, r.LagMillis = 0, 0
 	}
 	p.adjustForSilence(r, now)
 	if sinkError := p.stream.SinkError; sinkError != nil && r.State != ConsumerEnded {
@@ -261,6 +261,11 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 	return r
 }
 
+// sawNoRecords reports whether the reader has had no batch yet, but the stream has responded without records.
+func sawNoRecords(r *pb.ConsumerReport) bool {
+	return r.State == ConsumerConsuming && r.LagRecords < 0 && r.LagMillis < 0
+}
+
 // Failing reports whether the reader's last attempt to read ended with an error.
 func (p *Progress) Failing() bool {
 	p.mu.Lock()
@@ -276,13 +281,13 @@ func (p *Progress) Offset() string {
 }
 
 // AtEnd reports whether the reader was at the end of the stream after the given time, and whether
-// it is paused or stopped.
+// it is paused, is stopped or has no partition to read.
 func (p *Progress) AtEnd(after time.Time) (end, halted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := &p.report
-	end = (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0) && p.asOf.After(after)
-	halted = r.State == ConsumerStoppedGap || r.State == ConsumerPaused
+	end = (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0 || sawNoRecords(r)) && p.asOf.After(after)
+	halted = r.State == ConsumerStoppedGap || r.State == ConsumerPaused || r.State == ConsumerNoPartition
 	return end, halted
 }
 

@@ -90,9 +90,11 @@ func TestOffsetsNeedTimeZone(t *testing.T) {
 
 func TestInferredTypeHoldsAllValues(t *testing.T) {
 	for cells, want := range map[string]schema.Type{
-		"1e300 9007199254740993": schema.Float64, // numeric cannot hold the first
-		"1e3 9007199254740993":   schema.Numeric,
-		"1 1.5":                  schema.Float64, "1 9007199254740993": schema.Int64, "1.5 9007199254740993": schema.Numeric, "1.5 12345678901234567891": schema.Numeric,
+		"1e300 9007199254740993":                   schema.Float64, // numeric cannot hold the first
+		"1e-400 9007199254740993":                  schema.Float64,
+		"0.000000000000000000001 9007199254740993": schema.Numeric,
+		"1e3 9007199254740993":                     schema.Numeric,
+		"1 1.5":                                    schema.Float64, "1 9007199254740993": schema.Int64, "1.5 9007199254740993": schema.Numeric, "1.5 12345678901234567891": schema.Numeric,
 	} {
 		var g typeGuess
 		for cell := range strings.FieldsSeq(cells) {

@@ -3,12 +3,12 @@ package file
 import (
 	"bytes"
 	"encoding/json"
-	"math"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
@@ -112,7 +112,7 @@ func numeric(t []byte) bool {
 
 func numberShape(s string) shape {
 	if strings.ContainsAny(s, ".eE") {
-		if x, _ := strconv.ParseFloat(s, 64); x != 0 && (math.Abs(x) < 1e-20 || math.Abs(x) >= 1e38) {
+		if _, err := column.ParseDecimal(s); err != nil {
 			return shapeFloat
 		}
 		return shapeDouble

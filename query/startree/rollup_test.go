@@ -101,3 +101,21 @@ func TestMatchingIsCharged(t *testing.T) {
 		t.Errorf("ComputedKeys: got %v, want SQLSTATE 53200", err)
 	}
 }
+
+func TestViewDoesNotCoverPinotFunctionOfTheSameName(t *testing.T) {
+	ctx := &fn.Context{Context: t.Context()}
+	for metric, same := range map[string]bool{"max(substr(shop, 2))": false, "sum(pieces)": true} {
+		text := "SELECT " + metric + " FROM sales"
+		_, tree, err := startree.Rollup(ctx, planned(t, text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		leaf, err := compiler.PinotLeafOf(&fn.Context{Context: t.Context(), Dialect: fn.Pinot}, sales, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := startree.Covers(ctx, tree, leaf); got != same {
+			t.Errorf("the view covers %s in Pinot's dialect: got %v, want %v", metric, got, same)
+		}
+	}
+}

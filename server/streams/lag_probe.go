@@ -30,7 +30,7 @@ const lagProbeTimeout = 5 * time.Second
 // would be unknown exactly when it grows. A partition that cannot be measured keeps its previous
 // measurement until that expires.
 //
-// Measurements appear only in reports. They never decide whether a replica has reached the end of
+// These measurements appear only in reports. They never decide whether a replica has reached the end of
 // its partition (see consume.Service.AtEnd).
 func (s *Stream) probeLag(ctx context.Context, src ingest.Source) {
 	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
@@ -39,12 +39,38 @@ func (s *Stream) probeLag(ctx context.Context, src ingest.Source) {
 		// Skip stuck readers. The lag probe would repeat their failing read, and its retries
 		// would overwrite the STUCK state with RETRYING (see reportRetry).
 		r := p.describe(nil)
+		if !schema.IsWritePartition(r.Partition) {
+			p.confirmIdleStart(ctx, src)
+		}
 		if Fetching(r.State) || r.State == ConsumerStuck || schema.IsWritePartition(r.Partition) {
 			p.measured.Store(nil)
 		} else if lag, err := measureLag(ctx, src, r.Partition, r.OffsetText, p.measured.Load()); err == nil {
 			lag.expires = time.Now().Add(3*s.table.DiscoveryInterval + lagProbeTimeout)
 			p.measured.Store(&lag)
 		}
+	}
+}
+
+// confirmIdleStart sets the lag of a reader that has had no batch to zero, if it started at the end of its partition.
+// Fetches without records do not prove that, and AtEnd must not be true while there is a backlog.
+func (p *Progress) confirmIdleStart(ctx context.Context, src ingest.Source) {
+	p.mu.Lock()
+	idle, partition, offset := sawNoRecords(&p.report), p.report.Partition, p.report.OffsetText
+	p.mu.Unlock()
+	if !idle {
+		return
+	}
+	at, err := src.ParseOffset(offset)
+	if err != nil {
+		return
+	}
+	if _, end, err := src.Bounds(ctx, partition); err != nil || src.Distance(at, end) != 0 {
+		return // the next probe tries again
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if sawNoRecords(&p.report) {
+		p.report.LagRecords, p.report.LagMillis = 0, 0
 	}
 }
 

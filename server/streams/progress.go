@@ -286,7 +286,7 @@ func (p *Progress) AtEnd(after time.Time) (end, halted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := &p.report
-	end = (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0 || sawNoRecords(r)) && p.asOf.After(after)
+	end = (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0) && p.asOf.After(after)
 	halted = r.State == ConsumerStoppedGap || r.State == ConsumerPaused || r.State == ConsumerNoPartition
 	return end, halted
 }

@@ -55,7 +55,7 @@ func (s *Stream) probeLag(ctx context.Context, src ingest.Source) {
 // Fetches without records do not prove that, and AtEnd must not be true while there is a backlog.
 func (p *Progress) confirmIdleStart(ctx context.Context, src ingest.Source) {
 	p.mu.Lock()
-	idle, partition, offset := sawNoRecords(&p.report), p.report.Partition, p.report.OffsetText
+	idle, offset := sawNoRecords(&p.report), p.report.OffsetText
 	p.mu.Unlock()
 	if !idle {
 		return
@@ -64,7 +64,7 @@ func (p *Progress) confirmIdleStart(ctx context.Context, src ingest.Source) {
 	if err != nil {
 		return
 	}
-	if _, end, err := src.Bounds(ctx, partition); err != nil || src.Distance(at, end) != 0 {
+	if _, end, err := src.Bounds(ctx, p.Partition); err != nil || src.Distance(at, end) != 0 {
 		return // the next probe tries again
 	}
 	p.mu.Lock()

@@ -47,10 +47,12 @@ func (p *spillPartitions) Add(b *column.Batch, keys []*column.Vector) error {
 	for i := range p.pos {
 		p.pos[i] = p.pos[i][:0]
 	}
+	// Hash again, salted with the level. Otherwise all keys of a partition would share hash bits, and
+	// would collide in its hash table and at the next level. The salts must differ in many bits:
+	// HashWord is one multiplication, so its results for neighboring inputs are correlated.
+	salt := kernel.StableHashWord(uint64(p.level))
 	for i, h := range p.hashes {
-		// Hash again, salted with the level. Otherwise all keys of a partition would share hash
-		// bits, and would collide in its hash table and at the next level.
-		k := kernel.HashWord(h+uint64(p.level)) % partitionCount
+		k := kernel.HashWord(h^salt) % partitionCount
 		p.pos[k] = append(p.pos[k], uint32(i))
 	}
 	width := &column.Batch{N: b.N, Cols: b.Cols[:len(p.types)]}

@@ -80,7 +80,7 @@ func TestSpoolRereadsRowsInOrder(t *testing.T) {
 func TestSpillPartitionsKeepEqualKeysTogether(t *testing.T) {
 	rt := newTestRuntime(t, 64<<20)
 	defer rt.CloseFiles()
-	keys := sequence(0, 2000)
+	keys := sequence(0, 20000)
 	partitionsAt := func(level int) map[int64]int {
 		p := rt.NewSpillPartitions("test", int64Row, level)
 		for range 2 {
@@ -107,14 +107,19 @@ func TestSpillPartitionsKeepEqualKeysTogether(t *testing.T) {
 		}
 		return partitionOf
 	}
-	// Repartitioning only makes progress if the next level splits a partition further.
-	next, targets := partitionsAt(1), map[int]bool{}
-	for key, partition := range partitionsAt(0) {
-		if partition == 0 {
-			targets[next[key]] = true
+	// Repartitioning only makes progress if the next level splits a partition evenly. The hash has a
+	// random seed; with 78 keys expected per file, an even split leaves none empty in 10^30 runs.
+	previous := partitionsAt(0)
+	for level := 1; level <= maxSpillLevel; level++ {
+		next, targets := partitionsAt(level), map[int]bool{}
+		for key, partition := range previous {
+			if partition == 0 {
+				targets[next[key]] = true
+			}
 		}
-	}
-	if len(targets) < partitionCount/2 {
-		t.Errorf("the next level splits a partition only %d ways", len(targets))
+		if len(targets) < partitionCount {
+			t.Errorf("level %d splits a partition only %d ways", level, len(targets))
+		}
+		previous = next
 	}
 }

@@ -35,6 +35,10 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	if typ.ID == schema.TypeChar || typ.ID == schema.TypeBit { // the stored text omits the padding, which can be megabytes
 		typ = pgtype.Unmodified(typ)
 	}
+	text, err := AbsoluteLiteral(&t.Literals, text, typ)
+	if err != nil {
+		return err
+	}
 	v, err := textio.ParseText(&t.Literals, []byte(text), typ)
 	if err != nil {
 		return err

@@ -48,7 +48,8 @@ type Table struct {
 	Interrupt func() error
 	// OptionBytes is the length of the options that Set has received. Set calls Interrupt before it applies them.
 	OptionBytes int
-	// Literals limits the time and the memory for parsing defaults. Its zero value imposes no limit.
+	// Literals has the session's settings and the limits on time and memory for parsing defaults. Its zero
+	// value imposes no limit.
 	Literals fn.Context
 	// Fills lists the columns whose values must be written to the existing rows.
 	Fills []Fill

@@ -68,7 +68,14 @@ type Options struct {
 	View ViewSettings
 	// Freeze, if set, plans the query of a live materialized view so that it returns rows for View.Frozen.
 	Freeze *Freeze
+	// Literals, if set, is called for the string literals of the statement itself, but not for those
+	// of the views, functions and policies that the statement uses.
+	Literals LiteralObserver
 }
+
+// LiteralObserver is called when the binder reads the string literal text as type t. location is the
+// literal's byte offset in the statement, or -1 if the parser did not keep it. An error ends binding.
+type LiteralObserver func(ctx *fn.Context, text string, t schema.Type, location int) error
 
 // Freeze selects the rows whose groups a live materialized view is about to store.
 type Freeze struct {

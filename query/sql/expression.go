@@ -83,10 +83,17 @@ type Edit struct {
 // Apply returns the text of the expression with the edits made. The rest of the text is preserved
 // byte for byte.
 func (e *Expression) Apply(edits []Edit) string {
+	return applyEdits(strings.TrimSuffix(e.stmt.Text, expressionSuffix), len(expressionPrefix), edits)
+}
+
+// Apply is like Expression.Apply for a statement that was parsed from a text of its own.
+func (s *Statement) Apply(edits []Edit) string { return applyEdits(s.Text, 0, edits) }
+
+// applyEdits returns text[from:] with the edits made. Their locations are offsets into text.
+func applyEdits(text string, from int, edits []Edit) string {
 	slices.SortFunc(edits, func(a, b Edit) int { return int(a.Location - b.Location) })
-	text := strings.TrimSuffix(e.stmt.Text, expressionSuffix)
 	var out strings.Builder
-	done := len(expressionPrefix)
+	done := from
 	for _, edit := range edits {
 		start := int(edit.Location)
 		if start < done {
@@ -96,7 +103,9 @@ func (e *Expression) Apply(edits []Edit) string {
 		}
 		scan := scanner{text: text, pos: start}
 		for range edit.Tokens {
-			scan.next()
+			if scan.next().kind == tokString {
+				scan.skipStringSuffix()
+			}
 		}
 		out.WriteString(text[done:start])
 		out.WriteString(edit.Text)
@@ -104,4 +113,14 @@ func (e *Expression) Apply(edits []Edit) string {
 	}
 	out.WriteString(text[done:])
 	return out.String()
+}
+
+// skipStringSuffix skips the tokens that belong to the preceding string literal: its continuations on
+// later lines, and a UESCAPE clause.
+func (s *scanner) skipStringSuffix() {
+	for ahead := *s; ; *s = ahead {
+		if t := ahead.next(); t.kind != tokString && !ahead.is(t, "uescape") {
+			return
+		}
+	}
 }

@@ -276,11 +276,23 @@ func bindRowExpr(ctx context.Context, env *stmt.Env, q *compiler.Query, text, wh
 
 // AnalyzeExpression plans SELECT text FROM t, where text is a stored expression. It checks no privileges.
 func AnalyzeExpression(ctx context.Context, env *stmt.Env, t *schema.Table, text string) (*compiler.Query, error) {
+	return analyzeExpression(ctx, env, t, text, nil)
+}
+
+// ObserveLiterals calls observe for the string literals of text, a stored expression of t. Their
+// locations are those that sql.ParseExpression gives them.
+func ObserveLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, text string, observe plan.LiteralObserver) error {
+	_, err := analyzeExpression(ctx, env, t, text, observe)
+	return err
+}
+
+func analyzeExpression(ctx context.Context, env *stmt.Env, t *schema.Table, text string, observe plan.LiteralObserver) (*compiler.Query, error) {
 	parsed, rows, err := selectFromRows(t, text)
 	if err != nil {
 		return nil, err
 	}
-	return env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: catalogFor(env, t), Relations: map[string]*plan.Relation{rowsName: rows}})
+	names := plan.Overlay{Base: catalogFor(env, t), Relations: map[string]*plan.Relation{rowsName: rows}}
+	return env.Compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, Literals: observe})
 }
 
 // rowsName is the name of the relation that selectFromRows reads.

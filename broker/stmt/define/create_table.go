@@ -60,7 +60,7 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 // limitTable subjects the definition of t to the statement's memory limit, to its cancellation and to the
 // user's limits. A statement must call it before it adds columns or sets options.
 func limitTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table) {
-	t.Literals = fn.Context{Context: ctx, Memory: ex.Memory}
+	t.Literals = fn.Context{Context: ctx, Memory: ex.Memory, NowMicros: ex.FnCtx.NowMicros, Zone: ex.FnCtx.Zone, Styles: ex.FnCtx.Styles}
 	t.Interrupt = func() error {
 		if err := context.Cause(ctx); err != nil {
 			return err

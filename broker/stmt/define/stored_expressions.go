@@ -23,8 +23,8 @@ import (
 // defaults and CHECK constraints, and checks the table's options and its number of constraints. old is
 // the table before the change, or nil.
 //
-// Sequence names and immutability are checked only in expressions that the statement adds. The
-// other expressions were checked when they were added.
+// Sequence names, literals and immutability are handled only in expressions that the statement adds.
+// The other expressions were handled when they were added.
 func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
 	if err := t.Schema.CheckConstraintCounts(); err != nil { // the controllers never see a temporary table
 		return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
@@ -58,6 +58,18 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 	for _, i := range added {
 		if x := bound.Generated[i]; x != nil && x.Mutable != "" {
 			return ddl.MutableGeneration(x.Mutable)
+		}
+		if err := rewriteLiterals(ctx, env, next, &t.Schema.Fields[i].Computed); err != nil {
+			return err
+		}
+	}
+	for i := range t.Schema.Checks {
+		k := &t.Schema.Checks[i]
+		if old != nil && slices.ContainsFunc(old.Schema.Checks, func(o schema.Check) bool { return o.Expression == k.Expression }) {
+			continue
+		}
+		if err := rewriteLiterals(ctx, env, next, &k.Expression); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -110,7 +122,7 @@ func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sc
 			return err
 		}
 	}
-	return nil
+	return rewriteIndexLiterals(ctx, env, old, t.Schema.UniqueIndexes)
 }
 
 // checkUnreferenced rejects dropping a sequence that a stored expression, such as a column default,

@@ -116,8 +116,12 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string,
 	if err != nil {
 		return nil, err
 	}
-	rec := object.NewRecorder(env)
-	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: rec, View: pinned})
+	rec, literals := object.NewRecorder(env), newLiteralRewriter(env)
+	opt := plan.Options{Catalog: rec, View: pinned}
+	if pinned == (plan.ViewSettings{}) { // the settings of a materialized view already fix its literals
+		opt.Literals = literals.observe
+	}
+	q, err := env.Compile(ctx, parsed, opt)
 	switch {
 	case err != nil:
 		return nil, err
@@ -127,7 +131,7 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string,
 	if err := parsed.CheckQualifiers("", ""); err != nil {
 		return nil, err
 	}
-	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.Refs, Named: len(names) > 0, ViewSettings: pinned}}
+	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: parsed.Apply(literals.list()), Refs: rec.Refs, Named: len(names) > 0, ViewSettings: pinned}}
 	out.def.Columns, err = namedColumns(q.Columns, names)
 	return out, err
 }

@@ -335,8 +335,8 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 	if a := c.Arg.GetAArrayExpr(); a != nil && t.List {
 		return x.array(a, t)
 	}
-	if s := c.Arg.GetAConst().GetSval(); s != nil && t == schema.Interval {
-		return x.ParseLiteral(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, sql.NodeLoc(c.Arg))
+	if k := c.Arg.GetAConst(); k.GetSval() != nil && t == schema.Interval {
+		return x.ParseLiteral(x.StringLiteral(k), t, sql.NodeLoc(c.Arg))
 	}
 	a, err := x.expr(c.Arg)
 	if err != nil {

@@ -25,8 +25,9 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 	}
 	old, opt, args, asOf := b.stmt, b.opt, b.args, b.asOf
 	defer func() { b.stmt, b.opt, b.args, b.asOf, b.nested = old, opt, args, asOf, b.nested-1 }()
-	dialect, rules := b.Dialect, b.PinotRules
-	defer func() { b.Dialect, b.PinotRules = dialect, rules }()
+	dialect, rules, observer := b.Dialect, b.PinotRules, b.Observer
+	defer func() { b.Dialect, b.PinotRules, b.Observer = dialect, rules, observer }()
+	b.Observer = nil
 	b.asOf = cmp.Or(stmt.DefaultSnapshot(), b.asOf)
 	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
 	// The bodies of views and functions expect integer arithmetic to return integers, as in

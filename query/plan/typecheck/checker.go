@@ -31,7 +31,8 @@ type Checker struct {
 	Ctx        *fn.Context
 	Dialect    fn.Dialect
 	PinotRules plan.PinotRules
-	FixedZone  bool // parse timestamptz literals during binding, not in each execution's time zone
+	FixedZone  bool                 // parse timestamptz literals during binding, not in each execution's time zone
+	Observer   plan.LiteralObserver // may be nil
 
 	Params []schema.Type // types of the parameters seen so far; TypeUnknown until inferred
 
@@ -45,7 +46,7 @@ type Checker struct {
 // each resolved function call, and can reject it.
 func New(ctx *fn.Context, opt *plan.Options, authorize func(*plan.Call) error) *Checker {
 	return &Checker{
-		Ctx: ctx, Dialect: opt.Dialect, PinotRules: opt.Pinot, declared: opt.ParamTypes, authorize: authorize,
+		Ctx: ctx, Dialect: opt.Dialect, PinotRules: opt.Pinot, Observer: opt.Literals, declared: opt.ParamTypes, authorize: authorize,
 		literals: map[*plan.Const]int{}, sizes: map[plan.Expr]int{},
 	}
 }
@@ -163,10 +164,13 @@ func (tc *Checker) ParseLiteral(c *plan.Const, t schema.Type, loc int) (plan.Exp
 	text := c.Value
 	text.Type = schema.Text
 	if norm.IsReg(t.ID) {
-		return &plan.Cast{Arg: &plan.Const{Value: text}, Typ: t}, nil
+		return &plan.Cast{Arg: &plan.Const{Value: text}, Typ: t}, tc.observe(c, t)
 	}
 	t = textio.LiteralType(c.Value.B, t)
 	v, err := textio.ParseText(tc.Ctx, c.Value.B, t)
+	if err == nil {
+		err = tc.observe(c, t)
+	}
 	if err != nil {
 		if l, ok := tc.literals[c]; ok {
 			loc = l
@@ -178,6 +182,18 @@ func (tc *Checker) ParseLiteral(c *plan.Const, t schema.Type, loc int) (plan.Exp
 	}
 	v.Type = t
 	return &plan.Const{Value: v}, nil
+}
+
+// observe reports to the Observer that the literal c is read as type t.
+func (tc *Checker) observe(c *plan.Const, t schema.Type) error {
+	if tc.Observer == nil {
+		return nil
+	}
+	location, ok := tc.literals[c]
+	if !ok {
+		location = -1
+	}
+	return tc.Observer(tc.Ctx, string(c.Value.B), t, location)
 }
 
 // inferParam infers the type of an untyped parameter from its use.

@@ -188,9 +188,7 @@ func (tc *Checker) eachComparison(op string, left plan.Expr, c *sql.Constants, l
 			continue
 		}
 		texts[v] = true
-		k := &plan.Const{Value: column.BytesValue(schema.Unknown, []byte(v))}
-		tc.literals[k] = loc
-		if err := add(k); err != nil {
+		if err := add(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(v))}); err != nil {
 			return nil, err
 		}
 	}

@@ -27,12 +27,17 @@ func (tc *Checker) Constant(c *pg.A_Const) (plan.Expr, error) {
 	case *pg.A_Const_Boolval:
 		return &plan.Const{Value: column.BoolValue(v.Boolval.GetBoolval())}, nil
 	case *pg.A_Const_Sval:
-		lit := &plan.Const{Value: column.BytesValue(schema.Unknown, []byte(v.Sval.GetSval()))}
-		tc.literals[lit] = int(c.Location)
-		return lit, nil
+		return tc.StringLiteral(c), nil
 	}
 	v, err := textio.ParseText(tc.Ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
 	return &plan.Const{Value: v}, ErrorAt(err, int(c.Location))
+}
+
+// StringLiteral binds a string constant, which stays untyped until it is used.
+func (tc *Checker) StringLiteral(c *pg.A_Const) *plan.Const {
+	lit := &plan.Const{Value: column.BytesValue(schema.Unknown, []byte(c.GetSval().GetSval()))}
+	tc.literals[lit] = int(c.Location)
+	return lit
 }
 
 // number parses a numeric literal that does not fit int4. The type is int8 if it fits, otherwise

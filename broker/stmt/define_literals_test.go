@@ -1,0 +1,56 @@
+package stmt_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+func TestViewKeepsTheValuesOfItsLiterals(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (at timestamptz, d date)
+		insert into t values ('2024-01-01 00:00+09', '2024-02-01')
+		set timezone = 'Asia/Tokyo'
+		set datestyle = 'ISO, DMY'
+		set intervalstyle = sql_standard
+		create view v as select at = '2024-01-01' a, d in ('01/02/2024', '2000-01-01') b, '01/02/2024' c, at = any('{2024-01-01}') e from t
+		create view others as select extract(epoch from interval '-1 2:00')::int i, timetz '10:00'::text z, date U&'01!002F02/2024' uescape '!' d
+		create view outer_view as select a and b as ok from v
+		create view made as select timestamptz 'now' as at
+		create view twice as select '01/02/2024' between d and at from t => 0A000
+		reset all
+		select * from v => t|t|01/02/2024|t
+		select * from others => -93600|10:00:00+09|2024-02-01
+		select * from outer_view => t
+		select at < now(), at > now() - interval '1 hour' from made => t|t
+	`)
+}
+
+func TestViewKeepsTheSequenceThatItNames(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema other
+		create sequence s start 10
+		create sequence other.s start 20
+		create view v as select nextval('s') n, 'pg_class'::regclass c
+		set search_path = other, public
+		select * from v => 10|pg_class
+	`)
+}
+
+func TestTableKeepsTheValuesOfItsLiterals(t *testing.T) {
+	testengine.RunScript(t, `
+		set timezone = 'Asia/Tokyo'
+		set datestyle = 'ISO, DMY'
+		create table t (k int, at timestamptz default '2024-01-01', d date default '13/02/2024', ds date[] default '{01/02/2024}', n date default date '01/02/2024' + 1, age int generated always as (d - '01/02/2024') stored, check (at >= '2024-01-01'))
+		alter table t add added timestamptz default '2024-01-01', add check (d >= '03/01/2024')
+		create unique index on t (k) where d = '01/02/2024'
+		create table made (at timestamptz default 'now')
+		reset all
+		insert into t (k) values (1) returning at = '2023-12-31 15:00', d, ds, n, age, added = at => t|2024-02-13|{2024-02-01}|2024-02-02|12|t
+		insert into t (at) values ('2023-12-31 14:59') => 23514
+		insert into t (d) values ('2024-01-03')
+		insert into t (d) values ('2024-01-02') => 23514
+		insert into t (k, d) values (2, '2024-02-01'), (2, '2024-02-01') => 23505
+		insert into made default values returning at < now(), at > now() - interval '1 hour' => t|t
+	`)
+}

@@ -71,6 +71,11 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	}
 	c.opt.Strict = c.withInputs(opt.Strict)
 	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
+	for i := range s.Fields {
+		if f := &s.Fields[i]; f.Type == schema.Int64 || f.Type.ID == schema.TypeNumeric {
+			c.markExact(c.byName[f.Name])
+		}
+	}
 	for _, r := range c.rules {
 		if !r.inlined {
 			c.typeRule(r)
@@ -272,7 +277,6 @@ func (c *compiler) typeRule(r *rule) {
 			as.Length = 0
 		}
 	}
-	r.expr.Exact = to != nil && (to.Type == schema.Int64 || to.Type.ID == schema.TypeNumeric)
 	var err error
 	if r.bound, err = r.expr.Bind(types, as); err != nil {
 		c.fail(r.describe(), err)
@@ -287,6 +291,20 @@ func (c *compiler) typeRule(r *rule) {
 			f.Type, f.Format = schema.Text, schema.TimeFormat{}
 		}
 		c.sources[f.Name] = f
+	}
+}
+
+// markExact records that the result of r reaches a bigint or numeric column, and so do the
+// intermediate values that r uses. r may be nil.
+func (c *compiler) markExact(r *rule) {
+	if r == nil || r.expr.Exact {
+		return
+	}
+	r.expr.Exact = true
+	for _, id := range r.expr.Names {
+		if c.field(id.Name) == nil {
+			c.markExact(c.byName[id.Name])
+		}
 	}
 }
 

@@ -61,3 +61,16 @@ func TestCheckPaths(t *testing.T) {
 		}
 	}
 }
+
+func TestOrderOfUntypedFieldsMustBeKnown(t *testing.T) {
+	for expression, valid := range map[string]bool{
+		"nullif(a, '') > nullif(b, '')":                 false,
+		"greatest(nullif(a, ''), b) IS NULL":            false,
+		"nullif(a, '') > 'm'":                           true,
+		"CAST(nullif(a, '') AS DOUBLE) > nullif(b, '')": true,
+	} {
+		if err := Check(table(t, "x:BOOLEAN", transforms("x", expression))); (err == nil) != valid {
+			t.Errorf("%s: got %v", expression, err)
+		}
+	}
+}

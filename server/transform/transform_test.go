@@ -534,9 +534,12 @@ func TestUndeclaredNumbersKeepTheirValue(t *testing.T) {
 	expect(t, table(t, "id:INT", transforms("p", "price", "q", "p")+","+filter("q < 9")), `{"id":1,"price":10}`, "1", `{"id":2,"price":8}`, "")
 	expect(t, table(t, "n:INT", transforms("x", "a", "y", "b", "n", "greatest(x, y)")), `{"a":10,"b":9}`, "10")
 	expect(t, table(t, "more:BOOLEAN", transforms("more", "coalesce(a, c) > coalesce(b, c)")), `{"a":10,"b":9}`, "t")
-	expect(t, table(t, "x:LONG y:LONG z:BIG_DECIMAL", transforms("x", "coalesce(a, 0)", "y", "nullif(a, 0)", "z", "coalesce(b, 0)")),
+	expect(t, table(t, "x:LONG y:LONG z:BIG_DECIMAL", transforms("x", "coalesce(a, 0)", "y", "nullif(a, 0)", "z", "coalesce(b, 0.0)")),
 		`{"a":1234567890123456789,"b":12345678901234567.89}`, "1234567890123456789|1234567890123456789|12345678901234567.89")
 	expect(t, table(t, "x:LONG y:DOUBLE", transforms("x", "coalesce(nullif(a, ''), 0)", "y", "nullif(a, '') * 2")), `{"a":"10"}`, "10|20", `{"a":""}`, "0|NULL")
+	expect(t, table(t, "x:LONG y:LONG", transforms("x", "CASE WHEN a > 0 THEN a ELSE 0 END", "p", "coalesce(b, 0)", "y", "p")),
+		`{"a":1234567890123456789,"b":1234567890123456787}`, "1234567890123456789|1234567890123456787", `{"a":-1}`, "0|0")
+	expect(t, table(t, "more:BOOLEAN", transforms("more", "CASE WHEN k = 1 THEN a ELSE c END > b")), `{"k":1,"a":10,"b":9}`, "t")
 	expect(t, table(t, "listed:BOOLEAN", transforms("listed", "a IN (0, 1234567890123456789)")),
 		`{"a":1234567890123456788}`, "f", `{"a":1234567890123456789}`, "t")
 }

@@ -1,10 +1,12 @@
 package sqlbind
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -26,8 +28,8 @@ import (
 type RowExpr struct {
 	// Names lists the referenced fields. A dotted name, quoted or not, is a single name.
 	Names []sql.Ident
-	// Exact is set by a caller that stores the result as a bigint or numeric. Bind then does not read a field as a
-	// float if COALESCE, NULLIF, GREATEST or LEAST can return it unchanged.
+	// Exact is set by a caller that stores the result as a bigint or numeric. A field that the expression can
+	// return unchanged, for example through CASE or COALESCE, then does not pass through a float.
 	Exact   bool
 	dialect fn.Dialect
 	stmt    *sql.Statement
@@ -97,14 +99,50 @@ func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err 
 			types[i], loose = schema.Text, append(loose, i)
 		}
 	}
-	e.typeBySiblings(types, loose)
+	if err := e.typeBySiblings(types, loose); err != nil {
+		return nil, err
+	}
 	if out, err = e.bind(types, as); err != nil {
 		if out = e.search(types, loose, as); out == nil {
 			return nil, err
 		}
 	}
+	if e.Exact {
+		out = cmp.Or(e.bindExact(types, loose, as), out)
+	}
 	return out, checkDeterministic(out)
 }
+
+// bindExact binds the expression again, with numerics for the inferred floats and the decimal constants
+// that it can return unchanged. It returns nil, and leaves types unchanged, if the expression returns no
+// exact field or needs those floats.
+func (e *RowExpr) bindExact(types []schema.Type, loose []int, as schema.Type) plan.Expr {
+	exact := *e
+	exact.root = proto.Clone(e.root).(*pg.Node)
+	exactTypes, returned, returnsExact := slices.Clone(types), choices(exact.root), false
+	for _, n := range returned {
+		if i := fieldOf(n); i >= 0 {
+			if types[i] == schema.Float64 && slices.Contains(loose, i) {
+				exactTypes[i] = schema.Numeric
+			}
+			returnsExact = returnsExact || exactTypes[i] == schema.Int64 || exactTypes[i].ID == schema.TypeNumeric
+		} else if k := n.GetAConst(); k.GetFval() != nil { // a float in Pinot's dialect
+			n.Node = sqltree.CastNode(sqltree.TextNode(k.GetFval().Fval, k.Location), "numeric", k.Location).Node
+		}
+	}
+	if !returnsExact {
+		return nil
+	}
+	out, err := exact.bind(exactTypes, as)
+	if err != nil {
+		return nil
+	}
+	copy(types, exactTypes)
+	return out
+}
+
+// fieldOf returns the index in RowExpr.Names of the field that n refers to, or -1 if n is no field.
+func fieldOf(n *pg.Node) int { return int(n.GetParamRef().GetNumber()) - 1 }
 
 // maxTries is the maximum number of field type combinations that RowExpr.search tries.
 const maxTries = 1000
@@ -154,20 +192,20 @@ func (e *RowExpr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
 
 // typeBySiblings infers the type of each untyped field from the other operands of its operator.
 // Binding such fields as text might succeed, but would compare numbers as strings, so that 10 < 9.
-func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
-	returned := choices(e.root)
+func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) (err error) {
 	alike := func(numbers bool, nodes ...*pg.Node) {
 		nodes = choices(nodes...)
 		if t := e.siblingType(types, loose, nodes, numbers); t.ID != schema.TypeInvalid {
-			if t == schema.Float64 && e.Exact && slices.Contains(returned, nodes[0]) {
-				t = schema.Numeric
-			}
 			for _, n := range nodes {
-				if i := int(n.GetParamRef().GetNumber()) - 1; slices.Contains(loose, i) {
+				if i := fieldOf(n); slices.Contains(loose, i) {
 					types[i] = t
 				}
 			}
 		}
+	}
+	ordered := func(nodes ...*pg.Node) {
+		alike(true, nodes...)
+		err = cmp.Or(err, e.checkOrderIsKnown(types, loose, choices(nodes...)))
 	}
 	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
 		switch n := m.Interface().(type) {
@@ -179,22 +217,50 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
 			switch op := strings.Join(sqltree.NameParts(n.Name), ""); op {
 			case "=", "<>", "!=":
 				alike(false, nodes...)
-			case "<", "<=", ">", ">=", "+", "-", "*", "/", "%", "BETWEEN", "NOT BETWEEN":
+			case "<", "<=", ">", ">=", "BETWEEN", "NOT BETWEEN":
+				ordered(nodes...)
+			case "+", "-", "*", "/", "%":
 				alike(true, nodes...)
 			}
 		case *pg.CoalesceExpr:
 			alike(false, n.Args...)
 		case *pg.MinMaxExpr:
-			alike(true, n.Args...)
+			ordered(n.Args...)
 		}
 	})
+	return err
 }
 
-// choices replaces each COALESCE, NULLIF, GREATEST and LEAST among nodes by the arguments that it can return. It keeps
+// checkOrderIsKnown rejects an ordering whose operands are all untyped fields that NULLIF(a, 'n/a') keeps as text.
+// Nothing shows whether they hold numbers or words.
+func (e *RowExpr) checkOrderIsKnown(types []schema.Type, loose []int, operands []*pg.Node) error {
+	i := -1
+	for _, n := range operands {
+		if n.GetAExpr().GetKind() == pg.A_Expr_Kind_AEXPR_NULLIF {
+			n = n.GetAExpr().Lexpr
+		}
+		if i = fieldOf(n); !slices.Contains(loose, i) || types[i] != schema.Text {
+			return nil
+		}
+	}
+	if i < 0 {
+		return nil
+	}
+	return sqlerr.New(sqlerr.IndeterminateDatatype, "cannot determine whether to compare field %q as a number or as text; add a cast or declare its type", e.Names[i].Name)
+}
+
+// choices replaces each CASE, COALESCE, NULLIF, GREATEST and LEAST among nodes by the operands that it can return. It keeps
 // a call such as NULLIF(price, 'n/a'), whose argument must remain text.
 func choices(nodes ...*pg.Node) (out []*pg.Node) {
 	for _, n := range nodes {
 		switch {
+		case n.GetCaseExpr() != nil:
+			for _, when := range n.GetCaseExpr().Args {
+				out = append(out, choices(when.GetCaseWhen().Result)...)
+			}
+			if otherwise := n.GetCaseExpr().Defresult; otherwise != nil {
+				out = append(out, choices(otherwise)...)
+			}
 		case n.GetCoalesceExpr() != nil:
 			out = append(out, choices(n.GetCoalesceExpr().Args...)...)
 		case n.GetMinMaxExpr() != nil:
@@ -213,7 +279,7 @@ func choices(nodes ...*pg.Node) (out []*pg.Node) {
 func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node, numbers bool) schema.Type {
 	numeric := false // an operand is a number, but a later one may still need more precision than a float has
 	for _, n := range nodes {
-		if i := int(n.GetParamRef().GetNumber()) - 1; n == nil || slices.Contains(loose, i) && types[i] == schema.Text {
+		if i := fieldOf(n); n == nil || slices.Contains(loose, i) && types[i] == schema.Text {
 			continue
 		}
 		other, _, err := e.bindNode(n, types)

@@ -131,6 +131,8 @@ type RawBatch struct {
 	// Mark is the fingerprint of the last record, to be passed back in Position.Mark. It is "" if
 	// the source needs no fingerprint.
 	Mark string
+	// MarkOf returns the fingerprint of record i. It is nil if the source needs no fingerprint.
+	MarkOf func(i int) string
 	// Origin is the file that the records come from, if any.
 	Origin string
 	// SkippedRows is for sources whose offsets count rows, and whose batches hold one block of rows. It is
@@ -145,6 +147,9 @@ func (b *RawBatch) SplitAt(n int) (first, second *RawBatch) {
 	x, y := *b, *b
 	x.Records, x.Next, x.Mark = b.Records[:n], b.Offset(n), ""
 	y.Records, y.Offset = b.Records[n:], func(i int) Offset { return b.Offset(n + i) }
+	if b.MarkOf != nil {
+		x.Mark, y.MarkOf = b.MarkOf(n-1), func(i int) string { return b.MarkOf(n + i) }
+	}
 	if x.Lag >= 0 {
 		x.Lag += int64(len(y.Records))
 	}

@@ -60,11 +60,10 @@ func firstRecordFrom(fetches kgo.Fetches, offset int64) *kgo.Record {
 func (r *reader) checkEpoch(ctx context.Context, m mark) error {
 	var request kadm.OffsetForLeaderEpochRequest
 	request.Add(r.src.topic, r.partition, m.epoch)
-	admin := kadm.NewClient(r.src.client)
-	answers, err := admin.OffsetForLeaderEpoch(ctx, request)
+	answers, err := r.src.admin.OffsetForLeaderEpoch(ctx, request)
 	answer, answered := answers[r.src.topic][r.partition]
 	switch err = errors.Join(err, answer.Err); {
-	case err != nil && lacksEpochQueries(ctx, admin):
+	case err != nil && lacksEpochQueries(ctx, r.src.admin):
 		return nil
 	case err != nil:
 		return fmt.Errorf("kafka: could not check partition %d of %s for truncation: %w", r.partition, r.src.topic, err)

@@ -49,6 +49,34 @@ func TestLeaderChangeWithAndWithoutTruncation(t *testing.T) {
 	}
 }
 
+func TestTruncationAfterHalfABatch(t *testing.T) {
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 10)
+	var half *ingest.RawBatch
+	for r := fx.reader(0); half == nil; {
+		b, err := r.Fetch(fx.ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(b.Records) > 1 {
+			half, _ = b.SplitAt(len(b.Records) - 1)
+		}
+	}
+	fx.endFirstEpochAt(0)
+	fx.cluster.ShufflePartitionLeaders()
+	fx.produce(10, 2)
+	// The fake broker keeps the records of the first epoch, so the reader skips to those of the second.
+	reopened, err := fx.src.Open(fx.ctx, 0, ingest.Position{Offset: encodeOffset(10), Mark: half.Mark})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reopened.Close()
+	var out *ingest.OutOfRangeError
+	if _, err := reopened.Fetch(fx.ctx); !errors.As(err, &out) {
+		t.Fatalf("got %v, want an error for the truncation", err)
+	}
+}
+
 // endFirstEpochAt makes the broker answer as if an unclean election had truncated partition 0.
 func (fx *fixture) endFirstEpochAt(offset int64) {
 	fx.cluster.ControlKey(kmsg.OffsetForLeaderEpoch.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {

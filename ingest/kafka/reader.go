@@ -85,6 +85,7 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 		return nil, err
 	}
 	r.batch.Offset = func(i int) ingest.Offset { return encodeOffset(r.polled[i].Offset) }
+	r.batch.MarkOf = func(i int) string { return markOf(r.polled[i]).String() }
 	return r, nil
 }
 

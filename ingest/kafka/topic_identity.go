@@ -131,7 +131,7 @@ func (m mark) String() string {
 // parseMark decodes a mark. The epoch is optional.
 func parseMark(text string) (m mark, ok bool) {
 	m.epoch = -1
-	n, _ := fmt.Sscanf(text, "%d:%d:%x:%d", &m.offset, &m.millis, &m.sum, &m.epoch) // n tells whether enough was read
+	n, _ := fmt.Sscanf(text, "%d:%d:%x:%d", &m.offset, &m.millis, &m.sum, &m.epoch) // fails on a mark without an epoch, which is valid
 	return m, n >= 3
 }
 

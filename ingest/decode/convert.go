@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -47,6 +49,9 @@ const maxParsedDigits = 400
 // parse appends a value in PostgreSQL's text format. There is no session, so the time zone is UTC,
 // and input that depends on the clock, such as "now", is invalid.
 func (t *target) parse(s []byte) string {
+	if t.sampled && t.op == opFloat64 && isLongInteger(s) {
+		return fmt.Sprintf("double precision would round %s", clip(s, maxValueBytes))
+	}
 	if textio.AppendPlain(nil, t.vec, s) {
 		return ""
 	}
@@ -75,6 +80,16 @@ func (t *target) parse(s []byte) string {
 	}
 	t.vec.Append(v)
 	return ""
+}
+
+// isLongInteger reports whether s is an integer beyond 2^53, up to which float64 is exact.
+func isLongInteger(s []byte) bool {
+	const minDigits = 16
+	if len(s) < minDigits || bytes.ContainsAny(s, ".eE") {
+		return false
+	}
+	n, err := strconv.ParseInt(string(bytes.TrimSpace(s)), 10, 64)
+	return errors.Is(err, strconv.ErrRange) || n > 1<<53 || n < -1<<53
 }
 
 // parseNested appends the literal of a multidimensional array, whose elements can be far larger than their text.

@@ -78,7 +78,8 @@ type Options struct {
 	// Strict names the fields that are exempt from Lenient.
 	Strict map[string]bool
 	// SampledTypes says that the types were inferred from a sample. A date column then rejects text that
-	// is not a plain date instead of dropping its time of day, so that the caller can infer a wider type.
+	// is not a plain date, and a double column rejects an integer that it would round, so that the caller
+	// can infer a wider type.
 	SampledTypes bool
 	// Delimiter joins the keys of a path in FlatKey. The default is a dot.
 	Delimiter string

@@ -119,12 +119,18 @@ func TestInferredTypeHoldsAllValues(t *testing.T) {
 	}
 }
 
-func TestSampledDateColumnRejectsTimes(t *testing.T) {
-	path := writeTemp(t, "a.csv", []byte("day\n2024-05-06\n2024-05-06 17:30:00\n"))
-	days := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "day", Type: schema.Date}}}
-	for _, sampled := range []bool{false, true} {
-		if _, err := readAll(path, days, Options{Decode: decode.Options{SampledTypes: sampled}}); errors.Is(err, ErrMismatch) != sampled {
-			t.Errorf("SampledTypes is %v: got %v", sampled, err)
+func TestSampledColumnRejectsWhatItCannotHold(t *testing.T) {
+	f := func(name, content string, typ schema.Type) {
+		t.Helper()
+		path := writeTemp(t, name, []byte(content))
+		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "x", Type: typ}}}
+		for _, sampled := range []bool{false, true} {
+			if _, err := readAll(path, s, Options{Decode: decode.Options{SampledTypes: sampled}}); errors.Is(err, ErrMismatch) != sampled {
+				t.Errorf("%q: SampledTypes is %v: got %v", content, sampled, err)
+			}
 		}
 	}
+	f("a.csv", "x\n2024-05-06\n2024-05-06 17:30:00\n", schema.Date)
+	f("a.csv", "x\n1.5\n9007199254740993\n", schema.Float64)
+	f("a.json", `{"x":1.5} {"x":-12345678901234567891}`, schema.Float64)
 }

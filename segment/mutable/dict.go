@@ -45,7 +45,7 @@ type dictSeed struct {
 	bytes maphash.Seed
 }
 
-func newDictSeed() dictSeed { return dictSeed{ints: rand.Uint64() | 1, bytes: maphash.MakeSeed()} }
+func newDictSeed() dictSeed { return dictSeed{ints: rand.Uint64(), bytes: maphash.MakeSeed()} }
 
 // Len implements segment.Dictionary.
 func (d *dictView) Len() int { return d.values.N }

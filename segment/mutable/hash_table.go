@@ -58,8 +58,10 @@ func (t *hashTable) load(at uint32) uint64 { return atomic.LoadUint64(&t.slots[a
 
 func (t *hashTable) bytes() int64 { return int64(len(t.slots)) * 8 }
 
-// hashInt hashes an integer to 32 bits. seed must be odd, and is random to prevent hash flooding.
+// hashInt hashes an integer to 32 bits. seed is random to prevent hash flooding. The multiplier is
+// fixed, because about one random multiplier in a hundred makes consecutive integers cluster.
 func hashInt(x, seed uint64) uint32 {
-	hi, lo := bits.Mul64(x^seed, 0x9E3779B97F4A7C15^seed<<1)
-	return uint32((hi ^ lo) >> 16)
+	const spread = 0x9E3779B97F4A7C15
+	hi, lo := bits.Mul64(x^seed, spread)
+	return uint32((hi ^ lo) * spread >> 32)
 }

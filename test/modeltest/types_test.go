@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/big"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +57,7 @@ var (
 
 	textSearches = []search{
 		{"%s LIKE 'a%%'", func(v string) bool { return strings.HasPrefix(v, "a") }},
+		{"%s LIKE '%%l_ %%'", regexp.MustCompile("l. ").MatchString},
 		{"%s ~ 'l+ '", func(v string) bool { return strings.Contains(v, "l ") }},
 		{"length(%s) > 1", func(v string) bool { return len([]rune(v)) > 1 }},
 		{"TEXT_MATCH(%s, 'full')", func(v string) bool {

@@ -57,7 +57,7 @@ func compileLike(pattern string, fold bool) (m patternMatcher, err error) {
 	}
 	m.prefix, _ = p.Prefix()
 	m.prefixOnly = p.PrefixOnly()
-	m.needle, _ = p.Needle()
+	m.needle = p.Needle()
 	m.match = p.MatchUntil
 	return m, nil
 }

@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -43,6 +44,41 @@ func TestParallelDictionaryScan(t *testing.T) {
 	for i := range v.N {
 		if want := lo <= i && i < hi && i%3 != 1; got.Get(i) != want {
 			t.Fatalf("value %d: want %v", i, want)
+		}
+	}
+}
+
+// The dictionary scan takes shortcuts for some forms of pattern. They must agree with the general matcher.
+func TestDictionaryScanOfAllShortPatterns(t *testing.T) {
+	words := func(letters []string, length int) []string {
+		all := []string{""}
+		for from := 0; length > 0; length-- {
+			shorter := all[from:]
+			from = len(all)
+			for _, word := range shorter {
+				for _, letter := range letters {
+					all = append(all, word+letter)
+				}
+			}
+		}
+		return all
+	}
+	v := column.New(schema.Text, 0)
+	for _, word := range words([]string{"a", "é", "_", "%"}, 3) {
+		v.AppendString(word)
+	}
+	for _, pattern := range words([]string{"a", "_", "%", `\_`}, 5) {
+		matcher, err := likeMatcher(pattern)
+		got := column.NewBitmap(v.N)
+		if err != nil || !matcher.scan(&fn.Context{}, pool.NewHelpers(0), segment.ValuesOf(v), 0, v.N, got) {
+			t.Fatalf("%s: the scan failed: %v", pattern, err)
+		}
+		for i := range v.N {
+			want, _ := matcher.match(v.Bytes(i), func() error { return nil })
+			hasPrefix := bytes.HasPrefix(v.Bytes(i), matcher.prefix)
+			if got.Get(i) != want || want && !hasPrefix || matcher.prefixOnly && hasPrefix && !want {
+				t.Fatalf("%q LIKE %q must be %v", v.Bytes(i), pattern, want)
+			}
 		}
 	}
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/regex"
 )
 
-// Needle returns the substring of a case-sensitive pattern of the form '%substring%'.
-func (p *LikePattern) Needle() (needle []byte, ok bool) {
-	if p.fold || len(p.parts) != 3 || len(p.parts[0].text) > 0 || len(p.parts[2].text) > 0 {
-		return nil, false
+// Needle returns the substring of a case-sensitive pattern of the form '%substring%'. The result is empty
+// for all other patterns, including those whose substring has the wildcard _.
+func (p *LikePattern) Needle() []byte {
+	if p.fold || len(p.parts) != 3 || len(p.parts[0].text) > 0 || len(p.parts[2].text) > 0 || p.parts[1].wild != nil {
+		return nil
 	}
-	return p.parts[1].text, p.parts[1].wild == nil && len(p.parts[1].text) > 0
+	return p.parts[1].text
 }
 
 // Literals describes the literal parts of a regular expression, for filters that can avoid running

@@ -12,8 +12,8 @@ func TestLikeNeedle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, ok := p.Needle(); ok != (want != "") || ok && string(got) != want {
-			t.Errorf("%s: %q %v, want %q", pattern, got, ok, want)
+		if got := p.Needle(); string(got) != want {
+			t.Errorf("%s: %q, want %q", pattern, got, want)
 		}
 	}
 	f("%green%", "green")

@@ -283,6 +283,9 @@ func openIndex[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column)
 		return x, nil
 	}
 	return openPiece(c.view, piece, func(s *Segment) (T, error) {
+		if c.late { // the zone map of _seq, which needs no dictionary
+			return open(c.pieces.blank(s, c.view.NumDocs()))
+		}
 		over := c.pieces.blank(s, c.col.rows)
 		over.dict = c.col.dict
 		return open(over)

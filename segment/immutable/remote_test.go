@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -80,6 +82,28 @@ func TestRemoteRoundTrip(t *testing.T) {
 		if v.Release(); v.session.Cache().Stats().PinnedBytes != 0 {
 			t.Fatalf("seed %d: %+v", seed, v.session.Cache().Stats())
 		}
+	}
+}
+
+// No query announces that it reads _seq, so the column is opened late.
+func TestRemoteDocsOfSortedRows(t *testing.T) {
+	const rows = 3 * segment.BlockRows
+	keys := column.New(schema.Int32, rows)
+	for i := range int64(rows) {
+		keys.Append(column.IntValue(schema.Int32, rows-i))
+	}
+	s := &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "k", Type: schema.Int32}}}
+	config := &schema.TableConfig{Indexing: schema.IndexingConfig{SortedColumn: "k"}}
+	tb := &table{n: rows, cols: []*column.Vector{keys}}
+	tb.cfg = build.Config{Table: &schema.Table{Name: "t", Schema: s, Config: config}, Meta: &segment.Metadata{Name: "t", Streamed: true}}
+	v, err := openRemoteView(fileOf(t, tb), 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Release()
+	docs, err := segment.DocsOfRows(v, roaring.BitmapOf(5))
+	if err != nil || !docs.Equals(roaring.BitmapOf(rows-6)) {
+		t.Errorf("got %v, %v; want document %d", docs, err, rows-6)
 	}
 }
 

@@ -168,7 +168,7 @@ func (m *treeMatch) covers() bool {
 		}
 	}
 	var ok bool
-	if m.sets, m.rest, ok = m.raw.Split(func(c int) bool { return m.dimension(c) >= 0 }, m.need); !ok {
+	if m.sets, m.rest, ok = m.raw.Split(m.dimension, m.need); !ok {
 		return false
 	}
 	for i := range m.op.Calls {

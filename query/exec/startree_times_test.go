@@ -55,6 +55,9 @@ func TestStarTreeOfTruncatedTimes(t *testing.T) {
 	f(1, after(unit("day", 0)), unit("day", 0))
 	f(1, after(unit("month", 1)), unit("year", 0))
 	f(1, after(unit("hour", 0)))
+	both := []plan.Expr{after(unit("year", 1)), after(unit("month", 1))} // different sets of one dimension
+	f(1, plan.FoldLogic(both, false))
+	f(1, plan.FoldLogic([]plan.Expr{both[1], both[0]}, false))
 	f(0, nil, unit("minute", 0))
 	f(0, after(timeRef(0)), unit("day", 0))
 	f(0, nil, unit("hour", 1))

@@ -6,7 +6,10 @@ import "slices"
 // of matching dictionary IDs per tree dimension. rest holds the other conjuncts, which must be
 // evaluated on the tree's pre-aggregated rows. Split calls need with the columns that rest reads.
 // ok is false if need rejects them or a conjunct can only be evaluated on the original rows.
-func (flt *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (sets []*IDs, rest And, ok bool) {
+//
+// dimension returns the tree dimension of a column, or -1. Columns can share a dimension, as the month and
+// the day of one timestamp do.
+func (flt *Filter) Split(dimension func(col int) int, need func(cols []int) bool) (sets []*IDs, rest And, ok bool) {
 	parts := And{flt.pred}
 	switch p := flt.pred.(type) {
 	case nil:
@@ -14,8 +17,11 @@ func (flt *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (
 	case And:
 		parts = p
 	}
+	hasSet := func(d int) bool {
+		return slices.ContainsFunc(sets, func(ids *IDs) bool { return dimension(ids.Col) == d })
+	}
 	for _, p := range parts {
-		if ids, ok := p.(*IDs); ok && isDim(ids.Col) && !hasSet(sets, ids.Col) {
+		if ids, ok := p.(*IDs); ok && dimension(ids.Col) >= 0 && !hasSet(dimension(ids.Col)) {
 			sets = append(sets, ids)
 			continue
 		}
@@ -25,10 +31,6 @@ func (flt *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (
 		rest = append(rest, p)
 	}
 	return sets, rest, true
-}
-
-func hasSet(sets []*IDs, col int) bool {
-	return slices.ContainsFunc(sets, func(ids *IDs) bool { return ids.Col == col })
 }
 
 // readsOnly reports whether p can be evaluated on the rows of a star-tree index: the callback need

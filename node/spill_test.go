@@ -49,3 +49,20 @@ func TestSpillDir(t *testing.T) {
 		})
 	}
 }
+
+// A stage receives its input only once, so an aggregation in it must not start over when it runs out of memory.
+func TestStageOutOfMemoryLosesNoGroups(t *testing.T) {
+	t.Parallel()
+	conn := connect(t, start(t, testConfig(t)))
+	script(t, conn, "CREATE TABLE t AS SELECT i % 20 g, i * 2654435761 % 1000000007 v FROM generate_series(1::bigint, 100000) i",
+		"SET exchange = on", "SET result_cache = off")
+	for _, limit := range []string{"2MB", "4MB", "6MB", "8MB", "12MB"} {
+		script(t, conn, "SET memory_limit = '"+limit+"'")
+		var rows int
+		err := conn.QueryRow(t.Context(), `SELECT coalesce(sum(n), 0)::int FROM (SELECT count(DISTINCT v) d, cardinality(array_agg(v)) n
+			FROM (SELECT g, v FROM t UNION ALL SELECT g, v + 1 FROM t UNION ALL SELECT g, v + 2 FROM t) u GROUP BY g) x WHERE d > 0`).Scan(&rows)
+		if rows != 300000 && sqlState(err) != "53200" {
+			t.Errorf("%s: the groups have %d rows; error %v", limit, rows, err)
+		}
+	}
+}

@@ -75,6 +75,9 @@ func (r *restartable) restart(cause error) (bool, error) {
 // withFallback lets op, the operator of n, start over if it runs out of memory. Unlike a restart of the
 // whole plan, that is possible after other operators have returned rows or called volatile functions.
 func (b *builder) withFallback(n plan.Node, op operator) operator {
+	if len(b.q.env.Ports) > 0 {
+		return op // a stage receives its input only once, so the Gather above it must start over instead
+	}
 	return &restartable{operator: op, builder: b, next: func(cause error) (plan.Node, error) {
 		if cause == nil || n == nil || sqlerr.Code(cause) != sqlerr.OutOfMemory {
 			return nil, cause

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -19,11 +20,11 @@ func bucketOfKey(buckets schema.Bucket, key ...column.Value) schema.Bucket {
 }
 
 func decimalKey(t *testing.T, text string) column.Value {
-	d, err := column.ParseDecimal(text)
+	d, err := column.ParseNumeric(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return column.DecimalValue(d)
+	return column.NumericValue(schema.Numeric, d)
 }
 
 // The mapping from keys to buckets must never change, because stored tables depend on it. Each case
@@ -38,7 +39,7 @@ func TestBucketsOfEqualKeys(t *testing.T) {
 		{{Type: schema.Float64}, {Type: schema.Float64, F: math.Copysign(0, -1)}},
 		{{Type: schema.Float64, F: math.NaN()}, {Type: schema.Float64, F: -math.NaN()}},
 		{{Type: schema.Text, B: []byte("a")}, {Type: schema.Varchar, B: []byte("a")}, {Type: schema.Type{ID: schema.TypeChar, Length: 2}, B: []byte("a ")}},
-		{decimalKey(t, "100"), decimalKey(t, "100.00")},
+		{decimalKey(t, "100"), decimalKey(t, "100.00"), decimalKey(t, "100."+strings.Repeat("0", 50))},
 		{decimalKey(t, "0"), decimalKey(t, "-0.00")},
 		{{Type: schema.Interval, Iv: column.Interval{Months: 1}}, {Type: schema.Interval, Iv: column.Interval{Days: 29, Micros: 86400e6}}},
 	} {

@@ -57,6 +57,9 @@ func appendHashInput(dst []byte, v column.Value) []byte {
 	case schema.KindBytes:
 		return appendBytesInput(dst, v.B)
 	case schema.KindDecimal:
+		if v.D.IsWide() { // it may equal a stored key, which is never wide
+			v = column.NumericValue(v.Type, v.Numeric().Trimmed())
+		}
 		digits := v.D.String()
 		if strings.Contains(digits, ".") {
 			digits = strings.TrimSuffix(strings.TrimRight(digits, "0"), ".")

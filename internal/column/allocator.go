@@ -90,6 +90,9 @@ func (v *Vector) ReserveScratch(n int) (release func()) {
 	return func() { account.Release(int64(n)) }
 }
 
+// Scratch returns the account in which to reserve working memory for the statement of v. It may be nil.
+func (v *Vector) Scratch() *resource.Account { return v.mem.account }
+
 // Detach makes v, which must own its array elements, belong to no statement. Call it before v is
 // shared with other statements.
 func (v *Vector) Detach() { v.setAccountOfAll(nil) }

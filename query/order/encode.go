@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -126,26 +127,62 @@ func loadPrefix(data []byte, n uint32) uint64 {
 // in memory. Copies of longer strings would far exceed BytesPerRow, which is all that callers charge.
 const maxCopiedText = 32
 
-// intern encodes each value as its ID in the returned table, whose keys sort like the values.
-func intern(dst []uint64, v *column.Vector) *kernel.KeyTable {
-	table := kernel.NewKeyTable()
+// intern encodes each value as its ID in the returned table, whose keys sort like the values. The caller
+// must call release when it no longer needs the table. The table is nil if the statement has no memory for
+// the keys; see rankByComparing.
+func intern(dst []uint64, v *column.Vector) (table *kernel.KeyTable, release func()) {
+	table = kernel.NewKeyTable()
 	if kernel.IsBytewise(v.Type) {
 		if n := len(dst); n > 0 && int(v.Offsets[n]-v.Offsets[0]) > n*maxCopiedText {
 			table = kernel.NewBorrowingKeyTable(v.Data)
 		}
 		internStrings(dst, v, table)
-		return table
+		return table, func() {}
 	}
 	var key []byte
+	var reserved, keyBytes int64
+	account := v.Scratch()
+	release = func() { account.Release(reserved) }
 	for i := range dst {
-		yieldAtRow(i)
-		if !v.Nulls.Get(i) {
-			key = kernel.AppendOrderKey(key[:0], v, i, false, false)
-			id, _ := table.Find(key)
-			dst[i] = uint64(id)
+		if yieldAtRow(i); v.Nulls.Get(i) {
+			continue
+		}
+		key = kernel.AppendOrderKey(key[:0], v, i, false, false)
+		// The key of a document is several times larger than the document, and the keys exist twice while
+		// the table grows.
+		if need := (keyBytes+int64(len(key)))*5/2 - int64(len(dst))*maxCopiedText - reserved; need > 0 {
+			const step = 256 << 10
+			if v.AbortIfCanceled(); !account.TryReserve(need + step) {
+				return nil, release
+			}
+			reserved += need + step
+		}
+		id, isNew := table.Find(key)
+		if dst[i] = uint64(id); isNew {
+			keyBytes += int64(len(key))
 		}
 	}
-	return table
+	return table, release
+}
+
+// rankByComparing encodes each value as its dense rank. It is slower than sorting a dictionary, but copies no values.
+func rankByComparing(dst []uint64, v *column.Vector) {
+	compare := func(a, b uint32) int {
+		v.AbortIfCanceled()
+		return kernel.CompareRows(v, int(a), v, int(b))
+	}
+	rows := make([]uint32, len(dst))
+	for i := range rows {
+		rows[i] = uint32(i)
+	}
+	slices.SortFunc(rows, compare)
+	rank := uint64(0)
+	for i, row := range rows {
+		if i > 0 && compare(rows[i-1], row) != 0 {
+			rank++
+		}
+		dst[row] = rank
+	}
 }
 
 // yieldAtRow is called for each row i of a hashing loop. Once the loop has become long, it

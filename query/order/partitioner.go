@@ -73,7 +73,10 @@ func resize[T any](s []T, n int) []T {
 func (p *Partitioner) splitPartitions(v *column.Vector) int {
 	p.codes = resize(p.codes, len(p.ids))
 	if !codeDirectly(p.codes, v) {
-		intern(p.codes, v)
+		table, release := intern(p.codes, v)
+		if release(); table == nil {
+			rankByComparing(p.codes, v)
+		}
 	}
 	if v.HasNulls() {
 		for i := range p.codes {

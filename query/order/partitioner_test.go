@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -60,10 +61,40 @@ func TestInternSimilarStrings(t *testing.T) {
 		}
 	}
 	ids := make([]uint64, v.N)
-	table := intern(ids, v)
+	table, _ := intern(ids, v)
 	for i, id := range ids {
 		if !bytes.Equal(table.Key(int(id)), v.Bytes(i)) {
 			t.Errorf("%q has the ID of %q", v.Bytes(i), table.Key(int(id)))
+		}
+	}
+}
+
+func TestRanksWithoutMemoryForKeys(t *testing.T) {
+	const rows, distinct, width = 300, 100, 500
+	v := column.New(schema.Int64.AsList(), rows)
+	for i := range rows {
+		elements := column.New(schema.Int64, width)
+		for range width {
+			elements.Append(column.IntValue(schema.Int64, int64(i*7%distinct)))
+		}
+		v.Append(column.Value{Type: v.Type, List: elements})
+	}
+	for limit, fits := range map[int64]bool{512 << 10: false, 16 << 20: true} {
+		account := resource.NewPool(32<<20).Open(nil, limit, nil)
+		v.SetAccount(account)
+		ranks := make([]uint64, rows)
+		table, release := intern(ranks, v)
+		if release(); (table != nil) != fits {
+			t.Errorf("limit %d: intern returned a table: %v", limit, !fits)
+		}
+		new(radixSorter).rank(ranks, v, 1)
+		for i, rank := range ranks {
+			if rank != uint64(i*7%distinct) {
+				t.Fatalf("limit %d: row %d has rank %d", limit, i, rank)
+			}
+		}
+		if account.Used() != 0 {
+			t.Errorf("limit %d: %d bytes are still reserved", limit, account.Used())
 		}
 	}
 }

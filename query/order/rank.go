@@ -2,6 +2,7 @@ package order
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -12,10 +13,20 @@ import (
 func (s *radixSorter) rank(dst []uint64, v *column.Vector, workers int) {
 	r := ranker{sorter: s, tables: make([]*kernel.KeyTable, workers)}
 	share := func(worker int) (from, to int) { return len(dst) * worker / workers, len(dst) * (worker + 1) / workers }
+	releases := make([]func(), workers)
 	runWorkers(workers, func(worker int) {
 		from, to := share(worker)
-		r.tables[worker] = intern(dst[from:to], v.Slice(from, to))
+		r.tables[worker], releases[worker] = intern(dst[from:to], v.Slice(from, to))
 	})
+	defer func() {
+		for _, release := range releases {
+			release()
+		}
+	}()
+	if slices.Contains(r.tables, nil) {
+		rankByComparing(dst, v)
+		return
+	}
 	total, largest := 0, 0
 	for _, t := range r.tables {
 		total, largest = total+t.Len(), max(largest, t.Len())

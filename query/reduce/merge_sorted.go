@@ -1,7 +1,6 @@
 package reduce
 
 import (
-	"bytes"
 	"container/heap"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -10,7 +9,6 @@ import (
 
 // Runs is a streaming k-way merge of sorted runs. It buffers one batch per run.
 type Runs struct {
-	keys  []SortKey
 	heap  runHeap
 	ready bool
 	all   []*run
@@ -21,7 +19,7 @@ type run struct {
 	number int
 	next   func() (*column.Batch, error)
 	batch  *column.Batch
-	keys   [][]byte
+	keys   []SortKey
 	at     int
 }
 
@@ -30,7 +28,7 @@ type runHeap []*run
 
 func (h runHeap) Len() int { return len(h) }
 func (h runHeap) Less(i, j int) bool {
-	if c := bytes.Compare(h[i].keys[h[i].at], h[j].keys[h[j].at]); c != 0 {
+	if c := compareRows(h[i].batch, h[i].at, h[j].batch, h[j].at, h[i].keys); c != 0 {
 		return c < 0
 	}
 	return h[i].number < h[j].number
@@ -46,22 +44,22 @@ func (h *runHeap) Pop() any {
 // NewRuns merges sources, each of which returns nil at its end. Sources must not reuse their
 // batches.
 func NewRuns(keys []SortKey, sources []func() (*column.Batch, error)) *Runs {
-	r := &Runs{keys: keys}
+	r := &Runs{}
 	for i, next := range sources {
-		r.all = append(r.all, &run{number: i, next: next})
+		r.all = append(r.all, &run{number: i, next: next, keys: keys})
 	}
 	return r
 }
 
 // advance reads the run's next non-empty batch. It returns false if the run is exhausted.
-func (r *run) advance(keys []SortKey) (bool, error) {
+func (r *run) advance() (bool, error) {
 	for {
 		b, err := r.next()
 		if err != nil || b == nil {
 			return false, err
 		}
 		if b.N > 0 {
-			r.batch, r.keys, r.at = b, rowKeys(b, keys), 0
+			r.batch, r.at = b, 0
 			return true, nil
 		}
 	}
@@ -70,7 +68,7 @@ func (r *run) advance(keys []SortKey) (bool, error) {
 func (r *Runs) start() error {
 	r.ready = true
 	for _, x := range r.all {
-		more, err := x.advance(r.keys)
+		more, err := x.advance()
 		if err != nil {
 			return err
 		}
@@ -88,7 +86,8 @@ type pickedRow struct {
 	row   int
 }
 
-// Next returns the next rows, at most n; nil at the end.
+// Next returns the next rows, at most n; nil at the end. The result ends where the batch of a run does,
+// so that it is no larger than the buffered batches together.
 func (r *Runs) Next(n int) (*column.Batch, error) {
 	if !r.ready {
 		if err := r.start(); err != nil {
@@ -96,11 +95,12 @@ func (r *Runs) Next(n int) (*column.Batch, error) {
 		}
 	}
 	var rows []pickedRow
-	for len(r.heap) > 0 && len(rows) < n {
+	for batchEnded := false; !batchEnded && len(r.heap) > 0 && len(rows) < n; {
 		top := r.heap[0]
 		rows = append(rows, pickedRow{top.batch, top.at})
 		if top.at++; top.at == top.batch.N {
-			more, err := top.advance(r.keys)
+			batchEnded = true
+			more, err := top.advance()
 			if err != nil {
 				return nil, err
 			}

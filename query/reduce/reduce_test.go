@@ -199,9 +199,16 @@ func mergeRuns(t *testing.T, batches []*column.Batch, keys []SortKey, limit int6
 	if limit < 0 {
 		limit = math.MaxInt32
 	}
-	merged, err := NewRuns(keys, sources).Next(int(limit))
-	if err != nil {
-		t.Fatal(err)
+	var merged []*column.Batch
+	for runs := NewRuns(keys, sources); limit > 0; {
+		b, err := runs.Next(int(limit))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if b == nil {
+			break
+		}
+		merged, limit = append(merged, b), limit-int64(b.N)
 	}
-	return cmp.Or(merged, &column.Batch{})
+	return cmp.Or(Concat(merged), &column.Batch{})
 }

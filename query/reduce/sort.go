@@ -14,30 +14,24 @@ type SortKey struct {
 	NullsFirst bool
 }
 
-// appendRowKey appends the sort key of row i to dst, encoded so that bytes.Compare yields the sort
-// order.
-func appendRowKey(dst []byte, b *column.Batch, i int, keys []SortKey) []byte {
+// compareRows orders row i of a and row j of b by keys.
+func compareRows(a *column.Batch, i int, b *column.Batch, j int, keys []SortKey) int {
 	for _, k := range keys {
-		dst = kernel.AppendOrderKey(dst, b.Cols[k.Col], i, k.Desc, k.NullsFirst)
+		x, y := a.Cols[k.Col], b.Cols[k.Col]
+		c, reversed := kernel.CompareRows(x, i, y, j), k.Desc
+		if c == 0 {
+			x.AbortIfCanceled() // thousands of keys can share one wide column
+			continue
+		}
+		if x.IsNull(i) || y.IsNull(j) {
+			reversed = k.NullsFirst
+		}
+		if reversed {
+			return -c
+		}
+		return c
 	}
-	return dst
-}
-
-// rowKeys returns the byte-comparable sort key of each row of b.
-func rowKeys(b *column.Batch, keys []SortKey) [][]byte {
-	out := make([][]byte, b.N)
-	ends := make([]int, b.N)
-	var data []byte
-	for i := range b.N {
-		data = appendRowKey(data, b, i, keys)
-		ends[i] = len(data)
-	}
-	from := 0
-	for i, to := range ends {
-		out[i] = data[from:to]
-		from = to
-	}
-	return out
+	return 0
 }
 
 // Sort returns the first limit rows (all if negative) of a stable sort of b. It may return b

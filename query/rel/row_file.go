@@ -17,6 +17,7 @@ type rowFile struct {
 	file    *resource.SpillFile
 	pending *buffer // rows that are not written yet
 	reader  rowReader
+	largest int64 // memory of the largest batch in the file
 }
 
 // BlockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
@@ -64,6 +65,7 @@ func (f *rowFile) Flush() error {
 	if f.pending.Batch.N == 0 {
 		return nil
 	}
+	f.largest = max(f.largest, f.pending.Held)
 	data, err := batchcodec.Encode(f.pending.Batch)
 	if err != nil {
 		return err

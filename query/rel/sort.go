@@ -1,11 +1,13 @@
 package rel
 
 import (
+	"cmp"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
+	"slices"
 )
 
 // sorter implements sort and top-N. Computed keys are buffered as extra trailing columns. Under
@@ -37,7 +39,7 @@ type sorter struct {
 	at       int
 	merged   *reduce.Runs
 	returned int64 // rows returned from merged
-	held     int64 // bytes reserved for rows
+	held     int64 // bytes reserved for rows or merged
 	g        gatherer
 }
 
@@ -240,17 +242,34 @@ func (s *sorter) writeRun() error {
 	if err != nil {
 		return err
 	}
-	for from := 0; from < len(order); from += batchRows {
+	for len(order) > 0 {
 		if err := s.rt.Check(); err != nil {
 			return err
 		}
-		if err := f.Add(s.g.Take(s.buf.Batch, order[from:min(from+batchRows, len(order))])); err != nil {
+		n := s.rowsOfBlock(order)
+		if err := f.Add(s.g.Take(s.buf.Batch, order[:n])); err != nil {
 			return err
 		}
+		order = order[n:]
 	}
 	s.buf.Drop()
 	s.pruned = false
 	return f.Flush()
+}
+
+// rowsOfBlock returns how many of the leading rows to write together. Blocks are small, because a merge holds
+// one block of each run.
+func (s *sorter) rowsOfBlock(rows []uint32) int {
+	room := s.rt.BlockBytes()
+	for i, row := range rows {
+		for _, v := range s.buf.Batch.Cols {
+			room -= rangeBytes(v, int(row), int(row)+1)
+		}
+		if room <= 0 || i+1 == batchRows {
+			return i + 1
+		}
+	}
+	return len(rows)
 }
 
 // merge spills the remaining buffered rows and starts the k-way merge of all sorted runs.
@@ -260,13 +279,72 @@ func (s *sorter) merge() error {
 			return err
 		}
 	}
+	// If the blocks of all runs do not fit in memory, merge neighbors first. That keeps the sort stable.
+	for from := 0; s.fanIn(s.runs) < len(s.runs); from++ {
+		if from >= len(s.runs)-1 {
+			from = 0
+		}
+		if err := s.combineRuns(from, from+s.fanIn(s.runs[from:])); err != nil {
+			return err
+		}
+	}
+	return s.startMerge(s.runs)
+}
+
+// fanIn returns how many leading runs one merge can read. Unless there are fewer runs, that is at least two.
+func (s *sorter) fanIn(runs []*rowFile) int {
+	const minBlocks = 32 // fewer would need many passes whenever another operator holds most of the memory
+	bytes := int64(0)
+	for i, r := range runs {
+		if bytes += r.largest; i >= 2 && bytes > minBlocks*s.rt.BlockBytes() && s.rt.Mem.UnderPressure(2*bytes) {
+			return i
+		}
+	}
+	return len(runs)
+}
+
+// startMerge sets s.merged to a merge of runs, and reserves the memory for one block of each.
+func (s *sorter) startMerge(runs []*rowFile) error {
 	var sources []func() (*column.Batch, error)
-	for _, r := range s.runs {
+	for _, r := range runs {
 		if err := r.Open(); err != nil {
 			return err
 		}
 		sources = append(sources, r.Next)
+		s.held += r.largest
 	}
 	s.merged = reduce.NewRuns(s.order, sources)
-	return nil
+	return s.rt.Mem.Reserve(s.held)
+}
+
+// combineRuns replaces s.runs[from:to] by one run.
+func (s *sorter) combineRuns(from, to int) error {
+	combined, err := s.rt.NewRowFile("sort", s.types)
+	if err != nil {
+		return err
+	}
+	if err := s.startMerge(s.runs[from:to]); err != nil {
+		return err
+	}
+	for {
+		b, err := s.merged.Next(batchRows)
+		if err := cmp.Or(err, s.rt.Check()); err != nil {
+			return err
+		}
+		if b == nil {
+			break
+		}
+		blocks := batchScan{Batch: b, MaxBytes: s.rt.BlockBytes()}
+		for block := blocks.Next(); block != nil; block = blocks.Next() {
+			if err := combined.Add(block); err != nil {
+				return err
+			}
+		}
+	}
+	for _, r := range s.runs[from:to] {
+		r.Close()
+	}
+	s.rt.Mem.Release(s.held)
+	s.runs, s.merged, s.held = slices.Replace(s.runs, from, to, combined), nil, 0
+	return combined.Flush()
 }

@@ -2,6 +2,7 @@ package rel
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -59,6 +60,7 @@ var spillQueries = []string{
 	"select g % 20011 as k, count(*), sum(g), min('t' || g) from generate_series(1, 60000) g group by k",
 	"select g % 20011 as k, g % 3 as l, count(*), grouping(g % 3) from generate_series(1, 60000) g group by grouping sets ((1, 2), (1), ())",
 	"select g % 20011 as k, array_agg(g order by g desc) from generate_series(1, 60000) g group by k",
+	"select count(*) - count(distinct k) from (select (random() * 30000)::int k, count(*) c from generate_series(1, 60000) group by 1) s where c > 0",
 	"select distinct g % 40000, 'x' || g % 40000 from generate_series(1, 60000) g",
 	"select distinct on (g / 2) g, g / 2 from generate_series(1, 60000) g order by g / 2, g desc",
 	"select g % 30011 from generate_series(1, 60000) g union select h from generate_series(20000, 50000) h",
@@ -193,6 +195,27 @@ func TestSortSkipsOffset(t *testing.T) {
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s: got %d rows, want %v; error %v", clause, len(got), want, err)
 			}
+		}
+	}
+}
+
+// One block of each run would exceed the limit, so the sort must merge in several passes.
+func TestSortMergesManyRunsOfWideRows(t *testing.T) {
+	const rows = 200
+	// The filter leaves one row in each batch.
+	got, err := queryLines(limited(8<<20), fmt.Sprintf(`select g, length(s) from (
+		select i / %[1]d g, repeat('x', 400000 + i / %[1]d) s from generate_series(1, %[1]d * %[2]d) i where i %% %[1]d = 0
+		order by i / %[1]d %% 2 offset 0) sorted`, batchRows, rows), Env{Spill: newSpill(t, 1<<30)})
+	if err != nil || len(got) != rows {
+		t.Fatalf("got %d rows, error %v", len(got), err)
+	}
+	for i, line := range got { // the even rows and then the odd ones, each in their original order
+		g := 2*i + 2
+		if g > rows {
+			g -= rows + 1
+		}
+		if want := fmt.Sprintf(" %d/0/ %d/0/", g, 400000+g); line != want {
+			t.Fatalf("row %d is %s, want %s", i, line, want)
 		}
 	}
 }

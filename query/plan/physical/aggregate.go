@@ -125,7 +125,24 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 	if p.rules.Enabled(optrule.DistinctAggregateInput) && ignoreDuplicates(groups, calls) && !slices.ContainsFunc(n.Columns(), hasEqualVariants) {
 		whole.Input = p.distinctScan(n, true) // grouping in vain costs far less than sorting all rows
 	}
+	computeVolatileKeys(whole, b.GroupBy)
 	return whole, after, nil
+}
+
+// computeVolatileKeys moves the volatile group keys of n into a projection below it. An aggregation that spills
+// evaluates the keys of a row several times. keys holds the logical form of n.GroupBy.
+func computeVolatileKeys(n *plan.Aggregate, keys []plan.Expr) {
+	if !slices.ContainsFunc(keys, logical.HasVolatile) {
+		return
+	}
+	input := &plan.Project{Input: n.Input, Exprs: plan.ColumnRefs(n.Input), Out: slices.Clone(n.Input.Columns())}
+	for i, key := range n.GroupBy {
+		if logical.HasVolatile(keys[i]) {
+			n.GroupBy[i] = &plan.ColRef{Index: len(input.Exprs), Typ: key.Type()}
+			input.Exprs, input.Out = append(input.Exprs, key), append(input.Out, plan.OutCol{Type: key.Type()})
+		}
+	}
+	n.Input = input
 }
 
 // simplifyDistinctCount applies optrule.CountDistinctUncast and optrule.CountDistinctRowKey to c.

@@ -96,6 +96,8 @@ func TestWideStatementsAreChargedEarly(t *testing.T) {
 	for name, sql := range map[string]string{
 		"grouping sets":  "SELECT " + list(300, "sum(i + %d)") + " FROM generate_series(1, 10) i GROUP BY CUBE (" + list(12, "i + %d") + ")",
 		"groups":         "SELECT " + list(300, "stddev(i) FILTER (WHERE i > -%d)") + " FROM generate_series(1, 2000) i GROUP BY ROLLUP (i, i, i, i, i, i)",
+		"arguments":      "SELECT concat(" + strings.Repeat("s, ", 3000) + "s) FROM (SELECT repeat('x', 60000 + i) s FROM generate_series(1, 1) i OFFSET 0) t",
+		"array elements": "SELECT json_build_array(" + strings.Repeat("a, ", 60) + "a) FROM (SELECT ARRAY[repeat(chr(1), 500000 + i)] a FROM generate_series(1, 1) i OFFSET 0) t",
 		"temporary rows": "CREATE TEMP TABLE t (n int, c text DEFAULT '" + strings.Repeat("x", 200_000) + "'); INSERT INTO t SELECT generate_series(1, 2000)",
 	} {
 		before := testutil.AllocatedBytes()

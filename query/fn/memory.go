@@ -133,19 +133,28 @@ func (c *Call) Release() {
 // SizeCheckInterval returns the number of rows between checks of argument sizes: 1 if single values may be
 // large, 16 if only the batch is large, and 0 for no checks.
 func SizeCheckInterval(args []*column.Vector) int {
-	every := 0
+	total := 0
 	for _, a := range args {
-		switch {
-		case a.Type.ID == schema.TypeRecord, hasLargeElements(a):
+		if a.Type.ID == schema.TypeRecord || hasLargeElements(a) {
 			return 1
-		case len(a.Data) <= SmallBytes:
-		case a.Kind() != schema.KindBytes || widest(a)*WorkFactor*len(args) > SmallBytes:
+		}
+		total += ResultBytes(a)
+	}
+	if total <= SmallBytes {
+		return 0
+	}
+	row := 0 // an upper bound on the size of one row's arguments
+	for _, a := range args {
+		if a.Kind() == schema.KindBytes && len(a.Data) > 0 {
+			row += widest(a)
+		} else {
+			row += ResultBytes(a)
+		}
+		if row*WorkFactor > SmallBytes {
 			return 1
-		default:
-			every = 16
 		}
 	}
-	return every
+	return 16
 }
 
 // hasLargeElements reports whether any dimension of an array has many elements or holds numerics of

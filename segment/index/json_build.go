@@ -272,7 +272,7 @@ func (b *JSONBuilder) term(n *jsonNode, text []byte) uint32 {
 }
 
 func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) (out flatValue) {
-	eachLastMember(value, func(key, v []byte) {
+	b.eachLastMember(value, func(key, v []byte) {
 		if !b.abandoned() {
 			member := b.flatten(b.member(n, key), v)
 			out.records, out.shared = append(out.records, member.records...), append(out.shared, member.shared...)
@@ -282,19 +282,27 @@ func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) (out flatValue) {
 }
 
 // eachLastMember calls f for each member of a JSON object, passing the unquoted key. If a key is
-// duplicated, only its last occurrence is visited.
-func eachLastMember(value []byte, f func(key, v []byte)) {
+// duplicated, only its last occurrence is visited. It may skip members once the builder is abandoned.
+func (b *JSONBuilder) eachLastMember(value []byte, f func(key, v []byte)) {
 	type member struct{ key, v []byte }
+	const memberBytes = 48 * 5 / 2 // the list exists twice while it grows
 	var list []member
 	jsontext.EachMember(value, func(k, v []byte) bool {
+		b.add(memberBytes)
 		list = append(list, member{jsontext.Unquote(k), v})
-		return true
+		return !b.abandoned()
 	})
+	if b.abandoned() {
+		return
+	}
 	slices.SortStableFunc(list, func(a, c member) int { return bytes.Compare(a.key, c.key) })
 	for i, m := range list {
 		if i+1 == len(list) || !bytes.Equal(m.key, list[i+1].key) {
 			f(m.key, m.v)
 		}
+	}
+	if !b.abandoned() { // an abandoned builder has skipped values, so it must stay over its limit
+		b.add(-memberBytes * len(list))
 	}
 }
 

@@ -2,12 +2,14 @@ package jsonb
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -112,5 +114,24 @@ func TestParserReportsMemoryShortage(t *testing.T) {
 	}
 	if _, err := p.Append(nil, []byte("{")); !errors.Is(err, errTrailing) {
 		t.Errorf("the next document: got %v, want a syntax error", err)
+	}
+}
+
+func TestNumberAgreesWithNumeric(t *testing.T) {
+	for _, sign := range []string{"", "-"} {
+		for _, mantissa := range []string{"0", "0.00", "7", "120", "0.012", "12.50", "100.001"} {
+			for _, exponent := range []string{"", "e0", "E1", "e+2", "e-1", "e-3", "e007", "e-900", "e900"} {
+				text := sign + mantissa + exponent
+				want, err := column.ParseNumeric(text)
+				if got := number(json.Number(text)); err != nil || got != want.String() {
+					t.Errorf("%s: got %s, want %s (%v)", text, got, want, err)
+				}
+			}
+		}
+	}
+	for _, text := range []string{"1e1001", "1e-1001", "1e99999999999"} {
+		if got := number(json.Number(text)); got != text {
+			t.Errorf("%s was expanded to %d bytes", text, len(got))
+		}
 	}
 }

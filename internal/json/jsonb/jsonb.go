@@ -5,6 +5,7 @@ package jsonb
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -175,20 +176,41 @@ func Members(o Object) Object {
 const maxDigits = 1000
 
 // number formats n like a PostgreSQL numeric. A number that would exceed maxDigits is unchanged;
-// Check rejects it in new input.
+// Check rejects it in new input. It moves the decimal point in the text, because a conversion to
+// binary takes quadratic time.
 func number(n json.Number) string {
-	// Return early if the exponent is clearly too large, because parsing would spend milliseconds
-	// on expanding the number.
-	if mantissa, exponent, ok := strings.Cut(strings.ToLower(n.String()), "e"); ok && strings.ContainsAny(mantissa, "123456789") {
-		if e, err := strconv.Atoi(exponent); err == nil && e > maxDigits+2*len(n) {
-			return n.String()
+	text, exponent := n.String(), 0
+	mantissa, negative := strings.CutPrefix(text, "-")
+	if at := strings.IndexAny(mantissa, "eE"); at >= 0 {
+		e, err := strconv.ParseInt(mantissa[at+1:], 10, 32)
+		if err != nil {
+			return text
 		}
+		mantissa, exponent = mantissa[:at], int(e)
+	} else if !negative || strings.Trim(mantissa, "0.") != "" {
+		return text
 	}
-	d, err := column.ParseNumeric(n.String())
-	if err != nil || max(d.WholeDigits(), 0)+d.Scale > max(maxDigits, len(n)) {
-		return n.String()
+	integer, fraction, _ := strings.Cut(mantissa, ".")
+	digits, scale := strings.TrimLeft(integer+fraction, "0"), len(fraction)-exponent
+	if digits == "" {
+		negative, scale = false, max(scale, 0)
 	}
-	return d.String()
+	whole := max(len(digits)-scale, 0)
+	if scale > column.MaxNumericScale || whole > column.MaxWholeDigits || whole+max(scale, 0) > max(maxDigits, len(text)) {
+		return text
+	}
+	switch {
+	case scale <= 0:
+		text = cmp.Or(digits+strings.Repeat("0", -scale), "0")
+	case whole == 0:
+		text = "0." + strings.Repeat("0", scale-len(digits)) + digits
+	default:
+		text = digits[:whole] + "." + digits[whole:]
+	}
+	if negative {
+		return "-" + text
+	}
+	return text
 }
 
 // AppendString appends a JSON string. Like PostgreSQL, it escapes only the characters that JSON

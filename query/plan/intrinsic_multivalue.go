@@ -19,7 +19,7 @@ func multiValueIntrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func
 	}
 	elem := args[0].Elem()
 	if name == BetweenName {
-		if len(args) != 3 || args[1] != elem || args[2] != elem {
+		if len(args) != 3 || args[1] != args[2] || args[1] != elem && !pgtype.SameStorage(elem, args[1]) {
 			return nil
 		}
 		return betweenFunc(args)

@@ -15,7 +15,7 @@ func resolveLagLead(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 		return nil, schema.Type{}, false
 	}
 	t := defaultToText(args[0])
-	if len(args) == 3 && args[2].ID != schema.TypeUnknown {
+	if len(args) == 3 {
 		common, ok := pgtype.CommonType([]schema.Type{args[0], args[2]})
 		if !ok {
 			return nil, schema.Type{}, false

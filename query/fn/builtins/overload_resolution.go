@@ -168,7 +168,8 @@ func (c *candidate) elementType(args []schema.Type) (schema.Type, bool) {
 		switch {
 		case p == pgtype.AnyElement:
 			types = append(types, args[i])
-		case p == pgtype.AnyArray && args[i].ID != schema.TypeUnknown:
+		case p == pgtype.AnyArray:
+			// An untyped literal counts too. It makes CommonType drop a length or scale, which would truncate it.
 			types = append(types, args[i].Elem())
 		}
 	}

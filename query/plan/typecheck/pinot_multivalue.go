@@ -70,7 +70,7 @@ func (tc *Checker) anyElement(op string, list, single plan.Expr, loc int) (plan.
 
 // ElementsIn binds mv [NOT] IN (list) for a multi-value column.
 func (tc *Checker) ElementsIn(mv plan.Expr, list []plan.Expr, negated bool, loc int) (plan.Expr, error) {
-	elem := mv.Type().Elem()
+	elem := PlainType(mv.Type().Elem())
 	values := &plan.Array{Typ: elem.AsList()}
 	for _, e := range list {
 		c, err := tc.Coerce(e, elem, false, loc)
@@ -109,9 +109,13 @@ func (tc *Checker) elementsEqual(mv plan.Expr, list []plan.Expr, negated bool, l
 
 // ElementBetween binds mv BETWEEN lo AND hi. The same element must satisfy both bounds.
 func (tc *Checker) ElementBetween(mv, lo, hi plan.Expr, loc int) (plan.Expr, error) {
-	elem := mv.Type().Elem()
-	if t, ok := pgtype.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) && t != elem {
-		mv, elem = &plan.Cast{Arg: mv, Typ: t.AsList()}, t
+	stored := mv.Type().Elem()
+	elem := PlainType(stored)
+	if t, ok := pgtype.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) {
+		elem = t
+	}
+	if elem != stored && (stored.ID == schema.TypeChar || !pgtype.SameStorage(stored, elem)) {
+		mv = &plan.Cast{Arg: mv, Typ: elem.AsList()}
 	}
 	for _, bound := range []*plan.Expr{&lo, &hi} {
 		e, err := tc.Coerce(*bound, elem, false, loc)

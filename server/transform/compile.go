@@ -295,15 +295,15 @@ func (c *compiler) typeRule(r *rule) {
 }
 
 // markExact records that the result of r reaches a bigint or numeric column, and so do the
-// intermediate values that r uses. r may be nil.
+// intermediate values that r returns unchanged. r may be nil.
 func (c *compiler) markExact(r *rule) {
 	if r == nil || r.expr.Exact {
 		return
 	}
 	r.expr.Exact = true
-	for _, id := range r.expr.Names {
-		if c.field(id.Name) == nil {
-			c.markExact(c.byName[id.Name])
+	for _, name := range r.expr.ReturnedNames() {
+		if c.field(name) == nil {
+			c.markExact(c.byName[name])
 		}
 	}
 }

@@ -66,6 +66,8 @@ func TestOrderOfUntypedFieldsMustBeKnown(t *testing.T) {
 	for expression, valid := range map[string]bool{
 		"nullif(a, '') > nullif(b, '')":                 false,
 		"greatest(nullif(a, ''), b) IS NULL":            false,
+		"nullif(nullif(a, ''), 'n/a') > b":              false,
+		"CASE WHEN k = 1 THEN a ELSE NULL END > b":      false,
 		"nullif(a, '') > 'm'":                           true,
 		"CAST(nullif(a, '') AS DOUBLE) > nullif(b, '')": true,
 	} {

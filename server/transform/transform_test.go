@@ -539,7 +539,10 @@ func TestUndeclaredNumbersKeepTheirValue(t *testing.T) {
 	expect(t, table(t, "x:LONG y:DOUBLE", transforms("x", "coalesce(nullif(a, ''), 0)", "y", "nullif(a, '') * 2")), `{"a":"10"}`, "10|20", `{"a":""}`, "0|NULL")
 	expect(t, table(t, "x:LONG y:LONG", transforms("x", "CASE WHEN a > 0 THEN a ELSE 0 END", "p", "coalesce(b, 0)", "y", "p")),
 		`{"a":1234567890123456789,"b":1234567890123456787}`, "1234567890123456789|1234567890123456787", `{"a":-1}`, "0|0")
-	expect(t, table(t, "more:BOOLEAN", transforms("more", "CASE WHEN k = 1 THEN a ELSE c END > b")), `{"k":1,"a":10,"b":9}`, "t")
+	expect(t, table(t, "x:LONG d:DOUBLE", transforms("p", "coalesce(a, 0)", "x", "sign(p)", "d", "1 / p")), `{"a":0}`, "0|Infinity")
+	expect(t, table(t, "x:LONG", transforms("x", "coalesce(CASE WHEN kind = 'number' THEN v END, 0)")),
+		`{"kind":"number","v":2}`, "2", `{"kind":"word","v":"two"}`, "0")
+	expect(t, table(t, "x:DOUBLE", transforms("x", "CASE WHEN a <> 'n/a' THEN a END * 2")), `{"a":10}`, "20", `{"a":"n/a"}`, "NULL")
 	expect(t, table(t, "listed:BOOLEAN", transforms("listed", "a IN (0, 1234567890123456789)")),
 		`{"a":1234567890123456788}`, "f", `{"a":1234567890123456789}`, "t")
 }

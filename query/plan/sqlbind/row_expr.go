@@ -119,7 +119,7 @@ func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err 
 func (e *RowExpr) bindExact(types []schema.Type, loose []int, as schema.Type) plan.Expr {
 	exact := *e
 	exact.root = proto.Clone(e.root).(*pg.Node)
-	exactTypes, returned, returnsExact := slices.Clone(types), choices(exact.root), false
+	exactTypes, returned, returnsExact := slices.Clone(types), results(exact.root), false
 	for _, n := range returned {
 		if i := fieldOf(n); i >= 0 {
 			if types[i] == schema.Float64 && slices.Contains(loose, i) {
@@ -192,7 +192,7 @@ func (e *RowExpr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
 
 // typeBySiblings infers the type of each untyped field from the other operands of its operator.
 // Binding such fields as text might succeed, but would compare numbers as strings, so that 10 < 9.
-func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) (err error) {
+func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) error {
 	alike := func(numbers bool, nodes ...*pg.Node) {
 		nodes = choices(nodes...)
 		if t := e.siblingType(types, loose, nodes, numbers); t.ID != schema.TypeInvalid {
@@ -203,9 +203,10 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) (err error) {
 			}
 		}
 	}
+	var orderings [][]*pg.Node
 	ordered := func(nodes ...*pg.Node) {
 		alike(true, nodes...)
-		err = cmp.Or(err, e.checkOrderIsKnown(types, loose, choices(nodes...)))
+		orderings = append(orderings, nodes)
 	}
 	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
 		switch n := m.Interface().(type) {
@@ -228,39 +229,59 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) (err error) {
 			ordered(n.Args...)
 		}
 	})
-	return err
-}
-
-// checkOrderIsKnown rejects an ordering whose operands are all untyped fields that NULLIF(a, 'n/a') keeps as text.
-// Nothing shows whether they hold numbers or words.
-func (e *RowExpr) checkOrderIsKnown(types []schema.Type, loose []int, operands []*pg.Node) error {
-	i := -1
-	for _, n := range operands {
-		if n.GetAExpr().GetKind() == pg.A_Expr_Kind_AEXPR_NULLIF {
-			n = n.GetAExpr().Lexpr
-		}
-		if i = fieldOf(n); !slices.Contains(loose, i) || types[i] != schema.Text {
-			return nil
+	for _, operands := range orderings {
+		if err := e.checkOrderIsKnown(types, loose, results(operands...)); err != nil {
+			return err
 		}
 	}
-	if i < 0 {
+	return nil
+}
+
+// checkOrderIsKnown rejects an ordering whose operands are all untyped fields that remain text, because a guard
+// such as CASE or NULLIF(a, 'n/a') may be there to skip words. Nothing shows whether the other values are numbers.
+func (e *RowExpr) checkOrderIsKnown(types []schema.Type, loose []int, operands []*pg.Node) error {
+	isKnown := func(n *pg.Node) bool { return !slices.Contains(loose, fieldOf(n)) || types[fieldOf(n)] != schema.Text }
+	if len(operands) == 0 || slices.ContainsFunc(operands, isKnown) {
 		return nil
 	}
-	return sqlerr.New(sqlerr.IndeterminateDatatype, "cannot determine whether to compare field %q as a number or as text; add a cast or declare its type", e.Names[i].Name)
+	return sqlerr.New(sqlerr.IndeterminateDatatype, "cannot determine whether to compare field %q as a number or as text; add a cast or declare its type",
+		e.Names[fieldOf(operands[0])].Name)
 }
 
-// choices replaces each CASE, COALESCE, NULLIF, GREATEST and LEAST among nodes by the operands that it can return. It keeps
+// ReturnedNames lists the fields that the expression can return unchanged.
+func (e *RowExpr) ReturnedNames() (names []string) {
+	for _, n := range results(e.root) {
+		if i := fieldOf(n); i >= 0 {
+			names = append(names, e.Names[i].Name)
+		}
+	}
+	return names
+}
+
+// results is like choices, but also looks through CASE and every NULLIF, and omits NULL.
+func results(nodes ...*pg.Node) (out []*pg.Node) {
+	for _, n := range choices(nodes...) {
+		switch {
+		case n == nil || n.GetAConst().GetIsnull():
+		case n.GetCaseExpr() != nil:
+			for _, when := range n.GetCaseExpr().Args {
+				out = append(out, results(when.GetCaseWhen().Result)...)
+			}
+			out = append(out, results(n.GetCaseExpr().Defresult)...)
+		case n.GetAExpr().GetKind() == pg.A_Expr_Kind_AEXPR_NULLIF:
+			out = append(out, results(n.GetAExpr().Lexpr)...)
+		default:
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// choices replaces each COALESCE, NULLIF, GREATEST and LEAST among nodes by the arguments that it can return. It keeps
 // a call such as NULLIF(price, 'n/a'), whose argument must remain text.
 func choices(nodes ...*pg.Node) (out []*pg.Node) {
 	for _, n := range nodes {
 		switch {
-		case n.GetCaseExpr() != nil:
-			for _, when := range n.GetCaseExpr().Args {
-				out = append(out, choices(when.GetCaseWhen().Result)...)
-			}
-			if otherwise := n.GetCaseExpr().Defresult; otherwise != nil {
-				out = append(out, choices(otherwise)...)
-			}
 		case n.GetCoalesceExpr() != nil:
 			out = append(out, choices(n.GetCoalesceExpr().Args...)...)
 		case n.GetMinMaxExpr() != nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -90,6 +91,9 @@ func redundantCast(ctx *fn.Context, literal string, cast *pg.TypeName, typ schem
 	}
 	if via.ID == typ.ID && via.Typmod() < 0 {
 		return true
+	}
+	if via.Elem().IsText() && norm.HasClock(typ) && norm.RelativeTime([]byte(literal)) {
+		return false // ('now'::text)::date is evaluated for each row, unlike 'now'::date
 	}
 	v, err := castfn.CastValue(ctx, column.BytesValue(schema.Text, []byte(literal)), via)
 	if err == nil {

@@ -253,7 +253,7 @@ func (s *source) blankRun(run comparisonRun) {
 		} else {
 			s.blank(run.list[i-1].end, c.end)
 		}
-		constants[n].add(s.text[c.constant:c.end], c.kind)
+		constants[n].add(s.text[c.constant:c.end], c.constant, c.kind)
 	}
 	for i, c := range constants {
 		if len(c.Integers)+len(c.Texts) > 1 {
@@ -266,15 +266,17 @@ func (s *source) blankRun(run comparisonRun) {
 type Constants struct {
 	Integers []int64
 	Texts    []string
-	Or       bool // true if the comparisons are joined by OR, false for AND
+	// TextLocations has the byte offset of each of Texts.
+	TextLocations []int32
+	Or            bool // true if the comparisons are joined by OR, false for AND
 }
 
-func (c *Constants) add(text string, kind constantKind) {
+func (c *Constants) add(text string, location int, kind constantKind) {
 	switch kind {
 	case constantInteger:
 		x, _ := strconv.ParseInt(text, 10, 64) // cannot fail: isPlainInteger accepted the token
 		c.Integers = append(c.Integers, x)
 	case constantText:
-		c.Texts = append(c.Texts, sqlquote.Unquote(text))
+		c.Texts, c.TextLocations = append(c.Texts, sqlquote.Unquote(text)), append(c.TextLocations, int32(location))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -279,11 +280,21 @@ func AnalyzeExpression(ctx context.Context, env *stmt.Env, t *schema.Table, text
 	return analyzeExpression(ctx, env, t, text, nil)
 }
 
-// ObserveLiterals calls observe for the string literals of text, a stored expression of t. Their
-// locations are those that sql.ParseExpression gives them.
-func ObserveLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, text string, observe plan.LiteralObserver) error {
-	_, err := analyzeExpression(ctx, env, t, text, observe)
-	return err
+// RewriteLiterals returns text, an expression over the columns of t, with literals that mean the same in
+// every session. See object.LiteralRewriter.
+func RewriteLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, text string) (string, error) {
+	if !object.MayHaveLiterals(text) {
+		return text, nil
+	}
+	literals := object.NewLiteralRewriter(env)
+	if _, err := analyzeExpression(ctx, env, t, text, literals.Observe); err != nil {
+		return "", err
+	}
+	e, err := sql.ParseExpression(text, false) // assigns the same locations as selectFromRows
+	if err != nil {
+		return "", err
+	}
+	return e.Apply(literals.Edits()), nil
 }
 
 func analyzeExpression(ctx context.Context, env *stmt.Env, t *schema.Table, text string, observe plan.LiteralObserver) (*compiler.Query, error) {

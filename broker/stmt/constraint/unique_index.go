@@ -166,10 +166,13 @@ func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, 
 
 // ArbiterIndex returns the unique index that matches the conflict target of ON CONFLICT (…) WHERE
 // …, or nil if there is none.
-func ArbiterIndex(ctx context.Context, t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
+func ArbiterIndex(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
 	parts := map[string]bool{}
 	for _, n := range c.IndexElems {
 		part, err := ddl.KeyPart(n.GetIndexElem())
+		if err == nil {
+			part, err = RewriteLiterals(ctx, env, t, part) // as CREATE INDEX does
+		}
 		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 			return nil, err
 		}
@@ -179,6 +182,9 @@ func ArbiterIndex(ctx context.Context, t *schema.Table, c *pg.InferClause) (*sch
 	if c.WhereClause != nil {
 		var err error
 		if where, err = ddl.ExpressionText(c.WhereClause); err != nil {
+			return nil, err
+		}
+		if where, err = RewriteLiterals(ctx, env, t, where); err != nil {
 			return nil, err
 		}
 		where = canonicalExpression(where)

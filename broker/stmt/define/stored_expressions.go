@@ -23,8 +23,8 @@ import (
 // defaults and CHECK constraints, and checks the table's options and its number of constraints. old is
 // the table before the change, or nil.
 //
-// Sequence names, literals and immutability are handled only in expressions that the statement adds.
-// The other expressions were handled when they were added.
+// Sequence names and immutability are checked only in expressions that the statement adds. The
+// other expressions were checked when they were added.
 func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
 	if err := t.Schema.CheckConstraintCounts(); err != nil { // the controllers never see a temporary table
 		return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
@@ -59,16 +59,14 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 		if x := bound.Generated[i]; x != nil && x.Mutable != "" {
 			return ddl.MutableGeneration(x.Mutable)
 		}
-		if err := rewriteLiterals(ctx, env, next, &t.Schema.Fields[i].Computed); err != nil {
+		f := &t.Schema.Fields[i]
+		if f.Computed, err = constraint.RewriteLiterals(ctx, env, next, f.Computed); err != nil {
 			return err
 		}
 	}
-	for i := range t.Schema.Checks {
+	for i := range t.Schema.Checks { // old ones too, because a literal has the type of the column that it is compared with
 		k := &t.Schema.Checks[i]
-		if old != nil && slices.ContainsFunc(old.Schema.Checks, func(o schema.Check) bool { return o.Expression == k.Expression }) {
-			continue
-		}
-		if err := rewriteLiterals(ctx, env, next, &k.Expression); err != nil {
+		if k.Expression, err = constraint.RewriteLiterals(ctx, env, next, k.Expression); err != nil {
 			return err
 		}
 	}
@@ -123,6 +121,25 @@ func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sc
 		}
 	}
 	return rewriteIndexLiterals(ctx, env, old, t.Schema.UniqueIndexes)
+}
+
+// rewriteIndexLiterals applies constraint.RewriteLiterals to the new ones among the indexes of t.
+func rewriteIndexLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, indexes []schema.UniqueIndex) (err error) {
+	for i := range indexes {
+		x := &indexes[i]
+		if x.ID != 0 {
+			continue
+		}
+		for k, part := range x.Parts {
+			if x.Parts[k], err = constraint.RewriteLiterals(ctx, env, t, part); err != nil {
+				return err
+			}
+		}
+		if x.Where, err = constraint.RewriteLiterals(ctx, env, t, x.Where); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkUnreferenced rejects dropping a sequence that a stored expression, such as a column default,

@@ -111,17 +111,16 @@ func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names
 // defineView parses and analyzes the query of a view, and records its dependencies. pinned is set
 // only for a materialized view.
 func defineView(ctx context.Context, env *stmt.Env, text string, names []string, pinned plan.ViewSettings) (*viewDefinition, error) {
-	text = strings.TrimSpace(text)
+	text, err := rewriteQueryLiterals(ctx, env, strings.TrimSpace(text))
+	if err != nil {
+		return nil, err
+	}
 	parsed, err := readSelect(env, text)
 	if err != nil {
 		return nil, err
 	}
-	rec, literals := object.NewRecorder(env), newLiteralRewriter(env)
-	opt := plan.Options{Catalog: rec, View: pinned}
-	if pinned == (plan.ViewSettings{}) { // the settings of a materialized view already fix its literals
-		opt.Literals = literals.observe
-	}
-	q, err := env.Compile(ctx, parsed, opt)
+	rec := object.NewRecorder(env)
+	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: rec, View: pinned})
 	switch {
 	case err != nil:
 		return nil, err
@@ -131,9 +130,25 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string,
 	if err := parsed.CheckQualifiers("", ""); err != nil {
 		return nil, err
 	}
-	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: parsed.Apply(literals.list()), Refs: rec.Refs, Named: len(names) > 0, ViewSettings: pinned}}
+	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.Refs, Named: len(names) > 0, ViewSettings: pinned}}
 	out.def.Columns, err = namedColumns(q.Columns, names)
 	return out, err
+}
+
+// rewriteQueryLiterals returns the query with literals that mean the same in every session.
+func rewriteQueryLiterals(ctx context.Context, env *stmt.Env, text string) (string, error) {
+	if !object.MayHaveLiterals(text) {
+		return text, nil
+	}
+	parsed, err := readSelect(env, text)
+	if err != nil {
+		return "", err
+	}
+	literals := object.NewLiteralRewriter(env)
+	if _, err := env.Compile(ctx, parsed, plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe}); err != nil {
+		return "", err
+	}
+	return parsed.Apply(literals.Edits()), nil
 }
 
 // namedColumns returns the columns of a query, with the first ones renamed to names.

@@ -54,7 +54,7 @@ func prepareConflict(
 	ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar,
 	c *pg.OnConflictClause, implicit *implicitUpsert,
 ) (conflictHandler, error) {
-	keys, index, err := arbiters(ctx, t, c)
+	keys, index, err := arbiters(ctx, env, t, c)
 	if err != nil || len(keys) == 0 {
 		return rejectDuplicates{}, err
 	}
@@ -139,7 +139,7 @@ var errUpdatedTwice = sqlerr.New(sqlerr.CardinalityViolation, "ON CONFLICT DO UP
 
 // arbiters returns the unique key that the conflict target names, or all unique keys if there is no
 // target.
-func arbiters(ctx context.Context, t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema.UniqueIndex, error) {
+func arbiters(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema.UniqueIndex, error) {
 	loc := int(c.Location)
 	if c.Infer == nil {
 		if c.Action == pg.OnConflictAction_ONCONFLICT_UPDATE {
@@ -174,7 +174,7 @@ func arbiters(ctx context.Context, t *schema.Table, c *pg.OnConflictClause) ([]s
 		}
 	}
 	if c.Infer.Conname == "" {
-		x, err := constraint.ArbiterIndex(ctx, t, c.Infer)
+		x, err := constraint.ArbiterIndex(ctx, env, t, c.Infer)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -1,14 +1,12 @@
-package define
+package object
 
 import (
-	"context"
-	"maps"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
@@ -17,38 +15,63 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// INVARIANT: a literal in a view or in a stored expression has the value that it had for the session
-// that wrote it, as in PostgreSQL. Only the binder knows the type of a literal, so the definition is
-// bound once to find the literals that another session could read differently.
-
-// literalRewriter collects the replacements for such literals in one SQL text.
-type literalRewriter struct {
-	env   *stmt.Env
-	edits map[int]sql.Edit // by location
+// LiteralRewriter finds the literals of a definition that another session could read differently, and
+// replaces them by text with the value that they have in this session. Only the binder knows the type of
+// a literal, so the caller binds the definition once with Observe as its plan.LiteralObserver.
+type LiteralRewriter struct {
+	env      *stmt.Env
+	literals map[int]*literal // by location
 }
 
-func newLiteralRewriter(env *stmt.Env) *literalRewriter {
-	return &literalRewriter{env: env, edits: map[int]sql.Edit{}}
+// literal is a string constant. The binder can read one as several types, as in 'x' BETWEEN a AND b.
+type literal struct {
+	text, replacement string
+	types             []schema.Type
 }
 
-// observe is a plan.LiteralObserver.
-func (r *literalRewriter) observe(ctx *fn.Context, text string, t schema.Type, location int) error {
-	absolute, err := r.absolute(ctx, text, t)
-	if err != nil || absolute == text {
-		return err
+// NewLiteralRewriter returns a rewriter for one SQL text.
+func NewLiteralRewriter(env *stmt.Env) *LiteralRewriter {
+	return &LiteralRewriter{env: env, literals: map[int]*literal{}}
+}
+
+// MayHaveLiterals reports whether SQL text can contain a string constant.
+func MayHaveLiterals(text string) bool { return strings.ContainsAny(text, "'$") }
+
+// Observe is a plan.LiteralObserver.
+func (r *LiteralRewriter) Observe(ctx *fn.Context, text string, t schema.Type, location int) error {
+	l := r.literals[location]
+	if l == nil || l.text != text {
+		l = &literal{text: text}
 	}
-	edit := sql.Edit{Location: int32(location), Tokens: 1, Text: sqlquote.Literal(absolute)}
-	// The binder can read one literal as several types, as in 'x' BETWEEN a AND b.
-	if earlier, seen := r.edits[location]; location < 0 || seen && earlier != edit {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot store the literal %s here, because its value depends on the session", sqlquote.Literal(text)).
-			WithHint("Write it as %s, or give it a cast.", edit.Text)
+	if slices.Contains(l.types, t) {
+		return nil
 	}
-	r.edits[location] = edit
-	return nil
+	l.types = append(l.types, t)
+	for _, t := range l.types {
+		candidate, err := r.absolute(ctx, text, t)
+		if err != nil {
+			return err
+		}
+		if !r.fitsAllTypes(ctx, l, candidate) || location < 0 && candidate != text {
+			continue
+		}
+		l.replacement, r.literals[location] = candidate, l
+		return nil
+	}
+	return sqlerr.New(sqlerr.FeatureNotSupported, "cannot store the literal %s here, because its value depends on the session", sqlquote.Literal(text)).
+		WithHint("Give the literal a cast, or write it in ISO format with a UTC offset.")
+}
+
+// fitsAllTypes reports whether candidate has the value of l in every session, for each of l's types.
+func (r *LiteralRewriter) fitsAllTypes(ctx *fn.Context, l *literal, candidate string) bool {
+	return len(l.types) == 1 || !slices.ContainsFunc(l.types, func(t schema.Type) bool {
+		absolute, err := r.absolute(ctx, candidate, t)
+		return err != nil || absolute != candidate || !ddl.SameLiteral(ctx, l.text, candidate, t)
+	})
 }
 
 // absolute is like ddl.AbsoluteLiteral, and also adds the schema to the name of a relation.
-func (r *literalRewriter) absolute(ctx *fn.Context, text string, t schema.Type) (string, error) {
+func (r *LiteralRewriter) absolute(ctx *fn.Context, text string, t schema.Type) (string, error) {
 	if t.ID != schema.TypeRegclass || t.List {
 		return ddl.AbsoluteLiteral(ctx, text, t)
 	}
@@ -63,39 +86,12 @@ func (r *literalRewriter) absolute(ctx *fn.Context, text string, t schema.Type) 
 	return catalog.QualifiedName(rel.Raw), nil
 }
 
-func (r *literalRewriter) list() []sql.Edit { return slices.Collect(maps.Values(r.edits)) }
-
-// rewriteLiterals replaces the session-dependent literals in *text, a stored expression of t.
-func rewriteLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, text *string) error {
-	r := newLiteralRewriter(env)
-	if err := constraint.ObserveLiterals(ctx, env, t, *text, r.observe); err != nil || len(r.edits) == 0 {
-		return err
-	}
-	e, err := sql.ParseExpression(*text, false)
-	if err != nil {
-		return err
-	}
-	*text = e.Apply(r.list())
-	return nil
-}
-
-// rewriteIndexLiterals calls rewriteLiterals for the expressions of the new ones among the indexes of t.
-func rewriteIndexLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, indexes []schema.UniqueIndex) error {
-	for i := range indexes {
-		x := &indexes[i]
-		if x.ID != 0 {
-			continue
-		}
-		for k := range x.Parts {
-			if err := rewriteLiterals(ctx, env, t, &x.Parts[k]); err != nil {
-				return err
-			}
-		}
-		if x.Where != "" {
-			if err := rewriteLiterals(ctx, env, t, &x.Where); err != nil {
-				return err
-			}
+// Edits returns the replacements.
+func (r *LiteralRewriter) Edits() (edits []sql.Edit) {
+	for location, l := range r.literals {
+		if l.replacement != l.text {
+			edits = append(edits, sql.Edit{Location: int32(location), Tokens: 1, Text: sqlquote.Literal(l.replacement)})
 		}
 	}
-	return nil
+	return edits
 }

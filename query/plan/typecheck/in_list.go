@@ -183,12 +183,14 @@ func (tc *Checker) eachComparison(op string, left plan.Expr, c *sql.Constants, l
 		}
 	}
 	texts := map[string]bool{}
-	for _, v := range c.Texts {
-		if texts[v] {
+	for i, v := range c.Texts {
+		if texts[v] && tc.Observer == nil { // an observer must see every occurrence
 			continue
 		}
 		texts[v] = true
-		if err := add(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(v))}); err != nil {
+		k := &plan.Const{Value: column.BytesValue(schema.Unknown, []byte(v))}
+		tc.literals[k] = int(c.TextLocations[i])
+		if err := add(k); err != nil {
 			return nil, err
 		}
 	}

@@ -543,6 +543,14 @@ func TestUndeclaredNumbersKeepTheirValue(t *testing.T) {
 	expect(t, table(t, "x:LONG", transforms("x", "coalesce(CASE WHEN kind = 'number' THEN v END, 0)")),
 		`{"kind":"number","v":2}`, "2", `{"kind":"word","v":"two"}`, "0")
 	expect(t, table(t, "x:DOUBLE", transforms("x", "CASE WHEN a <> 'n/a' THEN a END * 2")), `{"a":10}`, "20", `{"a":"n/a"}`, "NULL")
+	for _, comparison := range []string{
+		"CASE WHEN k = 1 THEN a ELSE c END > 9", "CASE WHEN k = 1 THEN a ELSE 0 END > c", "CASE WHEN k = 1 THEN a END BETWEEN 5 AND 20",
+		"CASE WHEN k = 1 THEN a END = 10.0", "greatest(CASE WHEN k = 1 THEN a END, 9) = 10", "nullif(a, '') > 9",
+	} {
+		expect(t, table(t, "x:BOOLEAN", transforms("x", comparison)), `{"k":1,"a":10,"c":9}`, "t")
+	}
+	expect(t, table(t, "x:BOOLEAN", transforms("x", "CASE WHEN a <> 'n/a' THEN a END > 9")), `{"a":10}`, "t", `{"a":"n/a"}`, "NULL")
+	expect(t, table(t, "y:LONG", transforms("p", "coalesce(b, 0)", "y", "CAST(p AS BIGINT)")), `{"b":1234567890123456787}`, "1234567890123456787")
 	expect(t, table(t, "listed:BOOLEAN", transforms("listed", "a IN (0, 1234567890123456789)")),
 		`{"a":1234567890123456788}`, "f", `{"a":1234567890123456789}`, "t")
 }

@@ -203,10 +203,14 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) error {
 			}
 		}
 	}
-	var orderings [][]*pg.Node
-	ordered := func(nodes ...*pg.Node) {
-		alike(true, nodes...)
-		orderings = append(orderings, nodes)
+	type comparison struct {
+		operands []*pg.Node
+		ordered  bool
+	}
+	var comparisons []comparison
+	compared := func(ordered bool, nodes ...*pg.Node) {
+		alike(ordered, nodes...)
+		comparisons = append(comparisons, comparison{choices(nodes...), ordered})
 	}
 	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
 		switch n := m.Interface().(type) {
@@ -217,41 +221,57 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) error {
 			}
 			switch op := strings.Join(sqltree.NameParts(n.Name), ""); op {
 			case "=", "<>", "!=":
-				alike(false, nodes...)
+				compared(false, nodes...)
 			case "<", "<=", ">", ">=", "BETWEEN", "NOT BETWEEN":
-				ordered(nodes...)
+				compared(true, nodes...)
 			case "+", "-", "*", "/", "%":
 				alike(true, nodes...)
 			}
 		case *pg.CoalesceExpr:
 			alike(false, n.Args...)
 		case *pg.MinMaxExpr:
-			ordered(n.Args...)
+			compared(true, n.Args...)
 		}
 	})
-	for _, operands := range orderings {
-		if err := e.checkOrderIsKnown(types, loose, results(operands...)); err != nil {
+	for _, c := range comparisons {
+		if err := e.typeGuardedFields(types, loose, c.operands, c.ordered); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkOrderIsKnown rejects an ordering whose operands are all untyped fields that remain text, because a guard
-// such as CASE or NULLIF(a, 'n/a') may be there to skip words. Nothing shows whether the other values are numbers.
-func (e *RowExpr) checkOrderIsKnown(types []schema.Type, loose []int, operands []*pg.Node) error {
-	isKnown := func(n *pg.Node) bool { return !slices.Contains(loose, fieldOf(n)) || types[fieldOf(n)] != schema.Text }
-	if len(operands) == 0 || slices.ContainsFunc(operands, isKnown) {
-		return nil
+// typeGuardedFields handles a comparison of untyped fields that remain text, because a guard such as CASE or
+// NULLIF(a, 'n/a') may be there to skip words. If the comparison also has a number, it casts the results of the guards.
+// If it orders nothing but such fields, it fails, because nothing shows whether they hold numbers.
+func (e *RowExpr) typeGuardedFields(types []schema.Type, loose []int, operands []*pg.Node, ordered bool) error {
+	isGuarded := func(n *pg.Node) bool { return slices.Contains(loose, fieldOf(n)) && types[fieldOf(n)] == schema.Text }
+	isNumber := func(n *pg.Node) bool {
+		bound, _, err := e.bindNode(n, types)
+		return err == nil && bound.Type().IsNumeric() && !bound.Type().List
 	}
-	return sqlerr.New(sqlerr.IndeterminateDatatype, "cannot determine whether to compare field %q as a number or as text; add a cast or declare its type",
-		e.Names[fieldOf(operands[0])].Name)
+	values := results(operands...)
+	switch others := slices.DeleteFunc(slices.Clone(values), isGuarded); {
+	case len(others) == len(values):
+	case len(others) == 0 && ordered:
+		return sqlerr.New(sqlerr.IndeterminateDatatype, "cannot determine whether to compare field %q as a number or as text; add a cast or declare its type",
+			e.Names[fieldOf(values[0])].Name)
+	case len(others) > 0 && !slices.ContainsFunc(others, func(n *pg.Node) bool { return !isNumber(n) }):
+		for _, n := range operands {
+			if slices.ContainsFunc(results(n), isGuarded) {
+				n.Node = sqltree.CastNode(&pg.Node{Node: n.Node}, "numeric", -1).Node
+			}
+		}
+	}
+	return nil
 }
 
-// ReturnedNames lists the fields that the expression can return unchanged.
+// ReturnedNames lists the fields that the expression can return unchanged, or after a cast.
 func (e *RowExpr) ReturnedNames() (names []string) {
-	for _, n := range results(e.root) {
-		if i := fieldOf(n); i >= 0 {
+	for pending := results(e.root); len(pending) > 0; pending = pending[1:] {
+		if cast := pending[0].GetTypeCast(); cast != nil {
+			pending = append(pending, results(cast.Arg)...)
+		} else if i := fieldOf(pending[0]); i >= 0 {
 			names = append(names, e.Names[i].Name)
 		}
 	}

@@ -188,3 +188,29 @@ func requestAsAdmin(t *testing.T, n *Node, method, path string) {
 		t.Fatalf("%s %s: %s", method, path, res.Status)
 	}
 }
+
+// A comparison drops the length or scale of an array column, which must not hide the column's index.
+func TestArraysWithModifiersUseTheirIndex(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := login(t, n, "admin")
+	script(t, conn, "CREATE TABLE t (n numeric(6,2)[], c char(3)[]) WITH (inverted = 'n, c')",
+		"INSERT INTO t SELECT ARRAY[i % 100 / 4.0], ARRAY[(i % 100)::text] FROM generate_series(1, 3000) i")
+	requestAsAdmin(t, n, http.MethodPost, "/tables/t/forceCommit")
+	awaitAnswer(t, conn, "SELECT sum(rows) FROM system.segments WHERE state = 'DURABLE'", "3000")
+	f := func(predicate, want string, indexed bool) {
+		t.Helper()
+		query := "SELECT count(*) FROM t WHERE " + predicate
+		mustAnswer(t, conn, query, want)
+		if plan := answer(conn, "EXPLAIN ANALYZE "+query); strings.Contains(plan, "by expression") == indexed {
+			t.Errorf("%s has the plan\n%s", predicate, plan)
+		}
+	}
+	f("n @> '{1.250}'", "30", true)
+	f("c && '{12,13}'", "60", true)
+	f("n && '{1.251}'", "0", false)
+	f(`c @> '{"12 x"}'`, "0", false)
+	script(t, conn, "SET dialect = pinot")
+	f("n IN ('1.25', '2')", "60", true)
+	f("c BETWEEN '12' AND '13'", "60", true)
+}

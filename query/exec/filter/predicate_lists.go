@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -10,7 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -34,7 +37,10 @@ func findElements(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexRes
 		return nil, nil
 	}
 	call, ok := e.(*plan.Call)
-	if !ok || !isElementwise(call, col) {
+	if !ok {
+		return nil, nil
+	}
+	if call = inColumnType(ctx, call, col); !isElementwise(call, col) {
 		return nil, nil
 	}
 	els := mv.Elements()
@@ -46,6 +52,42 @@ func findElements(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexRes
 		return s.containing(call)
 	}
 	return s.search(ctx, call, col)
+}
+
+// inColumnType undoes the cast that drops the length or scale of the column for a comparison with
+// constants, as in tags::bpchar[] && '{ab}'. It returns call itself if a constant would change in the
+// column's type.
+func inColumnType(ctx *fn.Context, call *plan.Call, col int) *plan.Call {
+	at := slices.IndexFunc(call.Args, func(e plan.Expr) bool {
+		cast, ok := e.(*plan.Cast)
+		return ok && isColumn(cast.Arg, col) && cast.Typ == pgtype.Unmodified(cast.Arg.Type())
+	})
+	if name := call.Fn.Name; at < 0 || name != "&&" && name != "@>" && name != plan.BetweenName {
+		return call
+	}
+	out := *call
+	out.Args = slices.Clone(call.Args)
+	out.Args[at] = call.Args[at].(*plan.Cast).Arg
+	for i, arg := range call.Args {
+		k, ok := arg.(*plan.Const)
+		if !ok {
+			continue
+		}
+		t := out.Args[at].Type()
+		if !k.Type().List {
+			t = t.Elem()
+		}
+		narrow, err := castfn.CastValue(ctx, k.Value, t)
+		if err != nil {
+			return call
+		}
+		back, err := castfn.CastValue(ctx, narrow, k.Type())
+		if err != nil || !kernel.SameKey(column.NewConst(k.Value, 1), 0, column.NewConst(back, 1), 0) {
+			return call
+		}
+		out.Args[i] = &plan.Const{Value: narrow}
+	}
+	return &out
 }
 
 // isElementwise reports whether call has only the column and constants as arguments and can be

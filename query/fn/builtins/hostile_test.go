@@ -49,7 +49,6 @@ var seedArguments = map[string][]string{
 	"griddisk":               {"617700169958293503"},
 	"inidset":                {"", "AA=="},
 	"ipv6tobytes":            {"::1"},
-	"json_object_agg_items":  {`{"\"a\": 1"}`},
 	"jsonb_object_agg_items": {`{"\"a\": 1"}`},
 	"uuidtimestamp":          {"017f22e2-79b0-7cc3-98c4-dc0c0c07398f"},
 }

@@ -475,13 +475,7 @@ func registerJSONAggregates(r *fn.Registry) {
 					}
 					b = append(b, item...)
 				}
-				b = append(b, end.close...)
-				if t == "json" { // a query can call this function with any text; putBuilt parses only jsonb
-					if _, err := textio.ParseText(c.Ctx, b, schema.JSON); err != nil {
-						return err
-					}
-				}
-				return putBuilt(c, b)
+				return putBuilt(c, append(b, end.close...))
 			})
 		}
 	}

@@ -106,7 +106,11 @@ func (x *exprBinder) composedAgg(f *pg.FuncCall, name string) (plan.Expr, error)
 	}
 	inner := call("array_agg", &pg.Node{Node: &pg.Node_FuncCall{FuncCall: call(parts.item, f.Args...)}})
 	inner.AggOrder, inner.AggFilter, inner.AggDistinct, inner.Over = f.AggOrder, f.AggFilter, f.AggDistinct, f.Over
-	return x.funcCall(call(parts.join, &pg.Node{Node: &pg.Node_FuncCall{FuncCall: inner}}))
+	items, err := x.expr(&pg.Node{Node: &pg.Node_FuncCall{FuncCall: inner}})
+	if err != nil {
+		return nil, err
+	}
+	return x.Call(parts.join, []plan.Expr{items}, int(f.Location))
 }
 
 // assignAggregate assigns an aggregate to the innermost SELECT whose columns it references.

@@ -51,7 +51,10 @@ func TestTableKeepsTheValuesOfItsLiterals(t *testing.T) {
 		alter table t add added timestamptz default '2024-01-01', add check (d >= '03/01/2024')
 		create unique index on t (k) where d = '01/02/2024'
 		create table made (at timestamptz default 'now', late timestamptz default ('now'::text)::timestamptz)
-		create table retyped (c text check (c > '01/02/2024'))
+		create table retyped (k text, c text check (c > '01/02/2024'))
+		create unique index on retyped (k) where c > '01/03/2024'
+		create unique index on retyped (c, lower(k))
+		insert into retyped as z values ('a', '01/02/2025') on conflict (c, lower(k)) where z.k = 'x' do nothing => INSERT 0 1
 		alter table retyped alter c type date using c::date
 		insert into t (k, d) values (3, '2024-02-01'), (3, '2024-02-01') on conflict (k) where d = '01/02/2024' do nothing => INSERT 0 1
 		reset all
@@ -61,6 +64,7 @@ func TestTableKeepsTheValuesOfItsLiterals(t *testing.T) {
 		insert into t (d) values ('2024-01-02') => 23514
 		insert into t (k, d) values (2, '2024-02-01'), (2, '2024-02-01') => 23505
 		insert into made default values returning at < now(), at > now() - interval '1 hour', late = now() => t|t|t
-		insert into retyped values ('2024-01-15') => 23514
+		insert into retyped values ('b', '2024-01-15') => 23514
+		insert into retyped values ('a', '2024-02-15') => INSERT 0 1
 	`)
 }

@@ -167,16 +167,20 @@ func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, 
 // ArbiterIndex returns the unique index that matches the conflict target of ON CONFLICT (…) WHERE
 // …, or nil if there is none.
 func ArbiterIndex(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
+	asStored := func(text string) string {
+		// An expression that does not bind on its own, such as one with the statement's alias, matches no index.
+		if rewritten, err := RewriteLiterals(ctx, env, t, text); err == nil {
+			text = rewritten
+		}
+		return canonicalExpression(text)
+	}
 	parts := map[string]bool{}
 	for _, n := range c.IndexElems {
 		part, err := ddl.KeyPart(n.GetIndexElem())
-		if err == nil {
-			part, err = RewriteLiterals(ctx, env, t, part) // as CREATE INDEX does
-		}
 		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 			return nil, err
 		}
-		parts[canonicalExpression(part)] = true
+		parts[asStored(part)] = true
 	}
 	where := ""
 	if c.WhereClause != nil {
@@ -184,10 +188,7 @@ func ArbiterIndex(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.Inf
 		if where, err = ddl.ExpressionText(c.WhereClause); err != nil {
 			return nil, err
 		}
-		if where, err = RewriteLiterals(ctx, env, t, where); err != nil {
-			return nil, err
-		}
-		where = canonicalExpression(where)
+		where = asStored(where)
 	}
 	var unproven error
 	for i := range t.Schema.UniqueIndexes {

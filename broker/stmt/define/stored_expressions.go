@@ -64,13 +64,14 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 			return err
 		}
 	}
-	for i := range t.Schema.Checks { // old ones too, because a literal has the type of the column that it is compared with
+	// Old checks and indexes too, because a literal takes the type of a column, which may have changed.
+	for i := range t.Schema.Checks {
 		k := &t.Schema.Checks[i]
 		if k.Expression, err = constraint.RewriteLiterals(ctx, env, next, k.Expression); err != nil {
 			return err
 		}
 	}
-	return nil
+	return rewriteIndexLiterals(ctx, env, next, t.Schema.UniqueIndexes)
 }
 
 // qualifySequence resolves the name of a sequence and returns it with its schema, so that the
@@ -123,13 +124,11 @@ func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sc
 	return rewriteIndexLiterals(ctx, env, old, t.Schema.UniqueIndexes)
 }
 
-// rewriteIndexLiterals applies constraint.RewriteLiterals to the new ones among the indexes of t.
+// rewriteIndexLiterals applies constraint.RewriteLiterals to the unique indexes of t.
 func rewriteIndexLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, indexes []schema.UniqueIndex) (err error) {
 	for i := range indexes {
 		x := &indexes[i]
-		if x.ID != 0 {
-			continue
-		}
+		x.Parts = slices.Clone(x.Parts) // the old definition shares them
 		for k, part := range x.Parts {
 			if x.Parts[k], err = constraint.RewriteLiterals(ctx, env, t, part); err != nil {
 				return err

@@ -23,7 +23,7 @@ func (s *Session) storeNamed(ctx context.Context, p *stmt.Prepared, n *pg.Prepar
 			return err
 		}
 		if t.ID != schema.TypeUnknown {
-			types[i] = t
+			types[i] = typecheck.WithoutModifier(t)
 		}
 	}
 	if err := s.Store(ctx, n.Name, p.Parsed.Inner(n.Query, "as"), types); err != nil {
@@ -83,7 +83,7 @@ func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.Ex
 		if values[i], err = castfn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
 			return nil, err
 		}
-		if err := fctx.Memory.Reserve(ParameterBytes(values[i : i+1])); err != nil { // a cast can pad its value
+		if err := fctx.Memory.Reserve(ParameterBytes(values[i : i+1])); err != nil { // a cast can enlarge its value
 			return nil, err
 		}
 	}

@@ -95,6 +95,9 @@ func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *p
 	if err := b.ResolveUnknownColumns(base, loc); err != nil {
 		return err
 	}
+	if err := b.DropModifiers(base, loc); err != nil { // the recursive term is cast to these types
+		return err
+	}
 	base.CTEs = append(slices.Clone(ctesOf(inner, sc)), base.CTEs...)
 	def.Query = base
 	if err := setCTEColumns(def, base, c); err != nil {

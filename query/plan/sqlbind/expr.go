@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -383,18 +384,19 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		results, locs = append(results, e), append(locs, sql.NodeLoc(c.Defresult))
+		// As in PostgreSQL, ELSE comes first. The first type wins among those that convert to each other, such as char(n) and text.
+		results, locs = slices.Insert(results, 0, e), slices.Insert(locs, 0, sql.NodeLoc(c.Defresult))
 	}
 	results, t, err := x.CommonType(results, "CASE", func(i int) int { return locs[i] })
 	if err != nil {
 		return nil, err
 	}
 	out := &plan.Case{Typ: t}
+	if c.Defresult != nil {
+		out.Else, results = results[0], results[1:]
+	}
 	for i, cond := range conds {
 		out.Whens = append(out.Whens, plan.When{Cond: cond, Then: results[i]})
-	}
-	if len(results) > len(conds) {
-		out.Else = results[len(conds)]
 	}
 	return operands.Bind(out), nil
 }

@@ -16,22 +16,38 @@ import (
 // MergedColumn returns the value of a USING column: that of the preserved side, or the COALESCE of
 // both sides for a FULL join.
 func (tc *Checker) MergedColumn(kind plan.JoinKind, l, r plan.Expr) (plan.Expr, error) {
-	switch kind {
-	case plan.JoinRight:
-		return r, nil
-	case plan.JoinFull:
+	if kind == plan.JoinFull {
 		list, t, err := tc.CommonType([]plan.Expr{l, r}, "JOIN/USING", func(int) int { return -1 })
 		if err != nil {
 			return nil, err
 		}
 		return logical.CoalesceOf(list, t), nil
 	}
-	if l.Type() != r.Type() {
-		if t, ok := pgtype.CommonType([]schema.Type{l.Type(), r.Type()}); ok && t != l.Type() {
-			return &plan.Cast{Arg: l, Typ: t}, nil
-		}
+	preserved := l
+	if kind == plan.JoinRight {
+		preserved = r
 	}
-	return l, nil
+	if t, ok := pgtype.CommonType([]schema.Type{l.Type(), r.Type()}); ok && t != preserved.Type() {
+		return &plan.Cast{Arg: preserved, Typ: t}, nil
+	}
+	return preserved, nil
+}
+
+// DropModifiers removes the lengths and scales from the column types of a query.
+func (tc *Checker) DropModifiers(q *logical.Query, loc int) error {
+	var types []schema.Type
+	for _, c := range q.VisibleCols() {
+		types = append(types, WithoutModifier(c.Typ))
+	}
+	return tc.CastColumns(q, types, loc)
+}
+
+// WithoutModifier returns t without its length or scale, to which a cast would truncate or round a value.
+func WithoutModifier(t schema.Type) schema.Type {
+	if t.Typmod() < 0 {
+		return t
+	}
+	return PlainType(t)
 }
 
 // ResolveUnknownColumns converts the output columns that are still untyped to text.
@@ -56,7 +72,7 @@ func (tc *Checker) CastColumns(q *logical.Query, types []schema.Type, loc int) e
 	if slices.EqualFunc(q.Cols[:len(types)], types, func(c logical.OutputColumn, t schema.Type) bool { return c.Typ == t }) {
 		return nil
 	}
-	if comparesOutputs(q) && mergesValues(q.Cols, types) || castsSetCall(q, types) {
+	if comparesOutputs(q) && changesComparisons(q.Cols, types) || castsSetCall(q, types) {
 		// Casting inside q could change its result, so wrap q in an outer query that applies the
 		// casts. First give untyped literals their target types, which must happen inside q.
 		literals := slices.Clone(types)
@@ -109,11 +125,16 @@ func comparesOutputs(q *logical.Query) bool {
 	return len(q.Order) > 0
 }
 
-// mergesValues reports whether converting the columns to types can make distinct values equal. Of
-// the implicit casts, only two can: a float is rounded, and bpchar ignores trailing spaces.
-func mergesValues(cols []logical.OutputColumn, types []schema.Type) bool {
-	for i, t := range types {
-		if from := cols[i].Typ; from != t && from.ID != schema.TypeUnknown && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64 || t.ID == schema.TypeChar) {
+// changesComparisons reports whether converting the columns to types might make distinct values equal, or
+// change their order.
+func changesComparisons(cols []logical.OutputColumn, types []schema.Type) bool {
+	for i, to := range types {
+		switch from := cols[i].Typ; {
+		case from == to, from.ID == schema.TypeUnknown:
+		case to == WithoutModifier(from) && to.ID != schema.TypeChar:
+		case from.IsInteger() && (to.IsInteger() || to == schema.Numeric):
+		case plan.IsText(from) && plan.IsText(to) && to.Length == 0:
+		default:
 			return true
 		}
 	}

@@ -97,6 +97,9 @@ func TestWideStatementsAreChargedEarly(t *testing.T) {
 		"grouping sets":  "SELECT " + list(300, "sum(i + %d)") + " FROM generate_series(1, 10) i GROUP BY CUBE (" + list(12, "i + %d") + ")",
 		"groups":         "SELECT " + list(300, "stddev(i) FILTER (WHERE i > -%d)") + " FROM generate_series(1, 2000) i GROUP BY ROLLUP (i, i, i, i, i, i)",
 		"arguments":      "SELECT concat(" + strings.Repeat("s, ", 3000) + "s) FROM (SELECT repeat('x', 60000 + i) s FROM generate_series(1, 1) i OFFSET 0) t",
+		"top-N keys":     "SELECT n FROM numbers ORDER BY " + strings.Repeat("n, ", 3000) + "n LIMIT 5000",
+		"buffered keys":  "SELECT n FROM numbers ORDER BY " + strings.Repeat("n, ", 3000) + "n LIMIT 9000",
+		"packed keys":    "SELECT x FROM (SELECT random() x FROM generate_series(1, 50000) OFFSET 0) t ORDER BY " + strings.Repeat("x, ", 1000) + "x LIMIT 1",
 		"array elements": "SELECT json_build_array(" + strings.Repeat("a, ", 60) + "a) FROM (SELECT ARRAY[repeat(chr(1), 500000 + i)] a FROM generate_series(1, 1) i OFFSET 0) t",
 		"temporary rows": "CREATE TEMP TABLE t (n int, c text DEFAULT '" + strings.Repeat("x", 200_000) + "'); INSERT INTO t SELECT generate_series(1, 2000)",
 	} {

@@ -71,7 +71,7 @@ func checkPushdown(t *testing.T, what string, all *column.Batch, pushdown *plan.
 		}
 	}
 	k := pushdown.OrderBy[0]
-	first := reduce.Sort(kept, []reduce.SortKey{{Col: k.Expr.(*plan.ColRef).Index, Desc: k.Desc, NullsFirst: k.NullsFirst}}, pushdown.Limit)
+	first := reduce.Take(kept, reduce.Order(kept, []reduce.SortKey{{Col: k.Expr.(*plan.ColRef).Index, Desc: k.Desc, NullsFirst: k.NullsFirst}}, pushdown.Limit))
 	if len(got) < first.N {
 		t.Fatalf("%s: %d groups were given, want at least %d", what, len(got), first.N)
 	}

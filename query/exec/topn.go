@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -191,9 +192,16 @@ func isAbbreviated(key plan.SortKey) bool {
 func (op *topN) appendKey(dst []byte, keys []*column.Vector, i int) []byte {
 	for k, v := range keys {
 		dst = kernel.AppendOrderKey(dst, v, i, op.order[k].Desc, op.order[k].NullsFirst)
+		// Thousands of keys can share one wide column. The key is copied as it grows, and when a sink keeps it.
+		if err := op.q.Ctx.CheckMemory(3 * int64(len(dst))); err != nil {
+			sqlerr.Abort(err)
+		}
 	}
 	return dst
 }
+
+// wideKeyBytes is the length of a sort key from which a sink reserves memory after each row instead of each chunk.
+const wideKeyBytes = 256
 
 // topSink holds one worker's top-N candidates in a heap whose root is the row that sorts last.
 type topSink struct {
@@ -327,7 +335,11 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 	bound := s.chunkBound()
 	for _, i := range s.pos {
 		if s.abbrevs[i] <= bound && (!s.full() || s.abbrevs[i] <= s.rows[0].abbrev) {
-			s.offer(c, int(i))
+			if s.offer(c, int(i)); len(s.key) >= wideKeyBytes {
+				if err := s.r.Mem.Set(s.Bytes()); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	s.noteWorst()

@@ -10,10 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 // bufferedTopN is the smallest LIMIT for which a topBuffer is faster than a heap.
 const bufferedTopN = 1 << 13
+
+// maxFixedBytes is the size of the widest fixed-width value, a numeric. Vectors charge for variable-length values themselves.
+const maxFixedBytes = 24
 
 // usesTopBuffer reports whether the top-N of leaf keeps its candidates in a topBuffer.
 func usesTopBuffer(leaf *plan.Leaf) bool {
@@ -61,6 +65,10 @@ func (b *topBuffer) add(seg *scan.Segment, c *scan.Chunk, keys []*column.Vector,
 	b.selectWithinCutoff(abbrevs[:c.N])
 	for _, i := range b.pos {
 		b.abbrevs, b.places = append(b.abbrevs, abbrevs[i]), append(b.places, rowPlace{uint32(len(b.segs) - 1), c.Doc(int(i))})
+	}
+	// Each key is copied twice, even if thousands of them share one column.
+	if err := b.op.q.Ctx.CheckMemory(2 * int64(len(keys)) * int64(len(b.pos)) * maxFixedBytes); err != nil {
+		return err
 	}
 	for k, v := range keys {
 		kernel.Gather(v, b.pos, b.spare[k])
@@ -117,7 +125,7 @@ func (b *topBuffer) breakTies() error {
 	}
 	scratch := b.op.q.Mem.Share()
 	defer func() { _ = scratch.Set(0) }() // releasing never fails
-	if err := scratch.Set(int64(len(tied)) * order.BytesPerRow); err != nil {
+	if err := scratch.Set(reduce.OrderBytes(len(tied), len(b.keys))); err != nil {
 		return err
 	}
 	keys := make([]order.Key, len(b.keys))

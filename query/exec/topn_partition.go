@@ -197,7 +197,11 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 		if !exact || abbrev == 0 || abbrev == math.MaxUint64 {
 			s.key = s.op.appendKey(s.key, s.vecs, i)
 		}
-		s.offer(ids[i], c, i)
+		if s.offer(ids[i], c, i); len(s.key) >= wideKeyBytes {
+			if err := s.r.Mem.Set(s.Bytes()); err != nil {
+				return err
+			}
+		}
 	}
 	if s.held > filterRows && !s.triedFilter && s.op.limit <= maxFilterLimit && len(s.vecs) > 0 {
 		s.startFilter()

@@ -190,6 +190,7 @@ func (p *packer) key(k Key) {
 	if k.Vec.Const {
 		return
 	}
+	k.Vec.AbortIfCanceled() // thousands of keys can share one vector with few but wide values
 	if cap(p.codes) < p.o.n {
 		p.codes = make([]uint64, p.o.n)
 	}

@@ -43,14 +43,14 @@ func (p *Partitioner) Sort(n int, partitionBy, orderBy []Key) Partitioned {
 	clear(p.ids)
 	count := 1
 	for _, k := range partitionBy {
-		if !k.Vec.Const {
+		if k.Vec.AbortIfCanceled(); !k.Vec.Const {
 			count = p.splitPartitions(k.Vec)
 		}
 	}
 	p.groupRows(count)
 	p.peers = append(p.peers[:0], p.partitions...)
 	for _, k := range orderBy {
-		if !k.Vec.Const && len(p.peers) <= n {
+		if k.Vec.AbortIfCanceled(); !k.Vec.Const && len(p.peers) <= n {
 			p.sortPeers(k)
 		}
 	}

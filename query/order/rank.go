@@ -18,15 +18,18 @@ func (s *radixSorter) rank(dst []uint64, v *column.Vector, workers int) {
 		from, to := share(worker)
 		r.tables[worker], releases[worker] = intern(dst[from:to], v.Slice(from, to))
 	})
-	defer func() {
-		for _, release := range releases {
-			release()
+	release := func() {
+		for _, f := range releases {
+			f()
 		}
-	}()
+	}
 	if slices.Contains(r.tables, nil) {
+		clear(r.tables)
+		release()
 		rankByComparing(dst, v)
 		return
 	}
+	defer release()
 	total, largest := 0, 0
 	for _, t := range r.tables {
 		total, largest = total+t.Len(), max(largest, t.Len())

@@ -164,12 +164,12 @@ func TestSortAndMergeRuns(t *testing.T) {
 		}
 		want := strings.Join(rows, " ")
 		for i := range parts {
-			parts[i] = Sort(parts[i], keys, -1)
+			parts[i] = Take(parts[i], Order(parts[i], keys, -1))
 		}
 		if got := show(mergeRuns(t, parts, keys, limit)); got != want {
 			t.Fatalf("merged\n%s\nwant\n%s", got, want)
 		}
-		if got := show(Sort(all, keys, limit)); got != want {
+		if got := show(Take(all, Order(all, keys, limit))); got != want {
 			t.Fatalf("sorted\n%s\nwant\n%s", got, want)
 		}
 	}

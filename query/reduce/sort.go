@@ -1,8 +1,6 @@
 package reduce
 
 import (
-	"slices"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -32,16 +30,6 @@ func compareRows(a *column.Batch, i int, b *column.Batch, j int, keys []SortKey)
 		return c
 	}
 	return 0
-}
-
-// Sort returns the first limit rows (all if negative) of a stable sort of b. It may return b
-// itself.
-func Sort(b *column.Batch, keys []SortKey, limit int64) *column.Batch {
-	order := Order(b, keys, limit)
-	if len(order) == b.N && slices.IsSorted(order) {
-		return b
-	}
-	return Take(b, order)
 }
 
 // Take returns the rows of b at the given positions, in that order.

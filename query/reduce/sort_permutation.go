@@ -59,8 +59,12 @@ func allRows(n int) []uint32 {
 	return rows
 }
 
-// OrderBytes estimates the bytes that Order allocates.
-func OrderBytes(rows int) int64 { return int64(rows) * order.BytesPerRow }
+// OrderBytes estimates the bytes that Order allocates. Each further key can take a word of the packed key, and
+// a copy of a fixed-width value for the candidates of a limit.
+func OrderBytes(rows, keys int) int64 {
+	const bytesPerKey = 16
+	return int64(rows) * (order.BytesPerRow + bytesPerKey*int64(max(keys-1, 0)))
+}
 
 // candidates returns a superset of the top limit rows of b. It compares only a fixed-size prefix of
 // the first sort key, which is cheaper than sorting all rows.
@@ -89,6 +93,7 @@ func RowsBefore(buf []uint32, b, cutoff *column.Batch, at int, keys []SortKey) [
 	}
 	for _, k := range keys {
 		v, c := b.Cols[k.Col], cutoff.Cols[k.Col]
+		v.AbortIfCanceled()
 		compare, nullCutoff, n := comparerTo(v, c, at), c.IsNull(at), 0
 		for _, i := range tied {
 			d, reversed := compare(i), k.Desc

@@ -229,7 +229,7 @@ func (d *sortedDistinct) Next() (*column.Batch, error) {
 
 func sameRows(a []*column.Vector, i int, b []*column.Vector, j int) bool {
 	for k, v := range a {
-		if !kernel.SameKey(v, i, b[k], j) {
+		if v.AbortIfCanceled(); !kernel.SameKey(v, i, b[k], j) {
 			return false
 		}
 	}

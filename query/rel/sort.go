@@ -2,12 +2,13 @@ package rel
 
 import (
 	"cmp"
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
-	"slices"
 )
 
 // sorter implements sort and top-N. Computed keys are buffered as extra trailing columns. Under
@@ -148,6 +149,7 @@ func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 		n = min(n, s.limit-s.returned)
 	}
 	if n == 0 {
+		s.endMerge()
 		return nil, nil
 	}
 	if err := s.rt.Check(); err != nil {
@@ -155,6 +157,7 @@ func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 	}
 	b, err := s.merged.Next(int(n))
 	if err != nil || b == nil {
+		s.endMerge()
 		return nil, err
 	}
 	s.returned += int64(b.N)
@@ -186,7 +189,7 @@ func (s *sorter) finishInput() error {
 	if len(s.runs) > 0 {
 		return s.merge()
 	}
-	s.held = reduce.OrderBytes(s.buf.Batch.N)
+	s.held = reduce.OrderBytes(s.buf.Batch.N, len(s.order))
 	if err := s.rt.Mem.Reserve(s.held); err != nil {
 		return err
 	}
@@ -207,7 +210,7 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 		}
 		keyed = s.kept.Take(keyed, s.before)
 	}
-	if s.buf.Held > s.minRunBytes && s.rt.CanSpill() && s.rt.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
+	if s.buf.Held > s.minRunBytes && s.rt.CanSpill() && s.rt.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N, len(s.order))) {
 		if err := s.writeRun(); err != nil {
 			return err
 		}
@@ -222,10 +225,14 @@ func (s *sorter) prune() error {
 	if s.limit < 0 || int64(s.buf.Batch.N/2-2*batchRows) < s.limit {
 		return nil
 	}
-	if err := s.rt.Mem.Check(sortBytes(s.buf.Batch)); err != nil {
+	if err := s.rt.Mem.Check(sortBytes(s.buf.Batch, len(s.order))); err != nil {
 		return err
 	}
-	best := reduce.Sort(s.buf.Batch, s.order, s.limit)
+	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
+	if err != nil {
+		return err
+	}
+	best := reduce.Take(s.buf.Batch, order)
 	s.buf.Free()
 	s.pruned = s.limit > 0
 	return s.buf.Add(best)
@@ -238,6 +245,10 @@ func (s *sorter) writeRun() error {
 		return err
 	}
 	s.runs = append(s.runs, f)
+	// A sort spills early enough for its first key. With thousands of keys, even one batch may not fit.
+	if err := s.rt.Mem.Check(reduce.OrderBytes(s.buf.Batch.N, len(s.order)) - reduce.OrderBytes(s.buf.Batch.N, 1)); err != nil {
+		return err
+	}
 	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
 	if err != nil {
 		return err
@@ -317,6 +328,12 @@ func (s *sorter) startMerge(runs []*rowFile) error {
 	return s.rt.Mem.Reserve(s.held)
 }
 
+// endMerge frees the blocks of the merge for the operators above, which can run long before Close.
+func (s *sorter) endMerge() {
+	s.rt.Mem.Release(s.held)
+	s.merged, s.held = reduce.NewRuns(s.order, nil), 0
+}
+
 // combineRuns replaces s.runs[from:to] by one run.
 func (s *sorter) combineRuns(from, to int) error {
 	combined, err := s.rt.NewRowFile("sort", s.types)
@@ -344,7 +361,7 @@ func (s *sorter) combineRuns(from, to int) error {
 	for _, r := range s.runs[from:to] {
 		r.Close()
 	}
-	s.rt.Mem.Release(s.held)
-	s.runs, s.merged, s.held = slices.Replace(s.runs, from, to, combined), nil, 0
+	s.endMerge()
+	s.runs = slices.Replace(s.runs, from, to, combined)
 	return combined.Flush()
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -281,12 +280,12 @@ func AnalyzeExpression(ctx context.Context, env *stmt.Env, t *schema.Table, text
 }
 
 // RewriteLiterals returns text, an expression over the columns of t, with literals that mean the same in
-// every session. See object.LiteralRewriter.
+// every session. See LiteralRewriter.
 func RewriteLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, text string) (string, error) {
-	if !object.MayHaveLiterals(text) {
+	if !MayHaveLiterals(text) {
 		return text, nil
 	}
-	literals := object.NewLiteralRewriter(env)
+	literals := NewLiteralRewriter(env)
 	if _, err := analyzeExpression(ctx, env, t, text, literals.Observe); err != nil {
 		return "", err
 	}

@@ -168,7 +168,7 @@ func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, 
 // …, or nil if there is none.
 func ArbiterIndex(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
 	asStored := func(text string) string {
-		// An expression that does not bind on its own, such as one with the statement's alias, matches no index.
+		// An expression that does not bind on its own, such as one with the statement's alias, is compared as written.
 		if rewritten, err := RewriteLiterals(ctx, env, t, text); err == nil {
 			text = rewritten
 		}

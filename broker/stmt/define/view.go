@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -111,11 +112,16 @@ func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names
 // defineView parses and analyzes the query of a view, and records its dependencies. pinned is set
 // only for a materialized view.
 func defineView(ctx context.Context, env *stmt.Env, text string, names []string, pinned plan.ViewSettings) (*viewDefinition, error) {
-	text, err := rewriteQueryLiterals(ctx, env, strings.TrimSpace(text))
+	text = strings.TrimSpace(text)
+	parsed, err := readSelect(env, text)
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := readSelect(env, text)
+	edits, err := literalEdits(ctx, env, parsed)
+	if err == nil && len(edits) > 0 {
+		text = parsed.Apply(edits)
+		parsed, err = readSelect(env, text)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -135,20 +141,14 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string,
 	return out, err
 }
 
-// rewriteQueryLiterals returns the query with literals that mean the same in every session.
-func rewriteQueryLiterals(ctx context.Context, env *stmt.Env, text string) (string, error) {
-	if !object.MayHaveLiterals(text) {
-		return text, nil
+// literalEdits returns the edits that make the literals of a query mean the same in every session.
+func literalEdits(ctx context.Context, env *stmt.Env, parsed *sql.Statement) ([]sql.Edit, error) {
+	if !constraint.MayHaveLiterals(parsed.Text) {
+		return nil, nil
 	}
-	parsed, err := readSelect(env, text)
-	if err != nil {
-		return "", err
-	}
-	literals := object.NewLiteralRewriter(env)
-	if _, err := env.Compile(ctx, parsed, plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe}); err != nil {
-		return "", err
-	}
-	return parsed.Apply(literals.Edits()), nil
+	literals := constraint.NewLiteralRewriter(env)
+	_, err := env.Compile(ctx, parsed, plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe})
+	return literals.Edits(), err
 }
 
 // namedColumns returns the columns of a query, with the first ones renamed to names.

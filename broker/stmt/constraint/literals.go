@@ -1,4 +1,4 @@
-package object
+package constraint
 
 import (
 	"slices"

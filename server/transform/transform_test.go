@@ -550,7 +550,8 @@ func TestUndeclaredNumbersKeepTheirValue(t *testing.T) {
 		expect(t, table(t, "x:BOOLEAN", transforms("x", comparison)), `{"k":1,"a":10,"c":9}`, "t")
 	}
 	expect(t, table(t, "x:BOOLEAN", transforms("x", "CASE WHEN a <> 'n/a' THEN a END > 9")), `{"a":10}`, "t", `{"a":"n/a"}`, "NULL")
-	expect(t, table(t, "y:LONG", transforms("p", "coalesce(b, 0)", "y", "CAST(p AS BIGINT)")), `{"b":1234567890123456787}`, "1234567890123456787")
+	expect(t, table(t, "y:LONG z:LONG", transforms("p", "coalesce(b, 0)", "y", "CAST(p AS BIGINT)", "z", "CAST(coalesce(c, 0) AS BIGINT)")),
+		`{"b":1234567890123456787,"c":1234567890123456785}`, "1234567890123456787|1234567890123456785")
 	expect(t, table(t, "listed:BOOLEAN", transforms("listed", "a IN (0, 1234567890123456789)")),
 		`{"a":1234567890123456788}`, "f", `{"a":1234567890123456789}`, "t")
 }

@@ -119,7 +119,7 @@ func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err 
 func (e *RowExpr) bindExact(types []schema.Type, loose []int, as schema.Type) plan.Expr {
 	exact := *e
 	exact.root = proto.Clone(e.root).(*pg.Node)
-	exactTypes, returned, returnsExact := slices.Clone(types), results(exact.root), false
+	exactTypes, returned, returnsExact := slices.Clone(types), resultsBeforeCasts(exact.root), false
 	for _, n := range returned {
 		if i := fieldOf(n); i >= 0 {
 			if types[i] == schema.Float64 && slices.Contains(loose, i) {
@@ -268,14 +268,24 @@ func (e *RowExpr) typeGuardedFields(types []schema.Type, loose []int, operands [
 
 // ReturnedNames lists the fields that the expression can return unchanged, or after a cast.
 func (e *RowExpr) ReturnedNames() (names []string) {
-	for pending := results(e.root); len(pending) > 0; pending = pending[1:] {
-		if cast := pending[0].GetTypeCast(); cast != nil {
-			pending = append(pending, results(cast.Arg)...)
-		} else if i := fieldOf(pending[0]); i >= 0 {
+	for _, n := range resultsBeforeCasts(e.root) {
+		if i := fieldOf(n); i >= 0 {
 			names = append(names, e.Names[i].Name)
 		}
 	}
 	return names
+}
+
+// resultsBeforeCasts is like results, but also looks through casts.
+func resultsBeforeCasts(root *pg.Node) (out []*pg.Node) {
+	for _, n := range results(root) {
+		if cast := n.GetTypeCast(); cast != nil {
+			out = append(out, resultsBeforeCasts(cast.Arg)...)
+		} else {
+			out = append(out, n)
+		}
+	}
+	return out
 }
 
 // results is like choices, but also looks through CASE and every NULLIF, and omits NULL.

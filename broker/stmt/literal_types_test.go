@@ -48,6 +48,9 @@ func TestCommonTypeOfUsingAndCase(t *testing.T) {
 func TestJSONCannotBeForged(t *testing.T) {
 	testengine.RunScript(t, `
 		select json_agg_items(array['[[{']) => 42883
+		select * from json_agg_items(array['[[{']) => 42883
 		select json_agg(1) => [1]
+		set dialect = pinot
+		select jsonAggItems(array['[[{']) => 42883
 	`)
 }

@@ -110,6 +110,8 @@ func (x *exprBinder) composedAgg(f *pg.FuncCall, name string) (plan.Expr, error)
 	if err != nil {
 		return nil, err
 	}
+	x.joinsItems = true
+	defer func() { x.joinsItems = false }()
 	return x.Call(parts.join, []plan.Expr{items}, int(f.Location))
 }
 

@@ -6,6 +6,7 @@ package sqlbind
 
 import (
 	"context"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -55,6 +56,7 @@ type binder struct {
 	definedAt map[plan.Expr]string
 	securityState
 
+	joinsItems    bool     // the call being bound joins the items of one of composedAggs
 	nestedLocking bool     // a subquery, CTE or view has a locking clause
 	calls         []uint32 // see compiler.Query.Calls
 }
@@ -177,6 +179,10 @@ func (b *binder) checkCall(call *plan.Call) error {
 	if b.opt.Portable && call.Fn.ProcessorDependent {
 		return notPortable(call.Fn.Name + " of floating-point values").
 			WithHint("For an exponential, a logarithm or a power, cast the arguments to numeric.")
+	}
+	if name, ok := strings.CutSuffix(call.Fn.Name, "_items"); ok && composedAggs[name].join != "" && !b.joinsItems {
+		// The function does not parse the items, so other text would make an invalid document.
+		return sqlerr.New(sqlerr.UndefinedFunction, "function %s is internal", call.Fn.Name).WithHint("Use %s.", name)
 	}
 	return b.allowCall(call)
 }

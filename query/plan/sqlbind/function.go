@@ -50,10 +50,6 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (plan.Expr, error) {
 	if _, ok := composedAggs[name]; ok {
 		return x.composedAgg(f, name)
 	}
-	if composed, ok := strings.CutSuffix(name, "_items"); ok && composedAggs[composed].join == name {
-		// It joins the items without parsing them, so other text would make an invalid document.
-		return nil, sqlerr.New(sqlerr.UndefinedFunction, "function %s is internal", name).At(loc).WithHint("Use %s.", composed)
-	}
 	if x.Pinot() {
 		if e, err := x.pinotCall(f, name); e != nil || err != nil {
 			return e, err

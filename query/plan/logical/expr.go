@@ -70,7 +70,10 @@ type RecordExpr struct {
 	Fields []plan.Expr
 	// Nullable is true if an outer join can NULL-extend the row.
 	Nullable bool
-	Typ      schema.Type // the table's row type, or the zero Type
+	// Constructor is true for ROW(…) itself, as opposed to a reference to its value. Only constructors are
+	// compared field by field, with the usual rules for NULL.
+	Constructor bool
+	Typ         schema.Type // the table's row type, or the zero Type
 }
 
 // Type implements plan.Expr.

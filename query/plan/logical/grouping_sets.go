@@ -94,7 +94,8 @@ func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
 	}
 	if r, ok := e.(*RecordExpr); ok {
 		fields, _ := plan.RewriteList(r.Fields, b.OverGroups)
-		return &RecordExpr{Names: r.Names, Fields: fields, Typ: r.Typ}
+		// A row that is a group key is NULL in the sets that omit it.
+		return &RecordExpr{Names: r.Names, Fields: fields, Nullable: !r.Constructor, Constructor: r.Constructor, Typ: r.Typ}
 	}
 	return plan.RewriteChildren(e, b.OverGroups)
 }

@@ -45,6 +45,8 @@ type Relation struct {
 	Restricted, HasPolicy, Target bool
 	// RowType is the type of the relation's rows if that has a name, else the zero Type.
 	RowType schema.Type
+	// NullExtended is true once the binder has put the relation on a side that an outer join fills with NULLs.
+	NullExtended bool
 	// NotInValues marks the subquery of a NOT IN on several columns; see SemiJoinSpec.notInKeys. It is never merged into
 	// its parent, whose predicates must remain join keys.
 	NotInValues bool
@@ -279,7 +281,7 @@ func (r *Relation) Ref(col, loc int) plan.Expr {
 	}
 	c := &r.Cols[col]
 	if c.record != nil {
-		rec := &RecordExpr{Names: c.record.names, Nullable: c.record.nullable, Typ: c.record.typ}
+		rec := &RecordExpr{Names: c.record.names, Nullable: c.record.nullable || r.NullExtended, Typ: c.record.typ}
 		for i := range c.record.names {
 			rec.Fields = append(rec.Fields, r.Ref(c.record.first+i, loc))
 		}

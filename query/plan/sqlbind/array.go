@@ -154,7 +154,7 @@ func (x *exprBinder) row(r *pg.RowExpr) (plan.Expr, error) {
 		}
 		fields = append(fields, e)
 	}
-	rec := &logical.RecordExpr{Fields: fields}
+	rec := &logical.RecordExpr{Fields: fields, Constructor: true}
 	for i := range fields {
 		rec.Names = append(rec.Names, "f"+strconv.Itoa(i+1))
 	}

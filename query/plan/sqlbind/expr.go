@@ -188,9 +188,9 @@ func (x *exprBinder) wholeRow(it *scopeItem, loc int) (plan.Expr, error) {
 	if it.Rel != nil && it.Rel.Call != nil && len(cols) == 1 {
 		return cols[0].Expr, nil
 	}
-	rec := &logical.RecordExpr{Nullable: x.sel != nil && sqltree.HasOuterJoin(x.sel.stmt.FromClause)}
+	rec := &logical.RecordExpr{Nullable: it.NullExtended}
 	if it.Rel != nil {
-		rec.Typ = it.Rel.RowType
+		rec.Nullable, rec.Typ = it.Rel.NullExtended, it.Rel.RowType
 	}
 	for _, c := range cols {
 		rec.Names = append(rec.Names, c.Name)

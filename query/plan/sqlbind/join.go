@@ -81,6 +81,12 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem
 	if err := b.extendJoin(item, j); err != nil {
 		return nil, nil, err
 	}
+	if kind == plan.JoinLeft || kind == plan.JoinFull {
+		nullExtend(rightNames)
+	}
+	if kind == plan.JoinRight || kind == plan.JoinFull {
+		nullExtend(leftNames)
+	}
 	all := append(slices.Clone(leftNames), rightNames...)
 	if err := addItems(&scope{}, all); err != nil {
 		return nil, nil, err

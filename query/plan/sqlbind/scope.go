@@ -34,6 +34,22 @@ type scopeItem struct {
 	RelVisible, ColsVisible bool
 	// Partial is true for the row of a policy or mask, which has only the columns that the rule names.
 	Partial bool
+	// NullExtended is like logical.Relation.NullExtended, for a join result.
+	NullExtended bool
+}
+
+// nullExtend records that an outer join can make the rows of items NULL.
+func nullExtend(items []*scopeItem) {
+	for _, it := range items {
+		if it.NullExtended = true; it.Rel != nil {
+			it.Rel.NullExtended = true
+		}
+		for _, c := range it.Cols {
+			if row, ok := c.Expr.(*logical.RecordExpr); ok {
+				row.Nullable = true
+			}
+		}
+	}
 }
 
 // CheckWhole fails if the item cannot supply all of its columns. loc is the position of the reference.

@@ -14,20 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// HasOuterJoin reports whether a FROM clause contains an outer join.
-func HasOuterJoin(from []*pg.Node) bool {
-	for _, n := range from {
-		j := n.GetJoinExpr()
-		if j == nil {
-			continue
-		}
-		if j.Jointype != pg.JoinType_JOIN_INNER || HasOuterJoin([]*pg.Node{j.Larg, j.Rarg}) {
-			return true
-		}
-	}
-	return false
-}
-
 // NameParts returns the parts of a qualified name.
 func NameParts(list []*pg.Node) []string {
 	out := make([]string, 0, len(list))

@@ -27,12 +27,15 @@ func (tc *Checker) Prefix(name string, arg plan.Expr, loc int) (plan.Expr, error
 	return e, nil
 }
 
-// Binary binds left op right; rows are compared field by field.
+// Binary binds left op right. Two row constructors are compared field by field.
 func (tc *Checker) Binary(name string, left, right plan.Expr, loc int) (plan.Expr, error) {
 	l, lok := left.(*logical.RecordExpr)
 	r, rok := right.(*logical.RecordExpr)
-	if lok && rok {
+	if lok && rok && l.Constructor && r.Constructor {
 		return tc.CompareRows(name, l, r, loc)
+	}
+	if lok && rok {
+		return tc.compareRowValues(name, l, r, loc)
 	}
 	if tc.Pinot() && !lok && !rok {
 		var err error
@@ -100,7 +103,7 @@ func (tc *Checker) CompareRows(name string, l, r *logical.RecordExpr, loc int) (
 	case "=", "<>":
 		parts := make([]plan.Expr, len(l.Fields))
 		for i := range parts {
-			p, err := tc.Binary(name, l.Fields[i], r.Fields[i], loc)
+			p, err := tc.compareFields(name, l.Fields[i], r.Fields[i], loc)
 			if err != nil {
 				return nil, err
 			}
@@ -116,17 +119,44 @@ func (tc *Checker) CompareRows(name string, l, r *logical.RecordExpr, loc int) (
 	return nil, sqlerr.Unsupported("operator " + name + " between rows").At(loc)
 }
 
+// compareFields is like Binary for the fields of two row constructors. A nested row counts as a value.
+func (tc *Checker) compareFields(name string, left, right plan.Expr, loc int) (plan.Expr, error) {
+	l, lok := left.(*logical.RecordExpr)
+	r, rok := right.(*logical.RecordExpr)
+	if lok && rok {
+		return tc.compareRowValues(name, l, r, loc)
+	}
+	return tc.Binary(name, left, right, loc)
+}
+
+// compareRowValues compares two rows as composite values, in which NULL fields are equal and sort last.
+// See "Composite Type Comparison" in PostgreSQL's manual.
+func (tc *Checker) compareRowValues(name string, l, r *logical.RecordExpr, loc int) (plan.Expr, error) {
+	if len(l.Fields) != len(r.Fields) {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(loc)
+	}
+	left, right := &logical.RecordExpr{Names: l.Names, Nullable: l.Nullable}, &logical.RecordExpr{Names: l.Names, Nullable: r.Nullable}
+	for i := range l.Fields {
+		pair, _, err := tc.CommonType([]plan.Expr{l.Fields[i], r.Fields[i]}, "row comparison", func(int) int { return loc })
+		if err != nil {
+			return nil, err
+		}
+		left.Fields, right.Fields = append(left.Fields, pair[0]), append(right.Fields, pair[1])
+	}
+	return tc.Call(name, []plan.Expr{logical.AsValue(left), logical.AsValue(right)}, loc)
+}
+
 // orderRows expands the lexicographic comparison of two rows. For example, (a, b) < (x, y) becomes
 // a < x OR (a = x AND b < y).
 func (tc *Checker) orderRows(name string, l, r []plan.Expr, loc int) (plan.Expr, error) {
 	if len(l) == 1 {
-		return tc.Binary(name, l[0], r[0], loc)
+		return tc.compareFields(name, l[0], r[0], loc)
 	}
-	strict, err := tc.Binary(name[:1], l[0], r[0], loc)
+	strict, err := tc.compareFields(name[:1], l[0], r[0], loc)
 	if err != nil {
 		return nil, err
 	}
-	same, err := tc.Binary("=", l[0], r[0], loc)
+	same, err := tc.compareFields("=", l[0], r[0], loc)
 	if err != nil {
 		return nil, err
 	}

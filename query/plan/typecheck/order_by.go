@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -50,6 +51,9 @@ func (tc *Checker) SortKeys(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)
 		return []plan.SortKey{k}, err
 	}
 	var keys []plan.SortKey
+	if row.Nullable && k.NullsFirst != k.Desc { // otherwise its NULL fields put a NULL row in the right place
+		keys = append(keys, plan.SortKey{Expr: &plan.IsNull{Arg: logical.AsValue(row)}, Desc: k.NullsFirst})
+	}
 	for _, f := range logical.RecordFields(row) {
 		if f, err = tc.ResolveUnknown(f, sql.NodeLoc(s.Node)); err != nil {
 			return nil, err
@@ -97,13 +101,12 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):
 		return sqlerr.Unsupported("a volatile row count in FETCH FIRST … WITH TIES")
 	}
-	last := q.Limit
+	// A NULL count means no limit.
+	zero := &plan.Const{Value: column.IntValue(schema.Int64, 0)}
+	last := logical.CoalesceOf([]plan.Expr{q.Limit, &plan.Const{Value: column.IntValue(schema.Int64, math.MaxInt64)}}, schema.Int64)
 	if q.Offset != nil {
 		var err error
-		if last, err = tc.addRowCounts(last,
-			logical.CoalesceOf([]plan.Expr{
-				q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)},
-			}, schema.Int64)); err != nil {
+		if last, err = tc.addRowCounts(last, logical.CoalesceOf([]plan.Expr{q.Offset, zero}, schema.Int64)); err != nil {
 			return err
 		}
 	}
@@ -112,7 +115,17 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	if err != nil {
 		return err
 	}
-	body.Qualify, q.Limit = within, nil
+	// A count of zero has no last row with ties, and a negative one is an error. LIMIT handles both.
+	selectsNone, err := tc.Call("<=", []plan.Expr{q.Limit, zero}, -1)
+	if err != nil {
+		return err
+	}
+	if k, ok := norm.FoldOne(tc.Ctx, selectsNone, false).(*plan.Const); ok && (k.Value.Null || k.Value.I == 0) {
+		q.Limit = nil
+	} else {
+		q.Limit = &plan.Case{Whens: []plan.When{{Cond: selectsNone, Then: q.Limit}}, Typ: schema.Int64}
+	}
+	body.Qualify = within
 	return nil
 }
 

@@ -1,0 +1,48 @@
+package stmt_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+const rowValueTables = `
+	create table m (id int, k int)
+	insert into m values (1, 1), (2, 1), (3, null)
+	create table n (id int, y bigint)
+	insert into n values (1, null)
+`
+
+func TestOuterJoinsAndGroupingSetsMakeRowsNull(t *testing.T) {
+	testengine.RunScript(t, rowValueTables+`
+		select count(s.z) from m left join (select id, row(id, y) z from n) s using (id) => 1
+		select count(z) from (select id, n z from n) s right join m on m.id = s.id => 1
+		select count((select row_to_json(n)) ) from m left join n using (id) => 1
+		select count(j) from m left join (n join n o using (id)) j on j.id = m.id => 1
+		select count(z) from (select k from m) z left join n on false => 3
+		select m.id from m left join n using (id) order by n nulls first, 1 => 2 3 1
+		select m.id from m left join n using (id) order by n desc nulls last, 1 => 1 2 3
+		select count(r) from (select m r from m group by rollup (m)) s => 3
+	`)
+}
+
+func TestRowValuesCompareNullFieldsAsEqual(t *testing.T) {
+	testengine.RunScript(t, rowValueTables+`
+		select count(*) from m a join m b on a = b => 3
+		select count(*) from m a where not exists (select from m b where a = b) => 0
+		select id from m where m > row(3, 7) or m in (row(1, 1), row(2, 2)) order by 1 => 1 3
+		select m = n, m < n from m left join n using (id) order by id => f|t | |
+		select row(1, null) = row(1, null), row(1, row(null::int)) = row(1, row(null::int)) => |t
+	`)
+}
+
+func TestWithTiesWithoutAPositiveCount(t *testing.T) {
+	testengine.RunScript(t, rowValueTables+`
+		prepare q(bigint) as select count(*) from (select id from m order by k offset 1 fetch first $1 rows with ties) s
+		execute q(null) => 2
+		execute q(1) => 1
+		execute q(0) => 0
+		execute q(-1) => 2201W
+		select count(*) from (select id from m order by k offset 1 fetch first 0 rows with ties) s => 0
+	`)
+}

@@ -10,14 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 // bufferedTopN is the smallest LIMIT for which a topBuffer is faster than a heap.
 const bufferedTopN = 1 << 13
-
-// maxFixedBytes is the size of the widest fixed-width value, a numeric. Vectors charge for variable-length values themselves.
-const maxFixedBytes = 24
 
 // usesTopBuffer reports whether the top-N of leaf keeps its candidates in a topBuffer.
 func usesTopBuffer(leaf *plan.Leaf) bool {
@@ -35,6 +31,8 @@ type topBuffer struct {
 	places  []rowPlace
 	keys    []*column.Vector
 	segs    []*scan.Segment
+	// keyWidth is the fixed-width size of a row of keys. Vectors charge for variable-length data themselves.
+	keyWidth int64
 	// cutoff is the abbreviated sort key of the Nth best row as of the last trim. Rows with a
 	// larger key cannot be in the top N.
 	cutoff uint64
@@ -49,6 +47,7 @@ func newTopBuffer(op *topN) *topBuffer {
 	b := &topBuffer{op: op, cutoff: noCutoff}
 	for _, k := range op.order {
 		b.keys, b.spare = append(b.keys, column.New(k.Expr.Type(), 0)), append(b.spare, &column.Vector{})
+		b.keyWidth += kernel.ValueBytes(k.Expr.Type())
 	}
 	return b
 }
@@ -67,7 +66,7 @@ func (b *topBuffer) add(seg *scan.Segment, c *scan.Chunk, keys []*column.Vector,
 		b.abbrevs, b.places = append(b.abbrevs, abbrevs[i]), append(b.places, rowPlace{uint32(len(b.segs) - 1), c.Doc(int(i))})
 	}
 	// Each key is copied twice, even if thousands of them share one column.
-	if err := b.op.q.Ctx.CheckMemory(2 * int64(len(keys)) * int64(len(b.pos)) * maxFixedBytes); err != nil {
+	if err := b.op.q.Ctx.CheckMemory(2 * int64(len(b.pos)) * b.keyWidth); err != nil {
 		return err
 	}
 	for k, v := range keys {
@@ -125,7 +124,7 @@ func (b *topBuffer) breakTies() error {
 	}
 	scratch := b.op.q.Mem.Share()
 	defer func() { _ = scratch.Set(0) }() // releasing never fails
-	if err := scratch.Set(reduce.OrderBytes(len(tied), len(b.keys))); err != nil {
+	if err := scratch.Set(int64(len(tied)) * (order.BytesPerRow + b.keyWidth)); err != nil {
 		return err
 	}
 	keys := make([]order.Key, len(b.keys))

@@ -49,27 +49,45 @@ func (r *rollup) findGroups(m *Merger, b *column.Batch) {
 	}
 }
 
-// parentOf returns the merger of the most recently added grouping set that contains all columns of
-// set, or nil.
-func (m *SetsMerger) parentOf(set []int) *Merger {
-	for i, parent := range slices.Backward(m.mergers) {
-		if len(set) > 0 && !slices.ContainsFunc(set, func(k int) bool { return !slices.Contains(m.sets[i], k) }) {
-			return parent
+// parentOf returns the merger of the most recently added grouping set that contains all of columns,
+// or nil. added has the columns of each set that has a merger.
+func (m *SetsMerger) parentOf(columns column.Bitmap, added []column.Bitmap) *Merger {
+	if !columns.Any() {
+		return nil
+	}
+	for i, parent := range slices.Backward(added) {
+		missing := uint64(0)
+		for w := 0; w < len(columns) && missing == 0; w++ {
+			missing = columns[w] &^ parent[w]
+		}
+		if missing == 0 {
+			return m.mergers[i]
 		}
 	}
 	return nil
+}
+
+// SetsMergerBytes estimates the memory that NewSetsMerger allocates for the given number of aggregates.
+func SetsMergerBytes(sets [][]int, aggs int) (n int64) {
+	const bytesPerColumn = 400 // an empty vector or accumulator
+	for _, set := range sets {
+		n += int64(len(set)+aggs) * bytesPerColumn
+	}
+	return n
 }
 
 // NewSetsMerger returns a SetsMerger. groupTypes are the types of all group columns, and each
 // element of sets lists the indexes of the group columns in one grouping set.
 func NewSetsMerger(sets [][]int, groupTypes []schema.Type, aggs []plan.AggCall) *SetsMerger {
 	m := &SetsMerger{types: groupTypes, sets: sets}
+	var added []column.Bitmap
 	for _, set := range sets {
-		types := make([]schema.Type, len(set))
+		types, columns := make([]schema.Type, len(set)), column.NewBitmap(len(groupTypes))
 		for i, k := range set {
 			types[i] = groupTypes[k]
+			columns.Set(k)
 		}
-		m.rollups = append(m.rollups, rollup{parent: m.parentOf(set)})
+		m.rollups, added = append(m.rollups, rollup{parent: m.parentOf(columns, added)}), append(added, columns)
 		m.mergers = append(m.mergers, NewMerger(len(set), types, aggs))
 	}
 	return m

@@ -59,11 +59,25 @@ func allRows(n int) []uint32 {
 	return rows
 }
 
-// OrderBytes estimates the bytes that Order allocates. Each further key can take a word of the packed key, and
-// a copy of a fixed-width value for the candidates of a limit.
-func OrderBytes(rows, keys int) int64 {
-	const bytesPerKey = 16
-	return int64(rows) * (order.BytesPerRow + bytesPerKey*int64(max(keys-1, 0)))
+// OrderBytes estimates the bytes that Order allocates for one key.
+func OrderBytes(rows int) int64 { return int64(rows) * order.BytesPerRow }
+
+// FurtherKeyBytes estimates what the keys after the first add to OrderBytes, for the rows of b. Order packs each key
+// into at most a word. With a limit, it also copies the keys of the candidates.
+func FurtherKeyBytes(b *column.Batch, keys []SortKey, limit int64) int64 {
+	var bits int64
+	for _, k := range keys[min(1, len(keys)):] {
+		t := b.Cols[k.Col].Type
+		if t.Kind() == schema.KindBool {
+			bits += 2 // the value and NULL
+		} else {
+			bits += min(8*kernel.ValueBytes(t), 64)
+		}
+		if limit >= 0 && limit < int64(b.N)/4 {
+			bits += 8 * kernel.ValueBytes(t)
+		}
+	}
+	return int64(b.N) * bits / 8
 }
 
 // candidates returns a superset of the top limit rows of b. It compares only a fixed-size prefix of

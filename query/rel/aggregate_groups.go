@@ -90,7 +90,7 @@ func (g *grouping) resultBytes() int64 {
 			n += a.Bytes()
 		}
 		if g.orderedInput[i] != nil {
-			n += sortBytes(g.orderedInput[i].buf.Batch, 1)
+			n += sortBytes(g.orderedInput[i].buf.Batch)
 		}
 	}
 	return n

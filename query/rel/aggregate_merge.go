@@ -42,6 +42,9 @@ func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
 
 func (m *mergeAgg) Open() error {
 	m.release()
+	if err := m.rt.Mem.Check(reduce.SetsMergerBytes(m.node.GroupingSets, len(m.node.Aggs))); err != nil {
+		return err
+	}
 	return m.input.Open()
 }
 

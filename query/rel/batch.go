@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -87,11 +88,22 @@ func evalAll(ctx *fn.Context, progs []*eval.Program, in *column.Batch) ([]*colum
 
 // gatherer copies selected rows into a reusable batch.
 type gatherer struct {
-	out column.Batch
+	out     column.Batch
+	buffers resource.Buffers
 }
 
-// Take returns the rows of b at pos. The result is valid until the next call.
-func (g *gatherer) Take(b *column.Batch, pos []uint32) *column.Batch {
+// Take returns the rows of b at pos. The result is valid until the next call. Take charges rt for the copy, or
+// calls sqlerr.Abort: a vector does not charge for a small array itself, but a batch can have thousands.
+func (g *gatherer) Take(rt *queryRuntime, b *column.Batch, pos []uint32) *column.Batch {
+	var bytes int64
+	for _, v := range b.Cols {
+		if !v.Const {
+			bytes += column.BufferBytes(v.Type, len(pos))
+		}
+	}
+	if err := g.buffers.Cover(rt.Ctx.Memory, bytes); err != nil {
+		sqlerr.Abort(err)
+	}
 	for len(g.out.Cols) < len(b.Cols) {
 		g.out.Cols = append(g.out.Cols, &column.Vector{})
 	}

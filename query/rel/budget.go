@@ -114,4 +114,4 @@ func nameOperator(err error, name string) error {
 
 // sortBytes estimates the bytes that sorting b allocates: the permutation and a sorted copy of the
 // rows.
-func sortBytes(b *column.Batch, keys int) int64 { return batchBytes(b) + reduce.OrderBytes(b.N, keys) }
+func sortBytes(b *column.Batch) int64 { return batchBytes(b) + reduce.OrderBytes(b.N) }

@@ -11,9 +11,10 @@ const maxRounds = 100_000
 
 // recurse iterates until a round produces no new rows.
 func (st *cteState) recurse() error {
-	var seen *kernel.RowTable
+	var seen *seenRows
 	if !st.node.All {
-		seen = kernel.NewRowTable(typesOf(st.node.Out))
+		seen = &seenRows{table: kernel.NewRowTable(typesOf(st.node.Out))}
+		defer func() { st.q.Mem.Release(seen.held) }()
 	}
 	defer func() { st.working = nil }()
 	next, err := st.round(st.base, seen)
@@ -31,22 +32,43 @@ func (st *cteState) recurse() error {
 
 // round runs one iteration of a recursive CTE, adds the rows of op to the result and returns them.
 // If seen is not nil, as for UNION without ALL, duplicates are dropped.
-func (st *cteState) round(op operator, seen *kernel.RowTable) (*column.Batch, error) {
+func (st *cteState) round(op operator, seen *seenRows) (*column.Batch, error) {
 	fresh := newBuffer(st.q.queryRuntime, typesOf(st.node.Out))
 	defer func() { st.q.Mem.Release(fresh.Held) }()
-	var ids []uint32
-	err := st.read(op, func(b *column.Batch) error {
-		if seen == nil {
-			return fresh.Add(b)
+	err := st.read(op, func(b *column.Batch) (err error) {
+		if seen != nil {
+			if b, err = seen.keepNew(st.q.queryRuntime, b); err != nil {
+				return err
+			}
 		}
-		ids = rowsOf(ids, b.N)
-		before := seen.Len()
-		seen.Number(b.Cols, ids)
-		g := gatherer{}
-		return fresh.Add(g.Take(b, kernel.Fresh(ids, before, nil)))
+		return fresh.Add(b)
 	})
 	if err != nil {
 		return nil, err
 	}
 	return fresh.Batch, st.rows.Add(fresh.Batch)
+}
+
+// seenRows holds the distinct rows that a recursive UNION has produced.
+type seenRows struct {
+	table *kernel.RowTable
+	held  int64 // bytes reserved for table
+	ids   []uint32
+	g     gatherer
+}
+
+// keepNew adds the rows of b, and returns those that were new. The result is valid until the next call.
+func (s *seenRows) keepNew(rt *queryRuntime, b *column.Batch) (*column.Batch, error) {
+	if err := rt.Mem.Check(max(s.table.Growth(b.N), batchBytes(b))); err != nil {
+		return nil, err
+	}
+	before := s.table.Len()
+	s.ids = rowsOf(s.ids, b.N)
+	s.table.Number(b.Cols, s.ids)
+	grown := s.table.Bytes() - s.held
+	s.held += grown
+	if err := rt.Mem.Reserve(grown); err != nil {
+		return nil, err
+	}
+	return s.g.Take(rt, b, kernel.Fresh(s.ids, before, nil)), nil
 }

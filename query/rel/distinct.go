@@ -89,7 +89,7 @@ func (d *distinct) Next() (*column.Batch, error) {
 			return nil, nameOperator(err, "DISTINCT")
 		}
 		if len(d.pos) > 0 {
-			return d.g.Take(b, d.pos), nil
+			return d.g.Take(d.rt, b, d.pos), nil
 		}
 	}
 }
@@ -217,9 +217,9 @@ func (d *sortedDistinct) Next() (*column.Batch, error) {
 			}
 		}
 		own := gatherer{}
-		d.last = own.Take(&column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
+		d.last = own.Take(d.rt, &column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
 		if len(d.pos) > 0 {
-			return d.g.Take(b, d.pos), nil
+			return d.g.Take(d.rt, b, d.pos), nil
 		}
 		if err := d.rt.Check(); err != nil {
 			return nil, err

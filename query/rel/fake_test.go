@@ -129,7 +129,7 @@ func runLeafBatch(ctx *fn.Context, leaf *plan.Leaf, b *column.Batch) (*column.Ba
 			return nil, err
 		}
 		g := gatherer{}
-		b = g.Take(b, bits.Positions(0, nil))
+		b = g.Take(&queryRuntime{Ctx: ctx}, b, bits.Positions(0, nil))
 	}
 	exprs := leaf.Output
 	if leaf.Aggregate {

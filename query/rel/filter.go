@@ -2,23 +2,19 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // filter keeps the rows for which a condition is true.
 type filter struct {
-	rt      *queryRuntime
-	input   operator
-	expr    plan.Expr
-	cond    *eval.Program // expr, compiled
-	bits    column.Bitmap
-	pos     []uint32
-	g       gatherer
-	types   []schema.Type
-	buffers resource.Buffers
+	rt    *queryRuntime
+	input operator
+	expr  plan.Expr
+	cond  *eval.Program // expr, compiled
+	bits  column.Bitmap
+	pos   []uint32
+	g     gatherer
 }
 
 func (b *builder) filter(n *plan.Filter) (operator, error) {
@@ -67,11 +63,7 @@ func (f *filter) apply(b *column.Batch) (*column.Batch, error) {
 		return b, nil
 	}
 	if f.g.out.Cols == nil {
-		f.types = vectorTypes(b.Cols)
-		f.g.out = *f.rt.newOutput(f.types)
+		f.g.out = *f.rt.newOutput(vectorTypes(b.Cols))
 	}
-	if err := f.rt.coverOutput(&f.buffers, len(f.pos), f.types); err != nil {
-		return nil, err
-	}
-	return f.g.Take(b, f.pos), nil
+	return f.g.Take(f.rt, b, f.pos), nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -104,6 +105,9 @@ func (g *gapFill) run() error {
 		if err := f.series(o, series[i-1], series[i]); err != nil {
 			return err
 		}
+	}
+	if err := f.checkLimits(); err != nil {
+		return err
 	}
 	if err := g.rows.Replace(f.batch(g.types, g.node)); err != nil {
 		return err
@@ -296,7 +300,11 @@ func (f *filler) checkLimits() error {
 	if err := f.rt.Check(); err != nil {
 		return err
 	}
-	return f.rt.Mem.Check(int64(len(f.rows)) * (32 + 16*int64(len(f.in.Cols))))
+	rowBytes := int64(32)
+	for _, v := range f.in.Cols {
+		rowBytes += 2 * kernel.ValueBytes(v.Type) // the buffer copies the batch
+	}
+	return f.rt.Mem.Check(int64(len(f.rows)) * rowBytes)
 }
 
 // batch returns the output. Generated rows are NULL except for the series and time columns.

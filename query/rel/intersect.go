@@ -263,7 +263,7 @@ func (op *intersect) nextRows() (*column.Batch, error) {
 			return nil, err
 		}
 		if len(op.pos) > 0 {
-			return op.g.Take(b, op.pos), nil
+			return op.g.Take(op.rt, b, op.pos), nil
 		}
 	}
 	return op.nextPart()

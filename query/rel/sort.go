@@ -140,7 +140,7 @@ func (s *sorter) nextRows() (*column.Batch, error) {
 	end := min(s.at+batchRows, len(s.rows))
 	rows := s.rows[s.at:end]
 	s.at = end
-	return s.g.Take(&column.Batch{N: s.buf.Batch.N, Cols: s.buf.Batch.Cols[:s.width]}, rows), nil
+	return s.g.Take(s.rt, &column.Batch{N: s.buf.Batch.N, Cols: s.buf.Batch.Cols[:s.width]}, rows), nil
 }
 
 // nextMerged returns up to n rows of the spilled runs.
@@ -189,7 +189,7 @@ func (s *sorter) finishInput() error {
 	if len(s.runs) > 0 {
 		return s.merge()
 	}
-	s.held = reduce.OrderBytes(s.buf.Batch.N, len(s.order))
+	s.held = reduce.OrderBytes(s.buf.Batch.N) + s.furtherKeyBytes()
 	if err := s.rt.Mem.Reserve(s.held); err != nil {
 		return err
 	}
@@ -208,14 +208,19 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 		if s.before = reduce.RowsBefore(s.before, keyed, s.buf.Batch, int(s.limit)-1, s.order); len(s.before) == 0 {
 			return nil
 		}
-		keyed = s.kept.Take(keyed, s.before)
+		keyed = s.kept.Take(s.rt, keyed, s.before)
 	}
-	if s.buf.Held > s.minRunBytes && s.rt.CanSpill() && s.rt.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N, len(s.order))) {
+	keyBytes := s.furtherKeyBytes()
+	if s.buf.Held+keyBytes > s.minRunBytes && s.rt.CanSpill() && s.rt.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)+keyBytes) {
 		if err := s.writeRun(); err != nil {
 			return err
 		}
 	}
 	return s.buf.Add(keyed)
+}
+
+func (s *sorter) furtherKeyBytes() int64 {
+	return reduce.FurtherKeyBytes(s.buf.Batch, s.order, s.limit)
 }
 
 // prune trims a top-N buffer to N rows once it is much larger than N.
@@ -225,7 +230,7 @@ func (s *sorter) prune() error {
 	if s.limit < 0 || int64(s.buf.Batch.N/2-2*batchRows) < s.limit {
 		return nil
 	}
-	if err := s.rt.Mem.Check(sortBytes(s.buf.Batch, len(s.order))); err != nil {
+	if err := s.rt.Mem.Check(sortBytes(s.buf.Batch) + s.furtherKeyBytes()); err != nil {
 		return err
 	}
 	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
@@ -246,7 +251,7 @@ func (s *sorter) writeRun() error {
 	}
 	s.runs = append(s.runs, f)
 	// A sort spills early enough for its first key. With thousands of keys, even one batch may not fit.
-	if err := s.rt.Mem.Check(reduce.OrderBytes(s.buf.Batch.N, len(s.order)) - reduce.OrderBytes(s.buf.Batch.N, 1)); err != nil {
+	if err := s.rt.Mem.Check(s.furtherKeyBytes()); err != nil {
 		return err
 	}
 	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
@@ -258,7 +263,7 @@ func (s *sorter) writeRun() error {
 			return err
 		}
 		n := s.rowsOfBlock(order)
-		if err := f.Add(s.g.Take(s.buf.Batch, order[:n])); err != nil {
+		if err := f.Add(s.g.Take(s.rt, s.buf.Batch, order[:n])); err != nil {
 			return err
 		}
 		order = order[n:]

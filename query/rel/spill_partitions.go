@@ -67,7 +67,7 @@ func (p *spillPartitions) Add(b *column.Batch, keys []*column.Vector) error {
 			}
 			p.files[k] = f
 		}
-		if err := p.files[k].Add(p.g.Take(width, pos)); err != nil {
+		if err := p.files[k].Add(p.g.Take(p.rt, width, pos)); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func (p *spillPartitions) AddSelected(b *column.Batch, keys []*column.Vector, po
 		return p.Add(b, keys)
 	}
 	rows, of := gatherer{}, gatherer{}
-	return p.Add(rows.Take(b, pos), of.Take(&column.Batch{N: b.N, Cols: keys}, pos).Cols)
+	return p.Add(rows.Take(p.rt, b, pos), of.Take(p.rt, &column.Batch{N: b.N, Cols: keys}, pos).Cols)
 }
 
 // Flush writes the buffered rows of every partition. p may be nil.

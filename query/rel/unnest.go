@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -76,12 +77,14 @@ func (j *unnestJoin) Build(b operatorBuilder) (_ operator, err error) {
 }
 
 type unnestOperator struct {
-	rt    *queryRuntime
-	scan  *plan.FunctionScan
-	left  operator
-	outer bool // see unnestJoin
-	width int  // number of left columns
-	args  []*eval.Program
+	rt   *queryRuntime
+	scan *plan.FunctionScan
+	left operator
+	// leftBuffers pays for the repeated columns of the left input.
+	leftBuffers resource.Buffers
+	outer       bool // see unnestJoin
+	width       int  // number of left columns
+	args        []*eval.Program
 
 	batch   column.Batch     // the current left rows
 	next    int              // the first row of batch for which the function has not been called
@@ -179,7 +182,7 @@ func (op *unnestOperator) Next() (*column.Batch, error) {
 				return nil, err
 			}
 		case len(op.pos) > 0:
-			return op.output(), nil
+			return op.output()
 		default:
 			if err := op.rt.Check(); err != nil {
 				return nil, err
@@ -196,7 +199,7 @@ func (op *unnestOperator) Next() (*column.Batch, error) {
 			}
 		}
 	}
-	return op.output(), nil
+	return op.output()
 }
 
 // expand is the fast path that appends the function's results for the next left rows directly to
@@ -330,7 +333,16 @@ func (op *unnestOperator) emitRow() {
 	op.pos = append(op.pos, uint32(op.next-1))
 }
 
-func (op *unnestOperator) output() *column.Batch {
+func (op *unnestOperator) output() (*column.Batch, error) {
+	var bytes int64
+	for i, v := range op.batch.Cols {
+		if !op.unread[i] {
+			bytes += column.BufferBytes(v.Type, len(op.pos))
+		}
+	}
+	if err := op.leftBuffers.Cover(op.rt.Ctx.Memory, bytes); err != nil {
+		return nil, err
+	}
 	for i, v := range op.batch.Cols {
 		if op.unread[i] {
 			op.repeated[i] = column.NewConst(column.NullValue(v.Type), len(op.pos))
@@ -339,5 +351,5 @@ func (op *unnestOperator) output() *column.Batch {
 		}
 	}
 	op.out = column.Batch{N: len(op.pos), Cols: append(append(op.out.Cols[:0], op.repeated...), op.right...)}
-	return &op.out
+	return &op.out, nil
 }

@@ -17,6 +17,7 @@ const maxTotalsPartitions = 1 << 15
 // like GROUP BY, and then returns each batch with the results of its rows' partitions. It neither
 // copies nor reorders the input.
 type windowTotals struct {
+	rt      *queryRuntime
 	parts   []*column.Batch
 	ids     [][]uint32   // partition IDs, parallel to parts
 	pos     int          // rows of parts[0] that have been returned
@@ -36,7 +37,7 @@ func newWindowTotals(w *windows) (*windowTotals, error) {
 	if slices.ContainsFunc(s.calls, func(c windowCall) bool { return kernel.IsVariable(c.node.Typ) }) {
 		return nil, nil
 	}
-	t := &windowTotals{parts: w.rows.Parts}
+	t := &windowTotals{rt: w.rt, parts: w.rows.Parts}
 	if ok, err := t.numberPartitions(w, s); !ok {
 		return nil, err
 	}
@@ -91,6 +92,6 @@ func (t *windowTotals) next() *column.Batch {
 	from := t.pos
 	t.pos = min(from+batchRows, t.parts[0].N)
 	out := t.parts[0].Slice(from, t.pos)
-	out.Cols = slices.Concat(out.Cols, t.gather.Take(&t.results, t.ids[0][from:t.pos]).Cols)
+	out.Cols = slices.Concat(out.Cols, t.gather.Take(t.rt, &t.results, t.ids[0][from:t.pos]).Cols)
 	return out
 }

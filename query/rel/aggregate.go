@@ -20,10 +20,11 @@ type aggregate struct {
 	rt      *queryRuntime
 	groupBy []*eval.Program
 	calls   []aggCall
-	sets    [][]int // indexes into groupBy; a plain GROUP BY has one set
-	number  bool    // append the grouping set number as a column
-	first   int     // grouping set number of sets[0]; nonzero only when processing spilled rows
-	partial bool    // emit states instead of final results
+	sets    [][]int  // indexes into groupBy; a plain GROUP BY has one set
+	known   gatherer // while spilling, the rows of groups that are in memory
+	number  bool     // append the grouping set number as a column
+	first   int      // grouping set number of sets[0]; nonzero only when processing spilled rows
+	partial bool     // emit states instead of final results
 	types   []schema.Type
 	inTypes []schema.Type
 

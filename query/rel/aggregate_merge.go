@@ -31,6 +31,7 @@ type mergeAgg struct {
 	// depth.
 	level int
 	parts *spillPartitions
+	known gatherer // the rows of groups that are in memory
 	rest  operator
 }
 

@@ -37,8 +37,7 @@ func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 		if len(known) == 0 {
 			return nil
 		}
-		g := gatherer{}
-		b = g.Take(m.rt, b, known)
+		b = m.known.Take(m.rt, b, known)
 	} else if err := m.rt.Mem.Check(growth); err != nil {
 		return err
 	}
@@ -201,8 +200,7 @@ func (a *aggregate) addOrSpill(b *column.Batch) error {
 			return err
 		}
 		if len(known) > 0 {
-			some := gatherer{}
-			if err := a.fold(some.Take(a.rt, b, known), a.grouped[i:i+1]); err != nil {
+			if err := a.fold(a.known.Take(a.rt, b, known), a.grouped[i:i+1]); err != nil {
 				return err
 			}
 		}

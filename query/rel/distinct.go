@@ -164,12 +164,13 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 
 // sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
 type sortedDistinct struct {
-	rt    *queryRuntime
-	input operator
-	on    []*eval.Program
-	last  []*column.Vector // key of the previous row, or nil
-	pos   []uint32
-	g     gatherer
+	rt      *queryRuntime
+	input   operator
+	on      []*eval.Program
+	last    []*column.Vector // key of the previous row, or nil
+	pos     []uint32
+	g       gatherer
+	lastRow gatherer // holds last
 }
 
 // sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order. Both
@@ -216,8 +217,7 @@ func (d *sortedDistinct) Next() (*column.Batch, error) {
 				d.pos = append(d.pos, uint32(i))
 			}
 		}
-		own := gatherer{}
-		d.last = own.Take(d.rt, &column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
+		d.last = d.lastRow.Take(d.rt, &column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
 		if len(d.pos) > 0 {
 			return d.g.Take(d.rt, b, d.pos), nil
 		}

@@ -18,6 +18,8 @@ type spillPartitions struct {
 	hashes []uint64
 	pos    [partitionCount][]uint32
 	g      gatherer
+
+	selectedRows, selectedKeys gatherer // for AddSelected
 }
 
 const (
@@ -82,8 +84,7 @@ func (p *spillPartitions) AddSelected(b *column.Batch, keys []*column.Vector, po
 	case b.N:
 		return p.Add(b, keys)
 	}
-	rows, of := gatherer{}, gatherer{}
-	return p.Add(rows.Take(p.rt, b, pos), of.Take(p.rt, &column.Batch{N: b.N, Cols: keys}, pos).Cols)
+	return p.Add(p.selectedRows.Take(p.rt, b, pos), p.selectedKeys.Take(p.rt, &column.Batch{N: b.N, Cols: keys}, pos).Cols)
 }
 
 // Flush writes the buffered rows of every partition. p may be nil.

@@ -28,9 +28,6 @@ func (tc *Checker) MergedColumn(kind plan.JoinKind, l, r plan.Expr) (plan.Expr, 
 		preserved = r
 	}
 	if t, ok := pgtype.CommonType([]schema.Type{l.Type(), r.Type()}); ok && t != preserved.Type() {
-		if t == schema.Varchar && preserved.Type().ID == schema.TypeVarchar {
-			return preserved, nil // a cast that only drops the length would prevent pruning
-		}
 		return &plan.Cast{Arg: preserved, Typ: t}, nil
 	}
 	return preserved, nil

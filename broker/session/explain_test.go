@@ -50,3 +50,15 @@ func TestExplainIsMachineReadable(t *testing.T) {
 		}
 	}
 }
+
+func TestRowValuesAreHashJoinKeys(t *testing.T) {
+	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
+	for _, query := range []string{
+		"SELECT count(*) FROM numbers a FULL JOIN numbers b ON a = b",
+		"SELECT count(*) FROM numbers a WHERE NOT EXISTS (SELECT FROM numbers b WHERE a = b)",
+	} {
+		if plan := mustAsk(t, s, "EXPLAIN "+query); strings.Contains(plan, "ROW(") || strings.Contains(plan, "Nested Loop") {
+			t.Errorf("%s has the plan\n%s", query, plan)
+		}
+	}
+}

@@ -94,10 +94,26 @@ func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
 	}
 	if r, ok := e.(*RecordExpr); ok {
 		fields, _ := plan.RewriteList(r.Fields, b.OverGroups)
-		// A row that is a group key is NULL in the sets that omit it.
-		return &RecordExpr{Names: r.Names, Fields: fields, Nullable: !r.Constructor, Constructor: r.Constructor, Typ: r.Typ}
+		nullable := r.Nullable || !r.Constructor && b.someSetOmits(fields) // a key is NULL in the sets that omit it
+		return &RecordExpr{Names: r.Names, Fields: fields, Nullable: nullable, Constructor: r.Constructor, Typ: r.Typ}
 	}
 	return plan.RewriteChildren(e, b.OverGroups)
+}
+
+// someSetOmits reports whether exprs are all group references, and some grouping set has none of them.
+func (b *SelectBody) someSetOmits(exprs []plan.Expr) bool {
+	keys := map[int]bool{}
+	for _, e := range exprs {
+		ref, ok := e.(*GroupRef)
+		if !ok {
+			return false
+		}
+		keys[ref.Index] = true
+	}
+	return slices.ContainsFunc(b.GroupingSets, func(set []int) bool {
+		plan.Poll()
+		return !slices.ContainsFunc(set, func(key int) bool { return keys[key] })
+	})
 }
 
 // NeedsSetNumber reports whether an expression above the aggregation reads the grouping set number.

@@ -81,12 +81,6 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem
 	if err := b.extendJoin(item, j); err != nil {
 		return nil, nil, err
 	}
-	if kind == plan.JoinLeft || kind == plan.JoinFull {
-		nullExtend(rightNames)
-	}
-	if kind == plan.JoinRight || kind == plan.JoinFull {
-		nullExtend(leftNames)
-	}
 	all := append(slices.Clone(leftNames), rightNames...)
 	if err := addItems(&scope{}, all); err != nil {
 		return nil, nil, err
@@ -97,6 +91,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem
 	}
 	switch {
 	case len(using) > 0 || j.IsNatural:
+		nullExtend(kind, leftNames, rightNames) // before the result copies their columns
 		if all, err = joinUsing(b.Checker, item, using, leftNames, rightNames, j); err != nil {
 			return nil, nil, err
 		}
@@ -125,6 +120,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem
 		}
 	}
 	item.On, b.timePredicates = append(item.On, b.timePredicates...), nil
+	nullExtend(kind, leftNames, rightNames) // only now, because the join's own condition sees no such rows
 	if item.Sequenced {
 		if all, err = sequencedJoin(b.Checker, item, all, leftNames, rightNames); err != nil {
 			return nil, nil, err

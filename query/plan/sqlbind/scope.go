@@ -38,8 +38,15 @@ type scopeItem struct {
 	NullExtended bool
 }
 
-// nullExtend records that an outer join can make the rows of items NULL.
-func nullExtend(items []*scopeItem) {
+// nullExtend marks the items whose rows a join of the given kind can make NULL.
+func nullExtend(kind plan.JoinKind, left, right []*scopeItem) {
+	var items []*scopeItem
+	if kind == plan.JoinLeft || kind == plan.JoinFull {
+		items = append(items, right...)
+	}
+	if kind == plan.JoinRight || kind == plan.JoinFull {
+		items = append(items, left...)
+	}
 	for _, it := range items {
 		if it.NullExtended = true; it.Rel != nil {
 			it.Rel.NullExtended = true

@@ -135,6 +135,9 @@ func (tc *Checker) compareRowValues(name string, l, r *logical.RecordExpr, loc i
 	if len(l.Fields) != len(r.Fields) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(loc)
 	}
+	if (name == "=" || name == "<>") && !l.Nullable && !r.Nullable {
+		return tc.DistinctFrom(l, r, name == "<>", loc) // field by field, so that a join can hash them
+	}
 	left, right := &logical.RecordExpr{Names: l.Names, Nullable: l.Nullable}, &logical.RecordExpr{Names: l.Names, Nullable: r.Nullable}
 	for i := range l.Fields {
 		pair, _, err := tc.CommonType([]plan.Expr{l.Fields[i], r.Fields[i]}, "row comparison", func(int) int { return loc })

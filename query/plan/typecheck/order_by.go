@@ -120,7 +120,7 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	if err != nil {
 		return err
 	}
-	if k, ok := norm.FoldOne(tc.Ctx, selectsNone, false).(*plan.Const); ok && (k.Value.Null || k.Value.I == 0) {
+	if k, ok := norm.Fold(tc.Ctx, selectsNone, false).(*plan.Const); ok && (k.Value.Null || k.Value.I == 0) {
 		q.Limit = nil
 	} else {
 		q.Limit = &plan.Case{Whens: []plan.When{{Cond: selectsNone, Then: q.Limit}}, Typ: schema.Int64}

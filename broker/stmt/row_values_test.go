@@ -23,6 +23,8 @@ func TestOuterJoinsAndGroupingSetsMakeRowsNull(t *testing.T) {
 		select m.id from m left join n using (id) order by n nulls first, 1 => 2 3 1
 		select m.id from m left join n using (id) order by n desc nulls last, 1 => 1 2 3
 		select count(r) from (select m r from m group by rollup (m)) s => 3
+		select count(r) from (select s r from (select id, row(id, k) z from m) s group by rollup (s)) t => 3
+		select s = row(2, row(null::int, null::bigint)) from (select m.id, n from m left join n using (id)) s where id = 2 => f
 		insert into m values (null, null)
 		select count(r) from (select m r from m group by grouping sets ((m, id), (m))) s => 8
 		select count(*) from m a full join m b on a = b => 4
@@ -33,6 +35,7 @@ func TestRowValuesCompareNullFieldsAsEqual(t *testing.T) {
 	testengine.RunScript(t, rowValueTables+`
 		select count(*) from m a join m b on a = b => 3
 		select count(*) from m a join m b on a <> b => 6
+		select count(m = row(id, case when random() < 0.5 then k end)) from m, generate_series(1, 50) => 150
 		select count(*) from m a where not exists (select from m b where a = b) => 0
 		select id from m where m > row(3, 7) or m in (row(1, 1), row(2, 2)) order by 1 => 1 3
 		select m = n, m < n from m left join n using (id) order by id => f|t | |

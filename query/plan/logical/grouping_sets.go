@@ -1,6 +1,7 @@
 package logical
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -94,13 +95,13 @@ func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
 	}
 	if r, ok := e.(*RecordExpr); ok {
 		fields, _ := plan.RewriteList(r.Fields, b.OverGroups)
-		nullable := r.Nullable || !r.Constructor && b.someSetOmits(fields) // a key is NULL in the sets that omit it
+		nullable := r.Nullable || !r.Constructor && b.someSetOmits(RecordFields(&RecordExpr{Fields: fields})) // a key is NULL in the sets that omit it
 		return &RecordExpr{Names: r.Names, Fields: fields, Nullable: nullable, Constructor: r.Constructor, Typ: r.Typ}
 	}
 	return plan.RewriteChildren(e, b.OverGroups)
 }
 
-// someSetOmits reports whether exprs are all group references, and some grouping set has none of them.
+// someSetOmits reports whether exprs are all group references, and some grouping set lacks one of them.
 func (b *SelectBody) someSetOmits(exprs []plan.Expr) bool {
 	keys := map[int]bool{}
 	for _, e := range exprs {
@@ -112,7 +113,11 @@ func (b *SelectBody) someSetOmits(exprs []plan.Expr) bool {
 	}
 	return slices.ContainsFunc(b.GroupingSets, func(set []int) bool {
 		plan.Poll()
-		return !slices.ContainsFunc(set, func(key int) bool { return keys[key] })
+		missing := maps.Clone(keys)
+		for _, key := range set {
+			delete(missing, key)
+		}
+		return len(missing) > 0
 	})
 }
 

@@ -136,7 +136,10 @@ func (tc *Checker) compareRowValues(name string, l, r *logical.RecordExpr, loc i
 		return nil, sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(loc)
 	}
 	if (name == "=" || name == "<>") && !l.Nullable && !r.Nullable {
-		return tc.DistinctFrom(l, r, name == "<>", loc) // field by field, so that a join can hash them
+		// Compare field by field, so that a join can hash the fields.
+		var operands logical.SharedOperands
+		out, err := tc.DistinctFrom(operands.Share(l), operands.Share(r), name == "<>", loc)
+		return operands.Bind(out), err
 	}
 	left, right := &logical.RecordExpr{Names: l.Names, Nullable: l.Nullable}, &logical.RecordExpr{Names: l.Names, Nullable: r.Nullable}
 	for i := range l.Fields {
@@ -220,7 +223,7 @@ func (tc *Checker) asArray(left schema.Type, right plan.Expr, loc int) (plan.Exp
 // DistinctFrom binds IS [NOT] DISTINCT FROM.
 func (tc *Checker) DistinctFrom(left, right plan.Expr, negated bool, loc int) (plan.Expr, error) {
 	if l, ok := left.(*logical.RecordExpr); ok {
-		if r, ok := right.(*logical.RecordExpr); ok && len(l.Fields) == len(r.Fields) {
+		if r, ok := right.(*logical.RecordExpr); ok && len(l.Fields) == len(r.Fields) && l.Nullable == r.Nullable {
 			parts := make([]plan.Expr, len(l.Fields))
 			for i := range parts {
 				p, err := tc.DistinctFrom(l.Fields[i], r.Fields[i], negated, loc)

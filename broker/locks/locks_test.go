@@ -18,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -262,7 +261,7 @@ func TestLargeRowLocksAreThrottled(t *testing.T) {
 		propose := one.cfg.Propose
 		one.cfg.Propose = func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 			if proto.Size(cmd) > 100_000 {
-				if n := inFlight.Add(1); int(n) > resource.Cores() {
+				if n := inFlight.Add(1); n > 2 { // each takes half of the user's slots
 					t.Errorf("%d large commands are in flight", n)
 				}
 				defer inFlight.Add(-1)
@@ -278,7 +277,7 @@ func TestLargeRowLocksAreThrottled(t *testing.T) {
 			rows.Add(16 * i)
 		}
 		var wg sync.WaitGroup
-		start, sessions := time.Now(), resource.Cores()+10
+		start, sessions := time.Now(), 12
 		for range sessions {
 			wanted := []Rows{{Table: 1, Segment: "s", Numbers: rows.Clone()}}
 			wg.Go(func() {

@@ -37,6 +37,7 @@ type planKey struct {
 	// keepSubqueries is true for a plan that was built without decorrelation.
 	keepSubqueries bool
 	disabledRules  optrule.Set
+	exactFloatSums bool
 	// past is the system_time setting. A temporal table may have had different columns at that
 	// time.
 	past string

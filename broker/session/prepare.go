@@ -273,7 +273,7 @@ func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
 		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: p.Dialect, searchPath: p.SearchPath, zone: p.Zone, styles: p.Styles,
 		limit: s.env.DefaultLimit(), catalog: version, privileges: privileges, explaining: s.authz.Explaining, keepSubqueries: p.KeepSubqueries,
 		past: p.SystemTimeText, pinot: s.env.Pinot, disabledRules: p.DisabledRules, readsOnly: s.authz.ReadsOnly, confinement: s.env.Confinement,
-		pinotSyntax: parsed.Pinot,
+		pinotSyntax: parsed.Pinot, exactFloatSums: p.ExactFloatSums,
 	}
 }
 

@@ -163,7 +163,8 @@ var ownSettings = []setting{
 		kind: settingEnum,
 		enum: []string{"fast", "exact"},
 		def:  "fast",
-		doc:  "How floating-point values are summed. With 'fast', rounding errors depend on the order of the rows, so the last digits of a sum can vary.",
+		doc: "How floating-point values are summed. With 'fast', rounding errors depend on the order of the rows, so the last digits of a sum can vary. " +
+			"With 'exact', sum and avg round only once, which is much slower, and other aggregates that add floating-point values are rejected.",
 	},
 	{
 		name: "idle_in_transaction_session_timeout",

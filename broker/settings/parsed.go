@@ -24,6 +24,7 @@ type Parsed struct {
 	ReadOnly                      bool // transaction_read_only
 	Serializable                  bool // transaction_isolation is "serializable"
 	KeepSubqueries                bool
+	ExactFloatSums                bool // float_sum is "exact"
 	DisabledRules                 optrule.Set
 	Exchange                      string // whether servers shuffle rows among themselves: auto, on or off
 	Consistency                   string // read_consistency
@@ -44,16 +45,16 @@ type Parsed struct {
 }
 
 // Resolution holds the settings, besides the role, that determine which tables, columns and rows the names
-// in a statement refer to. A prepared statement must be planned again if they change.
+// in a statement refer to, and which aggregates it calls. A prepared statement must be planned again if they change.
 type Resolution struct {
-	SearchPath, SystemTime string
-	RowSecurityOff         bool
+	SearchPath, SystemTime         string
+	RowSecurityOff, ExactFloatSums bool
 }
 
 // Resolution returns the current Resolution.
 func (vals *Values) Resolution() Resolution {
 	p := vals.Parsed()
-	return Resolution{SearchPath: p.SearchPath, SystemTime: p.SystemTimeText, RowSecurityOff: p.RowSecurityOff}
+	return Resolution{SearchPath: p.SearchPath, SystemTime: p.SystemTimeText, RowSecurityOff: p.RowSecurityOff, ExactFloatSums: p.ExactFloatSums}
 }
 
 // Parsed returns the current settings. The result is cached until the next change.
@@ -70,6 +71,8 @@ func (vals *Values) Parsed() *Parsed {
 		p.Serializable = level == "serializable"
 		rules, _ := vals.Get("disabled_planner_rules")
 		p.DisabledRules, _ = optrule.Parse(rules) // cannot fail, because the value was validated when it was set
+		floatSum, _ := vals.Get("float_sum")
+		p.ExactFloatSums = floatSum == "exact"
 		p.Zone, _ = vals.Get("timezone")
 		p.Exchange, _ = vals.Get("exchange")
 		p.Consistency, _ = vals.Get("read_consistency")
@@ -109,7 +112,7 @@ var Severities = []string{"debug5", "debug4", "debug3", "debug2", "debug1", "log
 func (vals *Values) invalidate() { vals.cache = nil }
 
 // serverSettings are the settings that change what servers do.
-var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, pgtype.StyleSettings...)
+var serverSettings = append([]string{"result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, pgtype.StyleSettings...)
 
 // ForServers returns the settings that affect execution on servers and differ from their defaults.
 // They are sent with each plan fragment.

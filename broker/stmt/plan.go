@@ -46,6 +46,7 @@ func (env *Env) planWith(
 		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: stats, KeepSubqueries: keepSubqueries,
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
 		DisabledRules: env.Settings.Parsed().DisabledRules, TableAtSnapshot: env.tableAtSnapshotFunc(parsed), Confinement: confinement,
+		ExactFloatSums: env.Settings.Parsed().ExactFloatSums,
 	})
 	env.PlanSeconds.Observe(env.Now().Sub(start).Seconds())
 	return q, err

@@ -51,7 +51,7 @@ type Options struct {
 	MemoryLimit int64
 	// Trace enables per-segment statistics in stats.Leaf.Segments.
 	Trace bool
-	// Settings holds session settings such as float_sum, star_tree, result_cache and shared_work.
+	// Settings holds session settings such as star_tree, result_cache and shared_work.
 	// Unknown names are ignored.
 	Settings map[string]string
 	// Pushdown, if not nil, declares that the segments are the entire input of the aggregation. The

@@ -157,9 +157,6 @@ func (q *query) check() error {
 		if len(a.OrderBy) > 0 {
 			return sqlerr.Unsupported("ORDER BY inside an aggregate that runs on a server")
 		}
-		if q.opt.Settings["float_sum"] == "exact" && a.Spec.FloatSum() {
-			return sqlerr.Unsupported("float_sum = exact").WithHint("Use SET float_sum = fast, which adds floating-point values in arrival order.")
-		}
 	}
 	return probe.Check(q.Leaf)
 }

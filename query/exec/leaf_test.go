@@ -244,9 +244,6 @@ func TestRejectedLeaves(t *testing.T) {
 			t.Errorf("got %v (%s), want %s %s", err, sqlerr.Code(err), code, want)
 		}
 	}
-	sum := aggOf(t, "sum", konst(column.FloatValue(schema.Float64, 1)))
-	f(&plan.Leaf{Aggregate: true, Aggs: []plan.AggCall{sum}}, Options{Settings: map[string]string{"float_sum": "exact"}},
-		sqlerr.FeatureNotSupported, "float_sum")
 	ordered := aggOf(t, "count")
 	ordered.OrderBy = []plan.SortKey{{Expr: refA}}
 	f(&plan.Leaf{Aggregate: true, Aggs: []plan.AggCall{ordered}}, Options{}, sqlerr.FeatureNotSupported, "ORDER BY")

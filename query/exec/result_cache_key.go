@@ -92,7 +92,7 @@ func (r *cachedRun) split(segs []segment.Segment) {
 // encode builds the cache keys in buf and reports success.
 func (r *cachedRun) encode(buf *[]byte) bool {
 	key := r.ctx.AppendKey((*buf)[:0])
-	for _, name := range [...]string{"float_sum", "star_tree", "vector_index", "vector_ef_search"} {
+	for _, name := range [...]string{"star_tree", "vector_index", "vector_ef_search"} {
 		key = append(append(key, r.opt.Settings[name]...), 0)
 	}
 	key, err := fragcodec.AppendLeaf(key, r.partLeaf)

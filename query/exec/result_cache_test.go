@@ -264,8 +264,8 @@ func TestCacheability(t *testing.T) {
 		return string(e.cachedRun(ctx, leaf, segs, opt, &buf).key)
 	}
 	base := key(func(*Options) {})
-	if key(func(o *Options) { o.Settings["float_sum"] = "exact" }) == base {
-		t.Error("float_sum is not in the key")
+	if key(func(o *Options) { o.Settings["star_tree"] = "off" }) == base {
+		t.Error("star_tree is not in the key")
 	}
 	ctx.Zone = "Europe/Vienna"
 	if key(func(*Options) {}) == base {

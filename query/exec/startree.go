@@ -183,9 +183,6 @@ func (m *treeMatch) coversCall(c *group.Call) bool {
 	if c.Filter >= 0 && !m.needExpr(c.Filter) {
 		return false
 	}
-	if m.q.opt.Settings["float_sum"] == "exact" && c.Call.Spec.FloatSum() {
-		return false
-	}
 	d := startree.Deriver{Meta: m.meta, Cols: m.q.Leaf.Cols, Stats: m.raw.Segment}
 	src, ok := d.Derive(c.Call)
 	if ok {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // recordText returns the field with the index at of a record literal such as (a,"b c",), which must have exactly n
@@ -72,8 +73,18 @@ func recordField(s []byte) (field []byte, length int, ok bool) {
 }
 
 // registerRecordText registers record_field(text, i, n), which returns field i of a literal with n
-// fields. Casts to a table's row type use it.
+// fields, and checked_field(text, like), which returns the text if it fits the length of like's type. Casts
+// to a table's row type use them.
 func registerRecordText(r *fn.Registry) {
+	r.Row("checked_field(text,any) text stable null", func(c *fn.Call, i int) error {
+		if c.IsNull(0, i) {
+			return c.PutNull()
+		}
+		if _, err := textio.ParseField(c.Ctx, c.Bytes(0, i), c.Args[1].Type); err != nil {
+			return err
+		}
+		return c.PutBytes(c.Bytes(0, i))
+	})
 	r.Row("record_field(text,int4,int4) text", func(c *fn.Call, i int) error {
 		field, err := recordText(c.Bytes(0, i), int(c.Int32(1, i)), int(c.Int32(2, i)))
 		switch {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
@@ -142,28 +141,7 @@ func jsonAs(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error) {
 	case b[0] == '"':
 		b = jsontext.Unquote(b)
 	}
-	if err := checkLength(ctx, b, t); err != nil {
-		return column.Value{}, err
-	}
-	return textio.ParseText(ctx, b, t)
-}
-
-// checkLength rejects text that does not have the length of type t. textio.ParseText would truncate it, like an explicit cast.
-func checkLength(ctx *fn.Context, text []byte, t schema.Type) error {
-	switch {
-	case t.Length == 0:
-	case t.IsBits():
-		bits, err := textio.ParseText(ctx, text, pgtype.Unmodified(t))
-		if err != nil {
-			return err
-		}
-		if err := pgtype.CheckBitLength(bits.B, t); err != nil {
-			return err
-		}
-	case (t.ID == schema.TypeVarchar || t.ID == schema.TypeChar) && utf8.RuneCount(pgtype.TrimBlanks(text)) > int(t.Length):
-		return sqlerr.New(sqlerr.StringTooLong, "value too long for type %s", t)
-	}
-	return nil
+	return textio.ParseField(ctx, b, t)
 }
 
 // registerJSONRecord registers the conversions between JSON and records.

@@ -65,6 +65,41 @@ func ParseText(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) {
 	return column.BytesValue(t, b), err
 }
 
+// ParseField is like ParseText, but rejects text that does not have the length of type t, as PostgreSQL
+// does for the fields of a row. ParseText would truncate it, like an explicit cast.
+func ParseField(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) {
+	if t.Length > 0 {
+		whole, err := ParseText(ctx, s, pgtype.Unmodified(t))
+		if err == nil {
+			err = checkLength(whole, t)
+		}
+		if err != nil {
+			return column.Value{}, err
+		}
+	}
+	return ParseText(ctx, s, t)
+}
+
+// checkLength checks v, or each of its elements, against the length of t.
+func checkLength(v column.Value, t schema.Type) error {
+	switch {
+	case v.Null:
+	case v.List != nil:
+		for i := range v.List.N {
+			if err := checkLength(v.List.Value(i), t.Elem()); err != nil {
+				return err
+			}
+		}
+	case t.IsBits():
+		if err := pgtype.CheckBitLength(v.B, t); err != nil {
+			return err
+		}
+	case (t.ID == schema.TypeVarchar || t.ID == schema.TypeChar) && pgtype.RuneCount(pgtype.TrimBlanks(v.B)) > int(t.Length):
+		return sqlerr.New(sqlerr.StringTooLong, "value too long for type %s", t)
+	}
+	return nil
+}
+
 // parseBytes parses the types that are stored as bytes.
 func parseBytes(s []byte, t schema.Type) ([]byte, error) {
 	switch t.ID {

@@ -90,6 +90,11 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 			if f, err = x.Call("record_field", []plan.Expr{text, plan.Int32Const(i), plan.Int32Const(len(t.cols))}, loc); err != nil {
 				return nil, err
 			}
+			if col.Type.Length > 0 { // the cast below would truncate
+				if f, err = x.Call("checked_field", []plan.Expr{f, &plan.Const{Value: column.NullValue(col.Type)}}, loc); err != nil {
+					return nil, err
+				}
+			}
 		}
 		f, err := x.Coerce(f, col.Type, true, loc)
 		if err != nil {

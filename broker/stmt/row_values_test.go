@@ -13,7 +13,7 @@ const rowValueTables = `
 	insert into n values (1, null)
 `
 
-func TestOuterJoinsAndGroupingSetsMakeRowsNull(t *testing.T) {
+func TestOuterJoinsMakeRowsNull(t *testing.T) {
 	testengine.RunScript(t, rowValueTables+`
 		select count(s.z) from m left join (select id, row(id, y) z from n) s using (id) => 1
 		select count(z) from (select id, n z from n) s right join m on m.id = s.id => 1
@@ -22,11 +22,8 @@ func TestOuterJoinsAndGroupingSetsMakeRowsNull(t *testing.T) {
 		select count(z) from (select k from m) z left join n on false => 3
 		select m.id from m left join n using (id) order by n nulls first, 1 => 2 3 1
 		select m.id from m left join n using (id) order by n desc nulls last, 1 => 1 2 3
-		select count(r) from (select m r from m group by rollup (m)) s => 3
-		select count(r) from (select s r from (select id, row(id, k) z from m) s group by rollup (s)) t => 3
 		select s = row(2, row(null::int, null::bigint)) from (select m.id, n from m left join n using (id)) s where id = 2 => f
 		insert into m values (null, null)
-		select count(r) from (select m r from m group by grouping sets ((m, id), (m))) s => 8
 		select count(*) from m a full join m b on a = b => 4
 	`)
 }
@@ -51,5 +48,25 @@ func TestWithTiesWithoutAPositiveCount(t *testing.T) {
 		execute q(0) => 0
 		execute q(-1) => 2201W
 		select count(*) from (select id from m order by k offset 1 fetch first 0 rows with ties) s => 0
+	`)
+}
+
+func TestGroupingSetsRejectRowKeys(t *testing.T) {
+	testengine.RunScript(t, rowValueTables+`
+		select to_json(m) from m group by rollup (m) => 0A000
+		select id from m group by m, rollup (id) => 0A000
+		select row(id, k) from m group by rollup (1) => 0A000
+		select count(r) from (select row(id, k) r from m group by rollup ((id, k))) s => 4
+		select count(*) from (select m from m group by m) s => 3
+	`)
+}
+
+func TestGroupingSetsMatchOnlyWrittenExpressions(t *testing.T) {
+	testengine.RunScript(t, rowValueTables+`
+		select coalesce(k, -1), k is not null from m group by rollup (k, k is not null) order by 1, 2 => -1|f -1| -1| 1|t 1|
+		select k + 1::bigint, k::bigint from m where k = 1 group by rollup (k, k::bigint) order by 1, 2 => 2|1 2| |
+		select k + 1::bigint from m where k = 1 group by rollup (k::bigint) order by 1 desc nulls last limit 1 => 2
+		select id, (id + 1, k) in (select 2, 1) from m where id = 1 group by grouping sets ((id, k), (id, k, id + 1)) order by 2 => 1|t 1|
+		select unnest(array[id]), unnest(array[id]) + 1 from m where id = 1 group by rollup (1, 2) order by 1, 2 => 1|2 1| |
 	`)
 }

@@ -30,6 +30,9 @@ type Query struct {
 	Root       plan.Node
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
+	// DeclaredTypes are the column types of a table that is created from the query; see
+	// logical.HasUndeclaredModifier.
+	DeclaredTypes []schema.Type
 	// Bytes is the estimated memory of the plan. It is 0 if planning had no memory account.
 	Bytes int64
 	// Tables lists the definitions that the plan keeps alive. Bytes omits those that the plan shares with the catalog.
@@ -219,6 +222,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		Root:          root,
 		Columns:       root.Columns(),
 		ParamTypes:    b.ParamTypes,
+		DeclaredTypes: b.DeclaredTypes,
 		Reads:         b.Reads,
 		Hides:         b.Hides,
 		PolicyReads:   b.PolicyReads,

@@ -54,7 +54,7 @@ func createFromQuery(ctx context.Context, env *stmt.Env, ex *stmt.Execution, int
 	}
 	fill := func(t *ddl.Table) error {
 		for i, c := range cols {
-			typ := q.Columns[i].Type
+			typ := q.DeclaredTypes[i]
 			if typ.ID == schema.TypeUnknown {
 				typ = schema.Text
 			}

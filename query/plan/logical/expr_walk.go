@@ -119,7 +119,7 @@ func (e *SubqueryExpr) Equal(other plan.Expr) bool {
 	plan.Poll()
 	o, ok := other.(*SubqueryExpr)
 	return ok && e.Kind == o.Kind && plan.SameExpr(e.Arg, o.Arg) &&
-		(e.Query == o.Query || e.Syntax != nil && o.Syntax != nil && e.Scope == o.Scope && sqltree.SameSyntax(e.Syntax, o.Syntax))
+		(e.Query == o.Query || e.Syntax != nil && o.Syntax != nil && e.Scope == o.Scope && sqltree.SameSyntax(e.Syntax, o.Syntax) && !IsVolatile(e.Query))
 }
 
 // Equal implements plan.LogicalExpr.

@@ -1,7 +1,6 @@
 package logical
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -71,54 +70,58 @@ func (b *SelectBody) groupingValue(g *GroupingExpr) (plan.Expr, error) {
 // OverGroups replaces the group keys in e with GroupRefs, so that e can be evaluated above the
 // aggregation. A constant counts as a group key only if it is the same node (by pointer) as the
 // GROUP BY item, not merely an equal value.
-func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
+//
+// written holds the nodes that the query spells out. The binder generates others, such as the
+// "k IS NOT NULL" in the expansion of COALESCE(k, 0). Such a node must not become NULL because it
+// happens to equal a key, so it counts as a key only if its own columns are not grouped. If written
+// is nil, every node counts.
+func (b *SelectBody) OverGroups(e plan.Expr, written map[plan.Expr]bool) plan.Expr {
 	if _, ok := e.(*AggExpr); ok {
 		return e
 	}
+	over := func(e plan.Expr) plan.Expr { return b.OverGroups(e, written) }
 	for i, g := range b.GroupBy {
-		if _, isConst := g.(*plan.Const); e == g || !isConst && plan.SameExpr(e, g) {
-			return &GroupRef{Body: b, Index: i, Typ: g.Type()}
+		if _, isConst := g.(*plan.Const); e != g && (isConst || !plan.SameExpr(e, g)) {
+			continue
 		}
+		if written != nil && !written[e] && e != g {
+			if parts := plan.RewriteChildren(e, over); !plan.Contains(parts, readsInput) {
+				return parts
+			}
+		}
+		return &GroupRef{Body: b, Index: i, Typ: g.Type()}
 	}
 	if s, ok := e.(*SubqueryExpr); ok {
 		Substitute(s.Query, func(x plan.Expr) plan.Expr {
 			switch x := x.(type) {
 			case *ColumnVar:
-				return b.OverGroups(x)
+				return over(x)
 			case *OuterAgg:
 				// The aggregate's arguments read input rows, so they must not be rewritten to group
 				// references. Returning a copy stops Substitute from descending into them.
 				return &OuterAgg{Of: x.Of, Agg: x.Agg}
 			}
+			if written[x] && !HasSubquery(x) { // the binder moves the left side of (a, b) IN (…) into the subquery
+				return over(x)
+			}
 			return x
 		})
 	}
 	if r, ok := e.(*RecordExpr); ok {
-		fields, _ := plan.RewriteList(r.Fields, b.OverGroups)
-		nullable := r.Nullable || !r.Constructor && b.someSetOmits(RecordFields(&RecordExpr{Fields: fields})) // a key is NULL in the sets that omit it
-		return &RecordExpr{Names: r.Names, Fields: fields, Nullable: nullable, Constructor: r.Constructor, Typ: r.Typ}
+		row := *r
+		row.Fields, _ = plan.RewriteList(r.Fields, over)
+		return &row
 	}
-	return plan.RewriteChildren(e, b.OverGroups)
+	return plan.RewriteChildren(e, over)
 }
 
-// someSetOmits reports whether exprs are all group references, and some grouping set lacks one of them.
-func (b *SelectBody) someSetOmits(exprs []plan.Expr) bool {
-	keys := map[int]bool{}
-	for _, e := range exprs {
-		ref, ok := e.(*GroupRef)
-		if !ok {
-			return false
-		}
-		keys[ref.Index] = true
+// readsInput reports whether the node e may read a row from below the aggregation.
+func readsInput(e plan.Expr) bool {
+	switch e.(type) {
+	case *ColumnVar, *SubqueryExpr:
+		return true
 	}
-	return slices.ContainsFunc(b.GroupingSets, func(set []int) bool {
-		plan.Poll()
-		missing := maps.Clone(keys)
-		for _, key := range set {
-			delete(missing, key)
-		}
-		return len(missing) > 0
-	})
+	return false
 }
 
 // NeedsSetNumber reports whether an expression above the aggregation reads the grouping set number.

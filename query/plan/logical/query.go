@@ -33,6 +33,31 @@ type OutputColumn struct {
 	Typ    schema.Type
 	hidden bool
 	Record *recordInfo
+	// Undeclared is the result of HasUndeclaredModifier for the column.
+	Undeclared bool
+}
+
+// HasUndeclaredModifier reports whether the type of e has a length or scale only because an aggregate or
+// a window function keeps the representation of its argument. In PostgreSQL, max of a numeric(5,2) is a
+// plain numeric, so a table that is created from it must not round the values that are inserted later.
+func HasUndeclaredModifier(e plan.Expr) (found bool) {
+	plan.Walk(e, func(x plan.Expr) bool {
+		if x.Type().Typmod() < 0 {
+			return false
+		}
+		switch x := x.(type) {
+		case *plan.Cast:
+			return false
+		case *AggExpr, *OuterAgg, *WindowExpr:
+			found = true
+		case *ColumnVar:
+			found = found || x.Rel.Cols[x.Col].undeclared
+		case *SubqueryExpr:
+			found = found || x.Query.Cols[0].Undeclared
+		}
+		return !found
+	})
+	return found
 }
 
 // SetKey is an ORDER BY item of a set operation or VALUES list. Col is the index of an output

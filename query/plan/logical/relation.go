@@ -63,6 +63,8 @@ type relationColumn struct {
 	// TableOID and AttNum are the column's origin, as reported to clients.
 	TableOID uint32
 	AttNum   int16
+	// undeclared is OutputColumn.Undeclared.
+	undeclared bool
 	// record is set for a composite column, whose fields are hidden columns.
 	record   *recordInfo
 	Hidden   bool // not part of * and not found by name
@@ -304,7 +306,7 @@ func NewQueryRelation(name string, q *Query) *Relation {
 // AddColumns appends the output columns of a query to the relation.
 func (r *Relation) AddColumns(cols []OutputColumn) {
 	for _, c := range cols {
-		r.Cols = append(r.Cols, relationColumn{Name: c.Name, Typ: c.Typ, Hidden: c.hidden, record: c.Record})
+		r.Cols = append(r.Cols, relationColumn{Name: c.Name, Typ: c.Typ, Hidden: c.hidden, record: c.Record, undeclared: c.Undeclared})
 	}
 }
 

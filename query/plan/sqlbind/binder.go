@@ -86,7 +86,7 @@ type Result struct {
 	Ahead []plan.Expr
 
 	// The remaining fields are documented at compiler.Query.
-	ParamTypes                                     []schema.Type
+	ParamTypes, DeclaredTypes                      []schema.Type
 	Reads, Calls                                   []uint32
 	Unchecked                                      []plan.SideEffect
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
@@ -96,8 +96,15 @@ type Result struct {
 }
 
 func (b *binder) result(q *logical.Query) *Result {
+	declared := make([]schema.Type, len(q.Cols))
+	for i, c := range q.Cols {
+		if declared[i] = c.Typ; c.Undeclared {
+			declared[i] = typecheck.WithoutModifier(c.Typ)
+		}
+	}
 	return &Result{
-		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Calls: b.calls, Unchecked: b.unchecked,
+		DeclaredTypes: declared,
+		Query:         q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Calls: b.calls, Unchecked: b.unchecked,
 		HidesAboveScans: b.hidesAboveScans,
 		QuotesHidden:    b.quotesHidden,
 		Hides:           b.hides, PolicyTables: b.policyTables, PolicyReads: b.policyReads, NoHistory: b.noHistory, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,

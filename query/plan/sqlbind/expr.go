@@ -52,6 +52,7 @@ func (x *exprBinder) expr(n *pg.Node) (plan.Expr, error) {
 	if e = x.asGrouped(e); key != nil {
 		key.expr = e
 	}
+	x.sel.noteWritten(e)
 	return e, nil
 }
 

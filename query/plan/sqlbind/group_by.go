@@ -134,6 +134,11 @@ func (sb *selectBinder) groupExprs(n *pg.Node) ([]int, error) {
 		if err != nil {
 			return nil, err
 		}
+		if _, isRow := e.(*logical.RecordExpr); isRow && sb.groupTargets != nil {
+			// A row is grouped by its fields, so it could not be NULL independently of them.
+			return nil, sqlerr.Unsupported("a row value as a group key in a query with grouping sets").At(sql.NodeLoc(n)).
+				WithHint("Group by the fields instead, as in ROLLUP ((a, b)).")
+		}
 		for _, f := range logical.RecordFields(e) {
 			i, err := sb.targetGroupColumn(f, sql.NodeLoc(n))
 			if err != nil {

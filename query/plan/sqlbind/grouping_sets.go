@@ -52,7 +52,14 @@ func (sb *selectBinder) expandGrouping() error {
 // later.
 func (sb *selectBinder) groupRefs() error {
 	if b := sb.body; b.GroupingSets != nil {
-		logical.RewriteAboveGroups(b, b.OverGroups)
+		logical.RewriteAboveGroups(b, func(e plan.Expr) plan.Expr { return b.OverGroups(e, sb.written) })
 	}
 	return nil
+}
+
+// noteWritten records that the query spells out e. sb may be nil.
+func (sb *selectBinder) noteWritten(e plan.Expr) {
+	if sb != nil && sb.written != nil {
+		sb.written[e] = true
+	}
 }

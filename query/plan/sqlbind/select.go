@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -65,6 +66,8 @@ type selectBinder struct {
 	// groupTargets maps a position in body.GroupBy to the output column that GROUP BY named there.
 	// It is nil unless the query has grouping sets.
 	groupTargets map[int]int
+	// written is the argument of SelectBody.OverGroups. It is also nil without grouping sets.
+	written map[plan.Expr]bool
 
 	sharedKeys []sharedKey
 	windowKeys []sharedKey // the volatile keys of windows; see windowKey
@@ -88,6 +91,9 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, er
 	sb.setFuncs.body = sb.body
 	sb.sc.Owner = sb
 	sb.findSharedKeys(s.GroupClause)
+	if sb.hasGroupingSets() {
+		sb.written = map[plan.Expr]bool{}
+	}
 	for _, step := range []func() error{
 		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct,
 		sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping,
@@ -198,7 +204,8 @@ func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
 	const bytesPerCharacter = 16
 	plan.Charge(sb.Ctx, plan.NodeBytes+bytesPerCharacter*len(name))
 	sb.body.Targets = append(sb.body.Targets, logical.Target{Name: name, Expr: e})
-	sb.cols = append(sb.cols, logical.OutputColumn{Name: name, Typ: e.Type()})
+	sb.cols = append(sb.cols, logical.OutputColumn{Name: name, Typ: e.Type(), Undeclared: logical.HasUndeclaredModifier(e)})
+	sb.noteWritten(e)
 	sb.nodes = append(sb.nodes, n)
 }
 
@@ -313,6 +320,9 @@ func (sb *selectBinder) targetNamed(id sql.Ident, loc int, clause string) (plan.
 }
 
 func (sb *selectBinder) placeSetFunctions() error {
+	if len(sb.elements) > 0 || slices.ContainsFunc(sb.body.GroupBy, func(key plan.Expr) bool { return plan.Contains(key, plan.IsSetCall) }) {
+		sb.written = nil // the occurrences of such a key are replaced with copies
+	}
 	return sb.setFuncs.place(sb.hasAggs || sb.hasWindows)
 }
 

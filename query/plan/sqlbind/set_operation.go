@@ -51,7 +51,7 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*logical.Query, erro
 				At(sqltree.TargetLoc(s.Rarg, i))
 		}
 		types[i] = t
-		cols[i] = logical.OutputColumn{Name: l[i].Name, Typ: t}
+		cols[i] = logical.OutputColumn{Name: l[i].Name, Typ: t, Undeclared: l[i].Undeclared || r[i].Undeclared}
 	}
 	if err := b.CastColumns(body.Left, types, -1); err != nil {
 		return nil, err

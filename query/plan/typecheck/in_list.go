@@ -15,43 +15,62 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// InArray turns the column-free items of an IN list into one array comparison, if there are at
-// least two. The items and left resolve to a common type, as in PostgreSQL, where real IN (0.1,
-// 0.2) compares reals but real = 0.1 compares doubles. It returns the remaining items and the
-// comparison, if any.
+// InArray resolves left and the column-free items of an IN list to a common type, if there are at
+// least two such items. PostgreSQL does the same, so that real IN (0.1, 0.2) compares reals but
+// real = 0.1 compares doubles. InArray turns the constant items into one array comparison. It returns
+// the remaining items and the comparison, if any.
 func (tc *Checker) InArray(
 	left plan.Expr, list []plan.Expr, nodes []*pg.Node, negated bool,
 ) (rest []plan.Expr, restNodes []*pg.Node, parts []plan.Expr, err error) {
-	values, types := []plan.Expr{}, []schema.Type{left.Type()}
-	var at []int
+	types := []schema.Type{left.Type()}
+	columnFree := make([]bool, len(list))
 	for i, e := range list {
 		if _, isRecord := e.(*logical.RecordExpr); isRecord {
 			return list, nodes, nil, nil
+		}
+		if columnFree[i] = !plan.Contains(e, readsColumn); columnFree[i] {
+			types = append(types, e.Type())
+		}
+	}
+	t, ok := pgtype.CommonType(types)
+	if _, isRecord := left.(*logical.RecordExpr); isRecord || len(types) < 3 || !ok || t.Kind() == schema.KindList {
+		return list, nodes, nil, nil
+	}
+	array, loc := &plan.Array{Typ: t.AsList()}, -1
+	for i, e := range list {
+		if columnFree[i] {
+			if e, err = tc.Coerce(e, t, false, sql.NodeLoc(nodes[i])); err != nil {
+				return nil, nil, nil, err
+			}
 		}
 		if plan.Contains(e, isVariable) {
 			rest, restNodes = append(rest, e), append(restNodes, nodes[i])
 			continue
 		}
-		values, types, at = append(values, e), append(types, e.Type()), append(at, i)
-	}
-	t, ok := pgtype.CommonType(types)
-	if _, isRecord := left.(*logical.RecordExpr); isRecord || len(values) < 2 || !ok || t.Kind() == schema.KindList {
-		return list, nodes, nil, nil
-	}
-	array := &plan.Array{Typ: t.AsList()}
-	for i, e := range values {
-		c, err := tc.Coerce(e, t, false, sql.NodeLoc(nodes[at[i]]))
-		if err != nil {
-			return nil, nil, nil, err
+		if array.Elems = append(array.Elems, norm.FoldOne(tc.Ctx, e, false)); loc < 0 {
+			loc = sql.NodeLoc(nodes[i])
 		}
-		array.Elems = append(array.Elems, norm.FoldOne(tc.Ctx, c, false))
+	}
+	if len(array.Elems) == 0 {
+		return rest, restNodes, nil, nil
 	}
 	prefix, op := plan.AnyPrefix, "="
 	if negated {
 		prefix, op = plan.AllPrefix, "<>"
 	}
-	e, err := tc.Quantified(prefix, op, left, norm.FoldOne(tc.Ctx, array, false), sql.NodeLoc(nodes[at[0]]))
+	e, err := tc.Quantified(prefix, op, left, norm.FoldOne(tc.Ctx, array, false), loc)
 	return rest, restNodes, []plan.Expr{e}, err
+}
+
+// readsColumn reports whether the node e is a column, or a subquery that refers to one outside itself.
+func readsColumn(e plan.Expr) bool {
+	switch e := e.(type) {
+	case *logical.ColumnVar:
+		return true
+	case *logical.SubqueryExpr:
+		return !logical.IsClosed(e.Query)
+	}
+	return false
 }
 
 // isVariable reports whether the node e can vary from row to row.

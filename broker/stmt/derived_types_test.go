@@ -1,0 +1,42 @@
+package stmt_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+const modifierTable = `
+	create table m (id int, r real, n numeric(5,2), v varchar(3), a varchar(2)[])
+	insert into m values (1, 0.1, 1.25, 'abc', null), (2, 0.2, 2.5, 'b', null)
+`
+
+func TestCreateTableAsKeepsOnlyDeclaredModifiers(t *testing.T) {
+	testengine.RunScript(t, modifierTable+`
+		create table c as with s as (select max(n) top, max(v) word from m) select n, top, coalesce(top, n) either, top::numeric(6,1) rounded, lag(n) over () before, (select min(n) from m) least, word from m, s limit 0
+		insert into c values (1.005, 1.005, 1.005, 1.005, 1.005, 1.005, 'longer')
+		select * from c => 1.01|1.005|1.005|1.0|1.005|1.005|longer
+		create table d as select n from m union all select max(n) from m
+		insert into d values (1.005)
+		select sum(n), count(*) from d => 7.255|4
+	`)
+}
+
+func TestRowLiteralsAreNotTruncated(t *testing.T) {
+	testengine.RunScript(t, modifierTable+`
+		select ('(1,1,1,abcd,)'::m).v => 22001
+		select ('(1,1,1,a,{abc})'::m).a => 22001
+		select ('(1,1,1.005,abc  ,{ab})'::m).* => 1|1|1.01|abc|{ab}
+		select ('(1,,,,)'::m).v is null, (row(1, 1, 1, 'abcd', null)::m).v => t|abc
+	`)
+}
+
+func TestUncorrelatedItemsDetermineTheTypeOfAnInList(t *testing.T) {
+	testengine.RunScript(t, modifierTable+`
+		select id from m where r in (0.1, (select 0.3)) => 1
+		select id from m where r not in ((select 0.1), (select 0.3)) => 2
+		select count(*) from m where r in (0.1, (select id + 0.3)) => 0
+		select count(*) from m where n in (1.249, (select 2.501)) => 0
+		select count(*) from m where v in ('abcd', (select 'b')) => 1
+	`)
+}

@@ -3,7 +3,7 @@ CREATE TABLE typed (a varchar(10), b text)
 INSERT INTO typed VALUES ('x', 'y')
 > INSERT 0 1
 SELECT pg_typeof(coalesce(a, b)), pg_typeof(coalesce(b, a)), pg_typeof(CASE WHEN true THEN a ELSE b END), pg_typeof(greatest(a, b)) FROM typed
-> character varying|text|character varying|character varying
+> character varying|text|text|character varying
 SELECT pg_typeof(coalesce(relname, 'x'::text)), pg_typeof(least(relname, 'x'::varchar)), pg_typeof((ARRAY[relname, 'x'::text])[1]) FROM pg_class WHERE relname = 'typed'
 > name|name|name
 SELECT pg_typeof(a) FROM (SELECT a FROM typed UNION ALL SELECT b FROM typed) u LIMIT 1

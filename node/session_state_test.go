@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -95,7 +96,34 @@ func TestCursorDoesNotSeeLaterChanges(t *testing.T) {
 	script(t, conn, "CREATE TABLE declared (v int)", "INSERT INTO declared VALUES (1)", "BEGIN", "DECLARE c CURSOR FOR TABLE declared")
 	script(t, other, "DELETE FROM declared")
 	expectAnswer(t, conn, "FETCH ALL c", "1")
-	script(t, conn, "COMMIT", "DROP TABLE declared")
+	script(t, conn, "COMMIT", "INSERT INTO declared VALUES (1)", "BEGIN", "DECLARE c CURSOR FOR TABLE declared FOR UPDATE")
+	script(t, other, "INSERT INTO declared VALUES (2)")
+	expectAnswer(t, conn, "FETCH ALL c", "1")
+	script(t, conn, "COMMIT", "BEGIN", "DECLARE c CURSOR FOR TABLE declared FOR UPDATE")
+	script(t, other, "UPDATE declared SET v = 3 WHERE v = 2")
+	expectAnswer(t, conn, "FETCH ALL c", "ERROR 40001") // the old version of a row cannot be locked
+	script(t, conn, "ROLLBACK", "DROP TABLE declared")
+}
+
+func TestCursorOverTemporaryTableRunsAtFetch(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "CREATE TEMP TABLE divisors AS SELECT 0 AS v", "BEGIN", "DECLARE c CURSOR FOR SELECT 1 / v FROM divisors",
+		"UPDATE divisors SET v = 1")
+	expectAnswer(t, conn, "FETCH c", "ERROR 22012")
+	script(t, conn, "ROLLBACK")
+}
+
+func TestPortalDoesNotSeeLaterChanges(t *testing.T) {
+	n := sharedNode(t)
+	conn, other := connect(t, n), connect(t, n)
+	script(t, conn, "CREATE TABLE bound AS SELECT 1 AS v", "CREATE TEMP TABLE bound_temp AS SELECT 2 AS v", "BEGIN")
+	bindPortal(t, conn, "early", "TABLE bound UNION ALL TABLE bound_temp ORDER BY v")
+	script(t, other, "INSERT INTO bound VALUES (3)")
+	script(t, conn, "SAVEPOINT s", "INSERT INTO bound VALUES (4)", "UPDATE bound_temp SET v = 5")
+	expectAnswer(t, conn, "FETCH 1 early", "1")
+	script(t, conn, "ROLLBACK TO s", "DELETE FROM bound_temp")
+	expectAnswer(t, conn, "FETCH ALL early", "2")
+	script(t, conn, "ROLLBACK", "DROP TABLE bound")
 }
 
 func TestResetAllKeepsTheRole(t *testing.T) {
@@ -126,9 +154,19 @@ func TestPositionOfTheTemporarySchema(t *testing.T) {
 func TestRollbackClosesAPortalThatSawItsWrites(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	script(t, conn, "CREATE TABLE bound_rows (v int)", "BEGIN")
+	bindPortal(t, conn, "early", "WITH added AS (INSERT INTO bound_rows VALUES (1), (2) RETURNING v) TABLE added")
+	expectAnswer(t, conn, "SELECT count(*) FROM bound_rows", "0")
+	script(t, conn, "SAVEPOINT s", "FETCH 1 early", "ROLLBACK TO s")
+	expectAnswer(t, conn, "FETCH ALL early", "ERROR 34000")
+	script(t, conn, "ROLLBACK", "DROP TABLE bound_rows")
+}
+
+// bindPortal creates a named portal without executing it.
+func bindPortal(t *testing.T, conn *pgx.Conn, name, query string) {
+	t.Helper()
 	wire := conn.PgConn().Frontend()
-	wire.SendParse(&pgproto3.Parse{Query: "TABLE bound_rows"})
-	wire.SendBind(&pgproto3.Bind{DestinationPortal: "early"})
+	wire.SendParse(&pgproto3.Parse{Query: query})
+	wire.SendBind(&pgproto3.Bind{DestinationPortal: name})
 	wire.SendSync(&pgproto3.Sync{})
 	if err := wire.Flush(); err != nil {
 		t.Fatal(err)
@@ -140,7 +178,4 @@ func TestRollbackClosesAPortalThatSawItsWrites(t *testing.T) {
 		}
 		_, ready = msg.(*pgproto3.ReadyForQuery)
 	}
-	script(t, conn, "SAVEPOINT s", "INSERT INTO bound_rows VALUES (1), (2)", "FETCH 1 early", "ROLLBACK TO s")
-	expectAnswer(t, conn, "FETCH ALL early", "ERROR 34000")
-	script(t, conn, "ROLLBACK", "DROP TABLE bound_rows")
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // taken is a query result with its snapshot token.
@@ -144,6 +146,7 @@ func (s *snapshots) transactions() {
 		s.exec("TRUNCATE notes; INSERT INTO notes (id) VALUES (1), (2), (3)")
 	}
 	s.cursor()
+	s.cursorOverStream()
 	token := one[string](t, s.conn, "SHOW last_snapshot")
 	f("BEGIN; SET TRANSACTION SNAPSHOT '"+token+"'", "0A000")
 	f("ROLLBACK", "")
@@ -171,6 +174,23 @@ func (s *snapshots) cursor() {
 	got = append(got, one[int64](t, other, "FETCH c"), one[int64](t, s.conn, "FETCH c"), one[int64](t, s.conn, "FETCH c"), one[int64](t, other, "FETCH c"))
 	if fmt.Sprint(got) != "[1 2 2 3 3]" {
 		t.Errorf("the cursors gave %v", got)
+	}
+	s.exec("ROLLBACK")
+}
+
+// cursorOverStream checks that a cursor does not return the records that arrive before its first fetch.
+func (s *snapshots) cursorOverStream() {
+	const count = "SELECT count(*) FROM web_transactions"
+	s.exec("BEGIN; DECLARE c CURSOR FOR " + count)
+	declared := one[int64](s.t, s.conn, count)
+	testutil.Eventually(s.t, func() error {
+		if now := one[int64](s.t, s.conn, count); now == declared {
+			return fmt.Errorf("the table still has %d rows", now)
+		}
+		return nil
+	})
+	if got := one[int64](s.t, s.conn, "FETCH c"); got > declared {
+		s.t.Errorf("the cursor counted %d rows, but at most %d existed when it was declared", got, declared)
 	}
 	s.exec("ROLLBACK")
 }

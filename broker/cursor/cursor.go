@@ -41,7 +41,7 @@ type Cursor struct {
 	opened  time.Time
 	options int32
 	Columns []plan.OutCol
-	// start runs a portal's query at the first fetch, and is nil afterwards.
+	// start runs a portal's query, and is nil afterwards. See Set.Bind.
 	start func() (Source, *authz.Watch, error)
 	// query is the running query that supplies the rows. It is nil once all rows have been read.
 	query Source

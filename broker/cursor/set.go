@@ -25,12 +25,10 @@ func NewSet(spill *resource.Spill, now func() time.Time, beginFetch FetchLimits)
 
 // Spec describes a new cursor or portal.
 type Spec struct {
-	// Materialize makes Declare run the query to its end, because its input has no snapshots.
-	Materialize bool
-	Name, Text  string
-	Columns     []plan.OutCol
-	Savepoints  int   // savepoints open at declaration; determines whether ROLLBACK TO closes the cursor
-	Bytes       int64 // memory of the statement and its parameters
+	Name, Text string
+	Columns    []plan.OutCol
+	Savepoints int   // savepoints open at declaration; determines whether ROLLBACK TO closes the cursor
+	Bytes      int64 // memory of the statement and its parameters
 	// Start runs the query. After an error, the Source must be nil.
 	Start func() (Source, *authz.Watch, error)
 }
@@ -61,25 +59,33 @@ func (s *Set) Declare(spec Spec, options int32, inTransaction bool) error {
 	if !c.Is(optionNoScroll) {
 		c.spool = &spool{spill: s.spill, inMemory: !c.Is(optionScroll)}
 	}
-	if held := c.Is(OptionHold) && !inTransaction; held || spec.Materialize {
+	if c.Is(OptionHold) && !inTransaction {
 		if err := c.materialize(s.spill); err != nil {
 			c.close()
 			return err
 		}
-		c.held = held
+		c.held = true
 	}
 	c.Suspend()
 	s.byName[c.name] = c
 	return nil
 }
 
-// Bind opens a portal, whose query starts with the first fetch.
-func (s *Set) Bind(spec Spec) error {
+// Bind opens a portal. It starts the query, which fixes the rows that it reads, unless the query also writes. Such
+// a query starts with the first fetch, because Bind must have no effect.
+func (s *Set) Bind(spec Spec, writes bool) error {
 	if s.byName[spec.Name] != nil {
 		return sqlerr.New(sqlerr.DuplicateCursor, "portal %q already exists", spec.Name)
 	}
 	c := s.newCursor(spec, optionNoScroll)
-	c.start, s.byName[spec.Name] = spec.Start, c
+	c.start = spec.Start
+	if !writes {
+		if err := c.Begin(); err != nil {
+			return err
+		}
+		c.Suspend()
+	}
+	s.byName[spec.Name] = c
 	return nil
 }
 

@@ -72,6 +72,9 @@ type Runner interface {
 	Stale() []string
 	// SetRepeatedTables names the tables that several leaves read. These leaves must see the same rows.
 	SetRepeatedTables(tables []uint32)
+	// PinStreams fixes the positions up to which the leaves of root read their streams. Without it, the first scan
+	// of each table does.
+	PinStreams(ctx *fn.Context, root plan.Node) error
 	// ExportSnapshot returns the query's snapshot, extended to all tables for whose IDs include
 	// returns true.
 	ExportSnapshot(ctx *fn.Context, include func(table uint32) bool) (*snapshot.Snapshot, error)

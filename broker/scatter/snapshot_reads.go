@@ -164,6 +164,29 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 	return at, false, err
 }
 
+// PinStreams implements leaf.Runner. It makes the requests that the first scans would otherwise make.
+func (r *runner) PinStreams(ctx *fn.Context, root plan.Node) error {
+	var leaves []*plan.Leaf
+	plan.EachLeaf(root, map[*plan.CTE]bool{}, func(l *plan.Leaf) { leaves = append(leaves, l) })
+	st := r.pinned()
+	for _, l := range leaves {
+		// The leaf of a hybrid table names the REALTIME part, which has the stream.
+		if !hasStreamPartitions(st.Tables[l.Table.ID]) {
+			continue
+		}
+		parts, err := r.splitHybrid(l)
+		if err != nil {
+			return err
+		}
+		for _, part := range parts {
+			if _, _, err := r.tableSnapshot(ctx, part, st); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // replacedSince reports whether t was created after the state then, in which another table had its
 // name.
 func replacedSince(then *clusterview.State, t *schema.Table) bool {

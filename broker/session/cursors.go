@@ -6,9 +6,9 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
-	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -16,10 +16,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Bind creates a portal for a query. A portal is a cursor, so FETCH and MOVE work on it. The query
-// starts with the first fetch.
+// Bind creates a portal for a query. A portal is a cursor, so FETCH and MOVE work on it. As in
+// PostgreSQL, it reads the rows that exist now, and opens an implicit transaction to do so.
 func (s *Session) Bind(ctx context.Context, name string, p *stmt.Prepared, params []column.Value) error {
-	return s.cursors.Bind(s.cursorSpec(ctx, name, p.Text(), p, params))
+	if !p.IsWrite() {
+		s.BeginImplicit(p.Parsed, txn.PipelineScope)
+	}
+	return s.cursors.Bind(s.cursorSpec(ctx, name, p.Text(), p, params), p.IsWrite())
 }
 
 func (s *Session) cursorSpec(ctx context.Context, name, text string, query *stmt.Prepared, params []column.Value) cursor.Spec {
@@ -80,7 +83,6 @@ func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *p
 	}
 	spec := s.cursorSpec(ctx, d.Portalname, p.Text(), p.Inner, params)
 	spec.Bytes = sql.TreeBytes(spec.Text) + p.Parsed.SharedBytes() + p.PlanBytes + p.TableBytes() + s.txn.PinnedCatalogBytes() + ParameterBytes(params)
-	spec.Materialize = p.Inner.Query != nil && plan.ReadsVirtual(p.Inner.Query.Root, catalog.TempSchema)
 	if err := s.reserve(spec.Bytes + cursor.SpoolMemoryBytes); err != nil {
 		return err
 	}

@@ -194,20 +194,29 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 	if err := p.checkLockable(); err != nil {
 		return err
 	}
+	if ex.Paused {
+		ctx = env.Txn.Temps.PinRows(ctx, p.Query.Root)
+	}
 	env.Begin(ctx, ex, p.Text())
+	// Lock first, because the query must read what was committed while it waited.
+	reads, err := p.locking.lockTemporal(env, ex)
+	if err != nil {
+		return err
+	}
 	if err := env.openQueryRunner(ex, p); err != nil {
 		return err
 	}
 	if err := env.checkDumpable(ex, p); err != nil {
 		return err
 	}
-	reads, err := p.locking.lockTemporal(env, ex)
-	if err != nil {
-		return err
-	}
 	root, err := env.BindAndAdmit(ex, p, params)
 	if err != nil {
 		return err
+	}
+	if ex.Paused && p.Query.ReadsTables() {
+		if err := ex.Runner.PinStreams(ex.FnCtx, root); err != nil {
+			return err
+		}
 	}
 	ex.Tag = "SELECT"
 	if ex.Rows, err = env.startPlan(ctx, ex, p, root, params, true); err != nil {
@@ -224,8 +233,8 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 }
 
 // openQueryRunner sets ex.Runner. Scans start only when rows are fetched, and a cursor must not see what other
-// statements change in the meantime, so a paused query fixes the commits that it reads now. The positions of
-// streams are fixed by the first scan of each table.
+// statements change in the meantime, so a paused query fixes the commits that it reads now. RunQuery does the
+// same for temporary tables and streams.
 func (env *Env) openQueryRunner(ex *Execution, p *Prepared) error {
 	if !ex.Paused || !p.Query.ReadsTables() || env.ClusterState == nil {
 		ex.Runner = env.OpenRunner(ex, false)
@@ -235,16 +244,14 @@ func (env *Env) openQueryRunner(ex *Execution, p *Prepared) error {
 		return err
 	}
 	reading := env.Txn.ReadSnapshot(true)
-	if p.locking == nil { // FOR UPDATE may have to read what was committed while it waited for a lock
-		reading.State(func() (_ *clusterview.State, staleness time.Duration, err error) {
-			if catchUp := env.CatchUpFunc(ex); catchUp != nil {
-				staleness, err = catchUp()
-			}
-			return env.ClusterState(), staleness, err
-		})
-		if err := reading.CatchUpError(); err != nil {
-			return err
+	reading.State(func() (_ *clusterview.State, staleness time.Duration, err error) {
+		if catchUp := env.CatchUpFunc(ex); catchUp != nil {
+			staleness, err = catchUp()
 		}
+		return env.ClusterState(), staleness, err
+	})
+	if err := reading.CatchUpError(); err != nil {
+		return err
 	}
 	ex.Runner = env.openRunner(ex, false, env.Settings.Parsed().Snapshot, reading, env.Txn.VisibleWrites(reading).Clone())
 	return nil

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"context"
 	"slices"
 	"weak"
 
@@ -109,10 +110,12 @@ func (t *TempSpace) relations() []*plan.Virtual {
 			f := &x.Table.Schema.Fields[c]
 			v.Cols = append(v.Cols, plan.OutCol{Name: f.Name, Type: f.Type, TableOID: x.oid, AttNum: int16(c + 1)})
 		}
-		// A prepared statement must not keep the rows of a dropped table alive. A cursor can still read them,
-		// because its transaction keeps the table for a rollback.
+		// A prepared statement must not keep the rows of a dropped table alive.
 		table := weak.Make(x)
 		v.Batches = func(ctx *fn.Context, _ []int) func() (*column.Batch, error) {
+			if x := pinnedTable(ctx, v.OID); x != nil {
+				return t.reader(ctx.Account(), x)
+			}
 			if x := table.Value(); x != nil {
 				return t.reader(ctx.Account(), x)
 			}
@@ -123,6 +126,35 @@ func (t *TempSpace) relations() []*plan.Virtual {
 		out[i] = v
 	}
 	return out
+}
+
+// pinnedTablesKey is the context key of the tables that PinRows has copied, by OID.
+type pinnedTablesKey struct{}
+
+// PinRows returns a context in which the plan root reads the current rows of its temporary tables, whatever
+// later statements do to them. The rows need no charge of their own, because the transaction keeps them for a rollback.
+func (t *TempSpace) PinRows(ctx context.Context, root plan.Node) context.Context {
+	if len(t.tables) == 0 {
+		return ctx
+	}
+	pinned := map[uint32]*TempTable{}
+	plan.EachVirtual(root, func(v *plan.Virtual) { pinned[v.OID] = nil })
+	for _, x := range t.tables {
+		if _, read := pinned[x.oid]; read {
+			version := *x
+			pinned[x.oid] = &version
+		}
+	}
+	return context.WithValue(ctx, pinnedTablesKey{}, pinned)
+}
+
+// pinnedTable returns the version of a table that PinRows has put into ctx, or nil.
+func pinnedTable(ctx *fn.Context, oid uint32) *TempTable {
+	if ctx == nil || ctx.Context == nil {
+		return nil
+	}
+	pinned, _ := ctx.Value(pinnedTablesKey{}).(map[uint32]*TempTable)
+	return pinned[oid]
 }
 
 // reader is like Rows, and adds the columns that identify rows to UPDATE and DELETE: an empty

@@ -219,13 +219,13 @@ func EachLeafIn(n Node, seen map[*CTE]bool, again bool, f func(l *Leaf, again bo
 	})
 }
 
-// ReadsVirtual reports whether a plan, including its subqueries and CTEs, scans a virtual table of the given schema.
-func ReadsVirtual(root Node, schemaName string) (reads bool) {
+// EachVirtual calls f for each scan of a virtual table in a plan, including those in subqueries and CTEs.
+func EachVirtual(root Node, f func(*Virtual)) {
 	eachNode(root, map[*CTE]bool{}, false, func(n Node, _ bool) {
-		scan, ok := n.(*VirtualScan)
-		reads = reads || ok && scan.Rel.Schema == schemaName
+		if scan, ok := n.(*VirtualScan); ok {
+			f(scan.Rel)
+		}
 	})
-	return reads
 }
 
 // eachNode is like EachLeafIn, for all nodes.

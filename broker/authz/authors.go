@@ -143,13 +143,39 @@ func (az *Checker) mayUseSequence(author *access.EffectivePrivileges, arg plan.E
 	return err == nil
 }
 
-// CheckTableSideEffects checks the side effects of a table's stored expressions, such as nextval in
-// a DEFAULT. It returns an error if the table's owner is not allowed to cause one of them.
-func (az *Checker) CheckTableSideEffects(t *schema.Table, effects []plan.SideEffect) error {
+// CheckTableCalls checks the calls in a table's stored expressions, such as nextval in a DEFAULT. It returns
+// an error if the table's owner is not allowed to make one of them.
+func (az *Checker) CheckTableCalls(t *schema.Table, calls []plan.UncheckedCall) error {
 	g := guard{az: az}
-	for _, e := range effects {
-		if err := g.SideEffect(e.Call, append([]uint32{catalog.OID(t.ID)}, e.Within...)); err != nil {
+	for _, c := range calls {
+		within := append([]uint32{catalog.OID(t.ID)}, c.Within...)
+		if c.Call != nil {
+			if err := g.SideEffect(c.Call, within); err != nil {
+				return err
+			}
+			continue
+		}
+		callers := az.authorsOf(within)
+		// authorsOf omits the current user, who is also the owner of a temporary table.
+		if o, ok := az.catalog().Protected(catalog.OID(t.ID)); !ok || az.Privileges().Owns(o) {
+			callers = append(callers, az.Privileges())
+		}
+		if err := az.checkCallers(c.Function, callers); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// CheckExecute returns an error unless the session may execute the user-defined functions among the calls
+// of a stored expression. As in PostgreSQL, it needs no USAGE on their schemas, because it does not name them.
+func (az *Checker) CheckExecute(calls []plan.UncheckedCall) error {
+	for _, c := range calls {
+		if c.Call != nil {
+			continue
+		}
+		if o, ok := az.catalog().Protected(c.Function); ok && !az.Privileges().On(o, 0).Has(access.Execute) {
+			return Denied(o)
 		}
 	}
 	return nil

@@ -52,11 +52,16 @@ func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard 
 
 // Function implements plan.Guard.
 func (g *guard) Function(f *plan.Function, within []uint32) error {
-	o, ok := g.az.catalog().Protected(f.OID)
+	return g.az.checkCallers(f.OID, append(g.az.authorsOf(within), g.az.Privileges()))
+}
+
+// checkCallers returns an error unless all callers may name and execute a user-defined function.
+func (az *Checker) checkCallers(function uint32, callers []*access.EffectivePrivileges) error {
+	o, ok := az.catalog().Protected(function)
 	if !ok {
 		return nil
 	}
-	for _, privileges := range append(g.az.authorsOf(within), g.az.Privileges()) {
+	for _, privileges := range callers {
 		if !privileges.On(o, 0).Has(access.Execute) {
 			return Denied(o)
 		}

@@ -84,10 +84,10 @@ type Query struct {
 	AccessVersion uint64
 	// NoHistory is true if the query reads a materialized view whose past is hidden from the user.
 	NoHistory bool
-	// Unchecked lists the side-effecting function calls whose privileges were not checked, because
+	// Unchecked lists the side-effecting and user-defined calls whose privileges were not checked, because
 	// the query was planned without a plan.Guard. Sessions that share the cached plan check them
 	// instead.
-	Unchecked []plan.SideEffect
+	Unchecked []plan.UncheckedCall
 
 	// ahead holds the constant expressions that row-level security (package rls) treats as
 	// leakproof. Bind evaluates them before any row is read, so that their errors cannot depend on

@@ -45,10 +45,11 @@ type Use struct {
 	Within []uint32
 }
 
-// SideEffect holds the arguments of a call of Guard.SideEffect.
-type SideEffect struct {
-	Call   *Call
-	Within []uint32
+// UncheckedCall is a call that a Guard would have checked.
+type UncheckedCall struct {
+	Call     *Call  // the argument of Guard.SideEffect, or nil
+	Function uint32 // if Call is nil, the OID of a user-defined function
+	Within   []uint32
 }
 
 // Restriction holds the column privileges, row policies and masks that apply to a relation.

@@ -120,12 +120,15 @@ func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 	return strings.Join(parts, ", ")
 }
 
-// RulesWithPolicies is like RulesOf, and adds the WITH CHECK conditions of the session's row
+// RulesWithPolicies is like RulesForWriter, and adds the WITH CHECK conditions of the session's row
 // policies.
 func RulesWithPolicies(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, command access.Privileges) (*Rules, error) {
-	shared, err := RulesOf(ctx, env, t)
+	if p.Parsed.Unguarded { // as in PostgreSQL, a referential action needs only the privileges of the table's owner
+		return RulesOf(ctx, env, t)
+	}
+	shared, err := RulesForWriter(ctx, env, t)
 	o, ok := env.Catalog().Protected(catalog.OID(t.ID))
-	if err != nil || !ok || p.Parsed.Unguarded || env.Txn.Temps.Of(t) != nil {
+	if err != nil || !ok || env.Txn.Temps.Of(t) != nil {
 		return shared, err
 	}
 	x := &plan.Restriction{}

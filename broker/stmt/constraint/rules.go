@@ -41,6 +41,9 @@ type Rules struct {
 	// policy is the row-level security WITH CHECK condition for one session, or nil. Rules with a
 	// policy are not shared between sessions.
 	policy *compiler.Query
+	// deniedDefaults holds the errors of the defaults that one session may not evaluate, by column index. Such
+	// rules are not shared either.
+	deniedDefaults map[int]error
 }
 
 // RowExpr is an expression over a row.
@@ -51,7 +54,7 @@ type RowExpr struct {
 	// sets it.
 	Mutable string
 
-	sideEffects []plan.SideEffect // calls such as nextval, which checkSideEffects must authorize
+	calls []plan.UncheckedCall // calls such as nextval, which checkOwnerCalls must authorize
 }
 
 // eval evaluates the expression for a batch that contains all of the table's columns, in schema
@@ -90,7 +93,7 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 	r, _ := k.Get(t).(*Rules)
 	if r != nil && r.catalog == version && r.settings == current {
 		env.PlannedBytes += r.bytes
-		return r, checkSideEffects(env, r, t)
+		return r, checkOwnerCalls(env, r, t)
 	}
 	r, err := CompileRules(ctx, env, t)
 	if err != nil {
@@ -98,7 +101,7 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 	}
 	r.catalog, r.settings = version, current
 	k.Put(t, r, r.bytes)
-	return r, checkSideEffects(env, r, t)
+	return r, checkOwnerCalls(env, r, t)
 }
 
 func hasRules(s *schema.Schema) bool {
@@ -270,7 +273,7 @@ func bindRowExpr(ctx context.Context, env *stmt.Env, q *compiler.Query, text, wh
 		return nil, err
 	}
 	x.Mutable = storedexpr.MutableFunction(q.Root)
-	x.sideEffects = q.Unchecked
+	x.calls = q.Unchecked
 	return x, nil
 }
 
@@ -345,6 +348,9 @@ func (r *Rules) EvalDefault(ctx *fn.Context, i, n int) (v *column.Vector, ok boo
 	if r == nil || r.defaults[i] == nil {
 		return nil, false, nil
 	}
+	if err := r.deniedDefaults[i]; err != nil {
+		return nil, true, err
+	}
 	root, err := r.defaults[i].Bind(ctx, nil)
 	if err != nil {
 		return nil, true, err
@@ -394,7 +400,7 @@ func ConstantDefault(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f schem
 		alone := &schema.Table{ID: t.ID, Name: t.Name, Schema: &schema.Schema{Fields: []schema.Field{f}}}
 		r, err := CompileRules(ex.Ctx, env, alone)
 		if err == nil {
-			err = checkSideEffects(env, r, t)
+			err = checkOwnerCalls(env, r, t)
 		}
 		if err != nil {
 			return v, false, err
@@ -419,18 +425,57 @@ func ConstantDefault(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f schem
 	return out.Value(0), !out.Wide() && (out.Elems == nil || !out.Elems.Wide()), nil
 }
 
-// checkSideEffects authorizes the side effects, such as nextval, of a table's defaults and CHECK
-// constraints. It runs on every call of RulesOf, because the expressions are planned once for all
-// sessions, without privilege checks.
-func checkSideEffects(env *stmt.Env, r *Rules, t *schema.Table) error {
-	var effects []plan.SideEffect
+// checkOwnerCalls authorizes the calls in a table's stored expressions for its owner. It runs on every call
+// of RulesOf, because the expressions are planned once for all sessions, without privilege checks.
+func checkOwnerCalls(env *stmt.Env, r *Rules, t *schema.Table) error {
+	calls := r.rowCalls()
 	for _, q := range r.defaults {
-		effects = append(effects, q.Unchecked...)
+		calls = append(calls, q.Unchecked...)
 	}
+	return env.Authz.CheckTableCalls(t, calls)
+}
+
+// rowCalls returns the unchecked calls of the expressions that are evaluated for every new row.
+func (r *Rules) rowCalls() (calls []plan.UncheckedCall) {
 	for i := range r.checks {
-		effects = append(effects, r.checks[i].sideEffects...)
+		calls = append(calls, r.checks[i].calls...)
 	}
-	return env.Authz.CheckTableSideEffects(t, effects)
+	for _, x := range r.Generated {
+		calls = append(calls, x.calls...)
+	}
+	for _, k := range r.keys {
+		for i := range k.parts {
+			calls = append(calls, k.parts[i].calls...)
+		}
+		if k.where != nil {
+			calls = append(calls, k.where.calls...)
+		}
+	}
+	return calls
+}
+
+// RulesForWriter is like RulesOf, but the session must also be allowed to execute the functions of the rules.
+// The functions of a default matter only if a row takes that default.
+func RulesForWriter(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
+	shared, err := RulesOf(ctx, env, t)
+	if shared == nil || err != nil {
+		return nil, err
+	}
+	if err := env.Authz.CheckExecute(shared.rowCalls()); err != nil {
+		return nil, err
+	}
+	denied := map[int]error{}
+	for i, q := range shared.defaults {
+		if err := env.Authz.CheckExecute(q.Unchecked); err != nil {
+			denied[i] = err
+		}
+	}
+	if len(denied) == 0 {
+		return shared, nil
+	}
+	own := *shared
+	own.deniedDefaults = denied
+	return &own, nil
 }
 
 // HasPolicy reports whether new rows must pass a row-level security condition.

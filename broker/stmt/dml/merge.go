@@ -233,7 +233,7 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: up.rows, op: up.op}
 	if c.CommandType != pg.CmdType_CMD_DELETE {
 		var err error
-		if up.rows.rules, err = constraint.RulesOf(ctx, env, m.table); err != nil {
+		if up.rows.rules, err = constraint.RulesForWriter(ctx, env, m.table); err != nil {
 			return nil, err
 		}
 	}

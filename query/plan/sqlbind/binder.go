@@ -88,7 +88,7 @@ type Result struct {
 	// The remaining fields are documented at compiler.Query.
 	ParamTypes, DeclaredTypes                      []schema.Type
 	Reads, Calls                                   []uint32
-	Unchecked                                      []plan.SideEffect
+	Unchecked                                      []plan.UncheckedCall
 	Hides, PolicyReads, Uncacheable, NestedLocking bool
 	NoHistory, HidesAboveScans, QuotesHidden       bool
 	// PolicyTables has the IDs of the tables to which a row policy or a token's filter applies.

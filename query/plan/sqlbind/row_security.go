@@ -43,8 +43,8 @@ type securityState struct {
 	restricted    []restrictedItem
 	barriers      []*logical.Query // queries of views that are security barriers
 	reads         []uint32
-	unchecked     []plan.SideEffect // calls with side effects that no Guard checked
-	scannedTables []uint32          // the OID for each reference to a stored table
+	unchecked     []plan.UncheckedCall // calls that no Guard checked
+	scannedTables []uint32             // the OID for each reference to a stored table
 	leaks         rls.Analysis
 	// hides is true if a row policy or column mask applies to the statement. policyReads is true if
 	// the expression of a policy or mask reads a stored table.
@@ -88,7 +88,7 @@ func (b *binder) allowCall(call *plan.Call) error {
 		return nil
 	}
 	if b.opt.Guard == nil {
-		b.unchecked = append(b.unchecked, plan.SideEffect{Call: call, Within: slices.Clone(b.definitions)})
+		b.unchecked = append(b.unchecked, plan.UncheckedCall{Call: call, Within: slices.Clone(b.definitions)})
 		return nil
 	}
 	err := b.opt.Guard.SideEffect(call, b.definitions)

@@ -3,6 +3,7 @@ package sqlbind
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -47,10 +48,10 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 // checked as the calling user, even inside a view, and plan.Guard further limits them to those that
 // the function's owner also has.
 func (b *binder) withinFunction(f *plan.Function, parse plan.LazyStatement, bind func(sel *pg.SelectStmt) error) error {
-	if b.opt.Guard != nil {
-		if err := b.opt.Guard.Function(f, b.definitions); err != nil {
-			return err
-		}
+	if b.opt.Guard == nil {
+		b.unchecked = append(b.unchecked, plan.UncheckedCall{Function: f.OID, Within: slices.Clone(b.definitions)})
+	} else if err := b.opt.Guard.Function(f, b.definitions); err != nil {
+		return err
 	}
 	stmt, err := parse()
 	if err != nil {

@@ -179,3 +179,28 @@ func bindPortal(t *testing.T, conn *pgx.Conn, name, query string) {
 		_, ready = msg.(*pgproto3.ReadyForQuery)
 	}
 }
+
+func TestViewKeepsTheValuesOfItsTimeClauses(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	const period = ", PERIOD FOR valid (s, e), PRIMARY KEY (k, valid WITHOUT OVERLAPS))"
+	script(t, conn, "CREATE SCHEMA clauses", "SET search_path = clauses",
+		"CREATE TABLE days (k date, s date, e date"+period, "INSERT INTO days VALUES ('2024-02-01', '2024-02-01', '2024-02-02')",
+		"CREATE TABLE hours (k int, s timestamptz, e timestamptz"+period, "INSERT INTO hours VALUES (1, '2024-01-31 15:00+00', '2024-01-31 16:00+00')",
+		"CREATE VIEW of_days AS SELECT k FROM days", "CREATE VIEW of_both AS SELECT days.k FROM days, hours",
+		"CREATE VIEW nested AS SELECT k FROM of_days FOR SYSTEM_TIME AS OF 'infinity'")
+	for _, from := range []string{
+		"of_days FOR VALID_TIME AS OF '01/02/2024'",
+		"of_both FOR VALID_TIME FROM '01/02/2024' TO '02/02/2024'",
+		"nested FOR VALID_TIME AS OF '01/02/2024'",
+		"diff(days, VERSION 0, COMMITTED, VALID_TIME AS OF '01/02/2024', KEYS WHERE k = '01/02/2024')",
+		"diff(hours, '13/01/2020', COMMITTED, VALID_TIME FROM '01/02/2024' TO '02/02/2024')",
+		"diff(of_days, VERSION 0, COMMITTED, VALID_TIME AS OF '01/02/2024', KEYS WHERE k IN ('01/02/2024', '13/02/2024'))",
+	} {
+		script(t, conn, "SET timezone = 'Asia/Tokyo'", "SET datestyle = 'ISO, DMY'", "CREATE OR REPLACE VIEW stored AS SELECT count(*) FROM "+from,
+			"RESET timezone", "RESET datestyle")
+		if got := answer(conn, "TABLE stored"); got != "1" {
+			t.Errorf("%s: got %s, want 1", from, got)
+		}
+	}
+	script(t, conn, "DROP SCHEMA clauses CASCADE")
+}

@@ -68,3 +68,36 @@ func TestTableKeepsTheValuesOfItsLiterals(t *testing.T) {
 		insert into retyped values ('a', '2024-02-15') => INSERT 0 1
 	`)
 }
+
+func TestParameterDefaultKeepsTheValuesOfItsLiterals(t *testing.T) {
+	const returns = "returns text language sql as $$ select"
+	testengine.RunScript(t, `
+		create schema other
+		create sequence s
+		create sequence other.s
+		set timezone = 'Asia/Tokyo'
+		set datestyle = 'ISO, DMY'
+		create function f(d date default '01/02/2024', at timestamptz default '2024-01-01', s text default '01/02/2024') `+returns+` concat_ws('|', d, at, s) $$
+		create function g(ds date[] default '{01/02/2024}', n int default date '01/02/2024' - '2024-01-01') `+returns+` concat_ws('|', ds, n) $$
+		create function h(r regclass default 's') `+returns+` (r = 'public.s'::regclass)::text $$
+		reset all
+		set search_path = other, public
+		select f() => 2024-02-01|2023-12-31 15:00:00+00|01/02/2024
+		select g() => {2024-02-01}|31
+		select h() => true
+	`)
+}
+
+func TestIndexesAndRegclassLiterals(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema other
+		create table other.t (k int primary key, o oid, d date)
+		set search_path = other
+		set datestyle = 'ISO, DMY'
+		create index partial on t (k) where o = 't'::regclass and d > '01/02/2024'
+		create view v as select 't_pkey'::regclass = 'other.t_pkey'::regclass as same
+		reset all
+		select indexdef like '%''other.t''::regclass%''2024-02-01''%' from pg_indexes where indexname = 'partial' => t
+		select * from other.v => t
+	`)
+}

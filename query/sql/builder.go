@@ -23,6 +23,13 @@ type Builder struct {
 	// offsets into it.
 	source     string
 	extensions map[int]extension
+	excerpts   []placedExcerpt
+}
+
+// placedExcerpt is an Excerpt with its location in a built statement.
+type placedExcerpt struct {
+	Excerpt
+	location int
 }
 
 const (
@@ -68,6 +75,28 @@ func (b *Builder) Expression(text string) (*pg.Node, error) {
 	return list[0].Node.GetSelectStmt().TargetList[0].GetResTarget().Val, nil
 }
 
+// Excerpt is like Expression, and records where the text came from. See Statement.Origin.
+func (b *Builder) Excerpt(e Excerpt) (*pg.Node, error) {
+	if e.Offset > 0 {
+		b.excerpts = append(b.excerpts, placedExcerpt{e, len(b.source) + len(expressionPrefix)})
+	}
+	return b.Expression(e.Text)
+}
+
+// HasExcerpts reports whether s was built with parts of another statement.
+func (s *Statement) HasExcerpts() bool { return len(s.excerpts) > 0 }
+
+// Origin converts a location in s to the location in the statement that supplied its excerpts. It returns -1 for a
+// location outside the excerpts.
+func (s *Statement) Origin(location int) int {
+	for _, e := range s.excerpts {
+		if at := location - e.location; 0 <= at && at < len(e.Text) {
+			return e.Offset + at
+		}
+	}
+	return noLocation
+}
+
 // WithTimes returns a copy of table that has FOR SYSTEM_TIME or FOR VALID_TIME clauses in the
 // builder's statement.
 func (b *Builder) WithTimes(table *pg.RangeVar, times Times) *pg.RangeVar {
@@ -98,7 +127,7 @@ func (b *Builder) extend(extensions map[int]extension) {
 
 // Statement returns the statement whose tree is root. Its Text is empty.
 func (b *Builder) Statement(root *pg.Node) *Statement {
-	return &Statement{Node: root, extensions: b.extensions, Built: true, located: b.source}
+	return &Statement{Node: root, extensions: b.extensions, Built: true, located: b.source, excerpts: b.excerpts}
 }
 
 // PrintedStatement is like Statement, but also deparses the tree into Text, so that the statement

@@ -12,16 +12,24 @@ import (
 //
 // The expressions are SQL text, for Builder.Expression to parse into the query that DIFF expands to.
 type Diff struct {
-	From, To         string // points in system time, without VERSION or TAG
+	From, To         Excerpt // points in system time, without VERSION or TAG
 	FromKind, ToKind PointKind
 	// Valid is the kind of the valid-time filter, with bounds ValidFrom and ValidTo. ValidFrom is
-	// "" if there is no filter.
+	// empty if there is no filter.
 	Valid                      TimeKind
-	ValidFrom, ValidTo         string
+	ValidFrom, ValidTo         Excerpt
 	ValidFromKind, ValidToKind PointKind
 	Key                        []string // the columns of KEY (…), which identify the rows of a view
-	Keys                       string   // the KEYS WHERE condition on key columns, or ""
+	Keys                       Excerpt  // the KEYS WHERE condition on key columns, if any
 }
+
+// Excerpt is the text of an expression that is parsed separately from its statement.
+type Excerpt struct {
+	Text   string
+	Offset int // the location of Text in the statement, or 0 if Text was generated
+}
+
+func (s *source) excerpt(start, end int) Excerpt { return Excerpt{s.text[start:end], start} }
 
 // DiffOf returns the arguments of a DIFF call, or nil if it names only a table.
 func (s *Statement) DiffOf(f *pg.FuncCall) *Diff { return s.extensions[int(f.Location)].Diff }
@@ -50,7 +58,7 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 			return 0, err
 		}
 	}
-	if next != end || d.To == "" {
+	if next != end || d.To.Text == "" {
 		return 0, sqlerr.New(sqlerr.SyntaxError,
 			"DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)").
 			At(toks[min(next, end)].start).
@@ -65,7 +73,7 @@ func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 	switch {
 	case n < 2 && (s.is(toks, i, "committed") || s.is(toks, i, "pending")):
 		// The timestamp 'infinity' selects the latest commit that the statement can see.
-		*[]*string{&d.From, &d.To}[n] = "'infinity'"
+		*[]*Excerpt{&d.From, &d.To}[n] = Excerpt{Text: "'infinity'"}
 		if s.is(toks, i, "pending") {
 			*[]*PointKind{&d.FromKind, &d.ToKind}[n] = PointPending
 		}
@@ -77,9 +85,9 @@ func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 			return i, err
 		}
 		if p := s.points[len(s.points)-1]; n == 0 {
-			d.From, d.FromKind = s.text[p.start:p.end], point.Kind
+			d.From, d.FromKind = s.excerpt(p.start, p.end), point.Kind
 		} else {
-			d.To, d.ToKind = s.text[p.start:p.end], point.Kind
+			d.To, d.ToKind = s.excerpt(p.start, p.end), point.Kind
 		}
 		return next, nil
 	case s.is(toks, i, "valid_time"):
@@ -90,7 +98,7 @@ func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 		}
 		d.Valid, d.ValidFromKind, d.ValidToKind = c.Kind, c.From.Kind, c.To.Kind
 		for k, p := range s.points[before:] {
-			*[]*string{&d.ValidFrom, &d.ValidTo}[k] = s.text[p.start:p.end]
+			*[]*Excerpt{&d.ValidFrom, &d.ValidTo}[k] = s.excerpt(p.start, p.end)
 		}
 		return next, nil
 	case s.is(toks, i, "key"):
@@ -107,7 +115,7 @@ func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 		if next == i+2 {
 			return i, nil
 		}
-		d.Keys = s.text[toks[i+2].start:toks[next-1].end]
+		d.Keys = s.excerpt(toks[i+2].start, toks[next-1].end)
 		return next, nil
 	}
 	return i, nil

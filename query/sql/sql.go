@@ -70,6 +70,8 @@ type Statement struct {
 	ExtensionBytes int64
 	// located is the text that the tree's locations refer to; "" means Text.
 	located string
+	// excerpts lists the parts of a built statement that come from another statement.
+	excerpts []placedExcerpt
 }
 
 // SharedBytes estimates the memory that the statement keeps alive in addition to the TreeBytes of its own

@@ -80,10 +80,18 @@ func (r *LiteralRewriter) absolute(ctx *fn.Context, text string, t schema.Type) 
 		return text, nil
 	}
 	rel, err := r.env.Catalog().Find(ctx, r.env.Settings.SearchPath(), "", parts[0])
-	if err != nil || rel == nil || rel.System || rel.Temporary {
+	switch {
+	case err != nil || rel != nil && (rel.System || rel.Temporary):
 		return text, err
+	case rel != nil:
+		return catalog.QualifiedName(rel.Raw), nil
 	}
-	return catalog.QualifiedName(rel.Raw), nil
+	for _, space := range r.env.Settings.SearchPath() {
+		if r.env.Catalog().TableOfIndex(space, parts[0]) != 0 {
+			return catalog.QualifiedName(schema.JoinSchema(space, parts[0])), nil
+		}
+	}
+	return text, nil
 }
 
 // Edits returns the replacements.

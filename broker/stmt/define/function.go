@@ -14,7 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -55,11 +57,17 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 		}
 		return readSelect(env, text)
 	}
-	if err := validateFunction(ctx, env, catalog.FunctionOf(at.Base, def, parse, rec)); err != nil {
+	f := catalog.FunctionOf(at.Base, def, parse, rec)
+	if err := validateFunction(ctx, env, f); err != nil {
 		return tag, err
 	}
 	if err := cmp.Or(rec.CheckPermanent(), parsed.CheckQualifiers("", "")); err != nil {
 		return tag, err
+	}
+	for i := range def.Args {
+		if def.Args[i].Default, err = rewriteDefaultLiterals(ctx, env, def.Args[i].Default, f.Args[i].Type); err != nil {
+			return tag, err
+		}
 	}
 	def.Refs = rec.Refs
 	old := env.Catalog().ObjectNamed(catalog.KindFunction, at.Raw)
@@ -88,6 +96,29 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 	return tag, preserveCalls(ctx, env, findCallers(env, at.Base), func() error {
 		return object.Put(ctx, env, ex, next, def, ddl.DuplicateFunction)
 	})
+}
+
+// rewriteDefaultLiterals returns text, the default of a parameter of type t, with literals that mean the same in every session.
+// Those of the body are left alone, because PostgreSQL also parses a body for each caller.
+func rewriteDefaultLiterals(ctx context.Context, env *stmt.Env, text string, t schema.Type) (string, error) {
+	if !constraint.MayHaveLiterals(text) {
+		return text, nil
+	}
+	var b sql.Builder
+	value, err := b.Expression(text)
+	if err != nil {
+		return "", err
+	}
+	q := sql.Select{Columns: []*pg.Node{syntax.CastNode(value, t)}}
+	literals := constraint.NewLiteralRewriter(env)
+	if _, err := env.Compile(ctx, b.Statement(q.Node()), plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe}); err != nil {
+		return "", err
+	}
+	e, err := sql.ParseExpression(text, false) // assigns the same locations as the builder
+	if err != nil {
+		return "", err
+	}
+	return e.Apply(literals.Edits()), nil
 }
 
 // checkSameResult rejects a replacement with another result type, which would change or break the

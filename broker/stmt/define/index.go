@@ -133,8 +133,8 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 	}
 	if x.Unique {
 		err = bindUniqueIndexes(ctx, env, t, rel.Table)
-	} else {
-		err = checkIndexExpressions(ctx, env, rel, index)
+	} else if err = checkIndexExpressions(ctx, env, rel, index); err == nil {
+		index.Parts, index.Where, err = rewriteIndexExpressions(ctx, env, rel.Table, index.Parts, index.Where)
 	}
 	if err != nil {
 		return err

@@ -128,17 +128,23 @@ func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sc
 func rewriteIndexLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, indexes []schema.UniqueIndex) (err error) {
 	for i := range indexes {
 		x := &indexes[i]
-		x.Parts = slices.Clone(x.Parts) // the old definition shares them
-		for k, part := range x.Parts {
-			if x.Parts[k], err = constraint.RewriteLiterals(ctx, env, t, part); err != nil {
-				return err
-			}
-		}
-		if x.Where, err = constraint.RewriteLiterals(ctx, env, t, x.Where); err != nil {
+		if x.Parts, x.Where, err = rewriteIndexExpressions(ctx, env, t, x.Parts, x.Where); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// rewriteIndexExpressions applies constraint.RewriteLiterals to the keys and the predicate of an index.
+func rewriteIndexExpressions(ctx context.Context, env *stmt.Env, t *schema.Table, parts []string, where string) (_ []string, _ string, err error) {
+	parts = slices.Clone(parts) // the old definition shares them
+	for i, part := range parts {
+		if parts[i], err = constraint.RewriteLiterals(ctx, env, t, part); err != nil {
+			return nil, "", err
+		}
+	}
+	where, err = constraint.RewriteLiterals(ctx, env, t, where)
+	return parts, where, err
 }
 
 // checkUnreferenced rejects dropping a sequence that a stored expression, such as a column default,

@@ -68,9 +68,9 @@ func desugarDiff(t *schema.Table, space, name string, args *sql.Diff, expired bo
 	if t.Temporal().SystemOnly() {
 		q.Columns = slices.Delete(q.Columns, len(keys), len(keys)+2) // drop valid_from and valid_to
 	}
-	if args.ValidFrom != "" {
+	if args.ValidFrom.Text != "" {
 		before := "<"
-		if args.ValidTo == "" || args.Valid == sql.TimeBetween {
+		if args.ValidTo.Text == "" || args.Valid == sql.TimeBetween {
 			before = "<="
 		}
 		q.Where = []*pg.Node{
@@ -97,8 +97,8 @@ type diffBuilder struct {
 	pairs        []string   // names of the result columns with the old and the new value of each value column
 }
 
-func (d *diffBuilder) parse(expression string) *pg.Node {
-	n, err := d.tree.Expression(expression)
+func (d *diffBuilder) parse(expression sql.Excerpt) *pg.Node {
+	n, err := d.tree.Excerpt(expression)
 	d.err = cmp.Or(d.err, err)
 	return n
 }
@@ -109,7 +109,7 @@ func (d *diffBuilder) states() []*pg.Node {
 	read := func(when sql.TimeClause, more ...string) *pg.Node {
 		period := []*pg.Node{sql.As(sql.Column("_valid_from"), "_from_"), sql.As(sql.Column("_valid_to"), "_to_")}
 		q := sql.Select{Columns: slices.Concat(d.sources, period, columns("", more...)), From: sql.From(d.tree.WithTimes(d.table, sql.Times{System: &when}))}
-		if d.args.Keys != "" {
+		if d.args.Keys.Text != "" {
 			q.Where = []*pg.Node{d.parse(d.args.Keys)}
 		}
 		return q.Node()

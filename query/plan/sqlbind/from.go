@@ -163,6 +163,9 @@ func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar, restricted boo
 	if found.Table != nil {
 		rel.AsOf = b.asOf
 		if found.Table.Model() == schema.ModelTemporal {
+			if err := b.observeValidTime(found.Table); err != nil {
+				return nil, err
+			}
 			rel.Temporal = b.temporal(found.Table.Temporal())
 			rel.Events = rel.Temporal == nil
 		}

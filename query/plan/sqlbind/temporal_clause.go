@@ -21,6 +21,40 @@ import (
 type timeDefaults struct {
 	system, valid *plan.TimeClause
 	used          bool // some table has used the clauses
+	// untyped lists the literals of valid that each table parses as the type of its own valid time.
+	untyped []untypedLiteral
+}
+
+// untypedLiteral is a string constant whose observer has yet to learn its type.
+type untypedLiteral struct {
+	constant *pg.A_Const
+	observe  plan.LiteralObserver
+}
+
+// untypedLiterals returns the bounds of c that are string constants, or nil if nothing observes them. c may be nil.
+func (b *binder) untypedLiterals(c *sql.TimeClause) (out []untypedLiteral) {
+	if c == nil || b.Observer == nil {
+		return nil
+	}
+	for _, p := range []sql.TimePoint{c.From, c.To} {
+		if k := p.Node.GetAConst(); p.Kind == sql.PointTime && k.GetSval() != nil {
+			out = append(out, untypedLiteral{k, b.Observer})
+		}
+	}
+	return out
+}
+
+// observeValidTime reports that a table reads the untyped literals of the enclosing FOR VALID_TIME clause.
+func (b *binder) observeValidTime(t *schema.Table) error {
+	if b.times == nil || t.Temporal().SystemOnly() {
+		return nil
+	}
+	for _, l := range b.times.untyped {
+		if err := l.observe(b.Ctx, l.constant.GetSval().Sval, t.ValidType(), int(l.constant.Location)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // systemClause binds the FOR SYSTEM_TIME clause of r, or returns nil.
@@ -49,6 +83,9 @@ func (b *binder) withTimes(
 		return nil, err
 	}
 	outer, t := b.times, &timeDefaults{system: system, valid: period}
+	if valid == schema.Unknown {
+		t.untyped = b.untypedLiterals(own.Valid)
+	}
 	// A correlated time clause becomes a join predicate only if there is an earlier FROM item. In
 	// the first FROM item it can refer only to outer queries, and the table is rescanned for each
 	// outer row.
@@ -59,6 +96,9 @@ func (b *binder) withTimes(
 		}
 	}
 	if outer != nil {
+		if t.valid == nil {
+			t.untyped = outer.untyped
+		}
 		t.system, t.valid = cmp.Or(t.system, outer.system), cmp.Or(t.valid, outer.valid)
 	}
 	b.times = t
@@ -128,7 +168,9 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 				// The type of the valid-time column is not known here. Keep an untyped literal as
 				// text, to be parsed later for each table that the clause applies to.
 				want = schema.Text
-				if e.Type().ID != schema.TypeUnknown {
+				if literal := p.from.Node.GetAConst().GetSval(); literal != nil {
+					e = &plan.Const{Value: column.TextValue(literal.Sval)} // Coerce would tell the observer that it is text
+				} else if e.Type().ID != schema.TypeUnknown {
 					want = e.Type()
 				}
 			}

@@ -169,12 +169,12 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 	if d.ValidFromKind != sql.PointTime || d.ValidToKind != sql.PointTime {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "TAG and VERSION are not supported as VALID_TIME bounds when DIFF reads a table")
 	}
-	if d.Keys != "" {
-		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, ""), sc); err != nil {
+	if d.Keys.Text != "" {
+		if err := b.checkKeysPredicate(d.Keys.Text, t.Temporal().Key, sql.Table(space, name, ""), sc); err != nil {
 			return nil, err
 		}
 	}
-	if d.ValidFrom == "" && d.Valid != sql.TimeAll && !t.Temporal().SystemOnly() && b.opt.Tags != nil {
+	if d.ValidFrom.Text == "" && d.Valid != sql.TimeAll && !t.Temporal().SystemOnly() && b.opt.Tags != nil {
 		var err error
 		if d, err = b.withValidTimeOfTags(*d, t.ValidType(), sc); err != nil {
 			return nil, err
@@ -190,7 +190,7 @@ func (b *binder) withValidTimeOfTags(d sql.Diff, typ schema.Type, sc *scope) (*s
 	for _, state := range []struct {
 		kind sql.PointKind
 		text string
-	}{{d.FromKind, d.From}, {d.ToKind, d.To}} {
+	}{{d.FromKind, d.From.Text}, {d.ToKind, d.To.Text}} {
 		if state.kind != sql.PointTag {
 			continue
 		}
@@ -204,7 +204,7 @@ func (b *binder) withValidTimeOfTags(d sql.Diff, typ schema.Type, sc *scope) (*s
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "DIFF of a table requires a VALID_TIME argument if its tags have different valid times").
 			WithHint("To compare each tag at its own valid time, use DIFF on a view of the table.")
 	}
-	d.Valid, d.ValidFrom = sql.TimeAsOf, cmp.Or(times...)
+	d.Valid, d.ValidFrom = sql.TimeAsOf, sql.Excerpt{Text: cmp.Or(times...)}
 	return &d, nil
 }
 

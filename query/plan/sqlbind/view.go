@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -28,7 +29,7 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 	defer func() { b.stmt, b.opt, b.args, b.asOf, b.nested = old, opt, args, asOf, b.nested-1 }()
 	dialect, rules, observer := b.Dialect, b.PinotRules, b.Observer
 	defer func() { b.Dialect, b.PinotRules, b.Observer = dialect, rules, observer }()
-	b.Observer = nil
+	b.Observer = observeExcerpts(observer, stmt)
 	b.asOf = cmp.Or(stmt.DefaultSnapshot(), b.asOf)
 	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
 	// The bodies of views and functions expect integer arithmetic to return integers, as in
@@ -42,6 +43,17 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 		return &inner
 	}
 	return err
+}
+
+// observeExcerpts returns the observer for the literals of stmt, given the one for the enclosing statement. It
+// is nil unless stmt has text of that statement, such as the arguments of DIFF.
+func observeExcerpts(outer plan.LiteralObserver, stmt *sql.Statement) plan.LiteralObserver {
+	if outer == nil || !stmt.HasExcerpts() {
+		return nil
+	}
+	return func(ctx *fn.Context, text string, t schema.Type, location int) error {
+		return outer(ctx, text, t, stmt.Origin(location))
+	}
 }
 
 // withinFunction calls bind for the body or a parameter default of the function f. Privileges are

@@ -31,8 +31,8 @@ func (v *versionedView) Diff(args *sql.Diff, sc *scope) (*logical.Relation, erro
 		return nil, err
 	}
 	result := v.pairChanges(net)
-	if args.Keys != "" {
-		cond, err := v.tree.Expression(args.Keys)
+	if args.Keys.Text != "" {
+		cond, err := v.tree.Excerpt(args.Keys)
 		if err != nil {
 			return nil, err
 		}
@@ -49,16 +49,16 @@ func (v *versionedView) Diff(args *sql.Diff, sc *scope) (*logical.Relation, erro
 // netChanges returns the distinct rows whose number of occurrences differs between the two states,
 // with the difference as "net".
 func (v *versionedView) netChanges(args *sql.Diff) (_ sql.Select, err error) {
-	point := func(kind sql.PointKind, text string) sql.TimePoint {
-		if text == "" {
+	point := func(kind sql.PointKind, e sql.Excerpt) sql.TimePoint {
+		if e.Text == "" {
 			return sql.TimePoint{}
 		}
-		n, failed := v.tree.Expression(text)
+		n, failed := v.tree.Excerpt(e)
 		err = cmp.Or(err, failed)
 		return sql.TimePoint{Kind: kind, Node: n}
 	}
 	var valid *sql.TimeClause
-	if args.ValidFrom != "" || args.Valid == sql.TimeAll {
+	if args.ValidFrom.Text != "" || args.Valid == sql.TimeAll {
 		valid = &sql.TimeClause{Kind: args.Valid, From: point(args.ValidFromKind, args.ValidFrom), To: point(args.ValidToKind, args.ValidTo)}
 	}
 	state := func(at, other sql.TimePoint, sign int64) sql.Select {

@@ -92,3 +92,26 @@ func TestOnConflictRepeatedKey(t *testing.T) {
 		`)
 	}
 }
+
+func TestConflictPredicateIsBound(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int primary key, v int)
+		create temp table scratch (k int primary key)
+		create table versioned (k int primary key, v int) with system versioning
+		insert into t values (1, 1) on conflict (k) where missing > 0 do nothing => 42703
+		insert into scratch values (1) on conflict (k) where missing > 0 do nothing => 42703
+		insert into versioned values (1, 1) on conflict (k) where missing > 0 do nothing => 42703
+		insert into t values (1, 1) on conflict (k) where missing(v) do nothing => 42883
+		insert into t values (1, 1) on conflict (k) where (select true) do nothing => 0A000
+		insert into t values (1, 1) on conflict (k) where count(*) > 0 do nothing => 42803
+		insert into t values (1, 1) on conflict (k) where generate_series(1, 2) > 0 do nothing => 0A000
+		insert into t as z values (1, 1) on conflict (k) where t.v > 0 do nothing => 42P01
+		insert into t values (1, 1) on conflict (k) where excluded.v > 0 do update set v = 2 => 42P01
+		insert into t as z values (1, 1) on conflict (k) where z.v > 5 do nothing => INSERT 0 1
+		insert into t values (1, 1) on conflict (k) where v do nothing => INSERT 0 0
+		prepare p as insert into t values ($1, 1) on conflict (k) where v > $2 do update set v = $3
+		select parameter_types from pg_prepared_statements => {integer,integer,integer}
+		execute p(1, 0, 7) => INSERT 0 1
+		select * from t => 1|7
+	`)
+}

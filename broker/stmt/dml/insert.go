@@ -110,6 +110,9 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if err := ins.checkSourceOrder(n.SelectStmt, cols); err != nil {
 		return err
 	}
+	if err := checkArbiterPredicate(ctx, env, p, n); err != nil {
+		return err
+	}
 	p.Statement = ins
 	if ins.conflict, err = strategyOf(t).prepareConflict(ctx, env, p, ins, n); err != nil {
 		return err

@@ -137,6 +137,33 @@ func noArbiter(c *pg.OnConflictClause) error {
 var errUpdatedTwice = sqlerr.New(sqlerr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
 	WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 
+// checkArbiterPredicate binds the predicate of ON CONFLICT (…) WHERE, and infers the types of its parameters.
+// The predicate only selects an index and is never evaluated, so nothing else would report its errors.
+func checkArbiterPredicate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.InsertStmt) (err error) {
+	predicate := n.OnConflictClause.GetInfer().GetWhereClause()
+	if predicate == nil {
+		return nil
+	}
+	sql.Walk(predicate, func(n *pg.Node) {
+		if s := n.GetSubLink(); s != nil {
+			err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in index predicate").At(int(s.Location))
+		}
+	})
+	if err != nil {
+		return err
+	}
+	// As in PostgreSQL, the predicate can have any type.
+	sel := sql.Select{From: sql.From(n.Relation), Where: []*pg.Node{sql.IsNull(predicate)}}
+	q, err := planSource(ctx, env, p, sel.Node().GetSelectStmt(), p.ParamTypes, nil)
+	if err != nil {
+		return err
+	}
+	for i, t := range q.ParamTypes {
+		setParam(&p.ParamTypes, i+1, t)
+	}
+	return nil
+}
+
 // arbiters returns the unique key that the conflict target names, or all unique keys if there is no
 // target.
 func arbiters(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema.UniqueIndex, error) {

@@ -135,3 +135,20 @@ func TestStoredExpressionsKeepTheirFunctionSchema(t *testing.T) {
 		insert into t values (0) => 23514
 	`)
 }
+
+func TestAliasOfFunctionWithOneColumn(t *testing.T) {
+	testengine.RunScript(t, `
+		create function many() returns setof int language sql as 'select 1'
+		create function one() returns int language sql as 'select 1'
+		create function named() returns table (a int) language sql as 'select 1'
+		create function pair() returns table (a int, b int) language sql as 'select 1, 2'
+		select z, pg_typeof(z), z.z from many() z => 1|integer|1
+		select z + 1, z.z from one() z => 2|1
+		select z, y from many() z(y) => 1|1
+		select many from many() => 1
+		select z.many from many() z => 42703
+		select z, a, named from named() z, lateral (select named from named()) q => 1|1|1
+		select z is null from one() left join named() z on false => t
+		select z from pair() z => (1,2)
+	`)
+}

@@ -186,7 +186,7 @@ func (x *exprBinder) wholeRow(it *scopeItem, loc int) (plan.Expr, error) {
 		return nil, err
 	}
 	cols := it.Columns(loc)
-	if it.Rel != nil && it.Rel.Call != nil && len(cols) == 1 {
+	if (it.SQLFunction || it.Rel != nil && it.Rel.Call != nil) && len(cols) == 1 {
 		return cols[0].Expr, nil
 	}
 	rec := &logical.RecordExpr{Nullable: it.NullExtended}

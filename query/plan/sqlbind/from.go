@@ -297,15 +297,15 @@ func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scope) (logical.FromItem
 	x := exprBinder{binder: b, sc: sc, clause: "functions in FROM"}
 	if f := items[0].GetFuncCall(); f != nil && !r.Ordinality {
 		if list := x.userFunctions(f); len(list) > 0 {
-			rel, err := x.userRelation(list, f)
+			rel, err := x.userRelation(list, f, r.Alias.GetAliasname())
 			if err != nil {
 				return nil, nil, err
 			}
 			if r.Alias != nil {
-				rel.Name = r.Alias.Aliasname
 				err = rel.Rename(sqltree.NameParts(r.Alias.Colnames))
 			}
 			item, ns, _ := singleItem(rel, "")
+			ns[0].SQLFunction = true
 			return item, ns, err
 		}
 	}

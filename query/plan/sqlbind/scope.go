@@ -34,6 +34,8 @@ type scopeItem struct {
 	RelVisible, ColsVisible bool
 	// Partial is true for the row of a policy or mask, which has only the columns that the rule names.
 	Partial bool
+	// SQLFunction is true if Rel is the result of a user-defined function.
+	SQLFunction bool
 	// NullExtended is like logical.Relation.NullExtended, for a join result.
 	NullExtended bool
 }

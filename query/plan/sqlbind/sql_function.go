@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"cmp"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -154,8 +155,9 @@ func isCachedVolatile(e plan.Expr) bool {
 	return ok && !s.PerCall && logical.IsVolatile(s.Query)
 }
 
-// userRelation expands a SQL function in FROM to a derived table.
-func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*logical.Relation, error) {
+// userRelation expands a SQL function in FROM to a derived table. alias, which may be empty, names the table. As in
+// PostgreSQL, it also names the column of a function that returns a base type.
+func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall, alias string) (*logical.Relation, error) {
 	f, args, err := x.functionArgs(list, call)
 	if err != nil {
 		return nil, err
@@ -171,7 +173,8 @@ func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*lo
 	if err != nil {
 		return nil, err
 	}
-	types, names := []schema.Type{f.Returns}, []string{f.Name}
+	name := cmp.Or(alias, f.Name)
+	types, names := []schema.Type{f.Returns}, []string{name}
 	if len(f.Cols) > 0 {
 		types, names = nil, nil
 		for _, c := range f.Cols {
@@ -185,6 +188,6 @@ func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*lo
 	if err := x.CastColumns(q, types, -1); err != nil {
 		return nil, err
 	}
-	rel := logical.NewQueryRelation(f.Name, q)
+	rel := logical.NewQueryRelation(name, q)
 	return rel, rel.Rename(names)
 }

@@ -22,7 +22,7 @@ func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.Resolv
 func (az *Checker) sequenceFor(privileges *access.EffectivePrivileges, oid uint32, some access.Privileges) (*catalog.ResolvedSequence, error) {
 	seq := az.catalog().Sequence(oid)
 	if seq == nil {
-		name, _ := az.catalog().RegclassName(oid)
+		name, _ := az.catalog().RegclassName(az.settings.SearchPath(), oid)
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", name)
 	}
 	o, ok := az.catalog().Protected(oid)

@@ -86,7 +86,7 @@ func TestRegclass(t *testing.T) {
 	f(`"alluvium"."public"."events"`, 16392)
 	f("other.public.events", 0)
 	for oid, want := range map[uint32]string{16392: "events", 16400: `"WebLog"`, 1259: "pg_class", 16393: "events_pkey", 16394: "", 5: ""} {
-		if got, ok := c.RegclassName(oid); got != want || ok != (want != "") {
+		if got, ok := c.RegclassName([]string{"public"}, oid); got != want || ok != (want != "") {
 			t.Errorf("name of %d: %q, want %q", oid, got, want)
 		}
 	}

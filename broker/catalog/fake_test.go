@@ -251,8 +251,12 @@ func (s fakeSession) EndBackend(int32, bool) bool           { return false }
 func (s fakeSession) LookupRegclass(name string) (uint32, bool) {
 	return s.c.LookupRegclass(s.SearchPath(), name)
 }
-func (s fakeSession) RegclassName(oid uint32) (string, bool)     { return s.c.RegclassName(oid) }
-func (s fakeSession) LookupRegtype(name string) (uint32, bool)   { return s.c.LookupRegtype(name) }
+func (s fakeSession) RegclassName(oid uint32) (string, bool) {
+	return s.c.RegclassName(s.SearchPath(), oid)
+}
+func (s fakeSession) LookupRegtype(name string) (uint32, bool) {
+	return s.c.LookupRegtype(s.SearchPath(), name)
+}
 func (s fakeSession) LookupRegproc(name string) (uint32, bool)   { return s.c.LookupRegproc(name) }
 func (s fakeSession) RegprocName(oid uint32) (string, bool)      { return s.c.RegprocName(oid) }
 func (s fakeSession) RegnamespaceName(oid uint32) (string, bool) { return s.c.RegnamespaceName(oid) }
@@ -271,7 +275,9 @@ func (s fakeSession) SessionUser() string                   { return "admin" }
 func (s fakeSession) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
 	return s.c.Allowed(s.c.Access().OfRole(q.User), q)
 }
-func (s fakeSession) RegtypeName(oid uint32) (string, bool)     { return s.c.RegtypeName(oid) }
+func (s fakeSession) RegtypeName(oid uint32) (string, bool) {
+	return s.c.RegtypeName(s.SearchPath(), oid)
+}
 func (s fakeSession) IndexDef(oid uint32, n int) (string, bool) { return s.c.IndexDef(oid, n) }
 func (s fakeSession) ViewDef(oid uint32) (string, bool)         { return s.c.ViewDef(oid) }
 func (s fakeSession) ConstraintDef(oid uint32) (string, bool)   { return s.c.ConstraintDef(oid) }

@@ -19,10 +19,8 @@ func (c *Catalog) LookupRegclass(searchPath []string, name string) (oid uint32, 
 	quoted := strings.Contains(name, `"`)
 	switch len(parts) {
 	case 1:
-		for _, s := range append([]string{"pg_catalog"}, withTempSpace(searchPath)...) {
-			if oid, ok := c.lookupIn(s, parts[0], quoted); ok {
-				return oid, true
-			}
+		if oid, ok := c.lookupOnPath(searchPath, parts[0], quoted); ok {
+			return oid, true
 		}
 		return c.lookupIn("public", parts[0], quoted)
 	case 2:
@@ -38,6 +36,16 @@ func (c *Catalog) splitName(name string) (parts []string, ok bool) {
 		parts = parts[1:]
 	}
 	return parts, ok && len(parts) <= 2
+}
+
+// lookupOnPath finds the relation that an unqualified name refers to.
+func (c *Catalog) lookupOnPath(searchPath []string, name string, quoted bool) (uint32, bool) {
+	for _, s := range append([]string{"pg_catalog"}, withTempSpace(searchPath)...) {
+		if oid, ok := c.lookupIn(s, name, quoted); ok {
+			return oid, true
+		}
+	}
+	return 0, false
 }
 
 func (c *Catalog) lookupIn(schemaName, name string, quoted bool) (uint32, bool) {
@@ -59,38 +67,39 @@ func indexName(e *entry) string { return e.table.Schema.PrimaryKeyNameOf(e.name)
 
 // RegclassName returns the SQL name of a relation. It includes the schema only if the unqualified
 // name would not resolve to the relation.
-func (c *Catalog) RegclassName(oid uint32) (name string, ok bool) {
+func (c *Catalog) RegclassName(searchPath []string, oid uint32) (string, bool) {
+	space, name, ok := c.relationName(oid)
+	switch {
+	case !ok:
+		return "", false
+	case c.TableVisible(searchPath, oid):
+		return pgtype.QuoteIdent(name), true
+	}
+	return pgtype.QuoteIdent(space) + "." + pgtype.QuoteIdent(name), true
+}
+
+// relationName returns the schema and the name of a relation, which can be an index.
+func (c *Catalog) relationName(oid uint32) (space, name string, ok bool) {
 	if d := c.defs[oid]; d != nil {
-		if d.Schema == "pg_catalog" {
-			return pgtype.QuoteIdent(d.Name), true
-		}
-		return pgtype.QuoteIdent(d.Schema) + "." + pgtype.QuoteIdent(d.Name), true
+		return d.Schema, d.Name, true
 	}
 	s := c.snapshot()
 	if e := s.byOID[oid]; e != nil && oid == e.oid {
-		return e.quoted(), true
+		return e.namespace, e.name, true
 	}
-	if _, x := s.indexOf(oid); x != nil {
-		return pgtype.QuoteIdent(x.name), true
+	if e, x := s.indexOf(oid); x != nil {
+		return e.namespace, x.name, true
 	}
-	return "", false
-}
-
-// quoted returns the quoted name, qualified unless the relation is temporary or in public.
-func (e *entry) quoted() string {
-	if e.namespace == schema.PublicSchema || e.temp != nil {
-		return pgtype.QuoteIdent(e.name)
-	}
-	return pgtype.QuoteIdent(e.namespace) + "." + pgtype.QuoteIdent(e.name)
+	return "", "", false
 }
 
 // LookupRegtype finds the OID of a type by its SQL name.
-func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
+func (c *Catalog) LookupRegtype(searchPath []string, name string) (oid uint32, ok bool) {
 	if oid, ok := pgtype.NamedType(name); ok {
 		return oid, true
 	}
 	base, list := strings.CutSuffix(name, "[]")
-	relation, ok := c.LookupRegclass(nil, base)
+	relation, ok := c.LookupRegclass(searchPath, base)
 	if !ok {
 		return 0, false
 	}
@@ -108,14 +117,14 @@ func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
 }
 
 // RegtypeName returns the name of a relation's row type or of its array type.
-func (c *Catalog) RegtypeName(oid uint32) (string, bool) {
+func (c *Catalog) RegtypeName(searchPath []string, oid uint32) (string, bool) {
 	row, relation := uint32(0), uint32(0)
 	if d := rowTypeDef(oid); d != nil {
 		row, relation = d.RowType, d.OID
 	} else if e := c.snapshot().byOID[oid-(oid-firstUserOID)%oidsPerTable]; e != nil && oid >= firstUserOID {
 		row, relation = e.rowTypeOID(), e.oid
 	}
-	name, ok := c.RegclassName(relation)
+	name, ok := c.RegclassName(searchPath, relation)
 	switch {
 	case ok && oid == row:
 		return name, true
@@ -186,17 +195,15 @@ func (c *Catalog) RegnamespaceName(oid uint32) (name string, ok bool) {
 	return c.snapshot().namespaceName(oid)
 }
 
-// TableVisible reports whether a relation can be referenced by its unqualified name.
+// TableVisible reports whether a relation can be referenced by its unqualified name: its schema is on the search
+// path, and no earlier schema has a relation of that name.
 func (c *Catalog) TableVisible(searchPath []string, oid uint32) bool {
-	if d := c.defs[oid]; d != nil {
-		return d.Schema == "pg_catalog" || slices.Contains(searchPath, d.Schema)
+	_, name, ok := c.relationName(oid)
+	if !ok {
+		return false
 	}
-	s := c.snapshot()
-	e := s.byOID[oid]
-	if e == nil {
-		e = s.indexed[oid]
-	}
-	return e != nil && (e.temp != nil || len(searchPath) == 0 && e.namespace == schema.PublicSchema || slices.Contains(searchPath, e.namespace))
+	first, ok := c.lookupOnPath(searchPath, name, true)
+	return ok && first == oid
 }
 
 // databaseOwner is PostgreSQL's implicit role for the database owner. It owns schema public and

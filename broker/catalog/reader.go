@@ -16,7 +16,6 @@ import (
 type Reader interface {
 	plan.Catalog
 	fn.Describer
-	fn.ObjectNames
 	PrivilegeReader
 	// Version changes whenever a name may resolve differently; it keys cached
 	// plans.
@@ -24,8 +23,9 @@ type Reader interface {
 	// Bytes estimates the memory of this view of the catalog. It grows as queries read system tables.
 	Bytes() int64
 	LookupRegclass(searchPath []string, name string) (oid uint32, ok bool)
-	RegclassName(oid uint32) (name string, ok bool)
-	LookupRegtype(name string) (oid uint32, ok bool)
+	RegclassName(searchPath []string, oid uint32) (name string, ok bool)
+	LookupRegtype(searchPath []string, name string) (oid uint32, ok bool)
+	RegtypeName(searchPath []string, oid uint32) (name string, ok bool)
 	LookupRegproc(name string) (oid uint32, ok bool)
 	RegprocName(oid uint32) (name string, ok bool)
 	LookupRegnamespace(name string) (oid uint32, ok bool)
@@ -35,6 +35,7 @@ type Reader interface {
 	ViewDefIn(searchPath []string, oid uint32) (string, bool)
 	ConstraintDefIn(searchPath []string, oid uint32) (string, bool)
 	RoleName(oid uint32) (string, bool)
+	LookupRole(name string) (oid uint32, ok bool)
 	DescribeCommit(ctx *fn.Context, commit uint64) (author, message string, err error)
 	// In returns a view of the catalog that resolves unqualified names with the given search path.
 	In(path []string) plan.Catalog

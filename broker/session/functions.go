@@ -120,11 +120,11 @@ func (f sessionFuncs) LookupRegclass(name string) (uint32, bool) {
 }
 
 func (f sessionFuncs) RegclassName(oid uint32) (string, bool) {
-	return f.s.txn.Catalog().RegclassName(oid)
+	return f.s.txn.Catalog().RegclassName(f.s.settings.SearchPath(), oid)
 }
 
 func (f sessionFuncs) LookupRegtype(name string) (uint32, bool) {
-	return f.s.txn.Catalog().LookupRegtype(name)
+	return f.s.txn.Catalog().LookupRegtype(f.s.settings.SearchPath(), name)
 }
 
 func (f sessionFuncs) LookupRegproc(name string) (uint32, bool) {
@@ -154,7 +154,7 @@ func (f sessionFuncs) LookupRole(name string) (uint32, bool) {
 }
 
 func (f sessionFuncs) RegtypeName(oid uint32) (string, bool) {
-	return f.s.txn.Catalog().RegtypeName(oid)
+	return f.s.txn.Catalog().RegtypeName(f.s.settings.SearchPath(), oid)
 }
 
 func (f sessionFuncs) IndexDef(oid uint32, n int) (string, bool) {

@@ -112,3 +112,26 @@ func TestAvailableExtensionsCanBeCreated(t *testing.T) {
 		create extension if not exists "uuid-ossp"
 	`)
 }
+
+func TestShadowedRelationsAreNotVisible(t *testing.T) {
+	const list = "select oid::regclass, pg_table_is_visible(oid), reltype::regtype from pg_class where relname = 't' order by oid"
+	testengine.RunScript(t, `
+		create schema other
+		create table t (k int primary key)
+		create table other.t (k serial primary key)
+		create table public.pg_class (k int)
+		create temp table t (k int)
+		create temp view v as select 1
+		`+list+` => public.t|f|public.t other.t|f|other.t t|t|t
+		select 'v'::regclass, 'public.pg_class'::regclass, 'other.t_pkey'::regclass, 't_pkey'::regclass => v|public.pg_class|other.t_pkey|t_pkey
+		select identity from pg_identify_object(1259, 't'::regclass, 0) => pg_temp.t
+		set search_path = other, public, pg_temp
+		`+list+` => public.t|f|public.t t|t|t pg_temp.t|f|pg_temp.t
+		select 'other.t_pkey'::regclass, 'public.t_pkey'::regclass, 't'::regtype => t_pkey|public.t_pkey|t
+		select identity from pg_identify_object(1259, 't'::regclass, 0) => other.t
+		select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = 't'::regclass => nextval('t_k_seq'::regclass)
+		drop table pg_temp.t
+		set search_path = ''
+		`+list+` => public.t|f|public.t other.t|f|other.t
+	`)
+}

@@ -137,6 +137,18 @@ func registerACL(r *fn.Registry) {
 	})
 }
 
+// schemaOfVisible returns the quoted schema of the relation that an unqualified name refers to.
+func schemaOfVisible(s fn.Session, name string) string {
+	oid, _ := s.LookupRegclass(name)
+	for _, space := range append([]string{"pg_catalog", "pg_temp"}, s.SearchPath()...) {
+		space = pgtype.QuoteIdent(space)
+		if found, ok := s.LookupRegclass(space + "." + name); ok && found == oid {
+			return space
+		}
+	}
+	return schema.PublicSchema
+}
+
 // registerIdentify registers the functions that name objects of the catalog.
 func registerIdentify(r *fn.Registry) {
 	r.Set("pg_identify_object(oid,oid,int4) setof (type text, schema text, name text, identity text) session",
@@ -155,7 +167,7 @@ func registerIdentify(r *fn.Registry) {
 			}
 			schemaName, table, qualified := strings.Cut(full, ".")
 			if !qualified {
-				schemaName, table = "public", full
+				schemaName, table = schemaOfVisible(ctx.Session, full), full
 			}
 			kind.AppendString("table")
 			namespace.AppendString(schemaName)

@@ -1,7 +1,6 @@
 package sysfn
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -98,11 +97,15 @@ func registerDefinitions(r *fn.Registry) {
 	// The catalog stores expressions as SQL text, so they need no deparsing.
 	expr := func(c *fn.Call, i int) error {
 		// Client tools recognize a serial column by comparing its default expression with the
-		// sequence name as printed by regclass. That name omits the schema if it is on the search
-		// path, so omit it here too.
-		rest, serial := strings.CutPrefix(c.Str(0, i), "nextval('public.")
-		if serial && c.Ctx != nil && c.Ctx.Session != nil && slices.Contains(c.Ctx.Session.SearchPath(), "public") {
-			return c.PutStr("nextval('" + rest)
+		// sequence name as printed by regclass. That name omits the schema if the search path finds
+		// the sequence, so omit it here too.
+		rest, serial := strings.CutPrefix(c.Str(0, i), "nextval('")
+		stored, rest, _ := strings.Cut(rest, "'")
+		if serial && c.Ctx != nil && c.Ctx.Session != nil && !strings.HasPrefix(rest, "'") {
+			oid, _ := c.Ctx.Session.LookupRegclass(stored)
+			if name, ok := c.Ctx.Session.RegclassName(oid); ok {
+				return c.PutStr("nextval('" + name + "'" + rest)
+			}
 		}
 		return c.PutBytes(c.Bytes(0, i))
 	}

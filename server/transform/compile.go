@@ -257,6 +257,9 @@ func (c *compiler) typeRule(r *rule) {
 	to := c.field(r.name)
 	for i, id := range r.expr.Names {
 		if types[i] = c.typeOf(id.Name, r); types[i].ID != schema.TypeInvalid {
+			if c.isUntyped(id.Name) {
+				r.expr.Untyped = append(r.expr.Untyped, i)
+			}
 			continue
 		}
 		if loose[i] = (schema.Field{}); r.expr.IsName() && to != nil {
@@ -292,6 +295,12 @@ func (c *compiler) typeRule(r *rule) {
 		}
 		c.sources[f.Name] = f
 	}
+}
+
+// isUntyped reports whether name is an intermediate value that passes on fields of unknown type as text.
+func (c *compiler) isUntyped(name string) bool {
+	r := c.byName[name]
+	return r != nil && r.expr.ReturnsUntyped && c.field(name) == nil && !c.cfg.Ingestion.SourceTypes[name].IsText()
 }
 
 // markExact records that the result of r reaches a bigint or numeric column, and so do the

@@ -68,10 +68,13 @@ func TestOrderOfUntypedFieldsMustBeKnown(t *testing.T) {
 		"greatest(nullif(a, ''), b) IS NULL":            false,
 		"nullif(nullif(a, ''), 'n/a') > b":              false,
 		"CASE WHEN k = 1 THEN a ELSE NULL END > b":      false,
+		"greater_than(nullif(a, ''), b)":                false,
+		"guarded > b":                                   false,
+		"guarded > 'm'":                                 true,
 		"nullif(a, '') > 'm'":                           true,
 		"CAST(nullif(a, '') AS DOUBLE) > nullif(b, '')": true,
 	} {
-		if err := Check(table(t, "x:BOOLEAN", transforms("x", expression))); (err == nil) != valid {
+		if err := Check(table(t, "x:BOOLEAN y:STRING", transforms("guarded", "nullif(g, '')", "y", "guarded", "x", expression))); (err == nil) != valid {
 			t.Errorf("%s: got %v", expression, err)
 		}
 	}

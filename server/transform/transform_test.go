@@ -546,10 +546,16 @@ func TestUndeclaredNumbersKeepTheirValue(t *testing.T) {
 	for _, comparison := range []string{
 		"CASE WHEN k = 1 THEN a ELSE c END > 9", "CASE WHEN k = 1 THEN a ELSE 0 END > c", "CASE WHEN k = 1 THEN a END BETWEEN 5 AND 20",
 		"CASE WHEN k = 1 THEN a END = 10.0", "greatest(CASE WHEN k = 1 THEN a END, 9) = 10", "nullif(a, '') > 9",
+		"greater_than(a, c)", "greaterThanOrEqual(a, 9)", "less_than(c, a)", `"between"(a, c, 20)`, "equals(a, 10.0)",
+		"less_than_or_equal(9, caseWhen(k = 1, a, c))", "greater_than(nullif(a, ''), 9)",
 	} {
 		expect(t, table(t, "x:BOOLEAN", transforms("x", comparison)), `{"k":1,"a":10,"c":9}`, "t")
 	}
 	expect(t, table(t, "x:BOOLEAN", transforms("x", "CASE WHEN a <> 'n/a' THEN a END > 9")), `{"a":10}`, "t", `{"a":"n/a"}`, "NULL")
+	for _, guarded := range []string{"CASE WHEN a <> 'n/a' THEN a END", "nullif(a, 'n/a')"} {
+		expect(t, table(t, "x:BOOLEAN y:BOOLEAN z:STRING", transforms("p", guarded, "q", "coalesce(p, b)", "x", "p > 9", "y", "less_than(9, q)", "z", "p")),
+			`{"a":10}`, "t|t|10", `{"a":"n/a","b":8}`, "NULL|f|NULL")
+	}
 	expect(t, table(t, "y:LONG z:LONG", transforms("p", "coalesce(b, 0)", "y", "CAST(p AS BIGINT)", "z", "CAST(coalesce(c, 0) AS BIGINT)")),
 		`{"b":1234567890123456787,"c":1234567890123456785}`, "1234567890123456787|1234567890123456785")
 	expect(t, table(t, "listed:BOOLEAN", transforms("listed", "a IN (0, 1234567890123456789)")),

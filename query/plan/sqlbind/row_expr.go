@@ -30,7 +30,13 @@ type RowExpr struct {
 	Names []sql.Ident
 	// Exact is set by a caller that stores the result as a bigint or numeric. A field that the expression can
 	// return unchanged, for example through CASE or COALESCE, then does not pass through a float.
-	Exact   bool
+	Exact bool
+	// Untyped is set by the caller. It lists the indexes in Names of the values that are text only because
+	// nothing has shown their type; see ReturnsUntyped.
+	Untyped []int
+	// ReturnsUntyped is set by Bind if the result is text only because the fields that it can return are.
+	ReturnsUntyped bool
+
 	dialect fn.Dialect
 	stmt    *sql.Statement
 	root    *pg.Node // the syntax tree, with Names[i] replaced by parameter $(i+1)
@@ -53,6 +59,8 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
 		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(sqltree.NameParts(f.GetFuncname()), ""), "lookup"):
 			err = sqlerr.New(sqlerr.FeatureNotSupported, "subqueries, parameters and lookup() are not supported in this expression")
+		case d == fn.Pinot && comparisonSyntax(f) != nil:
+			n.Node = comparisonSyntax(f).Node
 		case sqltree.UnitArgument(f) != nil:
 			words[f.Args[0]] = true
 		case c != nil && !words[n]:
@@ -60,6 +68,31 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		}
 	})
 	return e, err
+}
+
+// comparisonSyntax returns the standard syntax for a call such as greater_than(a, b) or caseWhen(…), from which
+// typeBySiblings infers the types of fields. It returns nil for other calls, and if f is nil.
+func comparisonSyntax(f *pg.FuncCall) *pg.Node {
+	parts := sqltree.NameParts(f.GetFuncname())
+	if len(parts) != 1 || f.Over != nil || f.AggStar || f.AggDistinct || f.AggFilter != nil || len(f.AggOrder) > 0 {
+		return nil
+	}
+	n := pinotSyntax(fn.PinotName(parts[0]), f.Args, f.Location)
+	if compares, _ := isComparison(n.GetAExpr()); compares || n.GetCaseExpr() != nil {
+		return n
+	}
+	return nil
+}
+
+// isComparison reports whether e, which may be nil, compares its operands, and whether it depends on their order.
+func isComparison(e *pg.A_Expr) (compares, ordered bool) {
+	switch strings.Join(sqltree.NameParts(e.GetName()), "") {
+	case "=", "<>", "!=":
+		return true, false
+	case "<", "<=", ">", ">=", "BETWEEN", "NOT BETWEEN", "BETWEEN SYMMETRIC", "NOT BETWEEN SYMMETRIC":
+		return true, true
+	}
+	return false, false
 }
 
 // number returns the one-based position of a name in Names, adding it if necessary.
@@ -109,6 +142,10 @@ func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err 
 	}
 	if e.Exact {
 		out = cmp.Or(e.bindExact(types, loose, as), out)
+	}
+	if out.Type() == schema.Text {
+		untyped, _, others := e.classify(types, loose, results(e.root))
+		e.ReturnsUntyped = untyped > 0 && others == 0
 	}
 	return out, checkDeterministic(out)
 }
@@ -219,11 +256,10 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) error {
 			if list := n.Rexpr.GetList(); list != nil {
 				nodes = append(nodes[:1], list.Items...)
 			}
-			switch op := strings.Join(sqltree.NameParts(n.Name), ""); op {
-			case "=", "<>", "!=":
-				compared(false, nodes...)
-			case "<", "<=", ">", ">=", "BETWEEN", "NOT BETWEEN":
-				compared(true, nodes...)
+			if compares, ordered := isComparison(n); compares {
+				compared(ordered, nodes...)
+			}
+			switch strings.Join(sqltree.NameParts(n.Name), "") {
 			case "+", "-", "*", "/", "%":
 				alike(true, nodes...)
 			}
@@ -245,25 +281,44 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) error {
 // NULLIF(a, 'n/a') may be there to skip words. If the comparison also has a number, it casts the results of the guards.
 // If it orders nothing but such fields, it fails, because nothing shows whether they hold numbers.
 func (e *RowExpr) typeGuardedFields(types []schema.Type, loose []int, operands []*pg.Node, ordered bool) error {
-	isGuarded := func(n *pg.Node) bool { return slices.Contains(loose, fieldOf(n)) && types[fieldOf(n)] == schema.Text }
-	isNumber := func(n *pg.Node) bool {
-		bound, _, err := e.bindNode(n, types)
-		return err == nil && bound.Type().IsNumeric() && !bound.Type().List
-	}
+	isUntyped := func(n *pg.Node) bool { return e.isUntyped(types, loose, n) }
 	values := results(operands...)
-	switch others := slices.DeleteFunc(slices.Clone(values), isGuarded); {
-	case len(others) == len(values):
-	case len(others) == 0 && ordered:
-		return sqlerr.New(sqlerr.IndeterminateDatatype, "cannot determine whether to compare field %q as a number or as text; add a cast or declare its type",
-			e.Names[fieldOf(values[0])].Name)
-	case len(others) > 0 && !slices.ContainsFunc(others, func(n *pg.Node) bool { return !isNumber(n) }):
+	if !slices.ContainsFunc(values, isUntyped) {
+		return nil
+	}
+	switch _, numbers, others := e.classify(types, loose, values); {
+	case others > 0:
+	case numbers > 0:
 		for _, n := range operands {
-			if slices.ContainsFunc(results(n), isGuarded) {
+			if slices.ContainsFunc(results(n), isUntyped) {
 				n.Node = sqltree.CastNode(&pg.Node{Node: n.Node}, "numeric", -1).Node
 			}
 		}
+	case ordered:
+		return sqlerr.New(sqlerr.IndeterminateDatatype, "cannot determine whether to compare field %q as a number or as text; add a cast or declare its type",
+			e.Names[fieldOf(values[0])].Name)
 	}
 	return nil
+}
+
+// isUntyped reports whether n is a field or an intermediate value that is text only by default.
+func (e *RowExpr) isUntyped(types []schema.Type, loose []int, n *pg.Node) bool {
+	i := fieldOf(n)
+	return slices.Contains(e.Untyped, i) || slices.Contains(loose, i) && types[i] == schema.Text
+}
+
+// classify counts the values that are untyped, that are numbers, and that are neither.
+func (e *RowExpr) classify(types []schema.Type, loose []int, values []*pg.Node) (untyped, numbers, others int) {
+	for _, n := range values {
+		if e.isUntyped(types, loose, n) {
+			untyped++
+		} else if bound, _, err := e.bindNode(n, types); err == nil && bound.Type().IsNumeric() && !bound.Type().List {
+			numbers++
+		} else {
+			others++
+		}
+	}
+	return untyped, numbers, others
 }
 
 // ReturnedNames lists the fields that the expression can return unchanged, or after a cast.

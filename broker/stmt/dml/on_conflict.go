@@ -217,6 +217,9 @@ func arbiters(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.OnConfl
 
 func (c *onConflict) begin(ex *stmt.Execution, w *tableWriter) {
 	w.keys, w.bufferOnly = constraint.NewKeyChecker(w.env, ex, w.table, nil), true
+	if c.update != nil {
+		w.freed = c.update.newFreed(w.env, ex)
+	}
 }
 
 // resolve applies the conflict action to the rows that w has buffered. Rows with new keys are
@@ -333,13 +336,9 @@ func (c *onConflict) replace(env *stmt.Env, ex *stmt.Execution, w *tableWriter, 
 	if err := c.checkVisible(env, ex, w.table); err != nil {
 		return err
 	}
-	frees := c.update.newFreed(env, ex)
-	if frees != nil {
-		// The update may change keys that foreign keys reference, so take a new snapshot. newFreed
-		// has just recorded the committed row count of each referencing table. The commit checks
-		// only later rows for references, so this statement must see all rows up to that count.
-		ex.Runner = env.OpenRunner(ex, false)
-	}
+	// The update must use the snapshot of classify. In a later one, a conflicting row could be gone,
+	// and the new row would then be neither inserted nor applied as an update.
+	frees := w.freed
 	_, err := c.update.collect(ex, strategyOf(w.table).newApplier(ex, w), w, params, frees)
 	if err != nil {
 		return err

@@ -1,10 +1,12 @@
 package dml
 
 import (
+	"bytes"
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -86,7 +88,8 @@ func (up *updatePlan) checkMergeable(env *stmt.Env) error {
 	return nil
 }
 
-// newFreed returns a collector for one execution, or nil if no foreign key is affected.
+// newFreed returns a collector for one execution, or nil if no foreign key is affected. It must be
+// called before the statement's first read, which then sees all the rows that freedKeys.written counts.
 func (up *updatePlan) newFreed(env *stmt.Env, ex *stmt.Execution) *freedKeys {
 	if len(up.frees) == 0 {
 		return nil
@@ -313,6 +316,9 @@ func runAction(
 	// Take a new snapshot. The commit looks for new references only in rows added after the counts
 	// in freedKeys.written were recorded, so the action must see all earlier rows.
 	ex.Runner = env.OpenRunnerAt(ex, false, "", nil)
+	if err := checkActionInSnapshot(env, ex, ref, cols, values.N); err != nil {
+		return err
+	}
 	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
 	if err := up.prepare(ex.Ctx, env, own, updateClauses{verb, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil}); err != nil {
 		return err
@@ -322,6 +328,32 @@ func runAction(
 		stmt.RedactRow(err)
 	}
 	return err
+}
+
+// checkActionInSnapshot fails if a referential action would change a row that the snapshot of a REPEATABLE READ
+// transaction lacks. The transaction would otherwise see the action's result beside the row's older version.
+// keys holds n values of the foreign key, and ex.Runner reads the latest data.
+func checkActionInSnapshot(env *stmt.Env, ex *stmt.Execution, ref *freedKey, keys []*column.Vector, n int) error {
+	if !env.Txn.Repeatable() {
+		return nil
+	}
+	latest := ex.Runner
+	ex.Runner = env.OpenRunner(ex, false)
+	var visible txn.RowSet
+	err := env.LookUpKeys(ex, ref.Table, ref.Key.Columns, keys, n, func(segment []byte, row int64, _ int) error {
+		visible.AddRow(segment, row)
+		return nil
+	}, ref.trimmed...)
+	if ex.Runner = latest; err != nil {
+		return err
+	}
+	uncommitted := []byte(clusterstate.UncommittedSegment(""))
+	return env.LookUpKeys(ex, ref.Table, ref.Key.Columns, keys, n, func(segment []byte, row int64, _ int) error {
+		if !visible.Has(segment, row) && !bytes.HasPrefix(segment, uncommitted) {
+			return constraint.ConcurrentUpdate()
+		}
+		return nil
+	}, ref.trimmed...)
 }
 
 // hasActions reports whether the statement can trigger referential actions, which must commit with

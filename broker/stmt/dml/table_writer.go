@@ -56,6 +56,8 @@ type tableWriter struct {
 	keyWrites *pb.KeyWrites
 	// refs collects the foreign key values of the rows. It is nil if the table has no foreign keys.
 	refs *constraint.ForeignKeyChecker
+	// freed collects the referenced keys that ON CONFLICT DO UPDATE changes, and may be nil.
+	freed *freedKeys
 	// deleted are the stored rows that are deleted atomically with the write, or nil. catalogIndex
 	// is the log index of the catalog that the statement was planned against (see
 	// txn.Change.CatalogIndex).

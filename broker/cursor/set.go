@@ -72,7 +72,7 @@ func (s *Set) Declare(spec Spec, options int32, inTransaction bool) error {
 }
 
 // Bind opens a portal. It starts the query, which fixes the rows that it reads, unless the query also writes. Such
-// a query starts with the first fetch, because Bind must have no effect.
+// a query starts with the first fetch, because Bind must not write.
 func (s *Set) Bind(spec Spec, writes bool) error {
 	if s.byName[spec.Name] != nil {
 		return sqlerr.New(sqlerr.DuplicateCursor, "portal %q already exists", spec.Name)

@@ -130,6 +130,8 @@ func TestShadowedRelationsAreNotVisible(t *testing.T) {
 		select 'other.t_pkey'::regclass, 'public.t_pkey'::regclass, 't'::regtype => t_pkey|public.t_pkey|t
 		select identity from pg_identify_object(1259, 't'::regclass, 0) => other.t
 		select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = 't'::regclass => nextval('t_k_seq'::regclass)
+		create table "it's" (k serial)
+		select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = '"it''s"'::regclass => nextval('"it''s_k_seq"'::regclass)
 		drop table pg_temp.t
 		set search_path = ''
 		`+list+` => public.t|f|public.t other.t|f|other.t

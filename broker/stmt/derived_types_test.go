@@ -19,6 +19,11 @@ func TestCreateTableAsKeepsOnlyDeclaredModifiers(t *testing.T) {
 		create table d as select n from m union all select max(n) from m
 		insert into d values (1.005)
 		select sum(n), count(*) from d => 7.255|4
+		create table e as select max(n)::numeric(5,2) n, max(v::char(3)) c, (select lag(b'101'::bit(3)) over ()) b from m
+		select format_type(atttypid, atttypmod) from pg_attribute where attrelid = 'e'::regclass and attnum > 0 order by attnum => numeric(5,2) character(3) bit(3)
+		select n, c = 'b ' from e => 2.50|t
+		create table f as values ((select max(n) from m))
+		insert into f values (1.005) returning * => 1.005
 	`)
 }
 

@@ -1,6 +1,7 @@
 package sysfn
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtime"
@@ -93,18 +95,19 @@ func registerVisible(r *fn.Registry) {
 	r.Row("pg_relation_is_publishable(regclass) bool stable", func(c *fn.Call, i int) error { return c.PutBool(false) })
 }
 
+// leadingNextval matches the start of a call of nextval, and captures the literal that names the sequence.
+var leadingNextval = regexp.MustCompile(`^nextval\(('(?:[^']|'')+')`)
+
 func registerDefinitions(r *fn.Registry) {
 	// The catalog stores expressions as SQL text, so they need no deparsing.
 	expr := func(c *fn.Call, i int) error {
 		// Client tools recognize a serial column by comparing its default expression with the
 		// sequence name as printed by regclass. That name omits the schema if the search path finds
 		// the sequence, so omit it here too.
-		rest, serial := strings.CutPrefix(c.Str(0, i), "nextval('")
-		stored, rest, _ := strings.Cut(rest, "'")
-		if serial && c.Ctx != nil && c.Ctx.Session != nil && !strings.HasPrefix(rest, "'") {
-			oid, _ := c.Ctx.Session.LookupRegclass(stored)
+		if call := leadingNextval.FindStringSubmatch(c.Str(0, i)); call != nil && c.Ctx != nil && c.Ctx.Session != nil {
+			oid, _ := c.Ctx.Session.LookupRegclass(sqlquote.Unquote(call[1]))
 			if name, ok := c.Ctx.Session.RegclassName(oid); ok {
-				return c.PutStr("nextval('" + name + "'" + rest)
+				return c.PutStr("nextval(" + sqlquote.Literal(name) + c.Str(0, i)[len(call[0]):])
 			}
 		}
 		return c.PutBytes(c.Bytes(0, i))

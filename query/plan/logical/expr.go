@@ -40,8 +40,8 @@ type SubqueryExpr struct {
 	Op    *OpInfo
 	Typ   schema.Type
 	// Syntax and Scope identify the source of the subquery. Subqueries with the same syntax in the
-	// same scope are equal, unless they are volatile. Scope holds a *sqlbind.scope, which this package
-	// cannot import, and is only compared.
+	// same scope are equal. Scope holds a *sqlbind.scope, which this package cannot import, and is
+	// only compared.
 	Syntax *pg.SubLink
 	Scope  any
 	// Fetched is true for a subquery in a row-level security policy that returns the allowed

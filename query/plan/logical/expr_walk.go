@@ -98,7 +98,7 @@ func (e *GroupRef) Equal(other plan.Expr) bool {
 // Equal implements plan.LogicalExpr.
 func (e *AggExpr) Equal(other plan.Expr) bool {
 	o, ok := other.(*AggExpr)
-	return ok && plan.EqualAgg(&e.Call, &o.Call)
+	return ok && plan.EqualAgg(&e.Call, &o.Call) && sameVolatileSubqueries(e, o)
 }
 
 // Equal implements plan.LogicalExpr.
@@ -111,7 +111,7 @@ func (e *OuterAgg) Equal(other plan.Expr) bool {
 func (e *WindowExpr) Equal(other plan.Expr) bool {
 	plan.Poll()
 	o, ok := other.(*WindowExpr)
-	return ok && e.SameCall(&o.WindowCall)
+	return ok && e.SameCall(&o.WindowCall) && sameVolatileSubqueries(e, o)
 }
 
 // Equal implements plan.LogicalExpr.
@@ -119,7 +119,7 @@ func (e *SubqueryExpr) Equal(other plan.Expr) bool {
 	plan.Poll()
 	o, ok := other.(*SubqueryExpr)
 	return ok && e.Kind == o.Kind && plan.SameExpr(e.Arg, o.Arg) &&
-		(e.Query == o.Query || e.Syntax != nil && o.Syntax != nil && e.Scope == o.Scope && sqltree.SameSyntax(e.Syntax, o.Syntax) && !IsVolatile(e.Query))
+		(e.Query == o.Query || e.Syntax != nil && o.Syntax != nil && e.Scope == o.Scope && sqltree.SameSyntax(e.Syntax, o.Syntax))
 }
 
 // Equal implements plan.LogicalExpr.

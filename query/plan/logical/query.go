@@ -40,7 +40,12 @@ type OutputColumn struct {
 // HasUndeclaredModifier reports whether the type of e has a length or scale only because an aggregate or
 // a window function keeps the representation of its argument. In PostgreSQL, max of a numeric(5,2) is a
 // plain numeric, so a table that is created from it must not round the values that are inserted later.
+//
+// The result is false for character(n) and bit(n), because a column cannot have these types without a length.
 func HasUndeclaredModifier(e plan.Expr) (found bool) {
+	if id := e.Type().ID; id == schema.TypeChar || id == schema.TypeBit {
+		return false
+	}
 	plan.Walk(e, func(x plan.Expr) bool {
 		if x.Type().Typmod() < 0 {
 			return false

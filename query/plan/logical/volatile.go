@@ -41,6 +41,21 @@ func HasVolatile(e plan.Expr) bool {
 	return found
 }
 
+// sameVolatileSubqueries reports whether two otherwise equal expressions may be computed once. Subqueries
+// with the same text are equal, but each volatile one must still run.
+func sameVolatileSubqueries(a, b plan.Expr) bool {
+	volatile := func(e plan.Expr) (out []*Query) {
+		plan.Walk(e, func(x plan.Expr) bool {
+			if s, ok := x.(*SubqueryExpr); ok && IsVolatile(s.Query) {
+				out = append(out, s.Query)
+			}
+			return true
+		})
+		return out
+	}
+	return slices.Equal(volatile(a), volatile(b))
+}
+
 // SharedOperands ensures that a volatile operand is evaluated only once when the binder expands a
 // construct that repeats the operand. For example, NULLIF(random(), 0) becomes a CASE that uses its
 // first argument twice.

@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"slices"
 	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -125,7 +126,8 @@ func (b *binder) values(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
 		if err != nil {
 			return nil, err
 		}
-		q.Cols = append(q.Cols, logical.OutputColumn{Name: "column" + strconv.Itoa(i+1), Typ: t})
+		undeclared := slices.ContainsFunc(body.Rows, func(row []plan.Expr) bool { return logical.HasUndeclaredModifier(row[i]) })
+		q.Cols = append(q.Cols, logical.OutputColumn{Name: "column" + strconv.Itoa(i+1), Typ: t, Undeclared: undeclared})
 	}
 	return q, b.setOrder(q, s)
 }

@@ -139,6 +139,9 @@ func (tc *Checker) ExplicitCast(e plan.Expr, t schema.Type, loc int) (plan.Expr,
 		text.ID = schema.TypeText
 		e = &plan.Cast{Arg: logical.AsValue(e), Typ: text}
 	}
+	if e.Type() == t && logical.HasUndeclaredModifier(e) {
+		return &plan.Cast{Arg: e, Typ: t}, nil // the cast declares the modifier
+	}
 	return tc.Coerce(e, t, true, loc)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/authz"
@@ -112,12 +113,21 @@ type sessionSequences struct {
 	authz    *authz.Checker
 	numbers  lastValues
 	order    callOrder
+	// catchUp waits for the changes of other brokers. caughtUp is set once the running statement has called it.
+	catchUp  func(context.Context) error
+	caughtUp atomic.Bool
 }
 
 // newSessionSequences returns the sequence functions of a session. All sessions of a broker share
 // cache.
-func newSessionSequences(cache *sequenceCache, values *settings.Values, tx *txn.Txn, az *authz.Checker) *sessionSequences {
-	return &sessionSequences{cache: cache, settings: values, txn: tx, authz: az}
+func newSessionSequences(cache *sequenceCache, values *settings.Values, tx *txn.Txn, az *authz.Checker, catchUp func(context.Context) error) *sessionSequences {
+	return &sessionSequences{cache: cache, settings: values, txn: tx, authz: az, catchUp: catchUp}
+}
+
+// beginStatement resets what the sequence functions track for each statement.
+func (s *sessionSequences) beginStatement() {
+	s.order.reset()
+	s.caughtUp.Store(false)
 }
 
 // Discard clears currval and lastval, as DISCARD SEQUENCES does.
@@ -166,6 +176,13 @@ func (s *sessionSequences) checkWritable(function string) error {
 func (s *sessionSequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
 	if err := s.checkWritable("nextval"); err != nil {
 		return 0, err
+	}
+	// The cached range is invalid if another broker has acknowledged a setval or an ALTER SEQUENCE.
+	if !s.caughtUp.Load() {
+		if err := s.catchUp(ctx); err != nil {
+			return 0, err
+		}
+		s.caughtUp.Store(true)
 	}
 	seq, err := s.authz.Sequence(oid, access.Usage|access.Update)
 	if err != nil {

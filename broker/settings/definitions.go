@@ -245,7 +245,7 @@ var ownSettings = []setting{
 	{
 		name: "read_consistency",
 		kind: settingEnum,
-		enum: []string{ReadLatest, ReadLinearizable, readLocal},
+		enum: []string{ReadLatest, ReadLinearizable, ReadLocal},
 		def:  ReadLatest,
 		doc: "Controls whether a statement sees commits made through other brokers. " +
 			"The default, 'latest', guarantees that the statement sees all commits to tables that do not ingest from a stream. " +
@@ -531,7 +531,7 @@ const NoRole = "none"
 
 // Values of read_consistency.
 const (
-	readLocal        = "local"
+	ReadLocal        = "local"
 	ReadLatest       = "latest"
 	ReadLinearizable = "linearizable"
 )

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
@@ -65,13 +66,15 @@ type Execution struct {
 	stale         []string // the warnings about staleness that have been queued as notices
 	workloadClass *resource.Rule
 	releaseSlot   func() // releases the admission slot; nil without one
-	caughtUp      bool   // the broker has already waited for recent commits on behalf of this statement
 	snapshotSaved bool   // this statement has already updated the last_snapshot setting
+	// caughtUp is set once the broker has waited for recent commits on behalf of this statement. The copies that
+	// Env.Query makes share it, and nextval can set it from another goroutine.
+	caughtUp *atomic.Bool
 }
 
 // NewExecution returns the initial state of a run of p.
 func (env *Env) NewExecution(p *Prepared) Execution {
-	return Execution{env: env, Prepared: p, Columns: p.Columns, Start: env.Now()}
+	return Execution{env: env, Prepared: p, Columns: p.Columns, Start: env.Now(), caughtUp: new(atomic.Bool)}
 }
 
 // Admitted reports whether the statement holds an admission slot.

@@ -68,6 +68,8 @@ type Prepared struct {
 	// session executes itself.
 	Statement Statement
 	Kind      Kind
+	// Blind is true for an INSERT that always writes the rows that it lists, whatever the tables hold.
+	Blind bool
 	// Inner is the statement within this one: the query of a cursor or of a COPY.
 	Inner *Prepared
 
@@ -218,6 +220,14 @@ const (
 func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Statement) error) error {
 	if err := env.CatchUpBeforeReplan(ex.Ctx, ex); err != nil {
 		return err
+	}
+	// The commit checks the names of the tables that it writes. Any but a blind write also depends on tables that
+	// it only reads, or in which it finds nothing to change. It would wait for its first read anyway.
+	isPermanent := func(id uint32) bool { return id != 0 }
+	if !p.Blind && !env.Txn.Repeatable() && slices.ContainsFunc(tables, isPermanent) {
+		if err := env.CatchUpForWrite(ex.Ctx, ex); err != nil {
+			return err
+		}
 	}
 	if err := env.ReprepareIfStale(ex.Ctx, p); err != nil {
 		return err

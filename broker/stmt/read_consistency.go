@@ -62,7 +62,7 @@ func (env *Env) CatchUpForCommand(ex *Execution, changes bool) (err error) {
 // catchUpFunc is like CatchUpFunc. anyTable is true if the statement fixes a snapshot in which later
 // statements can read tables that it does not read itself.
 func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) func() (time.Duration, error) {
-	if env.CatchUp == nil || ex.caughtUp {
+	if env.CatchUp == nil || ex.caughtUp.Load() {
 		return nil
 	}
 	mode := CatchUpNone
@@ -78,7 +78,7 @@ func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) f
 		mode = CatchUpWrites
 	}
 	return func() (time.Duration, error) {
-		if ex.caughtUp { // since this function was created
+		if ex.caughtUp.Load() { // since this function was created
 			return 0, nil
 		}
 		return env.CatchUp(ctx, mode)
@@ -89,11 +89,24 @@ func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) f
 // prepared statement notices that its plan is stale. A transaction that already has a snapshot does not
 // wait.
 func (env *Env) CatchUpBeforeReplan(ctx context.Context, ex *Execution) error {
-	if env.CatchUp == nil || ex.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
+	if env.CatchUp == nil || ex.caughtUp.Load() || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
 		return nil
 	}
 	_, err := env.CatchUp(ctx, CatchUpStrict)
-	ex.caughtUp = err == nil
+	ex.caughtUp.Store(err == nil)
+	return err
+}
+
+// CatchUpForWrite waits for the changes committed through other brokers, unless read_consistency is local. A
+// statement waits only once. ex may be nil. It is safe to call from the goroutines of the statement.
+func (env *Env) CatchUpForWrite(ctx context.Context, ex *Execution) error {
+	if env.CatchUp == nil || ex != nil && ex.caughtUp.Load() || env.Settings.Parsed().Consistency == settings.ReadLocal {
+		return nil
+	}
+	_, err := env.CatchUp(ctx, CatchUpBeforeWrite)
+	if err == nil && ex != nil {
+		ex.caughtUp.Store(true)
+	}
 	return err
 }
 

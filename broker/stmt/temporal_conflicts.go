@@ -2,6 +2,7 @@ package stmt
 
 import (
 	"context"
+	"sync/atomic"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -47,7 +48,7 @@ func (env *Env) runCommitCheck(ctx context.Context, query *sql.Statement, tables
 	limited, done := env.BeginPlanning(ctx, "")
 	defer done()
 	ctx = limited.Context
-	ex := &Execution{Ctx: ctx, FnCtx: limited}
+	ex := &Execution{Ctx: ctx, FnCtx: limited, caughtUp: new(atomic.Bool)}
 	opt.QueryID, opt.User, opt.NoExchange = env.Txn.NewID(), env.Authz.User, true
 	ex.Runner = env.NewRunner(opt)
 	root, err := q.Bind(ex.FnCtx, nil)

@@ -46,7 +46,7 @@ func (w *fakeWriter) Release(blocks []*pb.WriteBlock) {
 }
 
 func TestWriteBufferAndSavepoints(t *testing.T) {
-	w, table := &fakeWriter{}, &schema.Table{ID: 1, Config: &schema.TableConfig{}}
+	w, table := &fakeWriter{}, &schema.Table{ID: 1, Config: &schema.TableConfig{}, Schema: &schema.Schema{}}
 	tx := txn.New(txn.Config{Writer: w}, settings.New())
 	must := func(err error) {
 		t.Helper()

@@ -91,7 +91,7 @@ func (tx *Txn) FlushWrites(ctx context.Context) error {
 		tx.buffers = slices.Delete(tx.buffers, 0, 1) // reslicing would keep the rows reachable
 		keys := MergeKeys(l.claims...)
 		for _, b := range blocks {
-			tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Block: b, Merged: l.table.MergesRows(), Keys: keys})
+			tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Name: l.table.Schema.Name, Block: b, Merged: l.table.MergesRows(), Keys: keys})
 			keys = nil
 		}
 	}

@@ -12,7 +12,9 @@ import (
 type Change struct {
 	Command *pb.Command
 
-	Table    uint32 // ID of the table that a non-DDL change applies to
+	Table uint32 // ID of the table that a non-DDL change applies to
+	// Name, if not empty, is the name by which the statement has found the table; see ExpectName.
+	Name     string
 	Truncate bool
 	Deletes  []*pb.SegmentRows
 	// CatalogIndex is set if the change truncates the table or deletes rows (Deletes). It is the
@@ -149,6 +151,9 @@ func (s *WriteSet) commands() (out []*pb.Command) {
 			w = &pb.CommitWrites{}
 			out = append(out, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: w}})
 		}
+		if c.Name != "" {
+			ExpectName(out[len(out)-1], c.Name, c.Table)
+		}
 		if c.Truncate && c.Rollback > 0 {
 			removeWrites(out, c.Table, keys)
 		}
@@ -171,6 +176,18 @@ func (s *WriteSet) commands() (out []*pb.Command) {
 	}
 	limitKeys(tables)
 	return out
+}
+
+// ExpectName makes cmd fail with a conflict unless the table with the given ID still has the name. A broker that
+// has missed a rename would otherwise write to a table that has since been replaced by another.
+func ExpectName(cmd *pb.Command, name string, id uint32) {
+	if cmd.ExpectedTables == nil {
+		cmd.ExpectedTables = map[string]uint32{}
+	}
+	if other, ok := cmd.ExpectedTables[name]; ok && other != id {
+		id = 0 // two tables cannot both have the name, and no table has this ID
+	}
+	cmd.ExpectedTables[name] = id
 }
 
 // removeWrites drops from cmds the rows that a transaction wrote to a temporal table before

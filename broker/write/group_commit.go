@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -255,14 +256,16 @@ func (w *Writer) commitStaged(parts []*part) {
 // the outcome in each part's err.
 func (w *Writer) commitParts(parts []*part) error {
 	c := &pb.CommitWrites{}
+	cmd := &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}}
 	for _, p := range parts {
+		txn.ExpectName(cmd, p.table.Schema.Name, p.table.ID)
 		at := slices.IndexFunc(c.Tables, func(w *pb.TableWrites) bool { return w.TableId == p.table.ID })
 		if at < 0 {
 			at, c.Tables = len(c.Tables), append(c.Tables, &pb.TableWrites{TableId: p.table.ID})
 		}
 		c.Tables[at].Blocks = append(c.Tables[at].Blocks, p.blocks...)
 	}
-	err := w.commit(c)
+	err := w.commit(cmd)
 	for _, p := range parts {
 		p.err = err
 	}

@@ -283,7 +283,7 @@ func (w *Writer) Publish(ctx context.Context, cmds []*pb.Command) error {
 		return err
 	}
 	if len(cmds) == 1 && cmds[0].GetCommitWrites() != nil {
-		return w.commit(cmds[0].GetCommitWrites())
+		return w.commit(cmds[0])
 	}
 	cmd := &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
 	if len(cmds) == 1 {
@@ -298,9 +298,10 @@ func (w *Writer) Publish(ctx context.Context, cmds []*pb.Command) error {
 	return nil
 }
 
-// commit sends c to the controllers. It adds this Writer's ID and a sequence number, so that the
+// commit sends a CommitWrites command to the controllers. It adds this Writer's ID and a sequence number, so that the
 // controllers apply a retried commit only once.
-func (w *Writer) commit(c *pb.CommitWrites) error {
+func (w *Writer) commit(cmd *pb.Command) error {
+	c := cmd.GetCommitWrites()
 	w.mu.Lock()
 	w.number++
 	n := w.number
@@ -313,7 +314,7 @@ func (w *Writer) commit(c *pb.CommitWrites) error {
 		i, _ := slices.BinarySearch(w.open, n)
 		w.open = slices.Delete(w.open, i, i+1)
 	}()
-	return w.propose(&pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
+	return w.propose(cmd)
 }
 
 // propose applies a command and waits until this broker's state includes it. It ignores statement

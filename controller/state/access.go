@@ -26,6 +26,9 @@ func (s *State) checkExpectations(cmd *pb.Command) error {
 	if len(cmd.ExpectedTables)+len(cmd.ExpectedOwners) == 0 {
 		return nil
 	}
+	if c := cmd.GetCommitWrites(); c != nil && s.IsRepeated(c) {
+		return nil // a conflict would make the broker write the rows a second time
+	}
 	for _, name := range slices.Sorted(maps.Keys(cmd.ExpectedTables)) { // all replicas must report the same error
 		// If the table is gone and no other has its name, the command itself reports that.
 		tab := s.Table(cmd.ExpectedTables[name])

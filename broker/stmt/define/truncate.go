@@ -77,7 +77,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 			return sqlerr.Unsupported("TRUNCATE of a stream table").
 				WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
 		}
-		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
+		c := txn.Change{Table: tab.ID, Name: tab.Schema.Name, Truncate: true, CatalogIndex: t.catalogIndex}
 		if tab.Model().KeepsHistory() { // the table becomes empty but keeps its history
 			c.Rollback = clusterstate.RollbackToEmpty
 		}

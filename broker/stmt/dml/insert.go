@@ -114,6 +114,8 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 		return err
 	}
 	p.Statement = ins
+	readsSource := ins.values == nil || ins.values.exprs != nil && ins.values.exprs.Query.Written
+	p.Blind = !readsSource && n.OnConflictClause == nil && ins.action == noConflictAction && !t.Config.Overwrites()
 	if ins.conflict, err = strategyOf(t).prepareConflict(ctx, env, p, ins, n); err != nil {
 		return err
 	}

@@ -375,7 +375,7 @@ func (w *tableWriter) awaitStaged() error {
 	r := <-w.inFlight
 	w.inFlight, w.spare = nil, r.spare
 	for _, b := range r.blocks {
-		w.staged = append(w.staged, txn.Change{Table: w.table.ID, Block: b, Merged: w.table.MergesRows()})
+		w.staged = append(w.staged, txn.Change{Table: w.table.ID, Name: w.table.Schema.Name, Block: b, Merged: w.table.MergesRows()})
 	}
 	return r.err
 }
@@ -495,7 +495,8 @@ func (w *tableWriter) finishWithDeletes() error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	return w.env.Txn.Apply(w.ctx, append([]txn.Change{{Table: w.table.ID, Deletes: deleted, CatalogIndex: w.catalogIndex}}, w.takeChanges()...)...)
+	changes := []txn.Change{{Table: w.table.ID, Name: w.table.Schema.Name, Deletes: deleted, CatalogIndex: w.catalogIndex}}
+	return w.env.Txn.Apply(w.ctx, append(changes, w.takeChanges()...)...)
 }
 
 // close releases memory and discards the staged blocks that were not handed to the transaction.

@@ -45,6 +45,8 @@ type purgeProgress struct {
 	Rows   uint64 `json:"rowsPurged"`
 	// HeldBy lists the backups, tables and clusters that may still have the rows; see HoldersOf.
 	HeldBy []string `json:"heldBy,omitempty"`
+	// Served is nil until the replicas have reported which rows queries may have seen before the purge.
+	Served streamEnds `json:"served,omitzero"`
 }
 
 // CheckUpsertPurge rejects purging an upsert table while ingestion could copy purged values from
@@ -127,7 +129,14 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 	if json.Unmarshal(job.Parameters, &how) == nil && how.Layout != clusterstate.LayoutID(tab) {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the buckets of the table changed concurrently"}, nil
 	}
-	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab)}
+	last := progressOf(job)
+	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab), Served: last.Served}
+	if p.Served == nil {
+		p.Phase = "SEALING"
+		if p.Served, p.Detail = c.servedBefore(st, job); p.Served == nil || len(p.Served) > 0 {
+			return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil // SegmentsToRewrite reads the stored progress
+		}
+	}
 	seen, open, failed := map[string]bool{}, "", ""
 	for part := range st.Jobs() {
 		if part.Parent != job.Number {
@@ -165,8 +174,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
 	}
 	// Deleting the old files takes minutes. The table is scanned again only afterwards.
-	var last purgeProgress
-	if json.Unmarshal(job.Progress, &last) == nil && last.Phase == "DELETING" {
+	if last.Phase == "DELETING" {
 		if detail := undeleted(st, job); detail != "" {
 			p.Phase, p.Detail = last.Phase, detail
 			return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
@@ -197,6 +205,14 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		}
 	}
 	return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
+}
+
+// progressOf returns the stored progress of a purge job, or the zero value if it has none yet.
+func progressOf(job *pb.Job) (p purgeProgress) {
+	if json.Unmarshal(job.Progress, &p) != nil {
+		return purgeProgress{}
+	}
+	return p
 }
 
 // purgeTask returns the task that rewrites segs. In upsert and temporal tables rows supersede each
@@ -234,11 +250,13 @@ func purgeUpdate(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJ
 	return &pb.AdvanceJob{Progress: raw, Status: status, Total: 1, Done: map[pb.JobStatus]uint64{pb.JobStatus_JOB_DONE: 1}[status]}
 }
 
-// SegmentsToRewrite returns the segments that may still hold rows to purge, because they predate
-// the job or were re-ingested. It requests that consuming segments be sealed. If a segment cannot
+// SegmentsToRewrite returns the segments that may still hold rows to purge, because they or their first rows
+// predate the job, or they were re-ingested. It requests that consuming segments be sealed. If a segment cannot
 // be rewritten yet, waits gives the reason.
 func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
-	ends, temporal := false, st.Table(job.TableId).GetTemporal()
+	var seal []uint32 // partitions
+	temporal := st.Table(job.TableId).GetTemporal()
+	served, consumed := progressOf(job).Served, c.reportedEnds(job.TableId, true)
 	how := PurgeParameters{}
 	if err := json.Unmarshal(job.Parameters, &how); err != nil {
 		return nil, "", fmt.Errorf("invalid parameters of job %s: %w", job.Id, err)
@@ -255,13 +273,18 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 		} else if schema.IsWritePartition(seg.Partition) {
 			there = there || written
 		}
+		wasServed := seg.FirstSeq < served[seg.Partition]
 		switch {
-		case !clusterstate.Visible(seg) || !there || made || seen[seg.Name]:
+		case !clusterstate.Visible(seg) || !there && !wasServed || made || seen[seg.Name]:
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.VisibleIndex > job.Number && st.Table(job.TableId).GetDisabled() != nil:
 			waits = "the table is disabled, and has rows that are in no segment yet" // another seal would not include them either
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && wasServed && consumed[seg.Partition] < served[seg.Partition]:
+			waits = "segment " + seg.Name + " has yet to consume rows that queries have seen on another replica"
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
 			waits = "segment " + seg.Name + " is being sealed"
-			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
+			if !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number }) {
+				seal = append(seal, seg.Partition)
+			}
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
 		// A temporal table's segment is included even if earlier removals have emptied it, because
@@ -270,8 +293,8 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 			todo = append(todo, seg)
 		}
 	}
-	if ends {
-		_, err = c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: job.TableId}}})
+	if len(seal) > 0 {
+		_, err = c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: job.TableId, Partitions: seal}}})
 	}
 	return todo, waits, err
 }

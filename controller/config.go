@@ -235,6 +235,9 @@ func (c *Config) validate() error {
 // joins reports whether this controller only joins a cluster and never bootstraps one.
 func (c *Config) joins() bool { return len(c.Others) > 0 && len(c.Peers) == 0 }
 
+// hasLog reports whether the data directory has a Raft log, or the seed of a restored cluster.
+func (c *Config) hasLog() bool { return c.DataDir != "" && raft.HasState(recovery.RaftDir(c.DataDir)) }
+
 // loadIdentity adopts the ID in an existing data directory, so that a controller stays the same
 // voter when its address changes. With Peers, the configured ID must match instead.
 func (c *Config) loadIdentity() error {

@@ -100,7 +100,7 @@ func New(cfg Config) (*Controller, error) {
 	if err := cfg.loadIdentity(); err != nil {
 		return nil, err
 	}
-	if cfg.AdminPassword == "" && !cfg.Demo && !cfg.joins() && (cfg.DataDir == "" || !raft.HasState(recovery.RaftDir(cfg.DataDir))) {
+	if cfg.AdminPassword == "" && !cfg.Demo && !cfg.joins() && !cfg.hasLog() {
 		return nil, ErrNoPassword
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -130,6 +130,11 @@ func (c *Controller) Start(ctx context.Context) error {
 	cipher, err := crypt.NewLogCipher(ctx, c.cfg.Keys)
 	if err != nil {
 		return err
+	}
+	if len(c.cfg.Others) == 0 && !c.cfg.hasLog() { // raft.Open would bootstrap at once
+		if err := c.members.CheckBootstrap(ctx); err != nil {
+			return err
+		}
 	}
 	l := c.cfg.RaftListener
 	if l == nil {

@@ -163,6 +163,40 @@ func TestSolePeer(t *testing.T) {
 	})
 }
 
+// The first controller of a cluster that has grown loses its disk while the others cannot be reached.
+func TestEmptyDiskStartsNoSecondCluster(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		deep := newDeepStore(t)
+		nodes := startThreeVoters(t, func(c *Config) { c.DeepStore = deep })
+		time.Sleep(10 * time.Second) // until the archive lists all controllers
+		for _, n := range nodes {
+			n.stop()
+		}
+		raft, rpc := memnet.Listen(), memnet.Listen()
+		cfg := Config{
+			ID: nodes[0].id, Demo: true, Secret: "s3cret", DeepStore: deep, DataDir: t.TempDir(),
+			RaftListener: raft, GRPCListener: rpc, AdvertiseGRPC: rpc.Addr().String(), AdvertiseHTTP: "host:9000",
+		}
+		c, err := New(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Start(t.Context()); err == nil || !strings.Contains(err.Error(), nodes[1].grpcL.Addr().String()) {
+			t.Errorf("without peers: got %v, want the addresses to join", err)
+		}
+		c.Close()
+
+		cfg.Peers, cfg.Others = map[string]string{cfg.ID: raft.Addr().String()}, []string{cfg.AdvertiseGRPC}
+		sole := start(t, cfg)
+		time.Sleep(time.Minute)
+		if health, ok := sole.Health(); ok || !strings.Contains(health["raft"], "--join") {
+			t.Errorf("as its only peer, the health is %v", health)
+		}
+
+		ready(t, start(t, Config{ID: "unrelated", Demo: true, DeepStore: deep}))
+	})
+}
+
 // A voter that restarts with an empty disk replicates the log and then votes again.
 func TestEmptyDiskOfVoter(t *testing.T) { testutil.VirtualTime(t, testEmptyDiskOfVoter) }
 

@@ -50,7 +50,7 @@ func (c *Controller) wireServices() {
 	c.members = &members.Voters{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, ID: cfg.ID,
 		AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC, AdvertiseRaft: cfg.AdvertiseRaft,
-		Peers: cfg.Peers, Others: cfg.Others, Lease: cfg.Lease, Now: cfg.Now,
+		Peers: cfg.Peers, Others: cfg.Others, DeepStore: cfg.DeepStore, Lease: cfg.Lease, Now: cfg.Now,
 	}
 	c.authz = &authz.Authorizer{Cluster: c.cluster, Demo: cfg.Demo, TableNames: cfg.TableNames}
 	c.gate = auth.NewGate(c.authz, cfg.Secret, c.authz.IsOpen)

@@ -100,7 +100,7 @@ func (v *Voters) requestJoin(others []string) (why string) {
 		break
 	}
 	if empty == len(others) && v.Cluster.Node.Waiting() && v.empty() && len(v.Peers) > 0 {
-		if err := v.Cluster.Node.Bootstrap(v.Peers); err != nil {
+		if err := v.bootstrap(); err != nil {
 			why = err.Error()
 		}
 	}

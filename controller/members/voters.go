@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
@@ -42,12 +43,15 @@ type Voters struct {
 	AdvertiseRaft string
 	Peers         map[string]string
 	Others        []string
+	DeepStore     objstore.Store
 	Lease         time.Duration
 	Now           func() time.Time
 
 	candidates candidates
 	removing   sync.Mutex             // serializes removals
 	leaderless atomic.Pointer[string] // why this controller has no leader
+	refusal    error                  // the latest result of CheckBootstrap in the join loop
+	refusedAt  time.Time
 }
 
 type member = raft.Member

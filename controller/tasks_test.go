@@ -202,8 +202,40 @@ func testOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	manifest, _ := deep.Key(b.Uri)
+	eventually(t, "the state is archived", func() bool { return n.archive.IsArchived(n.State().Index) })
 	if got := ask(key(open, 2), manifest, "backups/b-1.manifest", "sources/"+b.Lineage+"/names",
 		"sources/9-9/names"); got != "backups/b-1.manifest sources/9-9/names" {
 		t.Errorf("orphans: %s", got)
+	}
+}
+
+// A restore to before a table was purged needs the table's ledger, or it would lose its place in the source.
+func TestLedgerOutlivesRestoreWindow(t *testing.T) {
+	for name, age := range map[string]time.Duration{"created in the window": 0, "created before it": 8 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				n := startSingleNode(t, nil)
+				apply := func(cmd *pb.Command) {
+					t.Helper()
+					if _, err := n.Propose(t.Context(), cmd); err != nil {
+						t.Fatal(err)
+					}
+				}
+				apply(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: clusterstate.SettingRestoreWindow, Value: "5m"}}})
+				time.Sleep(time.Minute)
+				tab := n.createTable(t)
+				time.Sleep(age + 10*time.Second)
+				apply(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: tab.Name, Permanent: true}}})
+				ledger := []string{clusterstate.LedgerPrefix + clusterstate.Lineage(tab) + "/names"}
+				time.Sleep(4 * time.Minute)
+				if len(n.gc.Orphans(n.State(), ledger)) > 0 {
+					t.Error("the ledger is an orphan within the window")
+				}
+				time.Sleep(3 * time.Minute)
+				if len(n.gc.Orphans(n.State(), ledger)) == 0 {
+					t.Error("the ledger is kept after the window")
+				}
+			})
+		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -13,6 +14,15 @@ import (
 // restores.
 func Lineage(t *pb.Table) string {
 	return cmp.Or(t.GetLineage(), fmt.Sprintf("%d-%d", t.GetId(), t.GetCreatedMicros()))
+}
+
+// LineageStart returns when the first table of a lineage was created, or the zero time if lineage is malformed.
+func LineageStart(lineage string) time.Time {
+	var id, micros int64
+	if _, err := fmt.Sscanf(lineage, "%d-%d", &id, &micros); err != nil {
+		return time.Time{}
+	}
+	return time.UnixMicro(micros)
 }
 
 // OwnCommit reports whether a commit to the table with the given id is part of t's history. That is

@@ -140,13 +140,7 @@ func (oc *objectCollector) collect(ctx context.Context) (err error) {
 		return err
 	}
 	if st.RestoreWindow() > 0 {
-		// While a wipe replaces the objects of the archive, the oldest ones can seem to be missing.
-		wiped := oc.Archive.LastArchiveWipe()
-		rewriting := func() bool { return oc.Archive.Wiping() || oc.Archive.LastArchiveWipe() != wiped }
-		if rewriting() {
-			return nil
-		}
-		if oldest, err = archive.ReadOldest(ctx, oc.DeepStore, st.ClusterID, st.RestoreStart(oc.Now())); err != nil || rewriting() {
+		if oldest, err = oc.readOldest(ctx, st.ClusterID, st.RestoreStart(oc.Now())); oldest == nil {
 			return err
 		}
 	}
@@ -158,6 +152,21 @@ func (oc *objectCollector) collect(ctx context.Context) (err error) {
 		oc.collected, oc.blocksDue = time.Now(), false
 	}
 	return err
+}
+
+// readOldest returns the oldest state of a restore window that begins at start. It returns nil without an error
+// while a wipe replaces the objects of the archive, because the oldest ones can then seem to be missing.
+func (c *Collector) readOldest(ctx context.Context, cluster string, start time.Time) (*state.State, error) {
+	wiped := c.Archive.LastArchiveWipe()
+	rewriting := func() bool { return c.Archive.Wiping() || c.Archive.LastArchiveWipe() != wiped }
+	if rewriting() {
+		return nil, nil
+	}
+	oldest, err := archive.ReadOldest(ctx, c.DeepStore, cluster, start)
+	if err != nil || rewriting() {
+		return nil, err
+	}
+	return oldest, nil
 }
 
 // deleteFiles deletes released files, and then removes their records from the state.

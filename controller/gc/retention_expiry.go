@@ -70,6 +70,7 @@ type Collector struct {
 	freezing    sync.Map // IDs of the retention jobs that are waiting for a broker
 	unexpirable atomic.Pointer[unexpirable]
 	lastExpiry  atomic.Pointer[expiryPass]
+	windowStart atomic.Pointer[windowStart]
 	wipedLog    atomic.Uint64
 	wipedBlocks atomic.Uint64
 	// settledUploads is the latest wipe job before which all uploads of block objects have ended.

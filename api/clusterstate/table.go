@@ -67,7 +67,8 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 }
 
 // ingestionAt sets cfg.Ingestion to the ingestion rules that applied at a schema version, adjusted
-// for columns that have been renamed since. It also removes a time column that the table gained later.
+// for columns that have been renamed since. It also removes a time column and system versioning that the
+// table gained later.
 func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 	for _, h := range t.GetSchemaHistory() {
 		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {
@@ -86,6 +87,9 @@ func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 		cfg.Ingestion = old.Ingestion.Renamed(names)
 		if old.TimeColumn == "" {
 			cfg.TimeColumn = ""
+		}
+		if old.Temporal == nil {
+			cfg.Temporal = nil
 		}
 		break
 	}

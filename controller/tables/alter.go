@@ -321,7 +321,8 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated, UniqueKey: d.Config.UniqueKey,
 		AddsVersioning: o.addsVersioning, AddedBuckets: uint32(max(d.Config.Buckets, 1)) - uint32(def.Buckets()),
 	}
-	cmd.NewIngestion = changesIngestion(o.withNewColumns(def), d.Config)
+	// The old schema version keeps the old config if its segments cannot be read or rebuilt under the new one.
+	cmd.NewIngestion = o.addsVersioning || changesIngestion(o.withNewColumns(def), d.Config)
 	if other := mgr.Cluster.State().Counterpart(tab); other != nil && o.Other != nil {
 		counterpart, err := clusterstate.DecodeTable(other)
 		if err != nil {
@@ -330,7 +331,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		cmd.NewIngestion = cmd.NewIngestion || changesIngestion(o.withNewColumns(counterpart), o.Other.Config)
 	}
 	switch {
-	case !clusterstate.SameSchema(tab.Schema, d.Stored) || repartitions(def, d) || cmd.NewIngestion || o.addsVersioning:
+	case !clusterstate.SameSchema(tab.Schema, d.Stored) || repartitions(def, d) || cmd.NewIngestion:
 		cmd.Schema = d.Stored
 		cmd.AppendsColumns = !o.rowsValidated && !o.Restore && jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) && def.OnlyGainsColumns(d.Schema) &&
 			!addsLargeDefaults(def.Schema, d.Schema)

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+)
+
+// The segments from before ADD SYSTEM VERSIONING have no operation column. If a server reindexed them as those of
+// a temporal table, the result would fail its checksum on every attempt.
+func TestOldSchemaVersionsStayUnversioned(t *testing.T) {
+	n := sharedNode(t)
+	conn := connect(t, n)
+	script(t, conn, "CREATE TABLE late_history (id int PRIMARY KEY)", "INSERT INTO late_history VALUES (1)",
+		"ALTER TABLE late_history ADD v int", "ALTER TABLE late_history ADD SYSTEM VERSIONING", "ALTER TABLE late_history ADD w int")
+	expectAnswer(t, conn, "SELECT id FROM late_history", "1")
+	tab := n.controller.State().TableByName("late_history")
+	for age, want := range []bool{true, true, false, false} {
+		def, err := clusterstate.DecodeTableAt(tab, tab.SchemaVersion-uint32(age))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := def.Model().KeepsHistory(); got != want {
+			t.Errorf("schema version %d is temporal: %t, want %t", def.Schema.Version, got, want)
+		}
+	}
+}

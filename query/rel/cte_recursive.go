@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"fmt"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -27,7 +29,14 @@ func (st *cteState) recurse() error {
 		st.rounds++
 		next, err = st.round(st.step, seen)
 	}
-	return err
+	if err == nil {
+		return nil
+	}
+	kept := "the rows of one iteration"
+	if seen != nil {
+		kept = "all distinct rows of its UNION"
+	}
+	return nameOperator(err, fmt.Sprintf("recursive query %q, which cannot spill %s to disk", st.node.Name, kept))
 }
 
 // round runs one iteration of a recursive CTE, adds the rows of op to the result and returns them.

@@ -181,6 +181,8 @@ func TestSpillErrors(t *testing.T) {
 	// All rows share one key, so repartitioning cannot help.
 	f("select count(*) from generate_series(1, 400000) g join generate_series(1, 400000) h on g * 0 = h * 0 and g + h < 0",
 		newSpill(t, 1<<30), sqlerr.OutOfMemory, "join")
+	f("with recursive r(n) as (select generate_series(1, 1000) union select n + 1000 from r where n < 1000000) select count(*) from r",
+		newSpill(t, 1<<30), sqlerr.OutOfMemory, `recursive query "r", which cannot spill all distinct rows of its UNION`)
 }
 
 func TestSortSkipsOffset(t *testing.T) {

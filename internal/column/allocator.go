@@ -240,12 +240,18 @@ func (v *Vector) Settle() error {
 	if v.mem.account == nil {
 		return nil
 	}
-	unpaid := v.MemoryBytes()
-	for part := v; part != nil; part = part.Elems {
-		unpaid -= part.mem.charge.Total()
-	}
+	unpaid := v.UnchargedBytes()
 	if unpaid < 2*minChargedBytes {
 		return nil
 	}
 	return v.mem.add(unpaid, 0)
+}
+
+// UnchargedBytes returns the part of MemoryBytes for which v has not charged an account.
+func (v *Vector) UnchargedBytes() int64 {
+	n := v.MemoryBytes()
+	for part := v; part != nil; part = part.Elems {
+		n -= part.mem.charge.Total()
+	}
+	return max(n, 0)
 }

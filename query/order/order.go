@@ -17,7 +17,7 @@ type Key struct {
 	NullsFirst bool
 }
 
-// Order is the result of Sort.
+// Order is the result of SortChecked.
 type Order struct {
 	// Rows is the stable sort permutation, or nil if the input was already sorted.
 	Rows  []uint32
@@ -36,17 +36,26 @@ type word struct {
 // number of bits of that word that precede the position.
 type bitPosition struct{ word, bits int }
 
-// BytesPerRow estimates the memory that Sort allocates per row.
+// BytesPerRow estimates the memory that SortChecked allocates per row, apart from the packed keys.
 const BytesPerRow = 48
 
-// Sort computes the stable sort order of n rows by keys.
-func Sort(n int, keys []Key) *Order {
-	o, _ := SortChecked(n, keys, nil) // cannot fail without a check function
-	return o
+// Bytes estimates the memory that SortChecked allocates for n rows. A key can take a word of its own, and so
+// can its NULL bit.
+func Bytes(n int, keys []Key) int64 {
+	perRow := int64(BytesPerRow)
+	for _, k := range keys {
+		if k.Vec.Const {
+			continue
+		}
+		if perRow += 8; k.Vec.HasNulls() {
+			perRow += 8
+		}
+	}
+	return int64(n) * perRow
 }
 
-// SortChecked is Sort with cancellation. A long sort calls check regularly, possibly from several
-// goroutines, and stops with its error. check may be nil.
+// SortChecked computes the stable sort order of n rows by keys. A long sort calls check regularly,
+// possibly from several goroutines, and stops with its error. check may be nil.
 func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
 	p := packer{o: Order{n: n}, sorter: radixSorter{check: check}}
 	s := &p.sorter

@@ -50,7 +50,7 @@ func TestSortRandom(t *testing.T) {
 		for range r.IntN(5) {
 			keys = append(keys, Key{Vec: randomColumn(r, types[r.IntN(len(types))], n), Desc: r.IntN(2) == 0, NullsFirst: r.IntN(2) == 0})
 		}
-		o := Sort(n, keys)
+		o := sortRows(n, keys)
 		rowKey := func(i, k int) []byte {
 			var b []byte
 			for _, key := range keys[:k] {
@@ -116,7 +116,25 @@ func BenchmarkSort(b *testing.B) {
 		at.Append(column.IntValue(schema.Timestamp, r.Int64N(86400)*1e6))
 	}
 	for b.Loop() {
-		Sort(n, []Key{{Vec: part}, {Vec: at}})
+		sortRows(n, []Key{{Vec: part}, {Vec: at}})
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/row")
+}
+
+func sortRows(n int, keys []Key) *Order {
+	o, _ := SortChecked(n, keys, nil) // cannot fail without a check function
+	return o
+}
+
+func TestBytesCoversPackedKeys(t *testing.T) {
+	const rows = 100
+	v := column.New(schema.Int64, rows)
+	v.AppendNull()
+	for i := range uint64(rows - 1) {
+		v.Append(column.IntValue(schema.Int64, int64(i*0x9e3779b97f4a7c15))) // needs all 64 bits
+	}
+	keys := slices.Repeat([]Key{{Vec: v}}, 50)
+	if packed, want := int64(8*rows*len(sortRows(rows, keys).words)), Bytes(rows, keys); packed > want {
+		t.Errorf("the keys take %d bytes, but the estimate is %d", packed, want)
+	}
 }

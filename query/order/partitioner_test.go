@@ -24,7 +24,7 @@ func TestPartitionerRandom(t *testing.T) {
 			keys[i] = Key{Vec: randomColumn(r, types[r.IntN(len(types))], n), Desc: r.IntN(2) == 0, NullsFirst: r.IntN(2) == 0}
 		}
 		split := r.IntN(len(keys) + 1)
-		o := Sort(n, keys)
+		o := sortRows(n, keys)
 		want := Partitioned{Rows: o.Rows, Partitions: o.Starts(split), Peers: o.Starts(len(keys))}
 		if got := p.Sort(n, keys[:split], keys[split:]); !slices.Equal(placements(got, n), placements(want, n)) {
 			t.Fatalf("seed %d: the partitions differ", seed)

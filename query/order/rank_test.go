@@ -48,7 +48,7 @@ func TestSortDoesNotCopyLongStrings(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	Sort(v.N, []Key{{Vec: v}})
+	sortRows(v.N, []Key{{Vec: v}})
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(len(v.Data)/10) {
 		t.Errorf("sorting %d bytes of text allocated %d bytes", len(v.Data), got)

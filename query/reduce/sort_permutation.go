@@ -63,14 +63,17 @@ func allRows(n int) []uint32 {
 func OrderBytes(rows int) int64 { return int64(rows) * order.BytesPerRow }
 
 // FurtherKeyBytes estimates what the keys after the first add to OrderBytes, for the rows of b. Order packs each key
-// into at most a word. With a limit, it also copies the keys of the candidates.
+// into at most a word, or two if it has NULLs. With a limit, it also copies the keys of the candidates.
 func FurtherKeyBytes(b *column.Batch, keys []SortKey, limit int64) int64 {
 	var bits int64
 	for _, k := range keys[min(1, len(keys)):] {
 		t := b.Cols[k.Col].Type
-		if t.Kind() == schema.KindBool {
+		switch {
+		case t.Kind() == schema.KindBool:
 			bits += 2 // the value and NULL
-		} else {
+		case len(b.Cols[k.Col].Nulls) > 0:
+			bits += 2 * min(8*kernel.ValueBytes(t), 64) // the NULL bit can push the value into the next word
+		default:
 			bits += min(8*kernel.ValueBytes(t), 64)
 		}
 		if limit >= 0 && limit < int64(b.N)/4 {

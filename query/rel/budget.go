@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
@@ -115,3 +116,13 @@ func nameOperator(err error, name string) error {
 // sortBytes estimates the bytes that sorting b allocates: the permutation and a sorted copy of the
 // rows.
 func sortBytes(b *column.Batch) int64 { return batchBytes(b) + reduce.OrderBytes(b.N) }
+
+// sortRows sorts n rows by keys. It fails if the query is canceled, or lacks the memory for the sort.
+func (rt *queryRuntime) sortRows(n int, keys []order.Key) (*order.Order, error) {
+	scratch := order.Bytes(n, keys)
+	defer rt.Mem.Release(scratch)
+	if err := rt.Mem.Reserve(scratch); err != nil {
+		return nil, err
+	}
+	return order.SortChecked(n, keys, rt.Check)
+}

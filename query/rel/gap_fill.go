@@ -95,7 +95,10 @@ func (g *gapFill) run() error {
 	for _, k := range append(g.node.Series[:len(g.node.Series):len(g.node.Series)], g.node.Time) {
 		keys = append(keys, order.Key{Vec: in.Cols[k]})
 	}
-	o := order.Sort(in.N, keys)
+	o, err := g.rt.sortRows(in.N, keys)
+	if err != nil {
+		return err
+	}
 	series := o.Starts(len(g.node.Series))
 	if in.N == 0 && len(g.node.Series) == 0 {
 		// Without series columns, even an empty input is one time series whose gaps must be filled.

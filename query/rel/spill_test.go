@@ -72,6 +72,7 @@ var spillQueries = []string{
 	"select g, row_number() over (order by g desc), rank() over (order by g / 7), dense_rank() over (order by g / 7), sum(g) over (order by g / 3), max(g) over () from generate_series(1, 60000) g",
 	"select g, count(*) over (), sum(g) filter (where g % 2 = 0) over (order by -g rows unbounded preceding), avg(g) over (partition by g * 0 order by g) from generate_series(1, 60000) g",
 	"select g, count(distinct g % 777) over (partition by g / 20000), sum(g) over (partition by g / 10 order by g), min(g) over (partition by g % 3) from generate_series(1, 60000) g",
+	"select g, max('t' || g) over w, cardinality(array_agg(g) filter (where g % 1000 = 0) over w), sum(nullif(g, g)) over w, rank() over (order by g / 9000), count(*) over (order by g / 9000) from generate_series(1, 60000) g window w as (partition by g / 3000)",
 	"select * from (select g, rank() over (partition by g % 20011 order by g desc) as r from generate_series(1, 60000) g) s where r <= 2",
 	"with c as materialized (select g, 'text ' || g as t from generate_series(1, 60000) g) select count(*), max(x.t), min(y.g) from c x, c y where x.g = y.g and x.g < 10",
 	"select g, h, 'l' || g from generate_series(1, 60000) g join generate_series(30000, 90000) h on g = h",

@@ -310,16 +310,16 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 
 // partition groups the input rows by the partition keys of s and sorts each partition.
 func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned, error) {
-	scratch := int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)
-	defer w.rt.Mem.Release(scratch)
-	if err := w.rt.Mem.Reserve(scratch); err != nil {
-		return order.Partitioned{}, err
-	}
 	if err := w.rt.Check(); err != nil {
 		return order.Partitioned{}, err
 	}
 	keys, err := s.sortKeys(w.rt, in)
 	if err != nil {
+		return order.Partitioned{}, err
+	}
+	scratch := order.Bytes(in.N, keys)
+	defer w.rt.Mem.Release(scratch)
+	if err := w.rt.Mem.Reserve(scratch); err != nil {
 		return order.Partitioned{}, err
 	}
 	split := len(s.node.PartitionBy)

@@ -1,9 +1,11 @@
 package rel
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
@@ -13,6 +15,9 @@ import (
 // windowStream evaluates window functions incrementally over sorted input. Ranks and running
 // aggregates need only their state. For whole-partition aggregates, a partition that spans batches
 // is spilled until its totals are known.
+//
+// It evaluates one partition of one chunk at a time, and only when the consumer has read the previous
+// one. The results of all partitions of a chunk would need a vector for each partition and call.
 type windowStream struct {
 	rt    *queryRuntime
 	input operator // returns rows sorted by partition and order keys
@@ -22,20 +27,34 @@ type windowStream struct {
 	// ORDER BY (its peers).
 	peers bool
 
-	pending *buffer          // buffered input rows that have not been evaluated yet
-	last    []*column.Vector // keys of the last processed row, or nil
+	pending *buffer // buffered input rows, which start with those of chunk
+	chunk   streamedChunk
+	last    []*column.Vector // keys of the last row of chunk, or nil
 	ranks   streamedRanks
 	part    *rowFile // spilled prefix of the current partition, or nil
-	ended   bool
-	queue   []streamedRows
+	ended   bool     // the input has no more rows
+	out     streamedRows
+	results resource.Buffers // charge for the result vectors of out
+}
+
+// streamedChunk is a prefix of the buffered input for which the sort keys and arguments are evaluated.
+type streamedChunk struct {
+	rows *column.Batch
+	// parts holds the boundaries of the partitions that remain to be evaluated, and peers those of all
+	// peer groups.
+	parts, peers []uint32
+	// samePartition and samePeers are true if the next row continues the partition or the peer group of
+	// the previous chunk.
+	samePartition, samePeers bool
 }
 
 // streamedCall is a window function with its state.
 type streamedCall struct {
 	*windowCall
-	how streamingMode
-	acc accum.Accumulator
-	// in and passes are the arguments and FILTER bitmap (nil means all rows) of the current batch.
+	how  streamingMode
+	acc  accum.Accumulator
+	held int64 // bytes reserved for acc, or for its final result
+	// in and passes are the arguments and FILTER bitmap (nil means all rows) of the current chunk.
 	in     []*column.Vector
 	passes column.Bitmap
 }
@@ -55,7 +74,7 @@ const (
 type streamedRows struct {
 	rows   batchScan
 	file   *rowFile
-	totals []*column.Vector // result of each whole-partition aggregate, as a single-row vector
+	totals []*column.Vector // result of each whole-partition aggregate, as a constant vector
 }
 
 func (c *windowCall) streams() streamingMode {
@@ -94,26 +113,34 @@ func (w *windowStream) Close() {
 		w.pending.Free()
 	}
 	w.part.Close()
-	for _, r := range w.queue {
-		r.file.Close()
+	w.out.file.Close()
+	w.part, w.out, w.chunk = nil, streamedRows{}, streamedChunk{}
+	for i := range w.calls {
+		c := &w.calls[i]
+		w.rt.Mem.Release(c.held)
+		c.acc, c.held = nil, 0
 	}
-	w.part, w.queue = nil, nil
 }
 
 func (w *windowStream) Next() (*column.Batch, error) {
 	for {
-		if len(w.queue) > 0 {
-			b, err := w.queue[0].next()
-			if b != nil || err != nil {
-				return b, err
-			}
-			w.queue = w.queue[1:]
-			continue
+		if b, err := w.out.next(); b != nil || err != nil {
+			return b, err
 		}
-		if w.ended {
+		w.out = streamedRows{}
+		err := w.rt.Check()
+		switch {
+		case err != nil:
+		case len(w.chunk.parts) > 1:
+			err = w.nextPartition()
+		case !w.ended:
+			err = w.read()
+		case w.part != nil:
+			err = w.endPartition()
+		default:
 			return nil, nil
 		}
-		if err := w.read(); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -135,18 +162,21 @@ func (r *streamedRows) next() (*column.Batch, error) {
 func withTotals(b *column.Batch, totals []*column.Vector) *column.Batch {
 	out := &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}
 	for _, v := range totals {
-		out.Cols = append(out.Cols, column.NewConst(v.Value(0), b.N))
+		view := *v
+		view.N = b.N
+		out.Cols = append(out.Cols, &view)
 	}
 	return out
 }
 
-// read reads more input and evaluates the window functions for the next rows.
+// read replaces the evaluated chunk by the next one. A chunk has about one batch of rows, unless a peer
+// group must be evaluated as a whole. Once the input has ended, the chunk has all remaining rows.
 func (w *windowStream) read() error {
-	if err := w.rt.Check(); err != nil {
+	if err := w.dropChunk(); err != nil {
 		return err
 	}
-	for most := 4 * w.rt.BlockBytes(); ; most *= 2 {
-		for !w.ended && (w.pending == nil || w.pending.Held < most) {
+	for rows, bytes := batchRows, 4*w.rt.BlockBytes(); ; rows, bytes = 2*rows, 2*bytes {
+		for !w.ended && (w.pending == nil || w.pending.Batch.N < rows && w.pending.Held < bytes) {
 			b, err := w.input.Next()
 			if err != nil {
 				return err
@@ -161,42 +191,63 @@ func (w *windowStream) read() error {
 				return err
 			}
 		}
-		if w.pending == nil {
+		if w.pending == nil || w.pending.Batch.N == 0 {
 			return nil
 		}
-		if done, err := w.compute(w.pending.Batch); done || err != nil {
+		if ok, err := w.beginChunk(w.pending.Batch); ok || err != nil {
 			return err
 		}
 	}
 }
 
-// compute processes buffered rows, holding back the last peer group if frames depend on it and it
-// may be incomplete. It returns false if it needs more input to make progress.
-func (w *windowStream) compute(in *column.Batch) (bool, error) {
-	if in.N == 0 {
-		return true, w.endPartition()
+// dropChunk removes the rows of the chunk from the buffer.
+func (w *windowStream) dropChunk() error {
+	if w.chunk.rows == nil {
+		return nil
 	}
+	rest := w.pending.Batch.Slice(w.chunk.rows.N, w.pending.Batch.N)
+	w.chunk = streamedChunk{}
+	w.pending.Drop()
+	if rest.N == 0 {
+		return nil
+	}
+	return w.pending.Add(rest)
+}
+
+// beginChunk makes the buffered rows the chunk, holding back the last peer group if frames depend on it
+// and it may be incomplete. It returns false if it needs more input to make progress.
+func (w *windowStream) beginChunk(in *column.Batch) (bool, error) {
 	keys, err := w.sort.sortKeys(w.rt, in)
 	if err != nil {
 		return false, err
 	}
-	o, n := order.Sort(in.N, keys), in.N
-	parts, peers := o.Starts(len(w.sort.node.PartitionBy)), o.Starts(len(keys))
+	o, err := w.rt.sortRows(in.N, keys)
+	if err != nil {
+		return false, err
+	}
+	n, split := in.N, len(w.sort.node.PartitionBy)
+	peers := o.Starts(len(keys))
 	if w.peers && !w.ended {
 		if n = int(peers[len(peers)-2]); n == 0 {
 			return false, nil
 		}
 	}
-	if err := w.partitions(in.Slice(0, n), keys, cutStarts(parts, n), cutStarts(peers, n)); err != nil {
-		return false, err
+	w.chunk = streamedChunk{
+		rows: in.Slice(0, n), parts: cutStarts(o.Starts(split), n), peers: cutStarts(peers, n),
+		samePartition: w.continuesGroup(keys, split), samePeers: w.continuesGroup(keys, len(keys)),
 	}
-	old := w.pending
-	w.pending = newBuffer(w.rt, vectorTypes(in.Cols))
-	if n < in.N {
-		err = w.pending.Add(in.Slice(n, in.N))
+	w.last = make([]*column.Vector, len(keys))
+	for i, k := range keys {
+		w.last[i] = column.NewCharged(w.rt.Ctx.Memory, k.Vec.Type, 1)
+		kernel.AppendRow(w.last[i], k.Vec, n-1)
 	}
-	old.Drop()
-	return true, err
+	for i := range w.calls {
+		c := &w.calls[i]
+		if c.in, c.passes, err = c.arguments(w.rt, w.chunk.rows); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // cutStarts truncates a list of group boundaries at row n.
@@ -219,48 +270,36 @@ func (w *windowStream) continuesGroup(keys []order.Key, n int) bool {
 	return true
 }
 
-// partitions evaluates the functions for the rows of one or more partitions. The first partition
-// may have started in an earlier batch.
-func (w *windowStream) partitions(in *column.Batch, keys []order.Key, parts, peers []uint32) error {
-	samePartition, samePeers := w.continuesGroup(keys, len(w.sort.node.PartitionBy)), w.continuesGroup(keys, len(keys))
-	w.last = make([]*column.Vector, len(keys))
-	for i, k := range keys {
-		w.last[i] = column.New(k.Vec.Type, 1)
-		kernel.AppendRow(w.last[i], k.Vec, in.N-1)
-	}
-	for i := range w.calls {
-		c := &w.calls[i]
-		var err error
-		if c.in, c.passes, err = c.arguments(w.rt, in); err != nil {
-			return err
+// nextPartition evaluates the functions for the next partition of the chunk. If a spilled partition
+// has ended before it, nextPartition only finishes that one.
+func (w *windowStream) nextPartition() error {
+	c := &w.chunk
+	if !c.samePartition {
+		if w.part != nil {
+			return w.endPartition()
 		}
+		w.beginPartition()
 	}
-	for p := 1; p < len(parts); p++ {
-		if p > 1 || !samePartition {
-			if err := w.endPartition(); err != nil {
-				return err
-			}
-			w.beginPartition()
-		}
-		first, _ := slices.BinarySearch(peers, parts[p-1])
-		last, _ := slices.BinarySearch(peers, parts[p])
-		if err := w.partition(in, peers[first:last+1], p == 1 && samePeers, p+1 < len(parts) || w.ended); err != nil {
-			return err
-		}
-	}
-	if w.ended {
-		return w.endPartition()
-	}
-	return nil
+	first, _ := slices.BinarySearch(c.peers, c.parts[0])
+	last, _ := slices.BinarySearch(c.peers, c.parts[1])
+	samePeers := c.samePeers
+	c.parts, c.samePartition, c.samePeers = c.parts[1:], false, false
+	return w.partition(c.rows, c.peers[first:last+1], samePeers, len(c.parts) > 1 || w.ended)
 }
 
 func (w *windowStream) beginPartition() {
 	w.ranks = streamedRanks{}
 	for i := range w.calls {
-		if c := &w.calls[i]; c.how != streamedRank {
+		c := &w.calls[i]
+		switch c.how {
+		case streamedRank:
+			continue
+		case streamedRunning: // the state is a single value
 			c.acc = c.node.Agg.Spec.New()
-			c.acc.Grow(1)
+		default:
+			c.acc = c.node.Agg.Spec.NewBounded(func(bytes int64) error { return cmp.Or(w.rt.Check(), c.hold(w.rt, max(bytes, c.held))) })
 		}
+		c.acc.Grow(1)
 	}
 }
 
@@ -270,7 +309,7 @@ func (w *windowStream) beginPartition() {
 func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, whole bool) error {
 	from, to := int(peers[0]), int(peers[len(peers)-1])
 	out := &column.Batch{N: to - from, Cols: slices.Clone(in.Slice(from, to).Cols)}
-	ranks := w.ranks
+	ranks, resultBytes := w.ranks, int64(0)
 	for i := range w.calls {
 		c := &w.calls[i]
 		var v *column.Vector
@@ -278,27 +317,34 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 		switch c.how {
 		case streamedRank:
 			ranks = w.ranks
-			v = ranks.evaluate(c.node.Func, peers, samePeers)
+			v = ranks.evaluate(w.rt.Ctx.Memory, c.node.Func, peers, samePeers)
 		case streamedRunning:
 			v, err = c.running(peers, w.rt.aggLimits())
 		default:
 			err = c.fold(from, to, w.rt.Check)
 		}
+		if err == nil && c.acc != nil {
+			err = c.hold(w.rt, c.acc.Bytes())
+		}
+		if err == nil && v != nil {
+			out.Cols = append(out.Cols, v)
+			resultBytes += v.UnchargedBytes()
+			err = w.results.Cover(w.rt.Ctx.Memory, resultBytes)
+		}
 		if err != nil {
 			return err
-		}
-		if v != nil {
-			out.Cols = append(out.Cols, v)
 		}
 	}
 	w.ranks = ranks
 	switch {
 	case w.calls[len(w.calls)-1].how != streamedTotal:
-		w.queue = append(w.queue, streamedRows{rows: batchScan{Batch: out}})
+		w.out.rows.Batch = out
 		return nil
 	case whole && w.part == nil:
 		totals, err := w.totals()
-		w.queue = append(w.queue, streamedRows{rows: batchScan{Batch: withTotals(out, totals)}})
+		if err == nil {
+			w.out.rows.Batch = withTotals(out, totals)
+		}
 		return err
 	}
 	if w.part == nil {
@@ -310,30 +356,34 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 	return w.part.Add(out)
 }
 
-// endPartition finishes a spilled partition.
+// endPartition finishes the spilled partition.
 func (w *windowStream) endPartition() error {
-	if w.part == nil {
-		return nil
-	}
-	r := streamedRows{file: w.part}
-	w.part = nil
-	var err error
-	if r.totals, err = w.totals(); err != nil {
-		r.file.Close()
+	totals, err := w.totals()
+	if err != nil {
 		return err
 	}
-	w.queue = append(w.queue, r)
-	return r.file.Open()
+	w.out, w.part = streamedRows{file: w.part, totals: totals}, nil
+	return w.out.file.Open()
 }
 
-// totals finalizes the aggregates whose frame is the entire partition.
-func (w *windowStream) totals() (out []*column.Vector, err error) {
+// totals finalizes the aggregates whose frame is the entire partition. The results are constant vectors.
+func (w *windowStream) totals() ([]*column.Vector, error) {
+	var out []*column.Vector
 	for i := range w.calls {
-		if c := &w.calls[i]; c.how == streamedTotal && err == nil {
-			v := column.New(c.node.Typ, 1)
-			err = c.node.Agg.Spec.Final(c.acc, 0, 1, v, w.rt.aggLimits())
-			out = append(out, v)
+		c := &w.calls[i]
+		if c.how != streamedTotal {
+			continue
 		}
+		v := column.NewCharged(w.rt.Ctx.Memory, c.node.Typ, 1)
+		if err := c.node.Agg.Spec.Final(c.acc, 0, 1, v, w.rt.aggLimits()); err != nil {
+			return nil, err
+		}
+		// The result takes the place of the state.
+		c.acc, v.Const = nil, true
+		if err := c.hold(w.rt, v.UnchargedBytes()); err != nil {
+			return nil, err
+		}
+		out = append(out, v)
 	}
-	return out, err
+	return out, nil
 }

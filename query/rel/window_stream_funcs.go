@@ -2,6 +2,7 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -13,10 +14,11 @@ type streamedRanks struct{ rows, rank, dense int64 }
 
 // evaluate evaluates a ranking function and advances the counters. peers holds peer group boundaries;
 // samePeers is true if the first group continues from the previous call.
-func (r *streamedRanks) evaluate(function string, peers []uint32, samePeers bool) *column.Vector {
+func (r *streamedRanks) evaluate(memory *resource.Account, function string, peers []uint32, samePeers bool) *column.Vector {
 	from := peers[0]
-	v := column.New(schema.Int64, 0)
-	v.Resize(int(peers[len(peers)-1] - from))
+	n := int(peers[len(peers)-1] - from)
+	v := column.NewCharged(memory, schema.Int64, n)
+	v.Resize(n)
 	for i := 1; i < len(peers); i++ {
 		if i > 1 || !samePeers {
 			r.rank = r.rows + 1
@@ -79,5 +81,19 @@ func (c *streamedCall) fold(from, to int, check func() error) error {
 			kernel.Gather(v, rows, args[i])
 		}
 	}
-	return agg.Update(c.acc, nil, n, args, check)
+	var groups []uint32
+	if c.how == streamedTotal {
+		groups = make([]uint32, n) // a bounded accumulator does not accept nil
+	}
+	return agg.Update(c.acc, groups, n, args, check)
+}
+
+// hold sets the memory that is reserved for c to n bytes.
+func (c *streamedCall) hold(rt *queryRuntime, n int64) error {
+	grown := n - c.held
+	if grown == 0 {
+		return nil
+	}
+	c.held = n
+	return rt.Mem.Reserve(grown)
 }

@@ -279,6 +279,18 @@ var ExecutionShapes = []Shape{
 	repeated("explained literals", 1000, "EXPLAIN ANALYZE SELECT count(*) FROM numbers WHERE n < 3 AND (%s)",
 		"ARRAY[n::numeric + #] < '{"+each(200, "1e-16000", ",")+"}'", " OR "),
 	repeated("padded functions", 900, "SELECT count(*) FROM ROWS FROM (generate_series(1, 1000000), %s)", "abs(#)", ","),
+	// A low limit and windows without a common partition key select the streaming evaluation.
+	repeated("streamed partitions", 400, "SET memory_limit = '64MB'; SELECT %s, rank() OVER (ORDER BY -i) FROM generate_series(1, 1000000) i",
+		"sum(i) FILTER (WHERE i > #) OVER (PARTITION BY i)", ","),
+	repeated("streamed states", 400, "SET memory_limit = '64MB'; SELECT %s FROM generate_series(1, 1000000) i",
+		"count(DISTINCT i * 1000003::int8 + #) OVER (PARTITION BY i < 0)", ","),
+	repeated("streamed peers", 400, "SET memory_limit = '64MB'; SELECT %s FROM generate_series(1, 1000000) i",
+		"count(*) FILTER (WHERE i > #) OVER (ORDER BY i < 0)", ","),
+	repeated("nullable window keys", 3000, "SELECT rank() OVER (ORDER BY %s) FROM "+
+		"(SELECT nullif(i, 1) * (-1) ^ i x FROM generate_series(1, 20000) i OFFSET 0) s", "x + #", ","),
+	repeated("many series", 1600, "SELECT time_bucket_gapfill(1, i, 0, 2) b, count(*) FROM generate_series(1, 20000) i GROUP BY b, %s", "i + #", ","),
+	sized("recursive duplicates", 50_000,
+		"WITH RECURSIVE r(n) AS (SELECT generate_series(1::int8, #) UNION SELECT n + # FROM r) SELECT count(*) FROM r"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

@@ -19,7 +19,11 @@ type scatter struct {
 	node  *plan.Scatter
 	input operator
 
-	done  bool
+	done bool
+	err  error // the result of run, once done is set
+	// deferred is true if the stages raise err themselves, when they need the rows.
+	deferred bool
+
 	parts []*io.SectionReader // encoded batches, in memory or in file
 	held  int64
 	file  *resource.SpillFile
@@ -28,10 +32,11 @@ type scatter struct {
 // blocksPerPart makes a part as large as 4 MiB, because each part costs a request and a stream per receiver.
 const blocksPerPart = 16
 
-// run computes s.parts, unless it already has. After an error there are none.
+// run computes s.parts, unless it already has. After an error there are none, and each call until free
+// returns that error.
 func (s *scatter) run() (err error) {
 	if s.done {
-		return nil
+		return s.err
 	}
 	if err = s.input.Open(); err == nil {
 		err = s.readInput()
@@ -39,7 +44,7 @@ func (s *scatter) run() (err error) {
 	if s.input.Close(); err != nil {
 		s.free()
 	}
-	s.done = true
+	s.done, s.err = true, err
 	return err
 }
 
@@ -92,7 +97,7 @@ func (s *scatter) addPart(rows *buffer) error {
 func (s *scatter) free() {
 	s.rt.Mem.Release(s.held)
 	s.file.Close()
-	s.done, s.parts, s.held, s.file = false, nil, 0, nil
+	*s = scatter{rt: s.rt, node: s.node, input: s.input}
 }
 
 // encodedRows executes a plan.EncodedRows.

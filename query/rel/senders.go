@@ -68,7 +68,7 @@ func (s *senders) resolve() (out plan.Resolved, err error) {
 	}
 	out.Scatters = map[*plan.Scatter][]*io.SectionReader{}
 	for _, sc := range s.scatters {
-		if err := sc.run(); err != nil {
+		if err := sc.run(); err != nil && !sc.deferred {
 			return out, err
 		}
 		out.Scatters[sc.node] = sc.parts
@@ -122,6 +122,7 @@ func (s *senders) resolveScatter(input plan.Node) (plan.Node, error) {
 	if _, isData := plan.DeferError(cause); !isData {
 		return input, cause
 	}
+	s.scatters[i].deferred = true
 	row := plan.ColumnRefs(input)
 	for i := range row {
 		row[i], _ = deferError(row[i], cause)

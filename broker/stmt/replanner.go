@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -23,6 +24,7 @@ func (env *Env) startPlan(ctx context.Context, ex *Execution, p *Prepared, root 
 		ctx: ctx, env: env, ex: ex, prepared: *p, params: params,
 		mayReplan: mayReplan && p.Query.Restartable && !p.Query.Hides && p.locking == nil,
 	}
+	ex.FnCtx.SideEffects = &r.sideEffects
 	return env.RunPlan(ex, p, root, rel.Env{Stop: ex.Stop, OnLargeBuild: r.onLargeBuild, Replan: r.nextPlan})
 }
 
@@ -35,6 +37,9 @@ type replanner struct {
 	prepared Prepared
 	params   []column.Value
 	hoisted  bool // the running plan has no joins in its leaves
+	// sideEffects is true once the plan has called a function such as nextval. Most plans call them above their
+	// joins, and can therefore still start over when a build side turns out too large.
+	sideEffects atomic.Bool
 
 	mu           sync.Mutex // guards the fields below, because build sides run concurrently
 	mayReplan    bool
@@ -50,7 +55,7 @@ func (r *replanner) nextPlan(cause error) (plan.Node, error) {
 		return r.env.BindPlan(r.ex, &r.prepared, r.params)
 	case errors.Is(cause, rel.ErrTooManyGroups) && r.prepared.Query.Restartable && !r.hoisted:
 		return r.env.BindPlan(r.ex, &r.prepared, r.params) // the groups were the build side of a leaf
-	case errors.Is(cause, plan.ErrSideTooLarge) && !r.hoisted:
+	case errors.Is(cause, plan.ErrSideTooLarge) && !r.hoisted && !r.sideEffects.Load():
 		r.hoisted = true
 		root, err := r.prepared.Query.Bind(r.ex.FnCtx, r.params)
 		if err == nil {

@@ -99,6 +99,9 @@ func Rowwise(fn *Func, f RowFunc) EvalFunc {
 		if n > 1 && fn.Volatility != Volatile && AllConst(args) {
 			return EvalConst(fn, f, &c, n, sel)
 		}
+		if ctx != nil && ctx.SideEffects != nil && fn.HasSideEffects() {
+			ctx.SideEffects.Store(true)
+		}
 		defer c.Release()
 		every, quiet, steps := SizeCheckInterval(args), 0, stepsPerRow
 		if fn.NeedsSession { // its cost depends on the catalog, however small the arguments are

@@ -3,6 +3,7 @@ package fn
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -31,6 +32,9 @@ type Context struct {
 	// Throttle makes Canceled wait while the process is overloaded. It is nil on servers, whose workers
 	// hold CPU slots.
 	Throttle *resource.Throttle
+	// SideEffects, if not nil, is set before a function with side effects is called. The work that made the
+	// call must then not be repeated.
+	SideEffects *atomic.Bool
 	// UncheckedJSONB skips jsonb.Check when text is converted to jsonb. Ingestion transforms set
 	// it, because they check only the values that they store.
 	UncheckedJSONB bool

@@ -94,3 +94,9 @@ func (f *Func) ResultType(args []schema.Type) schema.Type {
 	}
 	return f.Ret
 }
+
+// randomFuncs lists the volatile functions that have no side effects, and behave alike in every process.
+var randomFuncs = map[string]bool{"random": true, "gen_random_uuid": true, "uuidv7": true}
+
+// HasSideEffects reports whether calling f twice could do more than return another random value.
+func (f *Func) HasSideEffects() bool { return f.Volatility == Volatile && !randomFuncs[f.Name] }

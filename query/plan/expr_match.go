@@ -27,14 +27,14 @@ func IsVolatileCall(e Expr) bool {
 	return ok && c.Fn.Volatility == fn.Volatile
 }
 
-// randomFuncs lists the volatile functions that have no side effects, and behave alike in every process.
-var randomFuncs = setOf(`random gen_random_uuid uuidv7`)
-
 // IsRandomCall reports whether the node e is a call of a function that only returns a random value.
-func IsRandomCall(e Expr) bool { return IsVolatileCall(e) && randomFuncs[e.(*Call).Fn.Name] }
+func IsRandomCall(e Expr) bool { return IsVolatileCall(e) && !HasSideEffects(e) }
 
 // HasSideEffects reports whether the node e is a call of any other volatile function.
-func HasSideEffects(e Expr) bool { return IsVolatileCall(e) && !IsRandomCall(e) }
+func HasSideEffects(e Expr) bool {
+	c, ok := e.(*Call)
+	return ok && c.Fn.HasSideEffects()
+}
 
 // IsTrue reports whether a condition is the constant true.
 func IsTrue(e Expr) bool {

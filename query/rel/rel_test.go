@@ -261,3 +261,15 @@ func BenchmarkHashJoin(b *testing.B) {
 		rows.Close()
 	}
 }
+
+func TestFallbackDoesNotRepeatSideEffectsOfCTE(t *testing.T) {
+	for call, want := range map[string]bool{"random()": true, "pg_sleep(0)": false} {
+		n, err := bind(testContext(), "with c as materialized (select "+call+" from a) select * from c")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (&builder{}).fallback(n, ErrTooManyGroups) != nil; got != want {
+			t.Errorf("%s: starts over = %t, want %t", call, got, want)
+		}
+	}
+}

@@ -72,7 +72,8 @@ func (w *walker) cteScan(n *plan.CTEScan, level int) {
 	// A volatile function such as random() in the CTE makes this plan volatile only if the CTE is
 	// correlated. An uncorrelated CTE is computed once, so every scan sees the same rows.
 	w.volatile = w.volatile || c.volatile && len(c.refs) > 0
-	w.sideEffects = w.sideEffects || c.sideEffects && len(c.refs) > 0
+	// Any CTE is computed again if it has failed halfway.
+	w.sideEffects = w.sideEffects || c.sideEffects
 }
 
 // cte returns the dependencies of a CTE, as seen from the query that defines it.

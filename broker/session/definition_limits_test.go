@@ -75,3 +75,25 @@ func TestPrintedDefinitionIsBounded(t *testing.T) {
 		t.Errorf("running the shortened definition: %.200v", err)
 	}
 }
+
+func TestSelectListLimits(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE wide ("+intColumns(2000)+"); CREATE TABLE narrow (n int)")
+	for _, c := range []struct{ text, want string }{
+		{"SELECT " + numbered(1664, "#"), ""},
+		{"SELECT " + numbered(1665, "#"), "54011"},
+		{"SELECT 1 FROM (SELECT *, * FROM (SELECT " + numbered(900, "n + #") + " FROM narrow) a) b", "54011"},
+		{"SELECT greatest(" + numbered(3329, "sum(n + #)") + ") FROM narrow", sqlerr.StatementTooComplex},
+		{"SELECT greatest(" + numbered(3329, "sum(n + #) OVER ()") + ") FROM narrow", sqlerr.StatementTooComplex},
+		{"INSERT INTO narrow VALUES " + numbered(2000, "(# + 1)"), ""},
+
+		{"INSERT INTO wide SELECT " + numbered(2000, "#"), ""},
+		{"UPDATE wide SET c0 = 1 RETURNING *", ""},
+		{"SELECT * FROM wide a, wide b", ""},
+		{"SELECT * FROM wide a, wide b, wide c", "54011"},
+	} {
+		if _, err := ask(s, c.text); (err == nil) != (c.want == "") || err != nil && sqlerr.Code(err) != c.want {
+			t.Errorf("%.60s: got %.200v, want SQLSTATE %q", c.text, err, c.want)
+		}
+	}
+}

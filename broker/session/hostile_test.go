@@ -100,7 +100,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)})
 	mustAsk(t, openSession(t, e, session.Options{}), "CREATE TABLE t (n int PRIMARY KEY, s text)")
 	const where, pinot = "SELECT count(*) FROM generate_series(1, 10000) i WHERE ", "SET dialect = pinot; "
-	shared, _ := sharedColumns(3000, 10_000_000)
+	shared, _ := sharedColumns(1600, 18_000_000)
 	const text, part = "repeat('abcdefghijklmnopqrst', 400000)", "concat(repeat('abcdefghijklmnopqrst', 200000), '!')"
 	longPath := "SET search_path = " + numbered(5000, "s#") + ", public; "
 	for name, text := range map[string]string{

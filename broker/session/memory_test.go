@@ -101,8 +101,8 @@ func TestWideStatementsAreChargedEarly(t *testing.T) {
 		"buffered keys": "SELECT n FROM numbers ORDER BY " + strings.Repeat("n, ", 3000) + "n LIMIT 9000",
 		"packed keys":   "SELECT x FROM (SELECT random() x FROM generate_series(1, 50000) OFFSET 0) t ORDER BY " + strings.Repeat("x, ", 1000) + "x LIMIT 1",
 		"merged sets":   "SELECT " + list(300, "sum(n + %d)") + " FROM numbers WHERE n < 2 GROUP BY CUBE (" + list(12, "n + %d") + ")",
-		"repeated rows": "SELECT * FROM (SELECT " + list(3000, "i::numeric c%d") + ", i FROM generate_series(1, 1) i OFFSET 0) t, generate_series(i, 2500)",
-		"filled gaps": "SELECT time_bucket_gapfill('1 s', ts, '2026-01-01', '2026-01-01 00:41'), " + list(3000, "max(x + %d)") +
+		"repeated rows": "SELECT * FROM (SELECT " + list(1600, "i::numeric c%d") + ", i FROM generate_series(1, 1) i OFFSET 0) t, generate_series(i, 2500)",
+		"filled gaps": "SELECT time_bucket_gapfill('1 s', ts, '2026-01-01', '2026-01-01 00:41'), " + list(1600, "max(x + %d)") +
 			" FROM (SELECT timestamp '2026-01-01' ts, i::numeric x FROM generate_series(1, 1) i OFFSET 0) t GROUP BY 1",
 		"array elements": "SELECT json_build_array(" + strings.Repeat("a, ", 60) + "a) FROM (SELECT ARRAY[repeat(chr(1), 500000 + i)] a FROM generate_series(1, 1) i OFFSET 0) t",
 		"temporary rows": "CREATE TEMP TABLE t (n int, c text DEFAULT '" + strings.Repeat("x", 200_000) + "'); INSERT INTO t SELECT generate_series(1, 2000)",

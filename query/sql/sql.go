@@ -60,6 +60,8 @@ type Statement struct {
 	// ScalarClause is set by the caller if the select list of Node stands for a clause that allows
 	// no aggregate, window or set-returning functions, such as RETURNING. It names that clause.
 	ScalarClause string
+	// InsertedColumns is set by the caller if Node is the source of an INSERT. It is the number of target columns.
+	InsertedColumns int
 	// Built is true if a Builder made the tree. Text then does not identify the statement, and
 	// locations do not refer to it.
 	Built bool

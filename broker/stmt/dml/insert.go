@@ -177,7 +177,9 @@ func (ins *insertPlan) prepareQuery(
 	}
 	types := slices.Clone(p.DeclaredTypes)
 	ins.typeTargets(own, cols, &types)
-	q, err := planSource(ctx, env, p, own, types, nil)
+	source, parsed := *p, *p.Parsed
+	source.Parsed, parsed.InsertedColumns = &parsed, len(cols)
+	q, err := planSource(ctx, env, &source, own, types, nil)
 	if err != nil {
 		return 0, err
 	}

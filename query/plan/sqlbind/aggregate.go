@@ -133,6 +133,9 @@ func (x *exprBinder) assignAggregate(a *logical.AggExpr) (plan.Expr, error) {
 		return a, nil
 	}
 	home.hasAggs = true
+	if err := home.countCall(a.Loc); err != nil {
+		return nil, err
+	}
 	if home == x.sel {
 		return a, nil
 	}

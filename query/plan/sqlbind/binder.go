@@ -56,6 +56,7 @@ type binder struct {
 	definedAt map[plan.Expr]string
 	securityState
 
+	widestTable   int      // the most columns of a table that the statement writes, or has read so far
 	joinsItems    bool     // the call being bound joins the items of one of composedAggs
 	nestedLocking bool     // a subquery, CTE or view has a locking clause
 	calls         []uint32 // see compiler.Query.Calls
@@ -73,7 +74,7 @@ func (b *binder) param(n int, loc int) (plan.Expr, error) {
 }
 
 func newBinder(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) *binder {
-	b := &binder{opt: opt, stmt: stmt}
+	b := &binder{opt: opt, stmt: stmt, widestTable: stmt.InsertedColumns}
 	b.Checker = typecheck.New(ctx, &opt, b.checkCall)
 	return b
 }

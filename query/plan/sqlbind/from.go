@@ -108,6 +108,12 @@ func (b *binder) catalogItem(
 	if found.ReadErr != nil {
 		return nil, nil, typecheck.ErrorAt(found.ReadErr, loc)
 	}
+	switch {
+	case found.Table != nil:
+		b.widestTable = max(b.widestTable, len(found.Table.Schema.Fields))
+	case found.Virtual != nil:
+		b.widestTable = max(b.widestTable, len(found.Virtual.Cols))
+	}
 	rel, err := b.withTimes(found, r, system, sc, func() (*logical.Relation, error) { return b.relationAt(found, r, restriction != nil) })
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)

@@ -161,5 +161,5 @@ func (x *exprBinder) fill(f *pg.FuncCall, name string) (plan.Expr, error) {
 	w.Args, w.Typ = args, args[0].Type()
 	x.sel.hasWindows = true
 	x.sel.fills = append(x.sel.fills, fillCall{name, loc, &w.WindowCall})
-	return w, nil
+	return w, x.sel.countCall(loc)
 }

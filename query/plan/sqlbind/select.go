@@ -81,6 +81,7 @@ type selectBinder struct {
 	elements, multiValues []plan.Expr
 
 	hasAggs, hasWindows, hasGrouping bool
+	callCount                        int // see countCall
 }
 
 func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
@@ -141,18 +142,50 @@ func (sb *selectBinder) where() error {
 	return nil
 }
 
-// maxColumns is the maximum number of output columns that the wire protocol can describe.
-const maxColumns = 1<<15 - 1
+const (
+	// maxColumns is the maximum number of output columns that the wire protocol can describe.
+	maxColumns = 1<<15 - 1
+	// maxTargets is PostgreSQL's limit on the entries of a select list. Operators keep a vector for each.
+	maxTargets = 1664
+	// maxCalls limits the aggregates and window functions of one SELECT. It allows a ratio in each entry.
+	maxCalls = 3328
+)
+
+// targetLimit returns maxTargets, or more if the statement uses a wide table. An administrator's table can have any
+// number of columns. The limit leaves room for two versions of a row, as in DIFF, and for a few other entries.
+func (b *binder) targetLimit() int {
+	const otherEntries = 64
+	return max(maxTargets, 2*b.widestTable+otherEntries)
+}
+
+// countCall counts a call of an aggregate or a window function, and fails if there are too many.
+func (sb *selectBinder) countCall(loc int) error {
+	limit := maxCalls * sb.targetLimit() / maxTargets
+	if sb.callCount++; sb.callCount > limit {
+		return sqlerr.New(sqlerr.StatementTooComplex, "a SELECT can have at most %d aggregates and window functions", limit).At(loc)
+	}
+	return nil
+}
 
 func (sb *selectBinder) targets() error {
+	written := 0
 	for _, n := range sb.stmt.TargetList {
 		rt := n.GetResTarget()
 		star, err := sb.expandStar(rt.Val)
 		if err != nil {
 			return err
 		}
-		if len(sb.cols)+max(len(star), 1) > maxColumns {
-			return sqlerr.New("54011", "target lists can have at most %d entries", maxColumns).At(int(rt.Location))
+		entries := max(len(star), 1)
+		// Entries without a location are generated, such as one for each expression of a multi-row INSERT.
+		if rt.Location >= 0 {
+			written += entries
+		}
+		limit := sb.targetLimit()
+		if len(sb.cols)+entries > maxColumns {
+			written, limit = len(sb.cols)+entries, maxColumns
+		}
+		if written > limit {
+			return sqlerr.New("54011", "target lists can have at most %d entries", limit).At(int(rt.Location))
 		}
 		if star != nil {
 			for _, c := range star {

@@ -80,7 +80,7 @@ func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (plan.Expr, error) 
 		w.Frame = plan.DefaultFrame
 	}
 	x.sel.hasWindows = true
-	return w, nil
+	return w, x.sel.countCall(loc)
 }
 
 // windowAgg binds an aggregation over a window.

@@ -251,3 +251,15 @@ func prepareText(t *testing.T, s *session.Session, text string) *stmt.Prepared {
 	}
 	return p
 }
+
+// A copy of the definition for each expression would take memory quadratic in the number of columns.
+func TestStoredExpressionsShareOneDefinition(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE t (dropped int, n int, "+numbered(20, "c# int GENERATED ALWAYS AS (n + #) STORED CHECK (c# > 0)")+")")
+	for _, setup := range []string{"SELECT 1", "ALTER TABLE t DROP dropped"} {
+		mustAsk(t, s, setup)
+		if kept := prepareText(t, s, "INSERT INTO t (n) VALUES (1)").KeptTables(); len(kept) > 2 {
+			t.Errorf("after %s: the statement keeps %d definitions", setup, len(kept))
+		}
+	}
+}

@@ -115,6 +115,8 @@ func hasRules(s *schema.Schema) bool {
 
 // CompileRules compiles the stored expressions of a table, bypassing the cache.
 func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
+	// The statement keeps the definition that each expression is planned against, so they must share one.
+	t = numberColumns(t)
 	r := &Rules{defaults: map[int]*compiler.Query{}}
 	// Each expression is planned separately, so the limits of planning must also apply to their sum.
 	planning, done := env.BeginPlanning(ctx, "")
@@ -317,12 +319,25 @@ func selectFromRows(t *schema.Table, text string) (_ *sql.Statement, rows *plan.
 	if err != nil {
 		return nil, nil, err
 	}
-	numbered, own := *t, *t.Schema // the columns of a new table have no IDs yet
-	numbered.Schema, own.Fields = &own, append([]schema.Field(nil), own.Fields...)
+	return parsed, &plan.Relation{Table: numberColumns(t)}, nil
+}
+
+// numberColumns returns t, or a copy of it, in which the ID of each column is its position plus one. The columns
+// of a new table have no IDs yet, and dropped columns leave gaps.
+func numberColumns(t *schema.Table) *schema.Table {
+	inOrder := true
+	for i := range t.Schema.Fields {
+		inOrder = inOrder && t.Schema.Fields[i].ID == uint32(i+1)
+	}
+	if inOrder {
+		return t
+	}
+	numbered, own := *t, *t.Schema
+	numbered.Schema, own.Fields = &own, slices.Clone(own.Fields)
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
 	}
-	return parsed, &plan.Relation{Table: &numbered}, nil
+	return &numbered
 }
 
 // rowExprOf extracts the expression from the plan of SELECT expr FROM table. It fails unless the

@@ -414,3 +414,22 @@ func TestColumnPrivilegeByNumber(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	mustAsk(t, s, "SELECT has_column_privilege('numbers', 1::int2, 'select')")
 }
+
+// Each column is too small to charge for itself.
+func TestComputedColumnsAreCharged(t *testing.T) {
+	for _, definition := range []string{
+		"c# bigint GENERATED ALWAYS AS (n + #) STORED",
+		"c# bigint DEFAULT (random() * #)::bigint",
+	} {
+		s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)}), session.Options{})
+		mustAsk(t, s, "CREATE TABLE wide (n bigint, "+numbered(1000, definition)+", CHECK (n < 0))")
+		mustAsk(t, s, "SET memory_limit = '8MB'")
+		if _, err := ask(s, "INSERT INTO wide (n) VALUES (1)"); sqlerr.Code(err) != "23514" {
+			t.Fatalf("%s: got %v for one row, want a violation of the constraint", definition, err)
+		}
+		// The constraint is checked once all columns are computed, and before the writer charges for the rows.
+		if _, err := ask(s, "INSERT INTO wide (n) SELECT generate_series(1, 4096)"); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("%s: got %.200v, want an out-of-memory error", definition, err)
+		}
+	}
+}

@@ -217,12 +217,12 @@ func (r *Rules) readGenerated(ctx context.Context, env *stmt.Env, t *schema.Tabl
 }
 
 // Generate computes the generated columns of rows whose other columns are ready.
-func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
+func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *NewRows) error {
 	if r == nil {
 		return nil
 	}
 	for i, x := range r.Generated {
-		v, err := x.eval(ctx, openEndAsNull(t, x, rows))
+		v, err := x.eval(ctx, openEndAsNull(t, x, &rows.Batch))
 		if err == nil && slices.Contains(rows.Cols, v) {
 			// The expression is a bare column reference. Copy the vector, because two columns that
 			// share one would each append to it.
@@ -231,7 +231,10 @@ func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) e
 			v = own.Detached()
 		}
 		if err == nil {
-			rows.Cols[i], err = Coerce(ctx, t, &t.Schema.Fields[i], v)
+			v, err = Coerce(ctx, t, &t.Schema.Fields[i], v)
+		}
+		if err == nil {
+			err = rows.SetComputed(ctx, i, v)
 		}
 		if err != nil {
 			return err

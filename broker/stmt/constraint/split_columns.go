@@ -65,7 +65,7 @@ func CheckSplitColumns(env *stmt.Env, ex *stmt.Execution, t *schema.Table, field
 		}
 		var invalid error
 		generate := func(inputs *column.Batch) error {
-			rows := &column.Batch{N: inputs.N, Cols: make([]*column.Vector, len(t.Schema.Fields))}
+			rows := &NewRows{Batch: column.Batch{N: inputs.N, Cols: make([]*column.Vector, len(t.Schema.Fields))}}
 			for i, input := range x.Fields {
 				rows.Cols[input] = inputs.Cols[i]
 			}

@@ -341,7 +341,8 @@ func (ins *insertPlan) checkDocuments(rows *column.Batch) error {
 // buildRows converts source rows to rows of the table. It applies defaults, casts and generated
 // columns, and checks row constraints.
 func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
-	out := &column.Batch{N: src.N, Cols: make([]*column.Vector, len(ins.from))}
+	rows := &constraint.NewRows{Batch: column.Batch{N: src.N, Cols: make([]*column.Vector, len(ins.from))}}
+	out := &rows.Batch
 	for i, from := range ins.from {
 		f := &ins.table.Schema.Fields[i]
 		if ins.rules != nil && ins.rules.Generated[i] != nil {
@@ -360,8 +361,15 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 		if out.Cols[i], err = constraint.Coerce(ctx, ins.table, f, v); err != nil {
 			return nil, err
 		}
+		// A column that needs no conversion, or only a length check, shares the memory of the source.
+		if from >= 0 && (out.Cols[i] == v || v.Type.ID == schema.TypeText && f.Type.ID == schema.TypeVarchar) {
+			continue
+		}
+		if err := rows.SetComputed(ctx, i, out.Cols[i]); err != nil {
+			return nil, err
+		}
 	}
-	if err := ins.rules.Generate(ctx, ins.table, out); err != nil {
+	if err := ins.rules.Generate(ctx, ins.table, rows); err != nil {
 		return nil, err
 	}
 	if err := ins.checkDocuments(out); err != nil {

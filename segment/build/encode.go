@@ -259,8 +259,11 @@ func scaledInts(d *data) (ints []int64, scale uint8, ok bool) {
 
 // elements returns the elements of all lists as a column.
 func elements(v *column.Vector) (*data, error) {
-	if all := v.Elems; v.Offsets[0] == 0 && int(v.Offsets[v.N]) == all.N && !all.HasNulls() { // no copy is needed
-		d := &data{typ: v.Type.Elem(), n: all.N, values: all}
+	// Only a copy empties the strings of NULL elements.
+	if all := *v.Elems; v.Offsets[0] == 0 && int(v.Offsets[v.N]) == all.N && (!all.HasNulls() || all.Kind() != schema.KindBytes) {
+		d := &data{typ: v.Type.Elem(), n: all.N, values: &all}
+		d.addNulls(&all, 0)
+		all.Nulls = nil
 		d.normalise()
 		return d, nil
 	}

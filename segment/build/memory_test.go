@@ -177,3 +177,26 @@ func TestBuildMemory(t *testing.T) {
 		})
 	}
 }
+
+// A NULL takes a bit in a file, but 24 bytes in a numeric array that is being built.
+func TestNullElementsAreCopiedOnce(t *testing.T) {
+	const rows, length = 10, 50_000
+	src := column.New(schema.Numeric.AsList(), rows)
+	for range rows {
+		for range length {
+			src.Elems.AppendNull()
+		}
+		src.Offsets, src.N = append(src.Offsets, uint32(src.Elems.N)), src.N+1
+	}
+	before, loaded := testutil.AllocatedBytes(), column.New(src.Type, 0)
+	if err := appendRows(loaded, src); err != nil {
+		t.Fatal(err)
+	}
+	d, err := elements(loaded)
+	if err != nil || !d.allNull || d.n != rows*length || !loaded.Elems.IsNull(0) {
+		t.Fatalf("the elements are not all NULL; error: %v", err)
+	}
+	if allocated, size := testutil.AllocatedBytes()-before, vectorBytes(src); allocated > size*3/2 && !testutil.RaceEnabled {
+		t.Errorf("allocated %d bytes for a column of %d bytes", allocated, size)
+	}
+}

@@ -93,6 +93,11 @@ func gatherRows(v *column.Vector, order []uint32) *column.Vector {
 		gatherBytes(out, v, order)
 	case schema.KindList:
 		out = column.New(v.Type, len(order))
+		count := 0
+		for _, i := range order {
+			count += int(v.Offsets[i+1] - v.Offsets[i])
+		}
+		out.Elems.Grow(count, 0)
 		for _, i := range order {
 			appendElems(out, v, int(i), int(i)+1)
 		}
@@ -192,6 +197,10 @@ func appendByteRows(dst, src *column.Vector) error {
 }
 
 func appendListRows(dst, src *column.Vector) error {
+	if src.N > 0 {
+		// Growing element by element would allocate five times the column's size, without a check of the heap.
+		dst.Elems.Grow(int(src.Offsets[src.N]-src.Offsets[0]), 0)
+	}
 	for i := range src.N {
 		if src.Nulls.Get(i) {
 			dst.Offsets = append(dst.Offsets, uint32(dst.Elems.N))

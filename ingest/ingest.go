@@ -184,6 +184,9 @@ type Start struct {
 	// from which the source detects that records may have expired.
 	Timestamp int64
 	Offset    string // for StartExplicit, in the format of Source.ParseOffset
+	// Ordered asks for an offset that sorts correctly among those of the partition's records, as is needed to move
+	// a consumer. Without it, Kinesis resolves a time to an offset that sorts before every record.
+	Ordered bool
 }
 
 // Errors of readers, checked with errors.Is.

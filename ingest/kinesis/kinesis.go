@@ -168,6 +168,18 @@ func (s *Source) shardID(partition uint32) string {
 // timestamp older than the retention period becomes the trim horizon and is not reported as data
 // loss.
 func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
+	offset, err := s.resolve(ctx, partition, start)
+	if err != nil || !start.Ordered {
+		return offset, err
+	}
+	at, err := decodeOffset(offset)
+	if err != nil || at.kind != atTime {
+		return offset, err
+	}
+	return s.findRecord(ctx, partition, at.time())
+}
+
+func (s *Source) resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
 	switch start.Kind {
 	case ingest.StartExplicit:
 		return s.ParseOffset(start.Offset)

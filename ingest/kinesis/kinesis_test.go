@@ -262,6 +262,32 @@ func TestStartPositions(t *testing.T) {
 	expect(t, "latest", values, numbers(6, 1))
 }
 
+// A seek compares its target with the consumer's offset to tell a skip from a replay.
+func TestOrderedStartSortsAmongRecords(t *testing.T) {
+	fx := newFixture(t, 1)
+	resolve := func(start ingest.Start) ingest.Offset {
+		t.Helper()
+		start.Ordered = true
+		at, err := fx.src.Resolve(fx.ctx, 0, start)
+		fx.must(err)
+		return at
+	}
+	empty := resolve(ingest.Start{Kind: ingest.StartLatest})
+	seqs := fx.put(0, 6)
+	values, _ := fx.read(fx.open(0, empty), 6)
+	expect(t, "after an empty shard", values, numbers(0, 6))
+
+	at := resolve(ingest.Start{Kind: ingest.StartTimestamp, Timestamp: startMillis + 4001})
+	expect(t, "timestamp", fx.src.FormatOffset(at), seqs[4])
+
+	fx.clock.advance(time.Hour)
+	latest := resolve(ingest.Start{Kind: ingest.StartLatest})
+	next := fx.put(6, 1)
+	expect(t, "latest is in order", fx.at(seqs[5]) < latest && latest < fx.at(next[0]), true)
+	values, _ = fx.read(fx.open(0, latest), 1)
+	expect(t, "latest", values, numbers(6, 1))
+}
+
 func TestThrottlingIsRetried(t *testing.T) {
 	fx := newFixture(t, 1)
 	fx.put(0, 3)

@@ -136,6 +136,7 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 	if err != nil {
 		return nil, err
 	}
+	start.Ordered = true
 	if s.to, err = c.src.Resolve(ctx, c.seg.Partition, start); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -26,15 +27,26 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 	}
 	defer src.Release()
 	res := &pb.StreamOffsetsResponse{}
+	var lookups safego.Group
+	lookups.SetLimit(maxLookups)
 	for _, spec := range r.Specs {
 		o := &pb.PartitionOffsets{Partition: spec.Partition}
-		if err := locate(ctx, src, spec, o); err != nil {
-			o.Error = err.Error()
-		}
 		res.Partitions = append(res.Partitions, o)
+		lookups.Start(func() error {
+			if err := locate(ctx, src, spec, o); err != nil {
+				o.Error = err.Error()
+			}
+			return nil
+		})
+	}
+	if err := lookups.Wait(); err != nil {
+		return nil, err
 	}
 	return res, nil
 }
+
+// maxLookups limits the partitions that are located at a time. In Kinesis, that takes reads of each shard.
+const maxLookups = 32
 
 // locate resolves the position requested by spec and stores it in o, with the partition's bounds.
 func locate(ctx context.Context, src ingest.Source, spec *pb.OffsetSpec, o *pb.PartitionOffsets) error {
@@ -46,13 +58,17 @@ func locate(ctx context.Context, src ingest.Source, spec *pb.OffsetSpec, o *pb.P
 	if err != nil {
 		return err
 	}
-	at := latest
-	switch start.Kind {
-	case ingest.StartEarliest:
-		at = earliest
-	case ingest.StartLatest:
-	default:
+	at := earliest
+	if start.Ordered = true; start.Kind != ingest.StartEarliest {
 		if at, err = src.Resolve(ctx, spec.Partition, start); err != nil {
+			return err
+		}
+	}
+	// The end that Bounds reports need not sort after the last record. Only an explicit offset can be past the real end.
+	if at > latest && start.Kind != ingest.StartExplicit {
+		latest = at
+	} else if at > latest {
+		if latest, err = src.Resolve(ctx, spec.Partition, ingest.Start{Kind: ingest.StartLatest, Ordered: true}); err != nil {
 			return err
 		}
 	}

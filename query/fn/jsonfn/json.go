@@ -184,7 +184,7 @@ func jsonBuildObject(c *fn.Call, i int) error {
 		if k > 0 {
 			b = append(b, ", "...)
 		}
-		b = jsonb.AppendString(b, textio.FormatValue(c.Ctx, c.Args[k].Value(i)))
+		b = appendKey(b, c.Ctx, c.Args[k], i)
 		b = append(b, " : "...)
 		b = AppendAsJSON(b, c.Ctx, c.Args[k+1], i)
 	}
@@ -233,6 +233,17 @@ func AppendAsJSON(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 		return appendJSONTime(dst, textio.FormatText(nil, &iso, v, i))
 	}
 	return jsonb.AppendString(dst, string(textio.FormatText(nil, ctx, v, i)))
+}
+
+// appendKey appends row i of v, which is not NULL, as the key of an object. Like a value, it ignores DateStyle.
+func appendKey(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
+	switch v.Type {
+	case schema.Date, schema.Timestamp, schema.TimestampTZ:
+		return AppendAsJSON(dst, ctx, v, i)
+	case schema.Bool:
+		return jsonb.AppendString(dst, strconv.FormatBool(v.Value(i).I != 0))
+	}
+	return jsonb.AppendString(dst, textio.FormatValue(ctx, v.Value(i)))
 }
 
 func appendListAsJSON(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {

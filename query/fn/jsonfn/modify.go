@@ -458,7 +458,7 @@ func registerJSONAggregates(r *fn.Registry) {
 		if c.IsNull(0, i) {
 			return sqlerr.New("22004", "field name must not be null")
 		}
-		b := jsonb.AppendString(nil, textio.FormatValue(c.Ctx, c.Args[0].Value(i)))
+		b := appendKey(nil, c.Ctx, c.Args[0], i)
 		return c.PutBytes(AppendAsJSON(append(b, " : "...), c.Ctx, c.Args[1], i))
 	})
 	for _, t := range []string{"json", "jsonb"} {

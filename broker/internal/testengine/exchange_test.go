@@ -313,3 +313,23 @@ func connectWith(t *testing.T, c *Cluster, cfg session.Config, user string) func
 		return strings.Join(rows, "\n")
 	}
 }
+
+func TestDistinctSumUsesTheValuesOfItsGroup(t *testing.T) {
+	c := New(t)
+	fields := []schema.Field{{ID: 1, Name: "g", Type: schema.Int32}, {ID: 2, Name: "n", Type: schema.Numeric}, {ID: 3, Name: "i", Type: schema.Interval}}
+	c.PutParts(t, "v", schema.TableConfig{}, fields, [][]string{{"1", "1.000", "1 mon"}, {"2", "1.0", "30 days"}})
+	c.Spread(2, nil)
+	s, err := c.Engine(session.Config{}).Open(session.Options{User: "u", Database: Database})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	if _, err := run(s, "SET exchange = on"); err != nil {
+		t.Fatal(err)
+	}
+	for column, want := range map[string][]string{"n": {"1.000", "1.0"}, "i": {"1 mon", "30 days"}} {
+		if got, err := run(s, "SELECT sum(DISTINCT "+column+") FROM v GROUP BY g ORDER BY g"); err != nil || !slices.Equal(got, want) {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+}

@@ -69,7 +69,11 @@ func (d *distributor) mergeAgg(n *plan.MergeAgg) []*placement {
 	}
 	var s *distinctSplit
 	l, isLeaf := n.Input.(*plan.Leaf)
-	if isLeaf {
+	// The split makes the distinct argument a key of the leaf, whose groups share one of its equal values.
+	needsOwnValue := func(c plan.AggCall) bool {
+		return c.Spec.Distinct && c.Spec.Name != "count" && slices.ContainsFunc(c.Args, plan.KeyHasVariants)
+	}
+	if isLeaf && !slices.ContainsFunc(l.Aggs, needsOwnValue) {
 		s = d.splitDistinct(n, in[0], l.GroupBy, l.Aggs)
 	}
 	if out = append(out, d.mergeOneGroup(n, in[0], s == nil)...); s != nil {

@@ -163,9 +163,6 @@ func collectArray(q *plan.Subquery) plan.Node {
 			call.OrderBy = s.Keys
 		}
 	}
-	if len(call.OrderBy) == 0 && slices.ContainsFunc(plan.Operators(rows), isUnionAll) { // a shuffle would mix its branches
-		return nil
-	}
 	a := &plan.Aggregate{Input: rows, Aggs: []plan.AggCall{call}, Out: []plan.OutCol{{Name: "array", Type: q.Typ}}}
 	return project(a, []plan.Expr{plan.OrElse(plan.ColumnRef(a, 0), &plan.Array{Typ: q.Typ})})
 }

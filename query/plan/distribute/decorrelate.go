@@ -453,7 +453,7 @@ func (u *decorrelator) input(n plan.Node, withValues bool) plan.Node {
 // aggregate adds the outer values to the keys of a, whose expressions refer to in. a.Input is the original input.
 func (u *decorrelator) aggregate(a *plan.Aggregate, in plan.Node) plan.Node {
 	unsupported := func(c plan.AggCall) bool {
-		return c.Params != nil || dependsOnOrder(c) && len(c.OrderBy) == 0 && mayBeSorted(a.Input)
+		return c.Params != nil || dependsOnOrder(c) && len(c.OrderBy) == 0 && mayBeOrdered(a.Input)
 	}
 	if a.Partial || slices.ContainsFunc(a.Aggs, unsupported) {
 		return nil
@@ -520,7 +520,8 @@ func onlyIf(cond plan.Expr, c plan.AggCall) plan.AggCall {
 
 // window adds the outer values to the partition keys of w, whose expressions refer to in. w.Input is the original input.
 func (u *decorrelator) window(w *plan.Window, in plan.Node) plan.Node {
-	if mayBeSorted(w.Input) || skipsFallibleOutput(w.Input) || slices.ContainsFunc(w.Calls, mayFailWithoutRows) {
+	unsorted := slices.ContainsFunc(w.Calls, func(c plan.WindowCall) bool { return len(c.OrderBy) == 0 })
+	if mayBeSorted(w.Input) || unsorted && mayBeOrdered(w.Input) || skipsFallibleOutput(w.Input) || slices.ContainsFunc(w.Calls, mayFailWithoutRows) {
 		return nil
 	}
 	out, columns := newWindow(in), plan.ColumnRefs(w.Input)
@@ -560,7 +561,7 @@ func (u *decorrelator) limit(n *plan.Limit) plan.Node {
 			return u.node(&plan.Project{Input: &plan.Limit{Input: in.Input, Count: n.Count, Offset: n.Offset}, Exprs: in.Exprs, Out: in.Out})
 		}
 	}
-	if mayBeSorted(n.Input) || canFail(n.Input, nil) {
+	if mayBeOrdered(n.Input) || canFail(n.Input, nil) {
 		return nil
 	}
 	return u.rowRange(n.Input, nil, nil, offset, count)

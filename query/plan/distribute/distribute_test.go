@@ -598,3 +598,15 @@ func TestForcedExchangesSplitGroupingSets(t *testing.T) {
 		t.Error(explained)
 	}
 }
+
+// Decorrelation shuffles the rows of a subquery, so a subquery that relies on their order runs for each outer row.
+func TestSubqueriesKeepTheOrderOfTheirLists(t *testing.T) {
+	const matches = " where (select count(*) from orders where o_custkey = v and o_orderkey < c_custkey) > 0"
+	for _, value := range []string{
+		"(select v from unnest(array[10, 3, 2]) v" + matches + " limit 1)",
+		"array(select v from (values (10), (3), (2)) p(v)" + matches + ")",
+		"(select array_agg(v) from (select o_orderkey v from orders where o_custkey < c_custkey union all select 1) u)",
+	} {
+		checkPlan(t, "select "+value+" from customer", "Materialize")
+	}
+}

@@ -35,13 +35,32 @@ func (d *distributor) orScattered(n plan.Node, placements []*placement) []*place
 }
 
 // mayBeSorted reports whether a query may rely on the order of the rows of root.
-func mayBeSorted(root plan.Node) bool {
+func mayBeSorted(root plan.Node) bool { return takesOrderFrom(root, isSort) }
+
+// mayBeOrdered is like mayBeSorted, but also counts the order in which a query lists its rows. SQL does not
+// guarantee that order, but queries rely on it, for example to pick the first match from a list.
+func mayBeOrdered(root plan.Node) bool {
+	return takesOrderFrom(root, func(n plan.Node) bool {
+		values, _ := n.(*plan.Values)
+		_, isFunction := n.(*plan.FunctionScan)
+		return isSort(n) || isUnionAll(n) || isFunction || values != nil && len(values.Rows) > 1
+	})
+}
+
+func isSort(n plan.Node) bool {
+	_, ok := n.(*plan.Sort)
+	return ok
+}
+
+// takesOrderFrom reports whether the rows of root may keep the order of an operator for which orders is true.
+func takesOrderFrom(root plan.Node, orders func(plan.Node) bool) bool {
 	seen := map[*plan.CTE]bool{}
 	var visit func(n plan.Node) bool
 	visit = func(n plan.Node) bool {
-		switch n := n.(type) {
-		case *plan.Sort:
+		if orders(n) {
 			return true
+		}
+		switch n := n.(type) {
 		case *plan.Leaf, *plan.MergeAgg:
 			return false
 		case *plan.CTEScan:

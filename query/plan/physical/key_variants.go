@@ -5,53 +5,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // A leaf encodes each group key with a dictionary that has one entry for all equal values, such as
 // 1.0 and 1.00, or '1 mon' and '30 days'. The entry may come from another group, or from a row that
 // the filter rejects. A group therefore reads such a key from one of its own rows, with any_value.
-
-// keyHasVariants reports whether equal values of a key can have different representations, other
-// than the sign of a floating-point zero.
-func keyHasVariants(key plan.Expr) bool {
-	t := key.Type().Base()
-	return t.Kind() == schema.KindInterval || kernel.IsStructured(t) || t.Kind() == schema.KindDecimal && !hasFixedScale(key)
-}
-
-// hasFixedScale reports whether all values of the number e are known to have the same scale.
-func hasFixedScale(e plan.Expr) bool {
-	if t := e.Type(); t.IsInteger() || t.ID == schema.TypeNumeric && t.Precision > 0 {
-		return true
-	}
-	switch e := e.(type) {
-	case *plan.Const, *plan.Param:
-		return true
-	case *plan.Cast:
-		return hasFixedScale(e.Arg)
-	case *plan.Call:
-		switch e.Fn.Name {
-		case "floor", "ceil", "ceiling", "sign":
-			return true
-		case "extract":
-			return isConstant(e.Args[0])
-		case "round", "trunc":
-			return len(e.Args) == 1 || isConstant(e.Args[1])
-		case "+", "-", "*", "%", "abs":
-			return hasFixedScale(e.Args[0]) && (len(e.Args) == 1 || hasFixedScale(e.Args[1]))
-		}
-	}
-	return false
-}
-
-func isConstant(e plan.Expr) bool {
-	switch e.(type) {
-	case *plan.Const, *plan.Param:
-		return true
-	}
-	return false
-}
 
 // aggregateInLeaves plans a as partial aggregations in the leaves of its input, and their merge. It
 // returns nil if that is not possible.
@@ -63,7 +22,7 @@ func (p *planner) aggregateInLeaves(a *plan.Aggregate) plan.Node {
 			source = plan.OverLeaf(a.Input.(*plan.Leaf), key)
 		}
 		// A second evaluation of a volatile key would give another value.
-		if !keyHasVariants(source) || plan.Contains(source, plan.IsVolatileCall) {
+		if !plan.KeyHasVariants(source) || plan.Contains(source, plan.IsVolatileCall) {
 			continue
 		}
 		spec, _, err := agg.Resolve("any_value", []schema.Type{key.Type()}, false, p.dialect)

@@ -51,7 +51,7 @@ func (p *planner) distinctScan(n plan.Node, optimistic bool) plan.Node {
 	for i, e := range scan.Output {
 		_, isColumn := e.(*plan.ColRef)
 		repeated := slices.ContainsFunc(scan.Output[:i], func(other plan.Expr) bool { return plan.SameExpr(e, other) })
-		if !isColumn || repeated || e.Type().List || keyHasVariants(e) {
+		if !isColumn || repeated || e.Type().List || plan.KeyHasVariants(e) {
 			return n
 		}
 		known = known && in.Cols[i].Distinct > 0

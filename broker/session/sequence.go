@@ -251,10 +251,7 @@ func (s *sessionSequences) SetValue(ctx *fn.Context, oid uint32, value int64, ca
 		if called {
 			s.numbers.set(oid, value, false)
 		}
-		s.numbers.mu.Lock()
-		uncommitted := s.txn.SetUncommittedSequence(seq.Object.Id, txn.SequencePosition{Last: value, Called: called})
-		s.numbers.mu.Unlock()
-		if uncommitted {
+		if s.withUncommitted(seq, func(at *txn.SequencePosition) { at.Last, at.Called = value, called }) {
 			return nil
 		}
 		put, err := ddl.PutObjectCommand(ddl.CopyObject(seq.Object, seq.Object.Name), catalog.Definition{Sequence: &next})

@@ -3,7 +3,6 @@ package txn
 import (
 	"bytes"
 	"encoding/json"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -30,24 +29,8 @@ func (tx *Txn) UncommittedSequence(seq *catalog.ResolvedSequence) *SequencePosit
 	return c.position
 }
 
-// SetUncommittedSequence moves a sequence to a position if this transaction has changed the sequence in any way, and
-// reports whether it has. A separate commit of the position would conflict with that change. Calls must not be
-// concurrent with those of UncommittedSequence.
-func (tx *Txn) SetUncommittedSequence(id uint32, to SequencePosition) bool {
-	c := tx.Writes.latestRedefinition(id)
-	if c == nil {
-		first := slices.IndexFunc(tx.Writes.changes, func(c Change) bool { return c.Command.GetPutObject().GetObject().GetId() == id })
-		if first < 0 {
-			return false
-		}
-		c = &tx.Writes.changes[first]
-	}
-	c.position = &to
-	return true
-}
-
 // latestRedefinition returns the latest CREATE SEQUENCE or ALTER SEQUENCE of a sequence, or nil. A rename, or a
-// type change of the sequence's column, leaves its position as it is and counts only after a setval.
+// type change of the sequence's column, leaves its position as it is and does not count.
 func (s *WriteSet) latestRedefinition(id uint32) (latest *Change) {
 	var previous *pb.PutObject
 	for i := range s.changes {
@@ -56,7 +39,7 @@ func (s *WriteSet) latestRedefinition(id uint32) (latest *Change) {
 			continue
 		}
 		// ALTER SEQUENCE of a committed sequence states how many values have been allocated.
-		first := put.ExpectedVersion == 0 || put.Object.Allocated != 0 || s.changes[i].position != nil
+		first := put.ExpectedVersion == 0 || put.Object.Allocated != 0
 		if first || latest != nil && !put.KeepAllocated && !bytes.Equal(put.Object.Definition, previous.Object.Definition) {
 			latest = &s.changes[i]
 		}
@@ -74,20 +57,18 @@ func (s *WriteSet) storeSequencePositions() error {
 		if c.position == nil || s.latestRedefinition(id) != c {
 			continue
 		}
-		var last *pb.PutObject
+		var last *pb.SQLObject
 		for _, cmd := range s.definitions() {
-			if put := cmd.GetPutObject(); put.GetObject().GetId() == id {
-				last = put
+			if o := cmd.GetPutObject().GetObject(); o.GetId() == id {
+				last = o
 			}
 		}
-		def, err := catalog.ReadSequence(last.Object)
+		def, err := catalog.ReadSequence(last)
 		if err != nil {
 			return err
 		}
 		def.Last, def.Called = c.position.Last, c.position.Called
-		// The count of allocated values must restart, which takes a definition that differs from the previous one.
-		def.Set, last.KeepAllocated = def.Set+1, false
-		if last.Object.Definition, err = json.Marshal(catalog.Definition{Sequence: def}); err != nil {
+		if last.Definition, err = json.Marshal(catalog.Definition{Sequence: def}); err != nil {
 			return err
 		}
 	}

@@ -11,8 +11,13 @@ import (
 )
 
 // A lagging replica ends the segment before rows that the other replica has served. The purge must follow
-// those rows into the next segment.
+// those rows into the next segment, unless the stream no longer has them.
 func TestPurgeCoversRowsOfFasterReplica(t *testing.T) {
+	t.Run("read again", func(t *testing.T) { testPurgeOfFasterReplica(t, false) })
+	t.Run("expired", func(t *testing.T) { testPurgeOfFasterReplica(t, true) })
+}
+
+func testPurgeOfFasterReplica(t *testing.T, expired bool) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Lease = time.Minute })
 		register(t, n, serverInstance("fast", 1))
@@ -27,9 +32,10 @@ func TestPurgeCoversRowsOfFasterReplica(t *testing.T) {
 		if len(first.Replicas) != 2 {
 			t.Fatalf("the replicas are %v", first.Replicas)
 		}
+		state := "CATCHING_UP"
 		report := func(server string, rows uint64) {
 			t.Helper()
-			consumer := &pb.ConsumerReport{TableId: tab.Id, Segment: consuming(n, tab.Id, 0).Name, Rows: rows}
+			consumer := &pb.ConsumerReport{TableId: tab.Id, Segment: consuming(n, tab.Id, 0).Name, Rows: rows, State: state}
 			r := &pb.HeartbeatRequest{InstanceId: server, AppliedIndex: n.State().Index, Consumers: []*pb.ConsumerReport{consumer}}
 			if _, err := n.Heartbeat(t.Context(), r); err != nil {
 				t.Fatal(err)
@@ -67,11 +73,15 @@ func TestPurgeCoversRowsOfFasterReplica(t *testing.T) {
 				t.Errorf("the progress is %s", j.Progress)
 			}
 		}
-		report("fast", 7)
+		returned, later := uint64(7), uint64(5)
+		if expired {
+			state, returned, later = "CONSUMING", 2, 0
+		}
+		report("fast", returned)
 		expectSeal("with the served rows in the next segment", true)
 
-		end("fast", 10, 7)
-		report("fast", 5)
+		end("fast", 10, returned)
+		report("fast", later)
 		expectSeal("after the served rows", false)
 	})
 }

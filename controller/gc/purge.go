@@ -274,12 +274,17 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 			there = there || written
 		}
 		wasServed := seg.FirstSeq < served[seg.Partition]
+		lags := wasServed && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && consumed[seg.Partition] < served[seg.Partition]
+		if lags && c.hasNothingToRead(seg) { // the other rows have expired from the stream, or a seek has skipped them
+			lags, wasServed = false, consumed[seg.Partition] > seg.FirstSeq
+		}
 		switch {
 		case !clusterstate.Visible(seg) || !there && !wasServed || made || seen[seg.Name]:
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.VisibleIndex > job.Number && st.Table(job.TableId).GetDisabled() != nil:
 			waits = "the table is disabled, and has rows that are in no segment yet" // another seal would not include them either
-		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && wasServed && consumed[seg.Partition] < served[seg.Partition]:
-			waits = "segment " + seg.Name + " has yet to consume rows that queries have seen on another replica"
+		case lags:
+			waits = "segment " + seg.Name + " has yet to consume rows that queries have seen on another replica; " +
+				"if the table is paused, cancel the job and resume the table first"
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
 			waits = "segment " + seg.Name + " is being sealed"
 			if !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number }) {

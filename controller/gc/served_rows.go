@@ -1,6 +1,8 @@
 package gc
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -50,4 +52,15 @@ func (c *Collector) reportedEnds(table uint32, onlyAlive bool) streamEnds {
 		}
 	}
 	return ends
+}
+
+// hasNothingToRead reports whether a live replica of a consuming segment has reached the end of its stream, or a gap.
+func (c *Collector) hasNothingToRead(seg *pb.Segment) bool {
+	observed := c.Liveness.Leases.All()
+	return slices.ContainsFunc(seg.Replicas, func(id string) bool {
+		return observed[id].Alive && slices.ContainsFunc(observed[id].Heartbeat.GetConsumers(), func(r *pb.ConsumerReport) bool {
+			atEnd := r.State == "CONSUMING" && (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis <= 0) // unknown if no record has arrived
+			return r.Segment == seg.Name && (atEnd || r.State == "STOPPED_GAP")
+		})
+	})
 }

@@ -39,10 +39,13 @@ type bitPosition struct{ word, bits int }
 // BytesPerRow estimates the memory that SortChecked allocates per row, apart from the packed keys.
 const BytesPerRow = 48
 
-// Bytes estimates the memory that SortChecked allocates for n rows. A key can take a word of its own, and so
-// can its NULL bit.
-func Bytes(n int, keys []Key) int64 {
-	perRow := int64(BytesPerRow)
+// Bytes estimates the memory that SortChecked allocates for n rows.
+func Bytes(n int, keys []Key) int64 { return int64(n)*BytesPerRow + KeyBytes(n, keys) }
+
+// KeyBytes is the part of Bytes for the packed keys, which is all that rows need if they are already in order. A
+// key can take a word of its own, and so can its NULL bit.
+func KeyBytes(n int, keys []Key) int64 {
+	var perRow int64
 	for _, k := range keys {
 		if k.Vec.Const {
 			continue

@@ -117,9 +117,9 @@ func nameOperator(err error, name string) error {
 // rows.
 func sortBytes(b *column.Batch) int64 { return batchBytes(b) + reduce.OrderBytes(b.N) }
 
-// sortRows sorts n rows by keys. It fails if the query is canceled, or lacks the memory for the sort.
-func (rt *queryRuntime) sortRows(n int, keys []order.Key) (*order.Order, error) {
-	scratch := order.Bytes(n, keys)
+// sortRows sorts n rows by keys, and reserves scratch bytes meanwhile. It fails if the query is canceled, or
+// lacks that memory.
+func (rt *queryRuntime) sortRows(n int, keys []order.Key, scratch int64) (*order.Order, error) {
 	defer rt.Mem.Release(scratch)
 	if err := rt.Mem.Reserve(scratch); err != nil {
 		return nil, err

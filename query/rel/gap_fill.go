@@ -95,7 +95,7 @@ func (g *gapFill) run() error {
 	for _, k := range append(g.node.Series[:len(g.node.Series):len(g.node.Series)], g.node.Time) {
 		keys = append(keys, order.Key{Vec: in.Cols[k]})
 	}
-	o, err := g.rt.sortRows(in.N, keys)
+	o, err := g.rt.sortRows(in.N, keys, order.Bytes(in.N, keys))
 	if err != nil {
 		return err
 	}

@@ -221,7 +221,7 @@ func (w *windowStream) beginChunk(in *column.Batch) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	o, err := w.rt.sortRows(in.N, keys)
+	o, err := w.rt.sortRows(in.N, keys, order.KeyBytes(in.N, keys)) // only finds the groups, because the input is sorted
 	if err != nil {
 		return false, err
 	}

@@ -80,14 +80,14 @@ func TestSortRowsChecksLimits(t *testing.T) {
 		v.Append(column.IntValue(schema.Int64, i*i%1000003))
 	}
 	keys := slices.Repeat([]order.Key{{Vec: v}}, 20)
-	if _, err := newQueryRuntime(limited(16<<20), nil).sortRows(rows, keys); sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if _, err := newQueryRuntime(limited(16<<20), nil).sortRows(rows, keys, order.Bytes(rows, keys)); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("got %v, want an out-of-memory error", err)
 	}
 	ctx := testContext()
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	ctx.Context = canceled
-	if _, err := newQueryRuntime(ctx, nil).sortRows(rows, keys); sqlerr.Code(err) != sqlerr.QueryCanceled {
+	if _, err := newQueryRuntime(ctx, nil).sortRows(rows, keys, order.Bytes(rows, keys)); sqlerr.Code(err) != sqlerr.QueryCanceled {
 		t.Errorf("got %v, want a cancellation", err)
 	}
 }
@@ -118,5 +118,12 @@ func TestWindowStreamStopsAtEveryCheck(t *testing.T) {
 		if sqlerr.Code(err) != sqlerr.QueryCanceled {
 			t.Fatalf("after %d checks: %v", checks, err)
 		}
+	}
+}
+
+func TestWindowStreamDoesNotChargeForSortingPeers(t *testing.T) {
+	stream := openWindowStream(t, limited(8<<20), 1, "sum(i) over (order by i / 150000)", 450_000)
+	if err := drain(stream.rt, stream, func(*column.Batch, bool) error { return nil }); err != nil {
+		t.Error(err)
 	}
 }

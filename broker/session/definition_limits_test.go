@@ -87,6 +87,9 @@ func TestSelectListLimits(t *testing.T) {
 		{"SELECT greatest(" + numbered(3329, "sum(n + #) OVER ()") + ") FROM narrow", sqlerr.StatementTooComplex},
 		{"INSERT INTO narrow VALUES " + numbered(2000, "(# + 1)"), ""},
 
+		{"CREATE TABLE versioned (k int PRIMARY KEY) WITH SYSTEM VERSIONING; CREATE VIEW derived AS SELECT k, " + numbered(900, "k + # c#") + " FROM versioned", ""},
+		{"CREATE VIEW changes AS SELECT 1 FROM (SELECT * FROM diff(derived, VERSION 1, COMMITTED, KEY (k))) d", ""},
+
 		{"INSERT INTO wide SELECT " + numbered(2000, "#"), ""},
 		{"UPDATE wide SET c0 = 1 RETURNING *", ""},
 		{"SELECT * FROM wide a, wide b", ""},

@@ -139,6 +139,9 @@ func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall,
 	// Inspect binds the view only to analyze it, and that query never runs. Discard the row-level
 	// security work that binding it queued in b.restricted and b.barriers.
 	b.restricted, b.barriers = b.restricted[:restricted], b.barriers[:barriers]
+	if err == nil && len(view.columns) <= maxTargets { // nested views must not double the limit repeatedly
+		b.widestTable = max(b.widestTable, len(view.columns))
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -75,6 +75,8 @@ type Runner interface {
 	// PinStreams fixes the positions up to which the leaves of root read their streams. Without it, the first scan
 	// of each table does.
 	PinStreams(ctx *fn.Context, root plan.Node) error
+	// Reading returns the tracker of the table versions that the leaves read. It may be nil.
+	Reading() *snapshot.Tracker
 	// ExportSnapshot returns the query's snapshot, extended to all tables for whose IDs include
 	// returns true.
 	ExportSnapshot(ctx *fn.Context, include func(table uint32) bool) (*snapshot.Snapshot, error)

@@ -214,6 +214,9 @@ func (r *runner) pinned() *clusterview.State {
 	})
 }
 
+// Reading implements leaf.Runner.
+func (r *runner) Reading() *snapshot.Tracker { return r.reading }
+
 // SetRepeatedTables implements leaf.Runner.
 func (r *runner) SetRepeatedTables(tables []uint32) { r.repeated = tables }
 

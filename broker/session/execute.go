@@ -50,6 +50,7 @@ func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column
 	if err := s.txn.Locks.Load().Check(); err != nil {
 		return nil, err
 	}
+	s.txn.BeginStatement()
 	err := s.matchArrayDimensions(ctx, &p, params)
 	if err == nil {
 		r.exec.Prepared, r.exec.Columns = p, p.Columns
@@ -128,6 +129,9 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 		if err := s.env.TakeSnapshot(ctx, &r.exec); err != nil {
 			return err
 		}
+	}
+	if err := s.env.GuardAltered(ctx, &r.exec, p.KeptTables()...); err != nil {
+		return err
 	}
 	if p.IsWrite() {
 		s.txn.WriteIndex = s.txn.CatalogIndex()

@@ -57,6 +57,9 @@ func (env *Env) bypassesRestrictions(p *Prepared) bool {
 // BindAndAdmit applies the cluster's workload rules, binds the parameters, and waits for an
 // admission slot. The workload class can depend on the number of rows that the bound plan scans.
 func (env *Env) BindAndAdmit(ex *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	if err := env.GuardAltered(ex.Ctx, ex, p.Query.Tables...); err != nil {
+		return nil, err
+	}
 	rules := env.Rules()
 	if rules.None() {
 		root, err := env.BindPlan(ex, p, params)

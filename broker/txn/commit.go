@@ -136,6 +136,7 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet, limits []*pb.DriftLi
 	if err := s.storeSequencePositions(); err != nil {
 		return unsentError{err}
 	}
+	s.abortOpenLoads()
 	cmds := s.commands()
 	if len(cmds) == 0 {
 		return nil

@@ -181,10 +181,16 @@ func (v *statementView) ClaimRows(t *schema.Table, b *column.Batch) *column.Batc
 // that the query may have missed. Under REPEATABLE READ, that means any row committed after the
 // transaction's snapshot.
 func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
+	return tx.requireUnchangedSince(t, tx.Snapshot)
+}
+
+// requireUnchangedSince is like RequireUnchanged, for queries that may read any of the snapshots. It
+// ignores those that are nil or not pinned yet.
+func (tx *Txn) requireUnchangedSince(t *schema.Table, snapshots ...*snapshot.Tracker) Change {
 	read := tx.TableVersion(t.ID)
-	if tx.Snapshot != nil {
-		if index, written, fixed := tx.Snapshot.Version(t.ID); fixed {
-			read.Index, read.Written = min(read.Index, index), min(read.Written, written)
+	for _, snap := range snapshots {
+		if st := snap.Pinned(); st != nil {
+			read.Index, read.Written = min(read.Index, st.Index), min(read.Written, st.Tables[t.ID].Written())
 		}
 	}
 	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, RequireNoInserts: true}}

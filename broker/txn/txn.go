@@ -68,6 +68,8 @@ type current struct {
 	open      bool
 	Scope     Scope
 	Writes    WriteSet
+	// statementStart is the number of changes that Writes had when the client's statement began.
+	statementStart int
 	// buffers holds, for each table, the written rows that have not been staged yet.
 	// Buffered rows are newer than all changes in Writes.
 	buffers []*writeBuffer

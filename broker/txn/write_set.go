@@ -34,6 +34,8 @@ type Change struct {
 	// Read, if not nil, is the version of the table that the statement read. The commit fails if
 	// the table has changed since. Read is set only together with Keys.
 	Read *pb.TableRead
+	// guard is true if Txn.Guard added the change.
+	guard bool
 
 	// DependsOn, if not nil, records the keys that the statement read from a temporal table to
 	// compute this change. The commit fails if another transaction has written one of them since.

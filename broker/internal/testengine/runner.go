@@ -51,6 +51,9 @@ func (r *runner) SetRepeatedTables([]uint32) {}
 // PinStreams implements leaf.Runner. It does nothing, because the runner has no streams.
 func (r *runner) PinStreams(*fn.Context, plan.Node) error { return nil }
 
+// Reading implements leaf.Runner.
+func (r *runner) Reading() *snapshot.Tracker { return nil }
+
 // ExportSnapshot implements leaf.Runner.
 func (r *runner) ExportSnapshot(*fn.Context, func(uint32) bool) (*snapshot.Snapshot, error) {
 	return nil, sqlerr.Unsupported("exporting a snapshot from the test engine")

@@ -7,12 +7,10 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
-	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
@@ -65,7 +63,8 @@ type tableChange struct {
 	next *ddl.Table
 	// retried is true if an earlier attempt has conflicted with another session.
 	retried bool
-	// enforced is true if writers already enforce the constraints that the change validates.
+	// enforced is true if writers already enforce the constraints that the change validates. If this
+	// transaction has added them, its guard on the table keeps writers out instead (see txn.Txn.Guard).
 	enforced bool
 
 	// unchanged makes the commit fail if the table has changed since the last call of markRows.
@@ -133,8 +132,11 @@ func (c *tableChange) validate(ctx context.Context, table *schema.Table, list *d
 // markRows records that the queries which follow cover all rows that are committed now. If lock is
 // true, other sessions cannot commit more rows until the transaction ends.
 func (c *tableChange) markRows(ctx context.Context, lock bool) error {
-	if lock && !c.rel.Table.Source().HasStream() {
-		if err := c.env.Txn.AwaitTableLocks(ctx, []locks.Table{{ID: c.rel.Table.ID, Mode: clusterstate.CatchUp}}); err != nil {
+	if err := c.env.GuardAltered(ctx, c.ex, c.rel.Table); err != nil {
+		return err
+	}
+	if lock {
+		if err := c.env.Txn.StopWriters(ctx, c.rel.Table); err != nil {
 			return err
 		}
 	}

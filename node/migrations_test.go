@@ -194,3 +194,13 @@ func TestKeyChangesBesideOpenTransaction(t *testing.T) {
 		expectAnswer(t, child, "COMMIT", "ERROR 40001")
 	}
 }
+
+// VALIDATE CONSTRAINT covers the rows that were committed between the snapshot and the constraint.
+func TestValidateReadsLatestRows(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, b, "CREATE TABLE validated_late (x int)")
+	script(t, a, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT * FROM validated_late")
+	script(t, b, "INSERT INTO validated_late VALUES (-1)", "ALTER TABLE validated_late ADD CONSTRAINT pos CHECK (x > 0) NOT VALID")
+	expectAnswer(t, a, "ALTER TABLE validated_late VALIDATE CONSTRAINT pos", "ERROR 23514")
+}

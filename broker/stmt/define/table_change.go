@@ -112,6 +112,10 @@ func (c *tableChange) apply(ctx context.Context) error {
 // validate checks the rows of table, which has its new definition.
 func (c *tableChange) validate(ctx context.Context, table *schema.Table, list *ddl.Constraints) error {
 	c.ex.Runner = c.env.OpenRunner(c.ex, false) // sees the rewritten rows
+	if c.enforced {
+		// The commit does not check for missed rows, and a snapshot can be older than the constraints.
+		defer c.env.ReadLatest(c.ex)()
+	}
 	var err error
 	if !c.rel.Unpopulated {
 		err = constraint.Validate(c.env, c.ex, table, list)

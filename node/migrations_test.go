@@ -204,3 +204,12 @@ func TestValidateReadsLatestRows(t *testing.T) {
 	script(t, b, "INSERT INTO validated_late VALUES (-1)", "ALTER TABLE validated_late ADD CONSTRAINT pos CHECK (x > 0) NOT VALID")
 	expectAnswer(t, a, "ALTER TABLE validated_late VALIDATE CONSTRAINT pos", "ERROR 23514")
 }
+
+// Two sessions give the same ID to their new columns. One must not read the other's values.
+func TestUncommittedColumnIsOvertaken(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE overtaken (id int)", "BEGIN", "ALTER TABLE overtaken ADD x int")
+	script(t, b, "ALTER TABLE overtaken ADD secret int", "INSERT INTO overtaken VALUES (3, 333)")
+	expectAnswer(t, a, "SELECT * FROM overtaken", "ERROR 40001")
+}

@@ -54,6 +54,10 @@ func (r *runner) checkColumns(leaf *plan.Leaf, src *tableSource) error {
 	if t == nil || t.SchemaVersionAsOf(0) == t.SchemaVersionAsOf(math.MaxUint64) {
 		return nil // the schema has never changed
 	}
+	if r.opt.Writes.SchemaOvertaken(t.Record()) { // the leaf could read another session's column as its own
+		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: table %q was altered concurrently", leaf.Table.Name).
+			WithHint("The transaction might succeed if retried.")
+	}
 	if src.st.Tables[leaf.Table.ID].Record().GetTemporal() && !leaf.Table.Model().KeepsHistory() { // the leaf would return raw events
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: table %q became system-versioned concurrently", leaf.Table.Name).
 			WithHint("The transaction might succeed if retried.")

@@ -74,6 +74,26 @@ func (s *WriteSet) abortOpenLoads() {
 	}
 }
 
+// SchemaOvertaken reports whether the transaction has changed the schema of a table, and another
+// session has altered the table since. committed is the table's latest record. The transaction can
+// then no longer commit, and both sessions may have given the same ID to different columns.
+func (s *WriteSet) SchemaOvertaken(committed *pb.Table) bool {
+	if s == nil {
+		return false
+	}
+	var first *pb.ChangeTable
+	for i := range s.changes {
+		change := s.changes[i].changeOf(committed.GetId())
+		if first == nil {
+			first = change
+		}
+		if addsSchemaVersion(change) {
+			return committed.GetVersion() > first.ExpectedVersion
+		}
+	}
+	return false
+}
+
 // changeOf returns the command of c if it alters the given table, and otherwise nil.
 func (c *Change) changeOf(table uint32) *pb.ChangeTable {
 	if change := c.Command.GetChangeTable(); change.GetTableId() == table {

@@ -28,10 +28,15 @@ func TestMigrationBlocksWriters(t *testing.T) {
 		plain      = "CREATE TABLE t (id int, old int); INSERT INTO t VALUES (1, 10)"
 		keyed      = "CREATE TABLE t (id int CONSTRAINT k UNIQUE, old int); INSERT INTO t VALUES (1, 10)"
 		moveColumn = "ALTER TABLE t ADD c bigint; UPDATE t SET c = old; ALTER TABLE t DROP old"
+		copyTable  = "ALTER TABLE t RENAME TO o; CREATE TABLE t AS SELECT * FROM o"
 		insert     = "INSERT INTO t VALUES (2, 20)"
 	)
 	for i, c := range []struct{ name, setup, migration, write, answer, rows string }{
 		{"move column", plain, moveColumn, insert, "INSERT 0 1", "1|10, 2|20"},
+		{"copy and insert", plain, copyTable + "; DROP TABLE o", insert, "INSERT 0 1", "1|10, 2|20"},
+		{"copy and update", plain, copyTable + "; DROP TABLE o", "UPDATE t SET old = 11", "UPDATE 1", "1|11"},
+		{"copy and delete", plain, copyTable + "; DROP TABLE o", "DELETE FROM t", "DELETE 1", "SELECT 0"},
+		{"copy and keep", plain, copyTable, insert, "INSERT 0 1", "1|10, 2|20"},
 		{
 			"cascade", plain + "; CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1), (2)",
 			"ALTER TABLE t ADD FOREIGN KEY (id) REFERENCES p ON DELETE CASCADE NOT VALID; DELETE FROM p WHERE id = 2",
@@ -90,6 +95,7 @@ func TestMigrationOfBusyTable(t *testing.T) {
 	}()
 	for _, steps := range [][2]string{
 		{"ALTER TABLE migrated ADD c bigint", "UPDATE migrated SET c = v; ALTER TABLE migrated DROP v"},
+		{"ALTER TABLE migrated RENAME TO migrated_old", "CREATE TABLE migrated AS SELECT * FROM migrated_old; DROP TABLE migrated_old"},
 		{"ALTER TABLE migrated ADD CONSTRAINT one CHECK (c = 1) NOT VALID", "ALTER TABLE migrated VALIDATE CONSTRAINT one"},
 	} {
 		script(t, a, "BEGIN", steps[0])
@@ -212,4 +218,16 @@ func TestUncommittedColumnIsOvertaken(t *testing.T) {
 	script(t, a, "CREATE TABLE overtaken (id int)", "BEGIN", "ALTER TABLE overtaken ADD x int")
 	script(t, b, "ALTER TABLE overtaken ADD secret int", "INSERT INTO overtaken VALUES (3, 333)")
 	expectAnswer(t, a, "SELECT * FROM overtaken", "ERROR 40001")
+}
+
+// A migration does not wait for uncommitted writes, which must not end up in the table that it replaces.
+func TestWriteToReplacedTable(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE replaced_by_copy (id int)", "INSERT INTO replaced_by_copy VALUES (1)")
+	for i, write := range []string{"INSERT INTO replaced_by_copy VALUES (2)", "DELETE FROM replaced_by_copy"} {
+		script(t, b, "BEGIN", write)
+		script(t, a, fmt.Sprintf("ALTER TABLE replaced_by_copy RENAME TO original%d; CREATE TABLE replaced_by_copy AS SELECT * FROM original%[1]d", i))
+		expectAnswer(t, b, "COMMIT", "ERROR 40001")
+	}
 }

@@ -37,3 +37,20 @@ func TestMergeIntoIdentityColumn(t *testing.T) {
 		select id from t order by id => 1 2 7
 	`)
 }
+
+func TestMergeEvaluatesVolatileConditionOnce(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int, v int)
+		create table s as select g n from generate_series(1, 400) g
+		insert into t select n, 0 from s where n <= 200
+		merge into t using s on k = n when matched and random() < 0.5 then update set v = 1 when matched then update set v = 2 => MERGE 200
+		select count(k), count(v), min(v), max(v) from t => 200|200|1|2
+		merge into t using s on k = n when not matched and random() < 0.5 then insert values (n, 3) when not matched then insert values (n, 4) => MERGE 200
+		select count(k), count(v), min(v), max(v) from t where k > 200 => 200|200|3|4
+		merge into t using s on k = n when matched and exists (select from s o where o.n = k + 390) then update set v = 5 + floor(random()) => MERGE 10
+		select count(*) from t where v = 5 => 10
+		create table h (k int primary key, v int) with system versioning
+		merge into h using s on k = n when not matched and random() < 0.5 then insert values (n, 1) when not matched then insert values (n, 2) => MERGE 400
+		select count(v), min(v), max(v) from h => 400|1|2
+	`)
+}

@@ -94,9 +94,37 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 		}
 		values = append(values, list)
 	}
-	clause := sql.Case(which...)
+	var targets []*insertPlan
+	for _, c := range m.clauses {
+		targets = append(targets, c.rows)
+	}
+	sel := m.selectChanges(n, sql.Case(which...), values)
+	if m.query, err = planSource(ctx, env, p, sel, types, nil, targets...); err != nil {
+		return err
+	}
+	hasCondition := func(w *pg.Node) bool { return w.GetMergeWhenClause().Condition != nil }
+	if m.query.Query.Volatile && slices.ContainsFunc(n.MergeWhenClauses, hasCondition) {
+		// Every output repeats the conditions. The copies of a volatile condition would disagree, and the row
+		// would get NULL in some columns, so a subquery chooses the clause once.
+		const alias = "~when"
+		chosen := sql.Select{Columns: []*pg.Node{sql.As(sql.Case(which...), alias)}}.As(alias)
+		chosen.GetRangeSubselect().Lateral = true
+		sel = m.selectChanges(n, syntax.InternalColumn(alias, alias), values)
+		sel.FromClause = append(sel.FromClause, chosen)
+		if m.query, err = planSource(ctx, env, p, sel, m.query.ParamTypes, nil, targets...); err != nil {
+			return err
+		}
+	}
+	p.ParamTypes, p.Statement = m.query.ParamTypes, m
+	return nil
+}
+
+// selectChanges returns the syntax of m.query. clause computes the number of the WHEN clause that applies, and
+// values holds the expressions of each clause.
+func (m *mergePlan) selectChanges(n *pg.MergeStmt, clause *pg.Node, values [][]*pg.Node) *pg.SelectStmt {
+	name := syntax.AliasOrName(n.Relation)
 	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: append(selectPosition(name), syntax.ResTarget(clause))}
-	if t.Model() == schema.ModelTemporal {
+	if m.table.Model() == schema.ModelTemporal {
 		// Select placeholders for the segment and row number. A temporal table is append-only, so
 		// its rows are never deleted by position.
 		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
@@ -107,17 +135,9 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 		}
 	}
 	m.oldReferences = len(sel.TargetList)
-	sel.TargetList = append(sel.TargetList, selectOldReferences(t, name)...)
+	sel.TargetList = append(sel.TargetList, selectOldReferences(m.table, name)...)
 	sel.FromClause = sql.LeftJoin(n.SourceRelation, n.Relation, n.JoinCondition)
-	var targets []*insertPlan
-	for _, c := range m.clauses {
-		targets = append(targets, c.rows)
-	}
-	if m.query, err = planSource(ctx, env, p, sel, types, nil, targets...); err != nil {
-		return err
-	}
-	p.ParamTypes, p.Statement = m.query.ParamTypes, m
-	return nil
+	return sel
 }
 
 // qualifyWithSource rewrites a WHEN NOT MATCHED clause so that column names which also exist in the target

@@ -115,3 +115,14 @@ func TestConflictPredicateIsBound(t *testing.T) {
 		select * from t => 1|7
 	`)
 }
+
+func TestPartialUpsertChecksRowsMergedWithinStatement(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int primary key, a int, b int, sum int generated always as (a + b) stored unique, check (a < b)) with (mode = partial_upsert)
+		insert into t (k, a, b) values (1, 1, null), (1, null, 2)
+		insert into t (k, a, b) values (2, 5, null), (2, null, 2) => 23514
+		insert into t (k, a, b) values (2, 0, null), (2, null, 3) => 23505
+		copy t (k, a, b) from stdin (format csv) << 3,3,;3,,4;
+		select * from t order by k => 1|1|2|3 3|3|4|7
+	`)
+}

@@ -23,6 +23,9 @@ type implicitUpsert struct {
 	// compare lists the comparison columns, which decide which of two rows is newer. If there are
 	// none, the last row wins.
 	compare []int
+	// rebuild recomputes the generated columns of merged rows and checks their constraints. It is nil if a
+	// row replaces all columns of an earlier one.
+	rebuild *insertPlan
 
 	// incoming holds the statement's new rows, as recorded by implicitUpsert.latest. groups lists
 	// their row numbers for each key in input order, and groupOf maps a key to its index in groups.
@@ -32,9 +35,9 @@ type implicitUpsert struct {
 }
 
 // prepareImplicitUpsert returns the conflict action that the table's upsert or dedup mode implies.
-// from[i] is negative if the INSERT omits column i. In a partial upsert, omitted columns keep their
-// stored values.
-func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, from []int) (conflictHandler, error) {
+// In a partial upsert, the columns that ins omits keep their stored values.
+func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, to *pg.RangeVar) (conflictHandler, error) {
+	t := ins.table
 	if !t.Config.Overwrites() {
 		return rejectDuplicates{}, nil
 	}
@@ -54,9 +57,16 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		switch name := t.Schema.Fields[i].Name; {
 		case u.ComparedBy(name):
 			own.compare = append(own.compare, i)
-		case u.Partial && from[i] < 0:
+		case u.Partial && ins.from[i] < 0:
 			own.strategies[i] = schema.Ignore
 		}
+	}
+	if u.Partial || len(u.Comparisons) > 0 {
+		all := make([]int, len(t.Schema.Fields))
+		for i := range all {
+			all[i] = i
+		}
+		own.rebuild = &insertPlan{table: t, from: all, exempt: all, rules: ins.rules}
 	}
 	for _, name := range t.Schema.PrimaryKey {
 		own.keys = append(own.keys, t.Schema.Index(name))

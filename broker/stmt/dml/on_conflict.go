@@ -242,7 +242,8 @@ func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column
 	if err != nil {
 		return err
 	}
-	if one != rows {
+	merged := one != rows
+	if merged {
 		if w.batched {
 			return errUpdatedTwice // each statement needs its own outcome
 		}
@@ -267,6 +268,11 @@ func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column
 		}
 	}
 	fresh := rows.Where(func(i int) bool { return !taken[i] && !duplicate[i] })
+	if fresh.N > 0 && merged && c.implicit.rebuild != nil {
+		if fresh, err = c.implicit.rebuild.buildRows(ex.FnCtx, fresh); err != nil {
+			return err
+		}
+	}
 	if fresh.N > 0 {
 		if err := w.add(fresh); err != nil {
 			return err

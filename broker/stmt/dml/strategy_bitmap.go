@@ -44,7 +44,7 @@ func (bitmapStrategy) tombstone() ([]*pg.Node, schema.Op, error) { return nil, s
 
 func (s bitmapStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, n *pg.InsertStmt) (conflictHandler, error) {
 	if n.OnConflictClause == nil {
-		return prepareImplicitUpsert(ctx, env, p, s.table, n.Relation, ins.from)
+		return prepareImplicitUpsert(ctx, env, p, ins, n.Relation)
 	}
 	return prepareConflict(ctx, env, p, s.table, n.Relation, n.OnConflictClause, nil)
 }

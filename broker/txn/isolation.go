@@ -176,6 +176,14 @@ func (v *statementView) ClaimRows(t *schema.Table, b *column.Batch) *column.Batc
 	return v.modified[t.ID].Add(b)
 }
 
+// Modified returns the rows of t that ClaimRows has marked, or nil. v may be nil.
+func (v *statementView) Modified(t *schema.Table) *RowSet {
+	if v == nil {
+		return nil
+	}
+	return v.modified[t.ID]
+}
+
 // RequireUnchanged protects DDL that validates every row of t against concurrent inserts. Call it
 // before the validating query. It returns a change that makes the commit fail if t has gained rows
 // that the query may have missed. Under REPEATABLE READ, that means any row committed after the

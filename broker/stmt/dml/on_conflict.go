@@ -29,6 +29,9 @@ type onConflict struct {
 	update *updatePlan // the plan of DO UPDATE; nil for DO NOTHING
 	// excluded are the conflicting new rows of the current execution.
 	excluded *column.Batch
+	// uncommitted holds the new rows of the current execution that conflict with a row of the same transaction.
+	// It is nil unless the statement has data-modifying CTEs.
+	uncommitted map[int]bool
 	// implicit is set if the action comes from the table's upsert mode instead of the statement.
 	implicit *implicitUpsert
 }
@@ -227,7 +230,7 @@ func (c *onConflict) begin(ex *stmt.Execution, w *tableWriter) {
 func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) error {
 	env, rows, keys := w.env, w.rows, w.keys
 	w.rows, w.bufferOnly = nil, false
-	defer func() { keys.Release() }()
+	defer func() { keys.Release(); c.uncommitted = nil }()
 	if w.keys = constraint.NewKeyChecker(env, ex, w.table, nil); rows == nil {
 		return nil
 	}
@@ -310,10 +313,16 @@ func (c *onConflict) classify(env *stmt.Env, ex *stmt.Execution, keys *constrain
 	if c.update == nil && env.Txn.Repeatable() {
 		skipped = map[int]bool{}
 	}
+	if env.Txn.View != nil {
+		c.uncommitted = map[int]bool{}
+	}
 	for i := range keys.Keys {
 		err := keys.Find(env, ex, &keys.Keys[i], nil, func(row int, segment []byte) error {
 			taken[row] = true
-			if skipped != nil && !strings.HasPrefix(string(segment), clusterstate.UncommittedSegment("")) {
+			switch own := strings.HasPrefix(string(segment), clusterstate.UncommittedSegment("")); {
+			case own && c.uncommitted != nil:
+				c.uncommitted[row] = true
+			case !own && skipped != nil:
 				skipped[row] = true
 			}
 			return nil
@@ -360,6 +369,7 @@ func (c *onConflict) replace(env *stmt.Env, ex *stmt.Execution, w *tableWriter, 
 // checkVisible returns a serialization failure if DO UPDATE would have to update a row that the
 // transaction's snapshot does not contain, or if the snapshot shows two rows for a key. The latter
 // happens when the transaction has inserted a key that another one deleted after the snapshot.
+// It returns errUpdatedTwice if an earlier data-modifying CTE of the statement has written the row.
 func (c *onConflict) checkVisible(env *stmt.Env, ex *stmt.Execution, t *schema.Table) error {
 	if !env.Txn.ReadsSnapshot() {
 		return nil
@@ -375,8 +385,13 @@ func (c *onConflict) checkVisible(env *stmt.Env, ex *stmt.Execution, t *schema.T
 	at := slices.IndexFunc(keys.Keys, func(key constraint.UniqueKey) bool { return key.Name == c.keys[0].Name })
 	matches := make([]int, c.excluded.N)
 	count := func(row int, _ []byte) error { matches[row]++; return nil }
-	if err := keys.FindVisible(env, ex, &keys.Keys[at], nil, count); err != nil {
+	if err := keys.FindVisible(env, ex, &keys.Keys[at], env.Txn.View.Modified(t), count); err != nil {
 		return err
+	}
+	for i, n := range matches {
+		if n == 0 && c.uncommitted[inputRow(c.excluded, i)] {
+			return errUpdatedTwice
+		}
 	}
 	if slices.ContainsFunc(matches, func(n int) bool { return n != 1 }) {
 		return constraint.ConcurrentUpdate()

@@ -70,11 +70,10 @@ func (a bitmapApplier) retire(up *updatePlan, b *column.Batch) *column.Batch {
 	if up.except != nil {
 		b = b.Where(func(i int) bool { return !up.except.has(up.table.ID, b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 	}
-	b = a.w.env.Txn.View.ClaimRows(up.table, b)
 	if up.transform != nil {
 		b = up.transform(b)
 	}
-	return a.w.deleted.Add(b)
+	return a.w.deleted.Add(a.w.env.Txn.View.ClaimRows(up.table, b))
 }
 
 func (a bitmapApplier) retireMatched(m *mergePlan, b *column.Batch, clause []int) error {

@@ -219,14 +219,14 @@ func writtenTable(p *stmt.Prepared) *schema.Table {
 
 // checkTarget rejects a write to t that would break the rule that all CTEs and the main statement
 // see the data as it was before the statement. The rule cannot be upheld for a write to a temporary
-// table, or for a second write to the same temporal table.
+// table, or for a second write to the same append-only table.
 func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot combine a write to temporary table %s with other data-modifying statements", t.Name)
 	}
-	if t.Model() == schema.ModelTemporal &&
+	if t.Model().Versioned() &&
 		slices.ContainsFunc(c.parts, func(p *ctePart) bool { o := writtenTable(p.Prepared); return o != nil && o.ID == t.ID }) {
-		return sqlerr.Unsupported("writing twice to temporal table " + catalog.BaseName(t.Name) + " in one statement")
+		return sqlerr.Unsupported("writing twice to temporal or stream table " + catalog.BaseName(t.Name) + " in one statement")
 	}
 	return nil
 }

@@ -306,6 +306,8 @@ func ownWrites(t *testing.T, conn, other *pgx.Conn, cl *kgo.Client, with string)
 	}
 	step("INSERT INTO own VALUES (1, 'x', 5, 10), (2, 'y', 1, 10)", "1|x|5, 2|y|1")
 	expectAnswer(t, conn, "WITH d AS (DELETE FROM own) UPDATE own SET a = 'z'", "ERROR 0A000")
+	expectAnswer(t, conn, `INSERT INTO own VALUES (1, 'x', 7, 10) ON CONFLICT (k)
+		DO UPDATE SET a = excluded.a, n = excluded.n, at = excluded.at, gone = excluded.gone`, "ERROR 0A000")
 	step("BEGIN; UPDATE own SET a = a || '1'", "1|x1|5, 2|y1|1")
 	step("INSERT INTO own (k, n, at) VALUES (1, 2, 10), (2, 7, 9), (3, 3, 1)", "1|x1|7, 2|y1|1, 3|NULL|3")
 	step("SAVEPOINT s; DELETE FROM own WHERE n > 2", "2|y1|1")

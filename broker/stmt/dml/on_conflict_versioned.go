@@ -102,7 +102,7 @@ func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.Insert
 }
 
 // allExcluded reports whether SET copies every column except the key and the valid time from
-// EXCLUDED.
+// EXCLUDED, and appending the row would store these values.
 func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 	cols, err := syntax.ColumnsOf(parsed, ins.table, set)
 	if err != nil {
@@ -115,7 +115,7 @@ func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 		if at < 0 && k.has(name) {
 			continue
 		}
-		if at < 0 {
+		if at < 0 || combinesValues(ins.table, i) {
 			return false
 		}
 		if !copiesExcluded(set[at].GetResTarget()) {

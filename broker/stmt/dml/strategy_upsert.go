@@ -52,18 +52,26 @@ func (s upsertStrategy) unchanged() []*pg.Node {
 
 func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
 	t := s.table
-	u, how := t.Config.Upsert, t.MergedBy()
 	return s.assign(parsed, set, s.unchanged(), func(c, at int) error {
 		switch name := t.Schema.Fields[c].Name; {
 		case slices.Contains(t.Schema.PrimaryKey, name):
 			return sqlerr.Unsupported("UPDATE of primary key column " + name + " of an upsert table").At(at).
 				WithHint("Delete the row and insert a new one instead.")
-		case u.Partial && how[c] != "" && how[c] != schema.Overwrite && how[c] != schema.ForceOverwrite:
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot update column %s because it uses the partial upsert strategy %s", name, how[c]).At(at).
+		case combinesValues(t, c):
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot update column %s because it uses the partial upsert strategy %s", name, t.MergedBy()[c]).At(at).
 				WithHint("Insert a row with the key and the value to merge instead.")
 		}
 		return nil
 	})
+}
+
+// combinesValues reports whether a partial upsert does something other than replace the stored value of a field.
+func combinesValues(t *schema.Table, field int) bool {
+	if !t.Config.PartialUpsert() {
+		return false
+	}
+	how := t.MergedBy()[field]
+	return how != "" && how != schema.Overwrite && how != schema.ForceOverwrite
 }
 
 func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {

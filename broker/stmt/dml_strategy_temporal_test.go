@@ -105,3 +105,16 @@ func TestTemporalPrimaryKeyInCatalog(t *testing.T) {
 		select conname from pg_constraint where conrelid = 'restored'::regclass => dumped
 	`)
 }
+
+func TestForwardTableResumesTheRowsThatItChanged(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int, v int, f date, key (k), valid_time forward (f)) with system versioning
+		insert into t select g, 0, '2020-01-01' from generate_series(1, 100) g
+		update t for portion of valid_time from '2021-01-01' to '2022-01-01' set v = 1 where random() < 0.5
+		delete from t for portion of valid_time from '2023-01-01' to '2024-01-01' where random() < 0.5
+		select count(*), max(v) from t for valid_time as of '2025-01-01' => 100|0
+		prepare change as update t for portion of valid_time from $1 to $2 set v = $3 from generate_series(1, 2) g where k = 1 returning v
+		execute change('2026-01-01', '2027-01-01', 7) => 7
+		select v, f from t where f >= '2026-01-01' order by f => 7|2026-01-01 0|2027-01-01
+	`)
+}

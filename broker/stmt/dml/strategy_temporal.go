@@ -2,7 +2,6 @@ package dml
 
 import (
 	"context"
-	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -47,46 +46,38 @@ func (up *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Nod
 	values[up.table.Schema.Index(valid.ValidFrom)] = sql.Greatest(syntax.InternalColumn(name, valid.ValidFrom), period.From.Node)
 	if !valid.Forward {
 		values[up.table.Schema.Index(valid.ValidTo)] = sql.Least(syntax.InternalColumn(name, valid.ValidTo), period.To.Node)
-	} else if up.op == schema.OpDelete {
+		return
+	}
+	up.resumeAt = period.To.Node
+	if up.op == schema.OpDelete {
 		up.op = schema.OpClose
 	}
 }
 
-// planResumed plans the rows that restore the old values at the end of the FOR PORTION OF period.
-// Only a FORWARD temporal table needs them: its rows have no explicit end and stay valid until the
-// next version of their key, so the change would otherwise outlast the period. found is the query
-// that selects the rows to update or delete.
-func (up *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Prepared, period *sql.TimeClause, name string, found *pg.SelectStmt) (err error) {
-	valid := up.table.Temporal()
-	if !valid.Forward {
-		return nil
-	}
-	sel := &pg.SelectStmt{WithClause: found.WithClause, FromClause: found.FromClause}
-	sel.WhereClause = sql.And(found.WhereClause, sql.Op(syntax.InternalColumn(name, "_valid_to"), ">", period.To.Node))
-	values, types := make([]*pg.Node, len(up.table.Schema.Fields)), slices.Clone(p.ParamTypes)
-	values[up.table.Schema.Index(valid.ValidFrom)] = period.To.Node
-	up.resumed = selectRow(up.table, name, sel, values)
-	up.resumed.placeOutputs(sel, 0, &types)
-	if up.resumed.rules, err = constraint.RulesOf(ctx, env, up.table); err != nil {
-		return err
-	}
-	up.resumed.query, err = planSource(ctx, env, p, sel, types, nil, up.resumed)
+// selectResumed adds the outputs for the rows that restore the old values at the end of the FOR PORTION OF
+// period, followed by whether the stored row needs one. Only a FORWARD temporal table needs them: its rows have
+// no explicit end and stay valid until the next version of their key, so the change would otherwise outlast the
+// period. A separate query could select other rows, for example because of a volatile condition.
+func (up *updatePlan) selectResumed(ctx context.Context, env *stmt.Env, name string, sel *pg.SelectStmt, types *[]schema.Type) (err error) {
+	own, values := &pg.SelectStmt{}, make([]*pg.Node, len(up.table.Schema.Fields))
+	values[up.table.Schema.Index(up.table.Temporal().ValidFrom)] = up.resumeAt
+	up.resumed = selectRow(up.table, name, own, values)
+	up.resumed.placeOutputs(own, len(sel.TargetList), types)
+	outlasts := sql.Op(syntax.InternalColumn(name, "_valid_to"), ">", up.resumeAt)
+	sel.TargetList = append(append(sel.TargetList, own.TargetList...), syntax.ResTarget(outlasts))
+	up.resumed.rules, err = constraint.RulesOf(ctx, env, up.table)
 	return err
 }
 
-// writeResumed appends the rows that restore the old values at the end of the FOR PORTION OF period
-// (see planResumed). They follow the rows that w has already received.
-func (up *updatePlan) writeResumed(ex *stmt.Execution, w *tableWriter, params []column.Value) error {
-	// Flush before changing w.op, because all rows of a block have the same operation.
-	if err := w.flush(); err != nil {
+// writeResumed passes the rows that selectResumed has planned for the rows in found to w.
+func (up *updatePlan) writeResumed(ex *stmt.Execution, w *tableWriter, found *column.Batch) error {
+	outlasts := found.Cols[len(found.Cols)-1]
+	if found = found.Where(func(i int) bool { return !outlasts.IsNull(i) && outlasts.Value(i).I != 0 }); found.N == 0 {
+		return nil
+	}
+	rows, err := up.resumed.buildRows(ex.FnCtx, found)
+	if err != nil {
 		return err
 	}
-	w.op, w.retained = schema.OpPut, nil
-	return up.forEachTarget(w.env, ex, up.resumed.query, up.resumed, params, func(b *column.Batch) error {
-		out, err := up.resumed.buildRows(ex.FnCtx, b)
-		if err != nil {
-			return err
-		}
-		return w.add(out)
-	})
+	return w.add(rows)
 }

@@ -1,6 +1,7 @@
 package dml
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -365,6 +366,15 @@ func (w *tableWriter) flush() error {
 		return err
 	}
 	return w.awaitStaged()
+}
+
+// appendBlocks takes over the rows of another writer to the same table. They follow the rows of w.
+func (w *tableWriter) appendBlocks(other *tableWriter) error {
+	if err := cmp.Or(w.flush(), other.flush()); err != nil {
+		return err
+	}
+	w.staged, other.staged = append(w.staged, other.staged...), nil
+	return nil
 }
 
 // awaitStaged waits for the block in flight.

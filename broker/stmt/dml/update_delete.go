@@ -58,8 +58,9 @@ type updatePlan struct {
 	op         schema.Op // in a temporal table, whether the written rows are new versions or tombstones
 	// resumed builds the rows that restore the old values at the end of a FOR PORTION OF period. It
 	// is set only for a FORWARD temporal table, in which a row stays valid until the next version
-	// of its key.
-	resumed *insertPlan
+	// of its key. resumeAt is the end of the period.
+	resumed  *insertPlan
+	resumeAt *pg.Node
 	// moved builds the tombstones for the old rows if the statement changes the key or valid time
 	// of a temporal table. Otherwise it is nil.
 	moved *insertPlan
@@ -102,9 +103,8 @@ func (up *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepar
 		values, up.returnOnly = make([]*pg.Node, len(up.table.Schema.Fields)), true
 	}
 	name, written := syntax.AliasOrName(u.target), u.target
-	var portion *sql.Times
 	if up.table.Model() == schema.ModelTemporal {
-		if portion = p.Parsed.TimesOf(u.target); portion != nil {
+		if portion := p.Parsed.TimesOf(u.target); portion != nil {
 			up.clip(portion.Valid, name, values)
 		}
 		written = sql.Table(u.target.Schemaname, u.target.Relname, u.target.Alias.GetAliasname()) // the target table without its FOR PORTION OF clause
@@ -117,9 +117,6 @@ func (up *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepar
 	p.ParamTypes, p.Statement = up.query.ParamTypes, up
 	if len(u.returning) > 0 {
 		up.returning, err = prepareReturning(ctx, env, p, up.table, written, u.returning)
-	}
-	if err == nil && portion != nil {
-		err = up.planResumed(ctx, env, p, portion.Valid, name, u.sel)
 	}
 	return err
 }
@@ -220,6 +217,11 @@ func (up *updatePlan) plan(
 	if up.movedColumn() != "" {
 		up.moved = selectRow(up.table, name, sel, make([]*pg.Node, len(values)))
 	}
+	if up.resumeAt != nil {
+		if err := up.selectResumed(ctx, env, name, sel, &types); err != nil {
+			return err
+		}
+	}
 	if up.verb == "UPDATE" {
 		if up.rows.rules, err = constraint.RulesWithPolicies(ctx, env, p, up.table, access.Update); err != nil {
 			return err
@@ -237,7 +239,7 @@ func (up *updatePlan) plan(
 	if up.onConflict {
 		sel.TargetList = append(sel.TargetList, syntax.ResTarget(syntax.InternalColumn(excluded, "_row")))
 	}
-	up.query, err = planSource(ctx, env, p, sel, types, up.extra, up.rows)
+	up.query, err = planSource(ctx, env, p, sel, types, up.extra, up.rows, up.resumed)
 	return err
 }
 
@@ -283,11 +285,6 @@ func (up *updatePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Va
 			return err
 		}
 	}
-	if up.resumed != nil {
-		if err := up.writeResumed(ex, w, params); err != nil {
-			return err
-		}
-	}
 	if n > 0 || w.n > 0 {
 		if err = a.commit(); err == nil {
 			err = frees.runDeferred()
@@ -304,6 +301,12 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 	if up.moved != nil {
 		return up.collectMoved(ex, w, params)
 	}
+	// Resumed rows need their own writer, because all rows of a block have the same operation.
+	var resumed *tableWriter
+	if up.resumed != nil {
+		resumed = newTableWriter(w.ctx, w.memory, w.env, w.table)
+		defer resumed.close()
+	}
 	err = up.forEachTarget(w.env, ex, up.query, up.rows, params, func(b *column.Batch) error {
 		for i := 0; len(w.repeated) > 0 && i < b.N; i++ {
 			if w.repeated[inputRow(b, i)] {
@@ -315,6 +318,11 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 		frees.add(b)
 		if b.N == 0 || up.rows == nil {
 			return nil
+		}
+		if resumed != nil {
+			if err := up.writeResumed(ex, resumed, b); err != nil {
+				return err
+			}
 		}
 		out, err := up.rows.buildRows(ex.FnCtx, b)
 		if err != nil {
@@ -333,6 +341,9 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 		}
 		return w.add(out)
 	})
+	if err == nil && resumed != nil {
+		err = w.appendBlocks(resumed)
+	}
 	return n, err
 }
 

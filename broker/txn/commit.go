@@ -23,6 +23,18 @@ func writesTemporal(w *pb.CommitWrites) bool {
 	return false
 }
 
+// splitsRowChanges reports whether more than one of the commands adds or removes rows.
+func splitsRowChanges(cmds []*pb.Command) bool {
+	changesRows := func(t *pb.TableWrites) bool { return t.Truncate || t.Rollback > 0 || len(t.Blocks)+len(t.Deletes) > 0 }
+	n := 0
+	for _, cmd := range cmds {
+		if slices.ContainsFunc(cmd.GetCommitWrites().GetTables(), changesRows) {
+			n++
+		}
+	}
+	return n > 1
+}
+
 // addCommitInfo adds the author, the message and the temporal read set to the commands of a commit.
 func (tx *Txn) addCommitInfo(s *WriteSet, cmds []*pb.Command) error {
 	info, err := tx.commitInfo()
@@ -45,6 +57,11 @@ func (tx *Txn) addCommitInfo(s *WriteSet, cmds []*pb.Command) error {
 		case w != nil && len(info.Reads) > 0:
 			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads, ReadKeys: info.ReadKeys}
 		}
+	}
+	if found && info.Token != "" && splitsRowChanges(cmds) {
+		// The controllers recognize a retry within one command, and would apply the others again.
+		return sqlerr.Unsupported("a commit token for a transaction that runs DDL between its writes").
+			WithHint("Run the DDL before the first write or after the last one.")
 	}
 	if c := tx.CommitClause; !found && c != nil {
 		return sqlerr.New(sqlerr.ObjectNotInState,

@@ -177,3 +177,16 @@ func TestTypeChangeBesideView(t *testing.T) {
 		alter table "Mixed" alter b type int using b::int => 0A000
 	`)
 }
+
+func TestStoredViewIsNotPopulatedDuringTimeTravel(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int, v int, f date, key (k), valid_time forward (f)) with system versioning
+		create materialized view stored with (refresh = manual) as select v from t
+		set valid_time = '2020-06-01'
+		refresh materialized view stored => 25006
+		create materialized view other with (refresh = manual) as select v from t => 25006
+		refresh materialized view stored with no data
+		reset valid_time
+		refresh materialized view stored
+	`)
+}

@@ -199,6 +199,9 @@ func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at obj
 	if err != nil {
 		return "", err
 	}
+	if err := checkReadsPresent(env, v.def.Empty); err != nil {
+		return "", err
+	}
 	err = withStorage(ctx, env, ex, v, t, func(store *schema.Table) error {
 		source, err := viewSource(ctx, env, v.parsed, v.reads, v.def.ViewSettings, 0)
 		if err != nil {
@@ -329,12 +332,25 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	return tag, refill(ctx, env, ex, rel.Store, d, n.SkipData, cmds)
 }
 
+// checkReadsPresent keeps a session's time travel settings from storing past rows in a view, which all other
+// sessions would take for current. none is true for WITH NO DATA.
+func checkReadsPresent(env *stmt.Env, none bool) error {
+	if p := env.Settings.Parsed(); none || p.Snapshot == "" && p.SystemTime == nil && p.ValidTime == nil {
+		return nil
+	}
+	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot populate a materialized view while snapshot, system_time or valid_time is set").
+		WithHint("Reset the setting first.")
+}
+
 // refill truncates and reloads a view's storage table in one commit.
 func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, d *catalog.ViewDefinition, none bool, cmds []*pb.Command) error {
 	if store == nil {
 		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
 	}
 	if err := env.Authz.CheckRefresh(d); err != nil && !none {
+		return err
+	}
+	if err := checkReadsPresent(env, none); err != nil {
 		return err
 	}
 	if limit := scheduledTimeout(env, d.ID); limit > 0 {

@@ -298,6 +298,9 @@ func ownWrites(t *testing.T, conn, other *pgx.Conn, cl *kgo.Client, with string)
 	script(t, conn, "CREATE TABLE own (k int PRIMARY KEY, a text, n int NOT NULL, at int, gone boolean) WITH ("+with+
 		`, stream.topic = own, mode = partial_upsert, compare_by = at, deleted_by = gone,
 		config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}')`)
+	generated := "CREATE TABLE own_generated (k int PRIMARY KEY, a int, g int GENERATED ALWAYS AS (%s) STORED) WITH (%s, stream.topic = own, mode = partial_upsert)"
+	expectAnswer(t, conn, fmt.Sprintf(generated, "coalesce(a, 0)", with), "ERROR 0A000")
+	script(t, conn, fmt.Sprintf(generated, "k + 1", with), "DROP TABLE own_generated")
 	table := "own"
 	step := func(sql, want string) {
 		t.Helper()

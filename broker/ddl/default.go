@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -112,6 +113,20 @@ func redundantCast(ctx *fn.Context, literal string, cast *pg.TypeName, typ schem
 	return err == nil && directErr == nil && bytes.Equal(v.B, direct.B)
 }
 
+// mergedInput returns a column that partial upserts merge and that the generated column f depends on, or "".
+func (t *Table) mergedInput(f *schema.Field) string {
+	if !Generated(f) || !t.config.PartialUpsert() {
+		return ""
+	}
+	strategies := (&schema.Table{Schema: t.Schema, Config: t.config}).MergedBy()
+	for _, i := range storedexpr.ReferencedFields(t.Schema, f.Computed) {
+		if strategies[i] != "" {
+			return t.Schema.Fields[i].Name
+		}
+	}
+	return ""
+}
+
 // checkRules validates generated columns, and rejects defaults and constraints that a stream table
 // cannot enforce.
 func (t *Table) checkRules() error {
@@ -127,6 +142,11 @@ func (t *Table) checkRules() error {
 			return sqlerr.New(sqlerr.FeatureNotSupported,
 				"NOT NULL and length limits are not supported on this generated column, because it depends on the valid time or system time of a stream table").
 				WithDetail("Stream ingestion cannot check column %q when a new record splits the period of an existing row.", f.Name)
+		}
+		if input := t.mergedInput(f); input != "" {
+			return sqlerr.Unsupported("a generated column that depends on a merged column of a stream table with partial upserts").
+				WithDetail("Column %q would be computed from each record, before column %q is merged with its stored value.", f.Name, input).
+				WithHint("Compute the value in a view instead.")
 		}
 		if _, constant := f.ConstantDefault(); f.Computed != "" && !constant && !Generated(f) {
 			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").

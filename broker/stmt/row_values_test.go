@@ -51,13 +51,16 @@ func TestWithTiesWithoutAPositiveCount(t *testing.T) {
 	`)
 }
 
-func TestGroupingSetsRejectRowKeys(t *testing.T) {
+func TestRowKeysOfGroupingSets(t *testing.T) {
 	testengine.RunScript(t, rowValueTables+`
-		select to_json(m) from m group by rollup (m) => 0A000
+		insert into m values (null, null)
+		select count(*), count(r), count(j) from (select m r, to_json(m) j from m group by rollup (m)) s => 5|4|4
+		select coalesce(r::text, 'all') from (select row(id, k) r from m where id = 3 group by rollup (1)) s order by 1 => (3,) all
+		select count(r) from (select s r from (select id, row(id, k) z from m) s group by rollup (s)) t => 4
 		select id from m group by m, rollup (id) => 0A000
-		select row(id, k) from m group by rollup (1) => 0A000
-		select count(r) from (select row(id, k) r from m group by rollup ((id, k))) s => 4
-		select count(*) from (select m from m group by m) s => 3
+		select m from m group by rollup (id, m) => 0A000
+		select count(r) from (select row(id, k) r from m group by rollup ((id, k))) s => 5
+		select count(*) from (select m from m group by m) s => 4
 	`)
 }
 

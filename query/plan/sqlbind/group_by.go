@@ -41,6 +41,11 @@ func (sb *selectBinder) group() error {
 	if !plain {
 		sb.body.GroupingSets = sets
 	}
+	// The binder has expanded many uses of a row to its fields, which would refer to the wrong key.
+	if slices.ContainsFunc(sb.rowKeyFields, func(f plan.Expr) bool { return sb.groups.Find(sb.body.GroupBy, f) >= 0 }) {
+		return sqlerr.Unsupported("grouping by both a row value and one of its fields in a query with grouping sets").
+			WithHint("Group by the fields instead, as in ROLLUP ((a, b)).")
+	}
 	for i, target := range sb.groupTargets {
 		e := sb.body.GroupBy[i]
 		if slices.ContainsFunc(sb.body.GroupBy, func(other plan.Expr) bool { return other != e && plan.SameExpr(other, e) }) {
@@ -135,9 +140,9 @@ func (sb *selectBinder) groupExprs(n *pg.Node) ([]int, error) {
 			return nil, err
 		}
 		if _, isRow := e.(*logical.RecordExpr); isRow && sb.groupTargets != nil {
-			// A row is grouped by its fields, so it could not be NULL independently of them.
-			return nil, sqlerr.Unsupported("a row value as a group key in a query with grouping sets").At(sql.NodeLoc(n)).
-				WithHint("Group by the fields instead, as in ROLLUP ((a, b)).")
+			// The row is a single key, so that it is NULL as a whole in the sets that omit it.
+			sb.rowKeyFields = append(sb.rowKeyFields, logical.RecordFields(e)...)
+			e = logical.AsValue(e)
 		}
 		for _, f := range logical.RecordFields(e) {
 			i, err := sb.targetGroupColumn(f, sql.NodeLoc(n))

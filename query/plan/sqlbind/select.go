@@ -66,6 +66,8 @@ type selectBinder struct {
 	// groupTargets maps a position in body.GroupBy to the output column that GROUP BY named there.
 	// It is nil unless the query has grouping sets.
 	groupTargets map[int]int
+	// rowKeyFields holds the fields of the row values that are keys of grouping sets.
+	rowKeyFields []plan.Expr
 	// written is the argument of SelectBody.OverGroups. It is also nil without grouping sets.
 	written map[plan.Expr]bool
 

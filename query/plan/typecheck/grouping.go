@@ -41,8 +41,12 @@ func (g *groupCheck) expr(e plan.Expr) {
 	if e == nil || g.err != nil {
 		return
 	}
+	value := e
+	if g.body.GroupingSets != nil {
+		value = logical.AsValue(e) // a row is then a single key
+	}
 	for _, x := range g.body.GroupBy {
-		if plan.SameExpr(x, e) {
+		if plan.SameExpr(x, value) {
 			return
 		}
 	}

@@ -54,10 +54,12 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	sch, names := past.Clone(), currentNames(t, stored)
 	sch.UseCurrentNames(names)
 	cfg.Indexing = cfg.Indexing.For(sch)
+	temporal := cfg.Temporal
 	if err := ingestionAt(t, version, cfg); err != nil {
 		return nil, err
 	}
 	if then {
+		cfg.Temporal = temporal // to a query, a table that gained versioning later was empty before
 		sch, cfg = past, cfg.Renamed(names)
 	}
 	def := schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg)

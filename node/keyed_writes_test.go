@@ -50,7 +50,7 @@ BEGIN
 		scripted(t, b, concurrent)
 		scripted(t, a, commit+"\nDROP TABLE ka_child, ka_parent")
 	}
-	f("int", "ALTER TABLE ka_child RENAME CONSTRAINT ka_key TO ka_renamed\n"+remove, refer, "COMMIT -- 40001")
+	f("int", remove, "ALTER TABLE ka_child RENAME CONSTRAINT ka_key TO ka_renamed\n"+refer, "COMMIT -- 40001")
 	for _, types := range [][2]string{{"int", "numeric"}, {"smallint", "real"}, {"real", "float8"}, {"numeric(9,2)", "numeric(30,2)"}} {
 		widen := "ALTER TABLE ka_parent ALTER id TYPE " + types[1] + "\n"
 		f(types[0], remove, widen+refer, "COMMIT -- 40001")

@@ -234,7 +234,7 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 	}
 	for attempt := 1; ; attempt++ {
 		err := once(p.Statement)
-		if env.Txn.DefersCommit() || attempt == maxWriteAttempts || !env.CatchUpAfterConflict(ex.Ctx, err) {
+		if env.Txn.DefersCommit() || attempt == maxWriteAttempts || !env.CatchUpAfterConflict(ex.Ctx, err) && !env.lostTable(ex.Ctx, p, err) {
 			return err
 		}
 		// A series of schema changes could defeat every attempt, so make the next one wait.
@@ -250,6 +250,12 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 			return err
 		}
 	}
+}
+
+// lostTable reports whether p may have failed with err because a table was dropped after p was prepared. Another
+// table may have taken its name.
+func (env *Env) lostTable(ctx context.Context, p *Prepared, err error) bool {
+	return sqlerr.Code(err) == sqlerr.UndefinedTable && env.CatchUpForWrite(ctx, nil) == nil && p.SharedVersion != env.Txn.SharedVersion()
 }
 
 // RecordVersions stores in p the state that ReprepareIfStale compares. Call it before checking

@@ -132,6 +132,10 @@ func (b *Buffers) Cover(a *Account, n int64) (err error) {
 	return err
 }
 
+// Detach keeps the charge, but not the account, which would keep its statement in memory. It is for
+// buffers that are complete and can outlive the statement.
+func (b *Buffers) Detach() { b.account = nil }
+
 // countCharged records that n more of the used bytes are due to charges.
 func (a *Account) countCharged(n int64) {
 	a.charges.bytes.Add(n)

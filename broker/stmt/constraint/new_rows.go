@@ -23,6 +23,9 @@ func (r *NewRows) SetComputed(ctx *fn.Context, i int, v *column.Vector) error {
 	return r.buffers.Cover(ctx.Account(), r.bytes)
 }
 
+// Finish must be called after the last SetComputed if the batch can outlive the statement, as in a temporary table.
+func (r *NewRows) Finish() { r.buffers.Detach() }
+
 // copyHeader returns a vector that shares the arrays of v. The result of an expression is a field of its compiled
 // form, and would keep all intermediate results alive after their charge has ended.
 func copyHeader(v *column.Vector) *column.Vector {

@@ -342,6 +342,7 @@ func (ins *insertPlan) checkDocuments(rows *column.Batch) error {
 // columns, and checks row constraints.
 func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
 	rows := &constraint.NewRows{Batch: column.Batch{N: src.N, Cols: make([]*column.Vector, len(ins.from))}}
+	defer rows.Finish()
 	out := &rows.Batch
 	for i, from := range ins.from {
 		f := &ins.table.Schema.Fields[i]

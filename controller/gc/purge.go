@@ -275,8 +275,10 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 		}
 		wasServed := seg.FirstSeq < served[seg.Partition]
 		lags := wasServed && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && consumed[seg.Partition] < served[seg.Partition]
-		if lags && c.hasNothingToRead(seg) { // the other rows have expired from the stream, or a seek has skipped them
-			lags, wasServed = false, consumed[seg.Partition] > seg.FirstSeq
+		if lags {
+			if rows, ok := c.rowsAtEnd(seg); ok { // any other rows have expired from the stream, or a seek has skipped them
+				lags, wasServed = false, rows > 0
+			}
 		}
 		switch {
 		case !clusterstate.Visible(seg) || !there && !wasServed || made || seen[seg.Name]:

@@ -1,8 +1,6 @@
 package gc
 
 import (
-	"slices"
-
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -54,13 +52,17 @@ func (c *Collector) reportedEnds(table uint32, onlyAlive bool) streamEnds {
 	return ends
 }
 
-// hasNothingToRead reports whether a live replica of a consuming segment has reached the end of its stream, or a gap.
-func (c *Collector) hasNothingToRead(seg *pb.Segment) bool {
+// rowsAtEnd returns the rows of a consuming segment on a live replica that has measured that it is at the end of
+// its stream. A replica that has stopped at a gap does not count, because it may still copy rows from another.
+func (c *Collector) rowsAtEnd(seg *pb.Segment) (rows uint64, ok bool) {
 	observed := c.Liveness.Leases.All()
-	return slices.ContainsFunc(seg.Replicas, func(id string) bool {
-		return observed[id].Alive && slices.ContainsFunc(observed[id].Heartbeat.GetConsumers(), func(r *pb.ConsumerReport) bool {
-			atEnd := r.State == "CONSUMING" && (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis <= 0) // unknown if no record has arrived
-			return r.Segment == seg.Name && (atEnd || r.State == "STOPPED_GAP")
-		})
-	})
+	for _, id := range seg.Replicas {
+		for _, r := range observed[id].Heartbeat.GetConsumers() {
+			atEnd := r.State == "CONSUMING" && (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0)
+			if r.Segment == seg.Name && atEnd && observed[id].Alive {
+				rows, ok = max(rows, r.Rows), true
+			}
+		}
+	}
+	return rows, ok
 }

@@ -57,6 +57,8 @@ func TestRowKeysOfGroupingSets(t *testing.T) {
 		select count(*), count(r), count(j) from (select m r, to_json(m) j from m group by rollup (m)) s => 5|4|4
 		select coalesce(r::text, 'all') from (select row(id, k) r from m where id = 3 group by rollup (1)) s order by 1 => (3,) all
 		select count(r) from (select s r from (select id, row(id, k) z from m) s group by rollup (s)) t => 4
+		select count(*) filter (where r is null), count(*) filter (where r is not null) from (select m r from m group by rollup (m)) s => 2|2
+		select count(*) filter (where r is null), count(*) filter (where r is not null) from (select m r from m union all select m from m) s => 2|4
 		select id from m group by m, rollup (id) => 0A000
 		select m from m group by rollup (id, m) => 0A000
 		select count(r) from (select row(id, k) r from m group by rollup ((id, k))) s => 5

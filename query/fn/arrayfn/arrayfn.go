@@ -10,4 +10,5 @@ func Register(r *fn.Registry) {
 	registerSets(r)
 	registerRecord(r)
 	registerRecordText(r)
+	registerRecordNullTest(r)
 }

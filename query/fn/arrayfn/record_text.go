@@ -3,6 +3,7 @@ package arrayfn
 import (
 	"bytes"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -94,5 +95,26 @@ func registerRecordText(r *fn.Registry) {
 			return c.PutNull()
 		}
 		return c.PutBytes(field)
+	})
+}
+
+// registerRecordNullTest registers all_fields_null(row, null), which is true if IS NULL has the result null for
+// every field of a row. All fields of a NULL row are NULL.
+func registerRecordNullTest(r *fn.Registry) {
+	r.Row("all_fields_null(record,bool) bool null", func(c *fn.Call, i int) error {
+		want := c.Bool(1, i)
+		if c.IsNull(0, i) {
+			return c.PutBool(want)
+		}
+		fields, err := column.Record(c.Bytes(0, i))
+		if err != nil {
+			return err
+		}
+		for _, f := range fields {
+			if f.Value.Null != want {
+				return c.PutBool(false)
+			}
+		}
+		return c.PutBool(true)
 	})
 }

@@ -285,6 +285,9 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
 		}
 		return plan.FoldLogic(args, false), nil
 	}
+	if typ := a.Type(); typ.ID == schema.TypeRecord && !typ.List {
+		return x.Call("all_fields_null", []plan.Expr{a, plan.BoolConst(!negated)}, int(t.Location))
+	}
 	a, err = x.ResolveUnknown(a, sql.NodeLoc(t.Arg))
 	return &plan.IsNull{Arg: asStored(a), Negated: negated}, err
 }

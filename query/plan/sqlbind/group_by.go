@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -238,7 +239,11 @@ func (sb *selectBinder) checkGrouping() error {
 	if !sb.body.Grouped {
 		return nil
 	}
-	return typecheck.CheckGrouped(sb.body)
+	err := typecheck.CheckGrouped(sb.body)
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok && len(sb.rowKeyFields) > 0 {
+		return e.WithHint("Sorting, comparing or testing a row value is not supported if it is a key of grouping sets. Group by its fields instead.")
+	}
+	return err
 }
 
 // sharedKey is a GROUP BY expression whose repetitions cannot be recognized after binding: two volatile

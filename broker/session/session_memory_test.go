@@ -263,3 +263,22 @@ func TestStoredExpressionsShareOneDefinition(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiesOfTemporaryBlockListsAreCharged(t *testing.T) {
+	const blocks, copies, blockBytes = 1000, 200, 32
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	mustAsk(t, s, "CREATE TEMP TABLE t (n int); BEGIN")
+	for range blocks {
+		mustAsk(t, s, "INSERT INTO t VALUES (1)")
+	}
+	before := s.HeldBytes()
+	if before > 2<<20 {
+		t.Errorf("the session holds %d bytes after ordinary inserts", before)
+	}
+	for range copies {
+		mustAsk(t, s, "SAVEPOINT s; INSERT INTO t VALUES (1); ROLLBACK TO s; RELEASE s; INSERT INTO t VALUES (1)")
+	}
+	if added := s.HeldBytes() - before; added < copies*blocks*blockBytes {
+		t.Errorf("the copies were charged %d bytes", added)
+	}
+}

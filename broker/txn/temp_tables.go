@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"slices"
+	"unsafe"
 	"weak"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -251,6 +252,9 @@ func (tx *Txn) AddTempRows(x *TempTable, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
 	}
+	if err := tx.makeRoomForBlock(x); err != nil {
+		return err
+	}
 	t, size := &tx.Temps, BatchSize(rows)
 	b := TempBlock{rows: rows, n: rows.N, size: size}
 	if tx.Spill != nil && (max(t.memoryBytes, tx.undoBytes)+size > tempMemoryBytes || tx.Reserve(size) != nil) {
@@ -274,12 +278,28 @@ func (tx *Txn) AddTempRows(x *TempTable, rows *column.Batch) error {
 		t.memoryBytes += size
 		tx.keepForUndo(size)
 	}
-	// Versions of the table share the array of blocks. Copy it only if another version has used the
-	// next element, or else each INSERT of a transaction would keep its own copy.
-	if n := len(x.Blocks); n < cap(x.Blocks) && x.Blocks[:n+1][n].n > 0 {
-		x.Blocks = slices.Clip(x.Blocks)
-	}
 	x.Blocks = append(x.Blocks, b)
+	return nil
+}
+
+// makeRoomForBlock ensures that an append to x.Blocks neither allocates nor changes another version of the table.
+//
+// The versions share the array of blocks. It is copied only if it is full or another version has used the next
+// element, or else each INSERT of a transaction would keep its own copy.
+func (tx *Txn) makeRoomForBlock(x *TempTable) error {
+	n := len(x.Blocks)
+	if n < cap(x.Blocks) && x.Blocks[:n+1][n].n == 0 {
+		return nil
+	}
+	blocks := slices.Grow(slices.Clip(x.Blocks), 1)
+	if tx.open { // undo actions keep every array, and ROLLBACK TO can force a copy for each INSERT
+		bytes := int64(cap(blocks)) * int64(unsafe.Sizeof(TempBlock{}))
+		if err := tx.Reserve(bytes); err != nil {
+			return err
+		}
+		tx.keepForUndo(bytes)
+	}
+	x.Blocks = blocks
 	return nil
 }
 

@@ -12,6 +12,9 @@ const (
 // seal is a step that seals the rows of t, which an owner cannot request directly.
 const seal = "ALTER TABLE t ADD sealed int"
 
+// idle is a step that keeps what the session holds for a while.
+const idle = "SELECT pg_sleep(3)"
+
 func steps(list ...string) string { return strings.Join(list, Then) }
 
 // withView returns the steps that create a live view over rows of t(n, k, d), and seal them.
@@ -165,6 +168,8 @@ var StoredShapes = []Shape{
 		"SELECT count(*) FROM t WHERE %s"), "d -> 'p#' @> '{"+each(350, `"k#":1`, ",")+"}'", " OR "),
 	repeated("pattern across values", 500_000, steps("CREATE TABLE t AS SELECT repeat('x', 499000 + i) s FROM generate_series(1, 6) i",
 		"SELECT count(*) FROM t WHERE s LIKE '%%%s%%'"), "x", ""),
+	repeated("copied block lists", 1500, steps("CREATE TEMP TABLE t (n int); BEGIN", each(12, each(1000, "INSERT INTO t VALUES (1)", ";"), Then), "%s", idle),
+		"SAVEPOINT s; INSERT INTO t VALUES (1); ROLLBACK TO s; RELEASE s; INSERT INTO t VALUES (1)", ";"),
 	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
 	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),

@@ -82,7 +82,8 @@ func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *p
 			WithHint("Start a transaction block first, or declare the cursor WITH HOLD.")
 	}
 	spec := s.cursorSpec(ctx, d.Portalname, p.Text(), p.Inner, params)
-	spec.Bytes = sql.TreeBytes(spec.Text) + p.Parsed.SharedBytes() + p.PlanBytes + p.TableBytes() + s.txn.PinnedCatalogBytes() + ParameterBytes(params)
+	spec.Bytes = pausedQueryBytes + sql.TreeBytes(spec.Text) + p.Parsed.SharedBytes() + p.PlanBytes + p.TableBytes() +
+		s.txn.PinnedCatalogBytes() + ParameterBytes(params)
 	if err := s.reserve(spec.Bytes + cursor.SpoolMemoryBytes); err != nil {
 		return err
 	}

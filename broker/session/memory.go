@@ -35,6 +35,9 @@ const (
 	freeBytes = 32 << 10
 	// entryBytes is the estimated memory of a small entry in a list or a map, such as a savepoint.
 	entryBytes = 512
+	// pausedQueryBytes is the estimated memory of a started query apart from its plan and rows: its contexts, timers,
+	// account and runner. Admission control bounds that of other statements, but a cursor or a portal holds no slot.
+	pausedQueryBytes = 10 << 10
 	// settingsCopies is the number of copies of the settings that a transaction keeps.
 	settingsCopies = 3
 	// releaseTimeout is how long a statement may keep its memory after the pool has canceled it.
@@ -155,10 +158,10 @@ func (s *Session) dropStalePlans() {
 	}
 }
 
-// PortalBytes estimates what a named portal keeps alive of p. The portal can outlive the statement and
+// PortalBytes estimates what a named portal for p keeps alive. The portal can outlive the statement and
 // its catalog.
 func (s *Session) PortalBytes(p *stmt.Prepared) int64 {
-	return p.Bytes() + p.TableBytes() + s.txn.PinnedCatalogBytes()
+	return pausedQueryBytes + p.Bytes() + p.TableBytes() + s.txn.PinnedCatalogBytes()
 }
 
 // HeldBytes returns the memory that the session is charged for, apart from its running statements.

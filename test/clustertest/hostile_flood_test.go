@@ -109,7 +109,12 @@ func randomFlood(rng *rand.Rand) flood {
 // protocolFloods are the floods that a Shape cannot express.
 func protocolFloods() []flood {
 	long := strings.Repeat("a", 65_000)
+	portals := []pgproto3.FrontendMessage{&pgproto3.Query{String: "BEGIN"}, &pgproto3.Parse{Query: "SELECT 1"}}
+	for i := range 3000 {
+		portals = append(portals, &pgproto3.Bind{DestinationPortal: fmt.Sprint("p", i)})
+	}
 	return []flood{
+		messages("idle portals", 1, portals...),
 		messages("buffers", 1, &pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Bind{}, &pgproto3.Execute{},
 			&pgproto3.Close{ObjectType: 'S', Name: long}, &pgproto3.Close{ObjectType: 'S', Name: long}, &pgproto3.Sync{},
 			&pgproto3.Describe{ObjectType: 'S', Name: long}, &pgproto3.Execute{Portal: long}, &pgproto3.Parse{Name: long},

@@ -254,7 +254,11 @@ func (env *Env) openQueryRunner(ex *Execution, p *Prepared) error {
 	if err := reading.CatchUpError(); err != nil {
 		return err
 	}
-	ex.Runner = env.openRunner(ex, false, env.Settings.Parsed().Snapshot, reading, env.Txn.VisibleWrites(reading).Clone())
+	writes, err := env.Txn.VisibleWrites(reading).Clone(ex.Memory)
+	if err != nil {
+		return err
+	}
+	ex.Runner = env.openRunner(ex, false, env.Settings.Parsed().Snapshot, reading, writes)
 	return nil
 }
 

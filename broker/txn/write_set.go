@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // Change is one step of a transaction: a command (DDL), or what a statement wrote to a table.
@@ -292,8 +293,14 @@ func (s *WriteSet) effects() (effects []*pb.Change, bytes int64) {
 	return effects, bytes
 }
 
-// Clone returns a copy for reading, which later writes and rollbacks do not change.
-func (s *WriteSet) Clone() *WriteSet { return &WriteSet{slices.Clone(s.changes)} }
+// Clone returns a copy for reading, which later writes and rollbacks do not change. It reserves the memory of
+// the copy in an account, which may be nil, until that account is closed.
+func (s *WriteSet) Clone(memory *resource.Account) (*WriteSet, error) {
+	if err := memory.Reserve(int64(len(s.changes)) * changeBytes); err != nil {
+		return nil, err
+	}
+	return &WriteSet{slices.Clone(s.changes)}, nil
+}
 
 // definitions returns the DDL commands.
 func (s *WriteSet) definitions() (out []*pb.Command) {

@@ -170,6 +170,8 @@ var StoredShapes = []Shape{
 		"SELECT count(*) FROM t WHERE s LIKE '%%%s%%'"), "x", ""),
 	repeated("copied block lists", 1500, steps("CREATE TEMP TABLE t (n int); BEGIN", each(12, each(1000, "INSERT INTO t VALUES (1)", ";"), Then), "%s", idle),
 		"SAVEPOINT s; INSERT INTO t VALUES (1); ROLLBACK TO s; RELEASE s; INSERT INTO t VALUES (1)", ";"),
+	repeated("cursors over many changes", 430, steps("CREATE TEMP TABLE t (n int); BEGIN", each(6, each(1000, "TRUNCATE t", ";"), Then), "%s", idle),
+		"DECLARE c# NO SCROLL CURSOR FOR TABLE public.numbers", ";"),
 	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
 	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),

@@ -65,6 +65,7 @@ type gatherRun struct {
 
 	out       sync.Mutex // guards the fields below, serialises the output
 	buffered  []bufferedBatch
+	memory    bufferMemory
 	bytes     int64
 	streaming bool // output has started, so a retry has to resume it
 }
@@ -130,6 +131,8 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 	defer r.releaseSlots()
 	r.ctx, r.cancel = withCancel(ctx)
 	defer r.cancel()
+	r.memory.account = ctx.Memory
+	defer r.memory.close()
 	r.begin()
 	r.wg.Wait()
 	switch { // no lock is needed, because all goroutines have exited
@@ -491,17 +494,18 @@ func (r *gatherRun) silenceTimeout(instance string) time.Duration {
 	return replicaSilenceTimeout
 }
 
-// put buffers a result batch so that the attempt can be retried. Above bufferLimit it switches to
-// streaming.
+// put buffers a result batch so that the attempt can be retried. Above bufferLimit, or if the statement is
+// short of memory, it switches to streaming.
 func (r *gatherRun) put(b *column.Batch, finished bool) error {
 	r.out.Lock()
 	defer r.out.Unlock()
 	if r.streaming {
 		return r.resumer.put(b, finished)
 	}
-	r.buffered = append(r.buffered, bufferedBatch{b, finished})
+	entry, fits := r.memory.reserve(b, finished)
+	r.buffered = append(r.buffered, entry)
 	r.bytes += column.MemoryBytes(b.Cols)
-	if r.bytes <= r.bufferLimit() {
+	if fits && r.bytes <= r.bufferLimit() {
 		return nil
 	}
 	return r.flushBuffered()
@@ -521,12 +525,7 @@ func (r *gatherRun) flushBuffered() error {
 	r.releaseSlots()
 	held := r.buffered
 	r.streaming, r.buffered = true, nil
-	for _, p := range held {
-		if err := r.resumer.put(p.batch, p.finished); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.memory.drain(held, r.resumer.put)
 }
 
 func (r *gatherRun) emitted() bool {

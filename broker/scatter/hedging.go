@@ -33,13 +33,14 @@ type attemptResult struct {
 // unusually slow or misses a ping, the request is also sent to other replicas, and the first
 // complete response wins.
 func (l *leafRun) sendHedged(ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown, tried []string) attemptResult {
-	rb := &responseBuffer{l: l}
+	rb := &responseBuffer{l: l, memory: &bufferMemory{account: ctx.Memory}}
+	defer rb.memory.close()
 	if !asg.Replicated {
 		return l.runPrimary(ctx, st, asg, pushdown, rb)
 	}
 	fctx, cancel := withCancel(ctx)
 	defer cancel()
-	r := &hedgeRace{done: make(chan struct{}), first: cancel}
+	r := &hedgeRace{memory: rb.memory, done: make(chan struct{}), first: cancel}
 	rb.race = r
 	hedgeDelay := l.r.s.fleet.HedgeDelay(l.kind(asg))
 	parent := ctx.Context
@@ -109,7 +110,7 @@ func (l *leafRun) runHedge(ctx *fn.Context, asg *routing.Assignment, pushdown *p
 		return
 	}
 	l.r.s.fleet.RecordRetry(why)
-	rb := &responseBuffer{l: l, race: r, why: fmt.Sprintf("%s is %s", asg.Instance, why)}
+	rb := &responseBuffer{l: l, memory: r.memory, race: r, why: fmt.Sprintf("%s is %s", asg.Instance, why)}
 	if r.err, r.retryable = l.tryAll(fctx, st, parts, pushdown, rb); r.err == nil {
 		r.err = rb.finish()
 	}

@@ -18,11 +18,12 @@ const maxBufferedGroupBytes = 32 << 20
 var errLostRace = errors.New("another replica responded first")
 
 // responseBuffer holds the batches of one request attempt until the attempt completes, so that
-// retries and hedges never emit a row twice. If the leaf exceeds its buffer limit, the attempt
-// starts streaming and can no longer be retried on its own (see resumer).
+// retries and hedges never emit a row twice. If the leaf exceeds its buffer limit, or the statement is short
+// of memory, the attempt starts streaming and can no longer be retried on its own (see resumer).
 type responseBuffer struct {
-	l    *leafRun
-	race *hedgeRace // picks the winning attempt; nil if the request cannot be hedged
+	l      *leafRun
+	memory *bufferMemory
+	race   *hedgeRace // picks the winning attempt; nil if the request cannot be hedged
 	// why is the reason for a hedge, or "" for the first attempt.
 	why string
 
@@ -32,11 +33,6 @@ type responseBuffer struct {
 	streaming bool // rows have been emitted, so the attempt cannot be retried
 	done      []reply
 	positions []plan.ReadPosition // not yet recorded, because the attempt may still be discarded
-}
-
-type bufferedBatch struct {
-	batch    *column.Batch
-	finished bool
 }
 
 // reply is the metadata of a server's completed response.
@@ -60,10 +56,11 @@ func (rb *responseBuffer) start(positions []plan.ReadPosition) {
 func (rb *responseBuffer) put(b *column.Batch, finished bool) error {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
-	rb.buffered = append(rb.buffered, bufferedBatch{b, finished})
+	entry, fits := rb.memory.reserve(b, finished)
+	rb.buffered = append(rb.buffered, entry)
 	n := column.MemoryBytes(b.Cols)
 	rb.bytes += n
-	if rb.l.buffered.Add(n) <= rb.l.bufferLimit() && !rb.streaming {
+	if rb.l.buffered.Add(n) <= rb.l.bufferLimit() && fits && !rb.streaming {
 		return nil
 	}
 	return rb.release()
@@ -75,22 +72,18 @@ func (rb *responseBuffer) release() error {
 		return errLostRace
 	}
 	held, positions := rb.buffered, rb.positions
-	rb.streaming, rb.positions = true, nil
+	rb.streaming, rb.buffered, rb.positions = true, nil, nil
 	rb.drop()
 	if err := rb.l.recordStart(positions); err != nil {
 		return err
 	}
-	for _, p := range held {
-		if err := rb.l.deliver(p.batch, p.finished); err != nil {
-			return err
-		}
-	}
-	return nil
+	return rb.memory.drain(held, rb.l.deliver)
 }
 
 // drop discards the buffered batches. The caller holds mu.
 func (rb *responseBuffer) drop() {
 	rb.l.buffered.Add(-rb.bytes)
+	rb.memory.release(rb.buffered)
 	rb.buffered, rb.bytes = nil, 0
 }
 
@@ -140,7 +133,8 @@ func (rb *responseBuffer) lostRace() bool {
 // hedgeRace arbitrates between a first attempt and its hedge. The first to complete or to start
 // streaming wins.
 type hedgeRace struct {
-	done chan struct{} // closed when the hedge has ended or was skipped
+	memory *bufferMemory // of both attempts
+	done   chan struct{} // closed when the hedge has ended or was skipped
 	// Outcome of the hedge, set before done is closed.
 	err       error
 	retryable bool

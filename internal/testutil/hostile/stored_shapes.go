@@ -172,6 +172,8 @@ var StoredShapes = []Shape{
 		"SAVEPOINT s; INSERT INTO t VALUES (1); ROLLBACK TO s; RELEASE s; INSERT INTO t VALUES (1)", ";"),
 	repeated("cursors over many changes", 430, steps("CREATE TEMP TABLE t (n int); BEGIN", each(6, each(1000, "TRUNCATE t", ";"), Then), "%s", idle),
 		"DECLARE c# NO SCROLL CURSOR FOR TABLE public.numbers", ";"),
+	repeated("cursors over buffered responses", 250, steps("CREATE TABLE t AS SELECT generate_series(1, 3000000) n", seal, "BEGIN; %s", idle),
+		"DECLARE c# NO SCROLL CURSOR FOR TABLE t; MOVE c#", ";"),
 	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
 	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -74,5 +76,21 @@ func TestPlansOfSegmentsAreCharged(t *testing.T) {
 	}
 	if err := run(20_000, exprs[:20], &plan.Or{Args: exprs[:10]}); err != nil {
 		t.Errorf("an ordinary query: %v", err)
+	}
+}
+
+func TestFirstBitmapsOfSegmentsAreCharged(t *testing.T) {
+	const rows = 400_000 // a bitmap takes 50 kB
+	seg, deleted := bigSegment(rows), roaring.New()
+	for row := uint32(0); row < rows; row += 2 {
+		deleted.Add(row)
+	}
+	masked := segment.MaskDeleted(seg, deleted, nil)
+	ctx, leaf := testContext(), &plan.Leaf{Cols: twoCols, Output: []plan.Expr{refA}, Limit: -1}
+	ctx.Memory = resource.NewAccount(0)
+	const segments = 40
+	_, err := New(Config{}).RunLeaf(ctx, leaf, slices.Repeat([]segment.Segment{masked}, segments), Options{}, func(*column.Batch) error { return nil })
+	if err != nil || ctx.Memory.Peak() < segments*rows/8 {
+		t.Errorf("at most %d bytes were charged; error: %v", ctx.Memory.Peak(), err)
 	}
 }

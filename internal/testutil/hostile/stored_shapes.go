@@ -174,6 +174,8 @@ var StoredShapes = []Shape{
 		"DECLARE c# NO SCROLL CURSOR FOR TABLE public.numbers", ";"),
 	repeated("cursors over buffered responses", 250, steps("CREATE TABLE t AS SELECT generate_series(1, 3000000) n", seal, "BEGIN; %s", idle),
 		"DECLARE c# NO SCROLL CURSOR FOR TABLE t; MOVE c#", ";"),
+	repeated("cursors over deleted rows", 66, steps("CREATE TABLE t AS SELECT mod(i, 7) n FROM generate_series(1, 30000000) i", seal,
+		"DELETE FROM t WHERE n = 0", "BEGIN; %s", idle), "DECLARE c# NO SCROLL CURSOR FOR TABLE t; MOVE c#", ";"),
 	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
 	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),

@@ -30,15 +30,18 @@ type Filter struct {
 	applied []stats.Filter
 	// bitmaps is the number of bitmaps that reserveBitmap has counted.
 	bitmaps int
+	// unreservedBytes is the size of the first unreservedBitmaps of them.
+	unreservedBytes int64
 	// prepaid is true while buildGuarded builds a lookup, whose real size must not affect the charge.
 	prepaid bool
 	// operands is the number of predicates that reserveBitmaps has seen.
 	operands int
 }
 
-// unchargedBitmaps is the number of bitmaps that the filter of one segment can hold without a
+// unreservedBitmaps is the number of bitmaps that the filter of one segment can hold without a
 // reservation. A reservation lasts for the whole scan, which may have dropped the filter long before.
-const unchargedBitmaps = 64
+// PlanBytes counts these bitmaps instead, and its charge ends with the segment's plan.
+const unreservedBitmaps = 64
 
 // reserveBitmaps accounts for the bitmaps of predicates that the filter keeps.
 func (flt *Filter) reserveBitmaps(kept []predicate) error {
@@ -65,16 +68,18 @@ func (flt *Filter) reserveBitmap(bytes int64) error {
 	if bytes == 0 {
 		return nil
 	}
-	if flt.bitmaps++; flt.bitmaps <= unchargedBitmaps {
+	if flt.bitmaps++; flt.bitmaps <= unreservedBitmaps {
+		flt.unreservedBytes += bytes
 		return nil
 	}
 	return flt.Task.Mem.Reserve(bytes)
 }
 
-// PlanBytes estimates the memory of the segment's columns, expression plans and predicates, without their bitmaps.
+// PlanBytes estimates the memory of the segment's columns, expression plans and predicates, without their reserved bitmaps.
 func (flt *Filter) PlanBytes() int64 {
 	const operandBytes = 160 // a predicate and its filterNode
-	return int64(len(flt.Cols)*int(unsafe.Sizeof(scan.Column{})) + len(flt.Exprs)*int(unsafe.Sizeof(scan.ExprPlan{})) + flt.operands*operandBytes)
+	plans := len(flt.Cols)*int(unsafe.Sizeof(scan.Column{})) + len(flt.Exprs)*int(unsafe.Sizeof(scan.ExprPlan{}))
+	return int64(plans+flt.operands*operandBytes) + flt.unreservedBytes
 }
 
 // Rows estimates the rows that pass the filter.

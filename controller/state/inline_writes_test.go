@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -238,6 +239,20 @@ func TestManifestOmitsPartsOfLaterSegment(t *testing.T) {
 	}
 	if want := "SEGMENT_DURABLE 0 10\nSEGMENT_CONSUMING 10 0\n"; got != want {
 		t.Errorf("got the segments\n%swant\n%s", got, want)
+	}
+}
+
+// ALTER TABLE replaces a column while a backup waits for its segments. The sealed rows have no values for the new column.
+func TestManifestRejectsLaterSchema(t *testing.T) {
+	m, tab := writable(t)
+	m.must(setColumns(m.st.Table(tab), "a"))
+	seal := m.st.sealPoint(m.st.Table(tab))
+	if _, err := m.st.Manifest(seal); err != nil {
+		t.Fatal(err)
+	}
+	m.must(setColumns(m.st.Table(tab), "converted"))
+	if _, err := m.st.Manifest(seal); !errors.Is(err, api.ErrConflict) {
+		t.Errorf("got %v, want a conflict", err)
 	}
 }
 

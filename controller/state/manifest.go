@@ -255,6 +255,11 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
 		return apierr.Conflict("the snapshot of table %q expired before its manifest could be created: retry the request", m.Table.Name)
 	}
+	// The manifest has the current schema. The sealed rows lack the values of a column that has been converted or
+	// filled since, and may violate a constraint that has been added since.
+	if slices.ContainsFunc(m.Table.SchemaHistory, func(old *pb.Schema) bool { return old.ReplacedIndex > seal.Index }) {
+		return apierr.Conflict("the schema of table %q changed concurrently: retry the request", m.Table.Name)
+	}
 	next := clusterstate.NextSegments(seal)
 	for seg := range s.TableSegments(seal.TableId) {
 		if isSealedAt(seg, seal.Index, next) {

@@ -5,21 +5,12 @@ package node
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 )
 
 // files lists the segments and manifests in the deep store.
 func (c *s3Cluster) files() string {
 	return fmt.Sprint(c.s3.Keys("deep", "segments/"), c.s3.Keys("deep", "loads/"), c.s3.Keys("deep", "backups/"))
-}
-
-// expectRejected checks the status and error message of a request.
-func (c *s3Cluster) expectRejected(path, body string, status int, want string) {
-	c.t.Helper()
-	if got, raw := c.try("POST", path, []byte(body)); got != status || !strings.Contains(string(raw), want) {
-		c.t.Errorf("%s %s: %d %s", path, body, got, raw)
-	}
 }
 
 // Backups and clones pin their files until the last reference is deleted. The test waits for the

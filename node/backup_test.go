@@ -41,6 +41,14 @@ func (c *s3Cluster) post(path, body string) {
 	c.do("POST", path, []byte(body), nil)
 }
 
+// expectRejected checks the status and error message of a request.
+func (c *s3Cluster) expectRejected(path, body string, status int, want string) {
+	c.t.Helper()
+	if got, raw := c.try("POST", path, []byte(body)); got != status || !strings.Contains(string(raw), want) {
+		c.t.Errorf("%s %s: %d %s", path, body, got, raw)
+	}
+}
+
 // expectInt checks a query result without retrying.
 func (c *s3Cluster) expectInt(sql string, want int64) {
 	c.t.Helper()

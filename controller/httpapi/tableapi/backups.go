@@ -195,6 +195,9 @@ func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *
 		if err := h.checkFreeName(req.Name); err != nil {
 			return nil, err
 		}
+		if tab.View.GetBaseTable() != 0 { // the table has only the aggregate states of expired rows
+			return nil, apierr.Invalid("cannot %s live materialized view %q: copy the view with CREATE TABLE AS", kind, tab.Name)
+		}
 		m, err := h.Backups.CreateManifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
 		if err != nil {
 			return nil, err

@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -12,4 +13,31 @@ func TestCloneOfLiveViewIsRejected(t *testing.T) {
 	for _, kind := range []string{"clone", "branch"} {
 		c.expectRejected("/v1/tables/daily/"+kind, `{"name":"twin"}`, http.StatusBadRequest, "cannot "+kind+" live materialized view")
 	}
+}
+
+// expectWarning sends a request that must succeed with a warning that contains want.
+func (c *s3Cluster) expectWarning(path, body, want string) {
+	c.t.Helper()
+	var res struct{ Warnings []string }
+	if c.do("POST", path, []byte(body), &res); !strings.Contains(strings.Join(res.Warnings, "\n"), want) {
+		c.t.Errorf("%s %s: got the warnings %q, want %q", path, body, res.Warnings, want)
+	}
+}
+
+func TestRestoreOmitsForeignKeysToOtherTables(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE teams (id int PRIMARY KEY)`)
+	c.exec(`CREATE TABLE staff (id int PRIMARY KEY, boss int REFERENCES staff, team int REFERENCES teams ON DELETE CASCADE)`)
+	c.exec(`INSERT INTO teams VALUES (1); INSERT INTO staff VALUES (1, NULL, 1)`)
+	c.post("/v1/tables/staff/backup", `{"name":"b"}`)
+	c.exec(`DELETE FROM teams`)
+	c.expectWarning("/v1/backups/b/restore", `{"name":"former"}`, "foreign key staff_team_fkey to teams (id) is not copied")
+	c.eventually("SELECT count(*) FROM former", 1)
+	runScript(t, c.conn, `
+SELECT conname FROM pg_constraint WHERE contype = 'f' AND conrelid = 'former'::regclass
+> staff_boss_fkey
+`)
+	c.exec(`DROP TABLE staff, teams`)
+	c.post("/v1/backups/b/restore", ``)
+	c.eventually("SELECT count(*) FROM staff", 1)
 }

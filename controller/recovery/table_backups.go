@@ -240,6 +240,10 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 			k.Name = schema.DefaultPrimaryKeyName(name)
 		}
 	}
+	warnings := omitForeignKeys(renamed)
+	if len(warnings) > 0 {
+		renamed.Document = nil // it no longer describes the schema
+	}
 	source := bk.Cluster.State().SourceOf(m)
 	if _, err := redact.RestoreSecrets(config, source.GetSecrets()); err != nil {
 		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v",
@@ -249,6 +253,7 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 	if err != nil {
 		return nil, err
 	}
+	d.Warnings = append(d.Warnings, warnings...)
 	if d.Type != was.Type {
 		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Type, was.Type)
 	}

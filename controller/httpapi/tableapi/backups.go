@@ -243,6 +243,7 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRe
 		Warnings: []string{},
 	}
 	for _, d := range list {
+		out.Warnings = append(out.Warnings, d.Warnings...)
 		if d.Config.Retention > 0 {
 			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.Name))
 		}

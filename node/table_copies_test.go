@@ -41,3 +41,29 @@ SELECT conname FROM pg_constraint WHERE contype = 'f' AND conrelid = 'former'::r
 	c.post("/v1/backups/b/restore", ``)
 	c.eventually("SELECT count(*) FROM staff", 1)
 }
+
+// A table that is created under the name of a dropped one reuses its sequence names, and starts at 1 again.
+func TestRestoreAvoidsSequenceOfAnotherTable(t *testing.T) {
+	c := newS3Cluster(t)
+	const create = `CREATE TABLE orders (id int GENERATED ALWAYS AS IDENTITY, "Line" serial, item text)`
+	c.exec(create)
+	c.exec(`INSERT INTO orders (item) VALUES ('tea'), ('cake')`)
+	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
+	c.post("/v1/backups/b/restore", `{"name":"sharing"}`)
+	c.eventually("SELECT count(*) FROM sharing", 2)
+	c.expectInt(`INSERT INTO sharing (item) VALUES ('jam') RETURNING id::bigint`, 3)
+
+	c.exec(`DROP TABLE sharing; DROP TABLE orders`)
+	c.expectWarning("/v1/backups/b/restore", `{"name":"early"}`, `CREATE SEQUENCE "public"."early_id_seq"`)
+	c.exec(create)
+	c.expectWarning("/v1/backups/b/restore", `{"name":"late"}`, `CREATE SEQUENCE "public"."late_Line_seq"`)
+	for _, table := range []string{"early", "late"} {
+		c.eventually("SELECT count(*) FROM "+table, 2)
+		insert := "INSERT INTO " + table + ` (item) VALUES ('jam') RETURNING id::bigint + "Line"`
+		if _, err := c.conn.Exec(t.Context(), insert); sqlState(err) != "42P01" {
+			t.Errorf("%s without its sequences: %v", table, err)
+		}
+		c.exec("CREATE SEQUENCE " + table + `_id_seq START 3; CREATE SEQUENCE "` + table + `_Line_seq" START 30`)
+		c.expectInt(insert, 33)
+	}
+}

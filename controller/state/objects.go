@@ -23,6 +23,9 @@ func (s *State) ObjectsExceptTags() iter.Seq[*pb.SQLObject] { return s.objects.E
 // Object returns the object with that id, nil if there is none.
 func (s *State) Object(id uint32) *pb.SQLObject { return s.objects.Get(id) }
 
+// Sequence returns the sequence with that raw name, nil if there is none.
+func (s *State) Sequence(name string) *pb.SQLObject { return s.objects.Named("sequence", name) }
+
 // putObject creates or updates an object.
 func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if c.Object.GetKind() == "" || c.Object.GetName() == "" {

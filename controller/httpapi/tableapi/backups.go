@@ -181,7 +181,11 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
 	}
-	return h.copyTable(r, m, req, "restored from backup "+b.Name)
+	var warnings []string
+	if m.Offline == nil { // a hybrid table accepts no SQL writes
+		warnings = recovery.ReplaceLostSequences(h.Cluster.State(), b, m, req.Name)
+	}
+	return h.copyTable(r, m, req, "restored from backup "+b.Name, warnings...)
 }
 
 // cloneHandler returns a handler that copies a table. If consume is true, the copy is a branch,
@@ -224,8 +228,8 @@ func (h *Handlers) checkFreeName(name string) error {
 }
 
 // copyTable creates a table from the segments listed in a backup manifest, and waits until servers
-// can serve it. words describes where the new table came from.
-func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRequest, words string) (any, error) {
+// can serve it. words describes where the new table came from. The response includes warnings.
+func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRequest, words string, warnings ...string) (any, error) {
 	list, err := h.Backups.DefinitionsOf(r.Context(), m, req.Name, req.TableConfig)
 	if err != nil {
 		return nil, err
@@ -240,7 +244,7 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRe
 		Rows:     rows,
 		Bytes:    size,
 		Paused:   req.Paused && list[0].Config.Source().HasStream(),
-		Warnings: []string{},
+		Warnings: append([]string{}, warnings...),
 	}
 	for _, d := range list {
 		out.Warnings = append(out.Warnings, d.Warnings...)

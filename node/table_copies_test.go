@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
@@ -66,4 +67,32 @@ func TestRestoreAvoidsSequenceOfAnotherTable(t *testing.T) {
 		c.exec("CREATE SEQUENCE " + table + `_id_seq START 3; CREATE SEQUENCE "` + table + `_Line_seq" START 30`)
 		c.expectInt(insert, 33)
 	}
+}
+
+// The controller cannot check rows, so neither a rollback, an edit nor a clone's config may add a constraint.
+func TestOnlySQLAddsConstraints(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE, n int CHECK (n > 0), kept int CHECK (kept > 0))`)
+	var original json.RawMessage
+	c.do("GET", "/schemas/t", nil, &original)
+	c.exec(`ALTER TABLE t DROP CONSTRAINT t_code_key, DROP CONSTRAINT t_n_check`)
+	c.exec(`INSERT INTO t VALUES (1, 7, -1), (2, 7, -1)`)
+	if status, body := c.try("PUT", "/schemas/t", original); status != http.StatusConflict || !strings.Contains(string(body), "existing rows may violate it") {
+		t.Errorf("adding constraints to the schema: %d %s", status, body)
+	}
+	c.exec(`ALTER TABLE t RENAME kept TO renamed`)
+	c.expectWarning("/v1/tables/t/rollback?version=1", ``, `constraint "t_code_key" is not restored`)
+	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'kept'", 1)
+	runScript(t, c.conn, `
+SELECT string_agg(conname, ', ' ORDER BY conname) FROM pg_constraint WHERE conrelid = 't'::regclass
+> t_kept_check, t_pkey
+`)
+
+	const enforced, want = `{"tableName":"t","tableType":"OFFLINE","uniqueKey":true}`, "uniqueKey cannot be enabled"
+	c.do("PUT", "/tables/t", []byte(`{"tableName":"t","tableType":"OFFLINE"}`), nil)
+	if status, body := c.try("PUT", "/tables/t", []byte(enforced)); status != http.StatusConflict || !strings.Contains(string(body), want) {
+		t.Errorf("enabling uniqueKey: %d %s", status, body)
+	}
+	c.expectRejected("/v1/tables/t/rollback", ``, http.StatusConflict, want)
+	c.expectRejected("/v1/tables/t/clone", `{"name":"twin","tableConfig":`+enforced+`}`, http.StatusConflict, want)
 }

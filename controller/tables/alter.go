@@ -30,6 +30,8 @@ type ChangeOptions struct {
 	AllowDrop bool
 	// ForgetErasures removes the digests of erased values that the config lacks; see KeepErasures.
 	ForgetErasures bool
+	// fromSQL means that a broker has planned the change, and checks the rows against new constraints.
+	fromSQL bool
 	// rowsValidated means that the broker has checked the existing rows, so columns may become
 	// notNull.
 	rowsValidated bool
@@ -241,7 +243,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "partitionBy"})
 		return err
 	}
-	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config),
+	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config), CheckUniqueKey(def.Config, d.Config),
 		mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention)); err != nil {
 		return err
 	}
@@ -313,6 +315,11 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	}
 	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
 		return nil, err
+	}
+	if !o.fromSQL {
+		if err := checkConstraintsHold(tab, def.Config, d); err != nil {
+			return nil, err
+		}
 	}
 	if err := cmp.Or(o.state, mgr.Cluster.State()).CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention); err != nil {
 		return nil, err

@@ -234,7 +234,7 @@ func (mgr *Manager) PlanRewrite(c *pb.ChangeTable) (*pb.Table, *pb.BucketLayout,
 // to "unsupported" errors, because brokers report a conflict as a serialization failure, which
 // clients retry, and an invalid change would fail on every retry.
 func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definition, o ChangeOptions) (*pb.Command, error) {
-	o.state = d.st
+	o.state, o.fromSQL = d.st, true
 	cmd, err := d.mgr.PlanChange(ctx, tab, def, o)
 	if errors.Is(err, api.ErrConflict) {
 		return nil, api.Errorf(api.ErrUnsupported.Code, "%v", err)

@@ -218,14 +218,16 @@ func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 		return nil, err
 	}
 	var d *tables.Definition
-	if v.Schema.GetName() == tab.Schema.GetName() {
-		d, err = h.Tables.Define(tab, v.ConfigJson, v.Schema)
+	s, warnings := tables.WithoutUnverified(tab, v.Schema)
+	if s.GetName() == tab.Schema.GetName() {
+		d, err = h.Tables.Define(tab, v.ConfigJson, s)
 	} else {
-		d, err = h.Tables.DefineAs(tab.Name, tab, v.ConfigJson, v.Schema)
+		d, err = h.Tables.DefineAs(tab.Name, tab, v.ConfigJson, s)
 	}
 	if err != nil {
 		return nil, err
 	}
+	d.Warnings = append(d.Warnings, warnings...)
 	return h.changeTable(r, tab, d, tables.ChangeOptions{
 		AllowDrop:   true,
 		Restore:     true,

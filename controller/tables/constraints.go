@@ -1,0 +1,65 @@
+package tables
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Only a broker can check a table's rows, so only SQL can add a constraint to an existing table.
+
+// CheckUniqueKey rejects a config that starts to enforce the primary key of rows that nothing has checked.
+func CheckUniqueKey(old, next *schema.TableConfig) error {
+	if next.UniqueKey && !old.UniqueKey {
+		return apierr.Conflict("table config: uniqueKey cannot be enabled, because existing rows may have duplicate keys: add the key with ALTER TABLE")
+	}
+	return nil
+}
+
+// checkConstraintsHold rejects a definition with a constraint that the rows of tab may violate. old is the config of tab.
+func checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition) error {
+	for _, k := range d.Stored.Constraints {
+		if (k.Kind != pb.Constraint_PRIMARY_KEY || d.Config.UniqueKey) && isUnverified(tab, d.Stored, k) {
+			return apierr.Conflict("schema %q: constraint %q cannot be added or changed, because existing rows may violate it: use ALTER TABLE", d.Name, k.Name)
+		}
+	}
+	return CheckUniqueKey(old, d.Config)
+}
+
+// WithoutUnverified returns s, an earlier schema of tab, without the constraints that the rows may have violated since,
+// and a warning for each. It keeps the primary key, on which the config depends.
+func WithoutUnverified(tab *pb.Table, s *pb.Schema) (_ *pb.Schema, warnings []string) {
+	out := proto.CloneOf(s)
+	out.Constraints = slices.DeleteFunc(out.Constraints, func(k *pb.Constraint) bool {
+		if k.Kind == pb.Constraint_PRIMARY_KEY || !isUnverified(tab, s, k) {
+			return false
+		}
+		out.Document = nil // it no longer describes the schema
+		warnings = append(warnings, fmt.Sprintf("constraint %q is not restored, because existing rows may violate it: add it with ALTER TABLE", k.Name))
+		return true
+	})
+	return out, warnings
+}
+
+// isUnverified reports whether k, a constraint of the schema next, makes a claim about the rows of tab that the table's
+// current constraints do not. As in SQL, the constraints of a stream table apply only to the rows that follow.
+func isUnverified(tab *pb.Table, next *pb.Schema, k *pb.Constraint) bool {
+	if k.NotValid || tab.Type == string(schema.Realtime) {
+		return false
+	}
+	renames := slices.ContainsFunc(next.Columns, func(c *pb.Column) bool { // which changes the text of expressions
+		old := clusterstate.ColumnOf(tab.Schema, c.Id)
+		return old != nil && old.Name != c.Name
+	})
+	return !slices.ContainsFunc(tab.Schema.GetConstraints(), func(old *pb.Constraint) bool {
+		sameText := old.Condition == k.Condition && slices.Equal(old.Parts, k.Parts)
+		return old.Kind == k.Kind && !old.NotValid && slices.Equal(old.Columns, k.Columns) && (sameText || renames && old.Id == k.Id) &&
+			old.ReferencedTable == k.ReferencedTable && (slices.Equal(old.ReferencedColumns, k.ReferencedColumns) || renames && old.Id == k.Id)
+	})
+}

@@ -1,11 +1,15 @@
 package modeltest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
+
+// lockNotAvailable is the SQLSTATE of a lock timeout.
+const lockNotAvailable = "55P03"
 
 // A transaction is the model of the main session's open transaction.
 //
@@ -29,6 +33,10 @@ type transaction struct {
 
 func (tx *transaction) truncates() bool {
 	return slices.ContainsFunc(tx.changes, func(c change) bool { return c.truncates })
+}
+
+func (tx *transaction) alters() bool {
+	return slices.ContainsFunc(tx.changes, func(c change) bool { return c.alteration != nil })
 }
 
 // latest returns the committed state with the transaction's changes. Unlike table.apply, it
@@ -166,8 +174,19 @@ type statement struct {
 }
 
 // write executes a statement and applies it to the model.
-func (r *runner) write(st step, session int, s statement) error {
-	_, err := r.exec(session, s.sql)
+func (r *runner) write(st step, session int, s statement) (err error) {
+	if session == otherSession && r.tx != nil && r.tx.alters() {
+		// The open transaction blocks writers once it has used the table, and cannot end while this statement waits.
+		s.rejections = append(slices.Clip(s.rejections), lockNotAvailable)
+		if _, err := r.exec(session, "SET lock_timeout = 20"); err != nil {
+			return err
+		}
+		defer func() {
+			_, resetErr := r.exec(session, "RESET lock_timeout")
+			err = cmp.Or(err, resetErr)
+		}()
+	}
+	_, err = r.exec(session, s.sql)
 	inTransaction := r.inTransaction(session)
 	switch {
 	case err == nil && s.wantError != "":
@@ -220,7 +239,7 @@ func (r *runner) disturb(c change) {
 		return
 	}
 	tx.mayFail = true
-	alters := slices.ContainsFunc(tx.changes, func(c change) bool { return c.alteration != nil })
+	alters := tx.alters()
 	if c.alteration != nil {
 		tx.unspecified, tx.mustFail = true, tx.mustFail || alters
 		for i := range tx.changes {

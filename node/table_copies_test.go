@@ -96,3 +96,24 @@ SELECT string_agg(conname, ', ' ORDER BY conname) FROM pg_constraint WHERE conre
 	c.expectRejected("/v1/tables/t/rollback", ``, http.StatusConflict, want)
 	c.expectRejected("/v1/tables/t/clone", `{"name":"twin","tableConfig":`+enforced+`}`, http.StatusConflict, want)
 }
+
+func TestRollbackKeepsForeignKeyToRenamedTable(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (a int REFERENCES parent)`)
+	c.exec(`ALTER TABLE child ADD z int`)
+	c.exec(`ALTER TABLE parent RENAME id TO k; ALTER TABLE parent RENAME TO renamed`)
+	c.post("/v1/tables/child/rollback?version=1", ``)
+	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
+	if _, err := c.conn.Exec(t.Context(), "INSERT INTO child VALUES (1)"); sqlState(err) != "23503" {
+		t.Errorf("got %v, want a violation of the foreign key", err)
+	}
+}
+
+func TestRestoreNamesSequenceOfRenamedColumn(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE orders (id serial); ALTER TABLE orders RENAME id TO number`)
+	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
+	c.exec(`DROP TABLE orders`)
+	long := strings.Repeat("t", 60)
+	c.expectWarning("/v1/backups/b/restore", `{"name":"`+long+`"}`, `CREATE SEQUENCE "public"."`+long[:55]+`_seq"`)
+}

@@ -50,16 +50,21 @@ func sequenceOf(c *pb.Column) string {
 // column's values. The column therefore gets an unused sequence name. Each warning asks the user to create one sequence,
 // because a manifest has neither the options nor the position of a sequence.
 func ReplaceLostSequences(st *state.State, b *pb.Backup, m *pb.Manifest, table string) (warnings []string) {
+	chosen := map[string]bool{}
 	for _, c := range m.Table.Schema.GetColumns() {
 		if !lostSequence(st, b, c) {
 			continue
 		}
-		base := table + "_" + c.Name + "_seq"
-		raw := base
-		for n := 1; st.Sequence(raw) != nil; n++ {
-			raw = base + strconv.Itoa(n)
+		space, name := schema.SplitSchema(table)
+		const maxStemBytes = 55 // an identifier has 63 bytes, including the suffix
+		stem := name + "_" + c.Name
+		stem = strings.ToValidUTF8(stem[:min(len(stem), maxStemBytes)], "") + "_seq"
+		raw := schema.JoinSchema(space, stem)
+		for n := 1; st.Sequence(raw) != nil || chosen[raw]; n++ {
+			raw = schema.JoinSchema(space, stem+strconv.Itoa(n))
 		}
-		space, name := schema.SplitSchema(raw)
+		chosen[raw] = true
+		_, name = schema.SplitSchema(raw)
 		quoted := sqlquote.Ident(cmp.Or(space, schema.PublicSchema)) + "." + sqlquote.Ident(name)
 		if raw != sequenceOf(c) {
 			c.Computed, m.Table.Schema.Document = "nextval("+sqlquote.Literal(quoted)+"::regclass)", nil
@@ -78,7 +83,7 @@ func lostSequence(st *state.State, b *pb.Backup, c *pb.Column) bool {
 	}
 	seq := st.Sequence(name)
 	if seq == nil { // only the name tells a serial column from one that uses a shared sequence
-		return c.Identity != "" || strings.HasSuffix(name, "_"+c.Name+"_seq")
+		return c.Identity != "" || strings.HasSuffix(strings.TrimRight(name, "0123456789"), "_seq")
 	}
 	return seq.CreatedMicros > b.TimeMicros && len(seq.Uses) > 0 && clusterstate.Lineage(st.Table(seq.Uses[0])) != b.Lineage
 }

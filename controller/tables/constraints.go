@@ -17,7 +17,8 @@ import (
 // CheckUniqueKey rejects a config that starts to enforce the primary key of rows that nothing has checked.
 func CheckUniqueKey(old, next *schema.TableConfig) error {
 	if next.UniqueKey && !old.UniqueKey {
-		return apierr.Conflict("table config: uniqueKey cannot be enabled, because existing rows may have duplicate keys: add the key with ALTER TABLE")
+		return apierr.Conflict("table config: uniqueKey cannot be enabled, because existing rows may have duplicate keys: " +
+			"drop any primary key and add it again with ALTER TABLE")
 	}
 	return nil
 }
@@ -36,6 +37,14 @@ func checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition)
 // and a warning for each. It keeps the primary key, on which the config depends.
 func WithoutUnverified(tab *pb.Table, s *pb.Schema) (_ *pb.Schema, warnings []string) {
 	out := proto.CloneOf(s)
+	for _, k := range out.Constraints {
+		// A foreign key that still exists has followed the renames in the table that it references.
+		for _, now := range tab.Schema.GetConstraints() {
+			if k.ReferencedTable != "" && now.Id == k.Id && now.Kind == k.Kind {
+				k.ReferencedTable, k.ReferencedColumns, out.Document = now.ReferencedTable, now.ReferencedColumns, nil
+			}
+		}
+	}
 	out.Constraints = slices.DeleteFunc(out.Constraints, func(k *pb.Constraint) bool {
 		if k.Kind == pb.Constraint_PRIMARY_KEY || !isUnverified(tab, s, k) {
 			return false
@@ -58,8 +67,10 @@ func isUnverified(tab *pb.Table, next *pb.Schema, k *pb.Constraint) bool {
 		return old != nil && old.Name != c.Name
 	})
 	return !slices.ContainsFunc(tab.Schema.GetConstraints(), func(old *pb.Constraint) bool {
-		sameText := old.Condition == k.Condition && slices.Equal(old.Parts, k.Parts)
-		return old.Kind == k.Kind && !old.NotValid && slices.Equal(old.Columns, k.Columns) && (sameText || renames && old.Id == k.Id) &&
-			old.ReferencedTable == k.ReferencedTable && (slices.Equal(old.ReferencedColumns, k.ReferencedColumns) || renames && old.Id == k.Id)
+		same := old.Id == k.Id
+		if !renames {
+			same = old.Condition == k.Condition && slices.Equal(old.Parts, k.Parts) && slices.Equal(old.ReferencedColumns, k.ReferencedColumns)
+		}
+		return same && old.Kind == k.Kind && !old.NotValid && slices.Equal(old.Columns, k.Columns) && old.ReferencedTable == k.ReferencedTable
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -33,27 +32,15 @@ type source struct {
 	b        *Broker
 	servers  scatter.Servers
 	observer observer
-	listed   atomic.Pointer[tableList]
-}
-
-// tableList is a cached result of Tables.
-type tableList struct {
-	tables  []*schema.Table
-	version uint64
 }
 
 var _ catalog.Source = (*source)(nil)
 
+// Version implements catalog.Source.
+func (s *source) Version() uint64 { return s.b.view.State().TablesVersion }
+
 // Tables implements catalog.Source.
-func (s *source) Tables() ([]*schema.Table, uint64) {
-	st := s.b.view.State()
-	if l := s.listed.Load(); l != nil && l.version == st.TablesVersion {
-		return l.tables, l.version
-	}
-	out := tablesOf(st)
-	s.listed.Store(&tableList{out, st.TablesVersion})
-	return out, st.TablesVersion
-}
+func (s *source) Tables() []*schema.Table { return tablesOf(s.b.view.State()) }
 
 // tablesOf lists the tables that SQL statements can refer to, in ID order. It omits tables whose
 // creating transaction has not committed.

@@ -39,6 +39,7 @@ func callController[Req, Res any](ctx context.Context, call func(context.Context
 // ddlApplier sends the DDL of sessions to the controllers.
 type ddlApplier struct {
 	src      *source
+	shared   *catalog.Catalog    // the catalog over src
 	catalogs atomic.Uint64       // counter that gives each sessionSource a unique ID
 	slots    resource.KeyedSlots // by user
 }
@@ -47,8 +48,8 @@ type ddlApplier struct {
 // the commits of other users, which share the connection and the controller's cores.
 const concurrentDDL = 8
 
-func newDDLApplier(src *source) *ddlApplier {
-	return &ddlApplier{src: src, slots: resource.KeyedSlots{PerKey: concurrentDDL}}
+func newDDLApplier(src *source, shared *catalog.Catalog) *ddlApplier {
+	return &ddlApplier{src: src, shared: shared, slots: resource.KeyedSlots{PerKey: concurrentDDL}}
 }
 
 var _ txn.DDLApplier = (*ddlApplier)(nil)
@@ -124,7 +125,7 @@ func (d *ddlApplier) Broker() string { return d.src.b.cfg.Instance.Id }
 
 // With implements txn.DDLApplier.
 func (d *ddlApplier) With(changes clusterview.Overlay, temps []*plan.Virtual) catalog.Reader {
-	return catalog.New(&sessionSource{source: d.src, changes: changes, temps: temps, id: d.catalogs.Add(1)})
+	return d.shared.Derive(&sessionSource{source: d.src, changes: changes, temps: temps, id: d.catalogs.Add(1)})
 }
 
 // sessionSource is the cluster as one session sees it, including its uncommitted DDL and its
@@ -134,22 +135,17 @@ type sessionSource struct {
 	changes clusterview.Overlay
 	temps   []*plan.Virtual
 	id      uint64
-	own     atomic.Pointer[tableList] // cached result of Tables
 }
 
-// Tables implements catalog.Source. The result includes the session's uncommitted DDL, so the
-// version embeds s.id to differ from the versions of the shared catalog and of other sessions.
-func (s *sessionSource) Tables() ([]*schema.Table, uint64) {
+// Version implements catalog.Source. It embeds s.id to differ from the versions of the shared catalog and of
+// other sessions, which lack this session's changes.
+func (s *sessionSource) Version() uint64 {
 	const bits = 36
-	st := s.b.view.State()
-	version := 1<<63 | s.id<<bits | st.TablesVersion&(1<<bits-1)
-	if l := s.own.Load(); l != nil && l.version == version {
-		return l.tables, version
-	}
-	l := &tableList{tablesOf(s.changes.Apply(st)), version}
-	s.own.Store(l)
-	return l.tables, version
+	return 1<<63 | s.id<<bits | s.source.Version()&(1<<bits-1)
 }
+
+// Tables implements catalog.Source.
+func (s *sessionSource) Tables() []*schema.Table { return tablesOf(s.changes.Apply(s.b.view.State())) }
 
 // Objects implements catalog.Source.
 func (s *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {

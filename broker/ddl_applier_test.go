@@ -59,7 +59,7 @@ func TestUnansweredDDLHasUnknownOutcome(t *testing.T) {
 // Only a request that has reached the controllers has an unknown outcome.
 func TestDDLRequestsOfOneUserTakeTurns(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		d := newDDLApplier(&source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}})
+		d := newDDLApplier(&source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}, nil)
 		sent := func(user string, commands int, timeout time.Duration) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
@@ -85,7 +85,7 @@ func TestDDLRequestsOfOneUserTakeTurns(t *testing.T) {
 
 func TestWaitForDDLSlotCanBeRetried(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		d := newDDLApplier(&source{})
+		d := newDDLApplier(&source{}, nil)
 		release, _ := d.slots.Acquire(t.Context(), "busy", concurrentDDL)
 		defer release()
 		_, err := d.send(t.Context(), &pb.ApplyDDLRequest{User: "busy", Commands: make([]*pb.Command, 1)})

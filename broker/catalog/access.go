@@ -55,8 +55,12 @@ type roleSet struct {
 
 func (c *Catalog) newRoleSet(users []*pb.User, objects []*pb.SQLObject) *roleSet {
 	p := &roleSet{oids: map[string]uint32{}, names: map[uint32]string{oidDatabaseOwner: databaseOwner}}
-	p.model = access.New(slices.Values(users), slices.Values(objects), c.model.Load())
-	c.model.Store(p.model)
+	if c.base != nil {
+		p.model = access.New(slices.Values(users), slices.Values(objects), c.base.Access())
+	} else {
+		p.model = access.New(slices.Values(users), slices.Values(objects), c.model.Load())
+		c.model.Store(p.model)
+	}
 	users = p.model.Roles()
 	if !slices.ContainsFunc(users, (*pb.User).GetAdmin) {
 		users = append(users, &pb.User{Name: "admin", Admin: true})
@@ -122,7 +126,7 @@ func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 	if o := s.objects[ObjectID(oid)]; o != nil && o.Kind == KindFunction {
 		return access.Object{Kind: access.Function, ID: o.Id, Name: o.name, Schema: o.namespace}, true
 	}
-	if name, ok := s.namespaceName(oid); ok && name != tempSpace && c.virtual[name] == nil {
+	if name, ok := s.namespaceName(oid); ok && name != tempSpace && defsBySchema()[name] == nil {
 		return s.roleSet().model.Schema(name), true
 	}
 	return access.Object{}, false
@@ -152,7 +156,7 @@ func OID(id uint32) uint32 { return tableOID(id) }
 // TableID returns the ID of the table that has the given name in the cluster state, or 0. It also
 // finds tables that are hidden from SQL.
 func (c *Catalog) TableID(raw string) uint32 {
-	tables, _ := c.src.Tables()
+	tables := c.snapshot().tables
 	if i := slices.IndexFunc(tables, func(t *schema.Table) bool { return t.Name == raw }); i >= 0 {
 		return tables[i].ID
 	}

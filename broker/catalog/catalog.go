@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -22,29 +23,46 @@ import (
 // query. It is safe for concurrent use.
 type Catalog struct {
 	src     Source
-	virtual map[string]map[string]*plan.Virtual // built-in relations, by schema and then name
-	defs    map[uint32]*relationDef
+	base    *Catalog // nil unless Derive has made the catalog
+	virtual sync.Map // the built-in relations that statements have used: *relationDef → *plan.Virtual
 	current atomic.Pointer[snapshot]
-	// building makes the statements that arrive after a change share one new snapshot.
+	// building makes the statements that arrive after a change share one new snapshot. It also guards derived.
+	// A derived catalog locks its own before that of its base.
 	building sync.Mutex
+	derived  []weak.Pointer[Catalog]
 	// model is the most recently built access model. Building the next model reuses the parts that
-	// have not changed.
+	// have not changed. A derived catalog uses the model of its base for that instead.
 	model atomic.Pointer[access.Model]
 }
 
 var _ plan.Catalog = (*Catalog)(nil)
 
 // New returns a catalog over a source.
-func New(src Source) *Catalog {
-	c := &Catalog{src: src, virtual: map[string]map[string]*plan.Virtual{}, defs: map[uint32]*relationDef{}}
-	for _, d := range relationDefs() {
-		if c.virtual[d.Schema] == nil {
-			c.virtual[d.Schema] = map[string]*plan.Virtual{}
-		}
-		c.virtual[d.Schema][d.Name] = chargeScans(d, c.virtualOf(d))
-		c.defs[d.OID] = d
+func New(src Source) *Catalog { return &Catalog{src: src} }
+
+// Derive returns a catalog over src, which adds one session's changes to the source of c. The version of
+// src must change whenever that of c does.
+//
+// Hundreds of sessions can have such a catalog. It therefore shares the decoded definitions and privileges of c,
+// and forgets its snapshot when c builds a new one, so that an idle session keeps no replaced definition in memory.
+func (c *Catalog) Derive(src Source) *Catalog {
+	d := &Catalog{src: src, base: c}
+	c.building.Lock()
+	defer c.building.Unlock()
+	if len(c.derived) == cap(c.derived) {
+		c.derived = slices.DeleteFunc(c.derived, func(p weak.Pointer[Catalog]) bool { return p.Value() == nil })
 	}
-	return c
+	c.derived = append(c.derived, weak.Make(d))
+	return d
+}
+
+// builtin returns the planner's form of a built-in relation, which is the same on every call.
+func (c *Catalog) builtin(d *relationDef) *plan.Virtual {
+	v, ok := c.virtual.Load(d)
+	if !ok {
+		v, _ = c.virtual.LoadOrStore(d, chargeScans(d, c.virtualOf(d)))
+	}
+	return v.(*plan.Virtual)
 }
 
 func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
@@ -107,15 +125,25 @@ func (c *Catalog) snapshot() *snapshot {
 	}
 	c.building.Lock()
 	defer c.building.Unlock()
-	tables, version := c.src.Tables()
-	if s := c.current.Load(); s != nil && s.version == version {
-		return s
+	// The version is read first, so the snapshot is at least as new as its version says.
+	version, earlier := c.Version(), c.current.Load()
+	if earlier != nil && earlier.version == version {
+		return earlier
 	}
+	if c.base != nil {
+		earlier = c.base.snapshot()
+	}
+	tables := c.src.Tables()
 	objects, temps := c.src.Objects()
-	s := newSnapshot(tables, version, objects, temps)
+	s := newSnapshot(tables, version, objects, temps, earlier)
 	users := c.src.Users()
 	s.roleSet = sync.OnceValue(func() *roleSet { return c.newRoleSet(users, objects) })
 	c.current.Store(s)
+	for _, p := range c.derived {
+		if d := p.Value(); d != nil {
+			d.current.Store(nil)
+		}
+	}
 	return s
 }
 
@@ -129,10 +157,7 @@ func (c *Catalog) Bytes() int64 {
 
 // Version returns the catalog version, which changes whenever a name may resolve differently than
 // before.
-func (c *Catalog) Version() uint64 {
-	_, v := c.src.Tables()
-	return v
-}
+func (c *Catalog) Version() uint64 { return c.src.Version() }
 
 // Relation implements plan.Catalog. An unqualified name is looked up in pg_catalog, pg_temp and
 // public. Use In for another search path.
@@ -167,14 +192,14 @@ func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, 
 	} else if _, exists := c.snapshot().namespaceOID(schemaName); exists {
 		spaces[0] = schemaName
 	}
-	if v := c.virtual[in][foldName(name, quoted)]; v != nil {
-		return &plan.Relation{OID: v.OID, Virtual: v, RowType: c.defs[v.OID].RowType}, nil
+	if d := defsBySchema()[in][foldName(name, quoted)]; d != nil {
+		return &plan.Relation{OID: d.OID, Virtual: c.builtin(d), RowType: d.RowType}, nil
 	}
 	r, err := c.findUserRelation(spaces, name, quoted)
 	if r != nil || err != nil {
 		return c.withSchema(r, schemaName), err
 	}
-	if schemaName != "" && c.virtual[in] != nil {
+	if schemaName != "" && defsBySchema()[in] != nil {
 		return nil, nil
 	}
 	// The table may have been created so recently that this broker has not seen it yet, or it may
@@ -248,7 +273,7 @@ func (c *Catalog) RelationNames() []string {
 	for _, e := range c.snapshot().entries {
 		out = append(out, e.displayName())
 	}
-	for name := range c.virtual["system"] {
+	for name := range defsBySchema()["system"] {
 		out = append(out, "system."+name)
 	}
 	return out

@@ -81,7 +81,7 @@ func TestRegclass(t *testing.T) {
 	f("pg_class", 1259)
 	f("pg_catalog.pg_type", 1247)
 	f("nosuch", 0)
-	f("system.tables", c.virtual["system"]["tables"].OID)
+	f("system.tables", defsBySchema()["system"]["tables"].OID)
 	f("a.b.c", 0)
 	f(`"alluvium"."public"."events"`, 16392)
 	f("other.public.events", 0)

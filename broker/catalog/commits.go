@@ -55,7 +55,7 @@ func (c *Catalog) DescribeCommit(ctx *fn.Context, commit uint64) (author, messag
 
 // TemporalTableIDs returns the sorted IDs of all temporal tables.
 func (c *Catalog) TemporalTableIDs() (ids []uint32) {
-	tables, _ := c.src.Tables()
+	tables := c.snapshot().tables
 	for _, t := range tables {
 		if t.Model().KeepsHistory() {
 			ids = append(ids, t.ID)
@@ -71,7 +71,7 @@ func (c *Catalog) objectsOfKind(kind string) ([]*pb.SQLObject, map[uint32]string
 	if kind == KindTag {
 		objects = slices.Collect(c.Tags().All())
 	}
-	tables, _ := c.src.Tables()
+	tables := c.snapshot().tables
 	names := map[uint32]string{}
 	for _, t := range tables {
 		names[t.ID] = t.Name

@@ -40,7 +40,7 @@ type ColumnSummary struct {
 
 // ColumnSummaries returns the columns of a user or system relation, or nil for an unknown OID.
 func (c *Catalog) ColumnSummaries(oid uint32) (out []ColumnSummary) {
-	if d := c.defs[oid]; d != nil {
+	if d := defsByOID()[oid]; d != nil {
 		for i, col := range d.Cols {
 			comment, _ := c.Description(oid, int32(i+1))
 			out = append(out, ColumnSummary{Name: col.Name, Type: columnTypeSQL(&schema.Field{Type: col.Type}), Comment: comment})

@@ -75,7 +75,8 @@ func newFakeSource() *fakeSource {
 	}}
 }
 
-func (f *fakeSource) Tables() ([]*schema.Table, uint64) { return f.tables, f.version }
+func (f *fakeSource) Version() uint64         { return f.version }
+func (f *fakeSource) Tables() []*schema.Table { return f.tables }
 func (f *fakeSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 	return f.objects, nil
 }

@@ -17,11 +17,9 @@ import (
 func TestSingleTableQueriesAvoidFullScans(t *testing.T) {
 	c := manyTables()
 	whole := map[string]bool{}
-	for _, relations := range c.virtual {
-		for _, v := range relations {
-			if !hasRowsPerObject(c.defs[v.OID]) {
-				continue
-			}
+	for _, d := range relationDefs() {
+		if hasRowsPerObject(d) {
+			v := c.builtin(d)
 			scan, batches := v.Scan, v.Batches
 			v.Scan = func(ctx *fn.Context, need []int) (*column.Batch, error) {
 				whole[v.Name] = true

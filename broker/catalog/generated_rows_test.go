@@ -23,7 +23,7 @@ func TestGeneratedRowsAreCharged(t *testing.T) {
 	c := New(newFakeSource())
 	ctx := &fn.Context{Context: t.Context(), User: "admin", Session: longStatementSession{fakeSession{c: c}}}
 	ctx.Memory = resource.NewPool(1<<30).Open(nil, 1<<20, func(error) {})
-	if _, err := c.virtual["pg_catalog"]["pg_prepared_statements"].Scan(ctx, nil); sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if _, err := c.builtin(defsBySchema()["pg_catalog"]["pg_prepared_statements"]).Scan(ctx, nil); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("got %v, want an out-of-memory error", err)
 	}
 }

@@ -101,7 +101,7 @@ func (sel *selection) addReferring(s *snapshot, oid uint32) {
 // object.
 func (sel *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 	if oid < firstUserOID {
-		for _, d := range []*relationDef{c.defs[oid], rowTypeDef(oid)} {
+		for _, d := range []*relationDef{defsByOID()[oid], rowTypeDef(oid)} {
 			if d != nil {
 				sel.addDef(d)
 			}

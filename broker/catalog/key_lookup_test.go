@@ -38,7 +38,7 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 			t.Errorf("%s has no rows", full)
 		}
 	}
-	if d := c.defs[oidPgClass]; c.find(d, d.Index["relkind"], column.New(schema.Text, 0)) != nil {
+	if d := defsByOID()[oidPgClass]; c.find(d, d.Index["relkind"], column.New(schema.Text, 0)) != nil {
 		t.Error("key lookup succeeded on a non-key column")
 	}
 }

@@ -153,7 +153,20 @@ type object struct {
 	rules sync.Map                               // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
 }
 
-func readObject(o *pb.SQLObject) *object {
+// decoded returns the snapshot's object for the same version as o, or nil. s may be nil.
+func (s *snapshot) decoded(o *pb.SQLObject) *object {
+	if s == nil || s.objects[o.Id] == nil || s.objects[o.Id].SQLObject != o {
+		return nil
+	}
+	return s.objects[o.Id]
+}
+
+// readObject decodes o, unless earlier already has. The caches of an object are never shared, because
+// they refer to its catalog.
+func readObject(o *pb.SQLObject, earlier *snapshot) *object {
+	if same := earlier.decoded(o); same != nil {
+		return &object{SQLObject: o, Definition: same.Definition, namespace: same.namespace, name: same.name, readErr: same.readErr}
+	}
 	out := &object{SQLObject: o}
 	out.namespace, out.name = schema.SplitSchema(o.Name)
 	if out.namespace == "" {
@@ -171,8 +184,8 @@ func readObject(o *pb.SQLObject) *object {
 	return out
 }
 
-// isDocument reports whether o is a dashboard or a saved query. These can be large, and a session with temporary
-// tables builds its own snapshot, so snapshots do not decode them.
+// isDocument reports whether o is a dashboard or a saved query. These can be large, and
+// snapshots do not decode them.
 func isDocument(o *pb.SQLObject) bool {
 	return o.Kind == clusterstate.KindDashboard || o.Kind == clusterstate.KindSavedQuery
 }
@@ -220,9 +233,9 @@ func columnsTable(id uint32, name string, cols []plan.OutCol) *schema.Table {
 }
 
 // addObjects adds temporary tables and all objects that are not tables.
-func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
+func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual, earlier *snapshot) {
 	for _, raw := range objects {
-		o := readObject(raw)
+		o := readObject(raw, earlier)
 		s.objects[o.Id] = o
 		switch o.Kind {
 		case KindSchema:

@@ -49,8 +49,8 @@ func (c *Catalog) lookupOnPath(searchPath []string, name string, quoted bool) (u
 }
 
 func (c *Catalog) lookupIn(schemaName, name string, quoted bool) (uint32, bool) {
-	if v := c.virtual[schemaName][name]; v != nil {
-		return v.OID, true
+	if d := defsBySchema()[schemaName][name]; d != nil {
+		return d.OID, true
 	}
 	s := c.snapshot()
 	if e, _ := s.find(schema.JoinSchema(schemaName, name), quoted); e != nil {
@@ -80,7 +80,7 @@ func (c *Catalog) RegclassName(searchPath []string, oid uint32) (string, bool) {
 
 // relationName returns the schema and the name of a relation, which can be an index.
 func (c *Catalog) relationName(oid uint32) (space, name string, ok bool) {
-	if d := c.defs[oid]; d != nil {
+	if d := defsByOID()[oid]; d != nil {
 		return d.Schema, d.Name, true
 	}
 	s := c.snapshot()
@@ -103,7 +103,7 @@ func (c *Catalog) LookupRegtype(searchPath []string, name string) (oid uint32, o
 	if !ok {
 		return 0, false
 	}
-	if d := c.defs[relation]; d != nil {
+	if d := defsByOID()[relation]; d != nil {
 		oid = d.RowType
 	} else if e := c.snapshot().byOID[relation]; e != nil && e.oid == relation {
 		oid = e.rowTypeOID()
@@ -249,7 +249,7 @@ func (c *Catalog) Description(oid uint32, sub int32) (string, bool) {
 		text, ok := s.comments[commentKey{o.Id, 0}]
 		return text, ok
 	}
-	if d := c.defs[oid]; d != nil {
+	if d := defsByOID()[oid]; d != nil {
 		text := d.Description(int(sub))
 		return text, text != ""
 	}
@@ -304,7 +304,7 @@ func (c *Catalog) RelationBytes(oid uint32) int64 {
 // DatabaseBytes returns the stored size of all tables whose size the user may see (CanViewSize). The growth of any
 // other table would reveal whether an inserted value was already in a hidden row.
 func (c *Catalog) DatabaseBytes(privileges *access.EffectivePrivileges) int64 {
-	tables, _ := c.src.Tables()
+	tables := c.snapshot().tables
 	return c.storedBytes(slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool {
 		e := c.entryOfStorage(t.ID)
 		return privileges != nil && (e == nil || !c.CanViewSize(privileges, e.oid))

@@ -70,6 +70,27 @@ var relationDefs = sync.OnceValue(func() []*relationDef {
 	return out
 })
 
+// defsBySchema indexes relationDefs by schema and then name.
+var defsBySchema = sync.OnceValue(func() map[string]map[string]*relationDef {
+	out := map[string]map[string]*relationDef{}
+	for _, d := range relationDefs() {
+		if out[d.Schema] == nil {
+			out[d.Schema] = map[string]*relationDef{}
+		}
+		out[d.Schema][d.Name] = d
+	}
+	return out
+})
+
+// defsByOID indexes relationDefs by OID.
+var defsByOID = sync.OnceValue(func() map[uint32]*relationDef {
+	out := map[uint32]*relationDef{}
+	for _, d := range relationDefs() {
+		out[d.OID] = d
+	}
+	return out
+})
+
 // rowTypeDef returns the built-in relation whose row type or array type is oid, or nil.
 func rowTypeDef(oid uint32) *relationDef {
 	if i := (int(oid) - firstRowTypeOID) / 2; oid >= firstRowTypeOID && i < len(relationDefs()) {

@@ -64,7 +64,8 @@ func (e *entry) keyColumns() []int16 { return attributeNumbers(e.table, e.primar
 // snapshot is one version of the catalog. It is immutable except for its caches.
 type snapshot struct {
 	version  uint64
-	entries  []*entry // sorted by name
+	tables   []*schema.Table // as Source.Tables has returned them
+	entries  []*entry        // sorted by name
 	exact    map[string]*entry
 	folded   map[string][]*entry   // relations by lower-case name, for case-insensitive lookups
 	byOID    map[uint32]*entry     // relations by their own OID and by the OIDs of their primary key and its index
@@ -95,7 +96,8 @@ type snapshot struct {
 	keys map[schema.Type]*column.Vector // cached results of allNames, by vector type
 }
 
-func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual) *snapshot {
+// newSnapshot returns a snapshot that shares the decoded definitions of unchanged objects with earlier, which may be nil.
+func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual, earlier *snapshot) *snapshot {
 	s := &snapshot{
 		objects:    map[uint32]*object{},
 		functions:  map[string][]*object{},
@@ -104,6 +106,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 		settings:   map[string]*object{},
 		namespaces: slices.Clone(schemas),
 		version:    version,
+		tables:     tables,
 		exact:      map[string]*entry{},
 		folded:     map[string][]*entry{},
 		byOID:      map[uint32]*entry{},
@@ -118,7 +121,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	for _, t := range tables {
 		s.add(t)
 	}
-	s.addObjects(objects, temps)
+	s.addObjects(objects, temps, earlier)
 	slices.SortFunc(s.entries, func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.namespace, b.namespace))
 	})
@@ -135,12 +138,13 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	}
 	s.addIndexes()
 	s.addReferrers()
-	s.bytes.Store(s.estimateBytes(objects))
+	s.bytes.Store(s.estimateBytes(objects, earlier))
 	return s
 }
 
-// estimateBytes returns the memory of a new snapshot. A session with temporary tables is charged for its own.
-func (s *snapshot) estimateBytes(objects []*pb.SQLObject) (bytes int64) {
+// estimateBytes returns the memory of a new snapshot, without what it shares with earlier. A session with temporary
+// tables is charged for its own.
+func (s *snapshot) estimateBytes(objects []*pb.SQLObject, earlier *snapshot) (bytes int64) {
 	const itemBytes = 512 // a relation, object, index, foreign key or column, with its entries in the maps
 	items := len(s.entries) + len(objects)
 	for _, e := range s.entries {
@@ -150,8 +154,8 @@ func (s *snapshot) estimateBytes(objects []*pb.SQLObject) (bytes int64) {
 		}
 	}
 	for _, o := range objects {
-		if !isDocument(o) {
-			bytes += 2 * int64(len(o.Definition)) // decoded lists take more than their JSON
+		if !isDocument(o) && earlier.decoded(o) == nil {
+			bytes += 5 * int64(len(o.Definition)) // decoded lists take more than their JSON
 		}
 	}
 	return bytes + itemBytes*int64(items)

@@ -17,11 +17,11 @@ import (
 // Source supplies the catalog's data. Implementations must be safe for concurrent use and must not
 // modify values after returning them.
 type Source interface {
-	// Tables returns the tables as the broker knows them and a version that
-	// changes whenever they do. Both tables of a hybrid pair are listed.
-	Tables() (tables []*schema.Table, version uint64)
-	// Objects returns the SQL objects other than tables and tags, and the session's temporary tables. The
-	// version that Tables returns also changes when either list changes.
+	// Version changes whenever the result of Tables, Objects or Users does. It must be cheap.
+	Version() uint64
+	// Tables returns the tables as the broker knows them. Both tables of a hybrid pair are listed.
+	Tables() []*schema.Table
+	// Objects returns the SQL objects other than tables and tags, and the session's temporary tables.
 	Objects() ([]*pb.SQLObject, []*plan.Virtual)
 	// Tags returns the tags. The version that Tables returns also changes with them.
 	Tags() clusterview.Tags

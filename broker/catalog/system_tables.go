@@ -14,7 +14,7 @@ func systemTables(c *Catalog, ctx *fn.Context, d *relationDef, names nameFilter)
 	r := newRowset(d, "table_name", "table_type", "table_id", "version", "columns", "segments", "consuming_segments",
 		"rows", "bytes", "time_column", "retention", "replication", "broker_tenant", "server_tenant", "stream_kind",
 		"stream_topic", "on_gap", "paused", "storage_quota", "query_quota", "time_boundary")
-	tables, _ := c.src.Tables()
+	tables := c.snapshot().tables
 	tables = slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool { return !names.hasTable(t) })
 	stats, control := c.stats(ctx, tables, nil), c.src.Control()
 	for _, t := range tables {

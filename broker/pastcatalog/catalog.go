@@ -156,8 +156,7 @@ func (v *version) catalog(current catalog.Source) (*catalog.Catalog, error) {
 		return v.built, nil
 	}
 	src, taken := &fixedSource{Source: current}, v.names()
-	tables, _ := current.Tables()
-	for _, t := range tables {
+	for _, t := range current.Tables() {
 		name := t.Name
 		if d, known := v.defs[t.ID], v.st.Tables[t.ID]; d != nil && known != nil {
 			var err error
@@ -238,8 +237,11 @@ type fixedSource struct {
 	objects []*pb.SQLObject
 }
 
+// Version implements catalog.Source.
+func (s *fixedSource) Version() uint64 { return 1 }
+
 // Tables implements catalog.Source.
-func (s *fixedSource) Tables() ([]*schema.Table, uint64) { return s.tables, 1 }
+func (s *fixedSource) Tables() []*schema.Table { return s.tables }
 
 // Objects implements catalog.Source.
 func (s *fixedSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) { return s.objects, nil }

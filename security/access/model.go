@@ -33,6 +33,7 @@ type entry struct {
 	acl    *ACL
 	byRole map[string][]Grant
 	policy *Policy
+	roles  []string // those that the ACL or policy refers to, without duplicates
 	broken bool
 }
 
@@ -73,21 +74,24 @@ func (m *Model) entryOf(o *pb.SQLObject) *entry {
 			e.byRole[g.Role] = append(e.byRole[g.Role], g)
 		}
 	}
-	e.broken = err != nil
+	if e.policy != nil {
+		e.roles = slices.Concat(e.policy.Roles, e.policy.Except)
+	} else {
+		e.roles = e.acl.Roles()
+	}
+	slices.Sort(e.roles)
+	e.roles, e.broken = slices.Clone(slices.Compact(e.roles)), err != nil
 	return e
 }
 
 func (m *Model) add(e *entry) {
 	m.read[e.object] = e
-	var roles []string
 	if e.policy != nil {
 		m.policies[e.policy.Table] = append(m.policies[e.policy.Table], e)
-		roles = slices.Concat(e.policy.Roles, e.policy.Except)
 	} else {
 		m.acls[e.object.Name] = e
-		roles = e.acl.Roles()
 	}
-	for _, r := range roles {
+	for _, r := range e.roles {
 		m.named[r] = true
 	}
 }

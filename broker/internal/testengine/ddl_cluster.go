@@ -182,15 +182,16 @@ type overlay struct {
 	id          uint64
 }
 
-func (o *overlay) Tables() ([]*schema.Table, uint64) {
-	tables, version := o.Cluster.Tables()
-	tables = slices.Clone(tables)
+func (o *overlay) Version() uint64 { return o.id<<32 | (o.Cluster.Version() + o.changes) }
+
+func (o *overlay) Tables() []*schema.Table {
+	tables := slices.Clone(o.Cluster.Tables())
 	for _, e := range o.committed.with(o.uncommitted...) {
 		if t := e.GetTable(); t != nil && t.Pending == nil {
 			tables = append(tables, o.decoded[t])
 		}
 	}
-	return tables, o.id<<32 | (version + o.changes)
+	return tables
 }
 
 func (o *overlay) Objects() (objects []*pb.SQLObject, temps []*plan.Virtual) {

@@ -14,11 +14,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Tables implements catalog.Source.
-func (c *Cluster) Tables() ([]*schema.Table, uint64) {
+// Version implements catalog.Source.
+func (c *Cluster) Version() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.tables, c.version
+	return c.version
+}
+
+// Tables implements catalog.Source.
+func (c *Cluster) Tables() []*schema.Table {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tables
 }
 
 // Objects implements catalog.Source.

@@ -19,12 +19,16 @@ const (
 	// minActivity is the number of recent checks at which a user's statements must have been active. With fewer,
 	// they count as waiting.
 	minActivity = 5
+	// sessionGrace is how long canceled statements have to empty the heap before the guard ends sessions.
+	sessionGrace = time.Second
+	// unchargedSessionBytes is the memory that the guard assumes for each session, in addition to its charge.
+	unchargedSessionBytes = 256 << 10
 )
 
 // GuardHeap is the backstop for memory that statements allocate without charging it, which checkHeap never
 // sees. While the heap grows close to Go's memory limit, GuardHeap cancels the statements of one user after
 // another. It cannot tell who has allocated the memory, so it begins with the user whose statements have recently
-// been most active. It returns when ctx is done.
+// been most active. If the heap still grows, GuardHeap also ends sessions. It returns when ctx is done.
 //
 // A single large allocation is too fast for the guard, and so is code that ignores cancellation.
 func (p *Pool) GuardHeap(ctx context.Context, log *slog.Logger) {
@@ -45,11 +49,51 @@ type heapGuard struct {
 	// canceledAt is the size of the heap when a user was last blamed, or 0 if the heap has had room since. A heap
 	// that is full of other things than statements does not grow, and so costs only one user's statements.
 	canceledAt uint64
+	// criticalAt is the size of the live objects when they became critical or when sessions were last ended, and
+	// criticalSince is the time of that event. criticalAt is 0 while they are not critical.
+	criticalAt    uint64
+	criticalSince time.Time
 }
+
+// critical is the size from which the guard acts.
+func (h heapState) critical() uint64 { return h.limit / 16 * 15 }
+
+// growthStep is the growth of a critical heap after which the guard acts again.
+func (h heapState) growthStep() uint64 { return h.limit / 64 }
 
 func (g *heapGuard) check(heap heapState) {
 	g.pool.sampleActivity()
 	overLimitNow.Store(heap.objects > heap.limit || heap.overshoots(0))
+	g.checkStatements(heap)
+	g.checkSessions(heap)
+}
+
+// checkSessions ends the sessions and stored results of one user if the live objects keep growing although
+// checkStatements has had its turn. Memory that outlives statements is then the likely cause.
+func (g *heapGuard) checkSessions(heap heapState) {
+	switch {
+	case heap.live <= heap.critical():
+		g.criticalAt = 0
+	case g.criticalAt == 0:
+		g.criticalAt, g.criticalSince = heap.live, time.Now()
+	case heap.live > g.criticalAt+heap.growthStep() && time.Since(g.criticalSince) >= sessionGrace:
+		g.criticalAt, g.criticalSince = heap.live, time.Now()
+		if user, sessions := g.pool.largestSessions(); evictAll(sessions) {
+			g.log.Warn("ended a user's sessions because the process is about to run out of memory", "user", user, "heap", Bytes(int64(heap.live)))
+		}
+	}
+}
+
+// evictAll evicts the accounts, and reports whether any of them had not been evicted before.
+func evictAll(accounts []*Account) bool {
+	isNew := slices.ContainsFunc(accounts, func(a *Account) bool { return a.evicted.Load() == nil })
+	for _, a := range accounts {
+		a.Evict(heapFullError())
+	}
+	return isNew
+}
+
+func (g *heapGuard) checkStatements(heap heapState) {
 	// Garbage counts only beyond the limit, where it shows that the collector cannot keep up.
 	size := heap.live
 	if heap.objects > heap.limit {
@@ -58,7 +102,7 @@ func (g *heapGuard) check(heap heapState) {
 	if size <= heap.full() {
 		g.canceledAt = 0
 	}
-	if size <= max(heap.limit/16*15, g.canceledAt+heap.limit/64) {
+	if size <= max(heap.critical(), g.canceledAt+heap.growthStep()) {
 		return
 	}
 	user, busiest := g.pool.busiestUser()
@@ -67,13 +111,10 @@ func (g *heapGuard) check(heap heapState) {
 		return
 	}
 	g.canceledAt = size
-	if !slices.ContainsFunc(busiest.statements, func(a *Account) bool { return a.evicted.Load() == nil }) {
-		return // the canceled statements that are still ending explain the growth
+	// If all of them are canceled already, those that are still ending explain the growth.
+	if evictAll(busiest.statements) {
+		g.log.Warn("canceled a user's statements because the process is about to run out of memory", "user", user, "heap", Bytes(int64(size)))
 	}
-	for _, a := range busiest.statements {
-		a.Evict(heapFullError())
-	}
-	g.log.Warn("canceled a user's statements because the process is about to run out of memory", "user", user, "heap", Bytes(int64(size)))
 }
 
 func (p *Pool) sampleActivity() {
@@ -118,4 +159,23 @@ func (p *Pool) busiestUser() (user string, busiest userLoad) {
 		}
 	}
 	return user, busiest
+}
+
+// largestSessions returns the user whose sessions and stored results are likely to hold the most memory, and their
+// accounts. As in busiestUser, evicted accounts count until they are overdue.
+func (p *Pool) largestSessions() (user string, sessions []*Account) {
+	var most int64
+	for _, u := range p.users() {
+		var own []*Account
+		var bytes int64
+		u.each(func(a *Account) {
+			if a.user != "" && a.done == nil && !a.overdue() {
+				own, bytes = append(own, a), bytes+a.Used()+unchargedSessionBytes
+			}
+		})
+		if bytes > most {
+			user, sessions, most = u.name, own, bytes
+		}
+	}
+	return user, sessions
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/ingest/stream"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/server/pushed"
 )
 
@@ -91,7 +92,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 		Registerer:          n.brokerRegistry,
 	})
 	n.configureAuth(b.Gate(), b.View().Role, ctl.Propose)
-	b.Start(pgL)
+	b.Start(newClientListener(pgL, resource.Process().Total))
 	n.onClose(func(ctx context.Context) {
 		b.Drain(ctx)
 		b.Close()

@@ -151,6 +151,7 @@ func protocolFloods() []flood {
 			slices.Repeat([]pgproto3.FrontendMessage{&pgproto3.Bind{Parameters: [][]byte{[]byte("1")}}, &pgproto3.Execute{}}, 1500),
 			[]pgproto3.FrontendMessage{&pgproto3.Sync{}})...),
 		messages("scans of wide rows", 3, &pgproto3.Query{String: "SELECT count(*) FROM wide WHERE s || a::text || d::text > ''"}),
+		messages("unread results", 400, &pgproto3.Query{String: "SELECT repeat('x', 20000)"}),
 		messages("short statements", 5000, &pgproto3.Query{String: "SELECT 1"}),
 		messages("password changes", 20, &pgproto3.Query{String: "ALTER ROLE guest PASSWORD '" + Password + "'"}),
 	}

@@ -45,15 +45,33 @@ func (a *attack) anonymousBytes() (int, error) {
 	return kilobytes << 10, err
 }
 
+// socketBytes returns the data that the kernel holds in the sockets which the process has accepted.
+// Version 2 of cgroups counts it toward the memory limit, but version 1 does not.
+func (a *attack) socketBytes() (total int) {
+	table, _ := os.ReadFile("/proc/net/tcp") // see proc_pid_net(5)
+	for line := range strings.Lines(string(table)) {
+		var slot, host, port, peerHost, peerPort, state, unsent, unread int
+		fmt.Sscanf(strings.TrimSpace(line), "%d: %x:%x %x:%x %x %x:%x", &slot, &host, &port, &peerHost, &peerPort, &state, &unsent, &unread)
+		if port >= a.basePort && port < a.basePort+len(listeners) {
+			total += unsent + unread
+		}
+	}
+	return total
+}
+
 func (a *attack) watchMemory(ctx context.Context) {
-	for retry.Sleep(ctx, 20*time.Millisecond) {
+	for n, sockets := 0, 0; retry.Sleep(ctx, 20*time.Millisecond); n++ {
+		if n%25 == 0 { // listing thousands of sockets is slow
+			sockets = a.socketBytes()
+		}
 		bytes, err := a.anonymousBytes()
 		if err != nil {
 			a.fail(ctx, "the process has ended: %v", err)
 			return
 		}
+		bytes += sockets
 		if a.peakBytes.Store(max(a.peakBytes.Load(), int64(bytes))); bytes > containerBytes {
-			a.fail(ctx, "the process uses %d MiB", bytes>>20)
+			a.fail(ctx, "the process uses %d MiB, of which %d MiB are in sockets", bytes>>20, sockets>>20)
 			return
 		}
 	}

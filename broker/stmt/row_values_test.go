@@ -75,3 +75,13 @@ func TestGroupingSetsMatchOnlyWrittenExpressions(t *testing.T) {
 		select unnest(array[id]), unnest(array[id]) + 1 from m where id = 1 group by rollup (1, 2) order by 1, 2 => 1|2 1| |
 	`)
 }
+
+func TestGroupingSetsWithASetReturningKeyMatchOnlyWrittenExpressions(t *testing.T) {
+	testengine.RunScript(t, `
+		create table m as select 1 k, array[5] a
+		select coalesce(k, -1), k is not null from m group by unnest(a), rollup (k, k is not null) order by 1, 2 => -1| 1|t 1|
+		select unnest(a) + 1::bigint, unnest(a)::bigint from m group by rollup (unnest(a), unnest(a)::bigint) order by 1, 2 => 6|5 6| |
+		select (unnest(a) + 1) * 2, unnest(a) from m group by rollup (unnest(a), unnest(a) + 1) order by 1, 2 => 12|5 |5 |
+		select unnest(a), count(*) from m group by rollup (unnest(a), unnest(a) + 1) order by unnest(a) + 1, 1 nulls first => 5|1 |1 5|1
+	`)
+}

@@ -73,8 +73,7 @@ func (b *SelectBody) groupingValue(g *GroupingExpr) (plan.Expr, error) {
 //
 // written holds the nodes that the query spells out. The binder generates others, such as the
 // "k IS NOT NULL" in the expansion of COALESCE(k, 0). Such a node must not become NULL because it
-// happens to equal a key, so it counts as a key only if its own columns are not grouped. If written
-// is nil, every node counts.
+// happens to equal a key, so it counts as a key only if its own columns are not grouped.
 func (b *SelectBody) OverGroups(e plan.Expr, written map[plan.Expr]bool) plan.Expr {
 	if _, ok := e.(*AggExpr); ok {
 		return e
@@ -84,7 +83,7 @@ func (b *SelectBody) OverGroups(e plan.Expr, written map[plan.Expr]bool) plan.Ex
 		if _, isConst := g.(*plan.Const); e != g && (isConst || !plan.SameExpr(e, g)) {
 			continue
 		}
-		if written != nil && !written[e] && e != g {
+		if !written[e] && e != g {
 			if parts := plan.RewriteChildren(e, over); !plan.Contains(parts, readsInput) {
 				return parts
 			}

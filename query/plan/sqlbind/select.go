@@ -1,7 +1,6 @@
 package sqlbind
 
 import (
-	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -68,7 +67,9 @@ type selectBinder struct {
 	groupTargets map[int]int
 	// rowKeyFields holds the fields of the row values that are keys of grouping sets.
 	rowKeyFields []plan.Expr
-	// written is the argument of SelectBody.OverGroups. It is also nil without grouping sets.
+	// written holds the expression nodes that the query spells out, as opposed to those that the binder
+	// generates; see SelectBody.OverGroups. Nodes are compared by pointer, so a step that copies a written
+	// node must add the copy. The map is nil unless the query has grouping sets.
 	written map[plan.Expr]bool
 
 	sharedKeys []sharedKey
@@ -91,12 +92,12 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, er
 		binder: b, sc: &scope{Parent: outer}, stmt: s,
 		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: windowDefs{},
 	}
-	sb.setFuncs.body = sb.body
 	sb.sc.Owner = sb
 	sb.findSharedKeys(s.GroupClause)
 	if sb.hasGroupingSets() {
 		sb.written = map[plan.Expr]bool{}
 	}
+	sb.setFuncs = setFunctions{body: sb.body, written: sb.written}
 	for _, step := range []func() error{
 		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct,
 		sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping,
@@ -355,9 +356,6 @@ func (sb *selectBinder) targetNamed(id sql.Ident, loc int, clause string) (plan.
 }
 
 func (sb *selectBinder) placeSetFunctions() error {
-	if len(sb.elements) > 0 || slices.ContainsFunc(sb.body.GroupBy, func(key plan.Expr) bool { return plan.Contains(key, plan.IsSetCall) }) {
-		sb.written = nil // the occurrences of such a key are replaced with copies
-	}
 	return sb.setFuncs.place(sb.hasAggs || sb.hasWindows)
 }
 

@@ -11,6 +11,7 @@ import (
 // setFunctions collects the set-returning functions of a select list while it is bound.
 type setFunctions struct {
 	body     *logical.SelectBody
+	written  map[plan.Expr]bool  // selectBinder.written
 	hasCalls bool                // some expression calls a single-column set-returning function
 	rels     []*logical.Relation // function relations that place will append to the FROM clause
 }
@@ -144,29 +145,30 @@ func (s *setFunctions) groupedSets() error {
 	s.body.From.Items = append(s.body.From.Items, &logical.RelItem{Rel: rel})
 	now := rel.Ref(0, -1)
 	s.replace(calls[0], now)
-	f := func(e plan.Expr) plan.Expr {
-		if plan.SameExpr(e, calls[0]) {
-			return now
-		}
-		return e
-	}
-	s.body.GroupBy, _ = plan.RewriteList(s.body.GroupBy, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+	s.body.GroupBy, _ = plan.RewriteList(s.body.GroupBy, func(e plan.Expr) plan.Expr { return s.substitute(e, calls[0], now) })
 	return nil
 }
 
 // replace substitutes an expression in the select list, ORDER BY and DISTINCT ON.
 func (s *setFunctions) replace(old, now plan.Expr) {
-	f := func(e plan.Expr) plan.Expr {
-		if plan.SameExpr(e, old) {
-			return now
-		}
-		return e
-	}
+	f := func(e plan.Expr) plan.Expr { return s.substitute(e, old, now) }
 	for i := range s.body.Targets {
-		s.body.Targets[i].Expr = plan.Rewrite(s.body.Targets[i].Expr, f)
+		s.body.Targets[i].Expr = f(s.body.Targets[i].Expr)
 	}
-	s.body.Order, _ = plan.RewriteKeys(s.body.Order, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
-	s.body.DistinctOn, _ = plan.RewriteList(s.body.DistinctOn, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+	s.body.Order, _ = plan.RewriteKeys(s.body.Order, f)
+	s.body.DistinctOn, _ = plan.RewriteList(s.body.DistinctOn, f)
+}
+
+// substitute returns e with now in place of old. The copy of a written node counts as written too.
+func (s *setFunctions) substitute(e, old, now plan.Expr) plan.Expr {
+	if plan.SameExpr(e, old) {
+		return now
+	}
+	out := plan.RewriteChildren(e, func(child plan.Expr) plan.Expr { return s.substitute(child, old, now) })
+	if s.written[e] {
+		s.written[out] = true
+	}
+	return out
 }
 
 // checkSets rejects a set-returning function that is nested in an output expression.

@@ -45,3 +45,20 @@ func TestUncorrelatedItemsDetermineTheTypeOfAnInList(t *testing.T) {
 		select count(*) from m where v in ('abcd', (select 'b')) => 1
 	`)
 }
+
+func TestOuterColumnsDetermineTheTypeOfAnInList(t *testing.T) {
+	testengine.RunScript(t, modifierTable+`
+		select (select count(*) from m where r in (0.1, o.n)) from m o => 1 1
+		select (select count(*) from m where r not in (o.n - 1.15, (select o.n - 1.05))) from m o order by id => 0 2
+		select count(*) from m o, lateral (select from m where r in (0.1, o.n)) s => 2
+		select (select count(*) from m where r in (0.1, o.n::float8)) from m o => 0 0
+		create function listed(x real, y numeric) returns bool language sql as 'select x in (0.1, y)'
+		select listed(r, n) from m order by id => t f
+		-- Columns of the same query level do not.
+		select (select count(*) from m where o.r in (0.1, n)) from m o => 0 0
+		select count(*) from m a join m b on a.r in (0.1, b.n) => 0
+		select count(*) from (m join (select 1 id, 0.3 x) s using (id)) j where r in (0.1, x) => 0
+		select count(*) from m, unnest(array[r in (0.1, n)]) u where u => 0
+		select count(*) from (select from m group by r having r in (0.1, max(n))) s => 0
+	`)
+}

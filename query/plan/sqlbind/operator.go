@@ -103,7 +103,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		if in := x.ConstantIn(left, list, negated); in != nil {
 			return in, nil
 		}
-		if list, nodes, parts, err = x.InArray(left, list, nodes, negated); err != nil {
+		if list, nodes, parts, err = x.InArray(left, list, nodes, negated, x.sc.Relations()); err != nil {
 			return nil, err
 		}
 	}

@@ -24,6 +24,28 @@ type scope struct {
 	Pending []*scopeItem
 }
 
+// Relations returns the relations whose columns the scope itself makes visible, without those of enclosing queries
+// or of the caller of a SQL function.
+func (s *scope) Relations() logical.RelSet {
+	rels := logical.RelSet{}
+	for _, it := range s.Items {
+		if it.Parameters {
+			continue
+		}
+		if it.Rel != nil {
+			rels[it.Rel] = true
+		}
+		for _, c := range it.Cols { // the alias of a join hides the items of its tables
+			logical.WalkDeep(c.Expr, func(e plan.Expr) {
+				if v, ok := e.(*logical.ColumnVar); ok {
+					rels[v.Rel] = true
+				}
+			})
+		}
+	}
+	return rels
+}
+
 // scopeItem is a namespace entry: a relation or a join result, with its columns.
 type scopeItem struct {
 	Name   string
@@ -36,6 +58,8 @@ type scopeItem struct {
 	Partial bool
 	// SQLFunction is true if Rel is the result of a user-defined function.
 	SQLFunction bool
+	// Parameters is true if Cols are the parameters of a SQL function, bound to the caller's expressions.
+	Parameters bool
 	// NullExtended is like logical.Relation.NullExtended, for a join result.
 	NullExtended bool
 }
@@ -328,7 +352,7 @@ func perRowSystemTime(r *logical.Relation, col, loc int) plan.Expr {
 // argScope returns the scope for the body of the SQL function f, in which each parameter name
 // resolves to its argument in args.
 func argScope(f *plan.Function, args []plan.Expr) *scope {
-	it := &scopeItem{Name: f.Name, RelVisible: true, ColsVisible: true}
+	it := &scopeItem{Name: f.Name, RelVisible: true, ColsVisible: true, Parameters: true}
 	for i, a := range f.Args {
 		if a.Name != "" {
 			it.Cols = append(it.Cols, scopeColumn{Name: a.Name, Expr: args[i]})

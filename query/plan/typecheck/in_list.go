@@ -17,10 +17,11 @@ import (
 
 // InArray resolves left and the column-free items of an IN list to a common type, if there are at
 // least two such items. PostgreSQL does the same, so that real IN (0.1, 0.2) compares reals but
-// real = 0.1 compares doubles. InArray turns the constant items into one array comparison. It returns
-// the remaining items and the comparison, if any.
+// real = 0.1 compares doubles. Only the columns of local, the relations of the list's own query level,
+// count: a column of an outer query is like a parameter. InArray turns the constant items into one array
+// comparison. It returns the remaining items and the comparison, if any.
 func (tc *Checker) InArray(
-	left plan.Expr, list []plan.Expr, nodes []*pg.Node, negated bool,
+	left plan.Expr, list []plan.Expr, nodes []*pg.Node, negated bool, local logical.RelSet,
 ) (rest []plan.Expr, restNodes []*pg.Node, parts []plan.Expr, err error) {
 	types := []schema.Type{left.Type()}
 	columnFree := make([]bool, len(list))
@@ -28,7 +29,7 @@ func (tc *Checker) InArray(
 		if _, isRecord := e.(*logical.RecordExpr); isRecord {
 			return list, nodes, nil, nil
 		}
-		if columnFree[i] = !plan.Contains(e, readsColumn); columnFree[i] {
+		if columnFree[i] = local.UnusedBy(e); columnFree[i] {
 			types = append(types, e.Type())
 		}
 	}
@@ -60,17 +61,6 @@ func (tc *Checker) InArray(
 	}
 	e, err := tc.Quantified(prefix, op, left, norm.FoldOne(tc.Ctx, array, false), loc)
 	return rest, restNodes, []plan.Expr{e}, err
-}
-
-// readsColumn reports whether the node e is a column, or a subquery that refers to one outside itself.
-func readsColumn(e plan.Expr) bool {
-	switch e := e.(type) {
-	case *logical.ColumnVar:
-		return true
-	case *logical.SubqueryExpr:
-		return !logical.IsClosed(e.Query)
-	}
-	return false
 }
 
 // isVariable reports whether the node e can vary from row to row.

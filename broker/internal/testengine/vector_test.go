@@ -114,3 +114,24 @@ func TestOrderByDistanceOfOddRows(t *testing.T) {
 		f("true", "LIMIT 1", "different vector dimensions 1 and 2")
 	}
 }
+
+func TestFurtherSortKeysBreakTiesOfDistances(t *testing.T) {
+	var texts []string
+	for i := range 2000 {
+		texts = append(texts, fmt.Sprintf("{%d,1}", 10+i))
+	}
+	// Rows 2000 to 2199 have four vectors at the same distance from the origin.
+	texts = slices.Concat(texts, slices.Repeat([]string{"{3,4}", "{4,3}", "{5,0}", "{-3,4}"}, 50), []string{"{1,1}"})
+	v := vectorVariants(t, schema.DistanceL2, texts...)
+	for _, table := range variantNames {
+		f := func(where, rest, want string) {
+			t.Helper()
+			v.expect(t, "postgres", "SELECT id FROM "+table+" WHERE "+where+" ORDER BY l2_distance(v, '{0,0}'), "+rest, want)
+		}
+		f("true", "id DESC LIMIT 4", "[2200,2199,2198,2197]")
+		f("true", "id LIMIT 4", "[2200,2000,2001,2002]")
+		f("true", "id DESC LIMIT 2 OFFSET 200", "[2000,0]")
+		f("id BETWEEN 2000 AND 2100", "id DESC LIMIT 2", "[2100,2099]")
+	}
+	v.expect(t, "postgres", "EXPLAIN ANALYZE SELECT id FROM indexed ORDER BY l2_distance(v, '{0,0}'), id LIMIT 4", "by vector index")
+}

@@ -77,10 +77,10 @@ func (flt *Filter) applyNearestTopN(n *plan.Nearest) error {
 	if err != nil {
 		return err
 	}
-	found, ok := x.Nearest(flt.search(n, among))
+	found, ok, err := flt.searchTopN(x, n, among)
 	if !ok {
 		flt.filter = nil
-		return nil
+		return err
 	}
 	docs := roaring.BitmapOf(flt.candidates(&found, among)...)
 	if c := flt.Cols[n.Col]; c.HasNulls() && (len(found.Near) < n.K || flt.Task.Leaf.OrderBy[0].NullsFirst) {
@@ -92,6 +92,40 @@ func (flt *Filter) applyNearestTopN(n *plan.Nearest) error {
 	}
 	flt.replace(&predDocs{docs: docs, method: vectorMethod(&found), about: flt.describeNearest(n)})
 	return nil
+}
+
+// searchTopN searches x for the candidates of a top-N. If the leaf has further sort keys, any row that is as near
+// as the K-th can be in the result, but the index cuts off such ties arbitrarily. The search is then widened until at
+// least half of its rows are farther away. ok is false if the index cannot be used, and after an error.
+func (flt *Filter) searchTopN(x segment.VectorIndex, n *plan.Nearest, among column.Bitmap) (found segment.VectorMatches, ok bool, err error) {
+	s := flt.search(n, among)
+	if len(flt.Task.Leaf.OrderBy) == 1 {
+		found, ok = x.Nearest(s)
+		return found, ok, nil
+	}
+	for wanted, compared := n.K, 0; ; {
+		s.K = 2 * wanted
+		found, ok = x.Nearest(s)
+		compared += found.Compared
+		if found.Compared = compared; !ok || len(found.Near) < s.K { // the index has no more rows
+			return found, ok, nil
+		}
+		slices.Sort(found.Near)
+		all := *n
+		all.K = len(found.Near)
+		near, err := flt.nearestOf(&all, found.Near)
+		if err != nil || len(near) < n.K {
+			return found, false, err
+		}
+		end := n.K
+		for end < len(near) && near[end].distance == near[n.K-1].distance {
+			end++
+		}
+		if end <= wanted {
+			return found, true, nil
+		}
+		wanted = max(end, 2*wanted)
+	}
 }
 
 // replace makes p the filter and saves the trace of the previous one.
@@ -165,8 +199,10 @@ func (flt *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) 
 			p.method = vectorMethod(&found)
 		}
 	}
-	docs, err := flt.nearestOf(&n, flt.candidates(&found, among))
-	p.docs.AddMany(docs)
+	near, err := flt.nearestOf(&n, flt.candidates(&found, among))
+	for _, b := range near {
+		p.docs.Add(b.doc)
+	}
 	return p, err
 }
 
@@ -211,9 +247,9 @@ type neighbour struct {
 	doc      uint32
 }
 
-// nearestOf returns the K nearest of docs by exact distance, skipping documents without a finite
-// distance. It overwrites docs.
-func (flt *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
+// nearestOf returns the K nearest of docs by exact distance, nearest first. It skips documents without a finite
+// distance.
+func (flt *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]neighbour, error) {
 	const batch = 64 // small, because each embedding is large
 	var (
 		best        []neighbour
@@ -247,11 +283,7 @@ func (flt *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
 	if n.Dimensions == 0 && fits == 0 && other > 0 { // no row has the query vector's dimension
 		return nil, vectorfn.DimensionsDiffer(other, len(n.Vector))
 	}
-	docs = docs[:0]
-	for _, b := range nearestFirst(best, n.K) {
-		docs = append(docs, b.doc)
-	}
-	return docs, nil
+	return nearestFirst(best, n.K), nil
 }
 
 func nearestFirst(all []neighbour, k int) []neighbour {

@@ -130,3 +130,15 @@ func checkDictionaries(t *testing.T, keys []plan.Expr, mixed bool) {
 		t.Errorf("got %d rows through %d spill files", rows, spill.Files())
 	}
 }
+
+func TestCharDictionariesMergeWithoutTheirPadding(t *testing.T) {
+	var list []*receivedDictionary
+	for _, text := range []string{"a\t", "a "} {
+		v := column.New(schema.Type{ID: schema.TypeChar, Length: 2}, 1)
+		v.AppendBytes([]byte(text))
+		list = append(list, &receivedDictionary{parts: []*column.Batch{{N: 1, Cols: []*column.Vector{v}}}})
+	}
+	if got := mergeDictionaries(list); string(got.Data) != "a a\t" {
+		t.Errorf("merged values are %q", got.Data)
+	}
+}

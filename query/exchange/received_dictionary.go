@@ -1,7 +1,6 @@
 package exchange
 
 import (
-	"bytes"
 	"context"
 	"slices"
 
@@ -116,7 +115,7 @@ func mergeDictionaries(list []*receivedDictionary) *column.Vector {
 		if i == a.N {
 			order = 1
 		} else if k < b.N {
-			order = bytes.Compare(a.Bytes(i), b.Bytes(k))
+			order = kernel.CompareBytes(a.Type, a.Bytes(i), b.Bytes(k))
 		}
 		var least []byte
 		if order <= 0 {

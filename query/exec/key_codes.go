@@ -93,24 +93,25 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 			continue
 		}
 		values := dict.Values.Slice(0, dict.Values.N)
-		if !dict.Ascends {
-			// The returned codes must sort like their strings. This dictionary is unsorted, for
+		values.Type = q.Leaf.Output[req.Column].Type()
+		if !dict.Ascends || !kernel.SortsBytewise(values.Type) {
+			// The returned codes must sort like their strings. This dictionary may not, for
 			// example because it includes a consuming segment, so sort it and renumber the codes if
 			// that is cheap enough.
 			if float64(dict.Size()) > estimatedRows(segs)/4 || !q.reserveOptional(codes.sortBytes(dict)) {
 				continue
 			}
-			o, err := order.SortChecked(dict.Values.N, []order.Key{{Vec: dict.Values}}, func() error { return pool.Canceled(q.Ctx) })
+			o, err := order.SortChecked(values.N, []order.Key{{Vec: values}}, func() error { return pool.Canceled(q.Ctx) })
 			if err != nil {
 				return err
 			}
 			if o.Rows != nil {
 				codes.renumber(o.Rows)
-				values = &column.Vector{}
-				kernel.Gather(dict.Values, o.Rows, values)
+				sorted := &column.Vector{}
+				kernel.Gather(values, o.Rows, sorted)
+				values = sorted
 			}
 		}
-		values.Type = q.Leaf.Output[req.Column].Type()
 		q.coded[req.Column], req.Dictionary = codes, values
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"math"
 	"sort"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // stringBound is the top-N threshold for a string key. IDs of a sorted dictionary preserve order,
@@ -29,7 +29,7 @@ func (s *topSink) textKey(seg *scan.Segment) *scan.Column {
 		return nil
 	}
 	c := seg.Cols[x.Col]
-	if c.IsBuildSide() || !c.IsDict() || c.Cast || !c.Ordered || c.Type.Kind() != schema.KindBytes {
+	if c.IsBuildSide() || !c.IsDict() || c.Cast || !c.Ordered || !kernel.SortsBytewise(c.Type) {
 		return nil
 	}
 	return c

@@ -55,7 +55,7 @@ func appendOrdered(dst []byte, v *column.Vector, i int) []byte {
 		hi, lo := IntervalSpan(v.Intervals[i])
 		return be.AppendUint64(be.AppendUint64(dst, uint64(hi)^1<<63), lo)
 	case schema.KindBytes:
-		if IsStructured(v.Type) {
+		if !SortsBytewise(v.Type) {
 			v.AbortIfCanceled()
 			return appendStructuredKey(dst, v.Type, v.Bytes(i))
 		}

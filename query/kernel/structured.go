@@ -19,11 +19,19 @@ func IsStructured(t schema.Type) bool {
 	return (t.ID == schema.TypeJSONB || t.ID == schema.TypeRecord || t.ID == schema.TypeChar && t.Length == 0) && !t.List
 }
 
-// IsBytewise reports whether values of t are stored as bytes and compare as those bytes.
+// IsBytewise reports whether values of t are stored as bytes, and are equal only if those bytes are.
 func IsBytewise(t schema.Type) bool { return t.Kind() == schema.KindBytes && !IsStructured(t) }
+
+// SortsBytewise reports whether values of t sort like their stored bytes, and thus like the entries of a segment's
+// dictionary. char(n) does not, because its order ignores the padding: 'a' is less than E'a\t', although a
+// space is greater than a tab.
+func SortsBytewise(t schema.Type) bool { return IsBytewise(t) && t.ID != schema.TypeChar }
 
 // CompareBytes orders two values of type t, whose kind is schema.KindBytes.
 func CompareBytes(t schema.Type, a, b []byte) int {
+	if t.ID == schema.TypeChar {
+		return bytes.Compare(bytes.TrimRight(a, " "), bytes.TrimRight(b, " "))
+	}
 	if IsStructured(t) && !bytes.Equal(a, b) {
 		return compareStructured(t, a, b)
 	}

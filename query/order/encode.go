@@ -50,7 +50,7 @@ func codeDirectly(dst []uint64, v *column.Vector) bool {
 	case schema.KindDecimal:
 		return codeDecimals(dst, v)
 	case schema.KindBytes:
-		return !kernel.IsStructured(v.Type) && codeShort(dst, v)
+		return kernel.SortsBytewise(v.Type) && codeShort(dst, v)
 	default:
 		return false
 	}
@@ -132,7 +132,7 @@ const maxCopiedText = 32
 // the keys; see rankByComparing.
 func intern(dst []uint64, v *column.Vector) (table *kernel.KeyTable, release func()) {
 	table = kernel.NewKeyTable()
-	if kernel.IsBytewise(v.Type) {
+	if kernel.SortsBytewise(v.Type) {
 		if n := len(dst); n > 0 && int(v.Offsets[n]-v.Offsets[0]) > n*maxCopiedText {
 			table = kernel.NewBorrowingKeyTable(v.Data)
 		}

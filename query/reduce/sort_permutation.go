@@ -137,7 +137,7 @@ func comparerTo(v, c *column.Vector, at int) func(i uint32) int {
 	case v.Kind() == schema.KindInt64:
 		x := c.Int64s[at]
 		return func(i uint32) int { return cmp.Compare(v.Int64s[i], x) }
-	case kernel.IsBytewise(v.Type):
+	case kernel.SortsBytewise(v.Type):
 		x := c.Bytes(at)
 		return func(i uint32) int { return bytes.Compare(v.Data[v.Offsets[i]:v.Offsets[i+1]], x) }
 	}

@@ -22,7 +22,7 @@ type Dict struct {
 	// normally excludes borrowed values, but must then count them.
 	held bool
 	// Ascends is true if the codes were assigned in bytewise order of the values, so comparing two
-	// codes is equivalent to comparing their values.
+	// codes is equivalent to comparing their values if kernel.SortsBytewise holds for their type.
 	Ascends bool
 	// merged, if not nil, decodes a code by looking the value up in one of the segment
 	// dictionaries, which avoids copying the values. Values is then empty and the Dict is

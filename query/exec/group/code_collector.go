@@ -95,7 +95,7 @@ const (
 func newCodeCollector(buf *pool.Buffers, space *codeSpace, call *Call, p *tablePlan) *codeCollector {
 	c := &codeCollector{codeSpace: space, mode: collectPairs}
 	switch {
-	case p.kind != tableSingle && space.dict != nil && space.dict.Ascends && call.extreme() != 0:
+	case p.kind != tableSingle && space.dict != nil && space.dict.Ascends && call.extreme() != 0 && kernel.SortsBytewise(call.Call.Spec.Args[0]):
 		c.mode, c.sign = collectBest, call.extreme()
 	case p.kind == tableSingle:
 		c.mode = collectSingle

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -108,7 +109,7 @@ func extreme(c *scan.Column, spec *agg.Spec, greatest bool) (column.Value, bool)
 	switch {
 	case c.Const != nil:
 		return c.Const.Value(0), true
-	case c.IsDict() && c.Ordered && c.Values.N > 0:
+	case c.IsDict() && c.Ordered && c.Values.N > 0 && (c.Type.Kind() != schema.KindBytes || kernel.SortsBytewise(c.Type)):
 		v := c.Values.Value(0)
 		if greatest {
 			v = c.Values.Value(c.Values.N - 1)

@@ -66,7 +66,7 @@ func (c *conn) bind(m *pgproto3.Bind) (string, error) {
 	if m.DestinationPortal != "" && c.portals[m.DestinationPortal] != nil {
 		return p.Text(), sqlerr.New(sqlerr.DuplicateCursor, "portal %q already exists", m.DestinationPortal)
 	}
-	params, err := c.decodeParams(m, p.ParamTypes)
+	params, err := c.decodeParams(m, p)
 	if err != nil {
 		return p.Text(), err
 	}
@@ -109,8 +109,9 @@ func (c *conn) describe(m *pgproto3.Describe) error {
 		if err != nil {
 			return err
 		}
-		oids := make([]uint32, len(p.ParamTypes))
-		for i, t := range p.ParamTypes {
+		types := p.ClientParamTypes()
+		oids := make([]uint32, len(types))
+		for i, t := range types {
 			oids[i] = wireOID(t)
 		}
 		c.out.send(&pgproto3.ParameterDescription{ParameterOIDs: oids})

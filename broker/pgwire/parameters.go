@@ -2,10 +2,12 @@ package pgwire
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -15,8 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// decodeParams turns the parameters of a Bind into values.
-func (c *conn) decodeParams(m *pgproto3.Bind, types []schema.Type) ([]column.Value, error) {
+// decodeParams turns the parameters of a Bind into values. It drops the values of unused parameters.
+func (c *conn) decodeParams(m *pgproto3.Bind, p *stmt.Prepared) ([]column.Value, error) {
+	types := p.ClientParamTypes()
 	if len(m.Parameters) != len(types) {
 		return nil, protocolError("bind message supplies %d parameters, but prepared statement requires %d",
 			len(m.Parameters), len(types))
@@ -37,7 +40,7 @@ func (c *conn) decodeParams(m *pgproto3.Bind, types []schema.Type) ([]column.Val
 		}
 		out[i] = v
 	}
-	return out, nil
+	return slices.Delete(out, len(p.ParamTypes), len(out)), nil
 }
 
 func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (column.Value, error) {

@@ -44,7 +44,7 @@ func (c *conn) following(limit int) (executions [][]column.Value) {
 		if named, err := c.session.Stored(bind.PreparedStatement); err != nil || named != p {
 			break
 		}
-		params, err := c.decodeParams(&bind, p.ParamTypes)
+		params, err := c.decodeParams(&bind, p)
 		// An array with other dimensions needs another plan.
 		if err != nil || !slices.EqualFunc(params, p.ParamTypes, func(v column.Value, t schema.Type) bool { return v.Type.More == t.More }) {
 			break

@@ -167,6 +167,27 @@ func TestHoldCursorSpills(t *testing.T) {
 	`)
 }
 
+func TestPrepareWithUnusedParameters(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t as select 1 n
+		prepare a (int, text) as select n + $1 from t
+		prepare b (int) as select 1
+		prepare c (int, int) as update t set n = $1
+		execute a(1, 'x') => 2
+		execute a(1) => 42601
+		execute b(5) => 1
+		execute b('x') => 22P02
+		explain execute a(1, 'x')
+		explain execute b(5)
+		alter table t add other int
+		execute c(3, 4) => UPDATE 1
+		execute c(5, 6) => UPDATE 1
+		execute a(1, 'x') => 6
+		select parameter_types from pg_prepared_statements order by name => {integer,text} {integer} {integer,integer}
+		prepare d (unknown) as select 1 => 42P18
+	`)
+}
+
 func TestSQLPrepare(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	play(t, s, `

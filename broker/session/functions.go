@@ -258,8 +258,9 @@ func (f sessionFuncs) Statements() []fn.PreparedStatement {
 		if name == "" {
 			continue
 		}
-		params := make([]uint32, len(p.ParamTypes))
-		for i, t := range p.ParamTypes {
+		types := p.ClientParamTypes()
+		params := make([]uint32, len(types))
+		for i, t := range types {
 			params[i] = t.OID()
 		}
 		out = append(out, fn.PreparedStatement{Name: name, Text: p.Text(), Params: params, Stored: p.StoredAt, FromSQL: p.FromSQL})

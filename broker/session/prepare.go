@@ -289,6 +289,12 @@ func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement,
 	if err != nil {
 		return err
 	}
+	for i := len(p.ParamTypes); i < len(types); i++ {
+		if types[i].ID <= schema.TypeUnknown {
+			return sqlerr.New(sqlerr.IndeterminateDatatype, "could not determine data type of parameter $%d", i+1)
+		}
+		p.UnusedParamTypes = append(p.UnusedParamTypes, types[i])
+	}
 	// The statement takes over the syntax tree and the plan from the request, but keeps the text of
 	// the whole request alive.
 	tree := sql.TreeBytes(parsed.Text[parsed.Offset:parsed.End])

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -64,9 +65,11 @@ func (s *Session) executeNamed(ctx context.Context, r *Result, p *stmt.Prepared,
 	return r.exec.Memory.Reserve(ParameterBytes(args)) // a query keeps them until the client has read its rows
 }
 
-// arguments evaluates the arguments of EXECUTE and casts them to the parameter types.
+// arguments evaluates the arguments of EXECUTE and casts them to the parameter types. It drops the values of
+// unused parameters.
 func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt, named *stmt.Prepared) ([]column.Value, error) {
-	if n := len(named.ParamTypes); n != len(e.Params) {
+	types := named.ClientParamTypes()
+	if n := len(types); n != len(e.Params) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "wrong number of parameters for prepared statement %q", e.Name).
 			WithDetail("Expected %d parameters but got %d.", n, len(e.Params))
 	}
@@ -80,14 +83,14 @@ func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.Ex
 		return nil, err
 	}
 	for i := range values {
-		if values[i], err = castfn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
+		if values[i], err = castfn.CastValue(fctx, values[i], types[i]); err != nil {
 			return nil, err
 		}
 		if err := fctx.Memory.Reserve(ParameterBytes(values[i : i+1])); err != nil { // a cast can enlarge its value
 			return nil, err
 		}
 	}
-	return values, nil
+	return slices.Delete(values, len(named.ParamTypes), len(values)), nil
 }
 
 // resolveExecute implements executeResolver.

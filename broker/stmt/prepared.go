@@ -49,8 +49,11 @@ type Prepared struct {
 	// Columns describes the rows; nil for statements that return none.
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
-	Query      *compiler.Query // the plan of a SELECT or EXPLAIN
-	Unplanned  bool            // the plan has been dropped; see WithoutPlan
+	// UnusedParamTypes are the declared parameters of a stored statement that follow those in ParamTypes. The client
+	// must supply their values, which are checked and then dropped.
+	UnusedParamTypes []schema.Type
+	Query            *compiler.Query // the plan of a SELECT or EXPLAIN
+	Unplanned        bool            // the plan has been dropped; see WithoutPlan
 	// CatalogVersion is the value of Txn.CatalogVersion when the statement was planned. If the two
 	// differ, DDL or a change of role may have made the plan stale.
 	CatalogVersion uint64
@@ -127,7 +130,12 @@ func (p *Prepared) TableBytes() (n int64) {
 func (p *Prepared) ParameterBytes() int64 {
 	// A client can declare thousands of parameters that the text does not use. The plan and its cache key copy their types.
 	const typeBytes = 32
-	return typeBytes * int64(len(p.DeclaredTypes)+len(p.ParamTypes))
+	return typeBytes * int64(len(p.DeclaredTypes)+len(p.ParamTypes)+len(p.UnusedParamTypes))
+}
+
+// ClientParamTypes returns the types of all parameters that a client must supply. The result is read-only.
+func (p *Prepared) ClientParamTypes() []schema.Type {
+	return append(slices.Clip(p.ParamTypes), p.UnusedParamTypes...)
 }
 
 // CopyColumns gives p the result columns of another statement, which p can outlive. It copies their names, because they
@@ -288,6 +296,7 @@ func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
 	next.StoredAt, next.FromSQL, next.TreeBytes, next.Charged = p.StoredAt, p.FromSQL, p.TreeBytes, p.Charged
+	next.UnusedParamTypes = p.UnusedParamTypes
 	*p = *next
 	return nil
 }

@@ -23,7 +23,7 @@ func FuzzTemplate(f *testing.F) {
 			}
 		}
 		if nf, err := parseNumFormat(template); err == nil {
-			nf.print("12.5", ts < 0)
+			nf.print(schema.KindDecimal, "12.5", ts < 0)
 		}
 	})
 }

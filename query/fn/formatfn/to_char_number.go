@@ -32,7 +32,7 @@ func registerNumberChar(r *fn.Registry) {
 					return pgtype.IntRangeError(schema.Int32)
 				}
 			}
-			return c.PutStr(f.print(text, neg))
+			return c.PutStr(f.print(c.Args[0].Kind(), text, neg))
 		})
 	}
 	r.Row("to_number(text,text) numeric", toNumber)
@@ -179,12 +179,7 @@ func roundedText(c *fn.Call, i int, f *numFormat) (text string, neg bool, err er
 		if f.sci {
 			return strconv.FormatFloat(math.Abs(x), 'e', f.fracs, 64), x < 0, nil
 		}
-		// Fraction digits beyond the precision of the type are left out.
-		significant := 15
-		if v.Kind() == schema.KindFloat32 {
-			significant = 6
-		}
-		fracs := min(f.fracs, max(significant-len(strconv.FormatFloat(math.Abs(x), 'f', 0, 64)), 0))
+		fracs := f.fractionDigits(v.Kind(), strconv.FormatFloat(math.Abs(x), 'f', 0, 64))
 		return strconv.FormatFloat(math.Abs(x), 'f', fracs, 64), x < 0, nil
 	}
 	n := c.Numeric(0, i)
@@ -202,6 +197,18 @@ func roundedText(c *fn.Call, i int, f *numFormat) (text string, neg bool, err er
 	return n.String(), neg && n.Coef.Sign() != 0, nil // unlike a float, a numeric has no negative zero
 }
 
+// fractionDigits returns the number of digits to print after whole, the integer part of a number of the given kind.
+// Digits beyond the precision of a float are left out. As in PostgreSQL, the letters of Infinity and NaN count as digits.
+func (f *numFormat) fractionDigits(kind schema.Kind, whole string) int {
+	switch kind {
+	case schema.KindFloat32:
+		return min(f.fracs, max(6-len(whole), 0))
+	case schema.KindFloat64:
+		return min(f.fracs, max(15-len(whole), 0))
+	}
+	return f.fracs
+}
+
 // specialText formats NaN and the infinities, which roundedText does not handle.
 func specialText(x float64, f *numFormat) (text string, neg bool, err error) {
 	switch {
@@ -213,8 +220,8 @@ func specialText(x float64, f *numFormat) (text string, neg bool, err error) {
 	return "Infinity", x < 0, nil
 }
 
-// print formats a rounded number.
-func (f *numFormat) print(text string, neg bool) string {
+// print formats a rounded number of the given kind.
+func (f *numFormat) print(kind schema.Kind, text string, neg bool) string {
 	switch {
 	case f.roman:
 		return f.printRoman(text, neg)
@@ -226,7 +233,7 @@ func (f *numFormat) print(text string, neg bool) string {
 	if len(whole) > f.ints || f.ints == 0 {
 		hashes := len(frac)
 		if !ascii.IsDigit(text[0]) {
-			hashes = f.fracs
+			hashes = f.fractionDigits(kind, text)
 		}
 		whole, frac = strings.Repeat("#", f.ints), strings.Repeat("#", hashes)
 	}

@@ -76,6 +76,12 @@ func TestTrimmedStatesGiveExactPercentiles(t *testing.T) {
 		return f64([]float64{r.NormFloat64(), r.Float64(), math.NaN(), math.Inf(-1)}[r.IntN(4)])
 	})
 	f("strings", "percentile_disc", func(int) column.Value { return column.Value{Type: schema.Text, B: fmt.Append(nil, r.IntN(1e5))} })
+	f("numerics keep their scales", "percentile_disc", func(int) column.Value {
+		// Each number always has the same one to three trailing zeros.
+		n := r.Int64N(1e5)
+		d, _ := column.Decimal{Coef: column.Int128{Lo: uint64(n)}}.Round(int(1+n%3), column.RoundHalfAway)
+		return column.Value{Type: schema.Numeric, D: d}
+	})
 }
 
 func TestDecodedBytesCoversDenseValues(t *testing.T) {

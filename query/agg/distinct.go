@@ -38,7 +38,7 @@ type distinct struct {
 	intern *kernel.KeyTable
 	vals   []*column.Vector
 	key    []byte
-	// perGroup is true if groups do not share the entries of intern; see hasVariants.
+	// perGroup is true if groups do not share the entries of intern; see startInternKey.
 	perGroup bool
 	// listed and starts cache the result of list for all groups, because State and Final are called
 	// for many group ranges.
@@ -50,7 +50,7 @@ type distinct struct {
 const maxListedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
-	a := &distinct{spec: s, strings: countsStrings(s), perGroup: s.ID != idCount && hasVariants(s.Args...)}
+	a := &distinct{spec: s, strings: countsStrings(s), perGroup: s.ID != idCount && slices.ContainsFunc(s.Args, kernel.HasVariants)}
 	if !a.fitsInWord() {
 		a.intern = kernel.NewKeyTable()
 		for _, t := range s.Args {

@@ -62,7 +62,7 @@ type internTable struct {
 	ids  *kernel.KeyTable
 	vals *column.Vector
 	key  []byte
-	// perGroup is true if groups do not share entries; see hasVariants.
+	// perGroup is true if groups do not share entries; see startInternKey.
 	perGroup bool
 }
 
@@ -104,7 +104,7 @@ func newRankAccumulator(cfg rankConfig, finish func(*column.Vector, ranking) err
 	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:
 		a.selects = cfg.RanksOnly
 	default:
-		a.wide = &internTable{ids: kernel.NewKeyTable(), vals: column.New(cfg.Type, 0), perGroup: hasVariants(cfg.Type)}
+		a.wide = &internTable{ids: kernel.NewKeyTable(), vals: column.New(cfg.Type, 0), perGroup: kernel.HasVariants(cfg.Type)}
 	}
 	return a
 }

@@ -19,6 +19,13 @@ func IsStructured(t schema.Type) bool {
 	return (t.ID == schema.TypeJSONB || t.ID == schema.TypeRecord || t.ID == schema.TypeChar && t.Length == 0) && !t.List
 }
 
+// HasVariants reports whether equal values of t can differ in more than the sign of a floating-point zero, such as
+// '1 mon' and '30 days', or 1.0 and 1.00.
+func HasVariants(t schema.Type) bool {
+	t = t.Base()
+	return t.Kind() == schema.KindInterval || IsStructured(t) || t.Kind() == schema.KindDecimal && t.Precision == 0
+}
+
 // IsBytewise reports whether values of t are stored as bytes, and are equal only if those bytes are.
 func IsBytewise(t schema.Type) bool { return t.Kind() == schema.KindBytes && !IsStructured(t) }
 

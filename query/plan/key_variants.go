@@ -5,11 +5,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// KeyHasVariants reports whether equal values of a key can have different representations, other
-// than the sign of a floating-point zero.
+// KeyHasVariants is like kernel.HasVariants, but also recognizes numerics whose scale is fixed by
+// the expression instead of the type.
 func KeyHasVariants(key Expr) bool {
-	t := key.Type().Base()
-	return t.Kind() == schema.KindInterval || kernel.IsStructured(t) || t.Kind() == schema.KindDecimal && !hasFixedScale(key)
+	t := key.Type()
+	return kernel.HasVariants(t) && (t.Base().Kind() != schema.KindDecimal || !hasFixedScale(key))
 }
 
 // hasFixedScale reports whether all values of the number e are known to have the same scale.

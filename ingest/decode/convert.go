@@ -70,7 +70,7 @@ func (t *target) parse(s []byte) string {
 	case err != nil:
 		return clip(err.Error(), maxReasonBytes)
 	case t.typ.IsBits():
-		if err := pgtype.CheckBitLength(v.B, t.typ); err != nil {
+		if err := pgtype.CheckLength(v.B, t.typ); err != nil {
 			return err.Error()
 		}
 	case t.op == opNumeric:

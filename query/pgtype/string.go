@@ -113,10 +113,16 @@ func FitBits(b []byte, t schema.Type) []byte {
 	return b
 }
 
-// CheckBitLength rejects a bit string that is too long for a column of type t or, for bit(n), too short.
-func CheckBitLength(b []byte, t schema.Type) *sqlerr.Error {
+// CheckLength rejects a string that is too long for a column of type t or, for bit(n), too short. As in
+// PostgreSQL, the trailing spaces of varchar(n) and char(n) do not count.
+func CheckLength(b []byte, t schema.Type) *sqlerr.Error {
 	switch n := int32(len(b)); {
-	case t.Length == 0 || n == t.Length || t.ID == schema.TypeVarbit && n < t.Length:
+	case t.Length == 0 || n == t.Length || t.ID != schema.TypeBit && n < t.Length:
+		return nil
+	case !t.IsBits():
+		if RuneCount(TrimBlanks(b)) > int(t.Length) {
+			return sqlerr.New(sqlerr.StringTooLong, "value too long for type %s", t)
+		}
 		return nil
 	case t.ID == schema.TypeVarbit:
 		return sqlerr.New(sqlerr.StringTooLong, "bit string too long for type %s", t)

@@ -1,8 +1,8 @@
 package constraint
 
 import (
-	"bytes"
 	"cmp"
+	"math"
 	"strings"
 	"unicode/utf8"
 
@@ -79,11 +79,11 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 		}
 	}
 	if v.Type == f.Type {
-		return v, checkLength(f, v)
+		return v, fitLength(f, v)
 	}
 	own := *v
 	own.Type = f.Type
-	return &own, checkLength(f, &own)
+	return &own, fitLength(f, &own)
 }
 
 // paddingBytes estimates the memory that pads all char(n) columns of t, if each has as many values as v.
@@ -126,62 +126,36 @@ func InColumn(err error, f *schema.Field) error {
 	return own.WithDetail("Column %s.", f.Name)
 }
 
-// checkLength enforces the length limit of a column. As in PostgreSQL, excess trailing spaces are
+// fitLength enforces the length limit of a column. As in PostgreSQL, excess trailing spaces are
 // removed without an error.
-func checkLength(f *schema.Field, v *column.Vector) error {
-	limit := f.MaxLength
-	if f.Type.ID == schema.TypeVarchar || f.Type.ID == schema.TypeChar || f.Type.Elem().IsBits() {
-		limit = int(f.Type.Length)
+func fitLength(f *schema.Field, v *column.Vector) error {
+	t := f.Type.Elem()
+	if t.ID != schema.TypeVarchar && t.ID != schema.TypeChar && !t.IsBits() {
+		t = schema.Type{ID: schema.TypeVarchar, Length: int32(min(f.MaxLength, math.MaxInt32))}
 	}
-	if limit == 0 {
-		return nil
-	}
-	texts := v
 	if v.Kind() == schema.KindList {
-		texts = v.Elems
+		v = v.Elems
 	}
-	if texts.Kind() != schema.KindBytes {
+	if t.Length == 0 || v.Kind() != schema.KindBytes {
 		return nil
 	}
-	if texts.Type.IsBits() {
-		return checkBitLength(f, texts)
-	}
-	exact := true
-	for i := range len(texts.Offsets) - 1 {
-		b := texts.Data[texts.Offsets[i]:texts.Offsets[i+1]]
-		if len(b) <= limit && f.Type.ID != schema.TypeChar {
+	limit, exact := int(t.Length), true
+	for i := range len(v.Offsets) - 1 {
+		b := v.Data[v.Offsets[i]:v.Offsets[i+1]]
+		if len(b) <= limit && t.ID == schema.TypeVarchar || v.IsNull(i) {
 			continue
 		}
-		if n := utf8.RuneCount(b); n > limit {
-			if utf8.RuneCount(bytes.TrimRight(b, " ")) > limit {
-				return sqlerr.New(sqlerr.StringTooLong, "value too long for type %s", lengthType(f, limit)).WithDetail("Column %s.", f.Name)
-			}
-			exact = false
-		} else if n < limit && f.Type.ID == schema.TypeChar {
+		if err := pgtype.CheckLength(b, t); err != nil {
+			return err.WithDetail("Column %s.", f.Name)
+		}
+		if n := utf8.RuneCount(b); n > limit || n < limit && t.ID == schema.TypeChar {
 			exact = false
 		}
 	}
 	if !exact {
-		resize(f, texts, limit)
+		resize(f, v, limit)
 	}
 	return nil
-}
-
-func checkBitLength(f *schema.Field, v *column.Vector) error {
-	for i := range v.N {
-		if err := pgtype.CheckBitLength(v.Bytes(i), f.Type.Elem()); err != nil && !v.IsNull(i) {
-			return err.WithDetail("Column %s.", f.Name)
-		}
-	}
-	return nil
-}
-
-func lengthType(f *schema.Field, limit int) string {
-	t := schema.Type{ID: f.Type.ID, Length: int32(limit)}
-	if t.ID != schema.TypeChar {
-		t.ID = schema.TypeVarchar
-	}
-	return t.String()
 }
 
 // resize trims excess trailing spaces, and pads the values of a char(n) column.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -74,17 +75,15 @@ func recordField(s []byte) (field []byte, length int, ok bool) {
 }
 
 // registerRecordText registers record_field(text, i, n), which returns field i of a literal with n
-// fields, and checked_field(text, like), which returns the text if it fits the length of like's type. Casts
+// fields, and checked_field(value, like), which returns the value if it fits the length of like's type. Casts
 // to a table's row type use them.
 func registerRecordText(r *fn.Registry) {
-	r.Row("checked_field(text,any) text stable null", func(c *fn.Call, i int) error {
-		if c.IsNull(0, i) {
-			return c.PutNull()
-		}
-		if _, err := textio.ParseField(c.Ctx, c.Bytes(0, i), c.Args[1].Type); err != nil {
+	r.Poly("checked_field(any,any) stable null", func(args []schema.Type) schema.Type { return args[0] }, func(c *fn.Call, i int) error {
+		if err := textio.CheckLength(c.Args[0].Value(i), c.Args[1].Type); err != nil {
 			return err
 		}
-		return c.PutBytes(c.Bytes(0, i))
+		c.Out.AppendFrom(c.Args[0], i)
+		return nil
 	})
 	r.Row("record_field(text,int4,int4) text", func(c *fn.Call, i int) error {
 		field, err := recordText(c.Bytes(0, i), int(c.Int32(1, i)), int(c.Int32(2, i)))
@@ -98,8 +97,9 @@ func registerRecordText(r *fn.Registry) {
 	})
 }
 
-// registerRecordNullTest registers all_fields_null(row, null), which is true if IS NULL has the result null for
-// every field of a row. All fields of a NULL row are NULL.
+// registerRecordNullTest registers all_fields_null(row, want), which implements both null tests of a row.
+// If want is true, it is IS NULL: every field is NULL. If want is false, it is IS NOT NULL: no field is NULL.
+// All fields of a NULL row count as NULL.
 func registerRecordNullTest(r *fn.Registry) {
 	r.Row("all_fields_null(record,bool) bool null", func(c *fn.Call, i int) error {
 		want := c.Bool(1, i)

@@ -71,7 +71,7 @@ func ParseField(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) 
 	if t.Length > 0 {
 		whole, err := ParseText(ctx, s, pgtype.Unmodified(t))
 		if err == nil {
-			err = checkLength(whole, t)
+			err = CheckLength(whole, t)
 		}
 		if err != nil {
 			return column.Value{}, err
@@ -80,22 +80,20 @@ func ParseField(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) 
 	return ParseText(ctx, s, t)
 }
 
-// checkLength checks v, or each of its elements, against the length of t.
-func checkLength(v column.Value, t schema.Type) error {
+// CheckLength applies pgtype.CheckLength to v, or to each of its elements.
+func CheckLength(v column.Value, t schema.Type) error {
 	switch {
 	case v.Null:
 	case v.List != nil:
 		for i := range v.List.N {
-			if err := checkLength(v.List.Value(i), t.Elem()); err != nil {
+			if err := CheckLength(v.List.Value(i), t.Elem()); err != nil {
 				return err
 			}
 		}
-	case t.IsBits():
-		if err := pgtype.CheckBitLength(v.B, t); err != nil {
+	case t.IsBits() || t.ID == schema.TypeVarchar || t.ID == schema.TypeChar: // other types use Length differently
+		if err := pgtype.CheckLength(v.B, t); err != nil {
 			return err
 		}
-	case (t.ID == schema.TypeVarchar || t.ID == schema.TypeChar) && pgtype.RuneCount(pgtype.TrimBlanks(v.B)) > int(t.Length):
-		return sqlerr.New(sqlerr.StringTooLong, "value too long for type %s", t)
 	}
 	return nil
 }

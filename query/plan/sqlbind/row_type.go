@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -91,6 +92,9 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 				return nil, err
 			}
 			if col.Type.Length > 0 { // the cast below would truncate
+				if f, err = x.Coerce(f, pgtype.Unmodified(col.Type), true, loc); err != nil {
+					return nil, err
+				}
 				if f, err = x.Call("checked_field", []plan.Expr{f, &plan.Const{Value: column.NullValue(col.Type)}}, loc); err != nil {
 					return nil, err
 				}

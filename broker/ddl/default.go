@@ -114,11 +114,11 @@ func redundantCast(ctx *fn.Context, literal string, cast *pg.TypeName, typ schem
 }
 
 // mergedInput returns a column that partial upserts merge and that the generated column f depends on, or "".
-func (t *Table) mergedInput(f *schema.Field) string {
-	if !Generated(f) || !t.config.PartialUpsert() {
+// strategies is the result of Table.MergedBy, or nil if the table has no partial upserts.
+func (t *Table) mergedInput(f *schema.Field, strategies []schema.Strategy) string {
+	if !Generated(f) || strategies == nil {
 		return ""
 	}
-	strategies := (&schema.Table{Schema: t.Schema, Config: t.config}).MergedBy()
 	for _, i := range storedexpr.ReferencedFields(t.Schema, f.Computed) {
 		if strategies[i] != "" {
 			return t.Schema.Fields[i].Name
@@ -136,6 +136,10 @@ func (t *Table) checkRules() error {
 	if t.Type != schema.Realtime {
 		return nil
 	}
+	var strategies []schema.Strategy
+	if t.config.PartialUpsert() {
+		strategies = (&schema.Table{Schema: t.Schema, Config: t.config}).MergedBy()
+	}
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
 		if !t.keepsMeaning(f) && t.computedOnRead(f) && (f.NotNull || f.Type.Length > 0) {
@@ -143,7 +147,7 @@ func (t *Table) checkRules() error {
 				"NOT NULL and length limits are not supported on this generated column, because it depends on the valid time or system time of a stream table").
 				WithDetail("Stream ingestion cannot check column %q when a new record splits the period of an existing row.", f.Name)
 		}
-		if input := t.mergedInput(f); input != "" {
+		if input := t.mergedInput(f, strategies); input != "" {
 			return sqlerr.Unsupported("a generated column that depends on a merged column of a stream table with partial upserts").
 				WithDetail("Column %q would be computed from each record, before column %q is merged with its stored value.", f.Name, input).
 				WithHint("Compute the value in a view instead.")

@@ -108,14 +108,14 @@ func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 	if err != nil {
 		return false
 	}
-	k := conflictKeyOf(ins.table)
+	k, combinedBy := conflictKeyOf(ins.table), combiningStrategies(ins.table)
 	for i := range ins.table.Schema.Fields {
 		name := ins.table.Schema.Fields[i].Name
 		at := slices.Index(cols, i)
 		if at < 0 && k.has(name) {
 			continue
 		}
-		if at < 0 || combinesValues(ins.table, i) {
+		if at < 0 || combinedBy[i] != "" {
 			return false
 		}
 		if !copiesExcluded(set[at].GetResTarget()) {

@@ -51,27 +51,33 @@ func (s upsertStrategy) unchanged() []*pg.Node {
 }
 
 func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
-	t := s.table
+	t, combinedBy := s.table, combiningStrategies(s.table)
 	return s.assign(parsed, set, s.unchanged(), func(c, at int) error {
 		switch name := t.Schema.Fields[c].Name; {
 		case slices.Contains(t.Schema.PrimaryKey, name):
 			return sqlerr.Unsupported("UPDATE of primary key column " + name + " of an upsert table").At(at).
 				WithHint("Delete the row and insert a new one instead.")
-		case combinesValues(t, c):
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot update column %s because it uses the partial upsert strategy %s", name, t.MergedBy()[c]).At(at).
+		case combinedBy[c] != "":
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot update column %s because it uses the partial upsert strategy %s", name, combinedBy[c]).At(at).
 				WithHint("Insert a row with the key and the value to merge instead.")
 		}
 		return nil
 	})
 }
 
-// combinesValues reports whether a partial upsert does something other than replace the stored value of a field.
-func combinesValues(t *schema.Table, field int) bool {
+// combiningStrategies returns, by field index, the partial upsert strategies that do something other than replace the
+// stored value.
+func combiningStrategies(t *schema.Table) map[int]schema.Strategy {
 	if !t.Config.PartialUpsert() {
-		return false
+		return nil
 	}
-	how := t.MergedBy()[field]
-	return how != "" && how != schema.Overwrite && how != schema.ForceOverwrite
+	out := map[int]schema.Strategy{}
+	for i, how := range t.MergedBy() {
+		if how != "" && how != schema.Overwrite && how != schema.ForceOverwrite {
+			out[i] = how
+		}
+	}
+	return out
 }
 
 func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {

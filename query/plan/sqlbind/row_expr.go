@@ -56,11 +56,16 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 	src, words := sqltree.Source{Stmt: e.stmt, Pinot: d == fn.Pinot}, map[*pg.Node]bool{}
 	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
 		n, _ := m.Interface().(*pg.Node)
-		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
+		f, c := n.GetFuncCall(), n.GetColumnRef()
+		var standard *pg.Node
+		if d == fn.Pinot {
+			standard = comparisonSyntax(f)
+		}
+		switch {
 		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(sqltree.NameParts(f.GetFuncname()), ""), "lookup"):
 			err = sqlerr.New(sqlerr.FeatureNotSupported, "subqueries, parameters and lookup() are not supported in this expression")
-		case d == fn.Pinot && comparisonSyntax(f) != nil:
-			n.Node = comparisonSyntax(f).Node
+		case standard != nil:
+			n.Node = standard.Node
 		case sqltree.UnitArgument(f) != nil:
 			words[f.Args[0]] = true
 		case c != nil && !words[n]:

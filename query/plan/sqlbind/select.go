@@ -150,7 +150,8 @@ const (
 	maxColumns = 1<<15 - 1
 	// maxTargets is PostgreSQL's limit on the entries of a select list. Operators keep a vector for each.
 	maxTargets = 1664
-	// maxCalls limits the aggregates and window functions of one SELECT. It allows a ratio in each entry.
+	// maxCalls limits the calls of aggregates and window functions in one SELECT. It is twice maxTargets, so that
+	// every entry of a full select list can have two calls, as in sum(a) / sum(b).
 	maxCalls = 3328
 )
 

@@ -88,13 +88,36 @@ SELECT string_agg(conname, ', ' ORDER BY conname) FROM pg_constraint WHERE conre
 > t_kept_check, t_pkey
 `)
 
-	const enforced, want = `{"tableName":"t","tableType":"OFFLINE","uniqueKey":true}`, "uniqueKey cannot be enabled"
-	c.do("PUT", "/tables/t", []byte(`{"tableName":"t","tableType":"OFFLINE"}`), nil)
-	if status, body := c.try("PUT", "/tables/t", []byte(enforced)); status != http.StatusConflict || !strings.Contains(string(body), want) {
+	const enforced, want = `{"tableName":"loose","tableType":"OFFLINE","uniqueKey":true}`, "uniqueKey cannot be enabled"
+	c.exec(`ALTER TABLE t DROP CONSTRAINT t_pkey`)
+	c.expectRejected("/v1/tables/t/rollback", ``, http.StatusConflict, "existing rows may violate it")
+	c.post("/schemas", `{"schemaName":"loose","dimensionFieldSpecs":[{"name":"id","dataType":"INT"}],"primaryKeyColumns":["id"]}`)
+	c.post("/tables", `{"tableName":"loose","tableType":"OFFLINE"}`)
+	if status, body := c.try("PUT", "/tables/loose", []byte(enforced)); status != http.StatusConflict || !strings.Contains(string(body), want) {
 		t.Errorf("enabling uniqueKey: %d %s", status, body)
 	}
-	c.expectRejected("/v1/tables/t/rollback", ``, http.StatusConflict, want)
-	c.expectRejected("/v1/tables/t/clone", `{"name":"twin","tableConfig":`+enforced+`}`, http.StatusConflict, want)
+	c.expectRejected("/v1/tables/loose/clone", `{"name":"twin","tableConfig":`+enforced+`}`, http.StatusConflict, want)
+}
+
+func TestConfigWithoutUniqueKeyIsRejected(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE t (id int)`)
+	c.exec(`ALTER TABLE t ADD PRIMARY KEY (id)`)
+	var document json.RawMessage
+	c.do("GET", "/schemas/t", nil, &document)
+	const config, want = `{"tableName":"t","tableType":"OFFLINE"}`, "uniqueKey cannot be omitted"
+	for path, body := range map[string]string{
+		"/tables/t":       config,
+		"/tableConfigs/t": `{"tableName":"t","schema":` + string(document) + `,"offline":` + config + `}`,
+	} {
+		if status, body := c.try("PUT", path, []byte(body)); status != http.StatusConflict || !strings.Contains(string(body), want) {
+			t.Errorf("%s: %d %s", path, status, body)
+		}
+	}
+	c.expectRejected("/v1/tables/t/clone", `{"name":"twin","tableConfig":`+config+`}`, http.StatusConflict, want)
+
+	c.post("/v1/tables/t/rollback", ``) // removes the key together with its enforcement
+	c.eventually("SELECT count(*) FROM pg_constraint WHERE conname = 't_pkey'", 0)
 }
 
 func TestRollbackKeepsForeignKeyToRenamedTable(t *testing.T) {

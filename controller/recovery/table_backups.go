@@ -260,7 +260,7 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig cannot be added or removed when restoring or cloning a table")
 	}
-	if err := tables.CheckUniqueKey(was.Config, d.Config); err != nil {
+	if err := tables.CheckUniqueKey(was.Config, d); err != nil {
 		return nil, err
 	}
 	if err := bk.Tables.KeepErasures(m.Table, d, tables.ChangeOptions{}); err != nil {

@@ -243,7 +243,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "partitionBy"})
 		return err
 	}
-	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config), CheckUniqueKey(def.Config, d.Config),
+	if err := cmp.Or(mgr.CheckConfig(ctx, def, d.Config), CheckUniqueKey(def.Config, d),
 		mgr.Cluster.State().CheckViewRetention(tab.Id, def.Config.Retention, d.Config.Retention)); err != nil {
 		return err
 	}

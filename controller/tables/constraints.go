@@ -14,11 +14,16 @@ import (
 
 // Only a broker can check a table's rows, so only SQL can add a constraint to an existing table.
 
-// CheckUniqueKey rejects a config that starts to enforce the primary key of rows that nothing has checked.
-func CheckUniqueKey(old, next *schema.TableConfig) error {
-	if next.UniqueKey && !old.UniqueKey {
+// CheckUniqueKey rejects a definition that starts to enforce the primary key of rows that nothing has checked, or
+// that keeps the primary key and stops enforcing it. A config that merely omits uniqueKey would do the latter.
+func CheckUniqueKey(old *schema.TableConfig, next *Definition) error {
+	switch {
+	case next.Config.UniqueKey && !old.UniqueKey:
 		return apierr.Conflict("table config: uniqueKey cannot be enabled, because existing rows may have duplicate keys: " +
 			"drop any primary key and add it again with ALTER TABLE")
+	case old.UniqueKey && !next.Config.UniqueKey && len(next.Schema.PrimaryKey) > 0:
+		return apierr.Conflict("table config: uniqueKey cannot be omitted or disabled, because it enforces the primary key: " +
+			`set "uniqueKey": true, or drop the primary key with ALTER TABLE`)
 	}
 	return nil
 }
@@ -30,7 +35,7 @@ func checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition)
 			return apierr.Conflict("schema %q: constraint %q cannot be added or changed, because existing rows may violate it: use ALTER TABLE", d.Name, k.Name)
 		}
 	}
-	return CheckUniqueKey(old, d.Config)
+	return CheckUniqueKey(old, d)
 }
 
 // WithoutUnverified returns s, an earlier schema of tab, without the constraints that the rows may have violated since,

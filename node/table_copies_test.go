@@ -138,5 +138,17 @@ func TestRestoreNamesSequenceOfRenamedColumn(t *testing.T) {
 	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
 	c.exec(`DROP TABLE orders`)
 	long := strings.Repeat("t", 60)
-	c.expectWarning("/v1/backups/b/restore", `{"name":"`+long+`"}`, `CREATE SEQUENCE "public"."`+long[:55]+`_seq"`)
+	c.expectWarning("/v1/backups/b/restore", `{"name":"`+long+`"}`, `CREATE SEQUENCE "public"."`+long[:52]+`_number_seq"`)
+}
+
+func TestRestoreKeepsSequencesShared(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE SEQUENCE ticket_seq`)
+	c.exec(`CREATE TABLE orders (id serial, ticket int DEFAULT nextval('ticket_seq'::regclass)); ALTER TABLE orders ADD line int DEFAULT nextval('orders_id_seq')`)
+	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
+	c.exec(`DROP TABLE orders; DROP SEQUENCE ticket_seq; CREATE TABLE former_id_seq (n int)`)
+	c.expectWarning("/v1/backups/b/restore", `{"name":"former"}`, `CREATE SEQUENCE "public"."former_id_seq1"`)
+	c.eventually("SELECT count(*) FROM former", 0)
+	c.exec(`CREATE SEQUENCE former_id_seq1 START 10; CREATE SEQUENCE ticket_seq START 100`)
+	c.expectInt(`INSERT INTO former DEFAULT VALUES RETURNING id::bigint + line + ticket`, 121)
 }

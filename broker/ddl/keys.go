@@ -3,12 +3,12 @@ package ddl
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
@@ -154,37 +154,12 @@ func (t *Table) checkNotRelation(declared string) error {
 // indexes of other tables too. They can have the table's name in theirs, because indexes keep their
 // names when a table is renamed.
 func (t *Table) unusedKeyName(columns, label string) string {
-	return UnusedName(t.Schema.Name, columns, label, func(name string) bool { return t.hasConstraint(name) || t.NameTaken != nil && t.NameTaken(name) })
+	return pgname.Unused(t.Schema.Name, columns, label, func(name string) bool { return t.hasConstraint(name) || t.NameTaken != nil && t.NameTaken(name) })
 }
 
 // unusedConstraintName generates a name for a CHECK constraint or a foreign key.
 func (t *Table) unusedConstraintName(columns, label string) string {
-	return UnusedName(t.Schema.Name, columns, label, t.hasConstraint)
-}
-
-// UnusedName generates a name as PostgreSQL does: table_columns_label, with a number after the label
-// if the name is taken. columns may be "". The longer of the table's name and columns is shortened
-// until the result fits in an identifier.
-func UnusedName(qualifiedTable, columns, label string, taken func(string) bool) string {
-	const maxIdentifier = 63
-	_, table := schema.SplitSchema(qualifiedTable)
-	if columns != "" {
-		columns = "_" + columns
-	}
-	suffix := "_" + label
-	for i := 1; ; i++ {
-		for len(table)+len(columns)+len(suffix) > maxIdentifier {
-			if len(table) >= len(columns) {
-				table = table[:len(table)-1]
-			} else {
-				columns = columns[:len(columns)-1]
-			}
-		}
-		if name := strings.ToValidUTF8(table+columns+suffix, ""); !taken(name) {
-			return name
-		}
-		suffix = "_" + label + strconv.Itoa(i)
-	}
+	return pgname.Unused(t.Schema.Name, columns, label, t.hasConstraint)
 }
 
 // isKeyName reports whether a key or a unique index of the table has the given name.

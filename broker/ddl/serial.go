@@ -3,9 +3,9 @@ package ddl
 import (
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -43,7 +43,7 @@ func (t *Table) addSerial(f *schema.Field, options []*pg.Node) error {
 // SetSequence sets a column's default to nextval of a sequence, given by its SQL name.
 func (t *Table) SetSequence(column, sequence string) {
 	// A later subcommand of the same ALTER TABLE may have set another default for new rows.
-	next := "nextval(" + sqlquote.Literal(sequence) + "::regclass)"
+	next := pgname.Nextval(sequence)
 	if f := &t.Schema.Fields[t.Schema.Index(column)]; !f.HasDefault && f.Computed == "" {
 		f.Computed = next
 	}

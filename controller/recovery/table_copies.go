@@ -3,14 +3,13 @@ package recovery
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
@@ -32,58 +31,50 @@ func omitForeignKeys(s *pb.Schema) (warnings []string) {
 	return warnings
 }
 
-// serialDefault matches the default of a serial or identity column. Its groups are the schema and the name of the sequence.
-var serialDefault = regexp.MustCompile(`^nextval\('("(?:[^"]|"")+"|[^".]+)\.("(?:[^"]|"")+"|[^".]+)'::regclass\)$`)
-
-// sequenceOf returns the raw name of the sequence that numbers a serial or identity column, or "".
-func sequenceOf(c *pb.Column) string {
-	parts := serialDefault.FindStringSubmatch(c.Computed)
-	if parts == nil {
-		return ""
-	}
-	unquote := strings.NewReplacer(`""`, `"`, `"`, ``, `''`, `'`).Replace
-	return schema.JoinSchema(unquote(parts[1]), unquote(parts[2]))
-}
-
 // ReplaceLostSequences changes m, the manifest of backup b, for a restore under the given table name. If the sequence
 // of a serial or identity column is gone, its name may pass to the sequence of another table, which would repeat the
 // column's values. The column therefore gets an unused sequence name. Each warning asks the user to create one sequence,
 // because a manifest has neither the options nor the position of a sequence.
 func ReplaceLostSequences(st *state.State, b *pb.Backup, m *pb.Manifest, table string) (warnings []string) {
-	chosen := map[string]bool{}
+	space, _ := schema.SplitSchema(table)
+	replacements, chosen := map[string]string{}, map[string]bool{}
+	taken := func(name string) bool {
+		raw := schema.JoinSchema(space, name)
+		return chosen[name] || st.Sequence(raw) != nil || st.TableByName(raw) != nil
+	}
 	for _, c := range m.Table.Schema.GetColumns() {
-		if !lostSequence(st, b, c) {
+		lost := pgname.SequenceOf(c.Computed)
+		if replacements[lost] != "" || !lostSequence(st, b, m.Table, c) {
 			continue
 		}
-		space, name := schema.SplitSchema(table)
-		const maxStemBytes = 55 // an identifier has 63 bytes, including the suffix
-		stem := name + "_" + c.Name
-		stem = strings.ToValidUTF8(stem[:min(len(stem), maxStemBytes)], "") + "_seq"
-		raw := schema.JoinSchema(space, stem)
-		for n := 1; st.Sequence(raw) != nil || chosen[raw]; n++ {
-			raw = schema.JoinSchema(space, stem+strconv.Itoa(n))
-		}
-		chosen[raw] = true
-		_, name = schema.SplitSchema(raw)
-		quoted := sqlquote.Ident(cmp.Or(space, schema.PublicSchema)) + "." + sqlquote.Ident(name)
-		if raw != sequenceOf(c) {
-			c.Computed, m.Table.Schema.Document = "nextval("+sqlquote.Literal(quoted)+"::regclass)", nil
-		}
+		name := pgname.Unused(table, c.Name, "seq", taken)
+		chosen[name], replacements[lost] = true, sqlquote.Ident(cmp.Or(space, schema.PublicSchema))+"."+sqlquote.Ident(name)
 		warnings = append(warnings, fmt.Sprintf("the sequence of column %q no longer exists: before you insert rows, run CREATE SEQUENCE %s START n, "+
-			"where n follows the last value of the column", c.Name, quoted))
+			"where n follows the last value of the column", c.Name, replacements[lost]))
+	}
+	for _, c := range m.Table.Schema.GetColumns() { // columns that shared a sequence keep sharing one
+		lost := pgname.SequenceOf(c.Computed)
+		if next := pgname.Nextval(replacements[lost]); replacements[lost] != "" && pgname.SequenceOf(next) != lost {
+			c.Computed, m.Table.Schema.Document = next, nil
+		}
 	}
 	return warnings
 }
 
-// lostSequence reports whether c, a column in backup b, had a sequence of its own that no longer has its name.
-func lostSequence(st *state.State, b *pb.Backup, c *pb.Column) bool {
-	name := sequenceOf(c)
+// lostSequence reports whether c, a column of tab in backup b, had a sequence of its own that no longer has its name.
+func lostSequence(st *state.State, b *pb.Backup, tab *pb.Table, c *pb.Column) bool {
+	name := pgname.SequenceOf(c.Computed)
 	if name == "" {
 		return false
 	}
-	seq := st.Sequence(name)
-	if seq == nil { // only the name tells a serial column from one that uses a shared sequence
-		return c.Identity != "" || strings.HasSuffix(strings.TrimRight(name, "0123456789"), "_seq")
+	if seq := st.Sequence(name); seq != nil {
+		return seq.CreatedMicros > b.TimeMicros && len(seq.Uses) > 0 && clusterstate.Lineage(st.Table(seq.Uses[0])) != b.Lineage
 	}
-	return seq.CreatedMicros > b.TimeMicros && len(seq.Uses) > 0 && clusterstate.Lineage(st.Table(seq.Uses[0])) != b.Lineage
+	// Only the name tells a serial column from one that uses a shared sequence. The column may have been renamed.
+	namesSequence := func(s *pb.Schema) bool {
+		return slices.ContainsFunc(s.Columns, func(was *pb.Column) bool {
+			return was.Computed == c.Computed && strings.HasSuffix(strings.TrimRight(name, "0123456789"), "_"+was.Name+"_seq")
+		})
+	}
+	return c.Identity != "" || namesSequence(tab.Schema) || slices.ContainsFunc(tab.SchemaHistory, namesSequence)
 }

@@ -51,6 +51,7 @@ var rules = []rule{
 	{"internal/timebudget", []string{"internal/retry", "internal/vfs"}},
 	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},
+	{"internal/pgname", []string{"internal/schema"}},
 	{"internal/safego", []string{"internal/retry", "internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/httpmemory", []string{"internal/resource"}},
@@ -135,7 +136,7 @@ var rules = []rule{
 		"query/...", "segment", "segment/indextype", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb",
 		"internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch",
 		"internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr",
-		"internal/resource", "internal/invariants",
+		"internal/resource", "internal/invariants", "internal/pgname",
 	}},
 
 	{"api", []string{"api/pb", "security/auth", "security/certs"}},

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -190,7 +191,7 @@ func indexName(env *stmt.Env, rel *catalog.ResolvedRelation, x *pg.IndexStmt) st
 		}
 		parts = append(parts, cmp.Or(part, "expr"))
 	}
-	return ddl.UnusedName(rel.Raw, strings.Join(parts, "_"), "idx", func(name string) bool { return isNameTaken(env, space, name) })
+	return pgname.Unused(rel.Raw, strings.Join(parts, "_"), "idx", func(name string) bool { return isNameTaken(env, space, name) })
 }
 
 // dropIndex removes an index from its table's definition, and drops its catalog object.

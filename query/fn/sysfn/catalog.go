@@ -1,13 +1,13 @@
 package sysfn
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
@@ -95,19 +95,16 @@ func registerVisible(r *fn.Registry) {
 	r.Row("pg_relation_is_publishable(regclass) bool stable", func(c *fn.Call, i int) error { return c.PutBool(false) })
 }
 
-// leadingNextval matches the start of a call of nextval, and captures the literal that names the sequence.
-var leadingNextval = regexp.MustCompile(`^nextval\(('(?:[^']|'')+')`)
-
 func registerDefinitions(r *fn.Registry) {
 	// The catalog stores expressions as SQL text, so they need no deparsing.
 	expr := func(c *fn.Call, i int) error {
 		// Client tools recognize a serial column by comparing its default expression with the
 		// sequence name as printed by regclass. That name omits the schema if the search path finds
 		// the sequence, so omit it here too.
-		if call := leadingNextval.FindStringSubmatch(c.Str(0, i)); call != nil && c.Ctx != nil && c.Ctx.Session != nil {
-			oid, _ := c.Ctx.Session.LookupRegclass(sqlquote.Unquote(call[1]))
+		if sequence, rest, ok := pgname.CutNextval(c.Str(0, i)); ok && c.Ctx != nil && c.Ctx.Session != nil {
+			oid, _ := c.Ctx.Session.LookupRegclass(sequence)
 			if name, ok := c.Ctx.Session.RegclassName(oid); ok {
-				return c.PutStr("nextval(" + sqlquote.Literal(name) + c.Str(0, i)[len(call[0]):])
+				return c.PutStr("nextval(" + sqlquote.Literal(name) + rest)
 			}
 		}
 		return c.PutBytes(c.Bytes(0, i))

@@ -152,3 +152,21 @@ func TestRestoreKeepsSequencesShared(t *testing.T) {
 	c.exec(`CREATE SEQUENCE former_id_seq1 START 10; CREATE SEQUENCE ticket_seq START 100`)
 	c.expectInt(`INSERT INTO former DEFAULT VALUES RETURNING id::bigint + line + ticket`, 121)
 }
+
+// The names in an earlier definition may have passed to other relations.
+func TestRollbackRestoresNoStaleName(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (a int)`)
+	c.exec(`ALTER TABLE child ADD CONSTRAINT fk FOREIGN KEY (a) REFERENCES parent NOT VALID`)
+	c.exec(`ALTER TABLE child DROP CONSTRAINT fk`)
+	c.exec(`DROP TABLE parent; CREATE TABLE parent (id int PRIMARY KEY)`)
+	c.expectWarning("/v1/tables/child/rollback", ``, `constraint "fk" is not restored`)
+
+	c.exec(`CREATE TABLE orders (id serial)`)
+	c.exec(`ALTER TABLE orders ADD z int`)
+	c.exec(`ALTER SEQUENCE orders_id_seq RENAME TO numbers`)
+	c.exec(`CREATE SEQUENCE orders_id_seq START 100`)
+	c.expectWarning("/v1/tables/orders/rollback?version=1", ``, `the default of column "id" is not restored`)
+	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
+	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id::bigint`, 1)
+}

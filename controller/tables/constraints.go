@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -38,27 +40,50 @@ func checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition)
 	return CheckUniqueKey(old, d)
 }
 
-// WithoutUnverified returns s, an earlier schema of tab, without the constraints that the rows may have violated since,
-// and a warning for each. It keeps the primary key, on which the config depends.
-func WithoutUnverified(tab *pb.Table, s *pb.Schema) (_ *pb.Schema, warnings []string) {
-	out := proto.CloneOf(s)
-	for _, k := range out.Constraints {
-		// A foreign key that still exists has followed the renames in the table that it references.
-		for _, now := range tab.Schema.GetConstraints() {
-			if k.ReferencedTable != "" && now.Id == k.Id && now.Kind == k.Kind {
-				k.ReferencedTable, k.ReferencedColumns, out.Document = now.ReferencedTable, now.ReferencedColumns, nil
-			}
-		}
-	}
+// RestorableSchema returns the schema of v, an earlier version of tab, as far as a rollback can restore it, and a warning
+// for each part that it cannot. It omits the constraints that the rows may have violated since, but keeps the primary
+// key, on which the config depends. A name of another relation never comes back if it may now mean a different one.
+func RestorableSchema(st *state.State, tab *pb.Table, v *pb.TableVersion) (_ *pb.Schema, warnings []string) {
+	out := proto.CloneOf(v.Schema)
 	out.Constraints = slices.DeleteFunc(out.Constraints, func(k *pb.Constraint) bool {
-		if k.Kind == pb.Constraint_PRIMARY_KEY || !isUnverified(tab, s, k) {
+		if followReference(tab, k) && (k.Kind == pb.Constraint_PRIMARY_KEY || !isUnverified(tab, v.Schema, k)) {
 			return false
 		}
-		out.Document = nil // it no longer describes the schema
 		warnings = append(warnings, fmt.Sprintf("constraint %q is not restored, because existing rows may violate it: add it with ALTER TABLE", k.Name))
 		return true
 	})
+	for _, c := range out.Columns {
+		name, now := pgname.SequenceOf(c.Computed), clusterstate.ColumnOf(tab.Schema, c.Id)
+		if seq := st.Sequence(name); name == "" || c.Computed == now.GetComputed() || seq != nil && seq.CreatedMicros <= v.TimeMicros {
+			continue
+		}
+		if now == nil {
+			now = &pb.Column{}
+		}
+		c.Computed, c.Identity, c.DefaultValue = now.Computed, now.Identity, now.DefaultValue
+		warnings = append(warnings, fmt.Sprintf("the default of column %q is not restored, because sequence %s has been dropped or renamed", c.Name, name))
+	}
+	if !proto.Equal(out, v.Schema) {
+		out.Document = nil // it no longer describes the schema
+	}
 	return out, warnings
+}
+
+// followReference gives k, a constraint of an earlier version of tab, the current names of the table and columns that it
+// references. It returns false for a foreign key to another table that tab no longer has, whose names nothing has followed.
+func followReference(tab *pb.Table, k *pb.Constraint) bool {
+	if k.ReferencedTable == "" {
+		return true
+	}
+	current := tab.Schema.GetConstraints()
+	i := slices.IndexFunc(current, func(now *pb.Constraint) bool { return now.Id == k.Id && now.Kind == k.Kind })
+	if i < 0 { // the key may have been dropped and added again
+		return slices.ContainsFunc(current, func(now *pb.Constraint) bool {
+			return now.ReferencedTable == k.ReferencedTable && slices.Equal(now.ReferencedColumns, k.ReferencedColumns) && slices.Equal(now.Columns, k.Columns)
+		})
+	}
+	k.ReferencedTable, k.ReferencedColumns = current[i].ReferencedTable, current[i].ReferencedColumns
+	return true
 }
 
 // isUnverified reports whether k, a constraint of the schema next, makes a claim about the rows of tab that the table's

@@ -47,11 +47,11 @@ func (w *quotaWriter) Stage(ctx context.Context, t *schema.Table, rows *column.B
 }
 
 // Insert implements txn.Writer.
-func (w *quotaWriter) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
+func (w *quotaWriter) Insert(ctx context.Context, t *schema.Table, rows *column.Batch, claim *pb.KeyWrites) error {
 	if err := w.checkQuota(t); err != nil {
 		return err
 	}
-	return w.Writer.Insert(ctx, t, rows)
+	return w.Writer.Insert(ctx, t, rows, claim)
 }
 
 func (w *quotaWriter) checkQuota(t *schema.Table) error {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -203,4 +204,40 @@ func TestViewKeepsTheValuesOfItsTimeClauses(t *testing.T) {
 		}
 	}
 	script(t, conn, "DROP SCHEMA clauses CASCADE")
+}
+
+// A restarted sequence would repeat the numbers of rows that commit after the truncation.
+func TestRestartIdentityBesideOpenInsert(t *testing.T) {
+	n := sharedNode(t)
+	conn, writer := connect(t, n), connect(t, n)
+	script(t, conn, "CREATE TABLE restarted (id serial, v int)")
+	for _, rows := range []string{"VALUES (1)", "SELECT generate_series(1, 20000)"} { // buffered and staged
+		script(t, writer, "BEGIN", "INSERT INTO restarted (v) "+rows)
+		script(t, conn, "TRUNCATE restarted RESTART IDENTITY", "INSERT INTO restarted (v) VALUES (2)")
+		if _, err := writer.Exec(t.Context(), "COMMIT"); sqlState(err) != "40001" {
+			t.Errorf("%s: got %v, want a serialization failure", rows, err)
+		}
+		script(t, writer, "INSERT INTO restarted (v) VALUES (3)")
+		expectAnswer(t, conn, "SELECT id FROM restarted ORDER BY v", "1, 2")
+	}
+
+	// An autocommit insert is repeated. The lock holds its commit back until the truncation has committed.
+	script(t, conn, "BEGIN", "LOCK TABLE restarted")
+	inserted := make(chan error)
+	go func() {
+		_, err := writer.Exec(t.Context(), "INSERT INTO restarted (v) VALUES (4)")
+		inserted <- err
+	}()
+	testutil.Eventually(t, func() error {
+		if got := answer(conn, "SELECT count(*) FROM pg_locks WHERE relation = 'restarted'::regclass AND NOT granted"); got != "1" {
+			return fmt.Errorf("%s sessions are waiting", got)
+		}
+		return nil
+	})
+	script(t, conn, "TRUNCATE restarted RESTART IDENTITY", "COMMIT")
+	if err := <-inserted; err != nil {
+		t.Fatal(err)
+	}
+	expectAnswer(t, conn, "SELECT id FROM restarted", "1")
+	script(t, conn, "DROP TABLE restarted")
 }

@@ -170,3 +170,21 @@ func TestRollbackRestoresNoStaleName(t *testing.T) {
 	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
 	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id::bigint`, 1)
 }
+
+func TestRestartIdentityOfClonedTable(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE orders (id int GENERATED ALWAYS AS IDENTITY)`)
+	c.exec(`INSERT INTO orders DEFAULT VALUES`)
+	c.post("/v1/tables/orders/clone", `{"name":"twin"}`)
+	c.eventually("SELECT count(*) FROM twin", 1)
+	runScript(t, c.conn, `
+TRUNCATE orders RESTART IDENTITY
+> ERROR 2BP01
+INSERT INTO twin DEFAULT VALUES RETURNING id
+> 2
+TRUNCATE orders, twin RESTART IDENTITY
+> TRUNCATE TABLE
+INSERT INTO twin DEFAULT VALUES RETURNING id
+> 1
+`)
+}

@@ -184,6 +184,7 @@ func (s *sessionSequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err 
 		}
 		s.caughtUp.Store(true)
 	}
+	s.txn.NoteNextValue()
 	seq, err := s.authz.Sequence(oid, access.Usage|access.Update)
 	if err != nil {
 		return 0, err

@@ -254,6 +254,7 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 		// Open a new runner, because the previous one is pinned to the cluster state that the
 		// failed attempt saw.
 		ex.Runner = env.OpenRunner(ex, false)
+		env.Txn.ForgetNextValues()
 		if err := env.Reprepare(ex.Ctx, p); err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ import (
 // guard, because they lock a table only if they have to catch up with its writers.
 func (tx *Txn) BeginStatement() {
 	tx.statementStart = len(tx.Writes.changes)
+	tx.ForgetNextValues()
 }
 
 // NeedsGuard reports whether an earlier statement has changed the name, the columns or the

@@ -35,8 +35,9 @@ type Writer interface {
 	// To save a round trip, small blocks may instead keep their rows inline, to be sent with the
 	// commit. carry limits the total size of such blocks in bytes.
 	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, rejected blockstore.Rejected, carry int) ([]*pb.WriteBlock, error)
-	// Insert stages and commits rows, in a group commit with concurrent inserts.
-	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
+	// Insert stages and commits rows, in a group commit with concurrent inserts. claim is the result of
+	// Txn.SequenceClaim. It lists no keys, because the inserts of a group are not checked against each other.
+	Insert(ctx context.Context, t *schema.Table, rows *column.Batch, claim *pb.KeyWrites) error
 	// AwaitBlocks waits until staged blocks are in the deep store. Publish does that too.
 	AwaitBlocks(ctx context.Context, blocks []*pb.WriteBlock) error
 	// Publish waits for the upload of the commands' blocks, and then commits the commands atomically.

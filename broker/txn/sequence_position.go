@@ -3,9 +3,11 @@ package txn
 import (
 	"bytes"
 	"encoding/json"
+	"math"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // SequencePosition is the state of a sequence that the transaction has created or altered. The controllers cannot
@@ -73,4 +75,28 @@ func (s *WriteSet) storeSequencePositions() error {
 		}
 	}
 	return nil
+}
+
+// Writers take no lock, so TRUNCATE … RESTART IDENTITY cannot wait for rows that have their numbers but are not
+// committed. The restarted sequence would repeat those numbers. Such rows therefore conflict with a later truncation.
+
+// NoteNextValue records that the running statement is about to take a value from a sequence. It must be
+// called before the sequence is looked up, and is safe for concurrent use.
+func (tx *Txn) NoteNextValue() {
+	if tx.numberedAt.Load() == 0 {
+		tx.numberedAt.CompareAndSwap(0, tx.CatalogIndex())
+	}
+}
+
+// ForgetNextValues undoes NoteNextValue, for a statement that starts or starts again.
+func (tx *Txn) ForgetNextValues() { tx.numberedAt.Store(0) }
+
+// SequenceClaim returns the condition that t has not been truncated since the running statement took its first value
+// from a sequence, or nil if there is no such value. The controllers record a truncation as freeing all referenced keys.
+func (tx *Txn) SequenceClaim(t *schema.Table) *pb.KeyWrites {
+	index := tx.numberedAt.Load()
+	if index == 0 || !t.Model().SupportsTruncate() {
+		return nil
+	}
+	return &pb.KeyWrites{ReferencedIndex: index, Written: math.MaxUint64} // MergeKeys keeps the Written of other claims
 }

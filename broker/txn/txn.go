@@ -48,6 +48,8 @@ type Txn struct {
 	// updated for DML inside EXPLAIN ANALYZE or COPY, which at worst causes a redundant conflict
 	// check.
 	WriteIndex uint64
+	// numberedAt is the CatalogIndex at the running statement's first nextval, or 0.
+	numberedAt atomic.Uint64
 	// SearchKeys finds concurrent writes to the keys that the transaction has read from a temporal
 	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch

@@ -60,24 +60,25 @@ type group struct {
 type part struct {
 	table  *schema.Table
 	rows   column.Batch
-	bytes  int // sum of the inserts' encoded sizes
+	bytes  int           // sum of the inserts' encoded sizes
+	claim  *pb.KeyWrites // the merged claims of the inserts, or nil
 	blocks []*pb.WriteBlock
 	err    error
 	done   chan struct{} // closed when the rows have committed or failed
 }
 
 // Insert implements txn.Writer.
-func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
+func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch, claim *pb.KeyWrites) error {
 	size, ok := w.groupedSize(t, rows)
 	if !ok {
-		p := &part{table: t}
+		p := &part{table: t, claim: claim}
 		defer func() { w.Release(p.blocks) }()
 		if err := w.upload(ctx, p, rows); err != nil {
 			return err
 		}
 		return w.commitParts([]*part{p})
 	}
-	p := w.groups.join(t, rows, size)
+	p := w.groups.join(t, rows, claim, size)
 	<-p.done
 	return p.err
 }
@@ -106,7 +107,7 @@ func (w *Writer) upload(ctx context.Context, p *part, rows *column.Batch) (err e
 
 // join adds an insert's rows to the pending group commit, and starts that commit if it is due. It
 // returns the part that will hold the insert's outcome.
-func (c *groupCommitter) join(t *schema.Table, rows *column.Batch, size int) *part {
+func (c *groupCommitter) join(t *schema.Table, rows *column.Batch, claim *pb.KeyWrites, size int) *part {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.next == nil {
@@ -114,7 +115,7 @@ func (c *groupCommitter) join(t *schema.Table, rows *column.Batch, size int) *pa
 	}
 	g := c.next
 	p := g.part(t, size)
-	p.bytes += size
+	p.bytes, p.claim = p.bytes+size, txn.MergeKeys(p.claim, claim)
 	p.rows.Extend(rows)
 	g.statements++
 	c.outstanding++
@@ -264,6 +265,7 @@ func (w *Writer) commitParts(parts []*part) error {
 			at, c.Tables = len(c.Tables), append(c.Tables, &pb.TableWrites{TableId: p.table.ID})
 		}
 		c.Tables[at].Blocks = append(c.Tables[at].Blocks, p.blocks...)
+		c.Tables[at].Keys = txn.MergeKeys(c.Tables[at].Keys, p.claim)
 	}
 	err := w.commit(cmd)
 	for _, p := range parts {

@@ -34,7 +34,7 @@ func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 		insert := func() {
 			v := column.New(schema.Int64, 1)
 			v.Append(column.IntValue(schema.Int64, 1))
-			<-c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, 8).done
+			<-c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, nil, 8).done
 		}
 		c.wg.Go(insert)
 		synctest.Wait()
@@ -76,7 +76,7 @@ func TestGroupCommitWithSlowCommits(t *testing.T) {
 				for range 10 {
 					v := column.New(schema.Int64, 1)
 					v.Append(column.IntValue(schema.Int64, 1))
-					<-c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, 8).done
+					<-c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, nil, 8).done
 				}
 			})
 		}

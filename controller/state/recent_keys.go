@@ -86,6 +86,9 @@ func (r *recentKeys) Check(tab *pb.Table, w *pb.KeyWrites, written, index uint64
 	}
 	if w.ReferencedIndex > 0 {
 		for k := range r.between(historyKey(tab.Id, true), w.ReferencedIndex+1, index) {
+			if (k.Evicted || k.Any) && !w.Any && len(w.Referenced) == 0 {
+				return apierr.Conflict("table %q: a concurrent transaction may have truncated the table and restarted the sequence that numbered the new rows", tab.Name)
+			}
 			if k.Evicted || k.Any || w.Any || intersect(k.Hashes, w.Referenced) {
 				return apierr.Conflict("table %q: a concurrent transaction may have deleted a key that the new rows reference", tab.Name)
 			}

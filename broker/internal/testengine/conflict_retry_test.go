@@ -23,11 +23,11 @@ type laggingWriter struct {
 
 var errConflict = sqlerr.New(sqlerr.SerializationFailure, "the table was modified concurrently")
 
-func (w *laggingWriter) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
+func (w *laggingWriter) Insert(ctx context.Context, t *schema.Table, rows *column.Batch, claim *pb.KeyWrites) error {
 	if w.behind {
 		return errConflict
 	}
-	return w.Writer.Insert(ctx, t, rows)
+	return w.Writer.Insert(ctx, t, rows, claim)
 }
 
 func (w *laggingWriter) Publish(ctx context.Context, cmds []*pb.Command) error {

@@ -84,7 +84,7 @@ func (s *rowStore) Release(blocks []*pb.WriteBlock) {
 	}
 }
 
-func (s *rowStore) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
+func (s *rowStore) Insert(ctx context.Context, t *schema.Table, rows *column.Batch, _ *pb.KeyWrites) error {
 	blocks, err := s.Stage(ctx, t, rows, blockstore.Rejected{}, 0)
 	s.rows[t.ID] = s.rowsAfter(t.ID, txn.TableChanges{Blocks: blocks})
 	return err

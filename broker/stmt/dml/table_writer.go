@@ -407,11 +407,11 @@ func (w *tableWriter) finish() error {
 		case w.rows == nil || w.rows.N == 0:
 			return nil
 		case w.env.Txn.DefersCommit() && w.rows.N < txn.MaxBufferedRows:
-			return w.env.Txn.BufferRows(w.ctx, w.table, w.rows, w.keys.EachEncoded, w.keyWrites)
+			return w.env.Txn.BufferRows(w.ctx, w.table, w.rows, w.keys.EachEncoded, w.claims())
 		case !w.env.Txn.DefersCommit() && w.keyWrites == nil:
 			w.spare = w.rows
 			return w.env.Txn.WhenUnlocked(w.ctx, func() []uint32 { return []uint32{w.table.ID} },
-				func() error { return w.env.Txn.Writer.Insert(w.ctx, w.table, w.rows) })
+				func() error { return w.env.Txn.Writer.Insert(w.ctx, w.table, w.rows, w.claims()) })
 		}
 	}
 	if err := w.flush(); err != nil {
@@ -481,6 +481,11 @@ func (w *tableWriter) checkKeys(ex *stmt.Execution) error {
 	return nil
 }
 
+// claims returns what the commit must validate for the rows, or nil.
+func (w *tableWriter) claims() *pb.KeyWrites {
+	return txn.MergeKeys(w.keyWrites, w.env.Txn.SequenceClaim(w.table))
+}
+
 // takeChanges transfers the staged blocks to the caller, who must commit or discard them.
 func (w *tableWriter) takeChanges() []txn.Change {
 	staged := w.staged
@@ -489,7 +494,7 @@ func (w *tableWriter) takeChanges() []txn.Change {
 		w.keyWrites = w.keys.KeyWrites()
 	}
 	if len(staged) > 0 {
-		staged[0].Keys, staged[0].DependsOn = w.keyWrites, w.read
+		staged[0].Keys, staged[0].DependsOn = w.claims(), w.read
 	}
 	return append(staged, w.more...)
 }

@@ -130,6 +130,36 @@ func TestUndropKeepsProtections(t *testing.T) {
 	f.expect(bob, "SELECT * FROM eve.t ORDER BY n", "1|NULL\n2|NULL")
 }
 
+func TestUndropBindsNoOtherFunction(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	bob := f.newUser("bob", "")
+	run(t, f.admin, "CREATE SCHEMA AUTHORIZATION bob", "GRANT USAGE ON SCHEMA bob TO PUBLIC")
+	function := func(verb, name, body string) string {
+		return verb + " FUNCTION " + name + "(bigint) RETURNS bigint LANGUAGE sql AS 'SELECT " + body + "'"
+	}
+	run(t, bob, function("CREATE", "bob.lurking", "666"), function("CREATE", "bob.shared", "$1 + 4"))
+	for _, name := range []string{"kept", "renewed", "lurking", "gone"} {
+		run(t, f.eve, function("CREATE", "eve."+name, "$1"))
+	}
+	run(t, f.eve, "CREATE SEQUENCE eve.tickets", `CREATE TABLE eve.t (id serial, n bigint CONSTRAINT positive CHECK (kept(n) > 0),
+		own bigint DEFAULT kept(0) + nextval('eve.t_id_seq'), lent bigint DEFAULT bob.shared(1), ticket bigint DEFAULT nextval('eve.tickets'),
+		copy bigint GENERATED ALWAYS AS (renewed(n)) STORED, taken bigint DEFAULT lurking(1), CONSTRAINT small CHECK (gone(n) < 5))`,
+		"CREATE UNIQUE INDEX once ON eve.t (renewed(n))", "DROP TABLE eve.t",
+		"DROP FUNCTION eve.renewed, eve.lurking, eve.gone", "DROP SEQUENCE eve.tickets", "CREATE SEQUENCE eve.tickets",
+		function("CREATE", "eve.renewed", "666"), function("CREATE OR REPLACE", "eve.renewed", "667"), function("CREATE OR REPLACE", "eve.kept", "$1 + 0"))
+	notices := noticesOf(t, f.eve, "UNDROP TABLE eve.t")
+	for _, want := range []string{"column ticket", "column copy", "column taken", "constraint small", "index once"} {
+		if !strings.Contains(notices, want) {
+			t.Errorf("the notices lack %q: %s", want, notices)
+		}
+	}
+	run(t, f.eve, "INSERT INTO eve.t (n) VALUES (7), (8)")
+	f.expect(f.eve, "SELECT DISTINCT id > 0, own > 0, lent, ticket, copy, taken FROM eve.t", "t|t|5|NULL|NULL|NULL")
+	if _, err := f.eve.Exec(t.Context(), "INSERT INTO eve.t (n) VALUES (0)"); sqlState(err) != "23514" {
+		t.Errorf("got %v, want a violation of the check", err)
+	}
+}
+
 // Each table has sealed and unsealed rows when it is dropped, and its stream grows before it is undropped.
 func TestUndropRestoresRows(t *testing.T) {
 	testutil.Slow(t)

@@ -38,7 +38,7 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 		return tag, err
 	}
 	name := syntax.RangeVarOf(syntax.StringValues(c.Funcname))
-	if low := strings.ToLower(name.Relname); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+	if isBuiltin(name.Relname) {
 		return tag, sqlerr.New(ddl.DuplicateFunction, "cannot create function %q because a built-in function has the same name", name.Relname)
 	}
 	at, err := object.ResolveNewName(env, name.Schemaname, name.Relname, -1)
@@ -92,10 +92,18 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 		Name:    at.Raw,
 		Uses:    object.Uses(rec.Refs),
 		Owner:   env.Authz.User,
+
+		CreatedMicros: old.GetCreatedMicros(), // UNDROP TABLE compares it
 	}
 	return tag, preserveCalls(ctx, env, findCallers(env, at.Base), func() error {
 		return object.Put(ctx, env, ex, next, def, ddl.DuplicateFunction)
 	})
+}
+
+// isBuiltin reports whether a built-in function has the name, which no user-defined function can then have.
+func isBuiltin(name string) bool {
+	name = strings.ToLower(name)
+	return builtins.Exists(name, fn.Postgres) || agg.Exists(name) || window.Exists(name)
 }
 
 // rewriteDefaultLiterals returns text, the default of a parameter of type t, with literals that mean the same in every session.

@@ -16,9 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -46,7 +48,7 @@ func undropTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 		return tag, err
 	}
 	cmds := []*pb.Command{{Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: d.Id}}}}
-	change, notices, err := dropForeignKeys(env, ex, d.Table)
+	change, notices, err := dropStaleReferences(ctx, env, ex, d)
 	if err != nil {
 		return tag, err
 	}
@@ -63,29 +65,88 @@ func undropTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	return tag, nil
 }
 
-// dropForeignKeys returns the command that removes the foreign keys from a dropped table to other
-// tables, or nil, and a notice for each key. Nothing has enforced them since the table was dropped.
-func dropForeignKeys(env *stmt.Env, ex *stmt.Execution, dropped *pb.Table) (cmd *pb.Command, notices []string, err error) {
-	def, err := clusterstate.DecodeTable(dropped)
+// dropStaleReferences returns the command that removes from a dropped table what names other objects and cannot be
+// trusted any more, or nil, and a notice for each part.
+func dropStaleReferences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pb.DroppedTableInfo) (cmd *pb.Command, notices []string, err error) {
+	def, err := clusterstate.DecodeTable(d.Table)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, f := range def.Schema.ForeignKeys {
-		if f.Table != "" {
+	def = def.Visible()
+	def.Version++ // undropping creates a version
+	isStale := func(what string, expressions ...string) bool {
+		for _, text := range expressions {
+			reason, failure := explainRebinding(ctx, env, d, def, text)
+			if err = cmp.Or(err, failure); reason != "" {
+				notices = append(notices, fmt.Sprintf("%s (%s) is not restored, because %s", what, text, reason))
+				return true
+			}
+		}
+		return false
+	}
+	s := def.Schema.Clone()
+	for i := range s.Fields {
+		if f := &s.Fields[i]; isStale("the expression of column "+f.Name, f.Computed) {
+			f.Identity, f.Computed = "", ""
+		}
+	}
+	s.Checks = slices.DeleteFunc(s.Checks, func(k schema.Check) bool { return isStale("constraint "+k.Name, k.Expression) })
+	s.UniqueIndexes = slices.DeleteFunc(s.UniqueIndexes, func(x schema.UniqueIndex) bool { return isStale("index "+x.Name, x.Expressions()...) })
+	s.ForeignKeys = slices.DeleteFunc(s.ForeignKeys, func(f schema.ForeignKey) bool {
+		if f.Table != "" { // nothing has enforced the key since the table was dropped
 			notices = append(notices, fmt.Sprintf("foreign key %s (%s) REFERENCES %s (%s) is not restored, because the referenced rows may have changed",
 				f.Name, strings.Join(f.Columns, ", "), f.Table, strings.Join(f.Keys, ", ")))
 		}
+		return f.Table != ""
+	})
+	if err != nil || len(notices) == 0 {
+		return nil, nil, err
 	}
-	if len(notices) == 0 {
-		return nil, nil, nil
-	}
-	def = def.Visible()
-	def.Version++ // undropping creates a version
 	cmd, err = object.EditCommand(env, ex, &catalog.ResolvedRelation{ID: def.ID, Table: def}, func(t *ddl.Table) error {
-		t.Schema.ForeignKeys = slices.DeleteFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Table != "" })
+		t.Schema = s
 		return nil
 	})
 	return cmd, notices, err
+}
+
+// explainRebinding returns why text, a stored expression of the dropped table d with the definition t, may no longer use the
+// functions and sequences that it did, or "". Expressions have only names, and preserveCalls does not see dropped tables.
+func explainRebinding(ctx context.Context, env *stmt.Env, d *pb.DroppedTableInfo, t *schema.Table, text string) (string, error) {
+	sequences, names := storedexpr.ReferencedObjects(text)
+	c := env.Catalog()
+	for _, name := range sequences {
+		oid, _ := c.LookupRegclass(nil, name)
+		if seq := c.Sequence(oid); seq != nil && seq.Object.CreatedMicros >= d.DroppedMicros {
+			return "sequence " + seq.Object.Name + " was created after the table was dropped", nil
+		}
+	}
+	names = slices.DeleteFunc(names, func(parts []string) bool { return isBuiltin(parts[len(parts)-1]) })
+	if len(names) == 0 {
+		return "", nil
+	}
+	q, err := constraint.AnalyzeExpression(ctx, env, t, text)
+	if err != nil {
+		// Class 42 includes a missing function, which anyone could create later, and a namesake with other types.
+		if strings.HasPrefix(sqlerr.Code(err), "42") {
+			return "a function that it calls has been dropped or replaced: " + err.Error(), nil
+		}
+		return "", err
+	}
+	tableSpace, _ := schema.SplitSchema(t.Name)
+	for _, oid := range q.Calls {
+		f := c.Object(catalog.ObjectID(oid))
+		if f == nil || f.CreatedMicros >= d.DroppedMicros {
+			return "function " + f.GetName() + " was created after the table was dropped", nil
+		}
+		// Once a function is dropped, an unqualified call finds a namesake in any schema, however old that is.
+		raw, _, _ := strings.Cut(f.Name, "(")
+		space, name := schema.SplitSchema(raw)
+		unqualified := slices.ContainsFunc(names, func(parts []string) bool { return len(parts) == 1 && strings.EqualFold(parts[0], name) })
+		if owner := c.Access().Owner(f.Id); unqualified && space != tableSpace && owner != "" && owner != d.Owner {
+			return "it would call function " + f.Name + " of user " + owner + " without naming its schema", nil
+		}
+	}
+	return "", nil
 }
 
 // purgeDroppedTable executes PURGE DROPPED TABLE.

@@ -130,8 +130,10 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 			return err
 		}
 	}
-	if err := s.env.GuardAltered(ctx, &r.exec, p.KeptTables()...); err != nil {
-		return err
+	if s.txn.Writes.HasDDL() {
+		if err := s.env.GuardAltered(ctx, &r.exec, p.KeptTables()...); err != nil {
+			return err
+		}
 	}
 	if p.IsWrite() {
 		s.txn.WriteIndex = s.txn.CatalogIndex()

@@ -26,6 +26,9 @@ func (tx *Txn) BeginStatement() {
 // NeedsGuard reports whether an earlier statement has changed the name, the columns or the
 // constraints of a table that is not guarded yet.
 func (tx *Txn) NeedsGuard(table uint32) (altered bool) {
+	if !tx.Writes.HasDDL() {
+		return false
+	}
 	for i := range tx.Writes.changes {
 		c := &tx.Writes.changes[i]
 		if c.guard && c.Table == table {
@@ -63,6 +66,9 @@ func (tx *Txn) StopWriters(ctx context.Context, t *schema.Table) error {
 // abortOpenLoads makes the commit abort the file loads into guarded tables, as it does after a
 // rewrite. Their segments have the old columns, and the transaction has not seen their rows.
 func (s *WriteSet) abortOpenLoads() {
+	if !s.HasDDL() {
+		return
+	}
 	guarded := map[uint32]bool{}
 	for i := len(s.changes) - 1; i >= 0; i-- { // a guard follows the schema change that caused it
 		c := &s.changes[i]
@@ -79,7 +85,7 @@ func (s *WriteSet) abortOpenLoads() {
 // session has altered the table since. committed is the table's latest record. The transaction can
 // then no longer commit, and both sessions may have given the same ID to different columns.
 func (s *WriteSet) SchemaOvertaken(committed *pb.Table) bool {
-	if s == nil {
+	if !s.HasDDL() {
 		return false
 	}
 	var first *pb.ChangeTable

@@ -107,7 +107,7 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	}
 	last := &changes[len(changes)-1]
 	last.Effects, last.ddlBytes = res.Changes, estimateDDLBytes(res)
-	tx.Writes.changes = append(tx.Writes.changes, changes...)
+	tx.Writes.changes, tx.Writes.hasDDL = append(tx.Writes.changes, changes...), true
 	return nil
 }
 

@@ -154,7 +154,7 @@ type statementView struct {
 // PinStatementView makes queries see the current data, and none of the later writes, until back is
 // called.
 func (tx *Txn) PinStatementView() (back func()) {
-	v := &statementView{writes: WriteSet{slices.Clip(tx.Writes.changes)}, reading: tx.ReadSnapshot(false), modified: map[uint32]*RowSet{}}
+	v := &statementView{writes: WriteSet{slices.Clip(tx.Writes.changes), tx.Writes.hasDDL}, reading: tx.ReadSnapshot(false), modified: map[uint32]*RowSet{}}
 	if v.reading == nil {
 		v.reading = &snapshot.Tracker{PinBeforeRead: true}
 	}

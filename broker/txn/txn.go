@@ -143,7 +143,7 @@ func (tx *Txn) RollbackTo(savepoint int) {
 func (tx *Txn) OnRollback(savepoint int, undo func()) { tx.Writes.changes[savepoint].Undo = undo }
 
 // Discard releases the staged blocks of changes that were never added to the transaction.
-func (tx *Txn) Discard(changes []Change) { (&WriteSet{changes}).rollbackTo(0, tx.Writer) }
+func (tx *Txn) Discard(changes []Change) { (&WriteSet{changes: changes}).rollbackTo(0, tx.Writer) }
 
 // Close undoes uncommitted changes, releases all locks and drops the temporary tables.
 func (tx *Txn) Close() {
@@ -172,7 +172,7 @@ func (tx *Txn) Apply(ctx context.Context, changes ...Change) error {
 		tx.Writes.add(tx.WriteIndex, changes...)
 		return nil
 	}
-	alone := WriteSet{changes}
+	alone := WriteSet{changes: changes}
 	return tx.commit(ctx, &alone)
 }
 

@@ -71,7 +71,14 @@ type Change struct {
 
 // WriteSet is the ordered list of a transaction's changes. Only the transaction's own statements
 // see them before the commit.
-type WriteSet struct{ changes []Change }
+type WriteSet struct {
+	changes []Change
+	// hasDDL is false if no change is a DDL command, which spares most statements a search of the changes.
+	hasDDL bool
+}
+
+// HasDDL reports whether the transaction may have uncommitted DDL.
+func (s *WriteSet) HasDDL() bool { return s != nil && s.hasDDL }
 
 // maxInlineBytes limits the size of the uncommitted rows that a transaction keeps on the broker
 // instead of uploading them. Every query that reads such rows must send them to the
@@ -259,7 +266,7 @@ func (s *WriteSet) rollbackTo(n int, w Writer) {
 	}
 	releaseBlocks(s.changes[n:], w)
 	clear(s.changes[n:])
-	s.changes = s.changes[:n]
+	s.changes, s.hasDDL = s.changes[:n], s.hasDDL && n > 0
 }
 
 func releaseBlocks(changes []Change, w Writer) {
@@ -276,7 +283,7 @@ func releaseBlocks(changes []Change, w Writer) {
 
 // lastDDL returns the transaction's last command that has effects, or nil.
 func (s *WriteSet) lastDDL() *pb.Command {
-	for i := len(s.changes) - 1; i >= 0; i-- {
+	for i := len(s.changes) - 1; s.hasDDL && i >= 0; i-- {
 		if c := &s.changes[i]; len(c.Effects) > 0 {
 			return c.Command
 		}
@@ -299,7 +306,7 @@ func (s *WriteSet) Clone(memory *resource.Account) (*WriteSet, error) {
 	if err := memory.Reserve(int64(len(s.changes)) * changeBytes); err != nil {
 		return nil, err
 	}
-	return &WriteSet{slices.Clone(s.changes)}, nil
+	return &WriteSet{slices.Clone(s.changes), s.hasDDL}, nil
 }
 
 // definitions returns the DDL commands.

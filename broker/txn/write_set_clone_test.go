@@ -10,7 +10,7 @@ import (
 
 func TestCloneIsCharged(t *testing.T) {
 	const changes = 1000
-	s, memory := &WriteSet{make([]Change, changes)}, resource.NewAccount(changes*changeBytes*3/2)
+	s, memory := &WriteSet{changes: make([]Change, changes)}, resource.NewAccount(changes*changeBytes*3/2)
 	if _, err := s.Clone(memory); err != nil || memory.Used() < changes*int64(unsafe.Sizeof(Change{})) {
 		t.Errorf("%d bytes are charged; error: %v", memory.Used(), err)
 	}

@@ -141,7 +141,7 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	if err := constraint.CheckAlterable(ctx, s.env, p.Parsed.Node.GetAlterTableStmt().GetRelation()); err != nil {
 		return err
 	}
-	s.sequences.beginStatement()
+	s.sequences.beginStatement(&r.exec)
 	if r.exec.Pipeline.Ahead() {
 		s.env.Begin(ctx, &r.exec, p.Text())
 		r.exec.Pipeline.Deliver(&r.exec)

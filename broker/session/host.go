@@ -24,21 +24,12 @@ func (s *Session) assemble() {
 	s.authz = authz.NewChecker(authz.Login{
 		User: o.User, Database: o.Database, Principal: o.Principal, Author: o.Author, Reader: o.Reader, ReadsOnly: o.ReadsOnly,
 	}, s.settings, cfg.Catalog, s.txn.Catalog)
-	s.sequences = newSessionSequences(&s.eng.sequences, s.settings, s.txn, s.authz, s.catchUpForWrite)
 	s.env = &stmt.Env{
 		Services: s.eng.services, Host: host{s}, Settings: s.settings, Txn: s.txn, Authz: s.authz,
 		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit, Internal: o.internal,
 	}
+	s.sequences = newSessionSequences(&s.eng.sequences, s.env)
 	s.txn.SearchKeys, s.txn.CheckMerges, s.txn.AwaitTableLocks = s.env.SearchKeys, s.env.CheckMerges, s.awaitTableLocks
-}
-
-// catchUpForWrite calls Env.CatchUpForWrite for the running statement, if there is one.
-func (s *Session) catchUpForWrite(ctx context.Context) error {
-	var ex *stmt.Execution
-	if q := s.running.Load(); q != nil {
-		ex = q.Execution
-	}
-	return s.env.CatchUpForWrite(ctx, ex)
 }
 
 // host implements stmt.Host, without adding its methods to the API that front ends see.

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -111,23 +112,25 @@ type sessionSequences struct {
 	settings *settings.Values
 	txn      *txn.Txn
 	authz    *authz.Checker
+	env      *stmt.Env
 	numbers  lastValues
 	order    callOrder
-	// catchUp waits for the changes of other brokers. caughtUp is set once the running statement has called it.
-	catchUp  func(context.Context) error
-	caughtUp atomic.Bool
+	// statement is the CatchUpState of the latest statement.
+	statement atomic.Pointer[stmt.CatchUpState]
 }
 
 // newSessionSequences returns the sequence functions of a session. All sessions of a broker share
 // cache.
-func newSessionSequences(cache *sequenceCache, values *settings.Values, tx *txn.Txn, az *authz.Checker, catchUp func(context.Context) error) *sessionSequences {
-	return &sessionSequences{cache: cache, settings: values, txn: tx, authz: az, catchUp: catchUp}
+func newSessionSequences(cache *sequenceCache, env *stmt.Env) *sessionSequences {
+	s := &sessionSequences{cache: cache, settings: env.Settings, txn: env.Txn, authz: env.Authz, env: env}
+	s.statement.Store(new(stmt.CatchUpState))
+	return s
 }
 
 // beginStatement resets what the sequence functions track for each statement.
-func (s *sessionSequences) beginStatement() {
+func (s *sessionSequences) beginStatement(ex *stmt.Execution) {
 	s.order.reset()
-	s.caughtUp.Store(false)
+	s.statement.Store(ex.CaughtUp)
 }
 
 // Discard clears currval and lastval, as DISCARD SEQUENCES does.
@@ -178,11 +181,8 @@ func (s *sessionSequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err 
 		return 0, err
 	}
 	// The cached range is invalid if another broker has acknowledged a setval or an ALTER SEQUENCE.
-	if !s.caughtUp.Load() {
-		if err := s.catchUp(ctx); err != nil {
-			return 0, err
-		}
-		s.caughtUp.Store(true)
+	if err := s.env.CatchUpForWrite(ctx, s.statement.Load()); err != nil {
+		return 0, err
 	}
 	s.txn.NoteNextValue()
 	seq, err := s.authz.Sequence(oid, access.Usage|access.Update)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
@@ -67,14 +66,13 @@ type Execution struct {
 	workloadClass *resource.Rule
 	releaseSlot   func() // releases the admission slot; nil without one
 	snapshotSaved bool   // this statement has already updated the last_snapshot setting
-	// caughtUp is set once the broker has waited for recent commits on behalf of this statement. The copies that
-	// Env.Query makes share it, and nextval can set it from another goroutine.
-	caughtUp *atomic.Bool
+	// CaughtUp is shared with the copies that Env.Query makes, and with the session's nextval.
+	CaughtUp *CatchUpState
 }
 
 // NewExecution returns the initial state of a run of p.
 func (env *Env) NewExecution(p *Prepared) Execution {
-	return Execution{env: env, Prepared: p, Columns: p.Columns, Start: env.Now(), caughtUp: new(atomic.Bool)}
+	return Execution{env: env, Prepared: p, Columns: p.Columns, Start: env.Now(), CaughtUp: new(CatchUpState)}
 }
 
 // Admitted reports whether the statement holds an admission slot.

@@ -233,7 +233,7 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 	// it only reads, or in which it finds nothing to change. It would wait for its first read anyway.
 	isPermanent := func(id uint32) bool { return id != 0 }
 	if !p.Blind && !env.Txn.Repeatable() && slices.ContainsFunc(tables, isPermanent) {
-		if err := env.CatchUpForWrite(ex.Ctx, ex); err != nil {
+		if err := env.CatchUpForWrite(ex.Ctx, ex.CaughtUp); err != nil {
 			return err
 		}
 	}
@@ -242,7 +242,7 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 	}
 	for attempt := 1; ; attempt++ {
 		err := once(p.Statement)
-		if env.Txn.DefersCommit() || attempt == maxWriteAttempts || !env.CatchUpAfterConflict(ex.Ctx, err) && !env.lostTable(ex.Ctx, p, err) {
+		if env.Txn.DefersCommit() || attempt == maxWriteAttempts || !env.catchUpForRetry(ex.Ctx, p, err) {
 			return err
 		}
 		// A series of schema changes could defeat every attempt, so make the next one wait.
@@ -259,12 +259,6 @@ func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Sta
 			return err
 		}
 	}
-}
-
-// lostTable reports whether p may have failed with err because a table was dropped after p was prepared. Another
-// table may have taken its name.
-func (env *Env) lostTable(ctx context.Context, p *Prepared, err error) bool {
-	return sqlerr.Code(err) == sqlerr.UndefinedTable && env.CatchUpForWrite(ctx, nil) == nil && p.SharedVersion != env.Txn.SharedVersion()
 }
 
 // RecordVersions stores in p the state that ReprepareIfStale compares. Call it before checking

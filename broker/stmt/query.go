@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -387,7 +386,7 @@ func (env *Env) Evaluate(ctx *fn.Context, parsed *sql.Statement, exprs []*pg.Nod
 	if q.ReadsTables() {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "a subquery in an EXECUTE parameter cannot read tables")
 	}
-	ex := &Execution{Ctx: ctx.Context, FnCtx: ctx, caughtUp: new(atomic.Bool)}
+	ex := &Execution{Ctx: ctx.Context, FnCtx: ctx, CaughtUp: new(CatchUpState)}
 	root, err := q.Bind(ex.FnCtx, nil)
 	if err != nil {
 		return nil, err

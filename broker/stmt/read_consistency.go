@@ -2,6 +2,7 @@ package stmt
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/settings"
@@ -37,6 +38,10 @@ const (
 	CatchUpStrict
 )
 
+// CatchUpState records whether the broker has waited for recent commits on behalf of a statement. It is safe for
+// concurrent use, because nextval can wait from any goroutine of the statement.
+type CatchUpState struct{ done atomic.Bool }
+
 // CatchUpFunc returns the function with which a statement waits for changes committed through other
 // brokers, as read_consistency requires (see leaf.Options.CatchUp). It returns nil if the statement
 // need not wait.
@@ -62,7 +67,7 @@ func (env *Env) CatchUpForCommand(ex *Execution, changes bool) (err error) {
 // catchUpFunc is like CatchUpFunc. anyTable is true if the statement fixes a snapshot in which later
 // statements can read tables that it does not read itself.
 func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) func() (time.Duration, error) {
-	if env.CatchUp == nil || ex.caughtUp.Load() {
+	if env.CatchUp == nil || ex.CaughtUp.done.Load() {
 		return nil
 	}
 	mode := CatchUpNone
@@ -78,7 +83,7 @@ func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) f
 		mode = CatchUpWrites
 	}
 	return func() (time.Duration, error) {
-		if ex.caughtUp.Load() { // since this function was created
+		if ex.CaughtUp.done.Load() { // since this function was created
 			return 0, nil
 		}
 		return env.CatchUp(ctx, mode)
@@ -89,25 +94,38 @@ func (env *Env) catchUpFunc(ctx context.Context, ex *Execution, anyTable bool) f
 // prepared statement notices that its plan is stale. A transaction that already has a snapshot does not
 // wait.
 func (env *Env) CatchUpBeforeReplan(ctx context.Context, ex *Execution) error {
-	if env.CatchUp == nil || ex.caughtUp.Load() || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
+	if env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
 		return nil
 	}
-	_, err := env.CatchUp(ctx, CatchUpStrict)
-	ex.caughtUp.Store(err == nil)
-	return err
+	return env.catchUpOnce(ctx, ex.CaughtUp, CatchUpStrict)
 }
 
-// CatchUpForWrite waits for the changes committed through other brokers, unless read_consistency is local. A
-// statement waits only once. ex may be nil. It is safe to call from the goroutines of the statement.
-func (env *Env) CatchUpForWrite(ctx context.Context, ex *Execution) error {
-	if env.CatchUp == nil || ex != nil && ex.caughtUp.Load() || env.Settings.Parsed().Consistency == settings.ReadLocal {
+// CatchUpForWrite waits for the changes committed through other brokers, unless read_consistency is local or
+// the statement has waited already. It is safe to call from the goroutines of the statement.
+func (env *Env) CatchUpForWrite(ctx context.Context, statement *CatchUpState) error {
+	if statement.done.Load() || env.Settings.Parsed().Consistency == settings.ReadLocal {
 		return nil
 	}
-	_, err := env.CatchUp(ctx, CatchUpBeforeWrite)
-	if err == nil && ex != nil {
-		ex.caughtUp.Store(true)
+	return env.catchUpOnce(ctx, statement, CatchUpBeforeWrite)
+}
+
+func (env *Env) catchUpOnce(ctx context.Context, statement *CatchUpState, mode CatchUpMode) error {
+	if env.CatchUp != nil && !statement.done.Load() {
+		if _, err := env.CatchUp(ctx, mode); err != nil {
+			return err
+		}
 	}
-	return err
+	statement.done.Store(true)
+	return nil
+}
+
+// catchUpForRetry is like CatchUpAfterConflict, but also accepts the failure of p on a table that was dropped after p
+// was prepared. Another table may have taken its name.
+func (env *Env) catchUpForRetry(ctx context.Context, p *Prepared, err error) bool {
+	if sqlerr.Code(err) != sqlerr.UndefinedTable {
+		return env.CatchUpAfterConflict(ctx, err)
+	}
+	return env.CatchUpForWrite(ctx, new(CatchUpState)) == nil && p.SharedVersion != env.Txn.SharedVersion()
 }
 
 // CatchUpAfterConflict reports whether a statement that failed with err is worth another attempt. That

@@ -2,7 +2,6 @@ package stmt
 
 import (
 	"context"
-	"sync/atomic"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -48,7 +47,7 @@ func (env *Env) runCommitCheck(ctx context.Context, query *sql.Statement, tables
 	limited, done := env.BeginPlanning(ctx, "")
 	defer done()
 	ctx = limited.Context
-	ex := &Execution{Ctx: ctx, FnCtx: limited, caughtUp: new(atomic.Bool)}
+	ex := &Execution{Ctx: ctx, FnCtx: limited, CaughtUp: new(CatchUpState)}
 	opt.QueryID, opt.User, opt.NoExchange = env.Txn.NewID(), env.Authz.User, true
 	ex.Runner = env.NewRunner(opt)
 	root, err := q.Bind(ex.FnCtx, nil)

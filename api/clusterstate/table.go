@@ -54,12 +54,20 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	sch, names := past.Clone(), currentNames(t, stored)
 	sch.UseCurrentNames(names)
 	cfg.Indexing = cfg.Indexing.For(sch)
-	temporal := cfg.Temporal
-	if err := ingestionAt(t, version, cfg); err != nil {
+	was, err := configAt(t, version)
+	if err != nil {
 		return nil, err
 	}
+	if was != nil {
+		cfg.Ingestion = was.Ingestion
+		if was.TimeColumn == "" {
+			cfg.TimeColumn = ""
+		}
+		if was.Temporal == nil && !then { // to a query, a table that gained versioning later was empty before
+			cfg.Temporal = nil
+		}
+	}
 	if then {
-		cfg.Temporal = temporal // to a query, a table that gained versioning later was empty before
 		sch, cfg = past, cfg.Renamed(names)
 	}
 	def := schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg)
@@ -68,17 +76,16 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	return def, nil
 }
 
-// ingestionAt sets cfg.Ingestion to the ingestion rules that applied at a schema version, adjusted
-// for columns that have been renamed since. It also removes a time column and system versioning that the
-// table gained later.
-func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
+// configAt returns the config under which the rows of a schema version were ingested, or nil if the current
+// config ingests them in the same way. Its ingestion rules use the current names of the columns.
+func configAt(t *pb.Table, version uint32) (*schema.TableConfig, error) {
 	for _, h := range t.GetSchemaHistory() {
 		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {
 			continue
 		}
 		old, _, _, _, err := pinotconf.ParsePinotTable(h.GetConfigJson())
 		if err != nil {
-			return fmt.Errorf("invalid config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
+			return nil, fmt.Errorf("invalid config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
 		}
 		names := map[string]string{}
 		for _, was := range h.Columns {
@@ -86,16 +93,10 @@ func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 				names[now.Name] = was.Name
 			}
 		}
-		cfg.Ingestion = old.Ingestion.Renamed(names)
-		if old.TimeColumn == "" {
-			cfg.TimeColumn = ""
-		}
-		if old.Temporal == nil {
-			cfg.Temporal = nil
-		}
-		break
+		old.Ingestion = old.Ingestion.Renamed(names)
+		return old, nil
 	}
-	return nil
+	return nil, nil
 }
 
 // SchemaAt returns a version of a table's schema, or nil if the table has no such version.

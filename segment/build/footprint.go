@@ -92,6 +92,9 @@ type columnFootprint struct {
 	values, plainBytes int64
 	// entries and dictBytes describe the dictionary. Without one, each value counts as an entry.
 	entries, dictBytes int64
+	// present counts the strings that the build writes, which excludes NULLs. presentBytes is their length.
+	// They decide whether a JSON column is expanded, so upper bounds would not do.
+	present, presentBytes int64
 	// For a text or JSON index, the first sampleBytes of the values have that many words and distinct words.
 	sampleBytes, words, terms int64
 	// For a vector index, the column has that many rows, of at most longest elements each.
@@ -101,6 +104,7 @@ type columnFootprint struct {
 func (c columnFootprint) plus(o columnFootprint) columnFootprint {
 	c.values, c.plainBytes = c.values+o.values, c.plainBytes+o.plainBytes
 	c.entries, c.dictBytes = c.entries+o.entries, c.dictBytes+o.dictBytes
+	c.present, c.presentBytes = c.present+o.present, c.presentBytes+o.presentBytes
 	c.sampleBytes, c.words, c.terms = c.sampleBytes+o.sampleBytes, c.words+o.words, c.terms+o.terms
 	c.vectors, c.longest = c.vectors+o.vectors, max(c.longest, o.longest)
 	return c
@@ -117,8 +121,8 @@ func (c columnFootprint) buildBytes() int64 {
 	}
 	// A dictionary is decoded to compare the sizes of both encodings, and to shred JSON (see needsDictionary).
 	size := c.dictBytes
-	if p.noDict || c.entries > c.values/2 || shred.Supports(t) && (c.plainBytes <= repetitiveBytes || c.entries > c.values/minRepeats) {
-		size = c.plainBytes
+	if p.noDict || c.entries > c.values/2 || shred.Supports(t) && c.entries > p.maxRepetitiveDocuments(c.present, c.presentBytes) {
+		size = max(size, c.plainBytes)
 	}
 	if t == schema.JSON { // the text is stored beside the sub-columns
 		size += size * 3 / 5
@@ -205,21 +209,28 @@ func (c *columnFootprint) sample(v *column.Vector) {
 	c.sampleBytes, c.words, c.terms = int64(len(text)), int64(words), int64(len(terms))
 }
 
-// Measure returns the footprint of a build of seg with the indexes of table. It decodes the
+// Measure returns the footprint of a build of seg with cfg.Table and cfg.Memory. It decodes the
 // variable-length columns, a few rows at a time.
-func Measure(ctx context.Context, seg segment.Segment, table *schema.Table) (Footprint, error) {
-	plans, err := planColumns(table)
+func Measure(ctx context.Context, seg MergeInput, cfg Config) (Footprint, error) {
+	plans, err := planColumns(cfg.Table)
 	if err != nil {
 		return Footprint{}, err
 	}
 	f := Footprint{rows: int64(seg.NumDocs()), columns: map[uint32]columnFootprint{}}
+	dropped := column.NewBitmap(int(f.rows))
+	if seg.Drop != nil {
+		for it := seg.Drop.Iterator(); it.HasNext() && int64(it.PeekNext()) < f.rows; {
+			dropped.Set(int(it.Next()))
+		}
+	}
 	for i := range plans {
+		plans[i].maxBytes = maxColumnBytes(cfg.Memory)
 		id := plans[i].field.ID
 		c, err := seg.Column(id)
 		if err == nil && c != nil {
-			f.columns[id], err = measureColumn(ctx, &plans[i], c, int(f.rows))
+			f.columns[id], err = measureColumn(ctx, &plans[i], c, int(f.rows), dropped)
 		} else if err == nil && plans[i].field.Missing != "" {
-			f.columns[id], err = measureMissing(&plans[i], f.rows)
+			f.columns[id], err = measureMissing(&plans[i], f.rows, f.rows-int64(dropped.Count()))
 		}
 		if err != nil {
 			return Footprint{}, err
@@ -228,8 +239,9 @@ func Measure(ctx context.Context, seg segment.Segment, table *schema.Table) (Foo
 	return f, nil
 }
 
-// measureMissing measures a column that was added with a default after the segment was written.
-func measureMissing(p *plan, rows int64) (columnFootprint, error) {
+// measureMissing measures a column that was added with a default after the segment was written. The build
+// loads all rows, and writes kept of them.
+func measureMissing(p *plan, rows, kept int64) (columnFootprint, error) {
 	x, err := segment.MissingValue(p.field.Missing, p.field.Type)
 	if err != nil {
 		return columnFootprint{}, err
@@ -240,11 +252,13 @@ func measureMissing(p *plan, rows int64) (columnFootprint, error) {
 	f.values, f.plainBytes, f.vectors = f.values*rows, f.plainBytes*rows, f.vectors*rows
 	if v.Kind() != schema.KindBytes { // see loadMissing
 		f.entries, f.dictBytes = f.values, f.plainBytes
+	} else {
+		f.present, f.presentBytes = kept, kept*int64(v.DataBytes())
 	}
 	return f, nil
 }
 
-func measureColumn(ctx context.Context, p *plan, c segment.Column, rows int) (columnFootprint, error) {
+func measureColumn(ctx context.Context, p *plan, c segment.Column, rows int, dropped column.Bitmap) (columnFootprint, error) {
 	f := columnFootprint{plan: p}
 	if k := c.Meta().Type.Kind(); k != schema.KindBytes && k != schema.KindList {
 		f.values, f.entries, f.plainBytes = int64(rows), int64(rows), int64(rows)*valueBytes(p.field.Type)
@@ -254,7 +268,7 @@ func measureColumn(ctx context.Context, p *plan, c segment.Column, rows int) (co
 		return f, nil
 	}
 	if c.Dictionary() != nil {
-		return measureDictionary(p, c, rows)
+		return measureDictionary(p, c, rows, dropped)
 	}
 	var block column.Vector
 	for from, step := 0, 16; from < rows; from += block.N {
@@ -267,6 +281,11 @@ func measureColumn(ctx context.Context, p *plan, c segment.Column, rows int) (co
 		v := block.Flatten()
 		f = f.plus(plainFootprint(p, v))
 		f.sample(v)
+		for i := 0; i < v.N && v.Kind() == schema.KindBytes; i++ {
+			if !dropped.Get(from+i) && !v.IsNull(i) {
+				f.present, f.presentBytes = f.present+1, f.presentBytes+int64(len(v.Bytes(i)))
+			}
+		}
 		if vectorBytes(v) < maxSampleBytes {
 			step = min(2*step, 1024)
 		}
@@ -274,14 +293,15 @@ func measureColumn(ctx context.Context, p *plan, c segment.Column, rows int) (co
 	return f, nil
 }
 
-// measureDictionary measures a dictionary-encoded column of strings.
-func measureDictionary(p *plan, c segment.Column, rows int) (columnFootprint, error) {
+// measureDictionary measures a dictionary-encoded column of strings. A build loads the whole dictionary, but
+// never decodes the dropped rows.
+func measureDictionary(p *plan, c segment.Column, rows int, dropped column.Bitmap) (columnFootprint, error) {
 	values := c.Dictionary().Values()
-	f := columnFootprint{plan: p, values: int64(rows), entries: int64(values.N)}
+	f := columnFootprint{plan: p, values: int64(rows - dropped.Count())}
 	sizes := make([]uint32, 0, values.N)
 	err := values.Each(0, values.N, func(_ int, v *column.Vector) error {
 		for i := range v.N {
-			sizes = append(sizes, 4+uint32(len(v.Bytes(i))))
+			sizes = append(sizes, uint32(len(v.Bytes(i))))
 		}
 		f.dictBytes += int64(4*v.N + v.DataBytes())
 		f.sample(v)
@@ -291,17 +311,19 @@ func measureDictionary(p *plan, c segment.Column, rows int) (columnFootprint, er
 		return f, err
 	}
 	var ids []uint32
-	nulls := c.Nulls()
+	nulls, used := c.Nulls(), column.NewBitmap(len(sizes))
 	for from := 0; from < rows; from += len(ids) {
 		n := min(segment.BlockRows, rows-from)
 		ids = slices.Grow(ids[:0], n)[:n]
 		c.ReadIDs(uint32(from), ids)
 		for i, id := range ids {
-			if int(id) < len(sizes) && (id > 0 || nulls == nil || !nulls.ContainsInt(from+i)) { // NULL has ID 0
-				f.plainBytes += int64(sizes[id])
+			if int(id) < len(sizes) && !dropped.Get(from+i) && (id > 0 || nulls == nil || !nulls.ContainsInt(from+i)) { // NULL has ID 0
+				f.present, f.presentBytes = f.present+1, f.presentBytes+int64(sizes[id])
+				used.Set(int(id))
 			}
 		}
 	}
+	f.entries, f.plainBytes = int64(used.Count()), 4*f.present+f.presentBytes
 	return f, nil
 }
 
@@ -324,7 +346,8 @@ func (a *accumulator) buildBytes() int64 {
 	default:
 		for row := int(f.values); row < a.data.n; row++ {
 			if id := a.data.ids[row]; id > 0 || a.data.nulls == nil || !a.data.nulls.ContainsInt(row) {
-				f.plainBytes += 4 + int64(len(values.Bytes(int(id))))
+				size := int64(len(values.Bytes(int(id))))
+				f.plainBytes, f.present, f.presentBytes = f.plainBytes+4+size, f.present+1, f.presentBytes+size
 			}
 		}
 	}

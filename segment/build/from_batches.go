@@ -106,7 +106,9 @@ type accumulator struct {
 	rows int          // final row count, 0 if unknown
 	// postponed is true once postponeDictionary has dropped dict, which it does at most once.
 	postponed bool
-	footprint columnFootprint // as of the last call of buildBytes
+	// keepsDictionary is true if later rows may be too repetitive to expand, however distinct the first ones are.
+	keepsDictionary bool
+	footprint       columnFootprint // as of the last call of buildBytes
 
 	// Input batches can arrive with their own dictionary. last is the most recent such dictionary,
 	// and remap translates its ids to ids in dict.
@@ -173,6 +175,8 @@ func (a *accumulator) holdsDocuments() bool { return a.data.typ == schema.JSONB 
 // dictionary ids to plain values.
 func (a *accumulator) maxCardinality() int {
 	switch {
+	case a.keepsDictionary:
+		return math.MaxInt
 	case a.rows > 0 && a.holdsDocuments() && a.textBytes()/max(1, a.dict.values.N) < math.MaxInt32/a.rows:
 		// Splitting JSON into sub-columns needs plain values, so keep the dictionary only if
 		// documents repeat often. The condition above checks that the plain values are expected to

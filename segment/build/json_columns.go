@@ -25,7 +25,7 @@ const maxShreddedColumns = 20_000
 // split if the config requires a dictionary of whole documents or the PASS_THROUGH codec.
 func (b *builder) shouldShred(d *data, p *plan) bool {
 	return shred.Supports(d.typ) && d.n-d.nullCount() >= minShreddedRows && max(len(b.footer.Columns), b.paths) < maxShreddedColumns &&
-		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary()
+		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary(p)
 }
 
 // A jsonb column is repetitive if it has more than repetitiveBytes of text and its documents occur
@@ -35,12 +35,25 @@ const (
 	minRepeats      = 32
 )
 
+// maxRepetitiveDocuments returns the number of distinct documents up to which a JSON column keeps its dictionary.
+// The column has n documents, with size bytes of text. If shredding them would exceed p.maxBytes, it is enough
+// that they occur twice on average.
+func (p *plan) maxRepetitiveDocuments(n, size int64) int64 {
+	switch {
+	case p.maxBytes > 0 && stringCopies*size > p.maxBytes && !p.noDict:
+		return n / 2
+	case size > repetitiveBytes:
+		return n / minRepeats
+	}
+	return 0
+}
+
 // needsDictionary reports whether a jsonb column must be dictionary-encoded instead of shredded
 // into sub-columns. That is the case if it is large and repetitive, or exceeds 4 GiB, because
 // shredding would expand every row in memory. The result is the same whether d currently holds ids
 // or plain values.
-func (d *data) needsDictionary() bool {
-	var size uint64
+func (d *data) needsDictionary(p *plan) bool {
+	var size int64
 	nulls := d.nullBits()
 	text := func(i int) []byte {
 		switch {
@@ -52,14 +65,16 @@ func (d *data) needsDictionary() bool {
 		return d.values.Bytes(i)
 	}
 	for i := range d.n {
-		size += uint64(len(text(i)))
+		size += int64(len(text(i)))
 	}
-	if size <= repetitiveBytes || size > math.MaxUint32 {
-		return size > repetitiveBytes
+	if size > math.MaxUint32 {
+		return true
 	}
-	limit, seen := (d.n-d.nullCount())/minRepeats, map[uint64]struct{}{}
+	limit, seen := int(p.maxRepetitiveDocuments(int64(d.n-d.nullCount()), size)), map[uint64]struct{}{}
 	for i := 0; i < d.n && len(seen) <= limit; i++ {
-		seen[xxhash.Sum64(text(i))] = struct{}{}
+		if !nulls.Get(i) {
+			seen[xxhash.Sum64(text(i))] = struct{}{}
+		}
 	}
 	return len(seen) <= limit
 }

@@ -143,7 +143,7 @@ func TestBuildMemory(t *testing.T) {
 				}
 				batches = append(batches, &column.Batch{N: keys.N, Cols: []*column.Vector{keys, values}})
 				seg := buildStreamed(t, vfs.NewMem(), "input", def, uint64(part*keys.N), batches[part])
-				size, err := Measure(ctx, seg, def)
+				size, err := Measure(ctx, MergeInput{Segment: seg}, Config{Table: def})
 				if err != nil {
 					t.Fatal(err)
 				}

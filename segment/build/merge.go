@@ -75,6 +75,10 @@ func (m *mergeSource) load(f *schema.Field) (*data, error) {
 	}
 	a := newAccumulator(&m.plans[at])
 	a.expect(m.n)
+	a.keepsDictionary = a.holdsDocuments() && slices.ContainsFunc(m.pieces, func(p MergeInput) bool {
+		c, err := p.Column(f.ID) // load reports the error
+		return err == nil && (c == nil && f.Missing != "" || c != nil && c.Dictionary() != nil)
+	})
 	for i, p := range m.pieces {
 		d, err := segmentSource{seg: p}.load(f)
 		if err != nil {

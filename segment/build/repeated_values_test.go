@@ -2,14 +2,18 @@ package build
 
 import (
 	"errors"
+	"fmt"
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/index"
@@ -24,7 +28,7 @@ func TestWideDefaultOfAddedColumn(t *testing.T) {
 	if d, err := (segmentSource{seg: src}).load(&field); err != nil || d.values != nil || d.dict.DataBytes() != width {
 		t.Errorf("the default was not loaded exactly once; error: %v", err)
 	}
-	f, err := Measure(ctx, src, &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{field}}})
+	f, err := Measure(ctx, MergeInput{Segment: src}, Config{Table: &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{field}}}})
 	if got := f.columns[1].plainBytes; err != nil || got < rows*width {
 		t.Errorf("measured %d bytes; error: %v", got, err)
 	}
@@ -50,7 +54,7 @@ func TestRepeatedStringsThatDoNotFitKeepTheirDictionary(t *testing.T) {
 		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{NoDictionary: []string{"s"}}},
 	}
 	src := &fakeSegment{meta: segment.Metadata{NumDocs: rows}}
-	footprint, err := Measure(ctx, src, table)
+	footprint, err := Measure(ctx, MergeInput{Segment: src}, Config{Table: table})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,5 +82,87 @@ func TestBuildFailsIfAColumnExceedsTheHeap(t *testing.T) {
 	_, err := Segment(ctx, vfs.OS, dir+"/s", &fakeSegment{meta: segment.Metadata{NumDocs: 2}}, Config{Table: table})
 	if files, _ := vfs.OS.List(dir); sqlerr.Code(err) != sqlerr.OutOfMemory || len(files) > 0 {
 		t.Errorf("got the error %v and the files %v", err, files)
+	}
+}
+
+// documents returns n rows in which the given number of distinct 1 kB documents take turns. Only every
+// period-th row is not NULL.
+func documents(n, distinct, period int) *column.Batch {
+	v := column.New(schema.JSONB, n)
+	padding := strings.Repeat("x", 1000)
+	for i := range n {
+		if i%period != 0 {
+			v.AppendNull()
+		} else {
+			v.AppendString(fmt.Sprintf(`{"k": "%s%d"}`, padding, i/period%distinct))
+		}
+	}
+	return &column.Batch{N: n, Cols: []*column.Vector{v}}
+}
+
+// Documents that repeat in a segment can be too few to keep their dictionary once rows are deleted, or
+// if most rows are NULL. A merge must then predict that it expands them, and must not if they do not fit.
+func TestMergeOfRepeatedDocumentsStaysWithinItsPrediction(t *testing.T) {
+	testutil.Slow(t)
+	const rows = 70_000 // more than repetitiveBytes
+	def := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "j", Type: schema.JSONB}}}, Config: &schema.TableConfig{}}
+	fs := vfs.NewMem()
+	repeated := buildStreamed(t, fs, "repeated", def, 0, documents(rows, 2000, 1))
+	distinct := buildStreamed(t, fs, "distinct", def, 0, documents(1500, 1500, 1))
+	deleted := roaring.New()
+	deleted.AddRange(30_000, rows)
+	for name, tc := range map[string]struct {
+		inputs   []MergeInput
+		pool     int64
+		shredded bool
+	}{
+		"all rows":                   {[]MergeInput{{Segment: repeated}}, 1 << 30, false},
+		"deletes":                    {[]MergeInput{{Segment: repeated, Drop: deleted}}, 1 << 30, true},
+		"deletes in a small process": {[]MergeInput{{Segment: repeated, Drop: deleted}}, 64 << 20, false},
+		"after a shredded input":     {[]MergeInput{{Segment: distinct}, {Segment: repeated, Drop: deleted}}, 64 << 20, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := Config{Table: def, Meta: &segment.Metadata{}, Memory: resource.NewPool(tc.pool)}
+			var total Footprint
+			for _, input := range tc.inputs {
+				f, err := Measure(ctx, input, cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				total = total.Plus(f)
+			}
+			if err := total.Check(cfg.Memory); err != nil {
+				t.Fatal(err)
+			}
+			heap := newHeapMeter()
+			cfg.Yield = heap.sample
+			res, err := Merge(ctx, vfs.OS, t.TempDir()+"/s", tc.inputs, cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if heap.peak > total.Bytes() || total.Bytes() > tc.pool {
+				t.Errorf("the heap grew by %d bytes, with a prediction of %d and a pool of %d", heap.peak, total.Bytes(), tc.pool)
+			}
+			if got := res.Metadata.Columns[0].JSON != nil; got != tc.shredded {
+				t.Errorf("the column is shredded: %t", got)
+			}
+		})
+	}
+}
+
+// NULLs are no repetitions of a document, so they do not keep a load from expanding the others.
+func TestNullsDoNotMakeDocumentsRepetitive(t *testing.T) {
+	testutil.Slow(t)
+	const present = 70_000
+	def := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "j", Type: schema.JSONB}}}}
+	b, err := NewBuilder(Config{Table: def})
+	if err == nil {
+		err = b.Add(documents(2*present, present/20, 2))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := b.PeakBytes(); got < 2*present*1000 {
+		t.Errorf("predicted %d bytes", got)
 	}
 }

@@ -70,7 +70,7 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 	for _, p := range seg.QueriedPaths {
 		cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: p.ColumnId, Keys: p.Keys})
 	}
-	footprint, err := build.Measure(ctx, src, table)
+	footprint, err := build.Measure(ctx, build.MergeInput{Segment: src}, build.Config{Table: table, Memory: s.env.Memory})
 	if err != nil {
 		return err
 	}

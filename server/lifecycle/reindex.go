@@ -163,7 +163,7 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		}
 	}
 	defer src.Release()
-	footprint, err := build.Measure(ctx, src, def)
+	footprint, err := build.Measure(ctx, build.MergeInput{Segment: src}, build.Config{Table: def, Memory: s.env.Memory})
 	if err == nil {
 		err = footprint.Check(s.env.Memory)
 	}

@@ -32,12 +32,12 @@ func mergeLimit() int64 { return min(resource.Process().Query, 8<<30) }
 func openInputLimit() int64 { return mergeLimit() / 4 }
 
 // measure returns the footprint of an input for a build with the given schema version.
-func (w *Work) measure(ctx context.Context, input segment.Segment, version uint32) (build.Footprint, error) {
+func (w *Work) measure(ctx context.Context, input build.MergeInput, version uint32) (build.Footprint, error) {
 	cfg, err := w.Config(version, &segment.Metadata{})
 	if err != nil {
 		return build.Footprint{}, err
 	}
-	return build.Measure(ctx, input, cfg.Table)
+	return build.Measure(ctx, input, cfg)
 }
 
 // reserve waits until a build fits in memory beside other merges, and takes that memory from the
@@ -127,7 +127,7 @@ func (w *Work) mergeLeading(ctx context.Context, segs []*pb.Segment, how mergeSe
 	}
 	sizes := make([]build.Footprint, len(pieces))
 	for i, p := range pieces {
-		if sizes[i], err = w.measure(ctx, p.Segment, how.schemaVersion(segs[i])); err != nil {
+		if sizes[i], err = w.measure(ctx, p, how.schemaVersion(segs[i])); err != nil {
 			return 0, fmt.Errorf("segment %s: %w", segs[i].Name, err)
 		}
 	}

@@ -62,7 +62,7 @@ func measureRows(t *testing.T, def *schema.Table, rows *column.Batch) build.Foot
 		t.Fatal(err)
 	}
 	defer seg.Release()
-	f, err := build.Measure(t.Context(), seg, def)
+	f, err := build.Measure(t.Context(), build.MergeInput{Segment: seg}, build.Config{Table: def})
 	if err != nil {
 		t.Fatal(err)
 	}

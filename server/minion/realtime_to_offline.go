@@ -77,8 +77,8 @@ type mover struct {
 	how       *moveSettings
 	pieces    []build.MergeInput
 	rows      int
-	sizes     build.Footprint // of the whole files of pieces, because a merge loads dropped rows too
-	openBytes int64           // the metadata of these files
+	sizes     build.Footprint // of pieces
+	openBytes int64           // the metadata of their files
 }
 
 // take adds the rows of file that are not in drop. It takes ownership of the file reference.
@@ -91,22 +91,26 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 	if rows == 0 {
 		return 0, nil
 	}
-	sizes, err := m.w.measure(ctx, file, 0)
-	if err == nil && (m.sizes.Plus(sizes).Bytes() > mergeLimit() || m.openBytes > openInputLimit()) {
-		err = m.flush(ctx)
-	}
-	if err != nil {
-		return 0, err
-	}
 	for left := keep.ToArray(); len(left) > 0; {
 		n := min(len(left), m.how.Rows-m.rows)
 		part := roaring.New()
 		part.AddRange(0, uint64(file.NumDocs()))
 		part.AndNot(roaring.BitmapOf(left[:n]...))
+		piece := build.MergeInput{Segment: file, Drop: part}
+		sizes, err := m.w.measure(ctx, piece, 0)
+		if err != nil {
+			return 0, err
+		}
+		if m.rows > 0 && (m.sizes.Plus(sizes).Bytes() > mergeLimit() || m.openBytes > openInputLimit()) {
+			if err := m.flush(ctx); err != nil {
+				return 0, err
+			}
+			continue // the next segment has room for more rows
+		}
 		if !file.Retain() {
 			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
-		m.pieces, m.rows, left = append(m.pieces, build.MergeInput{Segment: file, Drop: part}), m.rows+n, left[n:]
+		m.pieces, m.rows, left = append(m.pieces, piece), m.rows+n, left[n:]
 		m.openBytes += immutable.HeapBytes(immutable.HeapEntries(file.Metadata()), 0)
 		if m.sizes = m.sizes.Plus(sizes); m.rows == m.how.Rows {
 			if err := m.flush(ctx); err != nil {

@@ -77,7 +77,7 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 	if err != nil {
 		return err
 	}
-	sizes, err := build.Measure(ctx, piece.Segment, cfg.Table)
+	sizes, err := build.Measure(ctx, piece, cfg)
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Name, err)
 	}

@@ -172,7 +172,8 @@ func (c *parquetConverter) dates(v *column.Vector) (*column.Vector, bool) {
 	return c.relabel(v)
 }
 
-// instants scales timestamps to microseconds in place. It returns false if one is out of range.
+// instants scales timestamps to microseconds in place. It returns false if one is out of range, or is
+// an infinity that must be translated.
 func (c *parquetConverter) instants(v *column.Vector) (*column.Vector, bool) {
 	in := v.Int64s[:v.N]
 	switch c.leaf.Logical.Nanos {
@@ -190,6 +191,9 @@ func (c *parquetConverter) instants(v *column.Vector) (*column.Vector, bool) {
 			return nil, false
 		}
 	case 1:
+		if slices.ContainsFunc(in, c.leaf.Logical.isInfiniteTimestamp) {
+			return nil, false
+		}
 		for i, x := range in {
 			in[i] = decode.NanosToMicros(x)
 		}

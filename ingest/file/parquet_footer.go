@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -100,6 +101,7 @@ func openParquetFile(ctx context.Context, b Content, size int64, pool *resource.
 		return nil, corrupt(err)
 	}
 	var elements []schemaElement // the schema tree in preorder
+	var byDuckDB bool
 	f, jsonKeys := &parquetFile{r: b}, map[string]bool{}
 	r.readStruct(func(id int64) {
 		switch id {
@@ -121,8 +123,13 @@ func openParquetFile(ctx context.Context, b Content, size int64, pool *resource.
 					jsonKeys[string(key)] = true
 				}
 			})
+		case 6:
+			byDuckDB = bytes.HasPrefix(r.readBytes(), []byte("DuckDB"))
 		}
 	})
+	for i := range elements {
+		elements[i].logical.Infinities = byDuckDB
+	}
 	markJSON(elements, jsonKeys)
 	root, leaves, err := buildSchema(elements)
 	for _, chunks := range f.chunks {

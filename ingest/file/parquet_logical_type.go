@@ -2,6 +2,7 @@ package file
 
 import (
 	"encoding/binary"
+	"math"
 	"unicode/utf8"
 
 	"github.com/apache/arrow/go/v17/parquet"
@@ -9,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // logicalKind identifies a Parquet logical type.
@@ -41,6 +43,9 @@ type logicalType struct {
 	Precision uint8
 	Julian    bool // INT96: a day and a time of day
 	Bits      int  // width of an integer type
+	// Infinities is true if the largest integer and its negation stand for an infinite date or timestamp, as in
+	// the files of DuckDB. Other writers mean the years 2262 and 1677 by them if the unit is nanoseconds.
+	Infinities bool
 }
 
 // physicalLogical returns the default logical type of a physical type.
@@ -82,15 +87,28 @@ func (l *logicalType) putInt(to decode.Scalars, x int64, unsigned uint64) string
 	case logicalUnsigned:
 		return decode.PutUnsigned(to, unsigned)
 	case logicalDate:
+		if l.Infinities && x == -math.MaxInt32 { // the positive infinity is the same as in PostgreSQL
+			return to.Date(pgtime.DateNegInfinity)
+		}
 		return decode.PutDate(to, x)
 	case logicalTime:
 		return decode.PutTimeOfDay(to, x, l.Nanos)
 	case logicalTimestamp:
-		return decode.PutInstant(to, x, l.Nanos)
+		switch {
+		case !l.isInfiniteTimestamp(x):
+			return decode.PutInstant(to, x, l.Nanos)
+		case x > 0:
+			return to.Instant(pgtime.TimestampInfinity)
+		}
+		return to.Instant(pgtime.TimestampNegInfinity)
 	case logicalDecimal:
 		return to.Decimal(column.DecimalFromInt64(x, l.Scale))
 	}
 	return to.Int(x)
+}
+
+func (l *logicalType) isInfiniteTimestamp(ticks int64) bool {
+	return l.Infinities && (ticks == math.MaxInt64 || ticks == -math.MaxInt64)
 }
 
 func (l *logicalType) putBytes(to decode.Scalars, b []byte) string {

@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // nestedParquet returns a Parquet file with nested lists, maps and structs, and two rows per row
@@ -144,4 +146,37 @@ func TestLZ4Parquet(t *testing.T) {
 	if err != nil || !strings.HasPrefix(got, "0|t0\n1|t1\n") || strings.Count(got, "\n") != 299 {
 		t.Fatalf("%.50q (%v)", got, err)
 	}
+}
+
+// DuckDB writes the infinities as the largest integer and its negation, whatever the unit. In nanoseconds, these
+// are valid timestamps for other writers.
+func TestDuckDBInfinities(t *testing.T) {
+	const path = "testdata/duckdb_infinities.parquet"
+	f := func(path, name string, typ schema.Type, want ...string) {
+		t.Helper()
+		b, err := readAll(path, &schema.Schema{Name: "t", Fields: []schema.Field{{Name: name, Type: typ}}}, Options{})
+		if err != nil || b.N != 3 {
+			t.Errorf("%s as %s: the rows were not all read: %v", name, typ, err)
+			return
+		}
+		for i := range want {
+			if got := textio.FormatValue(&fn.Context{}, b.Cols[0].Value(i)); got != want[i] {
+				t.Errorf("%s as %s: got %s, want %s", name, typ, got, want[i])
+			}
+		}
+	}
+	for _, name := range []string{"ns", "us", "ms", "s", "tz"} {
+		f(path, name, schema.Timestamp, "infinity", "-infinity", "2020-01-01 00:00:00")
+		f(path, name, schema.Text, "infinity", "-infinity")
+	}
+	f(path, "d", schema.Date, "infinity", "-infinity", "2020-01-01")
+	f(path, "l", schema.Timestamp.AsList(), "{infinity}", "{-infinity}")
+	f(path, "st", schema.JSONB, `{"a": "infinity"}`, `{"a": "-infinity"}`)
+
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := writeTemp(t, "other.parquet", bytes.ReplaceAll(data, []byte("DuckDB"), []byte("pandas")))
+	f(other, "ns", schema.Timestamp, "2262-04-11 23:47:16.854776", "1677-09-21 00:12:43.145224")
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -20,6 +21,9 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	if tab == nil {
 		return nil, apierr.NotFound("table with id %d does not exist", r.GetTableId())
 	}
+	if t.isOutdated(r) {
+		return nil, apierr.Conflict("another server has registered partitions of table %q concurrently", tab.Name)
+	}
 	for _, p := range r.Partitions {
 		if schema.IsWritePartition(p.Id) && schema.LayoutOfPartition(p.Id) != clusterstate.LayoutID(tab) {
 			continue // the proposer has missed a rewrite
@@ -35,6 +39,20 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	}
 	t.openReady(tab, c.Placements, nil)
 	return nil, nil
+}
+
+// isOutdated reports whether r adds stream partitions, and gives a registered one another start. Its proposer has then
+// missed the registration, and may have resolved all of them as the table's initial partitions. The new ones would start at a
+// later "latest" than the others, and skip records. The proposer tries again once it knows the registered partitions.
+func (s *State) isOutdated(r *pb.ProposePartitionsRequest) bool {
+	var adds, differs bool
+	for _, p := range r.Partitions {
+		if old := s.Partition(r.TableId, p.Id); !schema.IsWritePartition(p.Id) {
+			adds = adds || old == nil
+			differs = differs || old != nil && old.Stream == p.Stream && !bytes.Equal(old.StartOffset, p.StartOffset)
+		}
+	}
+	return adds && differs
 }
 
 // openReady opens the first segment of each new partition of a table, unless the partition must

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -67,13 +68,17 @@ func (n *Node) newBuildService() (*remotebuild.Service, error) {
 
 // findPartitions reads a segment file to determine which partitions its rows belong to. It does so
 // on behalf of the controller, which can read only segment footers.
-func findPartitions(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error) {
+func findPartitions(fsys vfs.FS, path string, t *schema.Table) (found map[uint32]*segment.Partitions, _ error) {
 	seg, err := immutable.Open(fsys, path, immutable.Options{})
 	if err != nil {
 		return nil, err
 	}
 	defer seg.Release()
-	return segment.PartitionsOf(seg, t)
+	err = resource.Abortable(func() (err error) { // an uploaded file can decode to any size
+		found, err = segment.PartitionsOf(seg, t)
+		return err
+	})
+	return found, err
 }
 
 // inputsOf returns the input files of a load, and copies the CSV settings of their source to opt.

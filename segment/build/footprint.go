@@ -210,7 +210,7 @@ func (c *columnFootprint) sample(v *column.Vector) {
 }
 
 // Measure returns the footprint of a build of seg with cfg.Table and cfg.Memory. It decodes the
-// variable-length columns, a few rows at a time.
+// variable-length columns, a few rows at a time, and fails with SQLSTATE 53200 if even those do not fit in the heap.
 func Measure(ctx context.Context, seg MergeInput, cfg Config) (Footprint, error) {
 	plans, err := planColumns(cfg.Table)
 	if err != nil {
@@ -228,7 +228,10 @@ func Measure(ctx context.Context, seg MergeInput, cfg Config) (Footprint, error)
 		id := plans[i].field.ID
 		c, err := seg.Column(id)
 		if err == nil && c != nil {
-			f.columns[id], err = measureColumn(ctx, &plans[i], c, int(f.rows), dropped)
+			err = resource.Abortable(func() (err error) {
+				f.columns[id], err = measureColumn(ctx, &plans[i], c, int(f.rows), dropped)
+				return err
+			})
 		} else if err == nil && plans[i].field.Missing != "" {
 			f.columns[id], err = measureMissing(&plans[i], f.rows, f.rows-int64(dropped.Count()))
 		}

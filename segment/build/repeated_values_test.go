@@ -3,6 +3,7 @@ package build
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -164,5 +165,28 @@ func TestNullsDoNotMakeDocumentsRepetitive(t *testing.T) {
 	}
 	if got := b.PeakBytes(); got < 2*present*1000 {
 		t.Errorf("predicted %d bytes", got)
+	}
+}
+
+// A small uploaded file can hold a value that is larger than the heap. Background work measures it first.
+func TestMeasureFailsIfAValueExceedsTheHeap(t *testing.T) {
+	const size = 8 << 20
+	text, list := column.New(schema.Text, 1), column.New(schema.Int64.AsList(), 1)
+	text.AppendString(strings.Repeat("x", size))
+	list.Elems, list.Offsets, list.N = column.NewConst(column.IntValue(schema.Int64, 1), size/8).Flatten(), []uint32{0, size / 8}, 1
+	for _, v := range []*column.Vector{text, list} {
+		def := &schema.Table{
+			Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "c", Type: v.Type}}},
+			Config: &schema.TableConfig{Indexing: schema.IndexingConfig{NoDictionary: []string{"c"}}},
+		}
+		seg := buildStreamed(t, vfs.NewMem(), "s", def, 0, &column.Batch{N: 1, Cols: []*column.Vector{v}})
+		runtime.GC()
+		runtime.GC() // empties the pool of chunk buffers
+		limit, before := debug.SetMemoryLimit(1), testutil.AllocatedBytes()
+		_, err := Measure(ctx, MergeInput{Segment: seg}, Config{Table: def})
+		debug.SetMemoryLimit(limit)
+		if allocated := testutil.AllocatedBytes() - before; sqlerr.Code(err) != sqlerr.OutOfMemory || allocated >= size {
+			t.Errorf("%s: allocated %d bytes; error: %v", v.Type, allocated, err)
+		}
 	}
 }

@@ -134,5 +134,6 @@ func extend(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b[:len(b)+n]
 	}
+	resource.CheckUncharged(uint64(len(b) + n)) // a small file can declare a chunk of maxChunkBytes
 	return append(b, make([]byte, n)...)
 }

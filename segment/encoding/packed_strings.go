@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -251,7 +252,7 @@ func (s *PackedStrings) unpack(i int, v *column.Vector) error {
 	if !decodeOffsets(v.Offsets, s.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) || int64(v.Offsets[n]) > s.size {
 		return segment.Corruptf("invalid lengths in string block %d", i)
 	}
-	v.Data = make([]byte, v.Offsets[n])
+	v.Data = resource.Make[byte](int(v.Offsets[n]))
 	decodeFrontCoded(v, s.firsts.Bytes(i), raw[:lengths/2], int(e.Width), raw[lengths:])
 	return nil
 }

@@ -137,6 +137,32 @@ func (l *loader) segmentFile(name string, change func(*schema.Table, *segment.Me
 	return raw
 }
 
+// numberedFile returns a segment file whose rows are NULL and have the given sequence numbers.
+func (l *loader) numberedFile(name string, seqs ...int64) []byte {
+	l.t.Helper()
+	def, err := clusterstate.DecodeTable(l.State().TableOfType("events", "OFFLINE"))
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	b, err := build.NewBuilder(build.Config{Table: def, Meta: &segment.Metadata{Name: name, Table: def.Name, TableID: def.ID}})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	b.Number(seqs)
+	if err := b.Add(&column.Batch{N: len(seqs), Cols: make([]*column.Vector, len(def.Schema.Fields))}); err != nil {
+		l.t.Fatal(err)
+	}
+	fs := vfs.NewMem()
+	if _, err := b.Write(l.t.Context(), fs, "/x.seg"); err != nil {
+		l.t.Fatal(err)
+	}
+	raw, err := vfs.ReadFile(fs, "/x.seg")
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return raw
+}
+
 // request sends a request, checks its status and decodes the response.
 func (l *loader) request(method, path string, body []byte, status int, out any) string {
 	l.t.Helper()
@@ -273,6 +299,8 @@ func testStageErrors(t *testing.T) {
 	change := func(c func(*schema.Table, *segment.Metadata)) []byte { return l.segmentFile("a", c, 1) }
 	f("other table", at+"a", change(func(_ *schema.Table, m *segment.Metadata) { m.Table = "orders" }), 400, `table \"orders\"`)
 	f("streamed", at+"a", change(func(_ *schema.Table, m *segment.Metadata) { m.Streamed = true }), 400, "was built from a stream")
+	f("first row number", at+"a", change(func(_ *schema.Table, m *segment.Metadata) { m.FirstSeq = 5 }), 400, "its own row numbers")
+	f("repeated row numbers", at+"a", l.numberedFile("a", 7, 7), 400, "its own row numbers")
 	f("unknown version", at+"a", change(func(d *schema.Table, _ *segment.Metadata) { d.Schema.Version = 7 }), 400, "no schema version 7")
 	f("other type", at+"a", change(func(d *schema.Table, _ *segment.Metadata) {
 		d.Schema.Fields[d.Schema.Index("price")].Type = schema.Int64

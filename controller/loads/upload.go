@@ -258,6 +258,9 @@ func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
 		return apierr.Invalid("segment %s: the file belongs to table %q with id %d, not to %q with id %d", name, m.Table, m.TableID, tab.Name, tab.Id)
 	case m.Streamed || m.Consuming:
 		return apierr.Invalid("segment %s: the file was built from a stream and cannot be used in a batch load", name)
+	case m.FirstSeq != 0 || m.Column(segment.SeqColumnID) != nil:
+		// UPDATE and DELETE identify rows by these numbers, and the footer cannot prove that they are distinct.
+		return apierr.Invalid("segment %s: the file has its own row numbers (%s); remove them with alluvium segment convert", name, segment.SeqColumnName)
 	}
 	def, err := clusterstate.DecodeTableAt(tab, m.SchemaVersion)
 	if err != nil {

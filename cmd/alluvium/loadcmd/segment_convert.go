@@ -114,7 +114,8 @@ func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.
 	if err != nil {
 		return err
 	}
-	res, err := build.Segment(ctx, vfs.OS, c.out, seg, build.Config{Table: table, StarTrees: startree.Compiler{}})
+	// Unlike build.Segment, a merge numbers loaded rows by their new positions, as an upload requires.
+	res, err := build.Merge(ctx, vfs.OS, c.out, []build.MergeInput{{Segment: seg}}, build.Config{Table: table, Meta: seg.Metadata(), StarTrees: startree.Compiler{}})
 	if err != nil {
 		return err
 	}

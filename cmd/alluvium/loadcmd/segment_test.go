@@ -170,6 +170,9 @@ func TestSegmentConvert(t *testing.T) {
 	if !strings.Contains(out, "600 rows") || rowSum(t, again) != rowSum(t, seg) {
 		t.Error(out)
 	}
+	if dump := mustSegment(t, "dump", again); strings.Contains(dump, segment.SeqColumnName) {
+		t.Errorf("the sorted file has row numbers, so it cannot be uploaded: %s", dump)
+	}
 	if dump := mustSegment(t, "dump", again); !strings.Contains(dump, "indexes: range") || !strings.Contains(dump, "sorted-runs") {
 		t.Error(dump)
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -45,8 +46,9 @@ type purgeProgress struct {
 	Rows   uint64 `json:"rowsPurged"`
 	// HeldBy lists the backups, tables and clusters that may still have the rows; see HoldersOf.
 	HeldBy []string `json:"heldBy,omitempty"`
-	// Served is nil until the replicas have reported which rows queries may have seen before the purge.
-	Served streamEnds `json:"served,omitzero"`
+	// Served bounds the rows that queries may have seen before the purge; see measureEnds. It is complete once Measured is true.
+	Served   streamEnds `json:"served,omitempty"`
+	Measured bool       `json:"measured,omitempty"`
 }
 
 // CheckUpsertPurge rejects purging an upsert table while ingestion could copy purged values from
@@ -130,10 +132,11 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the buckets of the table changed concurrently"}, nil
 	}
 	last := progressOf(job)
-	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab), Served: last.Served}
-	if p.Served == nil {
-		p.Phase = "SEALING"
-		if p.Served, p.Detail = c.servedBefore(st, job); p.Served == nil || len(p.Served) > 0 {
+	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab), Served: streamEnds{}, Measured: last.Measured}
+	maps.Copy(p.Served, last.Served)
+	if !p.Measured {
+		p.Phase, p.Detail = "SEALING", c.measureEnds(st, job, p.Served)
+		if p.Measured = p.Detail == ""; !p.Measured || len(p.Served) > len(last.Served) {
 			return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil // SegmentsToRewrite reads the stored progress
 		}
 	}
@@ -256,7 +259,7 @@ func purgeUpdate(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJ
 func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
 	var seal []uint32 // partitions
 	temporal := st.Table(job.TableId).GetTemporal()
-	served, consumed := progressOf(job).Served, c.reportedEnds(job.TableId, true)
+	served, observed := progressOf(job).Served, sync.OnceValue(c.Liveness.Leases.All)
 	how := PurgeParameters{}
 	if err := json.Unmarshal(job.Parameters, &how); err != nil {
 		return nil, "", fmt.Errorf("invalid parameters of job %s: %w", job.Id, err)
@@ -273,12 +276,13 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 		} else if schema.IsWritePartition(seg.Partition) {
 			there = there || written
 		}
-		wasServed := seg.FirstSeq < served[seg.Partition]
-		lags := wasServed && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && consumed[seg.Partition] < served[seg.Partition]
-		if lags {
-			if rows, ok := c.rowsAtEnd(seg); ok { // any other rows have expired from the stream, or a seek has skipped them
-				lags, wasServed = false, rows > 0
-			}
+		end, measured := served[seg.Partition]
+		// A partition that was closed and read to its end before the purge could measure it is covered whole.
+		wasServed, lags := seg.FirstSeq < end || !measured && st.Partition(job.TableId, seg.Partition).GetDone(), false
+		if wasServed && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			p := progressOfReplicas(observed(), seg, job)
+			lags = seg.FirstSeq+p.rows < end && !p.atEnd
+			wasServed = lags || p.rows > 0 // at the end, any other rows have expired from the stream, or a seek has skipped them
 		}
 		switch {
 		case !clusterstate.Visible(seg) || !there && !wasServed || made || seen[seg.Name]:

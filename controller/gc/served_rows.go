@@ -1,68 +1,76 @@
 package gc
 
 import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The first replica that proposes an end for a consuming segment wins, even if another replica has served more
-// rows. Those rows move to the next segment, which a purge must then cover although it is newer than the purge.
+// Queries may have seen rows that will end up in a segment that is newer than a purge. A lagging replica can end the
+// consuming segment before them, and a replica that crashes must read them again. Heartbeats cannot say how many
+// such rows there are, because a replica can be lost before it reports them. However, their records were all in
+// the stream when the purge began, so the purge covers each partition up to a later end of the stream.
 
 // streamEnds maps stream partitions to the sequence number after a row.
 type streamEnds map[uint32]uint64
 
-// servedBefore returns how far the replicated stream partitions of a job's table had been consumed when the job
-// began, or further. Until all live replicas have sent a heartbeat since then, it returns nil and what it waits for.
-func (c *Collector) servedBefore(st *state.State, job *pb.Job) (served streamEnds, waits string) {
-	observed := c.Liveness.Leases.All() // must not be newer than the reports
-	reported, served := c.reportedEnds(job.TableId, false), streamEnds{}
+// endMargin is how long after the start of a job a replica must have seen the end of the stream. It allows
+// for the latency of the stream's response, and for the clocks of the server and the controller.
+const endMargin = time.Second
+
+// measureEnds adds to ends the partitions of a job's table that have been read to their end since the job began, or
+// that have stopped for a pause. If another partition remains, it returns what it waits for.
+func (c *Collector) measureEnds(st *state.State, job *pb.Job, ends streamEnds) (waits string) {
+	observed := c.Liveness.Leases.All()
 	for seg := range st.PendingSegments(job.TableId) {
-		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || schema.IsWritePartition(seg.Partition) || len(seg.Replicas) < 2 {
+		if _, known := ends[seg.Partition]; known || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || schema.IsWritePartition(seg.Partition) {
 			continue
 		}
-		for _, id := range seg.Replicas {
-			if observed[id].Heartbeat.GetAppliedIndex() < job.Number && c.Liveness.Leases.SinceHeartbeat(id) <= c.Lease {
-				return nil, "server " + id + " has yet to report its rows of segment " + seg.Name
-			}
+		if p := progressOfReplicas(observed, seg, job); p.atEnd || p.halted {
+			ends[seg.Partition] = seg.FirstSeq + p.rows
+		} else {
+			waits = "segment " + seg.Name + " has yet to reach the end of its stream; to leave the unread records out of the purge, pause the table"
 		}
-		served[seg.Partition] = reported[seg.Partition]
 	}
-	return served, ""
+	return waits
 }
 
-// reportedEnds returns how far the fastest replica of each partition of a table is, according to the latest
-// heartbeats. If onlyAlive is false, the last heartbeat of a lost server counts too.
-func (c *Collector) reportedEnds(table uint32, onlyAlive bool) streamEnds {
-	observed := c.Liveness.Leases.All()
-	st, ends := c.Cluster.State(), streamEnds{} // read last, so that it has every reported segment
-	for _, o := range observed {
-		if onlyAlive && !o.Alive {
+// replicaProgress summarizes the heartbeats of the live replicas of a consuming segment.
+type replicaProgress struct {
+	rows uint64 // of the fastest replica
+	// atEnd is true if a replica has seen the end of the stream since the job began. A replica that has stopped at a
+	// gap does not count, because it may still copy rows from another.
+	atEnd bool
+	// halted is true if all replicas are paused or have no partition to read. A replica pauses only once it has
+	// the rows that it has served.
+	halted bool
+}
+
+func progressOfReplicas(observed map[string]members.Observation, seg *pb.Segment, job *pb.Job) (p replicaProgress) {
+	alive, halted := 0, 0
+	for _, id := range seg.Replicas {
+		if !observed[id].Alive {
 			continue
 		}
-		for _, r := range o.Heartbeat.GetConsumers() {
-			if r.TableId != table {
+		alive++
+		beat := observed[id].Heartbeat
+		for _, r := range beat.GetConsumers() {
+			if r.Segment != seg.Name || beat.AppliedIndex < job.Number {
 				continue
 			}
-			if seg := st.Segment(r.Segment); seg != nil {
-				ends[seg.Partition] = max(ends[seg.Partition], seg.FirstSeq+r.Rows)
+			p.rows = max(p.rows, r.Rows)
+			switch r.State {
+			case "CONSUMING":
+				p.atEnd = p.atEnd || clusterstate.AtStreamEnd(r.LagRecords, r.LagMillis) && r.LastResponseMicros > job.CreatedMicros+endMargin.Microseconds()
+			case "PAUSED", "NO_PARTITION":
+				halted++
 			}
 		}
 	}
-	return ends
-}
-
-// rowsAtEnd returns the rows of a consuming segment on a live replica that has measured that it is at the end of
-// its stream. A replica that has stopped at a gap does not count, because it may still copy rows from another.
-func (c *Collector) rowsAtEnd(seg *pb.Segment) (rows uint64, ok bool) {
-	observed := c.Liveness.Leases.All()
-	for _, id := range seg.Replicas {
-		for _, r := range observed[id].Heartbeat.GetConsumers() {
-			atEnd := r.State == "CONSUMING" && (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0)
-			if r.Segment == seg.Name && atEnd && observed[id].Alive {
-				rows, ok = max(rows, r.Rows), true
-			}
-		}
-	}
-	return rows, ok
+	p.halted = halted > 0 && halted == alive
+	return p
 }

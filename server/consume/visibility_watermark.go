@@ -3,6 +3,7 @@ package consume
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/segment/journal"
@@ -90,7 +91,7 @@ func (c *Consumer) checkWatermark(b *ingest.RawBatch) {
 	if f == nil {
 		return
 	}
-	atEnd := b != nil && (b.Lag == 0 || b.Lag < 0 && b.LagMillis == 0)
+	atEnd := b != nil && clusterstate.AtStreamEnd(b.Lag, b.LagMillis)
 	if atEnd || f.end != "" && c.next >= f.end || c.nextSeq() >= f.seq {
 		c.clearWatermark()
 	}

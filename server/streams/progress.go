@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/writelog"
@@ -89,7 +90,7 @@ type BatchSummary struct {
 
 // CaughtUpAt returns a time at which the partition had no records after the batch, or zero.
 func (b *BatchSummary) CaughtUpAt() time.Time {
-	if b.lag == 0 || b.lag < 0 && b.lagMillis == 0 {
+	if clusterstate.AtStreamEnd(b.lag, b.lagMillis) {
 		return b.fetchedAt
 	}
 	return time.Time{}
@@ -286,7 +287,7 @@ func (p *Progress) AtEnd(after time.Time) (end, halted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := &p.report
-	end = (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0) && p.asOf.After(after)
+	end = clusterstate.AtStreamEnd(r.LagRecords, r.LagMillis) && p.asOf.After(after)
 	halted = r.State == ConsumerStoppedGap || r.State == ConsumerPaused || r.State == ConsumerNoPartition
 	return end, halted
 }

@@ -342,6 +342,51 @@ func TestIngest(t *testing.T) {
 	in.run(table("delete", "orders", "--yes"), 0, "deleted")
 }
 
+// A new file in a directory must not commit the old ones again, which would revert later corrections.
+func TestIngestDirectoryIntoTemporalTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	in := install(t)
+	address := "postgres://admin:" + testPassword + "@" + in.addrs["pg-addr"] + "/alluvium?sslmode=disable"
+	conn, err := pgx.Connect(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(context.Background())
+	execute := func(sql string) {
+		t.Helper()
+		if _, err := conn.Exec(t.Context(), sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(want string) {
+		t.Helper()
+		var got string
+		if err := conn.QueryRow(t.Context(), "SELECT string_agg(v, ' ' ORDER BY k) FROM px").Scan(&got); err != nil || got != want {
+			t.Errorf("got %q, want %q; error: %v", got, want, err)
+		}
+	}
+	dir := t.TempDir()
+	add := func(k int) {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(k, ".csv")), fmt.Appendf(nil, "k,v,vf,vt\n%d,file,2024-01-01,\n", k), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	load := func(args ...string) *exec.Cmd {
+		return program(t.Context(), append([]string{"ingest", "--controller", "http://" + in.addrs["controller-addr"], "--sql", address, "--table", "px", dir}, args...)...)
+	}
+	execute("CREATE TABLE px (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING")
+	add(1)
+	in.run(load(), 0, "committed 1 row ")
+	execute("UPDATE px SET v = 'corrected'")
+	add(2)
+	in.run(load(), 0, "skipping 1 of 2 files", "committed 1 row ")
+	in.run(load(), 0, "nothing to do")
+	expect("corrected file")
+	in.run(load("--again"), 0, "committed 2 rows")
+	expect("file file")
+}
+
 // TestIngestIntoTemporalTable checks that the files form one commit, and that a rerun does not
 // commit them again.
 func TestIngestIntoTemporalTable(t *testing.T) {
@@ -366,10 +411,10 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	}
 	in.run(load("--replace", "--yes"), 1, "--replace does not apply")
 	in.run(load("--message", "it's a file"), loadcmd.ExitSkipped, "committed 3 rows as commit 1, ", "skipped: .*other")
-	in.run(load("--lenient"), 0, "nothing to do: commit 1 already contains")
+	in.run(load("--lenient"), 0, `nothing to do: load \d+ already loaded these files \(3 rows\)`)
 	respelled := load("--lenient")
 	respelled.Dir, respelled.Args[len(respelled.Args)-3] = in.dir, "./a.csv"
-	in.run(respelled, 0, "nothing to do: commit 1 already contains")
+	in.run(respelled, 0, `nothing to do: load \d+ already loaded these files \(3 rows\)`)
 	var got string
 	const ask = "SELECT string_agg(concat_ws('|', k, v, vf, vt), ';' ORDER BY k, vf) || (SELECT string_agg(commit || message || rows, '') FROM system.commits) FROM px"
 	if err := conn.QueryRow(t.Context(), ask).Scan(&got); err != nil ||

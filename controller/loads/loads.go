@@ -84,7 +84,7 @@ const commitPoll = 5 * time.Millisecond
 // it sets b.Backfill.
 func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	tab := mgr.Cluster.State().Table(b.TableId)
-	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
+	if tab == nil || tab.Temporal || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
 		return nil
 	}
 	def, err := clusterstate.DecodeTable(tab)
@@ -96,7 +96,7 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: "+
 			"load a staging table, then run INSERT INTO %s SELECT from the staging table",
 			tab.Name, tab.Name)
-	case def.Type == schema.Offline || tab.Temporal:
+	case def.Type == schema.Offline:
 	case def.Source().AcceptsSQL() || def.Model().Versioned():
 		return apierr.Conflict("cannot load files into table %q: file loads are not supported for REALTIME tables that use upsert, dedup or SQL writes",
 			lookup.TypedName(tab))

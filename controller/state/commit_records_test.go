@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -285,4 +286,41 @@ func TestCommitKeys(t *testing.T) {
 	feed(head-1, 0, unsure)
 	feed(head, clusterstate.RollbackToEmpty, 0)
 	feed(head, 0, unsure, 2)
+}
+
+// The load of a temporal table records files, and is committed by the commit that has its key as the token.
+func TestCommitRecordsFiles(t *testing.T) {
+	h := newHistory(t)
+	open := func(key string, files ...uint64) *pb.Load {
+		cmd := begin(h.a, key, pb.LoadMode_LOAD_APPEND)
+		cmd.GetBeginLoad().Files, cmd.GetBeginLoad().Backfill = files, true
+		return h.load(cmd)
+	}
+	expect := func(when string, want FileState) {
+		t.Helper()
+		if got := h.st.LoadedFiles(h.a, []uint64{1, 10})[0].State; got != want {
+			t.Errorf("%s, the state of the file is %d", when, got)
+		}
+	}
+	first := open("first", 1, 10)
+	open("overlapping", 1, 10, 2, 20)
+	h.rejected(api.ErrConflict, "is temporal", stage(first.Id, "s", 1))
+	h.commit(1, nil, h.writes(h.a, 1, "w"))
+	expect("after another commit", FileNew)
+	before := &pb.Seal{Head: h.st.commits.Head()}
+	h.commit(2, &pb.CommitInfo{Token: "first"}, h.writes(h.a, 3, "x"))
+	expect("after its commit", FileLoaded)
+	h.rejected(api.ErrConflict, "loaded concurrently", h.command(3, &pb.CommitInfo{Token: "overlapping"}, h.writes(h.a, 3, "y")))
+	for seal, want := range map[*pb.Seal]int{before: 0, {Head: h.st.commits.Head()}: 2} {
+		if got := h.st.sourceFiles(h.st.Table(h.a), nil, seal); len(got) != want {
+			t.Errorf("the manifest of commit %d has the files %v", seal.Head, got)
+		}
+	}
+	h.must(tidy(first.Id))
+	for i := range maxFinishedLoads + 5 {
+		l := open(fmt.Sprint("more", i), uint64(100+i), 1)
+		h.commit(4, &pb.CommitInfo{Token: l.Key}, h.writes(h.a, 1, l.Key))
+		h.must(tidy(l.Id))
+	}
+	expect("after many loads", FileLoaded)
 }

@@ -57,9 +57,11 @@ func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 
 // remembersFiles reports whether a table appends the files of input directories. Its scheduled load would
 // bring removed rows back if the table forgot their files. A suspended schedule makes no difference.
+// A temporal table remembers them too, because loading a file again would revert later corrections.
 func (s *State) remembersFiles(tableID uint32) bool {
-	def, err := clusterstate.DecodeTable(s.Table(tableID))
-	return err == nil && def.Config.Batch != nil && !def.Config.Batch.Refresh
+	tab := s.Table(tableID)
+	def, err := clusterstate.DecodeTable(tab)
+	return tab.GetTemporal() || err == nil && def.Config.Batch != nil && !def.Config.Batch.Refresh
 }
 
 // hasLoadedFiles reports whether l has added the rows of input files. A pushed segment is not one.
@@ -167,5 +169,24 @@ func (s *State) checkFiles(l *pb.Load) error {
 			return apierr.Conflict("some of these files were loaded concurrently by load %d while load %d was in progress", f.Load, l.Id)
 		}
 	}
+	return nil
+}
+
+// commitFileRecord commits the open load of a temporal table whose key is the token of the commit being built.
+// The rows of such a load arrive through SQL, and the load only records their files. Both thus take effect together.
+func (t *tx) commitFileRecord(w *pb.TableWrites) error {
+	l := t.work.LoadOfKey(w.TableId, t.newCommit.GetToken())
+	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Mode != pb.LoadMode_LOAD_APPEND || t.newCommit.GetStreamed() {
+		return nil
+	}
+	if err := t.checkFiles(l); err != nil {
+		return err
+	}
+	l = clone(l)
+	l.Status, l.TouchedMicros, l.FinishedMicros = pb.LoadStatus_LOAD_COMMITTED, t.cmd.TimeMicros, t.cmd.TimeMicros
+	for _, b := range w.Blocks {
+		l.Rows += b.Rows
+	}
+	t.work.SetLoad(l)
 	return nil
 }

@@ -38,8 +38,8 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	case tab.Type != "OFFLINE" && !c.Backfill:
 		return nil, apierr.Conflict("table %s_%s is not OFFLINE; only OFFLINE tables accept batch loads", tab.Name, tab.Type)
-	case tab.Temporal:
-		return nil, apierr.Conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
+	case tab.Temporal && (!c.Backfill || c.Mode != pb.LoadMode_LOAD_APPEND): // see commitFileRecord
+		return nil, errTemporalLoad(tab)
 	case c.Key == "":
 		return nil, apierr.Invalid("cannot start the load: the request has no idempotency key")
 	case c.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED:
@@ -69,6 +69,10 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	t.trimLoads(tab.Id, c.ForgetFiles)
 	t.work.SetLoad(l)
 	return l, nil
+}
+
+func errTemporalLoad(tab *pb.Table) error {
+	return apierr.Conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
 }
 
 // touchLoad updates the last activity time of an open load.
@@ -200,6 +204,9 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	l, err := t.openLoad(c.Load)
 	if err != nil {
 		return nil, err
+	}
+	if tab := t.Table(l.TableId); tab.GetTemporal() && l.Mode == pb.LoadMode_LOAD_APPEND {
+		return nil, errTemporalLoad(tab)
 	}
 	if old := t.Segment(in.Name); old != nil {
 		if old.Load == l.Id && old.Crc == in.Crc && old.Bytes == in.Bytes {

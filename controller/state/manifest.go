@@ -186,7 +186,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 	} else if err := s.addWritten(m, seal); err != nil {
 		return nil, err
 	}
-	m.LoadedFiles = s.sourceFiles(tab.Id, m.Segments)
+	m.LoadedFiles = s.sourceFiles(tab, m.Segments, seal)
 	for g := range valuesWithPrefix(s.gaps, key32(tab.Id)) {
 		if !afterManifest(m, g) {
 			m.Gaps = append(m.Gaps, g)
@@ -209,7 +209,7 @@ func withoutHolds(h *pb.Horizon) *pb.Horizon {
 
 // sourceFiles returns the input files of the loads that contributed to segs, and those that the table
 // remembers although their rows have been removed.
-func (s *State) sourceFiles(tableID uint32, segs []*pb.Segment) (files []uint64) {
+func (s *State) sourceFiles(tab *pb.Table, segs []*pb.Segment, seal *pb.Seal) (files []uint64) {
 	seen := map[uint64]bool{}
 	for _, seg := range segs {
 		for _, id := range originsOf(seg) {
@@ -219,8 +219,11 @@ func (s *State) sourceFiles(tableID uint32, segs []*pb.Segment) (files []uint64)
 		}
 	}
 	// A visible load that is not in segs is newer than the manifest.
-	visible, remembers := s.visibleLoads(tableID), s.remembersFiles(tableID)
-	for l := range s.TableLoads(tableID) {
+	visible, remembers := s.visibleLoads(tab.Id), s.remembersFiles(tab.Id)
+	for l := range s.TableLoads(tab.Id) {
+		if commit, _ := s.commits.ByToken(l.Key); tab.Temporal && commit > seal.Head {
+			continue // so is the load of a later commit
+		}
 		if !seen[l.Id] && !visible[l.Id] && outlivesSegments(l, remembers) {
 			files = append(files, l.Files...)
 		}

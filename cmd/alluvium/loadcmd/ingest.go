@@ -61,10 +61,7 @@ to load the new files in a directory. Standard input is always loaded.
 Rows with invalid values are skipped and reported, both in the output and in
 system.ingestion_errors. If any rows are skipped, the exit status is 3.
 
-For a bitemporal table, the rows are sent to a broker (see --sql) and written as one commit. Loading
-exactly the same set of files again has no effect. However, if you add a file to a directory and
-load the directory again, all of its files are committed again. To avoid this, list only the new
-files.`,
+For a bitemporal table, the rows are sent to a broker (see --sql) and written as one commit.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, paths []string) error { return runIngest(cmd, c, o, paths) },
 	}

@@ -55,8 +55,11 @@ func (in *ingestion) skipLoadedFiles(ctx context.Context) (done bool, err error)
 func (in *ingestion) nothingToDo(loads []rest.LoadInfo) {
 	if len(loads) == 1 {
 		l := loads[0]
-		fmt.Fprintf(in.out, "nothing to do: load %d already loaded these files (%s in %s); use --again to load them again\n",
-			l.ID, cli.CountOf(l.Rows, "row"), cli.CountOf(l.Segments, "segment"))
+		size := cli.CountOf(l.Rows, "row")
+		if l.Segments > 0 { // the loads of a temporal table have none
+			size += " in " + cli.CountOf(l.Segments, "segment")
+		}
+		fmt.Fprintf(in.out, "nothing to do: load %d already loaded these files (%s); use --again to load them again\n", l.ID, size)
 		return
 	}
 	fmt.Fprintf(in.out, "nothing to do: %d earlier runs already loaded these files; use --again to load them again\n", len(loads))

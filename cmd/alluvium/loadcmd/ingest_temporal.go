@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -27,8 +28,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// loadTemporal loads the inputs into a temporal table with COPY, as a single commit. The commit
-// carries an idempotency token derived from the inputs, so the same files are not committed twice.
+// loadTemporal loads the inputs into a temporal table with COPY, as a single commit. It skips files that
+// are already loaded, because committing them again would revert later corrections.
 func (in *ingestion) loadTemporal(ctx context.Context) error {
 	switch {
 	case in.req.Mode != "append":
@@ -37,16 +38,16 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 		return fmt.Errorf("table %q is temporal: --rows-per-segment and --workers do not apply, because the servers build its segments", in.opt.table)
 	}
 	start := time.Now()
+	done, err := in.skipLoadedFiles(ctx)
+	if rest.HasStatus(err, http.StatusForbidden) {
+		return fmt.Errorf("could not check which files are already loaded: %w; to load them all, use --again or --key", err)
+	} else if done || err != nil {
+		return err
+	}
 	token := in.opt.key
 	if token == "" {
-		files, err := fingerprintsOf(in.inputs)
-		if err != nil {
-			return err
-		}
-		// The same files must give the same token however their paths are spelled or ordered, because committing them again
-		// would revert later corrections. All tables share one namespace of tokens, so include the table ID.
-		slices.Sort(files)
-		token = fmt.Sprintf("%s-%d", in.idempotencyKey(files), in.table.ID)
+		// Concurrent runs with the same files get the same token. All tables share one namespace of tokens, so include the table ID.
+		token = fmt.Sprintf("%s-%d", in.idempotencyKey(slices.Sorted(slices.Values(in.req.Files))), in.table.ID)
 	}
 	address, err := in.sqlAddress()
 	if err != nil {
@@ -72,11 +73,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 		fmt.Fprintln(in.out, "nothing to commit: the files contain no rows")
 		return nil
 	}
-	message := in.opt.message
-	if message == "" {
-		message = inputNames(in.inputs)
-	}
-	if err := conn.Exec(ctx, "COMMIT MESSAGE "+sqlquote.Literal(message)+" TOKEN "+sqlquote.Literal(token)).Close(); err != nil {
+	if err := in.commitFiles(ctx, conn, token, earlier > 0); err != nil {
 		return err
 	}
 	if earlier == 0 && in.logged.Count > 0 {
@@ -91,6 +88,26 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	seconds := max(time.Since(start).Seconds(), 1e-3)
 	fmt.Fprintf(in.out, "committed %s as commit %d, %.1f s, %s rows/s\n", cli.CountOf(n, "row"), commit, seconds, cli.FormatCount(int64(float64(n)/seconds)))
 	return nil
+}
+
+// commitFiles commits the transaction of conn. Unless that repeats an earlier commit, it first opens a load that
+// lists the files. The load's key is the token, so the cluster commits it together with the rows.
+func (in *ingestion) commitFiles(ctx context.Context, conn *pgconn.PgConn, token string, repeats bool) (err error) {
+	if in.req.Key = token; !repeats {
+		in.load, err = in.c.Begin(ctx, in.apiName(), in.req)
+		if rest.HasStatus(err, http.StatusForbidden) && in.req.AllowReload {
+			fmt.Fprintf(in.out, "warning: later runs will not know that these files are loaded: %v\n", err)
+		} else if err != nil {
+			return fmt.Errorf("%w; nothing was committed", err)
+		}
+	}
+	message := cmp.Or(in.opt.message, inputNames(in.inputs))
+	err = conn.Exec(ctx, "COMMIT MESSAGE "+sqlquote.Literal(message)+" TOKEN "+sqlquote.Literal(token)).Close()
+	// After any other error the commit may still arrive, so the load must stay open.
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && !strings.HasPrefix(refused.Code, "08") && refused.Code != "40003" && in.load.Status == "OPEN" {
+		_ = in.c.Abort(ctx, in.apiName(), in.load.ID, err) // otherwise the load expires
+	}
+	return err
 }
 
 // withoutGenerated returns t with only the columns that COPY accepts. The broker computes the others,

@@ -218,6 +218,7 @@ func beginCommand(q *rest.BeginRequest, tab *pb.Table) (*pb.BeginLoad, error) {
 		return nil, err
 	}
 	b.AllowReload = q.AllowReload
+	b.Backfill = tab.Temporal && len(b.Files) > 0 // the load only records the files of a SQL commit
 	ranged := b.Mode == pb.LoadMode_LOAD_REPLACE_RANGE
 	if ranged != (q.From != "" && q.To != "") || !ranged && (q.From != "" || q.To != "") {
 		return nil, apierr.Invalid(`"from" and "to" are both required with mode replace-range, and are not allowed with other modes`)

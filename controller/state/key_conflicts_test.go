@@ -89,6 +89,15 @@ func TestFreedKeys(t *testing.T) {
 	h.write(1, references(freed, 6), api.ErrConflict)
 }
 
+// Every insert into a table with a serial column has such a claim.
+func TestClaimWithoutKeysIsNotRecorded(t *testing.T) {
+	h := &keyHistory{T: t}
+	h.write(1, &pb.KeyWrites{Written: math.MaxUint64, ReferencedIndex: 1}, nil)
+	if n := countRecords(h.keys.Snapshot); n != 0 {
+		t.Errorf("the state has %d records", n)
+	}
+}
+
 // Large commits stay comparable for keyRetention, and are then evicted by any commit.
 func TestKeyEviction(t *testing.T) {
 	h := &keyHistory{T: t}

@@ -101,7 +101,7 @@ func (r *recentKeys) Check(tab *pb.Table, w *pb.KeyWrites, written, index uint64
 // number of rows that were written to the table before.
 func (r *recentKeys) Record(e logEntry, w *pb.TableWrites, written uint64) {
 	now, keys := e.Command.TimeMicros, w.Keys
-	if keys != nil && len(w.Blocks) > 0 {
+	if len(w.Blocks) > 0 && (keys.GetAny() || len(keys.GetHashes())+len(keys.GetReferenced()) > 0) {
 		r.Restore(&pb.WrittenKeys{TableId: w.TableId, Position: written, TimeMicros: now, Hashes: keys.Hashes, Any: keys.Any, Referenced: keys.Referenced})
 	}
 	// A referenced table can be truncated only together with the tables that reference it, so a

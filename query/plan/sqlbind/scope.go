@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -29,18 +30,11 @@ type scope struct {
 func (s *scope) Relations() logical.RelSet {
 	rels := logical.RelSet{}
 	for _, it := range s.Items {
-		if it.Parameters {
-			continue
-		}
-		if it.Rel != nil {
+		switch {
+		case it.Rel != nil:
 			rels[it.Rel] = true
-		}
-		for _, c := range it.Cols { // the alias of a join hides the items of its tables
-			logical.WalkDeep(c.Expr, func(e plan.Expr) {
-				if v, ok := e.(*logical.ColumnVar); ok {
-					rels[v.Rel] = true
-				}
-			})
+		case !it.Parameters && (it.RelVisible || it.ColsVisible): // the alias of a join hides the items of its tables
+			maps.Copy(rels, it.sourceRelations())
 		}
 	}
 	return rels
@@ -62,6 +56,25 @@ type scopeItem struct {
 	Parameters bool
 	// NullExtended is like logical.Relation.NullExtended, for a join result.
 	NullExtended bool
+
+	sources logical.RelSet // caches sourceRelations
+}
+
+// sourceRelations returns the relations that Cols read. The result is cached, because a join can have thousands of
+// columns, and every IN list asks for it.
+func (it *scopeItem) sourceRelations() logical.RelSet {
+	if it.sources != nil {
+		return it.sources
+	}
+	it.sources = logical.RelSet{}
+	for _, c := range it.Cols {
+		logical.WalkDeep(c.Expr, func(e plan.Expr) {
+			if v, ok := e.(*logical.ColumnVar); ok {
+				it.sources[v.Rel] = true
+			}
+		})
+	}
+	return it.sources
 }
 
 // nullExtend marks the items whose rows a join of the given kind can make NULL.

@@ -417,7 +417,14 @@ func TestEmptyReadsOfASparseShard(t *testing.T) {
 	fx.src.limit = 2
 	_, last := fx.read(fx.open(0, trimHorizon), 2)
 	fx.fake.ReadEmpty(fx.stream, 3)
-	values, _ := fx.read(fx.open(0, last.Next), 3)
+	r := fx.open(0, last.Next)
+	// Without this batch, the consumer would report a lag of zero, and a purge would leave out the remaining records.
+	b, err := r.Fetch(fx.ctx)
+	fx.must(err)
+	if len(b.Records) > 0 || b.Next != last.Next || b.Lag >= 0 || b.LagMillis <= 0 {
+		t.Fatalf("the first batch has %d records, and a lag of %d records and %d ms", len(b.Records), b.Lag, b.LagMillis)
+	}
+	values, _ := fx.read(r, 3)
 	expect(t, "values", values, numbers(2, 3))
 }
 

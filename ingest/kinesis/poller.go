@@ -399,10 +399,17 @@ func (p *poller) handleResponse(ctx context.Context, a response) (_ *ingest.RawB
 }
 
 // idle handles an empty response. It returns an empty batch when the reader has just caught up, and
-// every idleSeconds after that.
+// every idleSeconds after that. It also returns one when the reader is first found to be behind, because a
+// consumer takes responses without any batch for the end of the shard.
 func (p *poller) idle(late int64) *ingest.RawBatch {
-	if late > 0 || p.check || p.ended {
+	if late > 0 && p.behind || p.check || p.ended {
 		return nil
+	}
+	b := &ingest.RawBatch{}
+	if late > 0 {
+		setEnd(b, p.at, late)
+		p.behind = true
+		return b
 	}
 	if p.src.isClosed(p.partition) {
 		p.emptyReads++
@@ -412,7 +419,6 @@ func (p *poller) idle(late int64) *ingest.RawBatch {
 	if !p.behind && p.at.seen-p.reportedSeen < idleSeconds {
 		return nil
 	}
-	b := &ingest.RawBatch{}
 	setEnd(b, p.at, 0)
 	p.behind, p.reportedSeen = false, p.at.seen
 	return b

@@ -385,6 +385,13 @@ func TestIngestDirectoryIntoTemporalTable(t *testing.T) {
 	expect("corrected file")
 	in.run(load("--again"), 0, "committed 2 rows")
 	expect("file file")
+
+	// Standard input has no file to remember, so a user without OPERATE gets no warning.
+	execute("CREATE USER loader PASSWORD '" + testPassword + "'; GRANT SELECT, INSERT, UPDATE, DELETE ON px TO loader")
+	piped := program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", in.addrs["pg-addr"],
+		"--user", "loader", "--table", "px", "--format", "csv", "-")
+	piped.Stdin = strings.NewReader("k,v,vf,vt\n3,piped,2024-01-01,\n")
+	in.run(piped, 0, `\Acommitted 1 row `)
 }
 
 // TestIngestIntoTemporalTable checks that the files form one commit, and that a rerun does not

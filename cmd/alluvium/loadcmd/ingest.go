@@ -39,6 +39,7 @@ type ingestOptions struct {
 	s3                      objstore.Options
 	retryTimeout            time.Duration
 	sql, message            string
+	fromStdin               bool // the only path is "-"
 }
 
 // NewIngest returns the `ingest` command.
@@ -207,7 +208,7 @@ func runIngest(cmd *cobra.Command, c *rest.Client, o *ingestOptions, paths []str
 		}
 		// Standard input has no file name by which to detect that it was loaded before, so it is
 		// always loaded unless the user gave an idempotency key.
-		paths, o.again = []string{path}, o.key == ""
+		paths, o.again, o.fromStdin = []string{path}, o.key == "", true
 	}
 	in := &ingestion{opt: o, file: opt, req: req, out: cmd.OutOrStdout(), progress: newProgress(cmd.ErrOrStderr()), c: lc}
 	in.c.OnRetry = in.progress.retrying

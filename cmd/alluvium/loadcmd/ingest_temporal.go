@@ -90,10 +90,11 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	return nil
 }
 
-// commitFiles commits the transaction of conn. Unless that repeats an earlier commit, it first opens a load that
-// lists the files. The load's key is the token, so the cluster commits it together with the rows.
+// commitFiles commits the transaction of conn. It first opens a load that lists the files, unless the commit repeats
+// an earlier one or the rows came from standard input. The load's key is the token, so the cluster commits it together with the rows.
 func (in *ingestion) commitFiles(ctx context.Context, conn *pgconn.PgConn, token string, repeats bool) (err error) {
-	if in.req.Key = token; !repeats {
+	if !repeats && !in.opt.fromStdin {
+		in.req.Key = token
 		in.load, err = in.c.Begin(ctx, in.apiName(), in.req)
 		if rest.HasStatus(err, http.StatusForbidden) && in.req.AllowReload {
 			fmt.Fprintf(in.out, "warning: later runs will not know that these files are loaded: %v\n", err)

@@ -221,6 +221,12 @@ func TestRestartIdentityBesideOpenInsert(t *testing.T) {
 		expectAnswer(t, conn, "SELECT id FROM restarted ORDER BY v", "1, 2")
 	}
 
+	// A truncation that restarts nothing is no conflict.
+	script(t, writer, "BEGIN", "INSERT INTO restarted (v) VALUES (1)")
+	script(t, conn, "TRUNCATE restarted")
+	script(t, writer, "COMMIT")
+	expectAnswer(t, conn, "SELECT id FROM restarted", "3")
+
 	// An autocommit insert is repeated. The lock holds its commit back until the truncation has committed.
 	script(t, conn, "BEGIN", "LOCK TABLE restarted")
 	inserted := make(chan error)

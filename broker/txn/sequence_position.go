@@ -78,7 +78,7 @@ func (s *WriteSet) storeSequencePositions() error {
 }
 
 // Writers take no lock, so TRUNCATE … RESTART IDENTITY cannot wait for rows that have their numbers but are not
-// committed. The restarted sequence would repeat those numbers. Such rows therefore conflict with a later truncation.
+// committed. The restarted sequence would repeat those numbers. Such rows therefore conflict with a later restart.
 
 // NoteNextValue records that the running statement is about to take a value from a sequence. It must be
 // called before the sequence is looked up, and is safe for concurrent use.
@@ -91,8 +91,8 @@ func (tx *Txn) NoteNextValue() {
 // ForgetNextValues undoes NoteNextValue, for a statement that starts or starts again.
 func (tx *Txn) ForgetNextValues() { tx.numberedAt.Store(0) }
 
-// SequenceClaim returns the condition that t has not been truncated since the running statement took its first value
-// from a sequence, or nil if there is no such value. The controllers record a truncation as freeing all referenced keys.
+// SequenceClaim returns the condition that no TRUNCATE has restarted a sequence of t since the running statement took its
+// first value from any sequence, or nil if there is no such value. The controllers record a restart among the freed keys.
 func (tx *Txn) SequenceClaim(t *schema.Table) *pb.KeyWrites {
 	index := tx.numberedAt.Load()
 	if index == 0 || !t.Model().SupportsTruncate() {

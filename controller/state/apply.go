@@ -55,6 +55,7 @@ func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
 	}
 	if err == nil {
 		tx.markReferenced()
+		tx.markRestarts()
 		tx.limitWindow()
 		tx.newCommit = tx.commits.WithDefinitions(tx.newCommit, cmd, s, &tx.State, tx.changes)
 	}

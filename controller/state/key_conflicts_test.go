@@ -87,6 +87,15 @@ func TestFreedKeys(t *testing.T) {
 	h.write(1, references(freed, 5), nil) // the lookup saw the deletion, so the key was inserted again
 	h.write(0, &pb.KeyWrites{Written: h.written, AnyFreed: true}, nil)
 	h.write(1, references(freed, 6), api.ErrConflict)
+
+	// Rows that only have values from a sequence conflict only with a restart.
+	numbered := &pb.KeyWrites{Written: math.MaxUint64, ReferencedIndex: freed}
+	h.write(1, numbered, nil)
+	h.keys.MarkRestart(7, h.index) // ALTER SEQUENCE without a truncation
+	h.write(1, numbered, nil)
+	h.write(0, &pb.KeyWrites{Written: h.written, AnyFreed: true}, nil)
+	h.keys.MarkRestart(7, h.index)
+	h.write(1, numbered, api.ErrConflict)
 }
 
 // Every insert into a table with a serial column has such a claim.

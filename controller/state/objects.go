@@ -77,6 +77,16 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	return &pb.SQLObject{Id: next.Id, Kind: next.Kind, Name: next.Name, Owner: next.Owner, Version: next.Version}, nil
 }
 
+// markRestarts makes TRUNCATE … RESTART IDENTITY fail the uncommitted rows whose values the sequences will repeat.
+// It runs at the end of the command, which can truncate a table several times.
+func (t *tx) markRestarts() {
+	for _, c := range t.changes {
+		if o := c.GetObject(); o.GetKind() == "sequence" && len(o.Uses) > 0 {
+			t.keys.MarkRestart(o.Uses[0], t.Index)
+		}
+	}
+}
+
 // checkObjectName rejects an object whose name is in use, and the renaming of a tag.
 func (s *State) checkObjectName(o *pb.SQLObject) error {
 	if old := s.Object(o.Id); old != nil && (old.Kind == clusterstate.KindTag || o.Kind == clusterstate.KindTag) && (old.Kind != o.Kind || old.Name != o.Name) {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 	"math"
@@ -86,11 +87,11 @@ func (r *recentKeys) Check(tab *pb.Table, w *pb.KeyWrites, written, index uint64
 	}
 	if w.ReferencedIndex > 0 {
 		for k := range r.between(historyKey(tab.Id, true), w.ReferencedIndex+1, index) {
-			if (k.Evicted || k.Any) && !w.Any && len(w.Referenced) == 0 {
-				return apierr.Conflict("table %q: a concurrent transaction may have truncated the table and restarted the sequence that numbered the new rows", tab.Name)
-			}
-			if k.Evicted || k.Any || w.Any || intersect(k.Hashes, w.Referenced) {
+			if w.Any || len(w.Referenced) > 0 && (k.Evicted || k.Any) || intersect(k.Hashes, w.Referenced) {
 				return apierr.Conflict("table %q: a concurrent transaction may have deleted a key that the new rows reference", tab.Name)
+			}
+			if k.Evicted || k.Any && bytes.Equal(k.Hashes, restartMarker) {
+				return apierr.Conflict("table %q: a concurrent transaction may have truncated the table and restarted the sequence that numbered the new rows", tab.Name)
 			}
 		}
 	}
@@ -115,6 +116,20 @@ func (r *recentKeys) Record(e logEntry, w *pb.TableWrites, written uint64) {
 	}
 	r.trim(now)
 	r.trimSmall()
+}
+
+// restartMarker takes the place of the hashes, which are otherwise unused, in the record of a truncation that has
+// restarted a sequence. It fails even the rows that have a ReferencedIndex but reference no key.
+var restartMarker = make([]byte, 8)
+
+// MarkRestart records that the log entry with the given index has changed a sequence of a table. It does
+// nothing unless that entry has also truncated the table.
+func (r *recentKeys) MarkRestart(tableID uint32, index uint64) {
+	if k, ok := r.records.Get(historyKey(tableID, true) + key64(index)); ok && k.Any {
+		k = clone(k)
+		k.Hashes = restartMarker
+		r.Restore(k)
+	}
 }
 
 // trim evicts the oldest records of the oversized histories until the limits hold.

@@ -48,7 +48,7 @@ func (s *WriteSet) add(index uint64, changes ...Change) {
 		for _, d := range c.Deletes {
 			c.totalBytes += int64(changeBytes + len(d.Rows))
 		}
-		s.changes = append(s.changes, c)
+		s.changes, s.hasDDL = append(s.changes, c), s.hasDDL || c.Command != nil
 	}
 }
 

@@ -17,13 +17,13 @@ import (
 // Source supplies the catalog's data. Implementations must be safe for concurrent use and must not
 // modify values after returning them.
 type Source interface {
-	// Version changes whenever the result of Tables, Objects or Users does. It must be cheap.
+	// Version changes whenever the result of Tables, Objects, Tags or Users does. It must be cheap.
 	Version() uint64
 	// Tables returns the tables as the broker knows them. Both tables of a hybrid pair are listed.
 	Tables() []*schema.Table
 	// Objects returns the SQL objects other than tables and tags, and the session's temporary tables.
 	Objects() ([]*pb.SQLObject, []*plan.Virtual)
-	// Tags returns the tags. The version that Tables returns also changes with them.
+	// Tags returns the tags.
 	Tags() clusterview.Tags
 	// Missing is called for an unknown table name. It waits briefly for the broker to catch up with
 	// the controllers. If the table belongs to another tenant, it returns an error that names that

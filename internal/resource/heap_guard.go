@@ -49,10 +49,10 @@ type heapGuard struct {
 	// canceledAt is the size of the heap when a user was last blamed, or 0 if the heap has had room since. A heap
 	// that is full of other things than statements does not grow, and so costs only one user's statements.
 	canceledAt uint64
-	// criticalAt is the size of the live objects when they became critical or when sessions were last ended, and
-	// criticalSince is the time of that event. criticalAt is 0 while they are not critical.
-	criticalAt    uint64
-	criticalSince time.Time
+	// criticalAt is the size of the live objects when they became critical or when sessions were last ended, or 0
+	// while they are not critical. lastSteady is the last time that they were within a growthStep of criticalAt.
+	criticalAt uint64
+	lastSteady time.Time
 }
 
 // critical is the size from which the guard acts.
@@ -75,9 +75,11 @@ func (g *heapGuard) checkSessions(heap heapState) {
 	case heap.live <= heap.critical():
 		g.criticalAt = 0
 	case g.criticalAt == 0:
-		g.criticalAt, g.criticalSince = heap.live, time.Now()
-	case heap.live > g.criticalAt+heap.growthStep() && time.Since(g.criticalSince) >= sessionGrace:
-		g.criticalAt, g.criticalSince = heap.live, time.Now()
+		g.criticalAt, g.lastSteady = heap.live, time.Now()
+	case heap.live <= g.criticalAt+heap.growthStep():
+		g.lastSteady = time.Now()
+	case time.Since(g.lastSteady) >= sessionGrace:
+		g.criticalAt, g.lastSteady = heap.live, time.Now()
 		if user, sessions := g.pool.largestSessions(); evictAll(sessions) {
 			g.log.Warn("ended a user's sessions because the process is about to run out of memory", "user", user, "heap", Bytes(int64(heap.live)))
 		}

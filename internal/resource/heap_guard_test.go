@@ -112,7 +112,10 @@ func TestHeapGuardEndsSessionsIfTheHeapKeepsGrowing(t *testing.T) {
 		f(sessionGrace, 800)
 		f(sessionGrace, 940)
 		f(time.Hour, 945) // full, but not growing
-		f(0, 960, "large")
+		f(0, 960)         // another peak
+		f(sessionGrace/2, 945)
+		f(sessionGrace/2, 960)
+		f(sessionGrace/2, 960, "large")
 		f(sessionGrace, 980) // that session is still ending
 		f(evictionGrace, 1000, "many", "many")
 	})

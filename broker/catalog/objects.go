@@ -147,10 +147,15 @@ type object struct {
 
 	readErr error
 
-	// A syntax tree can be hundreds of times larger than its text, so it is kept only while it is in use.
-	mu    sync.Mutex                             // guards trees
-	trees map[string]weak.Pointer[sql.Statement] // the query and a function's defaults, by SQL text
-	rules sync.Map                               // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
+	trees *syntaxTrees // shared with other snapshots
+	rules sync.Map     // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
+}
+
+// syntaxTrees caches the parsed query of an object, and the defaults of a function. A syntax tree can be hundreds of
+// times larger than its text, so it is kept only while it is in use.
+type syntaxTrees struct {
+	mu     sync.Mutex // guards byText, and is held during a parse
+	byText map[string]weak.Pointer[sql.Statement]
 }
 
 // decoded returns the snapshot's object for the same version as o, or nil. s may be nil.
@@ -161,13 +166,13 @@ func (s *snapshot) decoded(o *pb.SQLObject) *object {
 	return s.objects[o.Id]
 }
 
-// readObject decodes o, unless earlier already has. The caches of an object are never shared, because
-// they refer to its catalog.
+// readObject decodes o, unless earlier already has. The rules of a policy are never shared, because
+// they refer to their catalog.
 func readObject(o *pb.SQLObject, earlier *snapshot) *object {
 	if same := earlier.decoded(o); same != nil {
-		return &object{SQLObject: o, Definition: same.Definition, namespace: same.namespace, name: same.name, readErr: same.readErr}
+		return &object{SQLObject: o, Definition: same.Definition, namespace: same.namespace, name: same.name, readErr: same.readErr, trees: same.trees}
 	}
-	out := &object{SQLObject: o}
+	out := &object{SQLObject: o, trees: &syntaxTrees{}}
 	out.namespace, out.name = schema.SplitSchema(o.Name)
 	if out.namespace == "" {
 		out.namespace = schema.PublicSchema
@@ -195,19 +200,19 @@ func (o *object) statement() (*sql.Statement, error) { return o.parse(o.SQL) }
 
 // parse returns the syntax tree of a statement that belongs to the definition.
 func (o *object) parse(text string) (*sql.Statement, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if stmt := o.trees[text].Value(); stmt != nil || o.readErr != nil {
+	o.trees.mu.Lock()
+	defer o.trees.mu.Unlock()
+	if stmt := o.trees.byText[text].Value(); stmt != nil || o.readErr != nil {
 		return stmt, o.readErr
 	}
-	list, err := sql.Parse(text, false)
+	list, err := plan.ParseStored(text, false)
 	if err != nil || len(list) != 1 {
 		return nil, sqlerr.New(sqlerr.InternalError, "could not read %s %s: %v", o.Kind, o.SQLObject.Name, err)
 	}
-	if o.trees == nil {
-		o.trees = map[string]weak.Pointer[sql.Statement]{}
+	if o.trees.byText == nil {
+		o.trees.byText = map[string]weak.Pointer[sql.Statement]{}
 	}
-	o.trees[text] = weak.Make(&list[0])
+	o.trees.byText[text] = weak.Make(&list[0])
 	return &list[0], nil
 }
 

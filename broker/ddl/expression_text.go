@@ -8,12 +8,23 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// ExpressionText writes an expression as SQL.
+// ReserveForText reserves the memory with which ExpressionText can print any expression in n, a part of a statement.
+// Printing cannot be interrupted, and holds several copies of the expression's syntax tree.
+func ReserveForText(memory *resource.Account, n *pg.Node) error {
+	const copies, nodeBytes = 4, 256
+	const freeBytes = 1 << 20 // ordinary DDL must succeed whatever memory_limit is
+	var nodes int64
+	sql.Walk(n, func(*pg.Node) { nodes++ })
+	return memory.Reserve(max(copies*nodeBytes*nodes-freeBytes, 0))
+}
+
+// ExpressionText writes an expression as SQL. See ReserveForText for its memory.
 //
 // The deparser omits some necessary parentheses: it prints (p OR q) IS NULL as p OR q IS NULL. Its text is
 // therefore used only if it means the same as one in which every operation has parentheses.

@@ -369,6 +369,9 @@ func (cp *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.
 	if where == nil {
 		return nil
 	}
+	if err := ddl.ReserveForText(env.Planning.Memory, where); err != nil {
+		return err
+	}
 	text, err := ddl.ExpressionText(where)
 	if err != nil {
 		return err

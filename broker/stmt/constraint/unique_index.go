@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -167,6 +168,9 @@ func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, 
 // ArbiterIndex returns the unique index that matches the conflict target of ON CONFLICT (…) WHERE
 // …, or nil if there is none.
 func ArbiterIndex(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
+	if err := ddl.ReserveForText(env.Planning.Memory, &pg.Node{Node: &pg.Node_InferClause{InferClause: c}}); err != nil {
+		return nil, err
+	}
 	asStored := func(text string) string {
 		// An expression that does not bind on its own, such as one with the statement's alias, is compared as written.
 		if rewritten, err := RewriteLiterals(ctx, env, t, text); err == nil {
@@ -239,7 +243,7 @@ func anyColumn(string) bool { return true }
 // readExpression parses a stored expression and removes the source positions, so that the tree can
 // be embedded in a statement that has different SQL text.
 func readExpression(text string) (*pg.Node, error) {
-	e, err := sql.ParseExpression(text, false)
+	e, err := plan.ParseStoredExpression(text, false)
 	if err != nil {
 		return nil, err
 	}

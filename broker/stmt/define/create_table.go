@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // createTable executes CREATE TABLE.
@@ -139,7 +139,7 @@ func copyIndexes(ctx context.Context, env *stmt.Env, ex *stmt.Execution, from, t
 		if !ok {
 			continue // the columns of the index have been dropped
 		}
-		parsed, err := sql.Parse(text, false)
+		parsed, err := plan.ParseStored(text, false)
 		if err != nil {
 			return err
 		}

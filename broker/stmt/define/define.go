@@ -8,6 +8,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -113,7 +114,17 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 			return err
 		}
 	}
+	if storesExpressions(p.Parsed.Node) {
+		if err := ddl.ReserveForText(ex.Memory, p.Parsed.Node); err != nil {
+			return err
+		}
+	}
 	tag, err := h(ex.Ctx, env, ex, p)
 	ex.Tag = tag
 	return err
+}
+
+// storesExpressions reports whether a statement can have expressions that are stored with ddl.ExpressionText.
+func storesExpressions(n *pg.Node) bool {
+	return n.GetCreateStmt() != nil || n.GetAlterTableStmt() != nil || n.GetIndexStmt() != nil || n.GetCreateFunctionStmt() != nil
 }

@@ -38,7 +38,7 @@ func refreshPinotView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, st
 
 // pinotViewSource prepares the query of a Pinot materialized view so that it returns the columns of store.
 func pinotViewSource(ctx *fn.Context, env *stmt.Env, store *schema.Table) (*stmt.Prepared, error) {
-	list, err := sql.Parse(store.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery], true)
+	list, err := plan.ParseStored(store.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery], true)
 	if err != nil {
 		return nil, err
 	}

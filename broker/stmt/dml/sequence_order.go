@@ -7,8 +7,8 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
-	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // PostgreSQL evaluates the values and defaults of an INSERT row by row, in the order of the table's
@@ -45,7 +45,7 @@ func (ins *insertPlan) checkSequenceReads(n *pg.Node, fields int) error {
 		if f.Computed == "" || !ins.usesDefault(i) {
 			continue
 		}
-		e, err := sql.ParseExpression(f.Computed, false)
+		e, err := plan.ParseStoredExpression(f.Computed, false)
 		if err != nil {
 			return err
 		}

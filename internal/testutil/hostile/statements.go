@@ -109,6 +109,7 @@ var PlanningShapes = []Shape{
 	repeated("array literal", 100_000, "SELECT cardinality('{%s}'::numeric[])", "9e131000", ","),
 	repeated("deep jsonb literal", 2_000_000, "SELECT '"+strings.Repeat("[", 300)+"%s"+strings.Repeat("]", 300)+"'::jsonb IS NULL", "{}", ","),
 	repeated("constraints", 20_000, "CREATE TEMP TABLE t (n bigint, %s)", "CHECK (n > -#)", ","),
+	repeated("check with parentheses", 100_000, "CREATE TEMP TABLE t (n int CHECK (ARRAY[((n > 0 OR n < 0) IS NULL)::int, %s] IS NOT NULL))", "n+n", ","),
 	repeated("slow defaults", 1600, "CREATE TEMP TABLE t (%s)", "c# numeric DEFAULT 9e131000", ","),
 	repeated("array default", 400_000, "CREATE TEMP TABLE t (c numeric[] DEFAULT '{%s}')", "9e131000", ","),
 	repeated("added columns", 50_000, "CREATE TEMP TABLE t (a int); ALTER TABLE t %s", "ADD c# int", ","),

@@ -18,7 +18,7 @@ const RulePrefix = "SELECT ("
 
 // ReadRule parses a policy or mask expression over table t. simple is true if it has no subquery.
 func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, err error) {
-	list, err := sql.Parse(RulePrefix+text+"\n)", false)
+	list, err := plan.ParseStored(RulePrefix+text+"\n)", false)
 	if err != nil {
 		return nil, false, err
 	}

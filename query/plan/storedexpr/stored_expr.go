@@ -41,7 +41,7 @@ func matchKey(name string, kind schema.ExpressionKind) string {
 // storedColumns parses an expression and returns its column references.
 func storedColumns(text string, kind schema.ExpressionKind) (*sql.Expression, []storedColumn, error) {
 	pinot := kind != schema.ColumnExpression
-	e, err := sql.ParseExpression(text, pinot)
+	e, err := plan.ParseStoredExpression(text, pinot)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -183,7 +183,7 @@ func firstArguments(root *pg.Node, functions ...string) (constants []*pg.A_Const
 // syntax of regclass, and the qualified names of the functions that it calls. A text that does not
 // parse refers to no object.
 func ReferencedObjects(text string) (sequences []string, functions [][]string) {
-	e, err := sql.ParseExpression(text, false)
+	e, err := plan.ParseStoredExpression(text, false)
 	if err != nil {
 		return nil, nil
 	}
@@ -200,7 +200,7 @@ func ReferencedObjects(text string) (sequences []string, functions [][]string) {
 
 // BindSequences replaces the name of each sequence in an expression by the result of resolve.
 func BindSequences(text string, resolve func(name string) (string, error)) (string, error) {
-	e, err := sql.ParseExpression(text, false)
+	e, err := plan.ParseStoredExpression(text, false)
 	if err != nil {
 		return "", err
 	}

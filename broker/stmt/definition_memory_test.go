@@ -1,0 +1,22 @@
+package stmt_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+// Storing an expression takes several times the memory of its syntax tree.
+func TestPrintingAnExpressionIsCharged(t *testing.T) {
+	testengine.RunScript(t, strings.ReplaceAll(`
+		create table t (n int)
+		set memory_limit = '16MB'
+		create temp table u (n int check (LONG is not null)) => 53200
+		alter table t add check (LONG is not null) => 53200
+		create unique index on t ((LONG)) => 53200
+		insert into t values (1) on conflict (n) where LONG is null do nothing => 53200
+		set memory_limit = '1MB'
+		create temp table u (n int check (n > 0))
+	`, "LONG", "array[n"+strings.Repeat(",n+n", 4000)+"]"))
+}

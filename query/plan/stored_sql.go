@@ -1,0 +1,51 @@
+package plan
+
+import (
+	"context"
+	"math/bits"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Definitions store SQL as text, and a syntax tree is hundreds of times larger. A statement of a few bytes can make
+// the broker parse such a text, so hundreds of them could fill the heap at the same instant.
+
+// Texts shorter than minLimitedText, and those that take less than minLimitedParse to parse, need no limit.
+const minLimitedText, minLimitedParse = 256, 128 << 10
+
+// unchargedParses limits the parses that no statement pays for. Its key is the order of magnitude of their
+// memory, so that a small definition does not wait behind many large ones.
+var unchargedParses = resource.KeyedSlots{PerKey: 2}
+
+// ParseStored is like sql.Parse, for the SQL of a definition. Inside Interruptible, the statement pays for the memory
+// during the parse, and is aborted if it cannot. Other callers take turns.
+func ParseStored(text string, pinot bool) ([]sql.Statement, error) {
+	defer admitParse(text)()
+	return sql.Parse(text, pinot)
+}
+
+// ParseStoredExpression is like ParseStored, for sql.ParseExpression.
+func ParseStoredExpression(text string, pinot bool) (*sql.Expression, error) {
+	defer admitParse(text)()
+	return sql.ParseExpression(text, pinot)
+}
+
+// admitParse returns once text may be parsed. It does not return an error, because callers take any error for a
+// text that does not parse.
+func admitParse(text string) (done func()) {
+	if len(text) < minLimitedText {
+		return func() {}
+	}
+	bytes := sql.ParseBytes(text)
+	if bytes < minLimitedParse {
+		return func() {}
+	}
+	if ctx := Current(); ctx != nil && ctx.Memory != nil {
+		Charge(ctx, int(bytes))
+		return func() { ctx.Memory.Release(bytes) }
+	}
+	done, _ = unchargedParses.Acquire(context.Background(), strconv.Itoa(bits.Len64(uint64(bytes))/3), 1)
+	return done
+}

@@ -1,0 +1,43 @@
+package plan
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+func longArray(elements int) string { return "ARRAY[n" + strings.Repeat(", n + n", elements) + "]" }
+
+func TestStatementPaysForParsingADefinition(t *testing.T) {
+	for elements, want := range map[int]string{500: "", 5000: sqlerr.OutOfMemory} {
+		ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)}
+		err := Interruptible(ctx, func() error {
+			_, _ = ParseStoredExpression(longArray(elements), false) // as callers do that ignore syntax errors
+			return nil
+		})
+		if (err != nil) != (want != "") || err != nil && sqlerr.Code(err) != want || ctx.Memory.Used() != 0 {
+			t.Errorf("%d elements: %d bytes remain charged; error: %v", elements, ctx.Memory.Used(), err)
+		}
+	}
+}
+
+func TestUnchargedParsesTakeTurns(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		large := longArray(10_000)
+		first, second := admitParse(large), admitParse(large)
+		defer second()
+		admitted := make(chan func(), 1)
+		go func() { admitted <- admitParse(large) }()
+		admitParse(longArray(200))() // a smaller text does not wait
+		if synctest.Wait(); len(admitted) > 0 {
+			t.Error("a third parse has not waited")
+		}
+		first()
+		(<-admitted)()
+	})
+}

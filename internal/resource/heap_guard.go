@@ -53,6 +53,8 @@ type heapGuard struct {
 	// while they are not critical. lastSteady is the last time that they were within a growthStep of criticalAt.
 	criticalAt uint64
 	lastSteady time.Time
+	// ended counts how often each user's sessions were ended since the live objects became critical.
+	ended map[string]int
 }
 
 // critical is the size from which the guard acts.
@@ -75,12 +77,13 @@ func (g *heapGuard) checkSessions(heap heapState) {
 	case heap.live <= heap.critical():
 		g.criticalAt = 0
 	case g.criticalAt == 0:
-		g.criticalAt, g.lastSteady = heap.live, time.Now()
+		g.criticalAt, g.lastSteady, g.ended = heap.live, time.Now(), map[string]int{}
 	case heap.live <= g.criticalAt+heap.growthStep():
 		g.lastSteady = time.Now()
 	case time.Since(g.lastSteady) >= sessionGrace:
 		g.criticalAt, g.lastSteady = heap.live, time.Now()
-		if user, sessions := g.pool.largestSessions(); evictAll(sessions) {
+		user, sessions := g.pool.largestSessions(g.ended)
+		if g.ended[user]++; evictAll(sessions) {
 			g.log.Warn("ended a user's sessions because the process is about to run out of memory", "user", user, "heap", Bytes(int64(heap.live)))
 		}
 	}
@@ -164,18 +167,19 @@ func (p *Pool) busiestUser() (user string, busiest userLoad) {
 }
 
 // largestSessions returns the user whose sessions and stored results are likely to hold the most memory, and their
-// accounts. As in busiestUser, evicted accounts count until they are overdue.
-func (p *Pool) largestSessions() (user string, sessions []*Account) {
+// accounts. It prefers users with a lower count in ended, because an innocent pool of connections is refilled at once,
+// and must not shield a few sessions that leak.
+func (p *Pool) largestSessions(ended map[string]int) (user string, sessions []*Account) {
 	var most int64
 	for _, u := range p.users() {
 		var own []*Account
 		var bytes int64
 		u.each(func(a *Account) {
-			if a.user != "" && a.done == nil && !a.overdue() {
+			if a.user != "" && a.done == nil {
 				own, bytes = append(own, a), bytes+a.Used()+unchargedSessionBytes
 			}
 		})
-		if bytes > most {
+		if len(own) > 0 && (sessions == nil || cmp.Or(cmp.Compare(ended[user], ended[u.name]), cmp.Compare(bytes, most)) > 0) {
 			user, sessions, most = u.name, own, bytes
 		}
 	}

@@ -116,7 +116,9 @@ func TestHeapGuardEndsSessionsIfTheHeapKeepsGrowing(t *testing.T) {
 		f(sessionGrace/2, 945)
 		f(sessionGrace/2, 960)
 		f(sessionGrace/2, 960, "large")
-		f(sessionGrace, 980) // that session is still ending
-		f(evictionGrace, 1000, "many", "many")
+		pool.OpenFor("large", nil, 0, func(error) { ended = append(ended, "large") }).TryReserve(2 * unchargedSessionBytes)
+		f(sessionGrace, 980, "many", "many") // although the first user has connected again
+		f(sessionGrace, 1000, "one")
+		f(sessionGrace, 1020, "large")
 	})
 }

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -273,7 +273,7 @@ func withAttributes(list []*pg.Node) (out []*pg.Constraint, _ error) {
 		if len(out) == 0 || !slices.Contains(keys, out[len(out)-1].Contype) {
 			return nil, sqlerr.New(sqlerr.SyntaxError, "misplaced DEFERRABLE or INITIALLY clause").At(int(c.Location))
 		}
-		key := proto.Clone(out[len(out)-1]).(*pg.Constraint)
+		key := sqltree.ShallowCopy(out[len(out)-1])
 		key.Initdeferred = key.Initdeferred || c.Contype == pg.ConstrType_CONSTR_ATTR_DEFERRED
 		key.Deferrable = key.Deferrable || key.Initdeferred || c.Contype == pg.ConstrType_CONSTR_ATTR_DEFERRABLE
 		if notDeferrable = notDeferrable || c.Contype == pg.ConstrType_CONSTR_ATTR_NOT_DEFERRABLE; notDeferrable && key.Deferrable {

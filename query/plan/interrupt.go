@@ -127,11 +127,17 @@ func Current() *fn.Context {
 	return ctx
 }
 
-// Charge charges the statement for a part of its plan, and checks for cancellation. A pass calls it
-// wherever its output can be much larger than its input. The caller must run below Recover.
-func Charge(ctx *fn.Context, bytes int) {
+// Check is like Poll, but notices a cancellation of ctx at once. It is for loops with few, expensive steps. The caller
+// must run below Recover.
+func Check(ctx *fn.Context) {
 	Poll()
 	interruptIf(ctx.Canceled())
+}
+
+// Charge calls Check, and charges the statement for a part of its plan. A pass calls it
+// wherever its output can be much larger than its input.
+func Charge(ctx *fn.Context, bytes int) {
+	Check(ctx)
 	interruptIf(ctx.Memory.Reserve(int64(bytes)))
 }
 

@@ -36,6 +36,13 @@ const bitemporal = "CREATE TABLE t (k int, s text, vf date, vt date, KEY (k), PE
 // continues after the statement, such as consuming rows and building segments.
 var StoredShapes = []Shape{
 	sized("many rows", 8_000_000, steps("CREATE TABLE t AS SELECT i n, md5(i::text) s FROM generate_series(1, #) i", seal, "UPDATE t SET n = -n")),
+	{"nested overloads", 100, func(n int) string {
+		var list []string
+		for i := range n {
+			list = append(list, "CREATE FUNCTION f("+each(2000-i, "date", ",")+") RETURNS int LANGUAGE sql AS 'SELECT 1'")
+		}
+		return steps(append(list, "SELECT "+nested("f(", "1", ")", 250))...)
+	}},
 	sized("wide rows", 3000, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) || i FROM generate_series(1, #) i", seal,
 		"SELECT max(s) IS NULL FROM t")),
 	sized("repeated rows", 1500, steps("CREATE TABLE t (s text)", "INSERT INTO t SELECT repeat('x', 1000000) FROM generate_series(1, #)", seal,

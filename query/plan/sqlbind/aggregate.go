@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -63,7 +62,7 @@ func (x *exprBinder) withSumFallback(f *pg.FuncCall, name string, bind func(*pg.
 		return nil, err
 	}
 	like := func(name string, arg *pg.Node) *pg.Node {
-		c := proto.Clone(f).(*pg.FuncCall)
+		c := sqltree.ShallowCopy(f)
 		c.Funcname, c.Args = []*pg.Node{{Node: &pg.Node_String_{String_: &pg.String{Sval: name}}}}, []*pg.Node{arg}
 		return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: c}}
 	}
@@ -190,7 +189,7 @@ func (x *exprBinder) computedPercentile(f *pg.FuncCall, name string, fraction pl
 		return nil, err
 	}
 	// Resolve the aggregate with a placeholder, which is then replaced by the real parameters.
-	placeholder := proto.Clone(f).(*pg.FuncCall)
+	placeholder := sqltree.ShallowCopy(f)
 	placeholder.Args = []*pg.Node{nodeFactory{loc: f.Location}.number(0)}
 	call, _, err := x.aggCall(placeholder, name)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -61,7 +60,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	if n == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "an expression is missing in %s", x.clause)
 	}
-	plan.Poll()
+	plan.Check(x.Ctx) // a descent is too short for the sampling of Poll, but each of its steps can be expensive
 	position := x.position
 	x.position = elsewhere
 	defer func() { x.position = position }()
@@ -321,9 +320,7 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 		return x.qualifiedInterval(c, q)
 	}
 	if digits, name := typecheck.TimePrecision(c.TypeName); name != "" {
-		whole := proto.Clone(c).(*pg.TypeCast)
-		whole.TypeName.Typmods = nil
-		e, err := x.typeCast(whole)
+		e, err := x.typeCast(withoutModifiers(c))
 		if err != nil {
 			return nil, err
 		}
@@ -354,6 +351,13 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 		return x.PinotCast(a, x.source().PinotTypeOf(t, c.TypeName), loc)
 	}
 	return x.ExplicitCast(a, t, loc)
+}
+
+// withoutModifiers returns a cast of the same operand to the type of c, without its precision or fields.
+func withoutModifiers(c *pg.TypeCast) *pg.TypeCast {
+	name := sqltree.ShallowCopy(c.TypeName)
+	name.Typmods = nil
+	return &pg.TypeCast{Arg: c.Arg, TypeName: name, Location: c.Location}
 }
 
 func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
@@ -477,8 +481,7 @@ func (x *exprBinder) collate(c *pg.CollateClause) (plan.Expr, error) {
 
 // qualifiedInterval binds a cast to an interval type with fields or a precision.
 func (x *exprBinder) qualifiedInterval(c *pg.TypeCast, q typecheck.IntervalQualifier) (plan.Expr, error) {
-	plain := &pg.TypeCast{Arg: c.Arg, TypeName: proto.Clone(c.TypeName).(*pg.TypeName), Location: c.Location}
-	plain.TypeName.Typmods = nil
+	plain := withoutModifiers(c)
 	if s := c.Arg.GetAConst().GetSval(); s != nil {
 		plain.Arg = sqltree.TextNode(q.WithUnits(s.Sval), c.Arg.GetAConst().Location)
 	}

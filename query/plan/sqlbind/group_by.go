@@ -294,6 +294,7 @@ func (x *exprBinder) sharedKey(n *pg.Node) *sharedKey {
 		return nil
 	}
 	for i := range x.sel.sharedKeys {
+		plan.Check(x.Ctx) // each comparison reads all of n
 		if key := &x.sel.sharedKeys[i]; x.source().SameExpr(key.syntax, n) {
 			return key
 		}

@@ -35,3 +35,18 @@ func TestInListsOverAWideJoinAreCheap(t *testing.T) {
 		t.Errorf("the lists took %v, and the same comparisons took %v", lists, comparisons)
 	}
 }
+
+// Dropping the precision of a cast must not copy its operand.
+func TestNestedCastsWithAPrecisionAreCheap(t *testing.T) {
+	allocated := func(cast string) int64 {
+		text := "SELECT (ARRAY[n" + strings.Repeat(", n + n", 500) + "])[1]::text" + strings.Repeat(cast, 200) + " FROM generate_series(1, 2) n"
+		before := testutil.AllocatedBytes()
+		if _, err := plantest.PrepareSQL(t, text, plan.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		return int64(testutil.AllocatedBytes() - before)
+	}
+	if plain, rounded := allocated("::timestamp"), allocated("::timestamp(3)"); rounded > 4*plain {
+		t.Errorf("the casts allocate %d bytes with a precision, and %d without", rounded, plain)
+	}
+}

@@ -34,7 +34,12 @@ func (x *exprBinder) userFunctions(f *pg.FuncCall) []*plan.Function {
 	} else if low := strings.ToLower(name); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return nil
 	}
-	return c.Functions(space, name)
+	list := c.Functions(space, name)
+	for _, overload := range list { // the catalog converts every overload for each call
+		const parameterBytes = 96
+		plan.Charge(x.Ctx, plan.NodeBytes+parameterBytes*(len(overload.Args)+len(overload.Cols)))
+	}
+	return list
 }
 
 // functionArgs binds the arguments of a call and picks the function.

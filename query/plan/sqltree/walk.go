@@ -85,6 +85,17 @@ func isPosition(field string) bool {
 	return strings.HasSuffix(field, "location") || strings.HasSuffix(field, "list_start") || strings.HasSuffix(field, "list_end")
 }
 
+// ShallowCopy returns a copy of m that shares the children of m. The caller can replace fields of the copy. A deep copy
+// at every level of a nested expression would take memory in proportion to its size times its depth.
+func ShallowCopy[M proto.Message](m M) M {
+	out := m.ProtoReflect().New()
+	m.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		out.Set(field, v)
+		return true
+	})
+	return out.Interface().(M)
+}
+
 // WithoutPositions returns a copy of a tree with all source positions set to -1.
 func WithoutPositions(n *pg.Node) *pg.Node {
 	n = proto.Clone(n).(*pg.Node)

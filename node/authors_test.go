@@ -333,3 +333,10 @@ func TestLogOmitsConstants(t *testing.T) {
 		})
 	}
 }
+
+// An ALTER that finds nothing to change would keep its lock until the transaction ends.
+func TestOnlyTheOwnerLocksATableWithAlter(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	f.expect(f.eve, "ALTER TABLE vault SET SCHEMA public", permissionDenied)
+	f.expect(f.eve, "ALTER INDEX IF EXISTS vault RENAME TO other", permissionDenied)
+}

@@ -125,6 +125,9 @@ func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) err
 				wanted = append(wanted, locks.Table{ID: store.ID, Mode: clusterstate.ShareUpdateExclusive})
 			}
 		case rel.Table != nil:
+			if err := s.checkMayAlter(lookups, p.Parsed.Node, rel); err != nil {
+				return err
+			}
 			wanted = append(wanted, locks.Table{ID: rel.ID, Mode: clusterstate.SchemaChange})
 		}
 	}
@@ -132,6 +135,19 @@ func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) err
 		return nil
 	}
 	return s.awaitTableLocks(ctx, wanted)
+}
+
+// checkMayAlter rejects the ALTER statement n unless the user owns rel. The statement's own check comes too late: if it
+// finds nothing to change, it succeeds and keeps the lock. DROP and TRUNCATE need other privileges, and always check them.
+func (s *Session) checkMayAlter(ctx context.Context, n *pg.Node, rel *catalog.ResolvedRelation) error {
+	if n.GetDropStmt() != nil || n.GetTruncateStmt() != nil || s.authz.CheckOwner(rel.ID, rel.Raw) == nil {
+		return nil
+	}
+	// The user may have just become the owner through another broker.
+	if err := s.env.CatchUpForWrite(ctx, new(stmt.CatchUpState)); err != nil {
+		return err
+	}
+	return s.authz.CheckOwner(rel.ID, rel.Raw)
 }
 
 // alteredRelations returns the relations that a statement alters, drops, truncates or refreshes by name.

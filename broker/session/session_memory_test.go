@@ -282,3 +282,13 @@ func TestCopiesOfTemporaryBlockListsAreCharged(t *testing.T) {
 		t.Errorf("the copies were charged %d bytes", added)
 	}
 }
+
+func TestExpressionsOfATemporaryTableAreCharged(t *testing.T) {
+	const bytes = 200_000
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	mustAsk(t, s, "CREATE TEMP TABLE t (a text DEFAULT '"+strings.Repeat("x", bytes)+"' || random())")
+	mustAsk(t, s, "SELECT 1")
+	if held := s.HeldBytes(); held < bytes/2 {
+		t.Errorf("the session is charged for %d bytes", held)
+	}
+}

@@ -228,14 +228,8 @@ func (x *TempTable) definitionBytes() int64 {
 }
 
 func (tx *Txn) setDefinition(x *TempTable, t *schema.Table) {
-	const tableBytes, columnBytes = 4 << 10, 1 << 10 // including their entries in the session's catalog
-	x.Table, x.schemaBytes = t, tableBytes
-	for i := range t.Schema.Fields {
-		x.schemaBytes += int64(columnBytes + len(t.Schema.Fields[i].Default))
-	}
-	for _, c := range t.Schema.Checks {
-		x.schemaBytes += int64(columnBytes + len(c.Expression))
-	}
+	const tableBytes, columnBytes = 3 << 10, 700 // their entries in the session's catalog
+	x.Table, x.schemaBytes = t, t.Bytes()+tableBytes+columnBytes*int64(len(t.Schema.Fields)+len(t.Schema.Checks))
 	tx.keepForUndo(x.schemaBytes)
 }
 

@@ -79,7 +79,7 @@ func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
 			if err != nil {
 				return nil, err
 			}
-			return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), nil
+			return c.withFunctionSources(ctx, d, c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), need)
 		},
 		Find:     c.findRows(d),
 		Finds:    func(col int) bool { return isKeyColumn(d, col) },

@@ -12,8 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/window"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -158,6 +160,7 @@ func procTypeOID(t schema.Type) uint32 {
 	return 2276
 }
 
+// procRows builds pg_proc. withFunctionSources adds the prosrc of user-defined functions.
 func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "oid", "proname", "prokind", "prorettype", "proretset", "proisstrict", "provolatile", "pronargs",
 		"proargtypes", "provariadic", "prosrc", "pronamespace", "prolang", "proargnames", "proargmodes", "proallargtypes",
@@ -182,11 +185,37 @@ func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		space, _ := s.namespaceOID(p.namespace)
 		acl, stored := s.functionACL(p)
 		grants := ifKnown(stored, append([]string{}, acl.Items(access.Function, 0, s.roleSet().admin, pgtype.QuoteIdent)...))
-		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definitionSQL(p.object, nil), space, oidSQL,
+		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, "", space, oidSQL,
 			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")),
 			s.ownerOID(&acl), grants, listOrNull(p.functionSettings()))
 	}
 	return r.Done(map[string]any{"prorows": 0, "prosupport": 0, "prosecdef": false, "proleakproof": false})
+}
+
+// withFunctionSources fills in prosrc if rows belongs to pg_proc and the query reads that column. Printing a function
+// parses it, which drivers that only look up a type's functions must not wait for.
+func (c *Catalog) withFunctionSources(ctx *fn.Context, d *relationDef, rows *column.Batch, need []int) (*column.Batch, error) {
+	at := d.Index["prosrc"]
+	if d.Name != "pg_proc" || !slices.Contains(need, at) {
+		return rows, nil
+	}
+	s, sources := c.snapshot(), column.New(d.Cols[at].Type, rows.N)
+	if ctx != nil {
+		sources.ChargeTo(ctx.Memory)
+	}
+	err := plan.Interruptible(ctx, func() error {
+		for i := range rows.N {
+			if o := s.objects[ObjectID(uint32(rows.Cols[d.Index["oid"]].Value(i).I))]; o != nil && o.Kind == KindFunction {
+				sources.AppendString(s.definitionSQL(o, nil))
+			} else {
+				sources.AppendFrom(rows.Cols[at], i)
+			}
+		}
+		return nil
+	})
+	out := &column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
+	out.Cols[at] = sources
+	return out, err
 }
 
 // directArguments holds, for each ordered-set aggregate, the number of arguments before WITHIN GROUP.

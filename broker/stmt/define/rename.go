@@ -158,8 +158,8 @@ func moveToSchema(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stm
 
 // renameRelation renames a relation or moves it to another schema.
 func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, raw, name string) error {
-	if err := schema.CheckTableName(raw); err != nil || strings.Contains(name, ".") {
-		return sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err)
+	if err := object.CheckName(raw, name); err != nil {
+		return err
 	}
 	if raw == rel.Raw {
 		return nil

@@ -61,8 +61,8 @@ func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, erro
 			WithDetail("System catalog modifications are currently disallowed.")
 	}
 	nm := Name{Raw: schema.JoinSchema(schemaName, name), Base: name, Schema: schemaName}
-	if err := schema.CheckTableName(nm.Raw); err != nil || strings.Contains(name, ".") {
-		return nm, sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err).At(loc)
+	if err := CheckName(nm.Raw, name); err != nil {
+		return nm, err.At(loc)
 	}
 	return nm, nil
 }
@@ -175,4 +175,15 @@ func ResolveUnusedName(ctx context.Context, env *stmt.Env, ex *stmt.Execution, v
 		return at, true, nil
 	}
 	return at, false, ddl.DuplicateRelationError(at.Base).At(int(v.Location))
+}
+
+// CheckName rejects a new name for an object. raw is the name together with its schema.
+func CheckName(raw, name string) *sqlerr.Error {
+	if err := schema.CheckTableName(raw); err != nil {
+		return sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err)
+	}
+	if strings.Contains(name, ".") {
+		return sqlerr.New(ddl.InvalidTableName, "invalid name %q: a name cannot contain a period", name)
+	}
+	return nil
 }

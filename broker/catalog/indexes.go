@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
@@ -116,7 +116,14 @@ func (x *index) resolveExpressions(s *schema.Schema) {
 		if parts = x.def.Parts; len(parts) == 0 {
 			return
 		}
-		x.exprIndex = sync.OnceValue(func() *schema.UniqueIndex { return x.def.ExpressionIndex(s, x.name) })
+		// A parse can abort its statement, and sync.OnceValue would repeat that panic in every later statement.
+		var renamed atomic.Pointer[schema.UniqueIndex]
+		x.exprIndex = func() *schema.UniqueIndex {
+			if renamed.Load() == nil {
+				renamed.Store(x.def.ExpressionIndex(s, x.name))
+			}
+			return renamed.Load()
+		}
 		position = func(formerName string) int {
 			if id := x.def.Names[formerName]; id != 0 {
 				return s.IndexID(id)

@@ -75,11 +75,11 @@ func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
 		OID:    d.OID,
 		Cols:   d.Cols,
 		Scan: func(ctx *fn.Context, need []int) (*column.Batch, error) {
-			rows, err := c.scan(ctx, d)
+			rows, err := c.scan(ctx, d, need)
 			if err != nil {
 				return nil, err
 			}
-			return c.withFunctionSources(ctx, d, c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), need)
+			return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), nil
 		},
 		Find:     c.findRows(d),
 		Finds:    func(col int) bool { return isKeyColumn(d, col) },
@@ -91,8 +91,9 @@ func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
 	}
 }
 
-// scan returns the rows of a virtual relation, from the cache if possible.
-func (c *Catalog) scan(ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+// scan returns the rows of a virtual relation, from the cache if possible. need lists the columns that the
+// caller reads.
+func (c *Catalog) scan(ctx *fn.Context, d *relationDef, need []int) (*column.Batch, error) {
 	key := d.Schema + "." + d.Name
 	if live := liveRelations[key]; live != nil {
 		privileges := sessionPrivileges(ctx)
@@ -115,7 +116,11 @@ func (c *Catalog) scan(ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 		return emptyBatch(d), nil
 	}
 	s := c.snapshot()
-	return s.cached(ctx, d, func() *column.Batch { return build(c, s, d) })
+	rows, err := s.cached(ctx, d, func() *column.Batch { return build(c, s, d) })
+	if err == nil && key == "pg_catalog.pg_proc" && slices.Contains(need, d.Index["prosrc"]) {
+		return s.withFunctionSources(ctx, d, rows)
+	}
+	return rows, err
 }
 
 // snapshot returns the snapshot of the current catalog version.

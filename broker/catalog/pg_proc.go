@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
-	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/window"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -192,30 +191,30 @@ func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	return r.Done(map[string]any{"prorows": 0, "prosupport": 0, "prosecdef": false, "proleakproof": false})
 }
 
-// withFunctionSources fills in prosrc if rows belongs to pg_proc and the query reads that column. Printing a function
-// parses it, which drivers that only look up a type's functions must not wait for.
-func (c *Catalog) withFunctionSources(ctx *fn.Context, d *relationDef, rows *column.Batch, need []int) (*column.Batch, error) {
+// functionSources is the key under which a snapshot caches the column pg_proc.prosrc.
+var functionSources = new(relationDef)
+
+// withFunctionSources returns rows, the snapshot's pg_proc, with the prosrc of user-defined functions. Printing a
+// function parses it, which queries that do not read prosrc must not wait for.
+func (s *snapshot) withFunctionSources(ctx *fn.Context, d *relationDef, rows *column.Batch) (*column.Batch, error) {
 	at := d.Index["prosrc"]
-	if d.Name != "pg_proc" || !slices.Contains(need, at) {
-		return rows, nil
-	}
-	s, sources := c.snapshot(), column.New(d.Cols[at].Type, rows.N)
-	if ctx != nil {
-		sources.ChargeTo(ctx.Memory)
-	}
-	err := plan.Interruptible(ctx, func() error {
-		for i := range rows.N {
-			if o := s.objects[ObjectID(uint32(rows.Cols[d.Index["oid"]].Value(i).I))]; o != nil && o.Kind == KindFunction {
-				sources.AppendString(s.definitionSQL(o, nil))
-			} else {
-				sources.AppendFrom(rows.Cols[at], i)
-			}
+	sources, err := s.cached(ctx, functionSources, func() *column.Batch {
+		texts := column.New(d.Cols[at].Type, rows.N)
+		for i := range len(procs().list) {
+			texts.AppendFrom(rows.Cols[at], i)
 		}
-		return nil
+		for i := texts.N; i < rows.N; i++ {
+			oid := uint32(rows.Cols[d.Index["oid"]].Value(i).I)
+			texts.AppendString(s.definitionSQL(s.objects[ObjectID(oid)], nil))
+		}
+		return &column.Batch{N: rows.N, Cols: []*column.Vector{texts}}
 	})
+	if err != nil {
+		return nil, err
+	}
 	out := &column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
-	out.Cols[at] = sources
-	return out, err
+	out.Cols[at] = sources.Cols[0]
+	return out, nil
 }
 
 // directArguments holds, for each ordered-set aggregate, the number of arguments before WITHIN GROUP.

@@ -24,3 +24,17 @@ func TestFunctionsAreParsedOnlyForTheirSource(t *testing.T) {
 		}
 	}
 }
+
+// pg_dump reads prosrc with one query per function.
+func TestFunctionSourcesArePrintedOnce(t *testing.T) {
+	c, d := New(newFakeSource()), defsBySchema()["pg_catalog"]["pg_proc"]
+	at := d.Index["prosrc"]
+	first, err := c.builtin(d).Scan(&fn.Context{Context: t.Context()}, []int{at})
+	if err != nil {
+		t.Fatal(err)
+	}
+	second, err := c.builtin(d).Scan(&fn.Context{Context: t.Context()}, []int{at})
+	if err != nil || first.Cols[at] != second.Cols[at] {
+		t.Errorf("the second scan built prosrc again, or failed: %v", err)
+	}
+}

@@ -14,14 +14,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// ReserveForText reserves the memory with which ExpressionText can print any expression in n, a part of a statement.
-// Printing cannot be interrupted, and holds several copies of the expression's syntax tree.
-func ReserveForText(memory *resource.Account, n *pg.Node) error {
+// ReserveForText reserves the memory with which ExpressionText can print any one expression in the given parts of a
+// statement. Printing cannot be interrupted, and holds several copies of the expression's syntax tree.
+func ReserveForText(memory *resource.Account, parts ...*pg.Node) error {
 	const copies, nodeBytes = 4, 256
 	const freeBytes = 1 << 20 // ordinary DDL must succeed whatever memory_limit is
-	var nodes int64
-	sql.Walk(n, func(*pg.Node) { nodes++ })
-	return memory.Reserve(max(copies*nodeBytes*nodes-freeBytes, 0))
+	var most int64
+	for _, part := range parts {
+		var nodes int64
+		sql.Walk(part, func(*pg.Node) { nodes++ })
+		most = max(most, nodes)
+	}
+	return memory.Reserve(max(copies*nodeBytes*most-freeBytes, 0))
 }
 
 // ExpressionText writes an expression as SQL. See ReserveForText for its memory.

@@ -1,6 +1,7 @@
 package stmt_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -19,4 +20,16 @@ func TestPrintingAnExpressionIsCharged(t *testing.T) {
 		set memory_limit = '1MB'
 		create temp table u (n int check (n > 0))
 	`, "LONG", "array[n"+strings.Repeat(",n+n", 4000)+"]"))
+}
+
+// Expressions are printed one at a time, so many small ones need no more memory than one.
+func TestWideTableIsNotChargedForPrinting(t *testing.T) {
+	columns := make([]string, 300)
+	for i := range columns {
+		columns[i] = fmt.Sprintf("c%d varchar(20) not null default 'x'", i)
+	}
+	testengine.RunScript(t, `
+		set memory_limit = '1MB'
+		create table t (`+strings.Join(columns, ",")+`)
+	`)
 }

@@ -5,6 +5,7 @@ package define
 
 import (
 	"context"
+	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -114,17 +115,18 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 			return err
 		}
 	}
-	if storesExpressions(p.Parsed.Node) {
-		if err := ddl.ReserveForText(ex.Memory, p.Parsed.Node); err != nil {
-			return err
-		}
+	if err := ddl.ReserveForText(ex.Memory, partsWithExpressions(p.Parsed.Node)...); err != nil {
+		return err
 	}
 	tag, err := h(ex.Ctx, env, ex, p)
 	ex.Tag = tag
 	return err
 }
 
-// storesExpressions reports whether a statement can have expressions that are stored with ddl.ExpressionText.
-func storesExpressions(n *pg.Node) bool {
-	return n.GetCreateStmt() != nil || n.GetAlterTableStmt() != nil || n.GetIndexStmt() != nil || n.GetCreateFunctionStmt() != nil
+// partsWithExpressions returns the parts of a statement whose expressions are stored with ddl.ExpressionText.
+func partsWithExpressions(n *pg.Node) []*pg.Node {
+	if n.GetIndexStmt() != nil {
+		return []*pg.Node{n}
+	}
+	return slices.Concat(n.GetCreateStmt().GetTableElts(), n.GetAlterTableStmt().GetCmds(), n.GetCreateFunctionStmt().GetParameters())
 }

@@ -241,7 +241,7 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exec
 	if ins.table.ID == 0 && env.Txn.Temps.Of(ins.table) == nil {
 		// The target is a temporary table that has been altered or recreated since the statement
 		// was prepared.
-		if err := PrepareInsert(ex.Ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
+		if err := env.Reprepare(ex.Ctx, p); err != nil {
 			return err
 		}
 	}

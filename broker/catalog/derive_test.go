@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/json"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"weak"
@@ -19,7 +20,7 @@ func TestDerivedCatalogsShareDecodedObjects(t *testing.T) {
 		acl.Grants = append(acl.Grants, access.Grant{Role: "reader", Column: column, Privileges: access.Select})
 	}
 	grants, _ := json.Marshal(acl)
-	view, _ := json.Marshal(Definition{SQL: "SELECT '" + strings.Repeat("a", 1<<20) + "'"})
+	view, _ := json.Marshal(Definition{SQL: "SELECT '" + strings.Repeat("a", 1<<20) + "'", Columns: slices.Repeat([]Column{{Name: "c", Type: "text"}}, 1600)})
 	src.objects = []*pb.SQLObject{
 		{Id: 10, Kind: access.KindACL, Name: "1", Definition: grants},
 		{Id: 11, Kind: KindView, Name: "long", Definition: view},

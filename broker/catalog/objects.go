@@ -147,8 +147,11 @@ type object struct {
 
 	readErr error
 
-	trees *syntaxTrees // shared with other snapshots
-	rules sync.Map     // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
+	// These two fields are shared with other snapshots.
+	columns *schema.Table // of a view; nil for other objects
+	trees   *syntaxTrees
+
+	rules sync.Map // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
 }
 
 // syntaxTrees caches the parsed query of an object, and the defaults of a function. A syntax tree can be hundreds of
@@ -170,7 +173,8 @@ func (s *snapshot) decoded(o *pb.SQLObject) *object {
 // they refer to their catalog.
 func readObject(o *pb.SQLObject, earlier *snapshot) *object {
 	if same := earlier.decoded(o); same != nil {
-		return &object{SQLObject: o, Definition: same.Definition, namespace: same.namespace, name: same.name, readErr: same.readErr, trees: same.trees}
+		return &object{SQLObject: o, Definition: same.Definition, namespace: same.namespace, name: same.name, readErr: same.readErr,
+			columns: same.columns, trees: same.trees}
 	}
 	out := &object{SQLObject: o, trees: &syntaxTrees{}}
 	out.namespace, out.name = schema.SplitSchema(o.Name)
@@ -185,6 +189,13 @@ func readObject(o *pb.SQLObject, earlier *snapshot) *object {
 	}
 	if err := json.Unmarshal(o.Definition, &out.Definition); err != nil {
 		out.readErr = fmt.Errorf("could not read %s %s: %w", o.Kind, o.Name, err)
+	}
+	if o.Kind == KindView || o.Kind == KindMaterialized {
+		cols := make([]plan.OutCol, len(out.Columns))
+		for i, c := range out.Columns {
+			cols[i] = columnOf(c)
+		}
+		out.columns = columnsTable(o.Id, o.Name, cols)
 	}
 	return out
 }
@@ -266,11 +277,7 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual, ea
 				seq:       o,
 			})
 		case KindView, KindMaterialized:
-			cols := make([]plan.OutCol, len(o.Columns))
-			for i, c := range o.Columns {
-				cols[i] = columnOf(c)
-			}
-			e := &entry{namespace: o.namespace, name: o.name, oid: tableOID(o.Id), table: columnsTable(o.Id, o.SQLObject.Name, cols), view: o}
+			e := &entry{namespace: o.namespace, name: o.name, oid: tableOID(o.Id), table: o.columns, view: o}
 			if o.Store != 0 {
 				e.store = s.takeStore(o.Store)
 			}

@@ -149,7 +149,7 @@ func (s *snapshot) estimateBytes(objects []*pb.SQLObject, earlier *snapshot) (by
 	items := len(s.entries) + len(objects)
 	for _, e := range s.entries {
 		items += len(e.indexes) + len(e.table.Schema.ForeignKeys)
-		if !e.isTable() {
+		if !e.isTable() && (e.view == nil || earlier.decoded(e.view.SQLObject) == nil) {
 			items += len(e.table.Schema.Fields)
 		}
 	}

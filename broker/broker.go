@@ -178,7 +178,7 @@ func New(cfg Config) *Broker {
 	cat := catalog.New(src)
 	b.engine = session.New(session.Config{
 		Writer: &quotaWriter{Writer: b.writer, view: b.view, privileges: cat.Access}, TableAt: b.scatter.TableAt,
-		Past: &pastcatalog.Source{Catalog: src, State: b.view.State}, ClusterState: b.view.State, Signer: cfg.Signer,
+		Past: &pastcatalog.Source{Catalog: src, Shared: cat, State: b.view.State}, ClusterState: b.view.State, Signer: cfg.Signer,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
 		DDLApplier: newDDLApplier(src, cat), Files: cfg.Files, DeepStoreURI: b.deepStore.location, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.limiter, LogConstants: cfg.LogConstants,

@@ -40,8 +40,8 @@ var _ plan.Catalog = (*Catalog)(nil)
 // New returns a catalog over a source.
 func New(src Source) *Catalog { return &Catalog{src: src} }
 
-// Derive returns a catalog over src, which adds one session's changes to the source of c. The version of
-// src must change whenever that of c does.
+// Derive returns a catalog over src, which is a variant of the source of c, such as that source with one
+// session's changes.
 //
 // Hundreds of sessions can have such a catalog. It therefore shares the decoded definitions and privileges of c,
 // and forgets its snapshot when c builds a new one, so that an idle session keeps no replaced definition in memory.

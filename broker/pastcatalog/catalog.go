@@ -29,7 +29,9 @@ import (
 // table, view and function definitions.
 type Source struct {
 	Catalog catalog.Source
-	State   func() *clusterview.State
+	// Shared is the catalog over Catalog. Past catalogs reuse its decoded definitions.
+	Shared *catalog.Catalog
+	State  func() *clusterview.State
 }
 
 // version is the catalog as of one commit in the commit log.
@@ -151,12 +153,22 @@ func (v *version) readsSupersededView(id uint32, seen map[uint32]bool) bool {
 
 // catalog builds a catalog from the past definitions in v. Objects that have no recorded history
 // keep their current definitions, except for functions, which are left out.
-func (v *version) catalog(current catalog.Source) (*catalog.Catalog, error) {
+func (v *version) catalog(from *Source) (*catalog.Catalog, error) {
 	if v.built != nil {
 		return v.built, nil
 	}
-	src, taken := &fixedSource{Source: current}, v.names()
-	for _, t := range current.Tables() {
+	// A statement can name any number of tags, and gets a catalog for each of them.
+	planning := plan.Current()
+	charge := func(bytes int) {
+		if planning != nil {
+			plan.Charge(planning, bytes)
+		}
+	}
+	const entryBytes, decodedFactor = 1 << 10, 16 // a column of a view takes far more than its JSON
+	src, taken := &fixedSource{Source: from.Catalog}, v.names()
+	tables := from.Catalog.Tables()
+	charge(entryBytes * (len(tables) + len(v.st.Objects)))
+	for _, t := range tables {
 		name := t.Name
 		if d, known := v.defs[t.ID], v.st.Tables[t.ID]; d != nil && known != nil {
 			var err error
@@ -164,6 +176,7 @@ func (v *version) catalog(current catalog.Source) (*catalog.Catalog, error) {
 				return nil, err
 			}
 			name = d.Name
+			charge(int(t.Bytes()))
 		} else if taken[strings.ToLower(name)] {
 			name = hiddenName(name, t.ID)
 		}
@@ -181,6 +194,7 @@ func (v *version) catalog(current catalog.Source) (*catalog.Catalog, error) {
 		if d.Kind != clusterstate.KindView && d.Kind != clusterstate.KindFunction {
 			continue
 		}
+		charge(entryBytes + decodedFactor*len(d.Body))
 		o, err := v.object(d)
 		if err != nil {
 			return nil, fmt.Errorf("could not read %s %s as of commit %d: %w", d.Kind, d.Name, v.commit, err)
@@ -188,7 +202,7 @@ func (v *version) catalog(current catalog.Source) (*catalog.Catalog, error) {
 		objects[id] = o
 	}
 	src.objects = slices.SortedFunc(maps.Values(objects), func(a, b *pb.SQLObject) int { return cmp.Compare(a.Id, b.Id) })
-	v.built = catalog.New(src)
+	v.built = from.Shared.Derive(src)
 	return v.built, nil
 }
 

@@ -52,7 +52,7 @@ func (s *Source) Attach(opt *plan.Options, current catalog.Reader) *Resolver {
 // the commit history.
 func (r *Resolver) Pin(opt *plan.Options, st *clusterview.State, commit uint64) error {
 	r.pinned = versionAt(st, commit)
-	c, err := r.pinned.catalog(r.src.Catalog)
+	c, err := r.pinned.catalog(r.src)
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		// The name still refers to the tagged table, or to a restored copy of it.
 		return ref.Current, nil
 	}
-	c, err := v.catalog(r.src.Catalog)
+	c, err := v.catalog(r.src)
 	if err != nil {
 		return nil, err
 	}

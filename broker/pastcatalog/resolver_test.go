@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -47,12 +48,30 @@ func newState() *clusterview.State {
 	return clusterview.New("", slog.Default()).State().With(changes)
 }
 
+func newSource(st *clusterview.State) *Source {
+	current := &fixedSource{Source: noUsers{}, objects: slices.Collect(maps.Values(st.Objects))}
+	return &Source{Catalog: current, Shared: catalog.New(current), State: func() *clusterview.State { return st }}
+}
+
+func TestStatementPaysForEachPastCatalog(t *testing.T) {
+	st := newState()
+	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)}
+	err := plan.Interruptible(ctx, func() error {
+		for range 1000 {
+			if _, err := versionAt(st, 1).catalog(newSource(st)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
+	}
+}
+
 func TestResolveView(t *testing.T) {
 	st := newState()
-	src := &Source{
-		Catalog: &fixedSource{Source: noUsers{}, objects: slices.Collect(maps.Values(st.Objects))},
-		State:   func() *clusterview.State { return st },
-	}
+	src := newSource(st)
 	release, variable := &plan.Const{Value: column.TextValue("release")}, &plan.ColRef{Typ: schema.Text}
 	type result struct {
 		column   string
@@ -109,10 +128,7 @@ func TestResolveView(t *testing.T) {
 
 func TestGroupByDefinition(t *testing.T) {
 	st := newState()
-	src := &Source{
-		Catalog: &fixedSource{Source: noUsers{}, objects: slices.Collect(maps.Values(st.Objects))},
-		State:   func() *clusterview.State { return st },
-	}
+	src := newSource(st)
 	current := catalog.New(src.Catalog)
 	r := src.Attach(&plan.Options{SearchPath: []string{schema.PublicSchema}}, current)
 	for view, want := range map[string]string{"stable": "[]", "new_name": "[]", "added": "[]", "replaced": "[[release]]", "dependent": "[[release]]"} {

@@ -153,7 +153,7 @@ func (v *version) readsSupersededView(id uint32, seen map[uint32]bool) bool {
 
 // catalog builds a catalog from the past definitions in v. Objects that have no recorded history
 // keep their current definitions, except for functions, which are left out.
-func (v *version) catalog(from *Source) (*catalog.Catalog, error) {
+func (v *version) catalog(r *Resolver) (*catalog.Catalog, error) {
 	if v.built != nil {
 		return v.built, nil
 	}
@@ -162,11 +162,12 @@ func (v *version) catalog(from *Source) (*catalog.Catalog, error) {
 	charge := func(bytes int) {
 		if planning != nil {
 			plan.Charge(planning, bytes)
+			r.CatalogBytes += int64(bytes)
 		}
 	}
 	const entryBytes, decodedFactor = 1 << 10, 16 // a column of a view takes far more than its JSON
-	src, taken := &fixedSource{Source: from.Catalog}, v.names()
-	tables := from.Catalog.Tables()
+	src, taken := &fixedSource{Source: r.src.Catalog}, v.names()
+	tables := r.src.Catalog.Tables()
 	charge(entryBytes * (len(tables) + len(v.st.Objects)))
 	for _, t := range tables {
 		name := t.Name
@@ -175,8 +176,9 @@ func (v *version) catalog(from *Source) (*catalog.Catalog, error) {
 			if t, err = v.columnsOf(known); err != nil {
 				return nil, err
 			}
-			name = d.Name
-			charge(int(t.Bytes()))
+			if name = d.Name; t != known.Def.Visible() { // the broker has the current definition anyway
+				charge(int(t.Bytes()))
+			}
 		} else if taken[strings.ToLower(name)] {
 			name = hiddenName(name, t.ID)
 		}
@@ -202,7 +204,7 @@ func (v *version) catalog(from *Source) (*catalog.Catalog, error) {
 		objects[id] = o
 	}
 	src.objects = slices.SortedFunc(maps.Values(objects), func(a, b *pb.SQLObject) int { return cmp.Compare(a.Id, b.Id) })
-	v.built = from.Shared.Derive(src)
+	v.built = r.src.Shared.Derive(src)
 	return v.built, nil
 }
 

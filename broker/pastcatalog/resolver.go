@@ -34,6 +34,8 @@ type Resolver struct {
 	// Tables lists the IDs of the tables that the statement reads. Planning fills it in if Pin was
 	// called.
 	Tables []uint32
+	// CatalogBytes is the memory for past catalogs that planning has been charged.
+	CatalogBytes int64
 }
 
 // Attach sets up the planner options so that a relation read as of a tag resolves to its definition
@@ -52,7 +54,7 @@ func (s *Source) Attach(opt *plan.Options, current catalog.Reader) *Resolver {
 // the commit history.
 func (r *Resolver) Pin(opt *plan.Options, st *clusterview.State, commit uint64) error {
 	r.pinned = versionAt(st, commit)
-	c, err := r.pinned.catalog(r.src)
+	c, err := r.pinned.catalog(r)
 	if err != nil {
 		return err
 	}
@@ -202,7 +204,7 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		// The name still refers to the tagged table, or to a restored copy of it.
 		return ref.Current, nil
 	}
-	c, err := v.catalog(r.src)
+	c, err := v.catalog(r)
 	if err != nil {
 		return nil, err
 	}

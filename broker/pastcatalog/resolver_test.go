@@ -58,7 +58,7 @@ func TestStatementPaysForEachPastCatalog(t *testing.T) {
 	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)}
 	err := plan.Interruptible(ctx, func() error {
 		for range 1000 {
-			if _, err := versionAt(st, 1).catalog(newSource(st)); err != nil {
+			if _, err := versionAt(st, 1).catalog(&Resolver{src: newSource(st)}); err != nil {
 				return err
 			}
 		}

@@ -62,6 +62,8 @@ func (env *Env) compileWithTags(ctx context.Context, parsed *sql.Statement, opt 
 	q, err := env.Compile(ctx, parsed, opt)
 	if err == nil {
 		q.TagWarnings = past.Warnings()
+		// Only planning needs the past catalogs, so they do not count toward the size of the plan.
+		q.Bytes, env.PlannedBytes = q.Bytes-past.CatalogBytes, env.PlannedBytes-past.CatalogBytes
 	}
 	return q, err
 }

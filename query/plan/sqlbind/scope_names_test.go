@@ -44,7 +44,7 @@ func TestNestedCastsWithAPrecisionAreCheap(t *testing.T) {
 		if _, err := plantest.PrepareSQL(t, text, plan.Options{}); err != nil {
 			t.Fatal(err)
 		}
-		return int64(testutil.AllocatedBytes() - before)
+		return testutil.AllocatedBytes() - before
 	}
 	if plain, rounded := allocated("::timestamp"), allocated("::timestamp(3)"); rounded > 4*plain {
 		t.Errorf("the casts allocate %d bytes with a precision, and %d without", rounded, plain)

@@ -45,11 +45,12 @@ func TestOneWayToRunAQuery(t *testing.T) {
 		"compiler.Prepare": {"Compile"},
 		"rel.Run":          {"RunPlan"},
 		// These parse the text of a client's statement, view, function, index or mask.
-		"sql.Parse":      {"SecurityLabel", "copyIndexes", "pinotViewSource"},
-		"sql.ParseQuick": {"parse"},
-		"sql.ParseUntil": {"parse"},
-		"s.parse":        {"parseCached", "planParameterized", "reparse"},
-		"readSelect":     {"createFunction", "defineView"},
+		"sql.Parse":        {"SecurityLabel"},
+		"plan.ParseStored": {"copyIndexes", "pinotViewSource"},
+		"sql.ParseQuick":   {"parse"},
+		"sql.ParseUntil":   {"parse"},
+		"s.parse":          {"parseCached", "planParameterized", "reparse"},
+		"readSelect":       {"createFunction", "defineView"},
 	}
 	got := map[string][]string{}
 	var files []*ast.File

@@ -111,16 +111,10 @@ func (c *Catalog) scan(ctx *fn.Context, d *relationDef, need []int) (*column.Bat
 			return c.visibleRows(privileges, d, rows), nil
 		})
 	}
-	build := tableRelations[key]
-	if build == nil {
+	if tableRelations[key] == nil {
 		return emptyBatch(d), nil
 	}
-	s := c.snapshot()
-	rows, err := s.cached(ctx, d, func() *column.Batch { return build(c, s, d) })
-	if err == nil && key == "pg_catalog.pg_proc" && slices.Contains(need, d.Index["prosrc"]) {
-		return s.withFunctionSources(ctx, d, rows)
-	}
-	return rows, err
+	return c.snapshot().cached(ctx, c, d.variantFor(need))
 }
 
 // snapshot returns the snapshot of the current catalog version.

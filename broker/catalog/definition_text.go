@@ -253,6 +253,11 @@ func (s *snapshot) viewText(e *entry, path []string) string {
 	return " " + text + ";"
 }
 
+// lazyViewText returns the value of a view's source column for rowset.Add.
+func (s *snapshot) lazyViewText(e *entry) func() string {
+	return func() string { return s.viewText(e, []string{schema.PublicSchema}) }
+}
+
 // ViewDef returns the query of a view.
 func (c *Catalog) ViewDef(oid uint32) (string, bool) {
 	return c.ViewDefIn([]string{schema.PublicSchema}, oid)

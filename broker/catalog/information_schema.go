@@ -63,7 +63,7 @@ func infoViewsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		}
 	}
 	for _, e := range s.plainViews() {
-		r.Add(e.namespace, e.name, s.viewText(e, []string{schema.PublicSchema}))
+		r.Add(e.namespace, e.name, s.lazyViewText(e))
 	}
 	return r.Done(map[string]any{
 		"table_catalog": c.src.Database(), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",

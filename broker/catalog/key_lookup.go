@@ -23,7 +23,7 @@ var keyColumns = map[string]bool{
 	"table_privileges.table_name": true, "role_table_grants.table_name": true,
 	"column_privileges.table_name": true, "role_column_grants.table_name": true,
 	"table_constraints.table_name": true, "key_column_usage.table_name": true, "constraint_column_usage.table_name": true,
-	"column_udt_usage.table_name": true,
+	"column_udt_usage.table_name": true, "pg_views.viewname": true, "pg_matviews.matviewname": true, "views.table_name": true,
 }
 
 func isKeyColumn(d *relationDef, col int) bool { return keyColumns[d.Name+"."+d.Cols[col].Name] }
@@ -130,7 +130,15 @@ var defsByName = sync.OnceValue(func() map[string][]*relationDef {
 // findRows implements plan.Virtual.Find.
 func (c *Catalog) findRows(d *relationDef) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
 	return func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error) {
-		return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, c.find(d, col, keys)), need), nil
+		var rows *column.Batch
+		err := plan.Interruptible(ctx, func() error { // a pattern can match every name
+			rows = c.find(d.variantFor(need), col, keys)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), nil
 	}
 }
 
@@ -209,7 +217,7 @@ func (c *Catalog) rowsOf(d *relationDef) func() int {
 		case build != nil && plan.Current() == nil: // nothing could interrupt the build
 			return len(s.entries) + len(s.defs)
 		case build != nil:
-			if rows, err := s.cached(plan.Current(), d, func() *column.Batch { return build(c, s, d) }); err == nil {
+			if rows, err := s.cached(plan.Current(), c, d.variantFor(nil)); err == nil {
 				return rows.N
 			}
 		case d.Schema == "system":

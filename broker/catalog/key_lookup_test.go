@@ -12,7 +12,7 @@ import (
 
 // TestKeyLookupMatchesScan compares a lookup on each key column with a filtered full scan.
 func TestKeyLookupMatchesScan(t *testing.T) {
-	c := New(newFakeSource())
+	c := New(newSourceWithDefinitions())
 	for key := range keyColumns {
 		name, col, _ := strings.Cut(key, ".")
 		i := slices.IndexFunc(relationDefs(), func(d *relationDef) bool { return d.Name == name && d.Schema != "system" })

@@ -157,7 +157,7 @@ type object struct {
 // syntaxTrees caches the parsed query of an object, and the defaults of a function. A syntax tree can be hundreds of
 // times larger than its text, so it is kept only while it is in use.
 type syntaxTrees struct {
-	mu     sync.Mutex // guards byText, and is held during a parse
+	mu     cancelableMutex // guards byText, and is held during a parse
 	byText map[string]weak.Pointer[sql.Statement]
 }
 
@@ -176,7 +176,7 @@ func readObject(o *pb.SQLObject, earlier *snapshot) *object {
 		return &object{SQLObject: o, Definition: same.Definition, namespace: same.namespace, name: same.name, readErr: same.readErr,
 			columns: same.columns, trees: same.trees}
 	}
-	out := &object{SQLObject: o, trees: &syntaxTrees{}}
+	out := &object{SQLObject: o, trees: &syntaxTrees{mu: newCancelableMutex()}}
 	out.namespace, out.name = schema.SplitSchema(o.Name)
 	if out.namespace == "" {
 		out.namespace = schema.PublicSchema

@@ -407,7 +407,7 @@ func pgViewsRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	}
 	for _, e := range s.entries {
 		if e.kind() == "v" {
-			r.Add(e.namespace, e.name, s.ownerName(e), s.viewText(e, []string{schema.PublicSchema}))
+			r.Add(e.namespace, e.name, s.ownerName(e), s.lazyViewText(e))
 		}
 	}
 	return r.Done(nil)
@@ -417,7 +417,7 @@ func pgMatviewsRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "schemaname", "matviewname", "matviewowner", "ispopulated", "definition")
 	for _, e := range s.entries {
 		if e.materialized() {
-			r.Add(e.namespace, e.name, s.ownerName(e), !e.view.Empty, s.viewText(e, []string{schema.PublicSchema}))
+			r.Add(e.namespace, e.name, s.ownerName(e), !e.view.Empty, s.lazyViewText(e))
 		}
 	}
 	return r.Done(map[string]any{"hasindexes": false})

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
@@ -184,37 +183,12 @@ func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		space, _ := s.namespaceOID(p.namespace)
 		acl, stored := s.functionACL(p)
 		grants := ifKnown(stored, append([]string{}, acl.Items(access.Function, 0, s.roleSet().admin, pgtype.QuoteIdent)...))
-		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, "", space, oidSQL,
+		source := func() string { return s.definitionSQL(p.object, nil) }
+		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, source, space, oidSQL,
 			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")),
 			s.ownerOID(&acl), grants, listOrNull(p.functionSettings()))
 	}
 	return r.Done(map[string]any{"prorows": 0, "prosupport": 0, "prosecdef": false, "proleakproof": false})
-}
-
-// functionSources is the key under which a snapshot caches the column pg_proc.prosrc.
-var functionSources = new(relationDef)
-
-// withFunctionSources returns rows, the snapshot's pg_proc, with the prosrc of user-defined functions. Printing a
-// function parses it, which queries that do not read prosrc must not wait for.
-func (s *snapshot) withFunctionSources(ctx *fn.Context, d *relationDef, rows *column.Batch) (*column.Batch, error) {
-	at := d.Index["prosrc"]
-	sources, err := s.cached(ctx, functionSources, func() *column.Batch {
-		texts := column.New(d.Cols[at].Type, rows.N)
-		for i := range len(procs().list) {
-			texts.AppendFrom(rows.Cols[at], i)
-		}
-		for i := texts.N; i < rows.N; i++ {
-			oid := uint32(rows.Cols[d.Index["oid"]].Value(i).I)
-			texts.AppendString(s.definitionSQL(s.objects[ObjectID(oid)], nil))
-		}
-		return &column.Batch{N: rows.N, Cols: []*column.Vector{texts}}
-	})
-	if err != nil {
-		return nil, err
-	}
-	out := &column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
-	out.Cols[at] = sources.Cols[0]
-	return out, nil
 }
 
 // directArguments holds, for each ordered-set aggregate, the number of arguments before WITHIN GROUP.

@@ -43,6 +43,25 @@ type relationDef struct {
 	Cols    []plan.OutCol
 	Index   map[string]int // position in Cols, by column name
 	skip    []bool         // columns that the query does not read; may be nil
+
+	// withoutSource is the same relation without its entry in sourceColumns, or nil if it has no such entry.
+	withoutSource *relationDef
+}
+
+// sourceColumns names the columns that hold the SQL of views and functions. Printing that SQL parses it, which
+// a query that reads only other columns must not wait for.
+var sourceColumns = map[string]string{
+	"pg_catalog.pg_proc": "prosrc", "pg_catalog.pg_views": "definition", "pg_catalog.pg_matviews": "definition",
+	"information_schema.views": "view_definition", "information_schema.routines": "routine_definition",
+}
+
+// variantFor returns the definition from which to build rows for a query that reads the columns in need. Unlike Only,
+// it has at most two different results, so rows can be cached by them.
+func (d *relationDef) variantFor(need []int) *relationDef {
+	if d.withoutSource == nil || slices.ContainsFunc(need, func(i int) bool { return d.withoutSource.skip[i] }) {
+		return d
+	}
+	return d.withoutSource
 }
 
 // Only returns a copy of d for which a rowset builds only the columns whose positions are in need.
@@ -65,6 +84,12 @@ var relationDefs = sync.OnceValue(func() []*relationDef {
 		}
 		d := parseDef(line, &next)
 		d.RowType = firstRowTypeOID + 2*uint32(len(out))
+		if name, ok := sourceColumns[d.Schema+"."+d.Name]; ok {
+			without := *d
+			without.skip = make([]bool, len(d.Cols))
+			without.skip[d.Index[name]] = true
+			d.withoutSource = &without
+		}
 		out = append(out, d)
 	}
 	return out

@@ -28,7 +28,7 @@ func routineRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		if t, ok := p.resultType(); ok {
 			dataType, udtName = dataTypeName(t), pgtype.InternalName(t)
 		}
-		r.Add(p.namespace, p.specificName(), p.namespace, p.name, dataType, udtName, s.definitionSQL(p.object, nil))
+		r.Add(p.namespace, p.specificName(), p.namespace, p.name, dataType, udtName, func() string { return s.definitionSQL(p.object, nil) })
 	}
 	db := c.src.Database()
 	return r.Done(map[string]any{

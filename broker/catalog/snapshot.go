@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -295,40 +296,59 @@ func (s *snapshot) findEntry(name string, quoted bool) *entry {
 
 // cachedRows holds the rows of one relation.
 type cachedRows struct {
-	lock chan struct{} // a mutex whose waiters can be canceled; held while the rows are built
-	rows atomic.Pointer[column.Batch]
+	building cancelableMutex
+	rows     atomic.Pointer[column.Batch]
 }
 
-// cached returns the rows of a relation, and builds them on first use. It fails if ctx is canceled.
+// cached returns the rows of d, one of tableRelations, and builds them on first use. It fails if ctx is canceled.
 // ctx may be nil.
-func (s *snapshot) cached(ctx *fn.Context, d *relationDef, build func() *column.Batch) (*column.Batch, error) {
+func (s *snapshot) cached(ctx *fn.Context, c *Catalog, d *relationDef) (*column.Batch, error) {
 	s.mu.Lock()
-	c := s.rows[d]
-	if c == nil {
-		c = &cachedRows{lock: make(chan struct{}, 1)}
-		s.rows[d] = c
+	cache := s.rows[d]
+	if cache == nil {
+		cache = &cachedRows{building: newCancelableMutex()}
+		s.rows[d] = cache
 	}
 	s.mu.Unlock()
-	if b := c.rows.Load(); b != nil {
+	if b := cache.rows.Load(); b != nil {
 		return b, nil
 	}
+	err := plan.Interruptible(ctx, func() error {
+		cache.building.Lock()
+		defer cache.building.Unlock()
+		if cache.rows.Load() == nil {
+			b := tableRelations[d.Schema+"."+d.Name](c, s, d)
+			s.bytes.Add(column.MemoryBytes(b.Cols))
+			cache.rows.Store(b)
+		}
+		return nil
+	})
+	return cache.rows.Load(), err
+}
+
+// cancelableMutex guards slow work whose result statements share. It must be created by newCancelableMutex.
+type cancelableMutex chan struct{}
+
+func newCancelableMutex() cancelableMutex { return make(cancelableMutex, 1) }
+
+// Lock waits for the mutex. Inside plan.Interruptible, it aborts the statement if that is canceled first.
+func (m cancelableMutex) Lock() {
+	select {
+	case m <- struct{}{}:
+		return // without the cost of plan.Current
+	default:
+	}
 	var done <-chan struct{}
+	ctx := plan.Current()
 	if ctx != nil && ctx.Context != nil {
 		done = ctx.Done()
 	}
 	select {
-	case c.lock <- struct{}{}:
-		defer func() { <-c.lock }()
+	case m <- struct{}{}:
 	case <-done:
-		return nil, ctx.Canceled()
+		sqlerr.Abort(ctx.Canceled())
 	}
-	err := plan.Interruptible(ctx, func() error {
-		if c.rows.Load() == nil {
-			b := build()
-			s.bytes.Add(column.MemoryBytes(b.Cols))
-			c.rows.Store(b)
-		}
-		return nil
-	})
-	return c.rows.Load(), err
 }
+
+// Unlock releases the mutex.
+func (m cancelableMutex) Unlock() { <-m }

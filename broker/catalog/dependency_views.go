@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
-	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -235,7 +234,7 @@ func checkRoutineRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "constraint_schema", "constraint_name", "specific_schema", "specific_name")
 	for _, e := range s.entries {
 		for _, check := range e.table.Schema.Checks {
-			_, functions := c.objectsOf(e.table, check.Expression)
+			_, functions := c.objectsOf(e, check.Expression)
 			for _, oid := range functions {
 				if o := s.objects[ObjectID(oid)]; o != nil {
 					r.Add(e.namespace, check.Name, o.namespace, procOf(o).specificName())
@@ -255,8 +254,8 @@ func generatedColumnRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch 
 			if !ddl.Generated(&fields[i]) {
 				continue
 			}
-			for _, input := range storedexpr.ReferencedFields(e.table.Schema, fields[i].Computed) {
-				r.Add(e.namespace, e.name, fields[input].Name, fields[i].Name)
+			for _, input := range e.referencesOf(fields[i].Computed).columns {
+				r.Add(e.namespace, e.name, fields[input-1].Name, fields[i].Name)
 			}
 		}
 	}

@@ -192,7 +192,7 @@ func (s *snapshot) allConstraints(e *entry) []constraint {
 	out := s.allKeyConstraints(e)
 	for i := range e.table.Schema.Checks {
 		k := &e.table.Schema.Checks[i]
-		out = append(out, constraint{oid: e.checkOID(i), name: k.Name, kind: "c", columns: checkColumns(e, k)})
+		out = append(out, constraint{oid: e.checkOID(i), name: k.Name, kind: "c", columns: e.referencesOf(k.Expression).columns})
 	}
 	return out
 }

@@ -288,7 +288,7 @@ func constraintRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		}
 		for i := range e.table.Schema.Checks {
 			c := &e.table.Schema.Checks[i]
-			r.Add(e.checkOID(i), c.Name, namespace, "c", e.oid, 0, checkColumns(e, c), c.Expression, false, 0, nil, " ", " ", " ",
+			r.Add(e.checkOID(i), c.Name, namespace, "c", e.oid, 0, e.referencesOf(c.Expression).columns, c.Expression, false, 0, nil, " ", " ", " ",
 				!c.NotValid, false, false)
 		}
 	}

@@ -49,7 +49,7 @@ func dependRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 			if f.Computed == "" {
 				continue
 			}
-			sequences, _ := c.objectsOf(e.table, f.Computed)
+			sequences, _ := c.objectsOf(e, f.Computed)
 			for _, sequence := range sequences {
 				r.Add(oidPgAttrdef, e.defaultOID(i), oidPgClass, sequence, 0, "n")
 			}

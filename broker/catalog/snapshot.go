@@ -29,6 +29,8 @@ type entry struct {
 	offline   *schema.Table
 	oid       uint32
 	indexes   []*index // the table's indexes, sorted by OID
+	// references caches the results of referencesOf by SQL text. Snapshots share it while the table's schema stays the same.
+	references *sync.Map
 }
 
 // oidsPerTable is the number of OIDs reserved per table. In order, they identify the table, its
@@ -121,6 +123,11 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	s.names = sync.OnceValue(s.byName)
 	for _, t := range tables {
 		s.add(t)
+	}
+	for raw, e := range s.exact {
+		if e.references = earlier.cachedReferences(raw, e.table.Schema); e.references == nil {
+			e.references = new(sync.Map)
+		}
 	}
 	s.addObjects(objects, temps, earlier)
 	slices.SortFunc(s.entries, func(a, b *entry) int {

@@ -2,10 +2,12 @@ package catalog
 
 import (
 	"cmp"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -83,13 +85,43 @@ func (c *Catalog) check(oid uint32) *schema.Check {
 	return &e.table.Schema.Checks[oid&0xff]
 }
 
-// checkColumns returns the attribute numbers that a CHECK constraint references.
-func checkColumns(e *entry, c *schema.Check) []int16 {
-	out := []int16{}
-	for _, i := range storedexpr.ReferencedFields(e.table.Schema, c.Expression) {
-		out = append(out, int16(i+1))
+// expressionReferences lists what a stored expression refers to. No list has duplicates, so it is far smaller than the
+// syntax tree.
+type expressionReferences struct {
+	columns   []int16     // attribute numbers, in ascending order; never nil
+	sequences []string    // in the input syntax of regclass
+	functions [][2]string // the schema, which may be "", and the name, both in lower case
+}
+
+// referencesOf returns the references of a stored expression of e's table. It parses each expression only once, because
+// statements that need the references of all tables would otherwise wait for every user's largest definitions.
+func (e *entry) referencesOf(expression string) *expressionReferences {
+	if cached, ok := e.references.Load(expression); ok {
+		return cached.(*expressionReferences)
 	}
-	return out
+	refs := &expressionReferences{columns: []int16{}}
+	for _, i := range storedexpr.ReferencedFields(e.table.Schema, expression) {
+		refs.columns = append(refs.columns, int16(i+1))
+	}
+	sequences, calls := storedexpr.ReferencedObjects(expression)
+	slices.Sort(sequences)
+	refs.sequences = slices.Clone(slices.Compact(sequences)) // a clone does not keep the capacity
+	functions := map[[2]string]bool{}
+	for _, parts := range calls {
+		parts = append([]string{""}, parts...)
+		functions[[2]string{strings.ToLower(parts[len(parts)-2]), strings.ToLower(parts[len(parts)-1])}] = true
+	}
+	refs.functions = slices.Collect(maps.Keys(functions))
+	e.references.Store(expression, refs)
+	return refs
+}
+
+// cachedReferences returns entry.references of the named table if it has the given schema in s, or nil. s may be nil.
+func (s *snapshot) cachedReferences(raw string, now *schema.Schema) *sync.Map {
+	if s == nil || s.exact[raw] == nil || s.exact[raw].table.Schema != now {
+		return nil
+	}
+	return s.exact[raw].references
 }
 
 func attrdefRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
@@ -120,29 +152,23 @@ func ExpressionPath(t *schema.Table) []string {
 	return slices.Compact([]string{cmp.Or(space, schema.PublicSchema), schema.PublicSchema})
 }
 
-// objectsOf returns the OIDs of the sequences that a stored expression of t, such as a column default,
+// objectsOf returns the OIDs of the sequences that a stored expression of e, such as a column default,
 // uses, and of all overloads of the user-defined functions that it calls.
-func (c *Catalog) objectsOf(t *schema.Table, expression string) (sequences, functions []uint32) {
-	sequenceNames, functionNames := storedexpr.ReferencedObjects(expression)
-	for _, name := range sequenceNames {
-		if oid, ok := c.LookupRegclass(nil, name); ok && !slices.Contains(sequences, oid) {
+func (c *Catalog) objectsOf(e *entry, expression string) (sequences, functions []uint32) {
+	refs := e.referencesOf(expression)
+	for _, name := range refs.sequences {
+		if oid, ok := c.LookupRegclass(nil, name); ok {
 			sequences = append(sequences, oid)
 		}
 	}
-	seen := map[[2]string]bool{}
-	for _, parts := range functionNames {
-		parts = append([]string{""}, parts...)
-		name := [2]string{strings.ToLower(parts[len(parts)-2]), strings.ToLower(parts[len(parts)-1])}
-		if seen[name] {
-			continue
-		}
-		seen[name] = true
-		for _, o := range c.overloadsOnPath(ExpressionPath(t), name[0], name[1]) {
+	for _, name := range refs.functions {
+		for _, o := range c.overloadsOnPath(ExpressionPath(e.table), name[0], name[1]) {
 			functions = append(functions, tableOID(o.Id))
 		}
 	}
+	slices.Sort(sequences)
 	slices.Sort(functions)
-	return sequences, slices.Compact(functions)
+	return slices.Compact(sequences), slices.Compact(functions)
 }
 
 // ExpressionUse is a stored expression that depends on a sequence or a function.
@@ -159,7 +185,7 @@ func (c *Catalog) ExpressionUses() map[uint32][]ExpressionUse {
 	for _, e := range c.snapshot().entries {
 		add := func(what string, expressions ...string) {
 			for _, text := range expressions {
-				sequences, functions := c.objectsOf(e.table, text)
+				sequences, functions := c.objectsOf(e, text)
 				for _, oid := range append(sequences, functions...) {
 					uses[oid] = append(uses[oid], ExpressionUse{e.table, text, what + " table " + e.name})
 				}

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -334,9 +335,22 @@ func TestLogOmitsConstants(t *testing.T) {
 	}
 }
 
-// An ALTER that finds nothing to change would keep its lock until the transaction ends.
-func TestOnlyTheOwnerLocksATableWithAlter(t *testing.T) {
+// A request for a lock blocks other sessions while it waits, and an ALTER that finds nothing to change keeps its lock.
+func TestPrivilegesAreCheckedBeforeLocking(t *testing.T) {
 	f := newAccessFixture(t, nil)
-	f.expect(f.eve, "ALTER TABLE vault SET SCHEMA public", permissionDenied)
-	f.expect(f.eve, "ALTER INDEX IF EXISTS vault RENAME TO other", permissionDenied)
+	run(t, f.admin, "CREATE MATERIALIZED VIEW pins AS SELECT pin FROM vault", "GRANT TRUNCATE ON vault TO eve")
+	run(t, f.eve, "SET lock_timeout = '1ms'")
+	if _, err := f.eve.Prepare(t.Context(), "empty", "TRUNCATE vault"); err != nil {
+		t.Fatal(err)
+	}
+	run(t, f.admin, "REVOKE TRUNCATE ON vault FROM eve", "BEGIN", "LOCK TABLE vault IN ACCESS SHARE MODE", "REFRESH MATERIALIZED VIEW pins")
+	for _, sql := range []string{
+		"ALTER TABLE vault SET SCHEMA public", "ALTER INDEX IF EXISTS vault RENAME TO other", "DROP TABLE vault", "REFRESH MATERIALIZED VIEW pins",
+	} {
+		f.expect(f.eve, sql, permissionDenied)
+	}
+	var denied *pgconn.PgError
+	if _, err := f.eve.Exec(t.Context(), "empty"); !errors.As(err, &denied) || denied.Code != "42501" {
+		t.Errorf("a prepared TRUNCATE after REVOKE: got %v, want permission denied", err)
+	}
 }

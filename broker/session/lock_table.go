@@ -79,8 +79,8 @@ func (s *Session) checkLockable(rel *catalog.ResolvedRelation, mode clusterstate
 	if mode == clusterstate.AccessShare {
 		sufficient |= access.Select
 	}
-	if o, ok := s.txn.Catalog().Protected(catalog.OID(rel.ID)); ok && s.authz.Privileges().On(o, 0)&sufficient == 0 {
-		return authz.Denied(o)
+	if err := s.checkAnyPrivilege(rel, sufficient); err != nil {
+		return err
 	}
 	switch {
 	case rel.Table == nil:
@@ -110,44 +110,58 @@ func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) err
 	if len(names) == 0 {
 		return nil
 	}
-	lookups, done := s.beginPlanning(ctx, "") // each unknown name takes a request to the controllers
-	defer done()
-	var wanted []locks.Table
-	for _, name := range names {
-		if err := lookups.Canceled(); err != nil {
-			return err
-		}
-		rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
-		switch {
-		case err != nil || rel == nil || rel.Temporary:
-		case p.Parsed.Node.GetRefreshMatViewStmt() != nil:
-			if store := cmp.Or(rel.Store, rel.Table); store != nil {
-				wanted = append(wanted, locks.Table{ID: store.ID, Mode: clusterstate.ShareUpdateExclusive})
-			}
-		case rel.Table != nil:
-			if err := s.checkMayAlter(lookups, p.Parsed.Node, rel); err != nil {
-				return err
-			}
-			wanted = append(wanted, locks.Table{ID: rel.ID, Mode: clusterstate.SchemaChange})
+	wanted, err := s.resolveSchemaLocks(ctx, p.Parsed.Node, names)
+	if sqlerr.Code(err) == sqlerr.InsufficientPrivilege {
+		// Another broker may have just granted the privilege, or replaced the table.
+		if err = s.env.CatchUpForWrite(ctx, new(stmt.CatchUpState)); err == nil {
+			wanted, err = s.resolveSchemaLocks(ctx, p.Parsed.Node, names)
 		}
 	}
-	if len(wanted) == 0 {
-		return nil
+	if err != nil || len(wanted) == 0 {
+		return err
 	}
 	return s.awaitTableLocks(ctx, wanted)
 }
 
-// checkMayAlter rejects the ALTER statement n unless the user owns rel. The statement's own check comes too late: if it
-// finds nothing to change, it succeeds and keeps the lock. DROP and TRUNCATE need other privileges, and always check them.
-func (s *Session) checkMayAlter(ctx context.Context, n *pg.Node, rel *catalog.ResolvedRelation) error {
-	if n.GetDropStmt() != nil || n.GetTruncateStmt() != nil || s.authz.CheckOwner(rel.ID, rel.Raw) == nil {
-		return nil
+// resolveSchemaLocks returns the locks that the statement n needs on the named relations, if the user may take them. The
+// statement's own check of privileges comes too late, because even a waiting request for a lock blocks other sessions.
+func (s *Session) resolveSchemaLocks(ctx context.Context, n *pg.Node, names []*pg.RangeVar) (wanted []locks.Table, _ error) {
+	lookups, done := s.beginPlanning(ctx, "") // each unknown name takes a request to the controllers
+	defer done()
+	for _, name := range names {
+		if err := lookups.Canceled(); err != nil {
+			return nil, err
+		}
+		rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
+		if err != nil || rel == nil || rel.Temporary {
+			continue
+		}
+		switch store := cmp.Or(rel.Store, rel.Table); {
+		case n.GetRefreshMatViewStmt() != nil && store != nil:
+			wanted = append(wanted, locks.Table{ID: store.ID, Mode: clusterstate.ShareUpdateExclusive})
+		case rel.Table != nil:
+			wanted = append(wanted, locks.Table{ID: rel.ID, Mode: clusterstate.SchemaChange})
+		default:
+			continue
+		}
+		if n.GetTruncateStmt() != nil {
+			err = s.checkAnyPrivilege(rel, access.Truncate)
+		} else {
+			err = s.authz.CheckAlter(rel, true) // requires only ownership
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	// The user may have just become the owner through another broker.
-	if err := s.env.CatchUpForWrite(ctx, new(stmt.CatchUpState)); err != nil {
-		return err
+	return wanted, nil
+}
+
+// checkAnyPrivilege fails unless the user has at least one of the given privileges on rel.
+func (s *Session) checkAnyPrivilege(rel *catalog.ResolvedRelation, sufficient access.Privileges) error {
+	if o, ok := s.txn.Catalog().Protected(catalog.OID(rel.ID)); ok && s.authz.Privileges().On(o, 0)&sufficient == 0 {
+		return authz.Denied(o)
 	}
-	return s.authz.CheckOwner(rel.ID, rel.Raw)
+	return nil
 }
 
 // alteredRelations returns the relations that a statement alters, drops, truncates or refreshes by name.

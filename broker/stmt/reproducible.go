@@ -20,7 +20,9 @@ func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clu
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
 	}
 	past := env.Past.Attach(&opt, env.Catalog())
-	if err := past.Pin(&opt, st, commit); err != nil {
+	planning, done := env.BeginPlanning(ctx, "") // pays for the past catalog until the query is planned
+	defer done()
+	if err := plan.Interruptible(planning, func() error { return past.Pin(&opt, st, commit) }); err != nil {
 		return nil, nil, err
 	}
 	q, err := env.Compile(ctx, parsed, opt)

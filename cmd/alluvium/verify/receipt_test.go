@@ -272,3 +272,17 @@ func TestReceiptRejectsProcessorDependentResults(t *testing.T) {
 	c.receipt("SELECT stored, sqrt(f) * f + 1, exp(f::numeric), f::numeric ^ 0.3 FROM p")
 	c.receipt("SELECT id FROM g")
 }
+
+// A receipt's query is planned in a catalog of its own, which holds the definitions of all temporal tables and their views.
+func TestReceiptPaysForItsCatalog(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	c := startCluster(t)
+	c.run("CREATE TABLE px (id int" + versioned + "\nPUT INTO px VALUES (1, '2024-01-01')\nSET memory_limit = '16MB'")
+	c.receipt("SELECT id FROM px")
+	c.run("RESET memory_limit")
+	for i := range 4 {
+		c.run(fmt.Sprintf("CREATE VIEW large%d AS SELECT id, '%s' FROM px", i, strings.Repeat("x", 300_000)))
+	}
+	c.run("SET memory_limit = '16MB'\nRECEIPT FOR SELECT id FROM px => 53200")
+}

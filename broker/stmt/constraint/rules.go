@@ -297,7 +297,7 @@ func RewriteLiterals(ctx context.Context, env *stmt.Env, t *schema.Table, text s
 	if _, err := analyzeExpression(ctx, env, t, text, literals.Observe); err != nil {
 		return "", err
 	}
-	e, err := sql.ParseExpression(text, false) // assigns the same locations as selectFromRows
+	e, err := plan.ParseStoredExpression(text, false) // assigns the same locations as selectFromRows
 	if err != nil {
 		return "", err
 	}

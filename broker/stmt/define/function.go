@@ -122,7 +122,7 @@ func rewriteDefaultLiterals(ctx context.Context, env *stmt.Env, text string, t s
 	if _, err := env.Compile(ctx, b.Statement(q.Node()), plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe}); err != nil {
 		return "", err
 	}
-	e, err := sql.ParseExpression(text, false) // assigns the same locations as the builder
+	e, err := plan.ParseStoredExpression(text, false) // assigns the same locations as the builder
 	if err != nil {
 		return "", err
 	}

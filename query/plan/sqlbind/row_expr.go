@@ -44,7 +44,7 @@ type RowExpr struct {
 
 // ParseRowExpr parses a row-level expression.
 func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
-	stmts, err := sql.Parse("SELECT ("+text+"\n)", d == fn.Pinot)
+	stmts, err := plan.ParseStored("SELECT ("+text+"\n)", d == fn.Pinot)
 	if err != nil {
 		return nil, err
 	}

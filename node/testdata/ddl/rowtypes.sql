@@ -24,6 +24,58 @@ INSERT INTO things SELECT * FROM jsonb_populate_recordset(NULL::things, '[{"id":
 SELECT json_populate_record(1, '{}')
 > ERROR 42804
 
+-- A row of NULLs is not NULL.
+SELECT '(,,,)'::things, NULL::things, to_json('(,,,)'::things), '(,,,)'::things IS NULL, '(,,,)'::things IS DISTINCT FROM NULL::things
+> (,,,)|NULL|{"id":null,"name":null,"tags":null,"at":null}|t|t
+SELECT s::things, s::things::things, s::things = '(,,,)'::things, s::things IS DISTINCT FROM NULL::things FROM unnest(ARRAY['(,,,)', NULL]) s
+> (,,,)|(,,,)|t|t
+> NULL|NULL|NULL|f
+SELECT r, (r).id FROM (SELECT s::things r FROM unnest(ARRAY[NULL, '(,,,)', '(1,,,)']) s LIMIT 5) x ORDER BY r
+> (1,,,)|1
+> (,,,)|NULL
+> NULL|NULL
+SELECT r FROM (SELECT s::things r FROM unnest(ARRAY['(,,,)', NULL, '(1,,,)']) s) x ORDER BY r NULLS FIRST
+> NULL
+> (1,,,)
+> (,,,)
+SELECT s::things, count(*) FROM unnest(ARRAY[NULL, '(,,,)', '(1,,,)', '(01,,,)']) s GROUP BY 1 ORDER BY 1 DESC
+> NULL|1
+> (,,,)|1
+> (1,,,)|2
+SELECT s::things, count(*) FROM unnest(ARRAY[NULL, '(,,,)']) s GROUP BY s ORDER BY s
+> (,,,)|1
+> NULL|1
+SELECT count(*), count(r) FROM (SELECT DISTINCT s::things r FROM unnest(ARRAY[NULL, '(,,,)', '(,,,)']) s) x
+> 2|1
+SELECT count(*), count(r) FROM (SELECT s::things r FROM unnest(ARRAY[NULL, '(,,,)']) s UNION SELECT '(,,,)'::things) x
+> 2|1
+SELECT r FROM generate_series(1, 2) n LEFT JOIN (SELECT 1 k, '(,,,)'::things r) x ON n = k ORDER BY n
+> (,,,)
+> NULL
+SELECT s::things, count(*) FROM unnest(ARRAY['(,,,)']) s GROUP BY ROLLUP (s) ORDER BY s
+> (,,,)|1
+> NULL|1
+
+-- A cast applies the type modifiers of the columns.
+CREATE TABLE modified (at timestamp(1), t time(0), z timetz(0), list timestamp(0)[], n numeric(4,1), v varchar(2), c char(3))
+> CREATE TABLE
+SELECT '(2026-01-01 00:00:00.26,01:02:03.5,01:02:03.5+02,"{2026-01-01 00:00:00.6,NULL}",1.25,ab,a)'::modified
+> ("2026-01-01 00:00:00.3",01:02:04,01:02:04+02,"{""2026-01-01 00:00:01"",NULL}",1.3,ab,"a  ")
+SELECT ROW(timestamp '2026-01-01 00:00:00.26', '01:02:03.5', NULL, ARRAY[timestamp '2026-01-01 00:00:00.6'], 1.25, 'abc'::text, 'a')::modified
+> ("2026-01-01 00:00:00.3",01:02:04,,"{""2026-01-01 00:00:01""}",1.3,ab,"a  ")
+SELECT (s::modified).at, (s::modified).list FROM unnest(ARRAY['(2026-01-01 00:00:00.26,,,"{2026-01-01 00:00:00.6}",,,)', NULL, '(,,,{},,,)']) s
+> 2026-01-01 00:00:00.3|{"2026-01-01 00:00:01"}
+> NULL|NULL
+> NULL|{}
+SELECT '(,,,,1000,,)'::modified
+> ERROR 22003
+SELECT '(,,,,,abc,)'::modified
+> ERROR 22001
+SELECT '(,,,,,,abcd)'::modified
+> ERROR 22001
+DROP TABLE modified
+> DROP TABLE
+
 -- DML statements work in EXPLAIN and COPY.
 EXPLAIN (COSTS OFF) INSERT INTO things SELECT * FROM things
 > Insert on things

@@ -9,8 +9,8 @@ import (
 )
 
 // registerRecord registers the record constructors. row(names, fields…)
-// implements ROW(…) and whole-row references. whole_row is the variant for the nullable side of
-// an outer join, and returns NULL if all fields are NULL.
+// implements ROW(…) and whole-row references. whole_row is the variant for a row that can be NULL, which
+// it returns if all fields are NULL. A field without a name counts for that test, but is not part of the row.
 func registerRecord(r *fn.Registry) {
 	r.Row("row(text[],any...) record stable null", func(c *fn.Call, i int) error {
 		return putRecord(c, i)
@@ -31,7 +31,7 @@ func putRecord(c *fn.Call, i int) error {
 	names := c.List(0, i)
 	var b []byte
 	nested := false
-	// The numbers of names and fields can differ if a user calls the function directly.
+	// A user who calls the function directly can pass more names than fields.
 	for k := range min(names.N, len(c.Args)-1) {
 		b = column.AppendRecord(b, string(names.Bytes(k)), c.Args[k+1].Value(i))
 		nested = nested || c.Args[k+1].Type.ID == schema.TypeRecord

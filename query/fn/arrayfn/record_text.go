@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // recordText returns the field with the index at of a record literal such as (a,"b c",), which must have exactly n
@@ -75,14 +76,22 @@ func recordField(s []byte) (field []byte, length int, ok bool) {
 }
 
 // registerRecordText registers record_field(text, i, n), which returns field i of a literal with n
-// fields, and checked_field(value, like), which returns the value if it fits the length of like's type. Casts
-// to a table's row type use them.
+// fields, checked_field(value, like), which returns the value if it fits the length of like's type, and
+// rounded_field(value, digits), which applies a column's time precision. Casts to a table's row type use them.
 func registerRecordText(r *fn.Registry) {
 	r.Poly("checked_field(any,any) stable null", func(args []schema.Type) schema.Type { return args[0] }, func(c *fn.Call, i int) error {
 		if err := textio.CheckLength(c.Args[0].Value(i), c.Args[1].Type); err != nil {
 			return err
 		}
 		c.Out.AppendFrom(c.Args[0], i)
+		return nil
+	})
+	r.Poly("rounded_field(any,int4)", func(args []schema.Type) schema.Type { return args[0] }, func(c *fn.Call, i int) error {
+		v := c.Args[0].Value(i)
+		if !v.Type.SupportsTimePrecision() {
+			return sqlerr.New(sqlerr.DatatypeMismatch, "type %s has no time precision", v.Type)
+		}
+		c.Out.AppendFrom(pgtime.RoundTimes(column.NewConst(v, 1), int(c.Int32(1, i))), 0)
 		return nil
 	})
 	r.Row("record_field(text,int4,int4) text", func(c *fn.Call, i int) error {

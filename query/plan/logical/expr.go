@@ -1,6 +1,8 @@
 package logical
 
 import (
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -68,12 +70,31 @@ type RecordExpr struct {
 	childless
 	Names  []string
 	Fields []plan.Expr
-	// Nullable is true if an outer join can NULL-extend the row.
+	// Nullable is true if the row itself can be NULL, for example because an outer join NULL-extends it.
 	Nullable bool
+	// Presence, if set, is NULL for a NULL row and TRUE otherwise. Without it, a Nullable row is NULL if all its fields are.
+	Presence plan.Expr
 	// Constructor is true for ROW(…) itself, as opposed to a reference to its value. Only constructors are
 	// compared field by field, with the usual rules for NULL.
 	Constructor bool
 	Typ         schema.Type // the table's row type, or the zero Type
+}
+
+// Parts returns the expressions that determine the row's value: its fields, followed by Presence if that is set.
+func (e *RecordExpr) Parts() []plan.Expr {
+	if e.Presence == nil {
+		return e.Fields
+	}
+	return append(slices.Clip(e.Fields), e.Presence)
+}
+
+// rewriteParts returns a copy of the row with f applied to each of its parts.
+func (e *RecordExpr) rewriteParts(f func(plan.Expr) plan.Expr) *RecordExpr {
+	row := *e
+	if row.Fields, _ = plan.RewriteList(e.Fields, f); e.Presence != nil {
+		row.Presence = f(e.Presence)
+	}
+	return &row
 }
 
 // Type implements plan.Expr.

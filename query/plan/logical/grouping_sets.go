@@ -111,9 +111,7 @@ func (b *SelectBody) OverGroups(e plan.Expr, written map[plan.Expr]bool) plan.Ex
 		if i := slices.IndexFunc(b.GroupBy, func(g plan.Expr) bool { return plan.SameExpr(g, value) }); i >= 0 {
 			return over(b.GroupBy[i])
 		}
-		row := *r
-		row.Fields, _ = plan.RewriteList(r.Fields, over)
-		return &row
+		return r.rewriteParts(over)
 	}
 	return plan.RewriteChildren(e, over)
 }

@@ -82,6 +82,20 @@ type recordInfo struct {
 	first    int
 	nullable bool
 	typ      schema.Type // the table's row type, or the zero Type
+	// hasPresence is true if the column after the fields holds RecordExpr.Presence.
+	hasPresence bool
+}
+
+// row assembles the row from its hidden columns. column returns the expression for the column with an index.
+func (info *recordInfo) row(column func(int) plan.Expr) *RecordExpr {
+	r := &RecordExpr{Names: info.names, Nullable: info.nullable, Typ: info.typ}
+	for i := range info.names {
+		r.Fields = append(r.Fields, column(info.first+i))
+	}
+	if info.hasPresence {
+		r.Presence = column(info.first + len(info.names))
+	}
+	return r
 }
 
 // NewTableRelation returns the range table entry for a stored or virtual table.
@@ -283,10 +297,8 @@ func (r *Relation) Ref(col, loc int) plan.Expr {
 	}
 	c := &r.Cols[col]
 	if c.record != nil {
-		rec := &RecordExpr{Names: c.record.names, Nullable: c.record.nullable || r.NullExtended, Typ: c.record.typ}
-		for i := range c.record.names {
-			rec.Fields = append(rec.Fields, r.Ref(c.record.first+i, loc))
-		}
+		rec := c.record.row(func(i int) plan.Expr { return r.Ref(i, loc) })
+		rec.Nullable = rec.Nullable || r.NullExtended
 		return rec
 	}
 	v := &ColumnVar{Rel: r, Col: col, Typ: c.Typ, Loc: loc}

@@ -1,6 +1,8 @@
 package logical
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -20,8 +22,10 @@ func rowValue(r *RecordExpr) plan.Expr {
 	}
 	names := column.New(schema.Text, len(r.Names))
 	args := []plan.Expr{nil}
-	for i, f := range r.Fields {
-		names.AppendString(r.Names[i])
+	for _, field := range r.Names {
+		names.AppendString(field)
+	}
+	for _, f := range r.Parts() {
 		f = typedField(AsValue(f))
 		args, types = append(args, f), append(types, f.Type())
 	}
@@ -76,17 +80,14 @@ func (q *Query) ValueColumns() {
 		if info == nil {
 			continue
 		}
-		r := &RecordExpr{Names: info.names, Nullable: info.nullable, Typ: info.typ}
-		for k := range info.names {
-			r.Fields = append(r.Fields, body.Targets[info.first+k].Expr)
-		}
+		r := info.row(func(k int) plan.Expr { return body.Targets[k].Expr })
 		body.Targets[i].Expr = rowValue(r)
 		q.Cols[i].Record, q.Cols[i].Typ = nil, r.Type()
 	}
 	body.Targets, q.Cols = body.Targets[:n], q.Cols[:n]
 }
 
-// RecordFields flattens a row into its fields, for grouping and sorting. It returns any other
+// RecordFields flattens a row into its parts, for grouping and sorting. It returns any other
 // expression as the only field.
 func RecordFields(e plan.Expr) []plan.Expr {
 	r, ok := e.(*RecordExpr)
@@ -94,13 +95,13 @@ func RecordFields(e plan.Expr) []plan.Expr {
 		return []plan.Expr{e}
 	}
 	var out []plan.Expr
-	for _, f := range r.Fields {
+	for _, f := range r.Parts() {
 		out = append(out, RecordFields(f)...)
 	}
 	return out
 }
 
-// ExpandRecords adds a hidden output column for each field of a record column.
+// ExpandRecords adds a hidden output column for each part of a record column.
 func (q *Query) ExpandRecords(body *SelectBody) {
 	n := len(body.Targets)
 	for i := range n {
@@ -108,12 +109,13 @@ func (q *Query) ExpandRecords(body *SelectBody) {
 		if !ok {
 			continue
 		}
-		q.Cols[i].Record = &recordInfo{names: r.Names, first: len(q.Cols), nullable: r.Nullable, typ: r.Typ}
+		q.Cols[i].Record = &recordInfo{names: r.Names, first: len(q.Cols), nullable: r.Nullable, typ: r.Typ, hasPresence: r.Presence != nil}
 		body.Targets[i].Expr = &plan.Const{Value: column.NullValue(schema.Text)}
-		for k, f := range r.Fields {
+		names := append(slices.Clip(r.Names), "present")
+		for k, f := range r.Parts() {
 			f = AsValue(f)
-			body.Targets = append(body.Targets, Target{Name: r.Names[k], Expr: f, Hidden: true})
-			q.Cols = append(q.Cols, OutputColumn{Name: r.Names[k], Typ: f.Type(), hidden: true})
+			body.Targets = append(body.Targets, Target{Name: names[k], Expr: f, Hidden: true})
+			q.Cols = append(q.Cols, OutputColumn{Name: names[k], Typ: f.Type(), hidden: true})
 		}
 	}
 }

@@ -65,9 +65,7 @@ type SharedOperands struct{ lets []plan.Let }
 // otherwise e.
 func (s *SharedOperands) Share(e plan.Expr) plan.Expr {
 	if r, ok := e.(*RecordExpr); ok {
-		row := *r
-		row.Fields, _ = plan.RewriteList(r.Fields, s.Share)
-		return &row
+		return r.rewriteParts(s.Share)
 	}
 	if !HasVolatile(e) {
 		return e

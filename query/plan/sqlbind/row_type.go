@@ -23,7 +23,13 @@ import (
 // rowType is the type of the rows of a relation.
 type rowType struct {
 	typ  schema.Type
-	cols []fn.SetCol
+	cols []rowField
+}
+
+// rowField is a field of a row type.
+type rowField struct {
+	fn.SetCol
+	timeDigits int // see schema.Field.TimeDigits
 }
 
 // rowTypeNamed returns the row type of the relation that tn names, or nil.
@@ -49,7 +55,11 @@ func (b *binder) rowTypeNamed(tn *pg.TypeName) (*rowType, error) {
 		out.typ = schema.RowOf(found.RowType)
 	}
 	for _, i := range rel.Visible() {
-		out.cols = append(out.cols, fn.SetCol{Name: rel.Cols[i].Name, Type: rel.Cols[i].Typ})
+		c, digits := &rel.Cols[i], schema.MaxTimePrecision
+		if rel.Table != nil && rel.Table.Table != nil && c.Source >= 0 {
+			digits = rel.Table.Table.Schema.Fields[c.Source].TimeDigits()
+		}
+		out.cols = append(out.cols, rowField{fn.SetCol{Name: c.Name, Type: c.Typ}, digits})
 	}
 	return out, nil
 }
@@ -68,7 +78,7 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 	out := &logical.RecordExpr{Nullable: true, Typ: t.typ}
 	row, isRow := e.(*logical.RecordExpr)
 	if isRow {
-		out.Nullable = row.Nullable
+		out.Nullable, out.Presence = row.Nullable, row.Presence
 		if len(row.Fields) != len(t.cols) {
 			return nil, sqlerr.New(typecheck.CodeCannotCoerce, "cannot cast type record to %s", strings.Join(sqltree.NameParts(c.TypeName.Names), ".")).At(loc).
 				WithDetail("Input has %d columns, but the type has %d.", len(row.Fields), len(t.cols))
@@ -88,6 +98,10 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 			if err != nil {
 				return nil, err
 			}
+			if i == 0 { // '(,)' is a row, although all its fields are NULL
+				present := plan.When{Cond: &plan.IsNull{Arg: text, Negated: true}, Then: plan.BoolConst(true)}
+				out.Presence = &plan.Case{Whens: []plan.When{present}, Else: &plan.Const{Value: column.NullValue(schema.Bool)}, Typ: schema.Bool}
+			}
 			if f, err = x.Call("record_field", []plan.Expr{text, plan.Int32Const(i), plan.Int32Const(len(t.cols))}, loc); err != nil {
 				return nil, err
 			}
@@ -101,6 +115,9 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 			}
 		}
 		f, err := x.Coerce(f, col.Type, true, loc)
+		if err == nil && col.timeDigits < schema.MaxTimePrecision {
+			f, err = x.Call("rounded_field", []plan.Expr{f, plan.Int32Const(col.timeDigits)}, loc)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -28,7 +28,7 @@ func (tc *Checker) size(e plan.Expr) int {
 	n := 1
 	plan.EachChild(e, func(c plan.Expr) { n += tc.size(c) })
 	if r, ok := e.(*logical.RecordExpr); ok {
-		for _, f := range r.Fields {
+		for _, f := range r.Parts() {
 			n += tc.size(f)
 		}
 	}

@@ -56,7 +56,7 @@ func (g *groupCheck) expr(e plan.Expr) {
 	case *logical.ColumnVar:
 		g.column(x, "column \"%s.%s\" must appear in the GROUP BY clause or be used in an aggregate function")
 	case *logical.RecordExpr:
-		for _, f := range x.Fields {
+		for _, f := range x.Parts() {
 			g.expr(f)
 		}
 	case *logical.SubqueryExpr:

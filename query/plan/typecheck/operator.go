@@ -141,7 +141,8 @@ func (tc *Checker) compareRowValues(name string, l, r *logical.RecordExpr, loc i
 		out, err := tc.DistinctFrom(operands.Share(l), operands.Share(r), name == "<>", loc)
 		return operands.Bind(out), err
 	}
-	left, right := &logical.RecordExpr{Names: l.Names, Nullable: l.Nullable}, &logical.RecordExpr{Names: l.Names, Nullable: r.Nullable}
+	left := &logical.RecordExpr{Names: l.Names, Nullable: l.Nullable, Presence: l.Presence}
+	right := &logical.RecordExpr{Names: l.Names, Nullable: r.Nullable, Presence: r.Presence}
 	for i := range l.Fields {
 		pair, _, err := tc.CommonType([]plan.Expr{l.Fields[i], r.Fields[i]}, "row comparison", func(int) int { return loc })
 		if err != nil {
@@ -223,7 +224,8 @@ func (tc *Checker) asArray(left schema.Type, right plan.Expr, loc int) (plan.Exp
 // DistinctFrom binds IS [NOT] DISTINCT FROM.
 func (tc *Checker) DistinctFrom(left, right plan.Expr, negated bool, loc int) (plan.Expr, error) {
 	if l, ok := left.(*logical.RecordExpr); ok {
-		if r, ok := right.(*logical.RecordExpr); ok && len(l.Fields) == len(r.Fields) && l.Nullable == r.Nullable {
+		r, ok := right.(*logical.RecordExpr)
+		if ok && len(l.Fields) == len(r.Fields) && l.Nullable == r.Nullable && l.Presence == nil && r.Presence == nil {
 			parts := make([]plan.Expr, len(l.Fields))
 			for i := range parts {
 				p, err := tc.DistinctFrom(l.Fields[i], r.Fields[i], negated, loc)

@@ -43,12 +43,13 @@ func TestRestoreToTime(t *testing.T) {
 		"CREATE TABLE accounts (id int PRIMARY KEY, balance int)",
 		"CREATE TABLE rates (k int, v int, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING",
 		"INSERT INTO accounts SELECT g, 100 FROM generate_series(1, 20000) g",
-		"INSERT INTO rates VALUES (1, 1, '2024-01-01')")
+		"INSERT INTO rates VALUES (1, 1, '2024-01-01')",
+		"CREATE TABLE tickets (id serial)", "INSERT INTO tickets DEFAULT VALUES")
 	early := time.Now()
 	run(t, conn, "UPDATE accounts SET balance = 0 WHERE id <= 10000", "UPDATE rates SET v = 2")
 	post(t, n, "/v1/tables/accounts/clone", `{"name":"twin"}`) // seals the rows
 	late := time.Now()
-	run(t, conn, "TRUNCATE accounts", "INSERT INTO accounts VALUES (1, 1), (30000, 1)", "DROP TABLE twin", "DROP TABLE rates")
+	run(t, conn, "TRUNCATE accounts", "INSERT INTO accounts VALUES (1, 1), (30000, 1)", "DROP TABLE twin", "DROP TABLE rates", "TRUNCATE tickets RESTART IDENTITY")
 	n.Close()
 
 	const totals = "SELECT count(*), sum(balance), (SELECT max(v) FROM rates) FROM accounts"
@@ -58,6 +59,8 @@ func TestRestoreToTime(t *testing.T) {
 	awaitAnswer(t, conn, "INSERT INTO accounts VALUES (20000, 1)", "ERROR 23505")
 	run(t, conn, "INSERT INTO accounts VALUES (30000, 5)")
 	awaitAnswer(t, conn, totals, "20001|2000005|1")
+	run(t, conn, "INSERT INTO tickets DEFAULT VALUES")
+	awaitAnswer(t, conn, "SELECT count(DISTINCT id) FROM tickets", "2")
 	// The new timeline deletes at once what it stops using, but not what the old one still needs.
 	post(t, n, "/cluster/configs", `{"alluvium.restore.window":"0"}`)
 	run(t, conn, "DROP TABLE accounts")

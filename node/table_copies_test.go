@@ -43,30 +43,47 @@ SELECT conname FROM pg_constraint WHERE contype = 'f' AND conrelid = 'former'::r
 	c.eventually("SELECT count(*) FROM staff", 1)
 }
 
-// A table that is created under the name of a dropped one reuses its sequence names, and starts at 1 again.
-func TestRestoreAvoidsSequenceOfAnotherTable(t *testing.T) {
+// Whatever happens to the sequences of the original table, those of a copy continue after the copied rows.
+func TestCopiesHaveTheirOwnSequences(t *testing.T) {
 	c := newS3Cluster(t)
-	const create = `CREATE TABLE orders (id int GENERATED ALWAYS AS IDENTITY, "Line" serial, item text)`
-	c.exec(create)
-	c.exec(`INSERT INTO orders (item) VALUES ('tea'), ('cake')`)
-	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
-	c.post("/v1/backups/b/restore", `{"name":"sharing"}`)
-	c.eventually("SELECT count(*) FROM sharing", 2)
-	c.expectInt(`INSERT INTO sharing (item) VALUES ('jam') RETURNING id::bigint`, 3)
-
-	c.exec(`DROP TABLE sharing; DROP TABLE orders`)
-	c.expectWarning("/v1/backups/b/restore", `{"name":"early"}`, `CREATE SEQUENCE "public"."early_id_seq"`)
-	c.exec(create)
-	c.expectWarning("/v1/backups/b/restore", `{"name":"late"}`, `CREATE SEQUENCE "public"."late_Line_seq"`)
-	for _, table := range []string{"early", "late"} {
+	const create = `CREATE TABLE orders (id int GENERATED ALWAYS AS IDENTITY, "Line" serial, code text DEFAULT 'A' || nextval('"orders_Line_seq"'))`
+	expectNewValues := func(table string) {
+		t.Helper()
 		c.eventually("SELECT count(*) FROM "+table, 2)
-		insert := "INSERT INTO " + table + ` (item) VALUES ('jam') RETURNING id::bigint + "Line"`
-		if _, err := c.conn.Exec(t.Context(), insert); sqlState(err) != "42P01" {
-			t.Errorf("%s without its sequences: %v", table, err)
-		}
-		c.exec("CREATE SEQUENCE " + table + `_id_seq START 3; CREATE SEQUENCE "` + table + `_Line_seq" START 30`)
-		c.expectInt(insert, 33)
+		c.exec("INSERT INTO " + table + " DEFAULT VALUES")
+		c.expectInt(`SELECT least(count(DISTINCT id), count(DISTINCT "Line"), count(DISTINCT code)) FROM `+table, 3)
 	}
+	c.exec(create)
+	c.exec(`INSERT INTO orders DEFAULT VALUES; INSERT INTO orders DEFAULT VALUES`)
+	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
+	c.exec(`TRUNCATE orders RESTART IDENTITY`)
+	c.post("/v1/backups/b/restore", `{"name":"restarted"}`)
+	expectNewValues("restarted")
+
+	c.exec(`INSERT INTO orders DEFAULT VALUES; INSERT INTO orders DEFAULT VALUES`)
+	c.post("/v1/tables/orders/clone", `{"name":"twin"}`)
+	c.exec(`SELECT setval('orders_id_seq', 1)`)
+	expectNewValues("twin")
+
+	c.exec(`DROP TABLE orders`)
+	c.post("/v1/backups/b/restore", ``)
+	expectNewValues("orders")
+	c.exec(`DROP TABLE orders; CREATE TABLE late_id_seq (n int)`)
+	c.exec(create)
+	c.post("/v1/backups/b/restore", `{"name":"late"}`)
+	expectNewValues("late")
+	runScript(t, c.conn, `
+SELECT pg_get_serial_sequence('late', 'id'), pg_get_serial_sequence('late', 'Line')
+> public.late_id_seq1|public."late_Line_seq"
+TRUNCATE late RESTART IDENTITY
+> TRUNCATE TABLE
+INSERT INTO late DEFAULT VALUES RETURNING id
+> 1
+DROP TABLE late
+> DROP TABLE
+SELECT to_regclass('late_id_seq1')
+> NULL
+`)
 }
 
 // The controller cannot check rows, so neither a rollback, an edit nor a clone's config may add a constraint.
@@ -132,25 +149,21 @@ func TestRollbackKeepsForeignKeyToRenamedTable(t *testing.T) {
 	}
 }
 
-func TestRestoreNamesSequenceOfRenamedColumn(t *testing.T) {
-	c := newS3Cluster(t)
-	c.exec(`CREATE TABLE orders (id serial); ALTER TABLE orders RENAME id TO number`)
-	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
-	c.exec(`DROP TABLE orders`)
-	long := strings.Repeat("t", 60)
-	c.expectWarning("/v1/backups/b/restore", `{"name":"`+long+`"}`, `CREATE SEQUENCE "public"."`+long[:52]+`_number_seq"`)
-}
-
 func TestRestoreKeepsSequencesShared(t *testing.T) {
 	c := newS3Cluster(t)
-	c.exec(`CREATE SEQUENCE ticket_seq`)
-	c.exec(`CREATE TABLE orders (id serial, ticket int DEFAULT nextval('ticket_seq'::regclass)); ALTER TABLE orders ADD line int DEFAULT nextval('orders_id_seq')`)
+	c.exec(`CREATE SEQUENCE tickets START 100; CREATE SEQUENCE older START 500`)
+	c.exec(`CREATE TABLE orders (ticket int DEFAULT nextval('tickets'))`)
 	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
-	c.exec(`DROP TABLE orders; DROP SEQUENCE ticket_seq; CREATE TABLE former_id_seq (n int)`)
-	c.expectWarning("/v1/backups/b/restore", `{"name":"former"}`, `CREATE SEQUENCE "public"."former_id_seq1"`)
+	c.exec(`ALTER SEQUENCE tickets RENAME TO numbers; ALTER SEQUENCE older RENAME TO tickets`)
+	c.post("/v1/backups/b/restore", `{"name":"former"}`)
 	c.eventually("SELECT count(*) FROM former", 0)
-	c.exec(`CREATE SEQUENCE former_id_seq1 START 10; CREATE SEQUENCE ticket_seq START 100`)
-	c.expectInt(`INSERT INTO former DEFAULT VALUES RETURNING id::bigint + line + ticket`, 121)
+	c.expectInt(`INSERT INTO former DEFAULT VALUES RETURNING ticket::bigint`, 100)
+	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING ticket::bigint`, 101)
+
+	c.exec(`ALTER SEQUENCE numbers RESTART`)
+	c.expectWarning("/v1/backups/b/restore", `{"name":"restarted"}`, "sequence numbers has been set or altered")
+	c.exec(`DROP TABLE orders, former, restarted; DROP SEQUENCE numbers`)
+	c.expectWarning("/v1/backups/b/restore", ``, "sequence tickets has been dropped")
 }
 
 // The names in an earlier definition may have passed to other relations.
@@ -169,22 +182,4 @@ func TestRollbackRestoresNoStaleName(t *testing.T) {
 	c.expectWarning("/v1/tables/orders/rollback?version=1", ``, `the default of column "id" is not restored`)
 	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
 	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id::bigint`, 1)
-}
-
-func TestRestartIdentityOfClonedTable(t *testing.T) {
-	c := newS3Cluster(t)
-	c.exec(`CREATE TABLE orders (id int GENERATED ALWAYS AS IDENTITY)`)
-	c.exec(`INSERT INTO orders DEFAULT VALUES`)
-	c.post("/v1/tables/orders/clone", `{"name":"twin"}`)
-	c.eventually("SELECT count(*) FROM twin", 1)
-	runScript(t, c.conn, `
-TRUNCATE orders RESTART IDENTITY
-> ERROR 2BP01
-INSERT INTO twin DEFAULT VALUES RETURNING id
-> 2
-TRUNCATE orders, twin RESTART IDENTITY
-> TRUNCATE TABLE
-INSERT INTO twin DEFAULT VALUES RETURNING id
-> 1
-`)
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"math"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -36,6 +38,7 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	}
 	out := t.sealPoint(parts[0])
 	out.Awaited = awaited
+	out.Sequences = slices.DeleteFunc(t.objects.OwnedBy(tab.Id), func(o *pb.SQLObject) bool { return o.Kind != "sequence" })
 	return out, nil
 }
 
@@ -125,8 +128,35 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	}
 	if err == nil {
 		m.HasPolicies = s.hasSecurityPolicies(tab)
+		s.addSequences(m, seal)
 	}
 	return m, err
+}
+
+// addSequences adds the sequences that the column defaults use to a manifest.
+func (s *State) addSequences(m *pb.Manifest, seal *pb.Seal) {
+	if m.Offline != nil { // a hybrid table accepts no SQL writes
+		return
+	}
+	var names []string
+	for _, c := range m.Table.Schema.GetColumns() {
+		names = append(names, pgname.Sequences(c.Computed)...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		switch seq := s.Sequence(name); {
+		case seq == nil:
+		case !slices.Contains(seq.Uses, seal.TableId):
+			m.SharedSequences = append(m.SharedSequences, seq)
+		default:
+			// The manifest has the rows of the time of the seal, and the sequence may have been restarted since.
+			if i := slices.IndexFunc(seal.Sequences, func(o *pb.SQLObject) bool { return o.Id == seq.Id }); i >= 0 && seal.Sequences[i].Version != seq.Version {
+				seq = clone(seq)
+				seq.Definition, seq.Allocated = seal.Sequences[i].Definition, seal.Sequences[i].Allocated
+			}
+			m.OwnedSequences = append(m.OwnedSequences, seq)
+		}
+	}
 }
 
 // SourceOf returns the table of m's lineage that has the name in m. If there is none, it returns the table that began
@@ -333,6 +363,11 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 			return err
 		}
 		named += len(m.Segments)
+		for _, seq := range m.OwnedSequences {
+			if err := t.adoptSequence(tab.Id, seq); err != nil {
+				return err
+			}
+		}
 	}
 	// The original table may have got its policies after the backup.
 	if source := t.base.SourceOf(c.Manifest); c.Manifest.GetHasPolicies() || source != nil && t.base.hasSecurityPolicies(source) {
@@ -375,6 +410,25 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 		t.recordTableChange(tab, nil)
 		t.newCommit.Message = c.Change
 	}
+}
+
+// adoptSequence creates a sequence that a table owns, with the name, options and position of seq.
+func (t *tx) adoptSequence(table uint32, seq *pb.SQLObject) error {
+	var def struct { // see catalog.Definition
+		Sequence map[string]json.RawMessage `json:"sequence"`
+	}
+	if json.Unmarshal(seq.Definition, &def) != nil || def.Sequence == nil {
+		return apierr.Invalid("the definition of sequence %q is unreadable", seq.Name)
+	}
+	def.Sequence["table"] = strconv.AppendUint(nil, uint64(table), 10)
+	raw, err := json.Marshal(def)
+	if err != nil {
+		return err
+	}
+	_, err = t.putObject(&pb.PutObject{Object: &pb.SQLObject{
+		Kind: seq.Kind, Name: seq.Name, Definition: raw, Uses: []uint32{table}, Owner: t.cmd.User, Allocated: seq.Allocated,
+	}})
+	return err
 }
 
 // adoptSegments copies a manifest's segments and offset gaps to a new table. The new segment names

@@ -173,3 +173,22 @@ func TestCommandInParts(t *testing.T) {
 		t.Error("the parts of an abandoned command were not dropped")
 	}
 }
+
+// A manifest has the rows that a TRUNCATE removes after the seal, so its sequences must not have that restart.
+func TestManifestIgnoresLaterRestart(t *testing.T) {
+	m := newMachine(t)
+	create := bareTable("t")
+	create.GetCreateTable().Table.Schema.Columns[0].Computed = "nextval('public.s')"
+	m.must(create)
+	table := m.st.TableByName("t").Id
+	m.must(putObject(&pb.SQLObject{Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("sealed"), Allocated: 32}, 0))
+	seal := &pb.Seal{}
+	if err := proto.Unmarshal(m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: table}}}).Response, seal); err != nil {
+		t.Fatal(err)
+	}
+	m.must(putObject(&pb.SQLObject{Id: m.st.Sequence("s").Id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("restarted")}, 1))
+	manifest, err := m.st.Manifest(seal)
+	if got := manifest.GetOwnedSequences(); err != nil || len(got) != 1 || string(got[0].Definition) != "sealed" || got[0].Allocated != 32 {
+		t.Errorf("got %v, %v; want the sequence as it was at the seal", got, err)
+	}
+}

@@ -53,15 +53,19 @@ func RestorableSchema(st *state.State, tab *pb.Table, v *pb.TableVersion) (_ *pb
 		return true
 	})
 	for _, c := range out.Columns {
-		name, now := pgname.SequenceOf(c.Computed), clusterstate.ColumnOf(tab.Schema, c.Id)
-		if seq := st.Sequence(name); name == "" || c.Computed == now.GetComputed() || seq != nil && seq.CreatedMicros <= v.TimeMicros {
+		names, now := pgname.Sequences(c.Computed), clusterstate.ColumnOf(tab.Schema, c.Id)
+		stale := slices.IndexFunc(names, func(name string) bool {
+			seq := st.Sequence(name)
+			return seq == nil || seq.CreatedMicros > v.TimeMicros
+		})
+		if stale < 0 || c.Computed == now.GetComputed() {
 			continue
 		}
 		if now == nil {
 			now = &pb.Column{}
 		}
 		c.Computed, c.Identity, c.DefaultValue = now.Computed, now.Identity, now.DefaultValue
-		warnings = append(warnings, fmt.Sprintf("the default of column %q is not restored, because sequence %s has been dropped or renamed", c.Name, name))
+		warnings = append(warnings, fmt.Sprintf("the default of column %q is not restored, because sequence %s has been dropped or renamed", c.Name, names[stale]))
 	}
 	if !proto.Equal(out, v.Schema) {
 		out.Document = nil // it no longer describes the schema

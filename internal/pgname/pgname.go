@@ -1,8 +1,9 @@
-// Package pgname generates the names of implicit objects as PostgreSQL does, and finds the name of the sequence in a
+// Package pgname generates the names of implicit objects as PostgreSQL does, and finds the names of the sequences in a
 // column default. Brokers and controllers share it, so it does not parse SQL.
 package pgname
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
@@ -51,14 +52,33 @@ func CutNextval(expression string) (sequence, rest string, ok bool) {
 	return sqlquote.Unquote(call[1]), expression[len(call[0]):], true
 }
 
-// SequenceOf returns the raw name of the sequence if a stored default is only a call of nextval, and otherwise "".
-// Brokers store the name with its schema, and quote each part that is not in lower case.
-func SequenceOf(expression string) string {
-	sequence, rest, _ := CutNextval(expression)
-	if rest != ")" && rest != "::regclass)" {
-		return ""
+var sequenceCall = regexp.MustCompile(`\b((?:nextval|currval|setval)\(+)('(?:[^']|'')+')([):,])`)
+
+// Sequences returns the raw names of the sequences that a stored expression uses.
+func Sequences(expression string) (names []string) {
+	for _, call := range sequenceCall.FindAllStringSubmatch(expression, -1) {
+		names = append(names, rawName(call[2]))
 	}
-	space, name := schema.SplitSchema(sequence)
+	return names
+}
+
+// RenameSequences replaces the sequences in a stored expression. renames maps old to new raw names.
+func RenameSequences(expression string, renames map[string]string) string {
+	return sequenceCall.ReplaceAllStringFunc(expression, func(text string) string {
+		call := sequenceCall.FindStringSubmatch(text)
+		old := rawName(call[2])
+		if renames[old] == "" || renames[old] == old {
+			return text
+		}
+		space, name := schema.SplitSchema(renames[old])
+		return call[1] + sqlquote.Literal(sqlquote.Ident(cmp.Or(space, schema.PublicSchema))+"."+sqlquote.Ident(name)) + call[3]
+	})
+}
+
+// rawName decodes the literal that names a sequence. Brokers store the name with its schema, and quote each part that
+// is not in lower case.
+func rawName(literal string) string {
+	space, name := schema.SplitSchema(sqlquote.Unquote(literal))
 	return schema.JoinSchema(unquoteIdent(space), unquoteIdent(name))
 }
 

@@ -292,7 +292,7 @@ func changeSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, tab
 				seq = names.Sequence(names.SequenceOf(table, rel.Table.Schema.Fields[i].ID))
 			}
 		}
-		if seq == nil { // a clone uses the sequences of the original table
+		if seq == nil {
 			return sqlerr.New(sqlerr.ObjectNotInState, "identity column %q does not own a sequence", c.Column).WithHint("Use ALTER SEQUENCE instead.")
 		}
 		cmd, err := changedSequence(ctx, env, seq.Object, c.Options)

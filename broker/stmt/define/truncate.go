@@ -3,19 +3,16 @@ package define
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -117,9 +114,6 @@ func restartSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, ta
 			if seq == nil {
 				continue
 			}
-			if err := checkNoCopyDraws(env, t, seq, tables); err != nil {
-				return err
-			}
 			cmd, err := changedSequence(ctx, env, seq.Object, restart)
 			if err == nil {
 				err = object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
@@ -127,31 +121,6 @@ func restartSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, ta
 			if err != nil {
 				return err
 			}
-		}
-	}
-	return nil
-}
-
-// checkNoCopyDraws rejects restarting seq, a sequence that t owns, if a clone or a restored backup of t uses it and keeps its
-// rows. Nobody chose to share that sequence. As in PostgreSQL, other tables that name it are not protected.
-func checkNoCopyDraws(env *stmt.Env, t *schema.Table, seq *catalog.ResolvedSequence, truncated []*schema.Table) error {
-	if env.ClusterState == nil {
-		return nil
-	}
-	tables := env.ClusterState().Tables
-	if tables[t.ID] == nil {
-		return nil
-	}
-	lineage := tables[t.ID].Lineage()
-	draws := func(f schema.Field) bool { return pgname.SequenceOf(f.Computed) == seq.Object.Name }
-	for id, other := range tables {
-		if other.Lineage() != lineage || slices.ContainsFunc(truncated, func(t *schema.Table) bool { return t.ID == id }) {
-			continue
-		}
-		if rel := env.Catalog().ByTableID(id); rel != nil && rel.Table != nil && slices.ContainsFunc(rel.Table.Schema.Fields, draws) {
-			return sqlerr.New(ddl.DependentObjects, "cannot restart sequence %s because table %s shares it", seq.Object.Name, rel.Raw).
-				WithDetail("The sequence would repeat values that the rows of that table have.").
-				WithHint("Truncate both tables in one statement, or give the copy a sequence of its own.")
 		}
 	}
 	return nil

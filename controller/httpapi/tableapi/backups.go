@@ -181,11 +181,7 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
 	}
-	var warnings []string
-	if m.Offline == nil { // a hybrid table accepts no SQL writes
-		warnings = recovery.ReplaceLostSequences(h.Cluster.State(), b, m, req.Name)
-	}
-	return h.copyTable(r, m, req, "restored from backup "+b.Name, warnings...)
+	return h.copyTable(r, m, req, "restored from backup "+b.Name)
 }
 
 // cloneHandler returns a handler that copies a table. If consume is true, the copy is a branch,
@@ -228,8 +224,9 @@ func (h *Handlers) checkFreeName(name string) error {
 }
 
 // copyTable creates a table from the segments listed in a backup manifest, and waits until servers
-// can serve it. words describes where the new table came from. The response includes warnings.
-func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRequest, words string, warnings ...string) (any, error) {
+// can serve it. words describes where the new table came from.
+func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRequest, words string) (any, error) {
+	warnings := recovery.RebindSequences(h.Cluster.State(), m, req.Name)
 	list, err := h.Backups.DefinitionsOf(r.Context(), m, req.Name, req.TableConfig)
 	if err != nil {
 		return nil, err

@@ -183,3 +183,15 @@ func TestRollbackRestoresNoStaleName(t *testing.T) {
 	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
 	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id::bigint`, 1)
 }
+
+func TestRollbackBindsNoOlderSequence(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE SEQUENCE older START 500; CREATE SEQUENCE tickets`)
+	c.exec(`CREATE TABLE orders (id int DEFAULT nextval('tickets'), code text DEFAULT 'A' || nextval('tickets'))`)
+	c.exec(`ALTER TABLE orders ADD z int`)
+	c.exec(`ALTER SEQUENCE tickets RENAME TO numbers; ALTER SEQUENCE older RENAME TO tickets`)
+	c.exec(`SELECT setval('tickets', 600)`)
+	c.expectWarning("/v1/tables/orders/rollback?version=1", ``, `the default of column "code" is not restored`)
+	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
+	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id + substr(code, 2)::bigint`, 3)
+}

@@ -160,6 +160,17 @@ func TestUndropBindsNoOtherFunction(t *testing.T) {
 	}
 }
 
+// A sequence can get its name from a rename, or from the undrop of its table.
+func TestUndropBindsNoOlderSequence(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE TABLE first (id serial)", "ALTER TABLE first RENAME TO early", "DROP TABLE early",
+		"CREATE SEQUENCE first_id_seq", "CREATE SEQUENCE older", "CREATE SEQUENCE tickets", "CREATE TABLE lender (id serial)",
+		"CREATE TABLE t (a int DEFAULT nextval('tickets'), b int DEFAULT nextval('first_id_seq'), c int DEFAULT nextval('lender_id_seq'))",
+		"BEGIN", "DROP TABLE t, lender", "DROP SEQUENCE tickets, first_id_seq", "ALTER SEQUENCE older RENAME TO tickets", "COMMIT",
+		"UNDROP TABLE early", "UNDROP TABLE lender", "UNDROP TABLE t")
+	f.expect(f.admin, "INSERT INTO t DEFAULT VALUES RETURNING *", "NULL|NULL|1")
+}
+
 // Each table has sealed and unsealed rows when it is dropped, and its stream grows before it is undropped.
 func TestUndropRestoresRows(t *testing.T) {
 	testutil.Slow(t)

@@ -8504,8 +8504,11 @@ type SQLObject struct {
 	Owner         string   `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	CreatedMicros int64    `protobuf:"varint,8,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
 	Allocated     uint64   `protobuf:"varint,9,opt,name=allocated,proto3" json:"allocated,omitempty"` // number of sequence values allocated
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// For a sequence: the start and the end of each period in which it did not have its current name,
+	// because it had another one or was dropped with its table. See clusterstate.HadName.
+	NameGapsMicros []int64 `protobuf:"varint,10,rep,packed,name=name_gaps_micros,json=nameGapsMicros,proto3" json:"name_gaps_micros,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SQLObject) Reset() {
@@ -8599,6 +8602,13 @@ func (x *SQLObject) GetAllocated() uint64 {
 		return x.Allocated
 	}
 	return 0
+}
+
+func (x *SQLObject) GetNameGapsMicros() []int64 {
+	if x != nil {
+		return x.NameGapsMicros
+	}
+	return nil
 }
 
 // Job is a long-running operation of the leader. Its progress is replicated, so a new leader can
@@ -20507,7 +20517,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06commit\x183 \x01(\v2\x1b.alluvium.cluster.v1.CommitH\x00R\x06commit\x12?\n" +
 	"\n" +
 	"commit_run\x184 \x01(\v2\x1e.alluvium.cluster.v1.CommitRunH\x00R\tcommitRunB\b\n" +
-	"\x06entity\"\xec\x01\n" +
+	"\x06entity\"\x96\x02\n" +
 	"\tSQLObject\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -20519,7 +20529,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04uses\x18\x06 \x03(\rR\x04uses\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12%\n" +
 	"\x0ecreated_micros\x18\b \x01(\x03R\rcreatedMicros\x12\x1c\n" +
-	"\tallocated\x18\t \x01(\x04R\tallocated\"\xff\x03\n" +
+	"\tallocated\x18\t \x01(\x04R\tallocated\x12(\n" +
+	"\x10name_gaps_micros\x18\n" +
+	" \x03(\x03R\x0enameGapsMicros\"\xff\x03\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +

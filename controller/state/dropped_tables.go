@@ -245,7 +245,13 @@ func (t *tx) undropTable(c *pb.UndropTable) error {
 	var objects []*pb.SQLObject
 	for _, d := range parts {
 		t.restoreDropped(d)
-		objects = append(objects, d.Objects...)
+		for _, o := range d.Objects {
+			if o.Kind == "sequence" { // another sequence may have had the name in the meantime
+				o = clone(o)
+				o.NameGapsMicros = append(o.NameGapsMicros, d.TimeMicros, t.cmd.TimeMicros)
+			}
+			objects = append(objects, o)
+		}
 	}
 	return t.restoreObjects(name, objects)
 }

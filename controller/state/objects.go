@@ -64,6 +64,9 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	} else if !slices.Equal(old.Uses, next.Uses) {
 		t.replaced = append(t.replaced, next.Id)
 	}
+	if next.NameGapsMicros = old.GetNameGapsMicros(); old.GetKind() == "sequence" && old.Name != next.Name {
+		next.NameGapsMicros = []int64{0, t.cmd.TimeMicros}
+	}
 	if next.Id == 0 {
 		next.Id = t.nextTableID
 		t.nextTableID++

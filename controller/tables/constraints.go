@@ -54,10 +54,7 @@ func RestorableSchema(st *state.State, tab *pb.Table, v *pb.TableVersion) (_ *pb
 	})
 	for _, c := range out.Columns {
 		names, now := pgname.Sequences(c.Computed), clusterstate.ColumnOf(tab.Schema, c.Id)
-		stale := slices.IndexFunc(names, func(name string) bool {
-			seq := st.Sequence(name)
-			return seq == nil || seq.CreatedMicros > v.TimeMicros
-		})
+		stale := slices.IndexFunc(names, func(name string) bool { return !clusterstate.HadName(st.Sequence(name), v.TimeMicros) })
 		if stale < 0 || c.Computed == now.GetComputed() {
 			continue
 		}

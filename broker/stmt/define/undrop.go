@@ -116,8 +116,9 @@ func explainRebinding(ctx context.Context, env *stmt.Env, d *pb.DroppedTableInfo
 	c := env.Catalog()
 	for _, name := range sequences {
 		oid, _ := c.LookupRegclass(nil, name)
-		if seq := c.Sequence(oid); seq != nil && seq.Object.CreatedMicros >= d.DroppedMicros {
-			return "sequence " + seq.Object.Name + " was created after the table was dropped", nil
+		// The transaction that dropped the table may also have passed the name on, so ask about the moment before it.
+		if seq := c.Sequence(oid); seq != nil && !clusterstate.HadName(seq.Object, d.DroppedMicros-1) {
+			return "sequence " + seq.Object.Name + " got its name after the table was dropped", nil
 		}
 	}
 	names = slices.DeleteFunc(names, func(parts []string) bool { return isBuiltin(parts[len(parts)-1]) })

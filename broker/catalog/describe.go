@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
@@ -185,7 +186,8 @@ func columnSQL(e *entry, f *schema.Field) string {
 	if value, ok := defaultOf(e, f).(string); ok && clause == "" {
 		// Print the column as serial instead of with its DEFAULT. Its sequence is dropped together
 		// with the table, so it would not exist when the printed statement is run.
-		if serial := serialTypes[typ]; serial != "" && strings.HasPrefix(value, "nextval(") && strings.Contains(value, e.name+"_"+f.Name+"_seq") {
+		sequence := pgname.Unused(e.name, f.Name, "seq", func(string) bool { return false })
+		if serial := serialTypes[typ]; serial != "" && strings.HasPrefix(value, "nextval(") && strings.Contains(value, sequence) {
 			typ = serial
 		} else {
 			clause = "DEFAULT (" + value + ")"

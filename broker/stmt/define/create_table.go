@@ -82,7 +82,7 @@ func likeClauses(c *pg.CreateStmt) (out []*pg.TableLikeClause) {
 // createWithAttachments creates a table together with its sequences, and with the comments and
 // indexes that its LIKE clauses include.
 func createWithAttachments(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name, likes []*pg.TableLikeClause) error {
-	if err := nameSequences(ctx, env, t, at); err != nil {
+	if err := nameSequences(env, t, at); err != nil {
 		return err
 	}
 	if err := bindDefinition(ctx, env, t, nil); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -234,31 +235,29 @@ func ownSequence(ctx context.Context, env *stmt.Env, seq *catalog.Sequence, name
 }
 
 // nameSequences chooses names for the sequences of serial and identity columns. As in PostgreSQL,
-// the default is table_column_seq, with a numeric suffix if that name is taken.
-func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.Name) error {
+// the default is table_column_seq, shortened to fit in an identifier and numbered if that name is taken.
+func nameSequences(env *stmt.Env, t *ddl.Table, at object.Name) error {
+	taken := func(space, name string) bool {
+		raw := schema.JoinSchema(space, name)
+		chosen := func(n ddl.SerialColumn) bool { return strings.EqualFold(n.Sequence, raw) }
+		return isNameTaken(env, space, name) || slices.ContainsFunc(t.SerialColumns, chosen)
+	}
 	for i := range t.SerialColumns {
 		n := &t.SerialColumns[i]
-		v := &pg.RangeVar{Schemaname: at.Schema, Relname: at.Base + "_" + n.Column + "_seq"}
+		v := &pg.RangeVar{Schemaname: at.Schema, Relname: pgname.Unused(at.Raw, n.Column, "seq", func(name string) bool { return taken(at.Schema, name) })}
 		own := func(o *pg.Node) bool { return o.GetDefElem().Defname == "sequence_name" }
 		if k := slices.IndexFunc(n.Options, own); k >= 0 {
 			v = syntax.RangeVarOf(syntax.NameParts(n.Options[k].GetDefElem().Arg))
 			n.Options = slices.DeleteFunc(slices.Clone(n.Options), own)
 		}
-		for base, k := v.Relname, 1; ; k++ {
-			name, err := object.ResolveNewName(env, v.Schemaname, v.Relname, -1)
-			if err != nil {
-				return err
-			}
-			other, err := env.Catalog().Find(ctx, nil, name.Schema, name.Base)
-			if err != nil {
-				return err
-			}
-			if other == nil && !isNameTaken(env, name.Schema, name.Base) {
-				n.Sequence = name.Raw
-				break
-			}
-			v.Relname = base + strconv.Itoa(k)
+		name, err := object.ResolveNewName(env, v.Schemaname, v.Relname, -1)
+		if err != nil {
+			return err
 		}
+		if taken(name.Schema, name.Base) {
+			return ddl.DuplicateRelationError(name.Base)
+		}
+		n.Sequence = name.Raw
 		t.SetSequence(n.Column, catalog.QualifiedName(n.Sequence))
 	}
 	return nil

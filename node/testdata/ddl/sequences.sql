@@ -151,3 +151,26 @@ INSERT INTO one (a) VALUES (6) RETURNING id
 > 2
 DROP TABLE one, two CASCADE
 > DROP TABLE
+
+-- The generated name of a sequence fits in an identifier.
+CREATE TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt (id serial, cccccccccccccccccccccccccccccccccccccccc1 serial, cccccccccccccccccccccccccccccccccccccccc2 int GENERATED ALWAYS AS IDENTITY)
+> CREATE TABLE
+SELECT relname, nextval(oid) FROM pg_class WHERE relkind = 'S' AND relname LIKE 'ttt%' ORDER BY 1
+> ttttttttttttttttttttttttttttt_cccccccccccccccccccccccccccc_seq1|1
+> ttttttttttttttttttttttttttttt_ccccccccccccccccccccccccccccc_seq|1
+> tttttttttttttttttttttttttttttttttttttttttttttttttttttttt_id_seq|1
+ALTER SEQUENCE tttttttttttttttttttttttttttttttttttttttttttttttttttttttt_id_seq RESTART 7
+> ALTER SEQUENCE
+INSERT INTO tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt DEFAULT VALUES RETURNING *
+> 7|2|2
+ALTER TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt DROP cccccccccccccccccccccccccccccccccccccccc2
+> ALTER TABLE
+SHOW CREATE TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt
+> CREATE TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt (
+>     id serial NOT NULL,
+>     cccccccccccccccccccccccccccccccccccccccc1 serial NOT NULL
+> );
+CREATE TABLE named (id int GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt))
+> ERROR 42P07
+DROP TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt
+> DROP TABLE

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -53,6 +54,19 @@ func TestDefinitionsAreParsedOnlyForTheirSource(t *testing.T) {
 		if !slices.Equal(got, test.want) || !slices.Equal(parsed, test.parsed) {
 			t.Errorf("%s returned %q and parsed %q, want %q and %q", test.query, got, parsed, test.want, test.parsed)
 		}
+	}
+}
+
+func TestLookupOfViewFollowsRenamedHybridTable(t *testing.T) {
+	src := newFakeSource()
+	offline := *src.tables[0]
+	offline.ID, offline.Type = 3, schema.Offline
+	src.tables = append(src.tables, &offline)
+	body, _ := json.Marshal(Definition{SQL: "SELECT id FROM former_offline e", Refs: []Ref{{Name: "former_offline", ID: 3, TableType: schema.Offline}}})
+	src.objects = []*pb.SQLObject{{Id: 10, Kind: KindView, Name: "v", Definition: body}}
+	got := mustQuery(t, New(src), "select definition from pg_views where viewname = 'v'")
+	if want := []string{` SELECT id FROM "events_OFFLINE" e;`}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

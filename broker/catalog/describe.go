@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pinotconf"
@@ -82,7 +83,7 @@ func (c *Catalog) CreateTableSQL(oid uint32, rollups []*schema.StarTreeConfig) (
 	}
 	var elements []string
 	for i := range e.table.Schema.Fields {
-		elements = append(elements, columnSQL(e, &e.table.Schema.Fields[i]))
+		elements = append(elements, s.columnSQL(e, &e.table.Schema.Fields[i]))
 	}
 	for _, con := range s.allKeyConstraints(e) {
 		text := con.text(nil)
@@ -173,7 +174,14 @@ func parenthesizedLines(lines []string) string {
 
 var serialTypes = map[string]string{"smallint": "smallserial", "integer": "serial", "bigint": "bigserial"}
 
-func columnSQL(e *entry, f *schema.Field) string {
+// usesOwnSequence reports whether the default of f, a column of e, is just the next value of the sequence that f owns.
+func (s *snapshot) usesOwnSequence(e *entry, f *schema.Field) bool {
+	own := s.owned[columnKey{e.table.ID, f.ID}]
+	_, rest, _ := pgname.CutNextval(f.Computed)
+	return own != nil && (rest == ")" || rest == "::regclass)") && slices.Contains(pgname.Sequences(f.Computed), own.SQLObject.Name)
+}
+
+func (s *snapshot) columnSQL(e *entry, f *schema.Field) string {
 	typ, clause := columnTypeSQL(f), generatedClause(f)
 	if t := e.table.Temporal(); t != nil {
 		switch f.Name {
@@ -186,8 +194,7 @@ func columnSQL(e *entry, f *schema.Field) string {
 	if value, ok := defaultOf(e, f).(string); ok && clause == "" {
 		// Print the column as serial instead of with its DEFAULT. Its sequence is dropped together
 		// with the table, so it would not exist when the printed statement is run.
-		sequence := pgname.Unused(e.name, f.Name, "seq", func(string) bool { return false })
-		if serial := serialTypes[typ]; serial != "" && strings.HasPrefix(value, "nextval(") && strings.Contains(value, sequence) {
+		if serial := serialTypes[typ]; serial != "" && s.usesOwnSequence(e, f) {
 			typ = serial
 		} else {
 			clause = "DEFAULT (" + value + ")"

@@ -166,11 +166,26 @@ INSERT INTO tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt DEFAULT
 ALTER TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt DROP cccccccccccccccccccccccccccccccccccccccc2
 > ALTER TABLE
 SHOW CREATE TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt
-> CREATE TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt (
+> CREATE TABLE public.tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt (
 >     id serial NOT NULL,
 >     cccccccccccccccccccccccccccccccccccccccc1 serial NOT NULL
 > );
 CREATE TABLE named (id int GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt))
 > ERROR 42P07
 DROP TABLE tttttttttttttttttttttttttttttttttttttttttttttttttttttttttttt
+> DROP TABLE
+
+-- SHOW CREATE TABLE prints serial only for a column that takes its values from its own sequence.
+CREATE TABLE former (id serial, tens serial)
+> CREATE TABLE
+ALTER TABLE former ALTER tens SET DEFAULT nextval('former_tens_seq') * 10
+> ALTER TABLE
+ALTER TABLE former RENAME TO mer
+> ALTER TABLE
+SHOW CREATE TABLE mer
+> CREATE TABLE public.mer (
+>     id serial NOT NULL,
+>     tens integer NOT NULL DEFAULT (nextval('public.former_tens_seq') * 10)
+> );
+DROP TABLE mer
 > DROP TABLE

@@ -25,7 +25,7 @@ func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clu
 	if err := plan.Interruptible(planning, func() error { return past.Pin(&opt, st, commit) }); err != nil {
 		return nil, nil, err
 	}
-	q, err := env.Compile(ctx, parsed, opt)
+	q, err := env.Compile(planning.Context, parsed, opt) // the pool cancels that context to get the catalog's memory back
 	if err != nil {
 		return nil, nil, err
 	}

@@ -55,6 +55,23 @@ SELECT r FROM generate_series(1, 2) n LEFT JOIN (SELECT 1 k, '(,,,)'::things r) 
 SELECT s::things, count(*) FROM unnest(ARRAY['(,,,)']) s GROUP BY ROLLUP (s) ORDER BY s
 > (,,,)|1
 > NULL|1
+SELECT ROW(s::things) IS NULL, ROW(s::things) IS NOT NULL FROM unnest(ARRAY['(,,,)', NULL]) s
+> f|t
+> t|f
+SELECT lag(s::things) OVER (ORDER BY n) FROM unnest(ARRAY['(,,,)', '(1,,,)', NULL, NULL]) WITH ORDINALITY x(s, n) ORDER BY n
+> NULL
+> (,,,)
+> (1,,,)
+> NULL
+SELECT json_populate_record(NULL::things, j), json_populate_record('(,,,)'::things, j) FROM unnest(ARRAY['{}', NULL]::json[]) j
+> (,,,)|(,,,)
+> NULL|(,,,)
+
+-- Each field would come from another evaluation of a volatile text.
+SELECT format('(%s,,,)', (random() * 0)::int)::things
+> ERROR 0A000
+SELECT s::things FROM (SELECT format('(%s,,,)', (random() * 0)::int) s) x
+> (0,,,)
 
 -- A cast applies the type modifiers of the columns.
 CREATE TABLE modified (at timestamp(1), t time(0), z timetz(0), list timestamp(0)[], n numeric(4,1), v varchar(2), c char(3))

@@ -280,7 +280,7 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
 		// field is NULL.
 		args := make([]plan.Expr, len(r.Fields))
 		for i, f := range r.Fields {
-			args[i] = &plan.IsNull{Arg: f, Negated: negated}
+			args[i] = &plan.IsNull{Arg: logical.AsValue(f), Negated: negated}
 		}
 		return plan.FoldLogic(args, false), nil
 	}

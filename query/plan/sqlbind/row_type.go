@@ -83,6 +83,8 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 			return nil, sqlerr.New(typecheck.CodeCannotCoerce, "cannot cast type record to %s", strings.Join(sqltree.NameParts(c.TypeName.Names), ".")).At(loc).
 				WithDetail("Input has %d columns, but the type has %d.", len(row.Fields), len(t.cols))
 		}
+	} else if logical.HasVolatile(e) { // each field evaluates e again
+		return nil, sqlerr.Unsupported("casting the result of a volatile function to a row type").At(loc).WithHint("Call the function in a subquery in FROM.")
 	} else if err := x.CheckRepeat(e, len(t.cols), loc); err != nil {
 		return nil, err
 	}
@@ -99,8 +101,7 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 				return nil, err
 			}
 			if i == 0 { // '(,)' is a row, although all its fields are NULL
-				present := plan.When{Cond: &plan.IsNull{Arg: text, Negated: true}, Then: plan.BoolConst(true)}
-				out.Presence = &plan.Case{Whens: []plan.When{present}, Else: &plan.Const{Value: column.NullValue(schema.Bool)}, Typ: schema.Bool}
+				out.Presence = presenceOf(text)
 			}
 			if f, err = x.Call("record_field", []plan.Expr{text, plan.Int32Const(i), plan.Int32Const(len(t.cols))}, loc); err != nil {
 				return nil, err
@@ -124,6 +125,15 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 		out.Names, out.Fields = append(out.Names, col.Name), append(out.Fields, f)
 	}
 	return out, nil
+}
+
+// presenceOf returns the RecordExpr.Presence of a row that is NULL only if all the given values are.
+func presenceOf(values ...plan.Expr) plan.Expr {
+	out := &plan.Case{Else: &plan.Const{Value: column.NullValue(schema.Bool)}, Typ: schema.Bool}
+	for _, v := range values {
+		out.Whens = append(out.Whens, plan.When{Cond: &plan.IsNull{Arg: v, Negated: true}, Then: plan.BoolConst(true)})
+	}
+	return out
 }
 
 // populateRecord binds json[b]_populate_record and json[b]_populate_recordset, whose result type is
@@ -151,6 +161,9 @@ func (x *exprBinder) populateRecord(name string, args []plan.Expr, inFrom bool, 
 	}
 	if one && !inFrom {
 		out := &logical.RecordExpr{Names: base.Names, Typ: base.Typ}
+		if base.Nullable {
+			out.Nullable, out.Presence = true, presenceOf(doc, logical.AsValue(base))
+		}
 		for i, f := range base.Fields {
 			e, err := x.Call("json_member", []plan.Expr{doc, &plan.Const{Value: column.TextValue(base.Names[i])}, f}, loc)
 			if err != nil {

@@ -120,6 +120,7 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 	if err != nil {
 		return err
 	}
+	args = logical.AsValues(args)
 	castTo, t, ok := window.Resolve(w.Func, plan.ExprTypes(args))
 	if !ok {
 		return undefinedWindowFunc(w.Func, args).At(loc)

@@ -248,12 +248,22 @@ func (t *tx) undropTable(c *pb.UndropTable) error {
 		for _, o := range d.Objects {
 			if o.Kind == "sequence" { // another sequence may have had the name in the meantime
 				o = clone(o)
-				o.NameGapsMicros = append(o.NameGapsMicros, d.TimeMicros, t.cmd.TimeMicros)
+				o.NameGapsMicros = appendNameGap(o.NameGapsMicros, d.TimeMicros, t.cmd.TimeMicros)
 			}
 			objects = append(objects, o)
 		}
 	}
 	return t.restoreObjects(name, objects)
+}
+
+// appendNameGap adds a period to SQLObject.NameGapsMicros. To bound the list, it merges the two oldest periods. That is
+// safe: an expression that was stored between them is then omitted with a notice.
+func appendNameGap(gaps []int64, start, end int64) []int64 {
+	const maxGaps = 8
+	if len(gaps) >= 2*maxGaps {
+		gaps = slices.Delete(gaps, 1, 3)
+	}
+	return append(gaps, start, end)
 }
 
 // restoreDropped puts one table and its contents back. The segments have no replicas until the leader's

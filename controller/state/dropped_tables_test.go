@@ -391,3 +391,28 @@ func TestOtherTablesDoNotLimitRestore(t *testing.T) {
 		t.Errorf("the uncommitted table was restored (error: %v)", err)
 	}
 }
+
+func TestRepeatedUndropDoesNotGrowSequence(t *testing.T) {
+	m := newMachine(t)
+	m.must(bareTable("t"))
+	table := m.st.TableByName("t").Id
+	m.must(putObject(&pb.SQLObject{Kind: "sequence", Name: "s", Uses: []uint32{table}}, 0))
+	var drops []int64
+	for range 40 {
+		m.must(deleteTable("t"))
+		drops = append(drops, m.st.DroppedParts(table)[0].TimeMicros)
+		m.must(undrop(table))
+	}
+	seq := m.st.Sequence("s")
+	if n := len(seq.NameGapsMicros); n > 16 {
+		t.Errorf("the sequence has %d gap bounds", n)
+	}
+	for i, at := range drops {
+		if clusterstate.HadName(seq, at) {
+			t.Errorf("the sequence had its name during drop %d", i)
+		}
+	}
+	if !clusterstate.HadName(seq, drops[0]-1) || !clusterstate.HadName(seq, drops[len(drops)-1]-1) {
+		t.Error("the sequence did not have its name before the first or the last drop")
+	}
+}

@@ -86,6 +86,77 @@ SELECT to_regclass('late_id_seq1')
 `)
 }
 
+func TestCopiedSequencesAreNamedAfterTheirColumns(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE orders (code text, id serial, line serial, spare int);
+		ALTER TABLE orders ALTER code SET DEFAULT 'A' || nextval('orders_id_seq');
+		CREATE SEQUENCE numbers START 70 OWNED BY orders.spare;
+		CREATE VIEW twin_id_seq AS SELECT 1;
+		CREATE INDEX twin_line_seq ON orders (line)`)
+	c.post("/v1/tables/orders/clone", `{"name":"twin"}`)
+	c.post("/v1/tables/orders/backup", `{"name":"b"}`)
+	c.exec(`DROP TABLE orders`)
+	c.post("/v1/backups/b/restore", ``)
+	c.eventually("SELECT count(*) FROM orders, twin", 0)
+	runScript(t, c.conn, `
+SELECT pg_get_serial_sequence('twin', c) FROM unnest(ARRAY['id', 'line', 'spare']) c
+> public.twin_id_seq1
+> public.twin_line_seq1
+> public.twin_spare_seq
+SELECT pg_get_serial_sequence('orders', 'spare'), nextval('numbers')
+> public.numbers|70
+`)
+}
+
+func TestCopiedSequenceFollowsItsTable(t *testing.T) {
+	c := newS3Cluster(t)
+	c.post("/cluster/configs", `{"alluvium.restore.window":"1h"}`)
+	c.exec(`CREATE TABLE orders (id serial, line int GENERATED ALWAYS AS IDENTITY (CACHE 10), spare serial)`)
+	c.exec(`INSERT INTO orders DEFAULT VALUES`)
+	c.post("/v1/tables/orders/clone", `{"name":"twin"}`)
+	c.eventually("SELECT count(*) FROM twin", 1)
+	c.exec(`CREATE ROLE ann; ALTER TABLE twin OWNER TO ann; ALTER SEQUENCE twin_id_seq RENAME TO numbers`)
+	c.exec(`ALTER TABLE twin ALTER line TYPE bigint; ALTER TABLE twin DROP spare`)
+	c.exec(`DROP TABLE twin`)
+	c.exec(`UNDROP TABLE twin`)
+	c.eventually("SELECT count(*) FROM twin", 1)
+	runScript(t, c.conn, `
+INSERT INTO twin DEFAULT VALUES RETURNING id > 1, line > 10
+> t|t
+SELECT sequencename, sequenceowner FROM pg_sequences WHERE sequencename NOT LIKE 'orders%' ORDER BY 1
+> numbers|ann
+> twin_line_seq|ann
+INSERT INTO orders DEFAULT VALUES RETURNING *
+> 2|2|2
+`)
+}
+
+// A hybrid table accepts SQL writes again once its REALTIME part is dropped.
+func TestCopyOfHybridTableHasItsOwnSequences(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE orders (id serial, ts timestamp) WITH (time_column = ts)`)
+	c.post("/tables?validationTypesToSkip=ALL", `{"tableName": "orders", "tableType": "REALTIME", "segmentsConfig": {"timeColumnName": "ts"},
+		"tableIndexConfig": {"streamConfigs": {"streamType": "kafka", "stream.kafka.topic.name": "t", "stream.kafka.broker.list": "127.0.0.1:1"}}}`)
+	c.post("/v1/tables/orders/clone", `{"name":"twin","sealedOnly":true,"waitSeconds":1}`)
+	c.do("DELETE", "/tables/twin?type=realtime", nil, nil)
+	c.exec(`DROP TABLE orders`)
+	c.eventually("SELECT count(*) FROM pg_class WHERE relname = 'twin_id_seq'", 1)
+	c.expectInt(`INSERT INTO twin (ts) VALUES (now()) RETURNING id::bigint`, 1)
+}
+
+// The REST API stores a default as it was written.
+func TestCopyFindsSequenceInAnotherCase(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE orders (id serial)`)
+	var doc json.RawMessage
+	c.do("GET", "/schemas/orders", nil, &doc)
+	c.do("PUT", "/schemas/orders", []byte(strings.Replace(string(doc), "public.orders_id_seq", "Orders_Id_Seq", 1)), nil)
+	c.post("/v1/tables/orders/clone", `{"name":"twin"}`)
+	c.eventually("SELECT count(*) FROM twin", 0)
+	c.expectInt(`INSERT INTO twin DEFAULT VALUES RETURNING id::bigint`, 1)
+	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id::bigint`, 1)
+}
+
 // The controller cannot check rows, so neither a rollback, an edit nor a clone's config may add a constraint.
 func TestOnlySQLAddsConstraints(t *testing.T) {
 	c := newS3Cluster(t)

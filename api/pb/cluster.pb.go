@@ -3235,8 +3235,8 @@ type Manifest struct {
 	Gaps        []*Gap     `protobuf:"bytes,4,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	LoadedFiles []uint64   `protobuf:"fixed64,5,rep,packed,name=loaded_files,json=loadedFiles,proto3" json:"loaded_files,omitempty"` // Load.files of the loads that contributed rows
 	HasPolicies bool       `protobuf:"varint,6,opt,name=has_policies,json=hasPolicies,proto3" json:"has_policies,omitempty"`         // the table has row-level security or masking policies
-	// The sequences that the column defaults use. AdoptManifest gives the new table a copy of each
-	// one that the table owns.
+	// The sequences that the table owns, and the others that its column defaults use. AdoptManifest
+	// gives the new table a copy of each owned one.
 	OwnedSequences  []*SQLObject `protobuf:"bytes,7,rep,name=owned_sequences,json=ownedSequences,proto3" json:"owned_sequences,omitempty"`
 	SharedSequences []*SQLObject `protobuf:"bytes,8,rep,name=shared_sequences,json=sharedSequences,proto3" json:"shared_sequences,omitempty"`
 	// For a hybrid table: the manifest of the OFFLINE table. The other fields then describe the

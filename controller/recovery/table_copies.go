@@ -2,12 +2,14 @@ package recovery
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/pgname"
@@ -34,25 +36,7 @@ func omitForeignKeys(s *pb.Schema) (warnings []string) {
 // the original table can be restarted or dropped regardless of the copied rows. A shared sequence stays shared under its
 // current name, and the warnings list those that may repeat the values of the copied rows.
 func RebindSequences(st *state.State, m *pb.Manifest, table string) (warnings []string) {
-	s, renames := proto.CloneOf(m.Table.Schema), map[string]string{}
-	space, _ := schema.SplitSchema(table)
-	chosen := map[string]bool{}
-	taken := func(name string) bool {
-		raw := schema.JoinSchema(space, name)
-		return chosen[schema.FoldName(name)] || st.Sequence(raw) != nil || st.TableByName(raw) != nil
-	}
-	for _, c := range s.GetColumns() {
-		for _, old := range pgname.Sequences(c.Computed) {
-			if renames[old] == "" && slices.ContainsFunc(m.OwnedSequences, func(seq *pb.SQLObject) bool { return seq.Name == old }) {
-				name := pgname.Unused(table, c.Name, "seq", taken)
-				chosen[schema.FoldName(name)], renames[old] = true, schema.JoinSchema(space, name)
-			}
-		}
-	}
-	for i, seq := range m.OwnedSequences {
-		m.OwnedSequences[i] = proto.CloneOf(seq)
-		m.OwnedSequences[i].Name = renames[seq.Name]
-	}
+	renames := renameOwnedSequences(st, m, table)
 	for _, was := range m.SharedSequences {
 		seq := st.Object(was.Id)
 		if seq == nil {
@@ -60,16 +44,55 @@ func RebindSequences(st *state.State, m *pb.Manifest, table string) (warnings []
 				"make sure that a sequence with this name exists and continues after the restored values", was.Name))
 			continue
 		}
-		if renames[was.Name] = seq.Name; !bytes.Equal(seq.Definition, was.Definition) {
+		if renames[schema.FoldName(was.Name)] = seq.Name; !bytes.Equal(seq.Definition, was.Definition) {
 			warnings = append(warnings, fmt.Sprintf("sequence %s has been set or altered since the backup: before you insert rows, "+
 				"make sure that it continues after the restored values", seq.Name))
 		}
 	}
-	for _, c := range s.GetColumns() {
-		if next := pgname.RenameSequences(c.Computed, renames); next != c.Computed {
-			c.Computed, s.Document = next, nil
+	for _, part := range state.SplitManifest(m) {
+		s := proto.CloneOf(part.Table.Schema)
+		for _, c := range s.GetColumns() {
+			if next := pgname.RenameSequences(c.Computed, renames); next != c.Computed {
+				c.Computed, s.Document = next, nil
+			}
+		}
+		part.Table.Schema = s
+	}
+	return warnings
+}
+
+// renameOwnedSequences gives the owned sequences in m unused names, and returns the changes for pgname.RenameSequences.
+// A table that is restored under its former name also gets the former names of its sequences, which applications may use.
+func renameOwnedSequences(st *state.State, m *pb.Manifest, table string) map[string]string {
+	space, _ := schema.SplitSchema(table)
+	renames, reserved := map[string]string{}, map[string]bool{schema.FoldName(table): true}
+	for _, seq := range m.SharedSequences { // a default keeps the name of one that has been dropped
+		reserved[schema.FoldName(seq.Name)] = true
+	}
+	taken := func(name string) bool {
+		raw := schema.JoinSchema(space, name)
+		return reserved[schema.FoldName(raw)] || st.HasRelation(raw)
+	}
+	for _, part := range state.SplitManifest(m) {
+		for i, seq := range part.OwnedSequences {
+			formerSpace, name := schema.SplitSchema(seq.Name)
+			if table != m.Table.Name || formerSpace != space || taken(name) {
+				name = pgname.Unused(table, owningColumn(part.Table.Schema, seq), "seq", taken)
+			}
+			raw := schema.JoinSchema(space, name)
+			renames[schema.FoldName(seq.Name)], reserved[schema.FoldName(raw)] = raw, true
+			part.OwnedSequences[i] = proto.CloneOf(seq)
+			part.OwnedSequences[i].Name = raw
 		}
 	}
-	m.Table.Schema = s
-	return warnings
+	return renames
+}
+
+// owningColumn returns the name of the column of s that owns a sequence, or "".
+func owningColumn(s *pb.Schema, seq *pb.SQLObject) string {
+	var def struct{ Sequence struct{ Column uint32 } } // see catalog.Definition
+	if json.Unmarshal(seq.Definition, &def) != nil {
+		return "" // AdoptManifest rejects the sequence
+	}
+	return clusterstate.ColumnOf(s, def.Sequence.Column).GetName()
 }

@@ -38,7 +38,7 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	}
 	out := t.sealPoint(parts[0])
 	out.Awaited = awaited
-	out.Sequences = slices.DeleteFunc(t.objects.OwnedBy(tab.Id), func(o *pb.SQLObject) bool { return o.Kind != "sequence" })
+	out.Sequences = t.ownedSequences(tab.Id)
 	return out, nil
 }
 
@@ -128,33 +128,38 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	}
 	if err == nil {
 		m.HasPolicies = s.hasSecurityPolicies(tab)
-		s.addSequences(m, seal)
+		s.addSharedSequences(m)
 	}
 	return m, err
 }
 
-// addSequences adds the sequences that the column defaults use to a manifest.
-func (s *State) addSequences(m *pb.Manifest, seal *pb.Seal) {
-	if m.Offline != nil { // a hybrid table accepts no SQL writes
-		return
+func (s *State) ownedSequences(table uint32) []*pb.SQLObject {
+	return slices.DeleteFunc(s.objects.OwnedBy(table), func(o *pb.SQLObject) bool { return o.Kind != "sequence" })
+}
+
+// addOwnedSequences adds the sequences that the sealed table owns to its manifest.
+func (s *State) addOwnedSequences(m *pb.Manifest, seal *pb.Seal) {
+	for _, seq := range s.ownedSequences(seal.TableId) {
+		// The manifest has the rows of the time of the seal, and the sequence may have been restarted since.
+		if i := slices.IndexFunc(seal.Sequences, func(o *pb.SQLObject) bool { return o.Id == seq.Id }); i >= 0 && seal.Sequences[i].Version != seq.Version {
+			seq = clone(seq)
+			seq.Definition, seq.Allocated = seal.Sequences[i].Definition, seal.Sequences[i].Allocated
+		}
+		m.OwnedSequences = append(m.OwnedSequences, seq)
 	}
-	var names []string
+}
+
+// addSharedSequences adds the other sequences that the column defaults use to a manifest.
+func (s *State) addSharedSequences(m *pb.Manifest) {
+	listed := map[uint32]bool{}
+	for _, seq := range slices.Concat(m.OwnedSequences, m.Offline.GetOwnedSequences()) {
+		listed[seq.Id] = true
+	}
 	for _, c := range m.Table.Schema.GetColumns() {
-		names = append(names, pgname.Sequences(c.Computed)...)
-	}
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		switch seq := s.Sequence(name); {
-		case seq == nil:
-		case !slices.Contains(seq.Uses, seal.TableId):
-			m.SharedSequences = append(m.SharedSequences, seq)
-		default:
-			// The manifest has the rows of the time of the seal, and the sequence may have been restarted since.
-			if i := slices.IndexFunc(seal.Sequences, func(o *pb.SQLObject) bool { return o.Id == seq.Id }); i >= 0 && seal.Sequences[i].Version != seq.Version {
-				seq = clone(seq)
-				seq.Definition, seq.Allocated = seal.Sequences[i].Definition, seal.Sequences[i].Allocated
+		for _, name := range pgname.Sequences(c.Computed) {
+			if seq := s.Sequence(name); seq != nil && !listed[seq.Id] {
+				listed[seq.Id], m.SharedSequences = true, append(m.SharedSequences, seq)
 			}
-			m.OwnedSequences = append(m.OwnedSequences, seq)
 		}
 	}
 }
@@ -216,6 +221,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 	} else if err := s.addWritten(m, seal); err != nil {
 		return nil, err
 	}
+	s.addOwnedSequences(m, seal)
 	m.LoadedFiles = s.sourceFiles(tab, m.Segments, seal)
 	for g := range valuesWithPrefix(s.gaps, key32(tab.Id)) {
 		if !afterManifest(m, g) {

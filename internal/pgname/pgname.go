@@ -62,15 +62,17 @@ func Sequences(expression string) (names []string) {
 	return names
 }
 
-// RenameSequences replaces the sequences in a stored expression. renames maps old to new raw names.
+// RenameSequences replaces the sequences in a stored expression. renames maps the schema.FoldName of an old raw name
+// to the new raw name.
 func RenameSequences(expression string, renames map[string]string) string {
 	return sequenceCall.ReplaceAllStringFunc(expression, func(text string) string {
 		call := sequenceCall.FindStringSubmatch(text)
 		old := rawName(call[2])
-		if renames[old] == "" || renames[old] == old {
+		next := renames[schema.FoldName(old)]
+		if next == "" || next == old {
 			return text
 		}
-		space, name := schema.SplitSchema(renames[old])
+		space, name := schema.SplitSchema(next)
 		return call[1] + sqlquote.Literal(sqlquote.Ident(cmp.Or(space, schema.PublicSchema))+"."+sqlquote.Ident(name)) + call[3]
 	})
 }

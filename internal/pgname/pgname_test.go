@@ -22,7 +22,7 @@ func TestSequences(t *testing.T) {
 }
 
 func TestRenameSequences(t *testing.T) {
-	got := pgname.RenameSequences("nextval('public.a') + nextval('public.b'::regclass) + nextval('public.c')", map[string]string{"a": "b", "b": "Shop.a"})
+	got := pgname.RenameSequences("nextval('public.a') + nextval('public.b'::regclass) + nextval('public.c')", map[string]string{"A": "b", "B": "Shop.a"})
 	if want := `nextval('"public"."b"') + nextval('"Shop"."a"'::regclass) + nextval('public.c')`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

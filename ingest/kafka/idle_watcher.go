@@ -46,7 +46,7 @@ type watch struct {
 	// ended.
 	ended, answered context.Context
 	end, answer     context.CancelFunc
-	// records holds the new records that the broker returned for the partition, if any. It is set
+	// records holds what the broker returned for the partition's new offsets, if any. It is set
 	// before the ended context is canceled.
 	records atomic.Pointer[kmsg.FetchResponseTopicPartition]
 }
@@ -119,8 +119,10 @@ func (iw *idleWatcher) poll(broker int32, watches []*watch) error {
 	// Backdate a slow response, because any time beyond fetchMaxWait was spent in transit.
 	at := sent.Add(min(time.Since(sent), fetchMaxWait))
 	topics := make(map[topicKey][]kmsg.FetchResponseTopicPartition, len(resp.Topics))
+	complete := resp.ThrottleMillis == 0
 	for _, t := range resp.Topics {
 		topics[topicKey{t.Topic, t.TopicID}] = t.Partitions
+		complete = complete && !slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return len(p.RecordBatches) > 0 })
 	}
 	for _, w := range watches {
 		partitions, ok := topics[topicKey{id: w.topic.id}]
@@ -132,7 +134,7 @@ func (iw *idleWatcher) poll(broker int32, watches []*watch) error {
 			w.end()
 			continue
 		}
-		iw.deliver(w, &partitions[i], &at)
+		iw.deliver(w, &partitions[i], &at, complete)
 	}
 	return nil
 }
@@ -168,14 +170,15 @@ func (iw *idleWatcher) buildRequest(watches []*watch) *kmsg.FetchRequest {
 }
 
 // deliver handles one partition of a fetch response. Unless the partition is still idle, it ends
-// the watch w, which hands the partition and any received records back to the reader.
-func (iw *idleWatcher) deliver(w *watch, p *kmsg.FetchResponseTopicPartition, at *time.Time) {
+// the watch w, which hands the partition and any received records back to the reader. complete is true
+// if neither a quota nor the records of other partitions can have kept records out of the response.
+func (iw *idleWatcher) deliver(w *watch, p *kmsg.FetchResponseTopicPartition, at *time.Time, complete bool) {
 	end := p.HighWatermark
 	if iw.committed && p.LastStableOffset >= 0 {
 		end = p.LastStableOffset
 	}
 	switch {
-	case p.ErrorCode == 0 && len(p.RecordBatches) > 0:
+	case p.ErrorCode == 0 && (len(p.RecordBatches) > 0 || complete && end > w.offset && p.PreferredReadReplica < 0):
 		// Copy the partition's data, so that readers share no memory and a stalled reader does not
 		// retain the whole response.
 		own := *p

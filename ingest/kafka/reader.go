@@ -31,6 +31,10 @@ type reader struct {
 	decompressor *fetchDecompressor
 	partition    int32
 	next         int64
+	// The idleWatcher has found no records in the offsets from next to emptyTo, because compaction has removed them. The
+	// client reports nothing in that case. next does not advance, so a broker's wrong answer cannot lose records.
+	// reportedEmptyTo is the latest emptyTo that a batch has reported.
+	emptyTo, reportedEmptyTo int64
 	// stream is the ID of the topic that r.next is an offset in, or "" if unknown. mark is the
 	// fingerprint of a consumed record. It reveals a truncated log, and identifies the topic if the
 	// brokers do not support topic IDs. verified is set once identify has confirmed that the topic
@@ -160,7 +164,7 @@ func (r *reader) report(err error) (attempt int) {
 }
 
 // Fetch implements ingest.Reader. The batch is empty if the offset advanced only over transaction
-// markers and aborted records.
+// markers and aborted records, or if the remaining offsets have no records.
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	r.decompressor.setBatchInUse(false)
 	for {
@@ -272,7 +276,7 @@ func (r *reader) reconnect(ctx context.Context) error {
 	return r.connect()
 }
 
-// buildBatch converts fetched records to a batch. It returns nil if the offset did not advance.
+// buildBatch converts fetched records to a batch. It returns nil if there is nothing to report.
 func (r *reader) buildBatch(fetches kgo.Fetches) *ingest.RawBatch {
 	r.records, r.polled = r.records[:0], r.polled[:0]
 	before, end := r.next, int64(-1)
@@ -280,13 +284,15 @@ func (r *reader) buildBatch(fetches kgo.Fetches) *ingest.RawBatch {
 		end = max(end, r.src.endOf(&p.FetchPartition))
 		r.takeRecords(p.Records)
 	})
-	if r.next == before {
+	if r.next == before && r.emptyTo <= max(r.next, r.reportedEmptyTo) {
 		return nil
 	}
 	b := &r.batch
 	b.Records, b.Next = r.records, encodeOffset(r.next)
 	b.HighWatermark, b.Lag, b.LagMillis = "", -1, -1
-	if end >= 0 {
+	if r.next == before {
+		b.HighWatermark, b.Lag, r.reportedEmptyTo = encodeOffset(r.emptyTo), 0, r.emptyTo
+	} else if end >= 0 {
 		b.HighWatermark, b.Lag = encodeOffset(max(end, r.next)), max(end-r.next, 0)
 	}
 	b.Mark = r.mark

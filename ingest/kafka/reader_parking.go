@@ -46,6 +46,9 @@ func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {
 	case r.watch == nil:
 		r.idleFor += time.Since(start)
 	case r.watch.ended.Err() != nil:
+		if p, all := r.decodeWatched(); all && len(p.Records) == 0 {
+			r.emptyTo = r.src.endOf(&p)
+		}
 		r.stopWatch()
 	case r.watch.answered.Err() != nil:
 		r.client.Close()
@@ -92,7 +95,8 @@ func (r *reader) pollParked(ctx context.Context) (kgo.Fetches, error) {
 			return nil, nil
 		}
 	}
-	p, next := r.decodeWatched(), r.next
+	p, _ := r.decodeWatched()
+	next := r.next
 	if n := len(p.Records); n > 0 {
 		next = p.Records[n-1].Offset + 1
 	}
@@ -112,19 +116,20 @@ func (r *reader) pollParked(ctx context.Context) (kgo.Fetches, error) {
 
 // decodeWatched decodes as many as it can of the records that the idleWatcher received for the
 // reader. It ignores errors, because the reader's next client fetches the remaining records again
-// and reports their errors.
-func (r *reader) decodeWatched() kgo.FetchPartition {
+// and reports their errors. all is true if the partition had no further records.
+func (r *reader) decodeWatched() (_ kgo.FetchPartition, all bool) {
 	raw := r.watch.records.Load()
 	if raw == nil {
-		return kgo.FetchPartition{}
+		return kgo.FetchPartition{}, false
 	}
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: r.next, Topic: r.src.topic, Partition: r.partition}
 	if r.src.committed {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
-	p, _ := kgo.ProcessFetchPartition(opts, raw, &boundedDecompressor{r.decompressor.small, minAllowance}, nil)
+	p, next := kgo.ProcessFetchPartition(opts, raw, &boundedDecompressor{r.decompressor.small, minAllowance}, nil)
+	all = p.Err == nil && len(p.Records) <= maxRecords && (len(raw.RecordBatches) == 0 || next >= r.src.endOf(&p))
 	p.Records, p.Err = p.Records[:min(len(p.Records), maxRecords)], nil
-	return p
+	return p, all
 }
 
 // boundedDecompressor decompresses batches up to a total size. It never waits for memory.

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 )
 
 // fetchNothing fetches briefly from a reader that has consumed all records.
@@ -42,6 +45,32 @@ func (fx *fixture) expectRecords(r ingest.Reader, first, n int) {
 	expect(fx.t, "records", got, numbers(first, n))
 }
 
+// expectEmptyTail answers all fetches with the given batches, which have no records, and an end offset of 3.
+func (fx *fixture) expectEmptyTail(batches []byte) {
+	fx.t.Helper()
+	fx.produce(0, 3)
+	fx.cluster.ControlKey(kmsg.Fetch.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		fx.cluster.KeepControl()
+		resp, p := request.ResponseKind().(*kmsg.FetchResponse), kmsg.NewFetchResponseTopicPartition()
+		p.HighWatermark, p.LastStableOffset, p.RecordBatches = 3, 3, batches
+		for _, t := range request.(*kmsg.FetchRequest).Topics {
+			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}})
+		}
+		return resp, nil, true
+	})
+	r := fx.reader(0).(*reader)
+	r.parkAfter = time.Millisecond
+	for fx.ctx.Err() == nil {
+		ctx, cancel := context.WithTimeout(fx.ctx, 20*time.Millisecond)
+		b, err := r.Fetch(ctx)
+		if cancel(); err == nil {
+			expect(fx.t, "records, lag, offset and end", []int64{int64(len(b.Records)), b.Lag, fx.offset(b.Next), fx.offset(b.HighWatermark)}, []int64{0, 0, 0, 3})
+			return
+		}
+	}
+	fx.t.Error("the reader has not reported the end of the partition")
+}
+
 var parkingTests = map[string]func(*fixture){
 	"stalled reader of the same partition": func(fx *fixture) {
 		active, stalled := fx.reader(0), fx.reader(0)
@@ -61,7 +90,8 @@ var parkingTests = map[string]func(*fixture){
 		}
 		fx.produce(0, 1)
 		<-r.watch.ended.Done()
-		expect(fx.t, "watched records", len(r.decodeWatched().Records), 1)
+		watched, _ := r.decodeWatched()
+		expect(fx.t, "watched records", len(watched.Records), 1)
 		fx.expectRecords(r, 0, 1)
 		expect(fx.t, "next parking delay", r.parkAfter, 2*time.Millisecond)
 	},
@@ -71,6 +101,12 @@ var parkingTests = map[string]func(*fixture){
 		fx.transact(100, 3, kgo.TryAbort)
 		fx.transact(0, 3, kgo.TryCommit)
 		fx.expectRecords(r, 0, 3)
+	},
+	"compacted tail": func(fx *fixture) { fx.expectEmptyTail(nil) },
+	"empty last batch": func(fx *fixture) {
+		raw := (&kmsg.RecordBatch{Length: 49, Magic: 2, LastOffsetDelta: 2, ProducerID: -1}).AppendTo(nil)
+		binary.BigEndian.PutUint32(raw[17:], crc32c.Sum(raw[21:]))
+		fx.expectEmptyTail(raw)
 	},
 	"recreated topic": func(fx *fixture) {
 		other := openFixture(fx.t, fx.brokers, fx.topic+"-other", nil)

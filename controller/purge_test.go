@@ -51,6 +51,9 @@ func (f purgeFixture) report(server string, rows uint64, state string) {
 	consumer := &pb.ConsumerReport{
 		TableId: f.table, Segment: consuming(f.testNode, f.table, 0).Name, Rows: rows, State: state, LastResponseMicros: time.Now().UnixMicro(),
 	}
+	if state == "CONSUMING" {
+		consumer.ReadForPurge = f.job
+	}
 	r := &pb.HeartbeatRequest{InstanceId: server, AppliedIndex: f.State().Index, Consumers: []*pb.ConsumerReport{consumer}}
 	if _, err := f.Heartbeat(f.t.Context(), r); err != nil {
 		f.t.Fatal(err)
@@ -115,6 +118,12 @@ func TestPurgeCoversRowsOfFasterReplica(t *testing.T) {
 		f.end("slow", 3, 3)
 		f.report("slow", 7, "CONSUMING")
 		f.expectSeal("with the served rows in the next segment", true)
+	})
+	withPurge(t, "no lag before the purge", func(f purgeFixture) {
+		unaware := f
+		unaware.job = 0
+		unaware.report("fast", 2, "CONSUMING") // by its clock, the stream has responded since the purge began
+		f.expectSeal("before a replica has asked for the end of the stream", false)
 	})
 	withPurge(t, "paused", func(f purgeFixture) {
 		f.report("slow", 0, "PAUSED")

@@ -122,6 +122,7 @@ func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
 		}
 	}
 	s.consumers.StopDroppedTables(st)
+	s.consumers.NotePurges(st)
 	// Work that visits every consumer, index or open segment runs about once a second, however many passes there are.
 	periodic := !time.Now().Before(s.progress.nextPeriodic)
 	if !periodic {

@@ -9056,10 +9056,12 @@ type ConsumerReport struct {
 	ReadWatermark      uint64  `protobuf:"varint,15,opt,name=read_watermark,json=readWatermark,proto3" json:"read_watermark,omitempty"`                  // upper bound on the rows that queries may have seen
 	SinceMicros        int64   `protobuf:"varint,16,opt,name=since_micros,json=sinceMicros,proto3" json:"since_micros,omitempty"`                        // when the state was first observed
 	LastResponseMicros int64   `protobuf:"varint,17,opt,name=last_response_micros,json=lastResponseMicros,proto3" json:"last_response_micros,omitempty"` // time of the stream's last response; 0 if unknown
-	HasTime            bool    `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"`                                    // min_time is set; its unit is that of Segment.min_time
-	MinTime            int64   `protobuf:"varint,31,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Job.number of the latest purge for which rows covers all records that the partition had when the purge began.
+	ReadForPurge  uint64 `protobuf:"varint,18,opt,name=read_for_purge,json=readForPurge,proto3" json:"read_for_purge,omitempty"`
+	HasTime       bool   `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"` // min_time is set; its unit is that of Segment.min_time
+	MinTime       int64  `protobuf:"varint,31,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ConsumerReport) Reset() {
@@ -9207,6 +9209,13 @@ func (x *ConsumerReport) GetSinceMicros() int64 {
 func (x *ConsumerReport) GetLastResponseMicros() int64 {
 	if x != nil {
 		return x.LastResponseMicros
+	}
+	return 0
+}
+
+func (x *ConsumerReport) GetReadForPurge() uint64 {
+	if x != nil {
+		return x.ReadForPurge
 	}
 	return 0
 }
@@ -20569,7 +20578,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x16\n" +
 	"\x06layout\x18\a \x01(\tR\x06layout\x12'\n" +
 	"\x0fsuperseded_rows\x18\b \x01(\x04R\x0esupersededRows\x12\x16\n" +
-	"\x06remote\x18\t \x01(\bR\x06remote\"\x8c\x05\n" +
+	"\x06remote\x18\t \x01(\bR\x06remote\"\xb2\x05\n" +
 	"\x0eConsumerReport\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -20591,7 +20600,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05error\x18\x0e \x01(\tR\x05error\x12%\n" +
 	"\x0eread_watermark\x18\x0f \x01(\x04R\rreadWatermark\x12!\n" +
 	"\fsince_micros\x18\x10 \x01(\x03R\vsinceMicros\x120\n" +
-	"\x14last_response_micros\x18\x11 \x01(\x03R\x12lastResponseMicros\x12\x19\n" +
+	"\x14last_response_micros\x18\x11 \x01(\x03R\x12lastResponseMicros\x12$\n" +
+	"\x0eread_for_purge\x18\x12 \x01(\x04R\freadForPurge\x12\x19\n" +
 	"\bhas_time\x18\x1e \x01(\bR\ahasTime\x12\x19\n" +
 	"\bmin_time\x18\x1f \x01(\x03R\aminTime\"\xf4\x05\n" +
 	"\x10HeartbeatRequest\x12)\n" +

@@ -1,9 +1,6 @@
 package gc
 
 import (
-	"time"
-
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -13,14 +10,11 @@ import (
 // Queries may have seen rows that will end up in a segment that is newer than a purge. A lagging replica can end the
 // consuming segment before them, and a replica that crashes must read them again. Heartbeats cannot say how many
 // such rows there are, because a replica can be lost before it reports them. However, their records were all in
-// the stream when the purge began, so the purge covers each partition up to a later end of the stream.
+// the stream when the purge began, so the purge covers each partition up to a later end of the stream. A server
+// asks the stream for that end after it has learned of the purge, so no clocks are compared.
 
 // streamEnds maps stream partitions to the sequence number after a row.
 type streamEnds map[uint32]uint64
-
-// endMargin is how long after the start of a job a replica must have seen the end of the stream. It allows
-// for the latency of the stream's response, and for the clocks of the server and the controller.
-const endMargin = time.Second
 
 // measureEnds adds to ends the partitions of a job's table that have been read to their end since the job began, or
 // that have stopped for a pause. If another partition remains, it returns what it waits for.
@@ -42,8 +36,7 @@ func (c *Collector) measureEnds(st *state.State, job *pb.Job, ends streamEnds) (
 // replicaProgress summarizes the heartbeats of the live replicas of a consuming segment.
 type replicaProgress struct {
 	rows uint64 // of the fastest replica
-	// atEnd is true if a replica has seen the end of the stream since the job began. A replica that has stopped at a
-	// gap does not count, because it may still copy rows from another.
+	// atEnd is true if a replica has read all records that were in the stream when the job began.
 	atEnd bool
 	// halted is true if all replicas are paused or have no partition to read. A replica pauses only once it has
 	// the rows that it has served.
@@ -62,11 +55,8 @@ func progressOfReplicas(observed map[string]members.Observation, seg *pb.Segment
 			if r.Segment != seg.Name || beat.AppliedIndex < job.Number {
 				continue
 			}
-			p.rows = max(p.rows, r.Rows)
-			switch r.State {
-			case "CONSUMING":
-				p.atEnd = p.atEnd || clusterstate.AtStreamEnd(r.LagRecords, r.LagMillis) && r.LastResponseMicros > job.CreatedMicros+endMargin.Microseconds()
-			case "PAUSED", "NO_PARTITION":
+			p.rows, p.atEnd = max(p.rows, r.Rows), p.atEnd || r.ReadForPurge >= job.Number
+			if r.State == "PAUSED" || r.State == "NO_PARTITION" {
 				halted++
 			}
 		}

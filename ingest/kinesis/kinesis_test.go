@@ -418,7 +418,7 @@ func TestEmptyReadsOfASparseShard(t *testing.T) {
 	_, last := fx.read(fx.open(0, trimHorizon), 2)
 	fx.fake.ReadEmpty(fx.stream, 3)
 	r := fx.open(0, last.Next)
-	// Without this batch, the consumer would report a lag of zero, and a purge would leave out the remaining records.
+	// Without this batch, the consumer would report a lag of zero.
 	b, err := r.Fetch(fx.ctx)
 	fx.must(err)
 	if len(b.Records) > 0 || b.Next != last.Next || b.Lag >= 0 || b.LagMillis <= 0 {

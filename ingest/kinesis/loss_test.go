@@ -64,6 +64,7 @@ func TestIdleShardLosesNothing(t *testing.T) {
 		at = next
 	}
 	fresh, old := fx.open(0, at), fx.open(0, stood)
+	expect(t, "position before the check for data loss", fx.idle(old), stood) // a purge waits for this batch
 	fx.put(3, 1)
 	for _, r := range []ingest.Reader{r, fresh} {
 		values, _ := fx.read(r, 1)

@@ -398,28 +398,24 @@ func (p *poller) handleResponse(ctx context.Context, a response) (_ *ingest.RawB
 	return nil, nil
 }
 
-// idle handles an empty response. It returns an empty batch when the reader has just caught up, and
-// every idleSeconds after that. It also returns one when the reader is first found to be behind, because a
-// consumer takes responses without any batch for the end of the shard.
+// idle handles an empty response. It returns an empty batch when the reader is first found to be behind, when it
+// has just caught up, and every idleSeconds after that. Only a batch tells a consumer its lag.
 func (p *poller) idle(late int64) *ingest.RawBatch {
-	if late > 0 && p.behind || p.check || p.ended {
+	if late > 0 && p.behind || p.ended {
+		return nil
+	}
+	if late == 0 && !p.check { // until the check for data loss, the position must keep its age
+		if p.src.isClosed(p.partition) {
+			p.emptyReads++
+			p.ended = p.emptyReads >= lastReads
+		}
+		p.at.seen = max(p.at.seen, p.src.nowSeconds())
+	}
+	if late == 0 && !p.behind && p.reportedSeen > 0 && p.at.seen < p.reportedSeen+idleSeconds {
 		return nil
 	}
 	b := &ingest.RawBatch{}
-	if late > 0 {
-		setEnd(b, p.at, late)
-		p.behind = true
-		return b
-	}
-	if p.src.isClosed(p.partition) {
-		p.emptyReads++
-		p.ended = p.emptyReads >= lastReads
-	}
-	p.at.seen = max(p.at.seen, p.src.nowSeconds())
-	if !p.behind && p.at.seen-p.reportedSeen < idleSeconds {
-		return nil
-	}
-	setEnd(b, p.at, 0)
-	p.behind, p.reportedSeen = false, p.at.seen
+	setEnd(b, p.at, late)
+	p.behind, p.reportedSeen = late > 0, max(p.at.seen, 1)
 	return b
 }

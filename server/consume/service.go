@@ -121,6 +121,21 @@ func (s *Service) runtime(id uint32) *tableRuntime {
 	return s.tables[id]
 }
 
+// NotePurges tells each table's stream about the table's open purge, which waits for its readers.
+func (s *Service) NotePurges(st *clusterview.State) {
+	open := map[uint32]uint64{}
+	for _, job := range st.Jobs {
+		if job.Kind == clusterstate.JobPurge && (job.Status == pb.JobStatus_JOB_RUNNING || job.Status == pb.JobStatus_JOB_PAUSED) {
+			open[job.TableId] = max(open[job.TableId], job.Number)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, rt := range s.tables {
+		rt.stream.SetPurge(open[id])
+	}
+}
+
 // StopDroppedTables stops the runtimes of tables that no longer exist.
 func (s *Service) StopDroppedTables(st *clusterview.State) {
 	for _, rt := range s.removeRuntimes(func(id uint32) bool { return st.Tables[id] == nil }) {

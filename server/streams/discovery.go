@@ -79,6 +79,7 @@ func (s *Stream) poll(register func(Listing) error) error {
 		}
 		s.retention.Store(ms)
 	}
+	s.setPurgeGoals(ctx, src)
 	s.detectStuck(ctx, src)
 	s.probeLag(ctx, src)
 	return nil

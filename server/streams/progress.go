@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
@@ -36,6 +37,8 @@ type Progress struct {
 	// resumedAt is when it started or last stopped waiting.
 	waiting   bool
 	resumedAt time.Time
+	readTo    ingest.Offset // the sink has all records before this offset; "" if unknown
+	goal      purgeGoal
 }
 
 // Track returns the progress of a partition that is about to be read from the given offset. segment is
@@ -49,6 +52,9 @@ func (s *Stream) Track(partition uint32, segment, offset string) *Progress {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
 	s.tracked = append(s.tracked, p)
+	if s.purge.Load() > 0 {
+		s.RequestDiscovery() // the reader needs a purgeGoal
+	}
 	return p
 }
 
@@ -80,7 +86,8 @@ type BatchSummary struct {
 	Records, Rows int
 	Rejected      writelog.RejectedRecords
 
-	end            string // the end offset of the partition, or "" if unknown
+	end            string        // the end offset of the partition, or "" if unknown
+	readTo         ingest.Offset // the next offset that can have a record
 	lag, lagMillis int64
 	backlog        bool
 	tombstones     int
@@ -123,10 +130,17 @@ func (p *Progress) Record(b *BatchSummary) {
 		r.State = ConsumerCatchingUp
 	}
 	r.OffsetText, r.HighWatermarkText = b.Offset, cmp.Or(b.end, r.HighWatermarkText)
-	r.LagRecords, r.LagMillis = b.lag, b.lagMillis
+	r.LagRecords, r.LagMillis, p.readTo = b.lag, b.lagMillis, b.readTo
 	r.Rows += uint64(b.Rows)
 	p.newest, p.asOf = max(p.newest, b.arrival), latest(p.asOf, b.fetchedAt)
 	p.rate.Add(now, int64(b.Rows))
+}
+
+// recordStart records where the reader has opened the partition. If that is its end, no batch follows.
+func (p *Progress) recordStart(at ingest.Offset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.readTo = at
 }
 
 // recordIdleFetch records a fetch that returned no records. heard is when the stream last responded. The
@@ -233,6 +247,10 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 	if sample != nil {
 		sample(r)
 	}
+	if p.hasReachedGoal() {
+		p.report.ReadForPurge = p.goal.job
+	}
+	r.ReadForPurge = p.report.ReadForPurge
 	if sawNoRecords(r) {
 		r.LagRecords, r.LagMillis = 0, 0
 	}

@@ -106,6 +106,7 @@ func (r *Reader) step(ctx context.Context) error {
 		if r.open == nil {
 			return r.recover(ctx, err)
 		}
+		r.progress.recordStart(at.Offset)
 	}
 	timeout, err := r.sink.Prepare(ctx)
 	if err != nil || timeout == 0 || r.throttle(ctx) {
@@ -350,7 +351,7 @@ func (r *Reader) Rejections(t *schema.Table, b *ingest.RawBatch, rejected ...ing
 func (r *Reader) Summarize(b *ingest.RawBatch, rows int, rejected writelog.RejectedRecords) BatchSummary {
 	s := BatchSummary{
 		Offset: r.FormatOffset(b.Next), Records: len(b.Records), Rows: rows, Rejected: rejected,
-		lag: b.Lag, lagMillis: b.LagMillis, backlog: IsBacklog(b), arrival: newestArrival(b), fetchedAt: r.fetchedAt,
+		readTo: b.Next, lag: b.Lag, lagMillis: b.LagMillis, backlog: IsBacklog(b), arrival: newestArrival(b), fetchedAt: r.fetchedAt,
 	}
 	for i := range b.Records {
 		if r := &b.Records[i]; r.Value == nil && r.RejectReason == "" {
@@ -359,6 +360,9 @@ func (r *Reader) Summarize(b *ingest.RawBatch, rows int, rejected writelog.Rejec
 	}
 	if b.HighWatermark != "" {
 		s.end = r.FormatOffset(b.HighWatermark)
+	}
+	if b.Lag == 0 { // the last offsets of a compacted partition can have no records
+		s.readTo = max(b.Next, b.HighWatermark)
 	}
 	return s
 }

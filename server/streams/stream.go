@@ -31,8 +31,9 @@ type Stream struct {
 	// retention is the stream's retention in ms, or -1 if unknown. It is cached so that reports
 	// never wait for the stream.
 	retention      atomic.Int64
-	retentionAt    time.Time    // when the retention was fetched; owned by Poll
-	lastFetchError atomic.Int64 // time of the last failed fetch, in Unix ms
+	retentionAt    time.Time     // when the retention was fetched; owned by Poll
+	lastFetchError atomic.Int64  // time of the last failed fetch, in Unix ms
+	purge          atomic.Uint64 // see SetPurge
 	// listing holds the latest result of PartitionsAsOf. A caller takes it out while it lists.
 	listing chan Listing
 

@@ -1,0 +1,40 @@
+package streams
+
+import (
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+)
+
+// uncounted is a stream that cannot count records, like Kinesis.
+type uncounted struct{ backlogInPartitionOne }
+
+func (uncounted) Distance(_, _ ingest.Offset) int64 { return -1 }
+
+func TestPurgeGoal(t *testing.T) {
+	const job, unknown = 7, -1
+	f := func(name string, src ingest.Source, state, offset string, lag int64, heard time.Duration, want bool) {
+		t.Helper()
+		s := &Stream{}
+		p := &Progress{Partition: 1, stream: s}
+		p.report.State, p.report.LagRecords, p.report.LagMillis = state, lag, lag
+		s.tracked = append(s.tracked, p)
+		s.SetPurge(job)
+		s.setPurgeGoals(t.Context(), src)
+		p.recordStart(ingest.Offset(offset)) // a goal can precede the recovery of the journal
+		p.asOf = time.Now().Add(heard)
+		if got := p.describe(nil).ReadForPurge == job; got != want {
+			t.Errorf("%s: the reader has reached the end: %t", name, got)
+		}
+	}
+	kafka := backlogInPartitionOne{} // its end is 5
+	f("idle at the end", kafka, ConsumerConsuming, "5", unknown, time.Minute, true)
+	f("behind later records", kafka, ConsumerCatchingUp, "6", 3, time.Minute, true)
+	f("empty first fetch", kafka, ConsumerConsuming, "0", unknown, time.Minute, false)
+	f("earlier end", kafka, ConsumerConsuming, "4", 0, time.Minute, false)
+	f("truncated", kafka, ConsumerStoppedGap, "9", 0, time.Minute, false)
+	f("uncounted, at the end", uncounted{}, ConsumerConsuming, "0", 0, time.Minute, true)
+	f("uncounted, earlier end", uncounted{}, ConsumerConsuming, "9", 0, -time.Second, false)
+	f("uncounted, empty first fetch", uncounted{}, ConsumerConsuming, "9", unknown, time.Minute, false)
+}

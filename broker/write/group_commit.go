@@ -78,9 +78,7 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 		}
 		return w.commitParts([]*part{p})
 	}
-	p := w.groups.join(t, rows, claim, size)
-	<-p.done
-	return p.err
+	return w.groups.insert(t, rows, claim, size)
 }
 
 // groupedSize returns the encoded size of an insert that can join a group commit. ok is false if the
@@ -103,6 +101,19 @@ func (w *Writer) upload(ctx context.Context, p *part, rows *column.Batch) (err e
 		return err
 	}
 	return w.AwaitBlocks(ctx, p.blocks)
+}
+
+// insert commits rows with a group, and returns the outcome. A part carries the oldest claim of its inserts. If the
+// part conflicts, only the inserts with that claim fail. The others join a later group, because the session cannot
+// retry a COPY, whose input is gone.
+func (c *groupCommitter) insert(t *schema.Table, rows *column.Batch, claim *pb.KeyWrites, size int) error {
+	for {
+		p := c.join(t, rows, claim, size)
+		<-p.done
+		if p.err == nil || sqlerr.Code(p.err) != sqlerr.SerializationFailure || p.claim.GetReferencedIndex() == claim.GetReferencedIndex() {
+			return p.err
+		}
+	}
 }
 
 // join adds an insert's rows to the pending group commit, and starts that commit if it is due. It

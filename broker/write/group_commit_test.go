@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -109,5 +111,39 @@ func TestGroupLeavesSlowPartBehind(t *testing.T) {
 			t.Errorf("the second commit has %d parts", len(second))
 		}
 		c.wg.Wait()
+	})
+}
+
+// Rows that were numbered before a restart of their sequence must not fail the other inserts of their part.
+func TestStaleClaimFailsOnlyItsInsert(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		const restart = 10
+		committed := make(chan int64, 10)
+		c := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, inFlight: targetInFlight, run: func(g *group) {
+			p := g.parts[0]
+			if p.claim != nil && p.claim.ReferencedIndex < restart {
+				p.err = sqlerr.New(sqlerr.SerializationFailure, "the sequence was restarted")
+			}
+			for i := 0; i < p.rows.N && p.err == nil; i++ {
+				committed <- p.rows.Cols[0].Int64s[i]
+			}
+			close(p.done)
+		}}
+		table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Type: schema.Int64}}}}
+		var clients sync.WaitGroup
+		for i, claim := range []*pb.KeyWrites{nil, {ReferencedIndex: restart + 1}, {ReferencedIndex: restart - 1}, {ReferencedIndex: restart - 2}} {
+			clients.Go(func() {
+				v := column.New(schema.Int64, 1)
+				v.Append(column.IntValue(schema.Int64, int64(i)))
+				if err := c.insert(table, &column.Batch{N: 1, Cols: []*column.Vector{v}}, claim, 8); (err != nil) != (i >= 2) {
+					t.Errorf("the insert with the claim %v returned %v", claim, err)
+				}
+			})
+		}
+		clients.Wait()
+		c.wg.Wait()
+		if len(committed) != 2 || <-committed+<-committed != 1 {
+			t.Error("other rows than those of the first two inserts were committed")
+		}
 	})
 }

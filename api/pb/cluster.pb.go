@@ -7238,6 +7238,7 @@ type CommitInfo struct {
 	// versions before 8 ignore this field.
 	ReadKeys       []*CommitKeys `protobuf:"bytes,60,rep,name=read_keys,json=readKeys,proto3" json:"read_keys,omitempty"`
 	ImportedMicros int64         `protobuf:"varint,70,opt,name=imported_micros,json=importedMicros,proto3" json:"imported_micros,omitempty"` // see Commit.imported_micros
+	Load           uint64        `protobuf:"varint,71,opt,name=load,proto3" json:"load,omitempty"`                                           // the open load that lists the files of the commit's rows, or 0
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -7331,6 +7332,13 @@ func (x *CommitInfo) GetReadKeys() []*CommitKeys {
 func (x *CommitInfo) GetImportedMicros() int64 {
 	if x != nil {
 		return x.ImportedMicros
+	}
+	return 0
+}
+
+func (x *CommitInfo) GetLoad() uint64 {
+	if x != nil {
+		return x.Load
 	}
 	return 0
 }
@@ -20402,7 +20410,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vCommitBlock\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12%\n" +
-	"\x0eschema_version\x18\x03 \x01(\rR\rschemaVersion\"\x99\x02\n" +
+	"\x0eschema_version\x18\x03 \x01(\rR\rschemaVersion\"\xad\x02\n" +
 	"\n" +
 	"CommitInfo\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x12\x18\n" +
@@ -20413,7 +20421,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04base\x18\x06 \x01(\x04R\x04base\x12\x14\n" +
 	"\x05reads\x18\a \x03(\rR\x05reads\x12<\n" +
 	"\tread_keys\x18< \x03(\v2\x1f.alluvium.cluster.v1.CommitKeysR\breadKeys\x12'\n" +
-	"\x0fimported_micros\x18F \x01(\x03R\x0eimportedMicros\"W\n" +
+	"\x0fimported_micros\x18F \x01(\x03R\x0eimportedMicros\x12\x12\n" +
+	"\x04load\x18G \x01(\x04R\x04load\"W\n" +
 	"\n" +
 	"CommitKeys\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +

@@ -121,6 +121,7 @@ var ownSettings = []setting{
 		doc: "If set to a commit number, a write succeeds only if the bitemporal tables that it modifies have not changed since that commit. " +
 			"An empty value disables the check.",
 	},
+	{name: "commit_load", doc: "ID of the load that lists the files of a commit to a bitemporal table. The command alluvium ingest sets it."},
 	{name: "commit_message", doc: "Message recorded with commits of bitemporal tables."},
 	{
 		name: "commit_token",

@@ -75,6 +75,12 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 	info := &pb.CommitInfo{Author: tx.User}
 	info.Message, _ = tx.settings.Get("commit_message")
 	info.Token, _ = tx.settings.Get("commit_token")
+	if v, _ := tx.settings.Get("commit_load"); v != "" {
+		var err error
+		if info.Load, err = strconv.ParseUint(v, 10, 63); err != nil {
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_load", v)
+		}
+	}
 	if v, _ := tx.settings.Get("commit_if_head"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 63)
 		if err != nil {

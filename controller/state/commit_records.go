@@ -88,7 +88,7 @@ func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites) error {
 	for _, c := range t.bucketChanges(tab, w) {
 		t.record(c)
 	}
-	return t.commitFileRecord(w)
+	return nil
 }
 
 // recordImport enforces that the system times of a table increase. Imports must precede all other

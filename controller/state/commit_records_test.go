@@ -288,7 +288,7 @@ func TestCommitKeys(t *testing.T) {
 	feed(head, 0, unsure, 2)
 }
 
-// The load of a temporal table records files, and is committed by the commit that has its key as the token.
+// The load of a temporal table records files, and is committed by the commit that names it.
 func TestCommitRecordsFiles(t *testing.T) {
 	h := newHistory(t)
 	open := func(key string, files ...uint64) *pb.Load {
@@ -303,14 +303,14 @@ func TestCommitRecordsFiles(t *testing.T) {
 		}
 	}
 	first := open("first", 1, 10)
-	open("overlapping", 1, 10, 2, 20)
+	overlapping := open("overlapping", 1, 10, 2, 20)
 	h.rejected(api.ErrConflict, "is temporal", stage(first.Id, "s", 1))
 	h.commit(1, nil, h.writes(h.a, 1, "w"))
 	expect("after another commit", FileNew)
 	before := &pb.Seal{Head: h.st.commits.Head()}
-	h.commit(2, &pb.CommitInfo{Token: "first"}, h.writes(h.a, 3, "x"))
+	h.commit(2, &pb.CommitInfo{Token: "first", Load: first.Id}, h.writes(h.a, 3, "x"))
 	expect("after its commit", FileLoaded)
-	h.rejected(api.ErrConflict, "loaded concurrently", h.command(3, &pb.CommitInfo{Token: "overlapping"}, h.writes(h.a, 3, "y")))
+	h.rejected(api.ErrConflict, "loaded concurrently", h.command(3, &pb.CommitInfo{Token: "overlapping", Load: overlapping.Id}, h.writes(h.a, 3, "y")))
 	for seal, want := range map[*pb.Seal]int{before: 0, {Head: h.st.commits.Head()}: 2} {
 		if got := h.st.sourceFiles(h.st.Table(h.a), nil, seal); len(got) != want {
 			t.Errorf("the manifest of commit %d has the files %v", seal.Head, got)
@@ -319,8 +319,30 @@ func TestCommitRecordsFiles(t *testing.T) {
 	h.must(tidy(first.Id))
 	for i := range maxFinishedLoads + 5 {
 		l := open(fmt.Sprint("more", i), uint64(100+i), 1)
-		h.commit(4, &pb.CommitInfo{Token: l.Key}, h.writes(h.a, 1, l.Key))
+		h.commit(4, &pb.CommitInfo{Token: l.Key, Load: l.Id}, h.writes(h.a, 1, l.Key))
 		h.must(tidy(l.Id))
 	}
 	expect("after many loads", FileLoaded)
+}
+
+// A run that is killed leaves its load open, and the next run may use the same key for other rows.
+func TestReusedKeyRecordsOnlyCommittedFiles(t *testing.T) {
+	h := newHistory(t)
+	open := func(key string, file uint64) uint64 {
+		cmd := begin(h.a, key, pb.LoadMode_LOAD_APPEND)
+		cmd.GetBeginLoad().Files, cmd.GetBeginLoad().Backfill = []uint64{file, 1}, true
+		return h.load(cmd).Id
+	}
+	killed, rerun := open("files", 1), open("files", 2)
+	if open("files", 2) != rerun {
+		t.Error("a retry has opened another load")
+	}
+	h.rejected(api.ErrConflict, "no longer open", h.command(1, &pb.CommitInfo{Token: "files", Load: killed}, h.writes(h.a, 1, "late")))
+	h.rejected(api.ErrConflict, "not for the table", h.command(1, &pb.CommitInfo{Token: "files", Load: rerun}, h.writes(h.b, 1, "other")))
+	h.commit(1, &pb.CommitInfo{Token: "files", Load: rerun}, h.writes(h.a, 1, "x"))
+	open("no files", 3)
+	h.commit(2, &pb.CommitInfo{Token: "no files"}, h.writes(h.a, 1, "y"))
+	if got, want := h.st.LoadedFiles(h.a, []uint64{1, 1, 2, 1, 3, 1}), []LoadedFile{{}, {FileLoaded, rerun}, {}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }

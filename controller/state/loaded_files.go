@@ -172,19 +172,25 @@ func (s *State) checkFiles(l *pb.Load) error {
 	return nil
 }
 
-// commitFileRecord commits the open load of a temporal table whose key is the token of the commit being built.
-// The rows of such a load arrive through SQL, and the load only records their files. Both thus take effect together.
-func (t *tx) commitFileRecord(w *pb.TableWrites) error {
-	l := t.work.LoadOfKey(w.TableId, t.newCommit.GetToken())
-	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Mode != pb.LoadMode_LOAD_APPEND || t.newCommit.GetStreamed() {
+// commitFileRecord commits the load that a commit to a temporal table names. The rows of such a load arrive through
+// SQL, and the load only records their files. Both thus take effect together. The load's key is the commit's token,
+// but that does not identify the files, because a client can reuse the token of an attempt that has failed.
+func (t *tx) commitFileRecord(c *pb.CommitWrites) error {
+	id := c.Info.GetLoad()
+	if id == 0 {
 		return nil
+	}
+	l := t.Load(id)
+	at := slices.IndexFunc(c.Tables, func(w *pb.TableWrites) bool { return w.TableId == l.GetTableId() })
+	if at < 0 || !t.Table(l.TableId).GetTemporal() || l.Status != pb.LoadStatus_LOAD_OPEN || l.Mode != pb.LoadMode_LOAD_APPEND || l.Key != c.Info.Token {
+		return apierr.Conflict("load %d is no longer open, or is not for the table and the token of this commit", id)
 	}
 	if err := t.checkFiles(l); err != nil {
 		return err
 	}
 	l = clone(l)
 	l.Status, l.TouchedMicros, l.FinishedMicros = pb.LoadStatus_LOAD_COMMITTED, t.cmd.TimeMicros, t.cmd.TimeMicros
-	for _, b := range w.Blocks {
+	for _, b := range c.Tables[at].Blocks {
 		l.Rows += b.Rows
 	}
 	t.work.SetLoad(l)

@@ -30,7 +30,8 @@ func (s *State) LoadSegments(l *pb.Load) iter.Seq[*pb.Segment] {
 }
 
 // beginLoad opens a load. It is idempotent: it returns an existing load with the same key if that
-// load is still open, or is committed and none of its rows have been replaced.
+// load is still open, or is committed and none of its rows have been replaced. An open load of a
+// temporal table is aborted instead if it lists other files, because it has no rows from which to resume.
 func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
@@ -53,7 +54,12 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 		if old.Mode != c.Mode || old.FromTime != c.FromTime || old.ToTime != c.ToTime {
 			return nil, apierr.Conflict("load %d has the same idempotency key but a different mode or time range", old.Id)
 		}
-		return t.touchLoad(old), nil
+		if !tab.Temporal || old.Status != pb.LoadStatus_LOAD_OPEN || slices.Equal(old.Files, c.Files) {
+			return t.touchLoad(old), nil
+		}
+		if _, err := t.abortLoad(&pb.AbortLoad{Load: old.Id, Reason: "a load of other files has taken over its key"}); err != nil {
+			return nil, err
+		}
 	}
 	if err := t.checkAnnounced(c); err != nil {
 		return nil, err

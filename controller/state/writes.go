@@ -75,7 +75,7 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 			return err
 		}
 	}
-	return nil
+	return t.commitFileRecord(c)
 }
 
 // IsRepeated reports whether applying c would write nothing, because its number, request key or token is known.

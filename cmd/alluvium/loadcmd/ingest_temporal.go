@@ -91,10 +91,11 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 }
 
 // commitFiles commits the transaction of conn. It first opens a load that lists the files, unless the commit repeats
-// an earlier one or the rows came from standard input. The load's key is the token, so the cluster commits it together with the rows.
+// an earlier one or the rows came from standard input. The commit names the load, so both take effect together.
 func (in *ingestion) commitFiles(ctx context.Context, conn *pgconn.PgConn, token string, repeats bool) (err error) {
 	if !repeats && !in.opt.fromStdin {
 		in.req.Key = token
+		slices.Sort(in.req.Files) // concurrent runs with the same files share the load
 		in.load, err = in.c.Begin(ctx, in.apiName(), in.req)
 		if rest.HasStatus(err, http.StatusForbidden) && in.req.AllowReload {
 			fmt.Fprintf(in.out, "warning: later runs will not know that these files are loaded: %v\n", err)
@@ -103,7 +104,8 @@ func (in *ingestion) commitFiles(ctx context.Context, conn *pgconn.PgConn, token
 		}
 	}
 	message := cmp.Or(in.opt.message, inputNames(in.inputs))
-	err = conn.Exec(ctx, "COMMIT MESSAGE "+sqlquote.Literal(message)+" TOKEN "+sqlquote.Literal(token)).Close()
+	commit := fmt.Sprintf("SET LOCAL commit_load = '%d'; COMMIT MESSAGE %s TOKEN %s", in.load.ID, sqlquote.Literal(message), sqlquote.Literal(token))
+	err = conn.Exec(ctx, commit).Close()
 	// After any other error the commit may still arrive, so the load must stay open.
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && !strings.HasPrefix(refused.Code, "08") && refused.Code != "40003" && in.load.Status == "OPEN" {
 		_ = in.c.Abort(ctx, in.apiName(), in.load.ID, err) // otherwise the load expires

@@ -22,12 +22,22 @@ import (
 // compressed. The zero value describes no input.
 type Footprint struct {
 	rows    int64
+	groups  int64                      // upper bound on the groups of a rollup, or 0
 	columns map[uint32]columnFootprint // by column ID
 }
 
+// RolledUp returns the footprint of MergeRolledUp for the same input, in which every row may be a group.
+func (f Footprint) RolledUp() Footprint {
+	f.groups = f.rows
+	return f
+}
+
+// sharedBytes returns the memory that a build needs besides that of its current column.
+func (f Footprint) sharedBytes() int64 { return rowBytes*f.rows + groupBytes*f.groups }
+
 // Plus returns the footprint of a merge of both inputs.
 func (f Footprint) Plus(other Footprint) Footprint {
-	sum := Footprint{rows: f.rows + other.rows, columns: map[uint32]columnFootprint{}}
+	sum := Footprint{rows: f.rows + other.rows, groups: f.groups + other.groups, columns: map[uint32]columnFootprint{}}
 	for _, input := range []Footprint{f, other} {
 		for id, c := range input.columns {
 			sum.columns[id] = c.plus(sum.columns[id])
@@ -42,7 +52,7 @@ func (f Footprint) Bytes() int64 {
 	for _, c := range f.columns {
 		largest = max(largest, c.buildBytes())
 	}
-	return rowBytes*f.rows + largest
+	return f.sharedBytes() + largest
 }
 
 // maxColumnBytes returns plan.maxBytes for a build with the given pool, which may be nil.
@@ -54,7 +64,7 @@ func (f Footprint) Check(pool *resource.Pool) error {
 	var need int64
 	for _, c := range f.columns {
 		index := c.indexBytes()
-		need = max(need, rowBytes*f.rows+c.buildBytes()-index+min(index, maxColumnBytes(pool)))
+		need = max(need, f.sharedBytes()+c.buildBytes()-index+min(index, maxColumnBytes(pool)))
 	}
 	if limit := 2 * maxColumnBytes(pool); pool != nil && need > limit {
 		return fmt.Errorf("building the segment would take about %s of memory, but the limit in this process is %s", resource.Bytes(need), resource.Bytes(limit))
@@ -64,7 +74,7 @@ func (f Footprint) Check(pool *resource.Pool) error {
 
 // WithoutIndexes returns the footprint without text, JSON and vector indexes.
 func (f Footprint) WithoutIndexes() Footprint {
-	out := Footprint{rows: f.rows, columns: map[uint32]columnFootprint{}}
+	out := Footprint{rows: f.rows, groups: f.groups, columns: map[uint32]columnFootprint{}}
 	for id, c := range f.columns {
 		c.words, c.terms, c.vectors = 0, 0, 0
 		out.columns[id] = c
@@ -72,10 +82,12 @@ func (f Footprint) WithoutIndexes() Footprint {
 	return out
 }
 
-// These weights come from TestBuildMemory, which compares them with the heap.
+// These weights come from TestBuildMemory and TestRollupMemory, which compare them with the heap.
 const (
 	// rowBytes covers a row's checksum, position, sequence number and dictionary IDs.
 	rowBytes = 48
+	// groupBytes covers a group of a rollup: first its entry in a hash table, and later a numeric sum.
+	groupBytes = 80
 	// stringCopies is how often a build holds a string: as loaded, in a sorted and in a packed dictionary,
 	// and compressed without a dictionary. Numbers have fewer encodings to compare.
 	stringCopies, numberCopies = 5, 3

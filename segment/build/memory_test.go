@@ -2,6 +2,7 @@ package build
 
 import (
 	"fmt"
+	"math/big"
 	"math/rand/v2"
 	"path/filepath"
 	"runtime"
@@ -175,6 +176,38 @@ func TestBuildMemory(t *testing.T) {
 			})
 			runtime.KeepAlive(batches)
 		})
+	}
+}
+
+// Two columns of few values can make each row a group. -v prints the predicted and the actual memory.
+func TestRollupMemory(t *testing.T) {
+	testutil.Slow(t)
+	const side = 720
+	for _, hasMetric := range []bool{false, true} {
+		fields := []schema.Field{{ID: 1, Name: "a", Type: schema.Text}, {ID: 2, Name: "b", Type: schema.Text}}
+		rows := &column.Batch{N: side * side, Cols: []*column.Vector{column.New(schema.Text, 0), column.New(schema.Text, 0)}}
+		sums := column.New(schema.Numeric, 0)
+		for i := range rows.N {
+			rows.Cols[0].AppendString(fmt.Sprint(i / side))
+			rows.Cols[1].AppendString(fmt.Sprint(i % side))
+			sums.AppendNumeric(column.Numeric{Coef: new(big.Int).Lsh(big.NewInt(int64(1+i%7)), 100), Scale: i % 3})
+		}
+		if hasMetric {
+			fields, rows.Cols = append(fields, schema.Field{ID: 3, Name: "m", Type: schema.Numeric, Role: schema.Metric}), append(rows.Cols, sums)
+		}
+		def := &schema.Table{Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: fields}}
+		input := MergeInput{Segment: buildStreamed(t, vfs.NewMem(), "input", def, 0, rows)}
+		size, err := Measure(ctx, input, Config{Table: def})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, predicted := newHeapMeter(), size.RolledUp().Bytes()
+		cfg := Config{Table: def, Meta: &segment.Metadata{}, Yield: m.sample}
+		_, err = MergeRolledUp(ctx, vfs.OS, filepath.Join(t.TempDir(), "out"), []MergeInput{input}, cfg, Rollup{})
+		t.Logf("%d columns: the heap grew by %d bytes per row; predicted %d", len(fields), m.peak/int64(rows.N), predicted/int64(rows.N))
+		if err != nil || m.peak > predicted || m.peak < predicted/8 {
+			t.Errorf("the prediction is wrong; error: %v", err)
+		}
 	}
 }
 

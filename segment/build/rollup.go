@@ -39,7 +39,7 @@ func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Merge
 	if err != nil {
 		return Result{}, err
 	}
-	src := &rollupSource{all: all, how: how, fields: cfg.Table.Schema.Fields}
+	src := &rollupSource{yielder: cfg.Yield, all: all, how: how, fields: cfg.Table.Schema.Fields}
 	if err := resource.Abortable(func() error { return src.group(ctx) }); err != nil {
 		return Result{}, err
 	}
@@ -49,6 +49,7 @@ func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Merge
 
 // rollupSource produces one row per group of the merged segments.
 type rollupSource struct {
+	yielder
 	all    *mergeSource
 	how    Rollup
 	fields []schema.Field
@@ -87,11 +88,17 @@ func (r *rollupSource) group(ctx context.Context) error {
 	return r.boundSums(ctx)
 }
 
+// yieldRows is the number of rows that a rollup groups or aggregates between two yields.
+const yieldRows = 1 << 15
+
 // refine splits each group by the keys of its rows.
 func (r *rollupSource) refine(keys []uint32) {
 	next := map[uint64]uint32{}
 	r.first = r.first[:0]
 	for row, key := range keys {
+		if row%yieldRows == 0 {
+			r.yield()
+		}
 		at := uint64(r.groups[row])<<32 | uint64(key)
 		g, known := next[at]
 		if !known {

@@ -132,6 +132,9 @@ func (r *rollupSource) fold(d *data, agg Aggregate) (*data, error) {
 func foldGroups[T any](r *rollupSource, d *data, seen column.Bitmap, value func(row int) T, combine func(a, b T) T) []T {
 	out, nulls := make([]T, len(r.first)), d.nullBits()
 	for row, g := range r.groups {
+		if row%yieldRows == 0 {
+			r.yield()
+		}
 		switch {
 		case nulls != nil && nulls.Get(row):
 		case seen.Get(int(g)):

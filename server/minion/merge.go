@@ -32,12 +32,16 @@ func mergeLimit() int64 { return min(resource.Process().Query, 8<<30) }
 func openInputLimit() int64 { return mergeLimit() / 4 }
 
 // measure returns the footprint of an input for a build with the given schema version.
-func (w *Work) measure(ctx context.Context, input build.MergeInput, version uint32) (build.Footprint, error) {
+func (w *Work) measure(ctx context.Context, input build.MergeInput, version uint32, rollUp bool) (build.Footprint, error) {
 	cfg, err := w.Config(version, &segment.Metadata{})
 	if err != nil {
 		return build.Footprint{}, err
 	}
-	return build.Measure(ctx, input, cfg)
+	size, err := build.Measure(ctx, input, cfg)
+	if rollUp {
+		size = size.RolledUp()
+	}
+	return size, err
 }
 
 // reserve waits until a build fits in memory beside other merges, and takes that memory from the
@@ -127,7 +131,7 @@ func (w *Work) mergeLeading(ctx context.Context, segs []*pb.Segment, how mergeSe
 	}
 	sizes := make([]build.Footprint, len(pieces))
 	for i, p := range pieces {
-		if sizes[i], err = w.measure(ctx, p, how.schemaVersion(segs[i])); err != nil {
+		if sizes[i], err = w.measure(ctx, p, how.schemaVersion(segs[i]), how.RollUp); err != nil {
 			return 0, fmt.Errorf("segment %s: %w", segs[i].Name, err)
 		}
 	}

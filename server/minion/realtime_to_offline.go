@@ -97,7 +97,7 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 		part.AddRange(0, uint64(file.NumDocs()))
 		part.AndNot(roaring.BitmapOf(left[:n]...))
 		piece := build.MergeInput{Segment: file, Drop: part}
-		sizes, err := m.w.measure(ctx, piece, 0)
+		sizes, err := m.w.measure(ctx, piece, 0, m.how.RollUp)
 		if err != nil {
 			return 0, err
 		}

@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -72,7 +73,8 @@ type RecordExpr struct {
 	Fields []plan.Expr
 	// Nullable is true if the row itself can be NULL, for example because an outer join NULL-extends it.
 	Nullable bool
-	// Presence, if set, is NULL for a NULL row and TRUE otherwise. Without it, a Nullable row is NULL if all its fields are.
+	// Presence is NULL for a NULL row and TRUE otherwise, also for a row whose fields are all NULL. It is set if Nullable
+	// is true, and for a row in a subquery's column, which a later join can make Nullable.
 	Presence plan.Expr
 	// Constructor is true for ROW(…) itself, as opposed to a reference to its value. Only constructors are
 	// compared field by field, with the usual rules for NULL.
@@ -80,18 +82,27 @@ type RecordExpr struct {
 	Typ         schema.Type // the table's row type, or the zero Type
 }
 
-// Parts returns the expressions that determine the row's value: its fields, followed by Presence if that is set.
+// Parts returns the expressions that determine the row's value: its fields, followed by Presence if it is Nullable.
 func (e *RecordExpr) Parts() []plan.Expr {
-	if e.Presence == nil {
+	if !e.Nullable {
 		return e.Fields
 	}
 	return append(slices.Clip(e.Fields), e.Presence)
 }
 
+// IfPresent returns an expression that is NULL if all witnesses are NULL, and e otherwise.
+func IfPresent(e plan.Expr, witnesses ...plan.Expr) plan.Expr {
+	out := &plan.Case{Else: &plan.Const{Value: column.NullValue(e.Type())}, Typ: e.Type()}
+	for _, w := range witnesses {
+		out.Whens = append(out.Whens, plan.When{Cond: &plan.IsNull{Arg: w, Negated: true}, Then: e})
+	}
+	return out
+}
+
 // rewriteParts returns a copy of the row with f applied to each of its parts.
 func (e *RecordExpr) rewriteParts(f func(plan.Expr) plan.Expr) *RecordExpr {
 	row := *e
-	if row.Fields, _ = plan.RewriteList(e.Fields, f); e.Presence != nil {
+	if row.Fields, _ = plan.RewriteList(e.Fields, f); e.Nullable {
 		row.Presence = f(e.Presence)
 	}
 	return &row

@@ -76,14 +76,12 @@ type relationColumn struct {
 	input    int
 }
 
-// recordInfo locates the hidden columns that hold the fields of a record column.
+// recordInfo locates the hidden columns that hold the fields of a record column, followed by its RecordExpr.Presence.
 type recordInfo struct {
 	names    []string
 	first    int
 	nullable bool
 	typ      schema.Type // the table's row type, or the zero Type
-	// hasPresence is true if the column after the fields holds RecordExpr.Presence.
-	hasPresence bool
 }
 
 // row assembles the row from its hidden columns. column returns the expression for the column with an index.
@@ -92,9 +90,7 @@ func (info *recordInfo) row(column func(int) plan.Expr) *RecordExpr {
 	for i := range info.names {
 		r.Fields = append(r.Fields, column(info.first+i))
 	}
-	if info.hasPresence {
-		r.Presence = column(info.first + len(info.names))
-	}
+	r.Presence = column(info.first + len(info.names))
 	return r
 }
 
@@ -180,6 +176,33 @@ func (r *Relation) Visible() []int {
 		}
 	}
 	return out
+}
+
+// PresenceColumn returns a hidden column that is TRUE in every row of a stored table or a SELECT, so that only an
+// outer join makes it NULL. ok is false for other relations.
+func (r *Relation) PresenceColumn() (col int, ok bool) {
+	// PostgreSQL's errors use this name for a whole row.
+	c := relationColumn{Name: "*", Typ: schema.Bool, Source: -1, Hidden: true, Unmasked: true}
+	if col := slices.IndexFunc(r.Cols, func(old relationColumn) bool {
+		return old.Hidden && old.Unmasked && old.Source < 0 && old.Name == c.Name
+	}); col >= 0 {
+		return col, true
+	}
+	switch {
+	case r.Query != nil:
+		body, isSelect := r.Query.Body.(*SelectBody)
+		if !isSelect {
+			return 0, false
+		}
+		body.Targets = append(body.Targets, Target{Name: c.Name, Expr: plan.BoolConst(true)})
+		r.Query.Cols = append(r.Query.Cols, OutputColumn{Name: c.Name, Typ: c.Typ})
+	case r.Table != nil && r.Table.Table != nil && len(r.Visible()) > 0:
+		c.Computed, c.input = plan.BoolConst(true), r.Visible()[0]
+	default:
+		return 0, false
+	}
+	r.Cols = append(r.Cols, c)
+	return len(r.Cols) - 1, true
 }
 
 // MatchKind is the quality of a name match.
@@ -348,7 +371,7 @@ func (r *Relation) ColumnID(col int) uint32 {
 	switch c := &r.Cols[col]; {
 	case r.Table == nil: // a view
 		return uint32(col + 1)
-	case c.Pseudo != "":
+	case c.Pseudo != "" || c.Computed != nil:
 		return 0
 	default:
 		return r.Table.Definition().Schema.Fields[c.Source].ID

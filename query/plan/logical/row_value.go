@@ -109,10 +109,13 @@ func (q *Query) ExpandRecords(body *SelectBody) {
 		if !ok {
 			continue
 		}
-		q.Cols[i].Record = &recordInfo{names: r.Names, first: len(q.Cols), nullable: r.Nullable, typ: r.Typ, hasPresence: r.Presence != nil}
+		q.Cols[i].Record = &recordInfo{names: r.Names, first: len(q.Cols), nullable: r.Nullable, typ: r.Typ}
 		body.Targets[i].Expr = &plan.Const{Value: column.NullValue(schema.Text)}
-		names := append(slices.Clip(r.Names), "present")
-		for k, f := range r.Parts() {
+		names, parts := append(slices.Clip(r.Names), "present"), r.Parts()
+		if !r.Nullable { // an outer join can still NULL-extend the query's rows
+			parts = append(slices.Clip(parts), plan.BoolConst(true))
+		}
+		for k, f := range parts {
 			f = AsValue(f)
 			body.Targets = append(body.Targets, Target{Name: names[k], Expr: f, Hidden: true})
 			q.Cols = append(q.Cols, OutputColumn{Name: names[k], Typ: f.Type(), hidden: true})

@@ -188,9 +188,12 @@ func (x *exprBinder) wholeRow(it *scopeItem, loc int) (plan.Expr, error) {
 	if (it.SQLFunction || it.Rel != nil && it.Rel.Call != nil) && len(cols) == 1 {
 		return cols[0].Expr, nil
 	}
-	rec := &logical.RecordExpr{Nullable: it.NullExtended}
+	rec := &logical.RecordExpr{}
 	if it.Rel != nil {
-		rec.Nullable, rec.Typ = it.Rel.NullExtended, it.Rel.RowType
+		rec.Typ = it.Rel.RowType
+	}
+	if it.nullableSide != nil {
+		rec.Nullable, rec.Presence = true, it.presence(loc)
 	}
 	for _, c := range cols {
 		rec.Names = append(rec.Names, c.Name)

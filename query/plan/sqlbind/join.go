@@ -91,7 +91,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem
 	}
 	switch {
 	case len(using) > 0 || j.IsNatural:
-		nullExtend(kind, leftNames, rightNames) // joinUsing copies the items, so mark them first
+		nullExtend(item, leftNames, rightNames) // joinUsing copies the items, so mark them first
 		if all, err = joinUsing(b.Checker, item, using, leftNames, rightNames, j); err != nil {
 			return nil, nil, err
 		}
@@ -120,7 +120,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem
 		}
 	}
 	item.On, b.timePredicates = append(item.On, b.timePredicates...), nil
-	nullExtend(kind, leftNames, rightNames) // after binding ON, which never sees NULL-extended rows
+	nullExtend(item, leftNames, rightNames) // after binding ON, which never sees NULL-extended rows
 	if item.Sequenced {
 		if all, err = sequencedJoin(b.Checker, item, all, leftNames, rightNames); err != nil {
 			return nil, nil, err

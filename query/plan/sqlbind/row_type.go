@@ -75,7 +75,7 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 		return nil, err
 	}
 	loc := int(c.Location)
-	out := &logical.RecordExpr{Nullable: true, Typ: t.typ}
+	out := &logical.RecordExpr{Nullable: true, Presence: &plan.Const{Value: column.NullValue(schema.Bool)}, Typ: t.typ}
 	row, isRow := e.(*logical.RecordExpr)
 	if isRow {
 		out.Nullable, out.Presence = row.Nullable, row.Presence
@@ -101,7 +101,7 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 				return nil, err
 			}
 			if i == 0 { // '(,)' is a row, although all its fields are NULL
-				out.Presence = presenceOf(text)
+				out.Presence = logical.IfPresent(plan.BoolConst(true), text)
 			}
 			if f, err = x.Call("record_field", []plan.Expr{text, plan.Int32Const(i), plan.Int32Const(len(t.cols))}, loc); err != nil {
 				return nil, err
@@ -125,15 +125,6 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 		out.Names, out.Fields = append(out.Names, col.Name), append(out.Fields, f)
 	}
 	return out, nil
-}
-
-// presenceOf returns the RecordExpr.Presence of a row that is NULL only if all the given values are.
-func presenceOf(values ...plan.Expr) plan.Expr {
-	out := &plan.Case{Else: &plan.Const{Value: column.NullValue(schema.Bool)}, Typ: schema.Bool}
-	for _, v := range values {
-		out.Whens = append(out.Whens, plan.When{Cond: &plan.IsNull{Arg: v, Negated: true}, Then: plan.BoolConst(true)})
-	}
-	return out
 }
 
 // populateRecord binds json[b]_populate_record and json[b]_populate_recordset, whose result type is
@@ -162,7 +153,7 @@ func (x *exprBinder) populateRecord(name string, args []plan.Expr, inFrom bool, 
 	if one && !inFrom {
 		out := &logical.RecordExpr{Names: base.Names, Typ: base.Typ}
 		if base.Nullable {
-			out.Nullable, out.Presence = true, presenceOf(doc, logical.AsValue(base))
+			out.Nullable, out.Presence = true, logical.IfPresent(plan.BoolConst(true), doc, base.Presence)
 		}
 		for i, f := range base.Fields {
 			e, err := x.Call("json_member", []plan.Expr{doc, &plan.Const{Value: column.TextValue(base.Names[i])}, f}, loc)

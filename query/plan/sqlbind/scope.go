@@ -54,8 +54,9 @@ type scopeItem struct {
 	SQLFunction bool
 	// Parameters is true if Cols are the parameters of a SQL function, bound to the caller's expressions.
 	Parameters bool
-	// NullExtended is like logical.Relation.NullExtended, for a join result.
-	NullExtended bool
+
+	// nullableSide is set once an outer join can NULL-extend the item. Copies of the item share it.
+	nullableSide *nullableSide
 
 	sources logical.RelSet // caches sourceRelations
 }
@@ -75,27 +76,6 @@ func (it *scopeItem) sourceRelations() logical.RelSet {
 		})
 	}
 	return it.sources
-}
-
-// nullExtend marks the items whose rows a join of the given kind can make NULL.
-func nullExtend(kind plan.JoinKind, left, right []*scopeItem) {
-	var items []*scopeItem
-	if kind == plan.JoinLeft || kind == plan.JoinFull {
-		items = append(items, right...)
-	}
-	if kind == plan.JoinRight || kind == plan.JoinFull {
-		items = append(items, left...)
-	}
-	for _, it := range items {
-		if it.NullExtended = true; it.Rel != nil {
-			it.Rel.NullExtended = true
-		}
-		for _, c := range it.Cols {
-			if row, ok := c.Expr.(*logical.RecordExpr); ok {
-				row.Nullable = true
-			}
-		}
-	}
 }
 
 // CheckWhole fails if the item cannot supply all of its columns. loc is the position of the reference.
@@ -122,6 +102,9 @@ func (it *scopeItem) Find(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) 
 		c, m := it.Rel.Find(id)
 		if m == logical.NoMatch {
 			if e := it.Rel.SystemColumn(id.Name, loc); e != nil {
+				if _, constant := e.(*plan.Const); constant && it.nullableSide != nil {
+					e = logical.IfPresent(e, it.presence(loc))
+				}
 				return e, logical.ExactMatch
 			}
 		}

@@ -224,11 +224,11 @@ func (tc *Checker) asArray(left schema.Type, right plan.Expr, loc int) (plan.Exp
 // DistinctFrom binds IS [NOT] DISTINCT FROM.
 func (tc *Checker) DistinctFrom(left, right plan.Expr, negated bool, loc int) (plan.Expr, error) {
 	if l, ok := left.(*logical.RecordExpr); ok {
-		r, ok := right.(*logical.RecordExpr)
-		if ok && len(l.Fields) == len(r.Fields) && l.Nullable == r.Nullable && l.Presence == nil && r.Presence == nil {
-			parts := make([]plan.Expr, len(l.Fields))
+		if r, ok := right.(*logical.RecordExpr); ok && len(l.Fields) == len(r.Fields) && l.Nullable == r.Nullable {
+			leftParts, rightParts := l.Parts(), r.Parts()
+			parts := make([]plan.Expr, len(leftParts))
 			for i := range parts {
-				p, err := tc.DistinctFrom(l.Fields[i], r.Fields[i], negated, loc)
+				p, err := tc.DistinctFrom(leftParts[i], rightParts[i], negated, loc)
 				if err != nil {
 					return nil, err
 				}

@@ -52,7 +52,7 @@ func (tc *Checker) SortKeys(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)
 	}
 	var keys []plan.SortKey
 	if row.Nullable && k.NullsFirst != k.Desc { // otherwise its NULL fields put a NULL row in the right place
-		keys = append(keys, plan.SortKey{Expr: &plan.IsNull{Arg: logical.AsValue(row)}, Desc: k.NullsFirst})
+		keys = append(keys, plan.SortKey{Expr: row.Presence, NullsFirst: k.NullsFirst})
 	}
 	for _, f := range logical.RecordFields(row) {
 		if f, err = tc.ResolveUnknown(f, sql.NodeLoc(s.Node)); err != nil {

@@ -62,6 +62,8 @@ func (s *Stream) poll(register func(Listing) error) error {
 	src, err := s.Acquire(ctx)
 	if err == nil {
 		defer src.Release()
+		// A purge must not depend on the listing, which keeps failing if one of several topics has been deleted.
+		s.setPurgeGoals(ctx, src)
 		listing.Source = src
 		listing.Partitions, err = src.Partitions(ctx)
 	}
@@ -79,7 +81,6 @@ func (s *Stream) poll(register func(Listing) error) error {
 		}
 		s.retention.Store(ms)
 	}
-	s.setPurgeGoals(ctx, src)
 	s.detectStuck(ctx, src)
 	s.probeLag(ctx, src)
 	return nil

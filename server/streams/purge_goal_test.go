@@ -1,10 +1,13 @@
 package streams
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // uncounted is a stream that cannot count records, like Kinesis.
@@ -37,4 +40,25 @@ func TestPurgeGoal(t *testing.T) {
 	f("uncounted, at the end", uncounted{}, ConsumerConsuming, "0", 0, time.Minute, true)
 	f("uncounted, earlier end", uncounted{}, ConsumerConsuming, "9", 0, -time.Second, false)
 	f("uncounted, empty first fetch", uncounted{}, ConsumerConsuming, "9", unknown, time.Minute, false)
+}
+
+// unlistable is like a stream of several topics, one of which has been deleted.
+type unlistable struct{ backlogInPartitionOne }
+
+func (unlistable) Partitions(context.Context) ([]ingest.Partition, error) {
+	return nil, errors.New("unknown topic")
+}
+
+func TestPurgeGoalNeedsNoListing(t *testing.T) {
+	const job = 7
+	connect := func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) {
+		return unlistable{}, nil
+	}
+	s := NewTable(t.Context(), nil, &schema.Table{}, Config{}).NewStream("stream", connect)
+	p := &Progress{Partition: 1, stream: s}
+	s.tracked = append(s.tracked, p)
+	s.SetPurge(job)
+	if err := s.poll(nil); err == nil || p.goal.job != job {
+		t.Errorf("got the error %v and the goal %+v; want both", err, p.goal)
+	}
 }

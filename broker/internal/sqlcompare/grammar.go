@@ -447,7 +447,16 @@ func (g *grammar) join(left *Syntax, s scope, kinds ...string) (*Syntax, scope) 
 
 // source returns an item of FROM and its columns. If lateral is true, it may refer to s.inputs.
 func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
-	alias, prefix, inner := g.alias("x"), "", s.empty()
+	alias := g.alias("x")
+	item, cols := g.namedSource(s, alias, lateral)
+	if g.oneIn(6) { // only an outer join makes the whole row NULL
+		cols = append(cols, col{"(to_json(" + alias + ") IS NULL)", kBool})
+	}
+	return item, cols
+}
+
+func (g *grammar) namedSource(s scope, alias string, lateral bool) (*Syntax, []col) {
+	prefix, inner := "", s.empty()
 	if lateral && g.oneIn(2) {
 		prefix, inner = "LATERAL ", s.nested()
 	}

@@ -102,12 +102,6 @@ var parkingTests = map[string]func(*fixture){
 		fx.transact(0, 3, kgo.TryCommit)
 		fx.expectRecords(r, 0, 3)
 	},
-	"compacted tail": func(fx *fixture) { fx.expectEmptyTail(nil) },
-	"empty last batch": func(fx *fixture) {
-		raw := (&kmsg.RecordBatch{Length: 49, Magic: 2, LastOffsetDelta: 2, ProducerID: -1}).AppendTo(nil)
-		binary.BigEndian.PutUint32(raw[17:], crc32c.Sum(raw[21:]))
-		fx.expectEmptyTail(raw)
-	},
 	"recreated topic": func(fx *fixture) {
 		other := openFixture(fx.t, fx.brokers, fx.topic+"-other", nil)
 		if _, err := fx.admin.CreateTopic(fx.ctx, 1, 1, nil, other.topic); err != nil {
@@ -142,6 +136,16 @@ func TestParking(t *testing.T) {
 			t.Parallel()
 			test(newFixture(t, 1, nil))
 		})
+	}
+}
+
+// These cases forge responses, so unlike parkingTests they cannot run against a real broker.
+func TestReaderReportsEndOfCompactedPartition(t *testing.T) {
+	t.Parallel()
+	emptyBatch := (&kmsg.RecordBatch{Length: 49, Magic: 2, LastOffsetDelta: 2, ProducerID: -1}).AppendTo(nil)
+	binary.BigEndian.PutUint32(emptyBatch[17:], crc32c.Sum(emptyBatch[21:]))
+	for name, batches := range map[string][]byte{"no batch": nil, "empty batch": emptyBatch} {
+		t.Run(name, func(t *testing.T) { newFixture(t, 1, nil).expectEmptyTail(batches) })
 	}
 }
 

@@ -11,7 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/segment"
 
 	"github.com/alluviumdb/alluvium/security/crypt"
 )
@@ -76,7 +78,8 @@ func openWAL(path string, logger hclog.Logger, meta *metadb.BoltMetaDB) (log *wa
 			err = fmt.Errorf("%v", p)
 		}
 	}()
-	return wal.Open(path, wal.WithSegmentSize(walSegmentBytes), wal.WithLogger(logger), wal.WithMetaStore(sharedMeta{meta}))
+	return wal.Open(path, wal.WithSegmentSize(walSegmentBytes), wal.WithLogger(logger), wal.WithMetaStore(sharedMeta{meta}),
+		wal.WithSegmentFiler(logFiles{segment.NewFiler(path, walfs.New())}))
 }
 
 // openVerified opens and verifies a node's stores. On corruption, a node with peers moves its files

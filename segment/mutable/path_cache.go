@@ -53,6 +53,9 @@ type pathCache struct {
 // faster than seals free them.
 var allPathBytes atomic.Int64
 
+// pathsHaveRoom reports whether the path caches of the process may grow.
+func pathsHaveRoom() bool { return allPathBytes.Load() < resource.Process().Consuming }
+
 func (c *pathCache) grow(bytes int64) {
 	c.bytes.Add(bytes)
 	allPathBytes.Add(bytes)
@@ -95,7 +98,7 @@ func (c *pathCache) path(parent uint32, keys []string, indexed bool, maxBytes in
 	}
 	slot := len(c.paths)
 	// A path takes memory for every row, even if few documents have it.
-	if slot < maxCachedPaths && (maxBytes == 0 || c.bytes.Load() < maxBytes) && allPathBytes.Load() < resource.Process().Consuming {
+	if slot < maxCachedPaths && (maxBytes == 0 || c.bytes.Load() < maxBytes) && pathsHaveRoom() {
 		c.paths = append(c.paths, nil)
 	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
 		return nil
@@ -154,7 +157,7 @@ func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath,
 	case <-ctx.Done():
 		return out, false, ctx.Err()
 	}
-	if err := p.catchUp(ctx, v.st.column(v.i), cache); err != nil || p.broken {
+	if err := p.catchUp(ctx, v.st.column(v.i), cache); err != nil || p.broken || len(p.types) < int(v.st.rows) {
 		return out, false, err
 	}
 	counts := p.counts
@@ -218,12 +221,13 @@ func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {
 	return c
 }
 
-// catchUp extracts the path from the rows of docs that are not cached yet.
+// catchUp extracts the path from the rows of docs that are not cached yet. It stops early if the caches are full,
+// because paths that were added while the segment was small can grow to any size.
 func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache) error {
 	defer runtime.KeepAlive(docs) // keep memory-mapped blocks from being unmapped
 	var batch column.Vector
 	var values [segment.JSONObject]column.Vector
-	for from := len(p.types); from < int(docs.rows) && !p.broken; from = len(p.types) {
+	for from := len(p.types); from < int(docs.rows) && !p.broken && pathsHaveRoom(); from = len(p.types) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

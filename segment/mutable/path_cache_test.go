@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 func TestPathCachesShareALimit(t *testing.T) {
@@ -26,6 +28,30 @@ func TestPathCachesShareALimit(t *testing.T) {
 			t.Fatal("an unreachable segment still counts")
 		}
 	}
+}
+
+func TestCachedPathStopsGrowingAtTheLimit(t *testing.T) {
+	s := oneColumn(t, schema.Field{Type: schema.JSON}, schema.IndexingConfig{})
+	addRow := func() {
+		fill(t, s, schema.JSON, 1, func(int) column.Value { return column.BytesValue(schema.JSON, []byte(`{"a":1}`)) })
+	}
+	expect := func(cached bool, rows uint32) {
+		t.Helper()
+		view := s.Snapshot()
+		defer view.Release()
+		p, ok, err := view.Metadata().Column(1).JSON.Lookup(t.Context(), []string{"a"})
+		if err != nil || ok != cached || p.Counts[segment.JSONInt] != rows {
+			t.Errorf("got %v, the counts %v and the error %v, want %v and %d rows", ok, p.Counts, err, cached, rows)
+		}
+	}
+	addRow()
+	expect(true, 1)
+	s.paths.grow(resource.Process().Consuming)
+	expect(true, 1)
+	addRow()
+	expect(false, 0)
+	s.paths.grow(-resource.Process().Consuming)
+	expect(true, 2)
 }
 
 func TestLongPathIsNotCached(t *testing.T) {

@@ -24,7 +24,7 @@ func (s *source) IngestionErrors(ctx context.Context, want catalog.TableFilter) 
 	})
 	return func() (page []catalog.IngestionError, err error) {
 		for len(page) == 0 && len(rest) > 0 {
-			n := min(len(rest), segmentsPerRequest)
+			n := errorPageLength(rest)
 			if page, err = s.errorsInSegments(ctx, st, rest[:n]); err != nil {
 				return nil, err
 			}
@@ -38,6 +38,20 @@ func (s *source) IngestionErrors(ctx context.Context, want catalog.TableFilter) 
 		})
 		return page, nil
 	}
+}
+
+// errorPageLength returns how many of the first segments one request may name. Nothing is charged for a page until it
+// is complete, and a record can take 4 KiB in each of several copies.
+func errorPageLength(segments []*pb.Segment) (n int) {
+	const segmentRecords, pageRecords = 1000, 4000 // a segment keeps only its first records
+	for records := uint64(0); n < min(len(segments), segmentsPerRequest) && records < pageRecords; n++ {
+		if g := segments[n]; g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			records += segmentRecords // the cluster state does not know the number yet
+		} else {
+			records += min(g.Rejected, segmentRecords)
+		}
+	}
+	return n
 }
 
 // errorsInSegments fetches the rejected records of segments. It takes each segment's records from the

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -89,4 +90,12 @@ func TestSystemTablesCountEachWantedSegmentOnce(t *testing.T) {
 			t.Errorf("got the paths %v and the error %v, want one path with %d rows", paths, err, segmentsPerTable)
 		}
 	})
+}
+
+func TestPagesOfRejectedRecordsAreSmall(t *testing.T) {
+	for _, g := range []*pb.Segment{{Status: pb.SegmentStatus_SEGMENT_CONSUMING}, {Status: pb.SegmentStatus_SEGMENT_DURABLE, Rejected: 1 << 20}} {
+		if n := errorPageLength(slices.Repeat([]*pb.Segment{g}, 100)); n != 4 {
+			t.Errorf("a page has %d segments like %v, want 4", n, g)
+		}
+	}
 }

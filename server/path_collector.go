@@ -24,10 +24,12 @@ import (
 // This file counts the paths in the JSON columns of a server's segments, for system.json_paths.
 
 // JSON documents can have any number of distinct keys. These constants limit the (path, type) pairs
-// that are tracked per column.
+// that are tracked, per column unless stated otherwise.
 const (
 	maxPerSegment = 1000
 	maxPerTable   = 5000
+	// maxPerResponse applies to all columns together. A broker keeps no more for a table.
+	maxPerResponse = 20_000
 	// bytesPerPath limits the total length of the paths, for each one that the limits above allow.
 	bytesPerPath = 256
 )
@@ -137,6 +139,31 @@ func (c *pathCollector) Rows(ctx context.Context, pool *resource.Pool, st *clust
 		}
 	}
 	out := instance.NewRows(schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64)
+	for _, p := range mostFrequentPaths(byColumn) {
+		instance.AppendRow(out, p.table, p.column, p.path, p.typ, p.rows, p.firstSeen)
+	}
+	return out, nil
+}
+
+// columnPath is a path of a column, with its counts over all segments.
+type columnPath struct {
+	tableColumn
+	pathCount
+}
+
+// mostFrequentPaths adds up the segments' counts, and returns as many of the most frequent paths as one response may have.
+func mostFrequentPaths(byColumn map[tableColumn][]pathCount) (kept []columnPath) {
+	trim := func() {
+		slices.SortFunc(kept, func(a, b columnPath) int {
+			return cmp.Or(cmp.Compare(b.rows, a.rows), cmp.Compare(len(a.path), len(b.path)), // a column's root comes first
+				cmp.Compare(a.table, b.table), cmp.Compare(a.column, b.column), cmp.Compare(a.path, b.path), cmp.Compare(a.typ, b.typ))
+		})
+		n := 0
+		for bytes := 0; n < min(len(kept), maxPerResponse) && bytes < maxPerResponse*bytesPerPath; n++ {
+			bytes += len(kept[n].path)
+		}
+		kept = kept[:n]
+	}
 	for col, all := range byColumn {
 		// Only maxPerTable paths are kept. Add the most frequent first, so that many rare JSON paths in
 		// old segments cannot crowd them out.
@@ -146,10 +173,14 @@ func (c *pathCollector) Rows(ctx context.Context, pool *resource.Pool, st *clust
 			total.add(p, maxPerTable)
 		}
 		for _, p := range total.list {
-			instance.AppendRow(out, col.table, col.column, p.path, p.typ, p.rows, p.firstSeen)
+			kept = append(kept, columnPath{col, p})
+		}
+		if len(kept) > 2*maxPerResponse {
+			trim()
 		}
 	}
-	return out, nil
+	trim()
+	return kept
 }
 
 // countSegment returns the paths of each JSON column of a segment. t is nil if the table was dropped.
@@ -182,7 +213,8 @@ func (c *pathCollector) countSegment(
 			}
 		}
 		c.noteGrowth(paths.columns[f.ID])
-		if err := memory.Reserve(paths.columns[f.ID].memoryBytes()); err != nil {
+		// The request has its own copies, and keeps the counts in memory even if the cache is emptied.
+		if err := memory.Reserve(2 * paths.columns[f.ID].memoryBytes()); err != nil {
 			return nil, err
 		}
 		list := slices.Clone(paths.columns[f.ID].list)

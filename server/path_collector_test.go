@@ -130,3 +130,19 @@ func TestPathCountsObeyMemoryLimits(t *testing.T) {
 		t.Error("the cache has grown beyond its limit")
 	}
 }
+
+func TestPathsOfAllColumnsAreLimited(t *testing.T) {
+	for pathBytes, want := range map[int]int{10: maxPerResponse, 2 * bytesPerPath: maxPerResponse/2 + 100} {
+		byColumn := map[tableColumn][]pathCount{}
+		for c := range 100 {
+			var list []pathCount
+			for i := range maxPerSegment {
+				list = append(list, pathCount{typedPath: typedPath{path: fmt.Sprintf("%*d", pathBytes, i)}, rows: 1})
+			}
+			byColumn[tableColumn{"t", fmt.Sprint(c)}] = append(list, pathCount{typedPath: typedPath{path: "$"}, rows: 1})
+		}
+		if got := mostFrequentPaths(byColumn); len(got) != want || got[99].path != "$" {
+			t.Errorf("got %d paths of %d bytes, want %d with the roots first", len(got), pathBytes, want)
+		}
+	}
+}

@@ -100,6 +100,8 @@ var StoredShapes = []Shape{
 		"INSERT INTO t SELECT jsonb_build_object('a', repeat('x', 1200000)) FROM generate_series(1, #)", "SELECT count(d ->> 'a') FROM t")),
 	repeated("many sub-columns", 1500, steps("CREATE TABLE t AS SELECT %s FROM "+
 		"(SELECT jsonb_object_agg(k, i) d FROM generate_series(1, 256) k, generate_series(1, 33) i GROUP BY i) s", seal), "d c#", ","),
+	repeated("paths of many columns", 1200, steps("CREATE TABLE t AS SELECT %s FROM (SELECT jsonb_object_agg(k, 1) d FROM generate_series(1, 999) k) s",
+		"SELECT count(*) FROM t", each(3, "SELECT count(*) FROM system.json_paths", Then)), "d c#", ","),
 	repeated("long commit messages", 16_000, steps("CREATE TABLE t (k int, KEY (k)) WITH SYSTEM VERSIONING",
 		"SELECT set_config('commit_message', repeat('x', 65000), false)", "%s"), "PUT INTO t VALUES (1)", Then),
 	sized("NULLs beside a long value", 2000, steps("CREATE TABLE t (a text[]) WITH (inverted = a)",

@@ -20,7 +20,8 @@ import (
 // Large arrays are allocated off-heap, up to three quarters of the budget, and then spill to files.
 // Heap memory gets the rest of the budget and is managed as an LRU cache. Evicting an index that is
 // entirely on the heap drops it. Evicting a larger index frees only its cached results and its data
-// for small segments.
+// for small segments. Its remaining heap memory stays, unless that of all such indexes would exceed an
+// eighth of the budget.
 //
 // TemporalCache is safe for concurrent use. Lock order: temporalFilter.mu, then mu. Eviction
 // callbacks run without either.
@@ -47,6 +48,8 @@ type temporalIndex struct {
 	// TemporalCache.mu guards these fields.
 	item *cache.Item
 	used time.Time
+	// kept is the heap memory that an eviction has left, which item does not cover.
+	kept int64
 }
 
 // NewTemporalCache returns a cache with a budget of limit bytes, as in cache.New. Indexes spill to
@@ -81,7 +84,7 @@ func (c *TemporalCache) release(x *temporalIndex, table string) {
 	defer x.Release()
 	c.mu.Lock()
 	item := x.item
-	x.used = time.Now()
+	x.used, x.kept = time.Now(), 0
 	c.mu.Unlock()
 	anonymous, _ := c.memory.Usage()
 	bytes, capacity := x.Bytes(), c.limit-anonymous
@@ -97,17 +100,31 @@ func (c *TemporalCache) release(x *temporalIndex, table string) {
 }
 
 func (c *TemporalCache) evict(x *temporalIndex) {
-	if x.MappedBytes() == 0 {
+	if x.MappedBytes() == 0 || !c.shrink(x) {
 		c.drop(x)
-		return
-	}
-	x.Shrink()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, ok := c.indexes[x]; ok {
-		x.item = c.newItem(x) // the shrunken index needs a new LRU entry, because an evicted one cannot be reused
 	}
 }
+
+// shrink frees what x can cheaply rebuild, and reports whether the cache can keep the rest. A key with many
+// columns has megabytes of arrays that are each too small to be off-heap.
+func (c *TemporalCache) shrink(x *temporalIndex) bool {
+	x.Shrink()
+	rest := x.Bytes()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, ok := c.indexes[x]; !ok {
+		return false
+	}
+	x.item, x.kept = c.newItem(x), rest // an evicted LRU entry cannot be reused
+	var total int64
+	for other := range c.indexes {
+		total += other.kept
+	}
+	return total <= max(c.limit/8, minKeptBytes)
+}
+
+// minKeptBytes lets indexes spill even if the budget is tiny.
+const minKeptBytes = 8 << 20
 
 func (c *TemporalCache) drop(x *temporalIndex) {
 	c.dropIf(func(other *temporalIndex) bool { return other == x })

@@ -7,8 +7,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/temporal"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/instance/instancetest"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // An index that leaves the cache must stay usable until its last query releases it.
@@ -38,5 +41,34 @@ func TestSweepDropsMovedBuckets(t *testing.T) {
 	c.Sweep(&clusterview.State{Tables: map[uint32]*clusterview.Table{1: {}}}, func(id instance.PartitionID) bool { return slices.Contains(local, id) })
 	if dropped != [3]bool{true, false, true} {
 		t.Errorf("dropped, by bucket: %v", dropped)
+	}
+}
+
+// Eviction keeps an index that has off-heap arrays, but its small arrays must not accumulate on the heap.
+func TestEvictedIndexesKeepLittleHeap(t *testing.T) {
+	env, set := instancetest.NewEnv(t, "server", instancetest.Table("")), segstore.NewSet()
+	defer set.Close()
+	live, keys := instancetest.Consuming(t, env, set, "s", 0), make([]int64, 70_000)
+	for i := range keys {
+		keys[i] = int64(i % 20_000)
+	}
+	instancetest.Append(t, live, keys...)
+	cols := temporal.ColumnsOf(&schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{Temporal: &schema.Temporal{}}})
+	cols.Key = slices.Repeat([]uint32{1}, 8)
+	c := NewTemporalCache(slog.New(slog.DiscardHandler), 1<<20, t.TempDir())
+	defer c.Clear()
+	for table := range uint32(5) {
+		x := c.add(bucketKey{table: table}, cols, 0, func() {})
+		if err := x.Index([]segment.Segment{live.Snapshot()}, &temporal.Query{Own: uncommittedSeq}); err != nil || x.MappedBytes() == 0 {
+			t.Fatalf("%d bytes are off-heap, error: %v", x.MappedBytes(), err)
+		}
+		c.release(x, "t")
+	}
+	var heap int64
+	for x := range c.indexes {
+		heap += x.Bytes()
+	}
+	if heap == 0 || heap > minKeptBytes {
+		t.Errorf("%d indexes keep %d bytes on the heap", len(c.indexes), heap)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -20,6 +21,18 @@ type DeleteMask struct {
 	// nil for a segment in memory, which may still grow.
 	Visible  *roaring.Bitmap
 	Identity *segment.Identity
+
+	item *cache.Item // the entry in Set.Masks
+}
+
+// Bytes estimates the memory of m.
+func (m *DeleteMask) Bytes() int64 {
+	const fixedBytes = 256
+	n := fixedBytes + m.Deleted.GetSizeInBytes()
+	if m.Visible != nil {
+		n += m.Visible.GetSizeInBytes()
+	}
+	return int64(n)
 }
 
 // CachedMask returns the latest cached mask of file whose log index is at most index. It returns nil
@@ -35,6 +48,9 @@ func (h *Handle) CachedMask(file segment.Segment, index uint64) (latest *DeleteM
 			latest = m
 		}
 	}
+	if latest != nil {
+		h.set.Masks.Hit(latest.item)
+	}
 	return latest
 }
 
@@ -46,20 +62,43 @@ func (h *Handle) CacheMask(m *DeleteMask) {
 	if h == nil {
 		return
 	}
+	m.item = cache.NewItem(cache.Matches, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.dropMasks(func(other *DeleteMask) bool { return other == m })
+	})
+	if h.addMask(m) {
+		h.set.Masks.Put(m.item, m.Bytes()) // may evict masks of h, so h.mu must be free
+	}
+}
+
+func (h *Handle) addMask(m *DeleteMask) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if m.File != nil && m.File != segment.Segment(h.stored.file) && m.File != segment.Segment(h.stored.remote) && !h.Encrypted.isCachedReader(m.File) {
-		return
+		return false
 	}
 	if slices.ContainsFunc(h.masks, func(other *DeleteMask) bool { return other.File == m.File && other.Index == m.Index }) {
-		return // a concurrent query was faster
+		return false // a concurrent query was faster
 	}
 	if len(h.masks) >= maxMasks { // evict the oldest entry, unless it has the latest deletes
-		i := 0
-		if h.masks[0].Index > max(h.masks[1].Index, m.Index) {
-			i = 1
+		oldest := h.masks[0]
+		if oldest.Index > max(h.masks[1].Index, m.Index) {
+			oldest = h.masks[1]
 		}
-		h.masks = slices.Delete(h.masks, i, i+1)
+		h.dropMasks(func(other *DeleteMask) bool { return other == oldest })
 	}
 	h.masks = append(h.masks, m)
+	return true
+}
+
+// dropMasks removes the cached masks that match. The caller holds h.mu.
+func (h *Handle) dropMasks(match func(*DeleteMask) bool) {
+	h.masks = slices.DeleteFunc(h.masks, func(m *DeleteMask) bool {
+		if !match(m) {
+			return false
+		}
+		h.set.Masks.Remove(m.item)
+		return true
+	})
 }

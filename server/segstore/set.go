@@ -18,7 +18,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
@@ -37,6 +39,8 @@ func (s *Set) NewHandle(t *clusterview.Table, seg *pb.Segment, state string) *Ha
 type Set struct {
 	// Memory is the budget that the handles are charged to.
 	Memory Memory
+	// Masks is the budget of the handles' cached delete masks.
+	Masks *cache.Cache
 	// Limits, Opener and OnChange are set before the first handle is added. OnChange is called, without
 	// a lock, after a handle has been added or removed, or has changed without a task or a consumer.
 	Limits   OpenLimits
@@ -57,6 +61,7 @@ type Set struct {
 // NewSet returns an empty set.
 func NewSet() *Set {
 	return &Set{
+		Masks:  cache.New(resource.Process().Caches / 2),
 		Limits: OpenLimits{Bytes: math.MaxInt64, Mappings: vfs.Mappings}, OnChange: func(instance.SegmentID) {},
 		open: openSet{handles: map[*Handle]struct{}{}, remote: map[uint32]RemoteTotals{}},
 		m:    map[string]*Handle{}, byPartition: map[instance.PartitionID]map[string]*Handle{}, changed: make(chan struct{}),

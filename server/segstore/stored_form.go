@@ -73,7 +73,8 @@ func (h *Handle) setStored(form storedForm) {
 	if h.stored.remote != nil {
 		h.stored.remote.Uncache()
 	}
-	h.stored, h.masks = form, nil
+	h.stored = form
+	h.dropMasks(func(*DeleteMask) bool { return true })
 	h.Encrypted.DropCachedReader()
 }
 

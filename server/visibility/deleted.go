@@ -28,14 +28,14 @@ type deletedFilter struct {
 }
 
 func (df *deletedFilter) Apply(ctx context.Context, in Scan) (_ Scan, err error) {
-	in.Segments, err = df.maskDeleted(ctx, in.Fragment, in.Segments)
+	in.Segments, err = df.maskDeleted(ctx, in.Memory, in.Fragment, in.Segments)
 	return in, err
 }
 
 // maskDeleted hides the rows that were deleted as of the Raft log index at which the fragment was
 // planned, and the rows that the fragment's own transaction has deleted. A query therefore sees an
 // UPDATE in all segments or in none.
-func (df *deletedFilter) maskDeleted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+func (df *deletedFilter) maskDeleted(ctx context.Context, memory *resource.Account, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	if f.Fence.DeleteIndex == 0 && len(f.UncommittedDeletes) == 0 {
 		return segs, nil
 	}
@@ -59,7 +59,7 @@ func (df *deletedFilter) maskDeleted(ctx context.Context, f *plan.Fragment, segs
 			}
 			extra = append(extra, plan.DeletedRows{Segment: name, Rows: rows})
 		}
-		if seg, err = df.maskCommitted(ctx, f.User, seg, sets); err == nil {
+		if seg, err = df.maskCommitted(ctx, memory, f.User, seg, sets); err == nil {
 			out[i], err = maskExtra(seg, extra)
 		}
 		if err != nil {
@@ -149,11 +149,13 @@ func (df *deletedFilter) union(ctx context.Context, user string, sets []*pb.Dele
 }
 
 // maskCommitted hides the rows in the given delete bitmaps of seg.
-func (df *deletedFilter) maskCommitted(ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap) (segment.Segment, error) {
+func (df *deletedFilter) maskCommitted(
+	ctx context.Context, memory *resource.Account, user string, seg segment.Segment, sets []*pb.DeleteBitmap,
+) (segment.Segment, error) {
 	if len(sets) == 0 {
 		return seg, nil
 	}
-	m, err := df.deleteMask(ctx, user, seg, sets)
+	m, err := df.deleteMask(ctx, memory, user, seg, sets)
 	switch {
 	case err != nil:
 		return nil, err
@@ -164,8 +166,11 @@ func (df *deletedFilter) maskCommitted(ctx context.Context, user string, seg seg
 }
 
 // deleteMask returns the mask of seg for the given delete bitmaps. It extends an earlier mask from the
-// segment's handle, so that a query after a DELETE decodes only the bitmap of that DELETE.
-func (df *deletedFilter) deleteMask(ctx context.Context, user string, seg segment.Segment, sets []*pb.DeleteBitmap) (*segstore.DeleteMask, error) {
+// segment's handle, so that a query after a DELETE decodes only the bitmap of that DELETE. A new mask is
+// charged to memory, because the fragment keeps it even if the cache does not.
+func (df *deletedFilter) deleteMask(
+	ctx context.Context, memory *resource.Account, user string, seg segment.Segment, sets []*pb.DeleteBitmap,
+) (*segstore.DeleteMask, error) {
 	h, file, index := df.segments.Get(seg.Metadata().Name), fileOf(seg), sets[len(sets)-1].Index
 	earlier := h.CachedMask(file, index)
 	if earlier != nil {
@@ -191,7 +196,7 @@ func (df *deletedFilter) deleteMask(ctx context.Context, user string, seg segmen
 		m.Visible, m.Identity = segment.OtherDocs(seg, m.Deleted), new(segment.Identity)
 	}
 	h.CacheMask(m)
-	return m, nil
+	return m, memory.Reserve(m.Bytes())
 }
 
 // fileOf returns the value of segstore.DeleteMask.File for seg.

@@ -11,7 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -67,7 +69,7 @@ func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
 			}
 			df := &deletedFilter{env: instancetest.NewEnv(t, "server", changes...), segments: segstore.NewSet()}
 			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, DeleteIndex: 1}}
-			segs, err := df.maskDeleted(t.Context(), f, []segment.Segment{tc.seg})
+			segs, err := df.maskDeleted(t.Context(), nil, f, []segment.Segment{tc.seg})
 			var missing *segstore.MissingError
 			switch {
 			case tc.want == nil && errors.As(err, &missing):
@@ -79,6 +81,27 @@ func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestMasksOfAllSegmentsAreBounded(t *testing.T) {
+	env, set := instancetest.NewEnv(t, "server", instancetest.Table("")), segstore.NewSet()
+	defer set.Close()
+	set.Masks.SetCapacity(20 << 10) // enough for two masks
+	df, memory, rows := &deletedFilter{env: env, segments: set}, resource.NewAccount(30<<10), roaring.New()
+	for row := uint32(0); row < segment.BlockRows; row += 2 {
+		rows.Add(row)
+	}
+	for i, name := range []string{"a", "b", "c", "d"} {
+		live := instancetest.Consuming(t, env, set, name, 0)
+		instancetest.Append(t, live, make([]int64, segment.BlockRows)...)
+		_, err := df.maskCommitted(t.Context(), memory, "", live.Snapshot(), []*pb.DeleteBitmap{deleteBitmap(t, 1, rows)})
+		if exceeded := sqlerr.Code(err) == sqlerr.OutOfMemory; exceeded != (i == 3) {
+			t.Errorf("mask %s: got the error %v", name, err)
+		}
+	}
+	if set.Get("a").CachedMask(nil, 1) != nil || set.Get("d").CachedMask(nil, 1) == nil {
+		t.Error("the newest mask has not replaced the oldest one")
 	}
 }
 
@@ -116,7 +139,7 @@ func TestCachedMasksMatchTheDeletes(t *testing.T) {
 			if n := rng.IntN(2 * deletes); n > 0 && n <= len(visible) { // the controller has merged the oldest bitmaps
 				visible = append([]*pb.DeleteBitmap{deleteBitmap(t, uint64(n), unionOf(t, visible[:n]))}, visible[n:]...)
 			}
-			got, err := df.maskCommitted(t.Context(), "", seg, visible)
+			got, err := df.maskCommitted(t.Context(), nil, "", seg, visible)
 			if err == nil && rng.IntN(3) == 0 {
 				own = randomRows(rng, rows)
 				got, err = maskExtra(got, []plan.DeletedRows{{Rows: deleteBitmap(t, 0, own).Rows}})
@@ -137,11 +160,11 @@ func TestCachedMasksMatchTheDeletes(t *testing.T) {
 		}
 
 		// Once a mask is cached, its bitmaps are not decoded again.
-		if _, err := df.maskCommitted(t.Context(), "", seg, sets); err != nil {
+		if _, err := df.maskCommitted(t.Context(), nil, "", seg, sets); err != nil {
 			t.Fatal(err)
 		}
 		next := []*pb.DeleteBitmap{{Index: deletes, Rows: []byte("unreadable")}, deleteBitmap(t, deletes+1, roaring.BitmapOf(0))}
-		if _, err := df.maskCommitted(t.Context(), "", seg, next); err != nil {
+		if _, err := df.maskCommitted(t.Context(), nil, "", seg, next); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 		set.Close()

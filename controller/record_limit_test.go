@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -91,6 +93,47 @@ func TestSegmentsOfAnOwnerAreLimited(t *testing.T) {
 		purge := &pb.Command{Body: &pb.Command_PurgeDroppedTables{PurgeDroppedTables: &pb.PurgeDroppedTables{TableIds: []uint32{tab.Id}}}}
 		if err := errors.Join(propose(purge), commitRow(t, n, second, nil)); err != nil {
 			t.Errorf("after the purge: %v", err)
+		}
+	})
+}
+
+func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
+	setMemory(t, 1<<20) // enough for about 16 bitmaps
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
+		register(t, n, serverInstance("s1", 1))
+		create := defined("t", false)
+		create.Owner = analyst
+		_, err := n.Propose(t.Context(), create)
+		tab := n.State().TableByName("t")
+		partitions := []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}}
+		if _, failed := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.GetId(), Partitions: partitions}); failed != nil {
+			t.Fatal(err, failed)
+		}
+		commit := func(w *pb.TableWrites) error {
+			w.TableId = tab.Id
+			_, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}})
+			return err
+		}
+		const rows, stride = 100_000, 25
+		if err := commit(&pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "b", Rows: rows, SchemaVersion: tab.SchemaVersion, Data: []byte("rows")}}}); err != nil {
+			t.Fatal(err)
+		}
+		name, first := slices.Collect(n.State().TableSegments(tab.Id))[0].Name, uint32(0)
+		for ; first < stride && err == nil; first++ {
+			deleted := roaring.New()
+			for row := first; row < rows; row += stride {
+				deleted.Add(row)
+			}
+			err = commit(&pb.TableWrites{Deletes: []*pb.SegmentRows{{Segment: name, Rows: clusterstate.EncodeDeleteBitmap(deleted)}}})
+			time.Sleep(time.Second)
+		}
+		if first < 15 {
+			t.Errorf("DELETE %d was rejected", first)
+		}
+		expectRecordLimit(t, n, err)
+		if err := commit(&pb.TableWrites{Truncate: true}); err != nil {
+			t.Errorf("TRUNCATE: %v", err)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package clusterstate
 
 import (
+	"bytes"
 	"errors"
 	"math"
 
@@ -51,7 +52,7 @@ func EncodeDeleteBitmap(rows *roaring.Bitmap) []byte {
 	if err != nil {
 		panic(err)
 	}
-	return raw
+	return bytes.Clone(raw) // the cluster state keeps the result, and up to half of the buffer is unused
 }
 
 // UnionDeleteBitmaps decodes the given delete bitmaps and returns their union.

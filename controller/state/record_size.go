@@ -12,7 +12,12 @@ func segmentRecordBytes(seg *pb.Segment) int64 {
 	if seg == nil {
 		return 0
 	}
-	return 2<<10 + 2*int64(len(seg.ColumnStats))
+	const bitmapBytes = 128
+	n := 2<<10 + 2*len(seg.ColumnStats)
+	for _, d := range seg.DeleteBitmaps {
+		n += bitmapBytes + len(d.Rows)
+	}
+	return int64(n)
 }
 
 // RecordBytes estimates the memory that one role needs for the records of all segments and for the summaries of the

@@ -40,7 +40,7 @@ func (l *RecordLimit) bytes() int64 {
 // CheckUser returns a 507 error if a user other than an administrator exceeds the limit.
 func (l *RecordLimit) CheckUser(st *state.State, user string) error {
 	if size, ok := l.usersOverLimit(st)[user]; ok {
-		return api.Errorf(http.StatusInsufficientStorage, "the records of the segments and archived commits of %q take %s of memory, but the limit is %s: "+
+		return api.Errorf(http.StatusInsufficientStorage, "the records of the segments, deleted rows and archived commits of %q take %s of memory, but the limit is %s: "+
 			"wait for merges, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
 			user, resource.Bytes(size), resource.Bytes(l.bytes()))
 	}
@@ -53,6 +53,15 @@ func (l *RecordLimit) CheckOwner(st *state.State, tab *pb.Table) error {
 		return nil
 	}
 	return l.CheckUser(st, st.TableOwner(tab))
+}
+
+// CheckDeletes is like CheckOwner, for new delete bitmaps. It allows half as much again, so that an owner with too
+// many segments can still delete rows.
+func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table) error {
+	if err := l.CheckOwner(st, tab); err != nil && l.usersOverLimit(st)[st.TableOwner(tab)] > l.bytes()/2*3 {
+		return err
+	}
+	return nil
 }
 
 func (l *RecordLimit) usersOverLimit(st *state.State) map[string]int64 {

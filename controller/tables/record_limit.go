@@ -31,13 +31,16 @@ func (mgr *Manager) checkNewRows(ctx context.Context, cmd *pb.Command) error {
 	return nil
 }
 
-// checkWrites checks the owners of the tables that get rows, and the author of a temporal commit.
+// checkWrites checks the owners of the tables that get rows or delete bitmaps, and the author of a temporal commit.
 func (mgr *Manager) checkWrites(st *state.State, writes *pb.CommitWrites) error {
 	for _, w := range writes.Tables {
-		if len(w.Blocks) == 0 && w.Rollback == 0 {
-			continue
+		var err error
+		if len(w.Blocks) > 0 || w.Rollback > 0 {
+			err = cmp.Or(mgr.Records.CheckOwner(st, st.Table(w.TableId)), mgr.Records.CheckUser(st, writes.Info.GetAuthor()))
+		} else if len(w.Deletes) > 0 {
+			err = mgr.Records.CheckDeletes(st, st.Table(w.TableId))
 		}
-		if err := cmp.Or(mgr.Records.CheckOwner(st, st.Table(w.TableId)), mgr.Records.CheckUser(st, writes.Info.GetAuthor())); err != nil {
+		if err != nil {
 			return err
 		}
 	}

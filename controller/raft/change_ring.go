@@ -70,7 +70,7 @@ func countSegments(changes []*pb.Change) (n int) {
 }
 
 // weight returns how much a list of changes counts towards the buffer's size limit: one per change,
-// plus one per ringUnit bytes of inline rows, of rejected records, of replaced delete bitmaps or of a definition.
+// plus one per ringUnit bytes of inline rows, of rejected records, of delete bitmaps that have left the state, or of a definition.
 func weight(changes []*pb.Change, before []*pb.Segment) int {
 	n := len(changes)
 	for _, c := range changes {
@@ -81,19 +81,28 @@ func weight(changes []*pb.Change, before []*pb.Segment) int {
 		for _, r := range c.GetRejected().GetRecords() {
 			size += len(r.Reason) + len(r.Sample)
 		}
+		if c.GetDeleted() { // earlier entries refer to the same bitmaps, and are evicted first
+			size += deleteBitmapBytes(c.GetSegment().GetDeleteBitmaps())
+		}
 		n += size / ringUnit
 	}
 	for i, seg := range before {
 		// Versions of a segment share their bitmaps, except after a merge of the oldest ones or a deep copy.
-		const pointerBytes, bitmapBytes = 8, 96
+		const pointerBytes = 8
 		old, next := seg.GetDeleteBitmaps(), changes[i].GetSegment().GetDeleteBitmaps()
 		size := pointerBytes * len(old)
 		if len(old) > 0 && len(next) > 0 && old[0] != next[0] {
-			for _, b := range old {
-				size += bitmapBytes + len(b.Rows)
-			}
+			size += deleteBitmapBytes(old)
 		}
 		n += size / ringUnit
+	}
+	return n
+}
+
+func deleteBitmapBytes(bitmaps []*pb.DeleteBitmap) (n int) {
+	const recordBytes = 96
+	for _, b := range bitmaps {
+		n += recordBytes + len(b.Rows)
 	}
 	return n
 }

@@ -364,15 +364,16 @@ func raftAddress(s *streamLayer) raft.ServerAddress {
 func TestRingCountsReplacedBitmaps(t *testing.T) {
 	rows := make([]byte, 1<<20)
 	version := func() *pb.Segment { return &pb.Segment{DeleteBitmaps: []*pb.DeleteBitmap{{}, {Rows: rows}}} }
-	var shared, replaced changeRing
+	var shared, replaced, deleted changeRing
 	for i := range uint64(100) {
 		seg := version()
 		changes := []*pb.Change{{Entity: &pb.Change_Segment{Segment: seg}}}
 		shared.add(i+1, changes, []*pb.Segment{seg}, 1)
 		replaced.add(i+1, changes, []*pb.Segment{version()}, 1)
+		deleted.add(i+1, []*pb.Change{{Deleted: true, Entity: &pb.Change_Segment{Segment: seg}}}, nil, 1)
 	}
-	if len(shared.entries) != 100 || len(replaced.entries) > 16 {
-		t.Errorf("%d entries with a shared bitmap, and %d with their own", len(shared.entries), len(replaced.entries))
+	if len(shared.entries) != 100 || len(replaced.entries) > 16 || len(deleted.entries) > 16 {
+		t.Errorf("%d entries with a shared bitmap, %d with their own, and %d of deleted segments", len(shared.entries), len(replaced.entries), len(deleted.entries))
 	}
 	many := &pb.Segment{DeleteBitmaps: make([]*pb.DeleteBitmap, 1024)}
 	if n := weight([]*pb.Change{{Entity: &pb.Change_Segment{Segment: many}}}, []*pb.Segment{many}); n < 32 {

@@ -272,9 +272,25 @@ func (c *Client) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespons
 	if err != nil {
 		return nil, err
 	}
+	if tooLarge := CheckCommandSize(raw); tooLarge != nil { // gRPC's own error would leave the outcome unknown
+		return nil, tooLarge
+	}
 	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.ApplyResponse, error) {
 		return cc.Propose(ctx, &pb.ApplyRequest{ProtocolVersion: ProtocolVersion, Command: raw})
 	})
+}
+
+// MaxCommandBytes limits an encoded command. With its headers, it must fit in a message and in an entry of the Raft log.
+// The log's library stores an entry of more than 64 MiB, but cannot read it back, so the controller would never start again.
+const MaxCommandBytes = 63 << 20
+
+// CheckCommandSize returns a 507 error if an encoded command exceeds MaxCommandBytes.
+func CheckCommandSize(raw []byte) *Error {
+	if len(raw) <= MaxCommandBytes {
+		return nil
+	}
+	return &Error{Code: http.StatusInsufficientStorage, Message: fmt.Sprintf(
+		"the change takes %d bytes in the controllers' log, but the limit is %d MiB: split it into smaller transactions", len(raw), MaxCommandBytes>>20)}
 }
 
 // PurgeSegments reports that the deep store files of deleted segments have been removed.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -57,6 +58,10 @@ func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*
 	if err != nil {
 		p.closedTime.lock.Release(shared)
 		return nil, fmt.Errorf("could not encode command: %w", err)
+	}
+	if tooLarge := api.CheckCommandSize(raw); tooLarge != nil {
+		p.closedTime.lock.Release(shared)
+		return &state.Result{Code: uint32(tooLarge.Code), Error: tooLarge.Message}, nil
 	}
 	wait := p.Node.Enqueue(ctx, raw)
 	p.closedTime.lock.Release(shared)

@@ -2,9 +2,14 @@ package proposer_test
 
 import (
 	"errors"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft-wal/segment"
+
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proposer/proposertest"
@@ -21,6 +26,19 @@ func TestRetryDoesNotUndoLaterChange(t *testing.T) {
 	}
 	if got, want := p.State().Setting("a"), "new"; got != want {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestCommandMustFitInALogEntry(t *testing.T) {
+	p := proposertest.New(t)
+	before := p.State().Index
+	_, err := p.Propose(t.Context(), putSetting("", strings.Repeat("x", api.MaxCommandBytes)))
+	if !errors.Is(err, &api.Error{Code: http.StatusInsufficientStorage}) || p.State().Index != before {
+		t.Errorf("got %.100v, and %d new entries", err, p.State().Index-before)
+	}
+	proposertest.Apply(t, p, putSetting("", "small"))
+	if api.MaxCommandBytes > segment.MaxEntrySize-1<<20 {
+		t.Error("the log cannot read back the largest command")
 	}
 }
 

@@ -17,6 +17,8 @@ const (
 	// keysPerSlot key hashes take one slot, and so do up to segmentsPerSlot segments with deleted, read or referenced rows.
 	keysPerSlot     = MaxListedKeys / slotsPerUser
 	segmentsPerSlot = 4
+	// bitmapBytesPerSlot makes a commit with 16 MiB of row positions run alone. A few segments can have that much.
+	bitmapBytesPerSlot = 256 << 10
 	// rowSetsPerSlot covers long transactions, which send a set of rows for each statement and segment.
 	rowSetsPerSlot = 1024
 	// maxSlotWait is needed because a client cannot cancel a COMMIT. It is long, because a timeout rolls back the transaction.
@@ -49,15 +51,16 @@ func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ er
 }
 
 func (s *WriteSet) countSlots() int {
-	keys, rowSets, segments := 0, 0, map[string]bool{}
+	keys, rowSets, bitmapBytes, segments := 0, 0, 0, map[string]bool{}
 	for i := range s.changes {
 		c := &s.changes[i]
 		keys += countKeys(c.Keys)
 		for _, rows := range slices.Concat(c.Deletes, c.ReadRows, c.ReferencedRows) {
 			segments[rows.Segment] = true
 			rowSets++
+			bitmapBytes += len(rows.Rows)
 		}
 	}
 	// Even a single row makes the controllers read all delete bitmaps of its segment.
-	return keys/keysPerSlot + (len(segments)+segmentsPerSlot-1)/segmentsPerSlot + rowSets/rowSetsPerSlot
+	return keys/keysPerSlot + (len(segments)+segmentsPerSlot-1)/segmentsPerSlot + rowSets/rowSetsPerSlot + bitmapBytes/bitmapBytesPerSlot
 }

@@ -54,6 +54,12 @@ func TestLargeCommitsTakeTurns(t *testing.T) {
 		}
 		release()
 		f("afterwards", "ann", keys, false)
+		scattered := &WriteSet{changes: []Change{{Deletes: []*pb.SegmentRows{{Segment: "s", Rows: make([]byte, 16<<20)}}}}}
+		if release, err = txnOf("ann").awaitTurn(t.Context(), scattered); err != nil {
+			t.Fatal(err)
+		}
+		f("large bitmaps of one segment", "ann", scattered, true)
+		release()
 		for range 50 { // an application's connections commit small changes together
 			release, err := txnOf("ann").awaitTurn(t.Context(), deletes(1))
 			if err != nil {

@@ -19,8 +19,8 @@ import (
 // magic starts every file. Its last byte is the version of the file format.
 const magic = "ALSTATE\x01"
 
-// maxRecordBytes guards against a corrupt record length.
-const maxRecordBytes = 64 << 20
+// maxRecordBytes is the limit of Protocol Buffers. A lower one would make a snapshot with a large record unreadable.
+const maxRecordBytes = 1<<31 - 1
 
 // ErrSnapshot is returned for a corrupt or invalid snapshot.
 var ErrSnapshot = errors.New("damaged cluster state snapshot")

@@ -3,6 +3,7 @@ package recordio
 import (
 	"bytes"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -29,5 +30,15 @@ func TestCorruptionIsDetected(t *testing.T) {
 		if !errors.Is(verify(b), want) || !errors.Is(verify(b[:i]), ErrSnapshot) {
 			t.Errorf("a flipped bit or a truncation at byte %d is accepted", i)
 		}
+	}
+}
+
+func TestLargeRecordIsReadable(t *testing.T) {
+	var file bytes.Buffer
+	w := NewWriter(&file)
+	w.Put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{ClusterId: strings.Repeat("c", 65<<20)}}})
+	_, err := w.Finish()
+	if err := errors.Join(err, NewReader(&file).VerifyRest()); err != nil {
+		t.Error(err)
 	}
 }

@@ -25,6 +25,9 @@ const (
 	// controllers keep all locks in memory, and compare each request with them.
 	maxAdvisoryLocks        = 4096
 	maxAdvisoryLocksPerUser = 16384
+	// maxRowLockBytes limits the row locks that the sessions of one broker hold or wait for. The broker and the
+	// controllers keep several uncharged copies of them.
+	maxRowLockBytes = 16 << 20
 )
 
 // NotAvailable is the SQLSTATE of a lock request that gave up waiting.
@@ -112,6 +115,7 @@ type Holder struct {
 	session     map[Advisory]int  // number of times that each session-level lock was acquired
 	transaction []transactionLock // in order of acquisition
 	rows        []Rows
+	rowBytes    int64 // the session's part of Manager.rowBytes
 	// retrying is true from a failed release until a goroutine retries it. The controllers' record is
 	// then unknown, so commands list all locks instead of the change.
 	retrying bool
@@ -197,6 +201,13 @@ func (h *Holder) LockRows(ctx context.Context, rows []Rows, wait *Wait) (bool, e
 	for i, r := range rows {
 		wanted[i] = r.message()
 	}
+	size := bytesOfRows(rows)
+	if !h.m.rowBytes.Take(h.user, size) {
+		return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "too many rows are locked: the row locks on one broker can take %d MiB", maxRowLockBytes>>20).
+			WithHint("Lock fewer rows, or use LOCK TABLE.")
+	}
+	h.rowBytes += size
+	defer h.releaseRowBytes()
 	if granted, err := h.acquire(ctx, wanted, wait); !granted {
 		return false, err
 	}
@@ -209,6 +220,24 @@ func (h *Holder) LockRows(ctx context.Context, rows []Rows, wait *Wait) (bool, e
 		}
 	}
 	return true, h.Check()
+}
+
+func bytesOfRows(rows []Rows) (n int64) {
+	const lockBytes = 32
+	for _, r := range rows {
+		if n += lockBytes; r.Numbers != nil {
+			n += int64(r.Numbers.GetSerializedSizeInBytes())
+		}
+	}
+	return n
+}
+
+// releaseRowBytes returns the part of h.rowBytes that h.rows does not need. The caller holds mu.
+func (h *Holder) releaseRowBytes() {
+	if spare := h.rowBytes - bytesOfRows(h.rows); spare > 0 {
+		h.m.rowBytes.Release(h.user, spare)
+		h.rowBytes -= spare
+	}
 }
 
 // Owner returns the session's lock identity, which a commit carries so that it does not conflict
@@ -287,6 +316,7 @@ func (h *Holder) Close() {
 	defer h.mu.Unlock()
 	h.session, h.transaction, h.rows = nil, nil, nil
 	h.publish(nil)
+	h.releaseRowBytes()
 }
 
 // release calls remove under the mutex, and informs the controllers of the change. remove returns the
@@ -307,6 +337,7 @@ func (h *Holder) release(remove func() []transactionLock) {
 	}
 	if len(h.rows) < rows {
 		h.publish(nil)
+		h.releaseRowBytes()
 	} else if len(released) > 0 {
 		h.publish(released)
 	}

@@ -253,6 +253,43 @@ func TestRepeatedTableIsLockedOnce(t *testing.T) {
 	})
 }
 
+func TestRowLocksOfAUserAreLimited(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		one := (&cluster{t: t, st: state.New()}).newBroker("one")
+		// Grant every request, because the test has no segments.
+		propose := one.cfg.Propose
+		one.cfg.Propose = func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+			if s := cmd.GetUpdateLocks().GetSession(); s != nil {
+				s.Requested = nil
+			}
+			return propose(ctx, cmd)
+		}
+		rows := roaring.New()
+		for i := range uint32(2_500_000) {
+			rows.Add(16 * i) // 5 MB
+		}
+		expect := func(h *Holder, fits bool) {
+			t.Helper()
+			granted, err := h.LockRows(t.Context(), []Rows{{Table: 1, Segment: "s", Numbers: rows.Clone()}}, nil)
+			if granted != fits || !fits && sqlerr.Code(err) != sqlerr.ConfigLimitExceeded {
+				t.Errorf("got %v and the error %v, want %v", granted, err, fits)
+			}
+		}
+		a, b, c, other := one.newSession(), one.newSession(), one.newSession(), one.NewHolder("customer", func() {})
+		expect(a, true)
+		expect(a, true) // the same rows count once
+		expect(b, true)
+		expect(c, false)
+		expect(other, true)
+		a.EndTransaction()
+		b.Close()
+		other.Close()
+		if used := one.rowBytes.Used(); used != 0 {
+			t.Errorf("%d bytes are still in use", used)
+		}
+	})
+}
+
 func TestLargeRowLocksAreThrottled(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := &cluster{t: t, st: state.New()}

@@ -54,7 +54,8 @@ type Manager struct {
 	cancel       context.CancelFunc
 	wg           sync.WaitGroup
 	limiter      resource.LogLimiter
-	commandSlots resource.KeyedSlots // by user; see Holder.update
+	commandSlots resource.KeyedSlots  // by user; see Holder.update
+	rowBytes     resource.SharedLimit // see maxRowLockBytes
 
 	// mu guards the fields below and the fields of every lease. It is acquired after Holder.mu.
 	mu       sync.Mutex
@@ -74,7 +75,7 @@ type lease struct {
 // NewManager returns a manager, which must be closed.
 func NewManager(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, started: time.Now(), released: make(chan struct{})}
-	m.commandSlots.PerKey = slotsPerUser
+	m.commandSlots.PerKey, m.rowBytes.Limit = slotsPerUser, maxRowLockBytes
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }

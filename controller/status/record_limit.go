@@ -40,8 +40,8 @@ func (l *RecordLimit) bytes() int64 {
 // CheckUser returns a 507 error if a user other than an administrator exceeds the limit.
 func (l *RecordLimit) CheckUser(st *state.State, user string) error {
 	if size, ok := l.usersOverLimit(st)[user]; ok {
-		return api.Errorf(http.StatusInsufficientStorage, "the records of the segments, deleted rows and archived commits of %q take %s of memory, but the limit is %s: "+
-			"wait for merges, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
+		return api.Errorf(http.StatusInsufficientStorage, "the records of the segments, deleted rows and archived commits of %q take %s of memory, "+
+			"but the limit is %s: wait for merges, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
 			user, resource.Bytes(size), resource.Bytes(l.bytes()))
 	}
 	return nil

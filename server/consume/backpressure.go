@@ -148,7 +148,11 @@ var errTooLarge = errors.New("the segment is too large for this server")
 // isTooLarge reports whether an ended segment, of which live lacks some rows, must not grow any further. The
 // controller ends a segment at the last committed row, however far behind its consumers are.
 func (s *Service) isTooLarge(ended *pb.Segment, live *mutable.Segment) bool {
-	return ended.SpareSequences > 0 && live.Rows() > 0 && (s.exceedsMemory(live, 1) || live.Bytes() > s.segments.Memory.Limit.Load()/2)
+	// Repeated values take almost no memory here, but a build has a checksum and other arrays for all rows.
+	const buildBytesPerRow = 32
+	maxRows := max(s.env.Memory.Size()/2/buildBytesPerRow, schema.DefaultFlushRows)
+	return ended.SpareSequences > 0 && live.Rows() > 0 &&
+		(s.exceedsMemory(live, 1) || live.Bytes() > s.segments.Memory.Limit.Load()/2 || int64(live.Rows()) > maxRows)
 }
 
 // checkFits returns errTooLarge if live, the rows of seg that have been replayed so far, takes too much of this server's

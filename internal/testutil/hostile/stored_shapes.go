@@ -124,6 +124,8 @@ var StoredShapes = []Shape{
 		"INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 60000)", ";"),
 	repeated("sealed backlog", 40, steps("CREATE TABLE t (s text) WITH (no_dictionary = s)", "BEGIN; %s; COMMIT", seal),
 		"INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 60000)", ";"),
+	sized("sealed backlog of equal rows", 15_000, steps("CREATE TABLE t AS SELECT true b FROM public.numbers, generate_series(1, #)", seal,
+		"SELECT count(*) FROM t")),
 	repeated("uncommitted rows", 50, steps("CREATE TABLE t (s text) WITH (no_dictionary = s)", "BEGIN; %s; SELECT count(s) FROM t; ROLLBACK"),
 		"INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 60000)", ";"),
 	repeated("many tables", 400, "%s", "CREATE TABLE t# AS SELECT # n", Then),

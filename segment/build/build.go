@@ -184,7 +184,14 @@ type builder struct {
 
 // run writes all columns and the footer and returns the metadata.
 func (b *builder) run() (*segment.Metadata, error) {
-	b.sums = segment.NewRowSummer(b.rows)
+	err := resource.Abortable(func() error {
+		resource.CheckUncharged(8 * uint64(b.rows))
+		b.sums = segment.NewRowSummer(b.rows)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
 	meta := initialMetadata(b.cfg, b.rows)
 	b.footer.Meta = meta
 	if err := resource.Abortable(b.sortRows); err != nil {

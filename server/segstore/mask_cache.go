@@ -48,7 +48,7 @@ func (h *Handle) CachedMask(file segment.Segment, index uint64) (latest *DeleteM
 			latest = m
 		}
 	}
-	if latest != nil {
+	if latest != nil && latest.Index == index { // an earlier mask is about to be replaced
 		h.set.Masks.Hit(latest.item)
 	}
 	return latest
@@ -57,31 +57,41 @@ func (h *Handle) CachedMask(file segment.Segment, index uint64) (latest *DeleteM
 // maxMasks is the number of masks cached per segment: the current one and a few snapshots.
 const maxMasks = 4
 
-// CacheMask caches m. It does nothing if h is nil or no longer serves the segment from m.File.
-func (h *Handle) CacheMask(m *DeleteMask) {
+// CacheMask caches m, unless h is nil or no longer serves the segment from m.File. It reports whether m took
+// unused room in the cache. Otherwise m, or the masks that it has evicted, can stay in use outside the cache's budget.
+func (h *Handle) CacheMask(m *DeleteMask) (hadRoom bool) {
 	if h == nil {
-		return
+		return false
 	}
 	m.item = cache.NewItem(cache.Matches, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.dropMasks(func(other *DeleteMask) bool { return other == m })
 	})
-	if h.addMask(m) {
-		h.set.Masks.Put(m.item, m.Bytes()) // may evict masks of h, so h.mu must be free
-	}
-}
-
-func (h *Handle) addMask(m *DeleteMask) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if m.File != nil && m.File != segment.Segment(h.stored.file) && m.File != segment.Segment(h.stored.remote) && !h.Encrypted.isCachedReader(m.File) {
+	added, evicted := h.addMask(m)
+	if !added {
 		return false
 	}
-	if slices.ContainsFunc(h.masks, func(other *DeleteMask) bool { return other.File == m.File && other.Index == m.Index }) {
-		return false // a concurrent query was faster
+	masks, size := h.set.Masks, m.Bytes()
+	hadRoom = !evicted && masks.Stats()[cache.Matches].Bytes+size <= masks.Capacity()
+	masks.Put(m.item, size) // may evict masks of h, so h.mu must be free
+	masks.Hit(m.item)       // otherwise the outdated masks, which have had hits, would outlast the current ones
+	return hadRoom
+}
+
+func (h *Handle) addMask(m *DeleteMask) (added, evicted bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.dropped {
+		return false, false
 	}
-	if len(h.masks) >= maxMasks { // evict the oldest entry, unless it has the latest deletes
+	if m.File != nil && m.File != segment.Segment(h.stored.file) && m.File != segment.Segment(h.stored.remote) && !h.Encrypted.isCachedReader(m.File) {
+		return false, false
+	}
+	if slices.ContainsFunc(h.masks, func(other *DeleteMask) bool { return other.File == m.File && other.Index == m.Index }) {
+		return false, false // a concurrent query was faster
+	}
+	if evicted = len(h.masks) >= maxMasks; evicted { // evict the oldest entry, unless it has the latest deletes
 		oldest := h.masks[0]
 		if oldest.Index > max(h.masks[1].Index, m.Index) {
 			oldest = h.masks[1]
@@ -89,7 +99,7 @@ func (h *Handle) addMask(m *DeleteMask) bool {
 		h.dropMasks(func(other *DeleteMask) bool { return other == oldest })
 	}
 	h.masks = append(h.masks, m)
-	return true
+	return true, evicted
 }
 
 // dropMasks removes the cached masks that match. The caller holds h.mu.

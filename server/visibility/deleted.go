@@ -167,7 +167,7 @@ func (df *deletedFilter) maskCommitted(
 
 // deleteMask returns the mask of seg for the given delete bitmaps. It extends an earlier mask from the
 // segment's handle, so that a query after a DELETE decodes only the bitmap of that DELETE. A new mask is
-// charged to memory, because the fragment keeps it even if the cache does not.
+// charged to memory unless the cache has room for it, because fragments keep the masks that the cache does not.
 func (df *deletedFilter) deleteMask(
 	ctx context.Context, memory *resource.Account, user string, seg segment.Segment, sets []*pb.DeleteBitmap,
 ) (*segstore.DeleteMask, error) {
@@ -195,7 +195,9 @@ func (df *deletedFilter) deleteMask(
 	if file != nil {
 		m.Visible, m.Identity = segment.OtherDocs(seg, m.Deleted), new(segment.Identity)
 	}
-	h.CacheMask(m)
+	if h.CacheMask(m) {
+		return m, nil
+	}
 	return m, memory.Reserve(m.Bytes())
 }
 

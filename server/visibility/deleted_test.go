@@ -2,6 +2,7 @@ package visibility
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -88,7 +89,8 @@ func TestMasksOfAllSegmentsAreBounded(t *testing.T) {
 	env, set := instancetest.NewEnv(t, "server", instancetest.Table("")), segstore.NewSet()
 	defer set.Close()
 	set.Masks.SetCapacity(20 << 10) // enough for two masks
-	df, memory, rows := &deletedFilter{env: env, segments: set}, resource.NewAccount(30<<10), roaring.New()
+	// The cache pays for the first two masks, and the fragment can pay for one more.
+	df, memory, rows := &deletedFilter{env: env, segments: set}, resource.NewAccount(10<<10), roaring.New()
 	for row := uint32(0); row < segment.BlockRows; row += 2 {
 		rows.Add(row)
 	}
@@ -102,6 +104,65 @@ func TestMasksOfAllSegmentsAreBounded(t *testing.T) {
 	}
 	if set.Get("a").CachedMask(nil, 1) != nil || set.Get("d").CachedMask(nil, 1) == nil {
 		t.Error("the newest mask has not replaced the oldest one")
+	}
+}
+
+// A fragment keeps the masks that later snapshots push out of the cache, so their memory must not be free.
+func TestMasksOfManySnapshotsAreCharged(t *testing.T) {
+	env, set := instancetest.NewEnv(t, "server", instancetest.Table("")), segstore.NewSet()
+	defer set.Close()
+	df, live := &deletedFilter{env: env, segments: set}, instancetest.Consuming(t, env, set, "s", 0)
+	instancetest.Append(t, live, make([]int64, 10)...)
+	var sets []*pb.DeleteBitmap
+	for row := range uint32(6) {
+		sets = append(sets, deleteBitmap(t, uint64(row+1), roaring.BitmapOf(row)))
+		memory := resource.NewAccount(1 << 20)
+		if _, err := df.maskCommitted(t.Context(), memory, "", live.Snapshot(), sets); err != nil || memory.Used() > 0 != (row >= 4) {
+			t.Errorf("snapshot %d was charged %d bytes, error: %v", row+1, memory.Used(), err)
+		}
+	}
+}
+
+// If the current masks of all segments fit in the cache, the masks that they have replaced must not keep them out.
+func TestCurrentMasksReplaceOutdatedOnes(t *testing.T) {
+	env, set := instancetest.NewEnv(t, "server", instancetest.Table("")), segstore.NewSet()
+	defer set.Close()
+	set.Masks.SetCapacity(20 << 10) // enough for about 70 masks
+	df := &deletedFilter{env: env, segments: set}
+	var segs []segment.Segment
+	for i := range 30 {
+		live := instancetest.Consuming(t, env, set, fmt.Sprint("s", i), 0)
+		instancetest.Append(t, live, make([]int64, 10)...)
+		segs = append(segs, live.Snapshot())
+	}
+	var sets []*pb.DeleteBitmap
+	query := func() (masks []*segstore.DeleteMask) {
+		for _, seg := range segs {
+			m, err := df.deleteMask(t.Context(), nil, "", seg, sets)
+			if err != nil {
+				t.Fatal(err)
+			}
+			masks = append(masks, m)
+		}
+		return masks
+	}
+	for row := range uint32(6) {
+		sets = append(sets, deleteBitmap(t, uint64(row+1), roaring.BitmapOf(row)))
+		if !slices.Equal(query(), query()) {
+			t.Errorf("the second query after DELETE %d has built masks again", row+1)
+		}
+	}
+}
+
+func TestDroppedHandleCachesNoMask(t *testing.T) {
+	env, set := instancetest.NewEnv(t, "server", instancetest.Table("")), segstore.NewSet()
+	defer set.Close()
+	instancetest.Consuming(t, env, set, "s", 0)
+	h := set.Get("s")
+	h.Drop()
+	h.CacheMask(&segstore.DeleteMask{Index: 1, Deleted: roaring.New()})
+	if h.CachedMask(nil, 1) != nil {
+		t.Error("the cache keeps a dropped handle alive")
 	}
 }
 

@@ -20,8 +20,8 @@ import (
 // Large arrays are allocated off-heap, up to three quarters of the budget, and then spill to files.
 // Heap memory gets the rest of the budget and is managed as an LRU cache. Evicting an index that is
 // entirely on the heap drops it. Evicting a larger index frees only its cached results and its data
-// for small segments. Its remaining heap memory stays, unless that of all such indexes would exceed an
-// eighth of the budget.
+// for small segments. Its remaining heap memory stays, unless that of several such indexes would exceed
+// an eighth of the budget.
 //
 // TemporalCache is safe for concurrent use. Lock order: temporalFilter.mu, then mu. Eviction
 // callbacks run without either.
@@ -100,27 +100,45 @@ func (c *TemporalCache) release(x *temporalIndex, table string) {
 }
 
 func (c *TemporalCache) evict(x *temporalIndex) {
-	if x.MappedBytes() == 0 || !c.shrink(x) {
+	if x.MappedBytes() == 0 {
 		c.drop(x)
+		return
 	}
-}
-
-// shrink frees what x can cheaply rebuild, and reports whether the cache can keep the rest. A key with many
-// columns has megabytes of arrays that are each too small to be off-heap.
-func (c *TemporalCache) shrink(x *temporalIndex) bool {
 	x.Shrink()
 	rest := x.Bytes()
 	c.mu.Lock()
+	x.item, x.kept = c.newItem(x), rest // an evicted LRU entry cannot be reused
+	c.mu.Unlock()
+	for other := c.nextToDrop(x); other != nil; other = c.nextToDrop(x) {
+		c.drop(other)
+	}
+}
+
+// nextToDrop returns an index to drop after x has been shrunk, or nil if the shrunken indexes fit. A key with many
+// columns has megabytes of arrays that are each too small to be off-heap.
+//
+// Idle indexes go first. Among those in use, x goes, because queries visit a table's buckets in turn, and would never
+// find the least recently used one. A single index stays, because every query would otherwise read all keys again.
+func (c *TemporalCache) nextToDrop(x *temporalIndex) *temporalIndex {
+	const inUse = time.Minute
+	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.indexes[x]; !ok {
-		return false
+		return nil
 	}
-	x.item, x.kept = c.newItem(x), rest // an evicted LRU entry cannot be reused
-	var total int64
+	oldest, total := x, int64(0)
 	for other := range c.indexes {
-		total += other.kept
+		if total += other.kept; other.kept > 0 && other.used.Before(oldest.used) {
+			oldest = other
+		}
 	}
-	return total <= max(c.limit/8, minKeptBytes)
+	switch {
+	case total <= max(c.limit/8, minKeptBytes, x.kept):
+		return nil
+	case time.Since(oldest.used) > inUse:
+		return oldest
+	}
+	return x
 }
 
 // minKeptBytes lets indexes spill even if the budget is tiny.

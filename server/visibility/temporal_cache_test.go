@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -53,22 +54,43 @@ func TestEvictedIndexesKeepLittleHeap(t *testing.T) {
 		keys[i] = int64(i % 20_000)
 	}
 	instancetest.Append(t, live, keys...)
-	cols := temporal.ColumnsOf(&schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{Temporal: &schema.Temporal{}}})
-	cols.Key = slices.Repeat([]uint32{1}, 8)
 	c := NewTemporalCache(slog.New(slog.DiscardHandler), 1<<20, t.TempDir())
 	defer c.Clear()
-	for table := range uint32(5) {
-		x := c.add(bucketKey{table: table}, cols, 0, func() {})
+	query := func(table uint32, keyColumns int) (cached bool) {
+		cols := temporal.ColumnsOf(&schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{Temporal: &schema.Temporal{}}})
+		cols.Key, cached = slices.Repeat([]uint32{1}, keyColumns), true
+		x := c.add(bucketKey{table: table}, cols, 0, func() { cached = false })
 		if err := x.Index([]segment.Segment{live.Snapshot()}, &temporal.Query{Own: uncommittedSeq}); err != nil || x.MappedBytes() == 0 {
 			t.Fatalf("%d bytes are off-heap, error: %v", x.MappedBytes(), err)
 		}
 		c.release(x, "t")
+		return cached
 	}
-	var heap int64
+	checkHeap := func() {
+		t.Helper()
+		var heap int64
+		for x := range c.indexes {
+			heap += x.Bytes()
+		}
+		if heap == 0 || heap > minKeptBytes {
+			t.Errorf("%d indexes keep %d bytes on the heap", len(c.indexes), heap)
+		}
+	}
+	for table := range uint32(5) {
+		query(table, 8)
+	}
+	checkHeap()
+
 	for x := range c.indexes {
-		heap += x.Bytes()
+		x.used = x.used.Add(-time.Hour)
 	}
-	if heap == 0 || heap > minKeptBytes {
-		t.Errorf("%d indexes keep %d bytes on the heap", len(c.indexes), heap)
+	if !query(5, 8) {
+		t.Error("idle indexes keep out one that is in use")
+	}
+	checkHeap()
+
+	c.Clear()
+	if !query(6, 20) {
+		t.Error("every query of the only table reads all its keys again")
 	}
 }

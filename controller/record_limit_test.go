@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -97,43 +98,115 @@ func TestSegmentsOfAnOwnerAreLimited(t *testing.T) {
 	})
 }
 
+// deletingTable is a table with one segment, from which a test deletes scattered rows.
+type deletingTable struct {
+	t       *testing.T
+	n       *testNode
+	id      uint32
+	deletes uint32
+}
+
+const deletingRows, maxDeletes = 400_000, 100
+
+func newDeletingTable(t *testing.T, n *testNode, name, owner string) *deletingTable {
+	create := defined(name, false)
+	create.Owner = owner
+	_, err := n.Propose(t.Context(), create)
+	tab := n.State().TableByName(name)
+	partitions := []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}}
+	if _, failed := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.GetId(), Partitions: partitions}); failed != nil {
+		t.Fatal(err, failed)
+	}
+	d := &deletingTable{t: t, n: n, id: tab.Id}
+	if err := d.commit(&pb.TableWrites{Blocks: d.blocks(deletingRows)}); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func (d *deletingTable) blocks(rows uint64) []*pb.WriteBlock {
+	st := d.n.State()
+	return []*pb.WriteBlock{{Id: fmt.Sprint("b", st.Index), Rows: rows, SchemaVersion: st.Table(d.id).SchemaVersion, Data: []byte("rows")}}
+}
+
+func (d *deletingTable) commit(w *pb.TableWrites) error {
+	w.TableId = d.id
+	_, err := d.n.Propose(d.t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}})
+	return err
+}
+
+// nextRows returns rows that have not been deleted yet, in a bitmap of 8 kB.
+func (d *deletingTable) nextRows() []*pb.SegmentRows {
+	deleted := roaring.New()
+	for row := d.deletes; row < deletingRows; row += maxDeletes {
+		deleted.Add(row)
+	}
+	d.deletes++
+	return []*pb.SegmentRows{{Segment: slices.Collect(d.n.State().TableSegments(d.id))[0].Name, Rows: clusterstate.EncodeDeleteBitmap(deleted)}}
+}
+
+// deleteUntilRejected returns the first error. It fails the test if fewer than least deletes succeed.
+func (d *deletingTable) deleteUntilRejected(least uint32) (err error) {
+	d.t.Helper()
+	for d.deletes < maxDeletes-1 && err == nil {
+		err = d.commit(&pb.TableWrites{Deletes: d.nextRows()})
+		time.Sleep(time.Second)
+	}
+	if d.deletes <= least {
+		d.t.Errorf("DELETE %d was rejected: %v", d.deletes, err)
+	}
+	return err
+}
+
 func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
 	setMemory(t, 1<<20) // enough for about 16 bitmaps
 	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
-		create := defined("t", false)
-		create.Owner = analyst
-		_, err := n.Propose(t.Context(), create)
-		tab := n.State().TableByName("t")
-		partitions := []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}}
-		if _, failed := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.GetId(), Partitions: partitions}); failed != nil {
-			t.Fatal(err, failed)
-		}
-		commit := func(w *pb.TableWrites) error {
-			w.TableId = tab.Id
-			_, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}})
-			return err
-		}
-		const rows, stride = 100_000, 25
-		if err := commit(&pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "b", Rows: rows, SchemaVersion: tab.SchemaVersion, Data: []byte("rows")}}}); err != nil {
+		tab := newDeletingTable(t, n, "t", analyst)
+		config := strings.Replace(testTable, "{", `{"upsertConfig": {"mode": "FULL"},`, 1)
+		keyed := strings.Replace(testSchema, "{", `{"primaryKeyColumns": ["user"],`, 1)
+		upsert := &pb.Table{Name: "events", Type: "REALTIME", ConfigJson: []byte(config), Schema: clusterstate.MustParseSchema(keyed)}
+		if _, err := n.Propose(t.Context(), &pb.Command{Owner: analyst, Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: upsert}}}); err != nil {
 			t.Fatal(err)
 		}
-		name, first := slices.Collect(n.State().TableSegments(tab.Id))[0].Name, uint32(0)
-		for ; first < stride && err == nil; first++ {
-			deleted := roaring.New()
-			for row := first; row < rows; row += stride {
-				deleted.Add(row)
-			}
-			err = commit(&pb.TableWrites{Deletes: []*pb.SegmentRows{{Segment: name, Rows: clusterstate.EncodeDeleteBitmap(deleted)}}})
-			time.Sleep(time.Second)
+		expectRecordLimit(t, n, tab.deleteUntilRejected(14))
+		// Deleted segments are kept until a server has recorded their late rows, so a rejection would keep the owner over the limit.
+		if err := n.usage.Records.CheckDeletes(n.State(), n.State().TableByName("events"), tab.nextRows()); err != nil {
+			t.Errorf("late rows: %v", err)
 		}
-		if first < 15 {
-			t.Errorf("DELETE %d was rejected", first)
-		}
-		expectRecordLimit(t, n, err)
-		if err := commit(&pb.TableWrites{Truncate: true}); err != nil {
+		if err := tab.commit(&pb.TableWrites{Truncate: true}); err != nil {
 			t.Errorf("TRUNCATE: %v", err)
+		}
+	})
+}
+
+func TestDeleteBitmapsOfAnAdministratorsTableAreLimited(t *testing.T) {
+	setMemory(t, 1<<20) // enough for about 48 bitmaps in one table
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		full, other := newDeletingTable(t, n, "t", ""), newDeletingTable(t, n, "other", "")
+		for statement, err := range map[string]error{
+			"DELETE":                  full.deleteUntilRejected(46),
+			"UPDATE":                  full.commit(&pb.TableWrites{Deletes: full.nextRows(), Blocks: full.blocks(1)}),
+			"DELETE in another table": other.deleteUntilRejected(10),
+		} {
+			if !strings.Contains(fmt.Sprint(err), "the positions of the deleted rows") {
+				t.Errorf("%s: got %v, want the limit", statement, err)
+			}
+		}
+		// The bitmaps are far beyond the budget of a standalone process.
+		standalone, small := &status.RecordLimit{Standalone: true}, newDeletingTable(t, n, "small", "")
+		tab, oneRow := n.State().Table(small.id), []*pb.SegmentRows{{Rows: clusterstate.EncodeDeleteBitmap(roaring.BitmapOf(0))}}
+		if few, many := standalone.CheckDeletes(n.State(), tab, oneRow), standalone.CheckDeletes(n.State(), tab, small.nextRows()); few != nil || many == nil {
+			t.Errorf("deleting one row: %v; many rows: %v", few, many)
+		}
+		drop := &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}}
+		purge := &pb.Command{Body: &pb.Command_PurgeDroppedTables{PurgeDroppedTables: &pb.PurgeDroppedTables{TableIds: []uint32{full.id}}}}
+		if err := errors.Join(full.commit(&pb.TableWrites{Blocks: full.blocks(1)}), full.commit(&pb.TableWrites{Truncate: true}),
+			n.usage.Cluster.ProposeAll(t.Context(), []*pb.Command{drop, purge}), other.commit(&pb.TableWrites{Deletes: other.nextRows()})); err != nil {
+			t.Errorf("INSERT, TRUNCATE, and DELETE after the purge: %v", err)
 		}
 	})
 }

@@ -12,12 +12,23 @@ func segmentRecordBytes(seg *pb.Segment) int64 {
 	if seg == nil {
 		return 0
 	}
-	const bitmapBytes = 128
-	n := 2<<10 + 2*len(seg.ColumnStats)
-	for _, d := range seg.DeleteBitmaps {
-		n += bitmapBytes + len(d.Rows)
+	return 2<<10 + 2*int64(len(seg.ColumnStats)) + segmentBitmapBytes(seg)
+}
+
+// segmentBitmapBytes returns the part of segmentRecordBytes that delete bitmaps take.
+func segmentBitmapBytes(seg *pb.Segment) (n int64) {
+	const headerBytes = 128
+	for _, d := range seg.GetDeleteBitmaps() {
+		n += headerBytes + int64(len(d.Rows))
 	}
-	return int64(n)
+	return n
+}
+
+// DeleteBitmapBytes returns the part of RecordBytes that the delete bitmaps of a table take, and that of all tables.
+func (s *State) DeleteBitmapBytes(tableID uint32) (table, all int64) {
+	table, _ = s.totals.bitmapBytes.Get(key32(tableID))
+	all, _ = s.totals.bitmapBytes.Get(key32(0))
+	return table, all
 }
 
 // RecordBytes estimates the memory that one role needs for the records of all segments and for the summaries of the

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -15,6 +16,8 @@ import (
 const (
 	// recordShare is the part of the controller's memory that the records of one user may take.
 	recordShare = 4
+	// bitmapShare is the part of the controller's memory that the delete bitmaps of all tables may take.
+	bitmapShare = 2
 	// recordSizesTTL is how long the sizes per user are cached. Computing them visits every table.
 	recordSizesTTL = time.Second
 )
@@ -55,13 +58,46 @@ func (l *RecordLimit) CheckOwner(st *state.State, tab *pb.Table) error {
 	return l.CheckUser(st, st.TableOwner(tab))
 }
 
-// CheckDeletes is like CheckOwner, for new delete bitmaps. It allows half as much again, so that an owner with too
-// many segments can still delete rows.
-func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table) error {
-	if err := l.CheckOwner(st, tab); err != nil && l.usersOverLimit(st)[st.TableOwner(tab)] > l.bytes()/2*3 {
-		return err
+// CheckDeletes returns a 507 error if tab, which may be nil, cannot get these delete bitmaps. Its owner may exceed the
+// limit by half, so that an owner with too many segments can still delete rows.
+func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table, deletes []*pb.SegmentRows) error {
+	if tab == nil {
+		return nil
 	}
-	return nil
+	err := l.CheckOwner(st, tab)
+	if err == nil || l.usersOverLimit(st)[st.TableOwner(tab)] <= l.bytes()/2*3 {
+		err = l.checkBitmaps(st, tab, deletes)
+	}
+	if err == nil {
+		return nil
+	}
+	// The bitmaps of an upsert table list late rows. Deleted segments are not purged until servers have recorded those.
+	if def, invalid := clusterstate.DecodeTable(tab); invalid == nil && def.Model().HasKeyIndex() {
+		return nil
+	}
+	return err
+}
+
+// checkBitmaps limits the delete bitmaps of a table to three quarters of what the other tables have left, but allows
+// every table a few. It also applies to the tables of administrators, because other users can write to them, and a
+// commit does not name its user.
+func (l *RecordLimit) checkBitmaps(st *state.State, tab *pb.Table, deletes []*pb.SegmentRows) error {
+	const guaranteedShare = 1024
+	budget := resource.Process().Total / bitmapShare
+	if l.Standalone {
+		budget /= 2 // queries run in this process too
+	}
+	size, all := st.DeleteBitmapBytes(tab.Id)
+	limit := max((budget-(all-size))*3/4, budget/guaranteedShare)
+	for _, d := range deletes {
+		size += int64(len(d.Rows))
+	}
+	if size <= limit {
+		return nil
+	}
+	return api.Errorf(http.StatusInsufficientStorage, "the positions of the deleted rows of table %q would take %s of memory, but its limit is %s: "+
+		"wait for merges and snapshot_retention, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
+		tab.Name, resource.Bytes(size), resource.Bytes(limit))
 }
 
 func (l *RecordLimit) usersOverLimit(st *state.State) map[string]int64 {

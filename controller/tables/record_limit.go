@@ -37,8 +37,9 @@ func (mgr *Manager) checkWrites(st *state.State, writes *pb.CommitWrites) error 
 		var err error
 		if len(w.Blocks) > 0 || w.Rollback > 0 {
 			err = cmp.Or(mgr.Records.CheckOwner(st, st.Table(w.TableId)), mgr.Records.CheckUser(st, writes.Info.GetAuthor()))
-		} else if len(w.Deletes) > 0 {
-			err = mgr.Records.CheckDeletes(st, st.Table(w.TableId))
+		}
+		if err == nil && len(w.Deletes) > 0 {
+			err = mgr.Records.CheckDeletes(st, st.Table(w.TableId), w.Deletes)
 		}
 		if err != nil {
 			return err

@@ -21,7 +21,7 @@ import (
 // Heap memory gets the rest of the budget and is managed as an LRU cache. Evicting an index that is
 // entirely on the heap drops it. Evicting a larger index frees only its cached results and its data
 // for small segments. Its remaining heap memory stays, unless that of several such indexes would exceed
-// an eighth of the budget.
+// an eighth of the budget, or that of one index the whole budget.
 //
 // TemporalCache is safe for concurrent use. Lock order: temporalFilter.mu, then mu. Eviction
 // callbacks run without either.
@@ -118,7 +118,7 @@ func (c *TemporalCache) evict(x *temporalIndex) {
 // columns has megabytes of arrays that are each too small to be off-heap.
 //
 // Idle indexes go first. Among those in use, x goes, because queries visit a table's buckets in turn, and would never
-// find the least recently used one. A single index stays, because every query would otherwise read all keys again.
+// find the least recently used one. A single index may keep more, because every query would otherwise read all its keys again.
 func (c *TemporalCache) nextToDrop(x *temporalIndex) *temporalIndex {
 	const inUse = time.Minute
 	c.mu.Lock()
@@ -133,7 +133,7 @@ func (c *TemporalCache) nextToDrop(x *temporalIndex) *temporalIndex {
 		}
 	}
 	switch {
-	case total <= max(c.limit/8, minKeptBytes, x.kept):
+	case total <= max(c.limit/8, minKeptBytes), total == x.kept && total <= max(c.limit, 4*minKeptBytes):
 		return nil
 	case time.Since(oldest.used) > inUse:
 		return oldest

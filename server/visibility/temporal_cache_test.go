@@ -93,4 +93,8 @@ func TestEvictedIndexesKeepLittleHeap(t *testing.T) {
 	if !query(6, 20) {
 		t.Error("every query of the only table reads all its keys again")
 	}
+	c.Clear()
+	if query(7, 80) {
+		t.Error("a single index can keep any amount of memory")
+	}
 }

@@ -116,7 +116,7 @@ func (e *entry) referencesOf(expression string) *expressionReferences {
 	return refs
 }
 
-// cachedReferences returns entry.references of the named table if it has the given schema in s, or nil. s may be nil.
+// cachedReferences returns a table's reference cache from the earlier snapshot s, or nil if s is nil or the table is new or altered.
 func (s *snapshot) cachedReferences(raw string, now *schema.Schema) *sync.Map {
 	if s == nil || s.exact[raw] == nil || s.exact[raw].table.Schema != now {
 		return nil

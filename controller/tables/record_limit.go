@@ -31,7 +31,7 @@ func (mgr *Manager) checkNewRows(ctx context.Context, cmd *pb.Command) error {
 	return nil
 }
 
-// checkWrites checks the owners of the tables that get rows or delete bitmaps, and the author of a temporal commit.
+// checkWrites rejects a commit that exceeds the record limit of a table's owner or of its author, or a table's limit on delete bitmaps.
 func (mgr *Manager) checkWrites(st *state.State, writes *pb.CommitWrites) error {
 	for _, w := range writes.Tables {
 		var err error

@@ -399,7 +399,7 @@ func (p *poller) handleResponse(ctx context.Context, a response) (_ *ingest.RawB
 }
 
 // idle handles an empty response. It returns an empty batch when the reader is first found to be behind, when it
-// has just caught up, and every idleSeconds after that. Only a batch tells a consumer its lag.
+// has just caught up, and every idleSeconds after that. A consumer updates its lag only from batches.
 func (p *poller) idle(late int64) *ingest.RawBatch {
 	if late > 0 && p.behind || p.ended {
 		return nil

@@ -121,7 +121,7 @@ func (s *Service) runtime(id uint32) *tableRuntime {
 	return s.tables[id]
 }
 
-// NotePurges tells each table's stream about the table's open purge, which waits for its readers.
+// NotePurges passes each table's open purge to its stream, so that the readers report when they have reached the stream's end.
 func (s *Service) NotePurges(st *clusterview.State) {
 	open := map[uint32]uint64{}
 	for _, job := range st.Jobs {

@@ -39,7 +39,7 @@ func (s *Set) NewHandle(t *clusterview.Table, seg *pb.Segment, state string) *Ha
 type Set struct {
 	// Memory is the budget that the handles are charged to.
 	Memory Memory
-	// Masks is the budget of the handles' cached delete masks.
+	// Masks is an LRU cache that limits the total memory of all handles' delete masks.
 	Masks *cache.Cache
 	// Limits, Opener and OnChange are set before the first handle is added. OnChange is called, without
 	// a lock, after a handle has been added or removed, or has changed without a task or a consumer.

@@ -17,7 +17,7 @@ type purgeGoal struct {
 	askedAt time.Time     // when the stream had answered
 }
 
-// pushLatency allows for the transit of a response that Kinesis pushes, which has no request to date it by.
+// pushLatency is the assumed network delay of a response that Kinesis pushes. Such a response has no request time.
 const pushLatency = time.Second
 
 // SetPurge sets the job number of the table's open purge, or 0.

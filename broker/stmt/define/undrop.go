@@ -116,7 +116,7 @@ func explainRebinding(ctx context.Context, env *stmt.Env, d *pb.DroppedTableInfo
 	c := env.Catalog()
 	for _, name := range sequences {
 		oid, _ := c.LookupRegclass(nil, name)
-		// The transaction that dropped the table may also have passed the name on, so ask about the moment before it.
+		// The transaction that dropped the table may also have renamed a sequence, so check the time just before it.
 		if seq := c.Sequence(oid); seq != nil && !clusterstate.HadName(seq.Object, d.DroppedMicros-1) {
 			return "sequence " + seq.Object.Name + " got its name after the table was dropped", nil
 		}

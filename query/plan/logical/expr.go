@@ -90,7 +90,7 @@ func (e *RecordExpr) Parts() []plan.Expr {
 	return append(slices.Clip(e.Fields), e.Presence)
 }
 
-// IfPresent returns an expression that is NULL if all witnesses are NULL, and e otherwise.
+// IfPresent returns CASE WHEN w IS NOT NULL THEN e … END, with one WHEN clause for each w in witnesses.
 func IfPresent(e plan.Expr, witnesses ...plan.Expr) plan.Expr {
 	out := &plan.Case{Else: &plan.Const{Value: column.NullValue(e.Type())}, Typ: e.Type()}
 	for _, w := range witnesses {

@@ -6,7 +6,7 @@ import (
 )
 
 // nullableSide is the input of the innermost outer join that can NULL-extend a scope item. The join sets only
-// columns to NULL. A whole row and a constant system column therefore need a column that tells whether the item has a match.
+// columns to NULL. A whole-row reference or a constant system column therefore tests a hidden column that is NULL without a match.
 type nullableSide struct {
 	input *logical.FromItem
 	// marker has one row, and is cross-joined with the input if the item has no such column. It is nil until an expression needs it.

@@ -39,7 +39,8 @@ type index struct {
 	overhead atomic.Int64
 }
 
-// extend indexes the first n documents. Growth of the index and of k is charged to reserve.
+// extend indexes the first n documents. The heap memory that the index and k gain is charged to reserve.
+// Off-heap memory has its own budget and spills to disk.
 func (x *index) extend(seg segment.Segment, c *Columns, k *keyDict, n uint32, reserve func(int64) error) error {
 	cols := make([]segment.Column, len(c.Key))
 	for i, id := range c.Key {
@@ -57,8 +58,10 @@ func (x *index) extend(seg segment.Segment, c *Columns, k *keyDict, n uint32, re
 	if of := identityOf(seg); x.encoder == nil || of == nil || x.of != of {
 		x.encoder, x.of = k.NewEncoder(), of
 	}
-	if err := reserve(indexBytes * (int64(n) - int64(len(x.keys.Items)))); err != nil {
-		return err
+	if !x.alloc.Maps(offheap.BytesOf[uint32](int(seg.NumDocs()))) {
+		if err := reserve(indexBytes * (int64(n) - int64(len(x.keys.Items)))); err != nil {
+			return err
+		}
 	}
 	if cap(x.keys.Items) < int(n) {
 		old, err := x.keys.Relocate(x.alloc, int(seg.NumDocs()))

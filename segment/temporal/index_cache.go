@@ -94,12 +94,3 @@ func (r *resolver) index(seg segment.Segment, p indexKey, cacheable bool, n uint
 	}
 	return x, nil
 }
-
-// reserveIndex charges the growth of the table's indexes to the query's memory budget. It charges
-// nothing if the table has off-heap memory, which has its own budget and spills to disk.
-func (r *resolver) reserveIndex(bytes int64) error {
-	if r.t.alloc.Memory != nil {
-		return nil
-	}
-	return r.reserve(bytes)
-}

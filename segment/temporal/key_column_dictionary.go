@@ -221,8 +221,8 @@ func (d *dictionary) grow() error {
 	return nil
 }
 
-func (d *dictionary) bytes() int64 {
-	return d.slots.Mem.Bytes() + d.words.Mem.Bytes() + d.text.Mem.Bytes()
+func (d *dictionary) heapBytes() int64 {
+	return d.slots.Mem.HeapBytes() + d.words.Mem.HeapBytes() + d.text.Mem.HeapBytes()
 }
 
 func (d *dictionary) free() {

@@ -183,9 +183,9 @@ func selectPairs(pairs *dictionary, prefixes, codes codeSet, limit int) codeSet 
 	return codeSet{out, pairs.len()}
 }
 
-// size returns the memory usage in bytes. The caller must hold mu.
-func (k *keyDict) size() (n int64) {
-	k.each(func(d *dictionary) { n += d.bytes() })
+// heapBytes returns the size of the arrays that are on the heap. The caller must hold mu.
+func (k *keyDict) heapBytes() (n int64) {
+	k.each(func(d *dictionary) { n += d.heapBytes() })
 	return n
 }
 

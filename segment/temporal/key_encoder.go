@@ -21,15 +21,15 @@ func (k *keyDict) NewEncoder() *keyEncoder {
 }
 
 // Encode calls f with the key IDs of the documents [from, to), one block at a time, and with the
-// bytes by which the dictionary has grown. f must not retain ids. cols are the key columns, with
-// nil for a column that the segment lacks.
+// bytes by which the dictionary's heap memory has changed. f must not retain ids. cols are the key
+// columns, with nil for a column that the segment lacks.
 func (e *keyEncoder) Encode(cols []segment.Column, from, to uint32, f func(ids []uint32, grown int64) error) error {
 	k := e.keys
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	codes, buf := make([][]uint32, len(cols)), &column.Vector{}
 	for from < to {
-		rows, had := min(to-from, segment.BlockRows), k.size()
+		rows, had := min(to-from, segment.BlockRows), k.heapBytes()
 		for i := range cols {
 			var err error
 			if codes[i], err = e.codes(codes[i][:0], cols[i], i, &k.cols[i], from, int(rows), buf); err != nil {
@@ -39,7 +39,7 @@ func (e *keyEncoder) Encode(cols []segment.Column, from, to uint32, f func(ids [
 		if err := k.number(codes); err != nil {
 			return err
 		}
-		if err := f(codes[0], k.size()-had); err != nil {
+		if err := f(codes[0], k.heapBytes()-had); err != nil {
 			return err
 		}
 		from += rows

@@ -81,6 +81,19 @@ func TestManyKeysUnderMemoryLimit(t *testing.T) {
 	}
 }
 
+// The arrays of small segments and buckets stay on the heap, and a table can have any number of those.
+func TestHeapArraysOfMappedTableAreCharged(t *testing.T) {
+	cols, segs, _ := manyKeys(t, 10_000, 1, schema.Text, schema.Int32)
+	table, account := NewTableIn(offheap.NewMemory(1<<30, t.TempDir()), cols), resource.NewAccount(0)
+	defer table.Release()
+	if err := table.Index(segs, &Query{Reserve: account.Reserve}); err != nil {
+		t.Fatal(err)
+	}
+	if heap := table.Bytes(); table.MappedBytes() != 0 || account.Used() < heap/4*3 || account.Used() > heap/4*5 {
+		t.Errorf("%d bytes are charged for %d on the heap and %d mapped", account.Used(), heap, table.MappedBytes())
+	}
+}
+
 // A running query must keep its index while other queries extend or evict it.
 func TestPinnedIndexStaysMapped(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))

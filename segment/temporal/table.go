@@ -30,8 +30,8 @@ type Table struct {
 // is charged to the queries that build it. The caller does not have to call Release.
 func NewTable(cols Columns) *Table { return NewTableIn(nil, cols) }
 
-// NewTableIn is like NewTable, but allocates large arrays from m, unless m is nil. The Table has
-// one reference. Callers must hold a reference while they use the Table or its Keys, but not while
+// NewTableIn is like NewTable, but allocates large arrays from m, unless m is nil, and charges no
+// query for them. The Table has one reference. Callers must hold a reference while they use the Table or its Keys, but not while
 // they use the results.
 func NewTableIn(m *offheap.Memory, cols Columns) *Table {
 	a := &offheap.Allocator{Memory: m}

@@ -64,6 +64,14 @@ type Allocation struct {
 // Bytes returns the size of the allocation.
 func (a *Allocation) Bytes() int64 { return a.bytes }
 
+// HeapBytes returns the size of the allocation, or 0 if it is off-heap.
+func (a *Allocation) HeapBytes() int64 {
+	if a.block.Bytes != nil {
+		return 0
+	}
+	return a.bytes
+}
+
 // Free releases the memory and resets a.
 func (a *Allocation) Free() {
 	switch {

@@ -30,6 +30,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/httpapi"
 	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/pastcatalog"
@@ -171,6 +172,7 @@ func New(cfg Config) *Broker {
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.deepStore.open = cfg.OpenDeepStore
 	b.writer = write.New(b.view, cfg.Controller, b.deepStore.get, cfg.Keys, cfg.Logger)
+	cfg.Memory.AddCache(commitlog.CacheBytes, b.writer.CommitCache.SetCapacity)
 	b.scatter.AwaitBlocksWith(b.writer.AwaitBlocks)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})
 	b.recorder = b.newRecorder()

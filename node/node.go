@@ -130,7 +130,7 @@ type Config struct {
 	// LeaveTime is how long a stopping process still accepts connections while it reports that it
 	// is not ready, so that load balancers can redirect traffic.
 	LeaveTime time.Duration
-	// GuardHeap cancels statements when the process is about to run out of memory (see resource.Pool.GuardHeap).
+	// GuardHeap shrinks caches and cancels statements when the process is about to run out of memory (see resource.Pool.GuardHeap).
 	// Only the main program sets it, because it assumes that the node has the heap to itself.
 	GuardHeap bool
 	// Flags holds the effective settings for /debug/flags, and CommandLine the arguments of the
@@ -211,6 +211,10 @@ func newNode(cfg Config) *Node {
 		addrs:          map[string]string{},
 		failed:         make(chan error, 8),
 	}
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "alluvium_cache_capacity_ratio",
+		Help: "Share of their full capacity that the caches of the process may use. It falls below 1 while the process is short of memory.",
+	}, n.memory.CacheShare))
 	if cfg.GuardHeap {
 		ctx, stop := context.WithCancel(context.Background())
 		go n.memory.GuardHeap(ctx, n.log)

@@ -149,7 +149,7 @@ func (c *Config) setDefaults() {
 // engine returns the query executor's configuration, with smaller caches on machines that have
 // little memory.
 func (c *Config) engine(scheduler *resource.CPUScheduler) exec.Config {
-	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Scheduler: scheduler}
+	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Scheduler: scheduler, Memory: c.Memory}
 	if e.CacheBytes == 0 {
 		e.CacheBytes = min(resource.Process().Caches, cache.DefaultBytes)
 	}
@@ -204,5 +204,7 @@ func (c *Config) blockCache() *blockcache.Cache {
 			cfg.DiskBytes = min(cfg.DiskBytes, int64(total/10))
 		}
 	}
-	return blockcache.New(cfg)
+	blocks := blockcache.New(cfg)
+	c.Memory.AddCache(cfg.MemoryBytes, blocks.SetMemoryBytes)
+	return blocks
 }

@@ -98,20 +98,30 @@ type segmentPaths struct {
 }
 
 // pathCollector caches the counts of each segment. A call of Rows that times out thus leaves less work
-// for the next one. The zero value is ready, and it is safe for concurrent use.
+// for the next one. The zero value caches nothing. It is safe for concurrent use.
 type pathCollector struct {
-	cache sync.Map     // *segmentPaths by segment name
-	added atomic.Int64 // bytes since the cache was last emptied
+	cache    sync.Map     // *segmentPaths by segment name
+	added    atomic.Int64 // bytes since the cache was last emptied
+	capacity atomic.Int64
+}
+
+func (c *pathCollector) setCapacity(bytes int64) {
+	c.capacity.Store(bytes)
+	c.grow(0)
 }
 
 // noteGrowth empties the cache if the growth of counts takes it beyond its limit.
 func (c *pathCollector) noteGrowth(counts *segmentCounts) {
 	size := counts.memoryBytes()
-	if c.added.Add(size-counts.cached) > resource.Process().Caches/2 {
+	c.grow(size - counts.cached)
+	counts.cached = size
+}
+
+func (c *pathCollector) grow(bytes int64) {
+	if c.added.Add(bytes) > c.capacity.Load() {
 		c.added.Store(0)
 		c.cache.Clear()
 	}
-	counts.cached = size
 }
 
 // forget discards the counts of a segment that has left this server.

@@ -32,6 +32,7 @@ func newFixture(t *testing.T) *fixture {
 	seg := &pb.Segment{Name: "seg", TableId: instancetest.TableID, Replicas: []string{"a", "b"}}
 	env := instancetest.NewEnv(t, "a", table, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 	f := &fixture{state: env.View.State(), segments: segstore.NewSet()}
+	f.collector.setCapacity(1 << 30)
 	f.live = instancetest.Consuming(t, env, f.segments, seg.Name, 0)
 	t.Cleanup(f.segments.Close)
 	return f

@@ -29,6 +29,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/consume"
 	"github.com/alluviumdb/alluvium/server/executor"
 	"github.com/alluviumdb/alluvium/server/feed"
@@ -103,7 +104,6 @@ func New(cfg Config) (*Server, error) {
 	}
 	cfg.FS = crypt.FS(cfg.Keys, cfg.Disk.FS(cfg.FS), encryptionRule(cfg.DataDir, view))
 	ctx, cancel := context.WithCancel(context.Background())
-	encoding.SetStringCacheLimit(stringCacheBytes(cfg.engine(nil).CacheBytes))
 	scheduler := resource.NewCPUScheduler(resource.Cores())
 	env := instance.NewEnv(ctx, instance.Config{
 		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Disk: cfg.Disk, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
@@ -136,7 +136,7 @@ func New(cfg Config) (*Server, error) {
 		LeaveStream: cfg.LeaveStream,
 	})
 	s.sealed = lifecycle.New(env, s.segments, s.peers, s.keys, s.consumers, s.cache, lifecycle.Config{
-		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,
+		Keys: cfg.Keys, DiskBytes: cfg.DiskBytes,
 		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
 	})
 	s.segments.Limits = segstore.OpenLimits{Bytes: cfg.OpenSegmentBytes, Mappings: cfg.Mappings}
@@ -148,12 +148,28 @@ func New(cfg Config) (*Server, error) {
 		Engine: engine, Filters: visibility.NewFilters(env, s.segments, s.keys, s.temporals), Memory: cfg.Memory, Spill: cfg.Spill,
 	})
 	s.feeds.Execute = s.fragments.Execute
+	s.addCaches()
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(newCacheMetrics(engine, s.temporals), pkindex.NewCollector(s.keys), streams.NewUsageCollector(cfg.StreamUsage))
 		s.sealed.RegisterMetrics(cfg.Registerer)
 	}
 	env.Health.Set("controller", "not yet connected")
 	return s, nil
+}
+
+// addCaches sets the capacities of the server's caches, and lets them give way to the process's other memory.
+func (s *Server) addCaches() {
+	add := func(capacity int64, resize func(int64)) {
+		resize(capacity)
+		s.cfg.Memory.AddCache(capacity, resize)
+	}
+	budget := resource.Process()
+	add(stringCacheBytes(s.cfg.engine(nil).CacheBytes), encoding.SetStringCacheLimit)
+	add(budget.Consuming, mutable.SetLazyIndexLimit)
+	add(s.segments.Masks.Capacity(), s.segments.Masks.SetCapacity)
+	add(budget.Caches/2, s.jsonPaths.setCapacity)
+	add(s.temporals.Capacity(), s.temporals.SetCapacity)
+	add(s.cfg.DecryptedBytes, s.sealed.SetDecryptedLimit)
 }
 
 // ID returns the server's instance ID.

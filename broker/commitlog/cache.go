@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,8 @@ import (
 )
 
 const (
-	// cacheBytes is the capacity of each of the three runCaches in a Cache.
-	cacheBytes = 32 << 20
+	// CacheBytes is the full capacity of each of the three parts of a Cache.
+	CacheBytes = 32 << 20
 	// The approximate sizes of a decoded record and of a Summary, without their strings.
 	recordBytes, summaryBytes = 600, 80
 )
@@ -28,13 +29,21 @@ type Cache struct {
 	summaries runCache[*runSummary]
 }
 
+// SetCapacity changes the capacity of each part of the cache from CacheBytes to another positive number of bytes.
+func (c *Cache) SetCapacity(bytes int64) {
+	c.packed.setCapacity(int(bytes))
+	c.records.setCapacity(int(bytes))
+	c.summaries.setCapacity(int(bytes))
+}
+
 // runCache is a FIFO cache with one value per archive of commits (pb.CommitRun), keyed by the
 // archive's hash.
 type runCache[V any] struct {
-	mu     sync.Mutex
-	values map[string]V
-	queue  []cacheEntry
-	bytes  int
+	mu       sync.Mutex
+	values   map[string]V
+	queue    []cacheEntry
+	bytes    int
+	capacity int // 0 means CacheBytes
 }
 
 type cacheEntry struct {
@@ -60,7 +69,19 @@ func (c *runCache[V]) put(r *pb.CommitRun, v V, bytes int) {
 		c.values = map[string]V{}
 	}
 	c.values[key], c.queue, c.bytes = v, append(c.queue, cacheEntry{key, bytes}), c.bytes+bytes
-	for c.bytes > cacheBytes && len(c.queue) > 1 {
+	c.shrink()
+}
+
+func (c *runCache[V]) setCapacity(bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.capacity = bytes
+	c.shrink()
+}
+
+// shrink evicts the oldest values until the rest fit, but always keeps the newest one. The caller holds mu.
+func (c *runCache[V]) shrink() {
+	for c.bytes > cmp.Or(c.capacity, CacheBytes) && len(c.queue) > 1 {
 		delete(c.values, c.queue[0].key)
 		c.queue, c.bytes = c.queue[1:], c.bytes-c.queue[0].bytes
 	}

@@ -160,6 +160,9 @@ func New(cfg Config) *Engine {
 		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8), log: newQueryLog(),
 		definitions: &definitionLedger{pool: cfg.Memory, state: cfg.ClusterState, holders: map[*definitionHolder]struct{}{}},
 	}
+	cfg.Memory.AddCache(e.plans.maxBytes, e.plans.setMaxBytes)
+	cfg.Memory.AddCache(e.texts.maxBytes, e.texts.setMaxBytes)
+	cfg.Memory.AddCache(e.responses.maxBytes, e.responses.setMaxBytes)
 	// Clients keep the IDs of stored results, so a restarted broker must not issue the same IDs again.
 	e.nextID.Store(uint64(cfg.Now().UnixMicro()))
 	e.services = &stmt.Services{

@@ -152,7 +152,20 @@ func (c *lruCache[K, V]) put(k K, v V, bytes int64) {
 		return
 	}
 	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v, bytes, time.Now()})
-	for c.bytes += bytes; c.order.Len() > c.limit || c.bytes > c.maxBytes || c.hasIdle(); {
+	c.bytes += bytes
+	c.shrink()
+}
+
+// setMaxBytes changes the limit on the size of all entries.
+func (c *lruCache[K, V]) setMaxBytes(n int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.maxBytes = n
+	c.shrink()
+}
+
+func (c *lruCache[K, V]) shrink() {
+	for c.order.Len() > c.limit || c.bytes > c.maxBytes || c.hasIdle() {
 		c.remove(c.order.Back())
 	}
 }

@@ -69,8 +69,9 @@ type Writer struct {
 	number uint64     // last sequence number given to a commit request of this Writer
 	open   []uint64   // sequence numbers of the commit requests in flight, ascending
 
-	inline      blockstore.InlineBudget
-	commitCache commitlog.Cache
+	inline blockstore.InlineBudget
+	// CommitCache holds the archived commits that CommitLog has read.
+	CommitCache commitlog.Cache
 }
 
 // New returns a Writer that commits through ctl. store returns the deep store. keys is nil if the

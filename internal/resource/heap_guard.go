@@ -25,7 +25,9 @@ const (
 	unchargedSessionBytes = 256 << 10
 )
 
-// GuardHeap is the backstop for memory that statements allocate without charging it, which checkHeap never
+// GuardHeap resizes the caches to the room in the heap (see AddCache).
+//
+// It is also the backstop for memory that statements allocate without charging it, which checkHeap never
 // sees. While the heap grows close to Go's memory limit, GuardHeap cancels the statements of one user after
 // another. It cannot tell who has allocated the memory, so it begins with the user whose statements have recently
 // been most active. If the heap still grows, GuardHeap also ends sessions. It returns when ctx is done.
@@ -55,6 +57,10 @@ type heapGuard struct {
 	lastSteady time.Time
 	// ended counts how often each user's sessions were ended since the live objects became critical.
 	ended map[string]int
+	// shrunkAt is heapState.cycles when the guard last halved the caches, and roomSince is the time since which the heap
+	// has had room for their next doubling.
+	shrunkAt  uint64
+	roomSince time.Time
 }
 
 // critical is the size from which the guard acts.
@@ -66,8 +72,24 @@ func (h heapState) growthStep() uint64 { return h.limit / 64 }
 func (g *heapGuard) check(heap heapState) {
 	g.pool.sampleActivity()
 	overLimitNow.Store(heap.objects > heap.limit || heap.overshoots(0))
+	g.checkCaches(heap)
 	g.checkStatements(heap)
 	g.checkSessions(heap)
+}
+
+// checkCaches halves the caches before the heap is full, and doubles them once it has had room for a while.
+func (g *heapGuard) checkCaches(heap heapState) {
+	crowded, roomy := heap.full()/8*7, heap.full()/4*3
+	switch {
+	case heap.live > crowded && heap.cycles > g.shrunkAt+1: // only a collection that began later shows what a halving has freed
+		g.pool.caches.halve(1)
+		g.shrunkAt, g.roomSince = heap.cycles, time.Now()
+	case heap.live > roomy:
+		g.roomSince = time.Now()
+	case time.Since(g.roomSince) >= cacheGrowthDelay && g.pool.caches.currentHalvings() > 0:
+		g.pool.caches.halve(-1)
+		g.roomSince = time.Now()
+	}
 }
 
 // checkSessions ends the sessions and stored results of one user if the live objects keep growing although

@@ -12,7 +12,8 @@ import (
 
 // The heap can be fuller than the pool suggests. It holds a statement's memory until the next garbage collection
 // has finished, and reservations are only estimates. Go's memory limit is soft, so a container would then kill
-// the process. Near that limit, statements therefore wait for a collection, and fail if it frees too little.
+// the process. Near that limit, statements therefore wait for a collection and for the caches to shrink, and fail if
+// that frees too little.
 
 // heapCheckBytes is how much memory a statement takes between two checks.
 const heapCheckBytes = 1 << 20
@@ -33,18 +34,22 @@ type heapState struct {
 	objects   uint64 // including garbage
 	live      uint64 // at the last collection
 	allocated uint64 // since the process started
+	cycles    uint64 // the number of collections since the process started
 }
 
 func readHeapState() heapState {
 	samples := [...]metrics.Sample{
 		{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
 		{Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"},
-		{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/cycles/total:gc-cycles"},
 	}
 	metrics.Read(samples[:])
 	value := func(i int) uint64 { return samples[i].Value.Uint64() }
 	stacks := value(3)
-	return heapState{limit: value(0), mapped: value(1) - value(2), objects: value(4) + stacks, live: value(5) + stacks, allocated: value(6), free: value(7)}
+	return heapState{
+		limit: value(0), mapped: value(1) - value(2), objects: value(4) + stacks, live: value(5) + stacks,
+		allocated: value(6), free: value(7), cycles: value(8),
+	}
 }
 
 // overhead returns the bytes of h.mapped that are lost to fragmentation or hold the Go runtime's metadata.
@@ -90,7 +95,7 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	}
 	// Space the collections out, but never reject a statement because of an old one.
 	if heap.collectionIsDue(n) || mayFail && !heap.hasRoom(n) {
-		heap = collect()
+		heap = p.caches.makeRoom(a.done, collect(), n)
 	}
 	if mayFail && !heap.hasRoom(n) {
 		if !heap.hasRoom(0) {

@@ -22,7 +22,7 @@ type Budget struct {
 	Query int64
 	// Consuming is the limit for unsealed segments.
 	Consuming int64
-	// Caches is the budget of result caches and other recomputable data.
+	// Caches is the unit from which the caches derive their full capacities. See Pool.AddCache.
 	Caches int64
 	// Decoding is what the readers of files and streams may hold while they decode (DecodePool).
 	Decoding int64

@@ -34,6 +34,8 @@ type Pool struct {
 	// reclaimTimeout is how long a statement waits for a canceled, larger statement to release its
 	// memory.
 	reclaimTimeout time.Duration
+
+	caches cacheSet
 }
 
 // NewPool returns a pool of size bytes.

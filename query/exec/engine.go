@@ -37,6 +37,8 @@ type Config struct {
 	// CacheBytes is the shared budget for cached results, global dictionaries and predicate
 	// matches. Zero means cache.DefaultBytes; negative disables caching.
 	CacheBytes int64
+	// Memory, if not nil, shrinks that budget while the process is short of memory.
+	Memory *resource.Pool
 	// NoResults disables the result cache.
 	NoResults bool
 	// ResultCacheTime is how long a RunLeaf call must take for its result to be cached. Zero means
@@ -105,6 +107,7 @@ func New(cfg Config) *Engine {
 	if e.scheduler == nil {
 		e.scheduler = resource.NewCPUScheduler(resource.Cores())
 	}
+	cfg.Memory.AddCache(e.cache.Capacity(), e.cache.SetCapacity)
 	e.domains = domain.New(e.cache)
 	if cfg.CacheBytes < 0 {
 		return e

@@ -47,7 +47,7 @@ const DefaultRequests = 256
 // A quarter of the memory is an LRU window for pieces that were not admitted, so that a prompt
 // second use still hits.
 type Cache struct {
-	cfg      Config
+	cfg      Config // mu guards MemoryBytes
 	clock    atomic.Int64
 	requests chan struct{}
 	reads    chan struct{} // semaphore for disk reads
@@ -79,6 +79,14 @@ func New(cfg Config) *Cache {
 	c := &Cache{cfg: cfg, requests: make(chan struct{}, cfg.Requests), reads: make(chan struct{}, diskReads)}
 	c.openDisk()
 	return c
+}
+
+// SetMemoryBytes changes Config.MemoryBytes, and evicts the pieces that no longer fit.
+func (c *Cache) SetMemoryBytes(n int64) {
+	c.mu.Lock()
+	defer c.unlock()
+	c.cfg.MemoryBytes = n
+	c.shrink()
 }
 
 // Close waits for in-flight fetches. Every Pin must have been released.

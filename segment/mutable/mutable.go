@@ -117,7 +117,7 @@ func New(cfg Config) (*Segment, error) {
 	}
 	s := &Segment{cfg: cfg, growth: new(segment.Identity), vectors: map[int]*growingVectors{}}
 	s.paths.bytes = new(atomic.Int64)
-	runtime.AddCleanup(s, func(bytes *atomic.Int64) { allPathBytes.Add(-bytes.Load()) }, s.paths.bytes)
+	runtime.AddCleanup(s, func(bytes *atomic.Int64) { lazyIndexes.bytes.Add(-bytes.Load()) }, s.paths.bytes)
 	if s.cfg.TimeColumn == 0 {
 		s.cfg.TimeColumn = timeColumn(cfg.Table)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -49,16 +48,9 @@ type pathCache struct {
 	bytes *atomic.Int64 // outlives the segment, for its cleanup
 }
 
-// allPathBytes is the memory of all path caches in the process. One query can fill those of any number of segments,
-// faster than seals free them.
-var allPathBytes atomic.Int64
-
-// pathsHaveRoom reports whether the path caches of the process may grow.
-func pathsHaveRoom() bool { return allPathBytes.Load() < resource.Process().Consuming }
-
 func (c *pathCache) grow(bytes int64) {
 	c.bytes.Add(bytes)
-	allPathBytes.Add(bytes)
+	lazyIndexes.bytes.Add(bytes)
 }
 
 // cachedPath holds the values at one path for a prefix of the segment's rows.
@@ -98,7 +90,7 @@ func (c *pathCache) path(parent uint32, keys []string, indexed bool, maxBytes in
 	}
 	slot := len(c.paths)
 	// A path takes memory for every row, even if few documents have it.
-	if slot < maxCachedPaths && (maxBytes == 0 || c.bytes.Load() < maxBytes) && pathsHaveRoom() {
+	if slot < maxCachedPaths && (maxBytes == 0 || c.bytes.Load() < maxBytes) && lazyIndexes.haveRoom(0) {
 		c.paths = append(c.paths, nil)
 	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
 		return nil
@@ -227,7 +219,7 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 	defer runtime.KeepAlive(docs) // keep memory-mapped blocks from being unmapped
 	var batch column.Vector
 	var values [segment.JSONObject]column.Vector
-	for from := len(p.types); from < int(docs.rows) && !p.broken && pathsHaveRoom(); from = len(p.types) {
+	for from := len(p.types); from < int(docs.rows) && !p.broken && lazyIndexes.haveRoom(0); from = len(p.types) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

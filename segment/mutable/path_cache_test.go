@@ -7,18 +7,25 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
+const testIndexLimit = 1 << 40
+
+func limitLazyIndexes(t *testing.T) {
+	SetLazyIndexLimit(testIndexLimit)
+	t.Cleanup(func() { SetLazyIndexLimit(0) })
+}
+
 func TestPathCachesShareALimit(t *testing.T) {
+	limitLazyIndexes(t)
 	newCache := func() (_ *Segment, cached bool) {
 		s := oneColumn(t, schema.Field{Type: schema.JSON}, schema.IndexingConfig{})
 		return s, s.paths.path(1, []string{"a"}, false, 0) != nil
 	}
 	full, _ := newCache()
-	full.paths.grow(resource.Process().Consuming)
+	full.paths.grow(testIndexLimit)
 	if _, cached := newCache(); cached {
 		t.Error("a path was cached beyond the limit")
 	}
@@ -31,6 +38,7 @@ func TestPathCachesShareALimit(t *testing.T) {
 }
 
 func TestCachedPathStopsGrowingAtTheLimit(t *testing.T) {
+	limitLazyIndexes(t)
 	s := oneColumn(t, schema.Field{Type: schema.JSON}, schema.IndexingConfig{})
 	addRow := func() {
 		fill(t, s, schema.JSON, 1, func(int) column.Value { return column.BytesValue(schema.JSON, []byte(`{"a":1}`)) })
@@ -46,11 +54,11 @@ func TestCachedPathStopsGrowingAtTheLimit(t *testing.T) {
 	}
 	addRow()
 	expect(true, 1)
-	s.paths.grow(resource.Process().Consuming)
+	s.paths.grow(testIndexLimit)
 	expect(true, 1)
 	addRow()
 	expect(false, 0)
-	s.paths.grow(-resource.Process().Consuming)
+	s.paths.grow(-testIndexLimit)
 	expect(true, 2)
 }
 

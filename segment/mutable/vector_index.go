@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -27,9 +26,8 @@ const (
 	vectorHeadroom = 128 << 20
 )
 
-// allVectorBytes is the memory of all growing indexes in the process, plus vectorHeadroom for each that is being
-// extended. One query can extend the indexes of any number of columns and segments, faster than seals free them.
-var allVectorBytes atomic.Int64
+// extendingVectors is the number of vector indexes in the process that are being extended. Each may take vectorHeadroom.
+var extendingVectors atomic.Int64
 
 // growingVectors is the lazily built vector index of a consuming column. Indexing a row is about a
 // thousand times slower than appending it, so the writer does not do it. Instead, a query that
@@ -50,7 +48,7 @@ func newGrowingVectors(s *Segment, f *schema.Field) *growingVectors {
 	if cfg := s.cfg.Table.Config; cfg != nil && schema.CheckVectorIndex(f.Type) == nil {
 		if c, ok := cfg.Indexing.Vector[f.Name]; ok {
 			x := &growingVectors{seg: s, config: c, bytes: new(atomic.Int64)}
-			runtime.AddCleanup(x, func(bytes *atomic.Int64) { allVectorBytes.Add(-bytes.Load()) }, x.bytes)
+			runtime.AddCleanup(x, func(bytes *atomic.Int64) { lazyIndexes.bytes.Add(-bytes.Load()) }, x.bytes)
 			return x
 		}
 	}
@@ -91,9 +89,9 @@ func (x *growingVectors) Nearest(s *segment.VectorSearch) (segment.VectorMatches
 // after maxTime. The next search resumes it, so the work ends soon after the table is dropped.
 func (x *growingVectors) extend(c *Column) error {
 	defer runtime.KeepAlive(c) // keep memory-mapped blocks from being unmapped
-	used, limit := allVectorBytes.Add(vectorHeadroom)-vectorHeadroom, resource.Process().Consuming
-	defer allVectorBytes.Add(-vectorHeadroom)
-	if limit > 0 && used >= limit {
+	others := extendingVectors.Add(1) - 1
+	defer extendingVectors.Add(-1)
+	if !lazyIndexes.haveRoom(others * vectorHeadroom) {
 		return nil // a later search tries again
 	}
 	const maxTime = 10 * time.Second
@@ -124,6 +122,6 @@ func (x *growingVectors) add(rows *column.Vector) error {
 	err := x.graph.Add(context.Background(), rows)
 	x.docs.Store(x.graph.Docs())
 	bytes := x.graph.Bytes()
-	allVectorBytes.Add(bytes - x.bytes.Swap(bytes))
+	lazyIndexes.bytes.Add(bytes - x.bytes.Swap(bytes))
 	return err
 }

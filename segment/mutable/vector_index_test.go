@@ -56,11 +56,10 @@ func TestVectorIndexFollowsQueries(t *testing.T) {
 		covers(grow(vectorStart+5), vectorStart+5)
 		covers(grow(vectorStart+4+vectorLag), vectorStart+5)
 		covers(grow(vectorStart+5+vectorLag), vectorStart+5+vectorLag)
-		const otherIndexes = 1 << 50
-		allVectorBytes.Add(otherIndexes)
+		SetLazyIndexLimit(1)
 		covers(grow(2*vectorStart), vectorStart+5+vectorLag)
 		synctest.Wait()
-		allVectorBytes.Add(-otherIndexes)
+		SetLazyIndexLimit(0)
 		covers(grow(3*vectorStart), 3*vectorStart)
 		covers(few, vectorStart-1)
 		if m := search(few, 2*vectorStart); slices.Max(m.Near) >= few.NumDocs() {

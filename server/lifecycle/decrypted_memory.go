@@ -28,6 +28,7 @@ import (
 
 // decryptedMemory accounts for the memory of decrypted columns.
 type decryptedMemory struct {
+	limit atomic.Int64 // in bytes
 	// limited is true if the local files would exceed the memory limit if fully decrypted. Otherwise,
 	// query fragments skip the accounting.
 	limited atomic.Bool
@@ -70,7 +71,7 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		}
 		// Upsert and temporal tables may exceed the limit, because their indexes cannot read
 		// through the block cache.
-		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Model().Versioned() {
+		if d.reserved.Add(need)+d.held.Load() <= d.limit.Load() || need == 0 || t.Def.Model().Versioned() {
 			reserved += need
 			continue
 		}
@@ -114,7 +115,7 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 			held += n
 		}
 	}
-	size, limit, idle := s.segments.FileBytes(), s.cfg.DecryptedBytes, time.Now().Add(-segstore.IdleTime).Unix()
+	size, limit, idle := s.segments.FileBytes(), s.decrypted.limit.Load(), time.Now().Add(-segstore.IdleTime).Unix()
 	s.decrypted.held.Store(held)
 	s.decrypted.limited.Store(size > limit)
 	if size <= limit || held <= limit/8*7 {
@@ -133,6 +134,9 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 		s.env.StartTask(seg.Name, func(context.Context) error { return instance.StepFailed(metrics.StepLoad, s.reopen(t, seg, u.h)) })
 	}
 }
+
+// SetDecryptedLimit sets the limit on the memory of decrypted columns, in bytes. The next call of EvictDecrypted applies it.
+func (s *Service) SetDecryptedLimit(bytes int64) { s.decrypted.limit.Store(bytes) }
 
 // DecryptionLimited reports whether fragments must call ReserveDecrypted.
 func (s *Service) DecryptionLimited() bool { return s.decrypted.limited.Load() }

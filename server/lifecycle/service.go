@@ -34,11 +34,10 @@ import (
 
 // Config configures the handling of sealed segments. The fields are described in server.Config.
 type Config struct {
-	Keys           *keyring.Ring
-	DecryptedBytes int64
-	DiskBytes      func(dir string) (used, total uint64)
-	ScrubInterval  time.Duration
-	ScrubBytes     int64
+	Keys          *keyring.Ring
+	DiskBytes     func(dir string) (used, total uint64)
+	ScrubInterval time.Duration
+	ScrubBytes    int64
 }
 
 // Consumers recovers segments that have no usable file. Package consume implements it.

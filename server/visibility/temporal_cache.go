@@ -27,7 +27,7 @@ import (
 // callbacks run without either.
 type TemporalCache struct {
 	log    *slog.Logger
-	limit  int64
+	limit  atomic.Int64 // the budget
 	heap   *cache.Cache
 	memory *offheap.Memory // nil if indexes cannot spill
 	// warned is the Unix time of the last warning that a table does not fit in the cache.
@@ -53,14 +53,30 @@ type temporalIndex struct {
 }
 
 // NewTemporalCache returns a cache with a budget of limit bytes, as in cache.New. Indexes spill to
-// unencrypted files in dir. If dir is empty they do not spill, and the queries that build them are
-// charged for their memory.
+// unencrypted files in dir. If dir is empty they stay on the heap. The queries that build them are
+// charged for their heap memory.
 func NewTemporalCache(log *slog.Logger, limit int64, dir string) *TemporalCache {
 	c := &TemporalCache{log: log, heap: cache.New(limit), indexes: map[*temporalIndex]struct{}{}}
-	if c.limit = c.heap.Capacity(); dir != "" {
-		c.memory = offheap.NewMemory(c.limit/4*3, dir)
+	if c.limit.Store(c.heap.Capacity()); dir != "" {
+		c.memory = offheap.NewMemory(c.Capacity()/4*3, dir)
 	}
 	return c
+}
+
+// Capacity returns the budget in bytes.
+func (c *TemporalCache) Capacity() int64 { return c.limit.Load() }
+
+// SetCapacity changes the budget, and evicts the heap memory that no longer fits. Off-heap arrays keep the limit that they
+// had at first.
+func (c *TemporalCache) SetCapacity(bytes int64) {
+	c.limit.Store(bytes)
+	c.heap.SetCapacity(c.heapCapacity())
+}
+
+// heapCapacity returns what the off-heap arrays leave of the budget.
+func (c *TemporalCache) heapCapacity() int64 {
+	anonymous, _ := c.memory.Usage()
+	return max(c.Capacity()-anonymous, c.Capacity()/4)
 }
 
 // add creates an empty index, which the caller must release. head is the latest commit. onDrop is
@@ -86,12 +102,11 @@ func (c *TemporalCache) release(x *temporalIndex, table string) {
 	item := x.item
 	x.used, x.kept = time.Now(), 0
 	c.mu.Unlock()
-	anonymous, _ := c.memory.Usage()
-	bytes, capacity := x.Bytes(), c.limit-anonymous
+	bytes, capacity := x.Bytes(), c.heapCapacity()
 	c.heap.SetCapacity(capacity)
 	c.heap.Put(item, bytes)
 	c.heap.Hit(item)
-	if c.limit > 0 && bytes > capacity && x.MappedBytes() == 0 {
+	if capacity > 0 && bytes > capacity && x.MappedBytes() == 0 {
 		if now, last := time.Now().Unix(), c.warned.Load(); now-last >= 600 && c.warned.CompareAndSwap(last, now) {
 			c.log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
 				"table", table, "needs", resource.Bytes(bytes), "has", resource.Bytes(capacity))
@@ -133,7 +148,7 @@ func (c *TemporalCache) nextToDrop(x *temporalIndex) *temporalIndex {
 		}
 	}
 	switch {
-	case total <= max(c.limit/8, minKeptBytes), total == x.kept && total <= max(c.limit, 4*minKeptBytes):
+	case total <= max(c.Capacity()/8, minKeptBytes), total == x.kept && total <= max(c.Capacity(), 4*minKeptBytes):
 		return nil
 	case time.Since(oldest.used) > inUse:
 		return oldest

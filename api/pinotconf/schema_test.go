@@ -3,6 +3,7 @@ package pinotconf
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -129,6 +130,15 @@ func TestSchemaTypes(t *testing.T) {
 	}
 }
 
+// columnNames returns a JSON array of n different names.
+func columnNames(n int) string {
+	var names []string
+	for i := range n {
+		names = append(names, fmt.Sprintf(`"c%d"`, i))
+	}
+	return "[" + strings.Join(names, ",") + "]"
+}
+
 func TestSchemaErrors(t *testing.T) {
 	f := func(doc string, want ...string) {
 		t.Helper()
@@ -174,6 +184,7 @@ func TestSchemaErrors(t *testing.T) {
 	f(`{"schemaName":"s","timeFieldSpec":{"incomingGranularitySpec":{}, "x":1}}`, "timeFieldSpec: is not supported")
 	f(`{"schemaName":"s","complexFieldSpecs":[{"name":"m"}]}`, "complexFieldSpecs: is not supported yet")
 	f(strings.TrimSuffix(dim(`{"name":"a","dataType":"INT"}`), "}")+`,"primaryKeyColumns":["b"]}`, `primaryKeyColumns: field "b" does not exist`)
+	f(strings.TrimSuffix(dim(`{"name":"a","dataType":"INT"}`), "}")+`,"primaryKeyColumns":`+columnNames(33)+`}`, "the primary key has more than 32 columns")
 }
 
 func TestSchemaWarnings(t *testing.T) {

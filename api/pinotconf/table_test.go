@@ -122,6 +122,7 @@ func TestTableErrors(t *testing.T) {
 		{`,"routing":{"instanceSelectorType":"multiStage"}`, "routing.instanceSelectorType"},
 		{`,"routing":{"segmentPrunerTypes":["bloom"]}`, "routing.segmentPrunerTypes"},
 		{`,"temporalConfig":{"mode":"PERIOD"}`, "temporalConfig.keyColumns: is missing"},
+		{`,"temporalConfig":{"mode":"SYSTEM","keyColumns":` + columnNames(33) + `}`, "temporalConfig.keyColumns: has more than 32 columns"},
 		{`,"segmentsConfig":{"replication":"none"}`, "segmentsConfig.replication: must be an integer of at least 1"},
 		{`,"segmentsConfig":{"replicasPerPartition":0}`, "segmentsConfig.replicasPerPartition: must be an integer of at least 1"},
 		{`,"segmentsConfig":{"retentionTimeValue":"5"}`, "retentionTimeUnit: is required"},

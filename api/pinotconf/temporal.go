@@ -39,6 +39,8 @@ func (r *tableReader) readTemporal(o *object) {
 	o.done()
 	if len(t.Key) == 0 {
 		o.fail("keyColumns", "is missing")
+	} else if len(t.Key) > schema.MaxKeyColumns {
+		o.fail("keyColumns", "has more than %d columns", schema.MaxKeyColumns)
 	}
 	switch {
 	case mode != "SYSTEM" && t.ValidFrom == "":

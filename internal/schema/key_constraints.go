@@ -132,8 +132,8 @@ const (
 	maxChecks      = 256
 )
 
-// maxKeyColumns limits the columns of a unique constraint or a foreign key, as in PostgreSQL.
-const maxKeyColumns = 32
+// MaxKeyColumns limits the columns of a key, a unique constraint or a foreign key, as in PostgreSQL.
+const MaxKeyColumns = 32
 
 // CheckConstraintCounts fails if the schema has too many constraints of one kind.
 func (s *Schema) CheckConstraintCounts() error {
@@ -153,8 +153,8 @@ func (s *Schema) checkConstraints() (errs []error) {
 		if len(names) == 0 {
 			errs = append(errs, fmt.Errorf("%s has no columns", what))
 		}
-		if len(names) > maxKeyColumns {
-			errs = append(errs, fmt.Errorf("%s has more than %d columns", what, maxKeyColumns))
+		if len(names) > MaxKeyColumns {
+			errs = append(errs, fmt.Errorf("%s has more than %d columns", what, MaxKeyColumns))
 			return
 		}
 		for _, name := range names {
@@ -165,6 +165,9 @@ func (s *Schema) checkConstraints() (errs []error) {
 				errs = append(errs, fmt.Errorf("%s: column %q of type %s cannot be part of a key", what, name, s.Fields[i].Type))
 			}
 		}
+	}
+	if len(s.PrimaryKey) > MaxKeyColumns {
+		return []error{fmt.Errorf("the primary key has more than %d columns", MaxKeyColumns)}
 	}
 	for _, k := range s.PrimaryKey {
 		if s.Index(k) < 0 {

@@ -142,7 +142,11 @@ func TestCheckedChangesOmitOldSchemas(t *testing.T) {
 func setMemory(t *testing.T, bytes int64) {
 	process := resource.Process
 	t.Cleanup(func() { resource.Process = process })
-	resource.Process = func() resource.Budget { return resource.Divide(bytes) }
+	resource.Process = func() resource.Budget {
+		budget := resource.Divide(bytes)
+		budget.Total = bytes // not rounded
+		return budget
+	}
 }
 
 func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
@@ -176,6 +180,9 @@ func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
 		if err := errors.Join(create("alluvium_operator", 100), create("", 101)); err != nil {
 			t.Errorf("other owners got %v", err)
 		}
+		if err := errors.Join(create("alluvium_operator", 102), create("alluvium_operator", 103)); err == nil {
+			t.Error("the second owner got more than the first has left")
+		}
 	})
 }
 
@@ -194,7 +201,7 @@ func createAsAnalyst(t *testing.T, n *testNode, name string, buckets int) error 
 }
 
 func TestBucketsOfAnOwnerAreLimited(t *testing.T) {
-	setMemory(t, 32<<20) // enough for about 60 buckets
+	setMemory(t, 21<<20) // enough for about 60 buckets
 	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -37,7 +38,7 @@ func expectRecordLimit(t *testing.T, n *testNode, err error) {
 }
 
 func TestSegmentsOfAnOwnerAreLimited(t *testing.T) {
-	setMemory(t, 1<<20) // enough for 42 segments
+	setMemory(t, 4<<20/3) // enough for 42 segments
 	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
@@ -159,18 +160,19 @@ func (d *deletingTable) deleteUntilRejected(least uint32) (err error) {
 }
 
 func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
-	setMemory(t, 1<<20) // enough for about 16 bitmaps
+	setMemory(t, 2<<20) // enough for about 16 bitmaps
 	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
-		tab := newDeletingTable(t, n, "t", analyst)
+		first, tab := newDeletingTable(t, n, "first", analyst), newDeletingTable(t, n, "t", analyst)
 		config := strings.Replace(testTable, "{", `{"upsertConfig": {"mode": "FULL"},`, 1)
 		keyed := strings.Replace(testSchema, "{", `{"primaryKeyColumns": ["user"],`, 1)
 		upsert := &pb.Table{Name: "events", Type: "REALTIME", ConfigJson: []byte(config), Schema: clusterstate.MustParseSchema(keyed)}
 		if _, err := n.Propose(t.Context(), &pb.Command{Owner: analyst, Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: upsert}}}); err != nil {
 			t.Fatal(err)
 		}
-		expectRecordLimit(t, n, tab.deleteUntilRejected(14))
+		_ = first.deleteUntilRejected(14) // at the table's own limit
+		expectRecordLimit(t, n, tab.deleteUntilRejected(1))
 		// Deleted segments are kept until a server has recorded their late rows, so a rejection would keep the owner over the limit.
 		if err := n.usage.Records.CheckDeletes(n.State(), n.State().TableByName("events"), tab.nextRows()); err != nil {
 			t.Errorf("late rows: %v", err)
@@ -182,7 +184,7 @@ func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
 }
 
 func TestDeleteBitmapsOfAnAdministratorsTableAreLimited(t *testing.T) {
-	setMemory(t, 1<<20) // enough for about 48 bitmaps in one table
+	setMemory(t, 3<<19) // enough for about 48 bitmaps in one table
 	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
@@ -197,7 +199,7 @@ func TestDeleteBitmapsOfAnAdministratorsTableAreLimited(t *testing.T) {
 			}
 		}
 		// The bitmaps are far beyond the budget of a standalone process.
-		standalone, small := &status.RecordLimit{Standalone: true}, newDeletingTable(t, n, "small", "")
+		standalone, small := &status.RecordLimit{Bytes: resource.Process().State(true).Records}, newDeletingTable(t, n, "small", "")
 		tab, oneRow := n.State().Table(small.id), []*pb.SegmentRows{{Rows: clusterstate.EncodeDeleteBitmap(roaring.BitmapOf(0))}}
 		if few, many := standalone.CheckDeletes(n.State(), tab, oneRow), standalone.CheckDeletes(n.State(), tab, small.nextRows()); few != nil || many == nil {
 			t.Errorf("deleting one row: %v; many rows: %v", few, many)
@@ -207,6 +209,28 @@ func TestDeleteBitmapsOfAnAdministratorsTableAreLimited(t *testing.T) {
 		if err := errors.Join(full.commit(&pb.TableWrites{Blocks: full.blocks(1)}), full.commit(&pb.TableWrites{Truncate: true}),
 			n.usage.Cluster.ProposeAll(t.Context(), []*pb.Command{drop, purge}), other.commit(&pb.TableWrites{Deletes: other.nextRows()})); err != nil {
 			t.Errorf("INSERT, TRUNCATE, and DELETE after the purge: %v", err)
+		}
+	})
+}
+
+// Each further owner, and each table of an administrator, gets less, so that together they stay within one budget.
+func TestAllRecordsShareOneBudget(t *testing.T) {
+	setMemory(t, 3<<19)
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1))
+		owners := []string{analyst, "", "alluvium_operator"}
+		var tables []*deletingTable
+		for i, owner := range owners {
+			tables = append(tables, newDeletingTable(t, n, fmt.Sprint("t", i), owner))
+		}
+		for i, tab := range tables {
+			if tab.deleteUntilRejected(1) == nil {
+				t.Errorf("%q has no limit", owners[i])
+			}
+		}
+		if used, budget := n.State().RecordBytes(), resource.Process().State(false).Records; used > budget || used < budget/8*7 {
+			t.Errorf("the records take %d of %d bytes", used, budget)
 		}
 	})
 }

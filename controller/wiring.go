@@ -74,15 +74,16 @@ func (c *Controller) wireServices() {
 	c.reporter = &status.Reporter{
 		Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Ctx: c.ctx, Secret: cfg.Secret, Now: cfg.Now,
 	}
+	budget := resource.Process().State(cfg.Standalone)
 	c.usage = &status.Accountant{
 		Cluster: c.cluster, Authz: c.authz, Reporter: c.reporter, Log: c.log, Meter: cfg.Meter, Now: cfg.Now,
-		Records: status.RecordLimit{Standalone: cfg.Standalone},
+		Records: status.RecordLimit{Bytes: budget.Records},
 	}
 	c.boundaries = &tables.Boundaries{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
 	c.tables = &tables.Manager{
-		Commits: resource.KeyedSlots{PerKey: 1}, Records: &c.usage.Records,
+		Commits: resource.KeyedSlots{PerKey: 1}, Records: &c.usage.Records, Budget: budget,
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Placement: c.placement, Log: c.log, Ctx: c.ctx,
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,
@@ -111,7 +112,7 @@ func (c *Controller) wireServices() {
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
 		Loads: c.loads, Proxy: c.proxy, Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,
 		Lease: cfg.Lease, DeepStore: cfg.DeepStore, Keys: cfg.Keys,
-		WholeCommits: cfg.WholeCommits, Now: cfg.Now,
+		WholeCommits: cfg.WholeCommits, CommitBytes: budget.Commits, Now: cfg.Now,
 	}
 	c.subtasks = subtasks.New(subtasks.Config{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Loads: c.loads, GC: c.gc, Log: c.log,

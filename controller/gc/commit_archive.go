@@ -15,14 +15,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // commitsPerRun is the number of consecutive commit records that are archived together as one run.
 const commitsPerRun = 4096
-
-// commitShare is the part of the controller's memory that unarchived commits may take.
-const commitShare = 16
 
 // RunCommitArchiver periodically archives the old commit records of temporal tables until ctx is
 // done. It runs on the leader.
@@ -36,12 +32,12 @@ func (c *Collector) RunCommitArchiver(ctx context.Context) {
 }
 
 // ArchiveCommits archives old commit records in runs of consecutive commits, leaving at least the
-// newest keep commits unarchived if they fit in commitShare. It uploads a run before it proposes the state change.
+// newest keep commits unarchived if they fit in CommitBytes. It uploads a run before it proposes the state change.
 // The object key is deterministic, so a retry overwrites the object of an interrupted attempt.
 func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 	for {
 		log, count, remaining := c.Cluster.State().CommitLog(), keep, keep
-		if excess := log.ExcessCommits(resource.Process().Total / commitShare); excess > 0 {
+		if excess := log.ExcessCommits(c.CommitBytes); excess > 0 {
 			count, remaining = excess, 1
 		}
 		list := log.OldCommits(min(commitsPerRun, count), remaining)

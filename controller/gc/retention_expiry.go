@@ -65,6 +65,7 @@ type Collector struct {
 	DeepStore       objstore.Store
 	Keys            *keyring.Ring // nil if the cluster does not encrypt
 	WholeCommits    int
+	CommitBytes     int64 // see resource.StateBudget.Commits
 	Now             func() time.Time
 
 	freezing    sync.Map // IDs of the retention jobs that are waiting for a broker

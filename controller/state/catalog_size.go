@@ -53,26 +53,26 @@ func OwningID(o *pb.SQLObject) uint32 {
 	return o.Id
 }
 
-// CatalogBytes estimates the memory of the definitions that a role owns, including earlier versions and
-// dropped tables. It visits every table and object, but no durable segments.
-func (s *State) CatalogBytes(owner string) (n int64) {
-	ownerOf := s.CachedOwner()
+// CatalogBytes estimates the memory of the definitions of each owner for whom counts returns true, including earlier
+// versions and dropped tables. It visits every table and object, but no durable segments.
+func (s *State) CatalogBytes(counts func(owner string) bool) map[string]int64 {
+	sums, ownerOf := map[string]int64{}, s.CachedOwner()
 	for tab := range s.Tables() {
-		if ownerOf(tab.Id) == owner {
-			n += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab) + s.backlogBytes(tab.Id)
+		if owner := ownerOf(tab.Id); counts(owner) {
+			sums[owner] += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab) + s.backlogBytes(tab.Id)
 		}
 	}
 	for o := range s.ObjectsExceptTags() {
-		if ownerOf(OwningID(o)) == owner {
-			n += objectBytes + textCopies*int64(proto.Size(o))
+		if owner := ownerOf(OwningID(o)); counts(owner) {
+			sums[owner] += objectBytes + textCopies*int64(proto.Size(o))
 		}
 	}
 	for d := range s.DroppedTables() {
-		if s.TableOwner(d.Table) == owner {
-			n += objectBytes + s.storedBytes(d.Table) + int64(proto.Size(d))
+		if owner := s.TableOwner(d.Table); counts(owner) {
+			sums[owner] += objectBytes + s.storedBytes(d.Table) + int64(proto.Size(d))
 		}
 	}
-	return n
+	return sums
 }
 
 // backlogBytes estimates the memory of a table's segments that have yet to be built. Each change of its columns adds

@@ -7,6 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
+func everyOwner(string) bool { return true }
+
 func TestCatalogBytesReadsEachACLOnce(t *testing.T) {
 	const comments = 1000
 	s := New()
@@ -15,18 +17,18 @@ func TestCatalogBytesReadsEachACLOnce(t *testing.T) {
 		s.objects.Restore(&pb.SQLObject{Id: 2 + i, Kind: "comment", Uses: []uint32{1}})
 	}
 	var size int64
-	if allocs := testing.AllocsPerRun(1, func() { size = s.CatalogBytes("ann") }); allocs >= comments || size < comments*objectBytes {
+	if allocs := testing.AllocsPerRun(1, func() { size = s.CatalogBytes(everyOwner)["ann"] }); allocs >= comments || size < comments*objectBytes {
 		t.Errorf("got %d bytes with %v allocations", size, allocs)
 	}
 }
 
 func TestCatalogBytesCountsUnbuiltSegments(t *testing.T) {
 	h := newHistory(t)
-	before := h.st.CatalogBytes("")
+	before := h.st.CatalogBytes(everyOwner)[""]
 	for i, status := range []pb.SegmentStatus{pb.SegmentStatus_SEGMENT_ENDED, pb.SegmentStatus_SEGMENT_COMMITTED} {
 		h.st.segments.Set(&pb.Segment{Name: status.String(), TableId: h.a, Sequence: uint64(i), Status: status})
 	}
-	if grown := h.st.CatalogBytes("") - before; grown != endedSegmentBytes {
+	if grown := h.st.CatalogBytes(everyOwner)[""] - before; grown != endedSegmentBytes {
 		t.Errorf("got %d more bytes, want %d", grown, endedSegmentBytes)
 	}
 }

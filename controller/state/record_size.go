@@ -24,11 +24,10 @@ func segmentBitmapBytes(seg *pb.Segment) (n int64) {
 	return n
 }
 
-// DeleteBitmapBytes returns the part of RecordBytes that the delete bitmaps of a table take, and that of all tables.
-func (s *State) DeleteBitmapBytes(tableID uint32) (table, all int64) {
-	table, _ = s.totals.bitmapBytes.Get(key32(tableID))
-	all, _ = s.totals.bitmapBytes.Get(key32(0))
-	return table, all
+// DeleteBitmapBytes returns the part of RecordBytes that the delete bitmaps of a table take.
+func (s *State) DeleteBitmapBytes(tableID uint32) int64 {
+	n, _ := s.totals.bitmapBytes.Get(key32(tableID))
+	return n
 }
 
 // RecordBytes estimates the memory that one role needs for the records of all segments and for the summaries of the

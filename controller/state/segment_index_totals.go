@@ -29,17 +29,16 @@ type SegmentTotals struct {
 	// recordBytes is the sum of segmentRecordBytes by table ID, including retired segments and dropped tables. Table ID 0
 	// holds the sum over all tables.
 	recordBytes sortedMap[int64]
-	// bitmapBytes is like recordBytes, for segmentBitmapBytes.
+	// bitmapBytes is the sum of segmentBitmapBytes by table ID.
 	bitmapBytes sortedMap[int64]
 }
 
 // countRecord updates recordBytes and bitmapBytes for a segment change. One argument may be nil.
 func (t *SegmentTotals) countRecord(old, next *pb.Segment) {
-	records, bitmaps := segmentRecordBytes(next)-segmentRecordBytes(old), segmentBitmapBytes(next)-segmentBitmapBytes(old)
-	for _, tableID := range []uint32{cmp.Or(next, old).GetTableId(), 0} {
-		addToSum(&t.recordBytes, key32(tableID), records)
-		addToSum(&t.bitmapBytes, key32(tableID), bitmaps)
-	}
+	table, records := key32(cmp.Or(next, old).GetTableId()), segmentRecordBytes(next)-segmentRecordBytes(old)
+	addToSum(&t.recordBytes, table, records)
+	addToSum(&t.recordBytes, key32(0), records)
+	addToSum(&t.bitmapBytes, table, segmentBitmapBytes(next)-segmentBitmapBytes(old))
 }
 
 // NextRowNumber returns a row number that is greater than those of all segments of a table.

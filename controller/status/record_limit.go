@@ -1,7 +1,7 @@
 package status
 
 import (
-	"maps"
+	"cmp"
 	"net/http"
 	"sync"
 	"time"
@@ -13,61 +13,49 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-const (
-	// recordShare is the part of the controller's memory that the records of one user may take.
-	recordShare = 4
-	// bitmapShare is the part of the controller's memory that the delete bitmaps of all tables may take.
-	bitmapShare = 2
-	// recordSizesTTL is how long the sizes per user are cached. Computing them visits every table.
-	recordSizesTTL = time.Second
-)
+// recordSizesTTL is how long the sizes per user are cached. Computing them visits every table.
+const recordSizesTTL = time.Second
 
-// RecordLimit limits each user's part of state.State.RecordBytes, which nodes cannot evict. Callers check it before
-// they accept new rows, and never before a seal or a merge. It is safe for concurrent use.
+// RecordLimit divides resource.StateBudget.Records among the users other than administrators, and among the delete bitmaps
+// of all tables. Callers check it before they accept new rows, and never before a seal or a merge. It is safe for
+// concurrent use.
 type RecordLimit struct {
-	// Standalone is set if a broker and a server keep their copies of the records in this process too.
-	Standalone bool
+	Bytes int64
 
-	mu       sync.Mutex       // guards the fields below
-	excess   map[string]int64 // the sizes of the users who exceed the limit; never modified in place
+	mu       sync.Mutex // guards the fields below
+	sizes    recordSizes
 	computed time.Time
 }
 
-func (l *RecordLimit) bytes() int64 {
-	if l.Standalone {
-		return resource.Process().Total / recordShare / 3
-	}
-	return resource.Process().Total / recordShare
+// recordSizes holds the parts of state.State.RecordBytes that the limit covers.
+type recordSizes struct {
+	byUser map[string]int64 // the users other than administrators; never modified in place
+	total  int64            // the sum of byUser, plus the delete bitmaps of administrators' tables
 }
 
-// CheckUser returns a 507 error if a user other than an administrator exceeds the limit.
+// CheckUser returns a 507 error if a user other than an administrator exceeds the user's share.
 func (l *RecordLimit) CheckUser(st *state.State, user string) error {
-	if size, ok := l.usersOverLimit(st)[user]; ok {
-		return api.Errorf(http.StatusInsufficientStorage, "the records of the segments, deleted rows and archived commits of %q take %s of memory, "+
-			"but the limit is %s: wait for merges, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
-			user, resource.Bytes(size), resource.Bytes(l.bytes()))
-	}
-	return nil
+	return l.checkUser(st, user, false)
 }
 
 // CheckOwner is like CheckUser for the owner of tab, which may be nil.
 func (l *RecordLimit) CheckOwner(st *state.State, tab *pb.Table) error {
-	if tab == nil || len(l.usersOverLimit(st)) == 0 { // finding the owner parses an ACL
+	if tab == nil || l.hasRoom(st, 0) { // finding the owner parses an ACL
 		return nil
 	}
 	return l.CheckUser(st, st.TableOwner(tab))
 }
 
-// CheckDeletes returns a 507 error if tab, which may be nil, cannot get these delete bitmaps. Its owner may exceed the
-// limit by half, so that an owner with too many segments can still delete rows.
+// CheckDeletes returns a 507 error if tab, which may be nil, cannot get these delete bitmaps.
 func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table, deletes []*pb.SegmentRows) error {
-	if tab == nil {
+	var added int64
+	for _, d := range deletes {
+		added += int64(len(d.Rows))
+	}
+	if tab == nil || l.hasRoom(st, added) {
 		return nil
 	}
-	err := l.CheckOwner(st, tab)
-	if err == nil || l.usersOverLimit(st)[st.TableOwner(tab)] <= l.bytes()/2*3 {
-		err = l.checkBitmaps(st, tab, deletes)
-	}
+	err := cmp.Or(l.checkUser(st, st.TableOwner(tab), true), l.checkBitmaps(st, tab, added))
 	if err == nil {
 		return nil
 	}
@@ -78,39 +66,70 @@ func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table, deletes []*pb
 	return err
 }
 
-// checkBitmaps limits the delete bitmaps of a table to three quarters of what the other tables have left, but allows
-// every table a few. It also applies to the tables of administrators, because other users can write to them, and a
-// commit does not name its user.
-func (l *RecordLimit) checkBitmaps(st *state.State, tab *pb.Table, deletes []*pb.SegmentRows) error {
+// hasRoom reports whether all records together, with added more bytes, fit in one share. Nobody exceeds a share then.
+func (l *RecordLimit) hasRoom(st *state.State, added int64) bool {
+	return st.RecordBytes()+added <= resource.FairShare(l.Bytes, 0)
+}
+
+// share returns the limit of a user or a table whose records take own bytes. Seals and late rows can take the records
+// beyond l.Bytes, so it always allows a few.
+func (l *RecordLimit) share(st *state.State, own int64) int64 {
 	const guaranteedShare = 1024
-	budget := resource.Process().Total / bitmapShare
-	if l.Standalone {
-		budget /= 2 // queries run in this process too
+	others := max(l.currentSizes(st).total-own, 0)
+	return max(resource.FairShare(l.Bytes, others), l.Bytes/guaranteedShare)
+}
+
+// checkUser implements CheckUser. A user who deletes may exceed the share by a sixth, which is half of what it leaves to
+// the next user, so that an owner with too many segments can still delete rows.
+func (l *RecordLimit) checkUser(st *state.State, user string, deletes bool) error {
+	if l.hasRoom(st, 0) {
+		return nil
 	}
-	size, all := st.DeleteBitmapBytes(tab.Id)
-	limit := max((budget-(all-size))*3/4, budget/guaranteedShare)
-	for _, d := range deletes {
-		size += int64(len(d.Rows))
+	size := l.currentSizes(st).byUser[user]
+	limit := l.share(st, size)
+	if deletes {
+		limit += limit / 6
 	}
 	if size <= limit {
 		return nil
 	}
-	return api.Errorf(http.StatusInsufficientStorage, "the positions of the deleted rows of table %q would take %s of memory, but its limit is %s: "+
-		"wait for merges and snapshot_retention, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
-		tab.Name, resource.Bytes(size), resource.Bytes(limit))
+	return api.Errorf(http.StatusInsufficientStorage, "the records of the segments, deleted rows and archived commits of %q take %s of memory, "+
+		"but the limit is %s: wait for merges, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
+		user, resource.Bytes(size), resource.Bytes(limit))
 }
 
-func (l *RecordLimit) usersOverLimit(st *state.State) map[string]int64 {
-	limit := l.bytes()
-	if st.RecordBytes() <= limit {
+// checkBitmaps limits the delete bitmaps of a table to a share. It also applies to the tables of administrators,
+// because other users can write to them, and a commit does not name its user.
+func (l *RecordLimit) checkBitmaps(st *state.State, tab *pb.Table, added int64) error {
+	size := st.DeleteBitmapBytes(tab.Id)
+	limit := l.share(st, size)
+	if size+added <= limit {
 		return nil
 	}
+	return api.Errorf(http.StatusInsufficientStorage, "the positions of the deleted rows of table %q would take %s of memory, but its limit is %s: "+
+		"wait for merges and snapshot_retention, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
+		tab.Name, resource.Bytes(size+added), resource.Bytes(limit))
+}
+
+func (l *RecordLimit) currentSizes(st *state.State) recordSizes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.computed) >= recordSizesTTL {
-		l.excess = st.RecordBytesByUser()
-		maps.DeleteFunc(l.excess, func(user string, size int64) bool { return size <= limit || user == "" || st.User(user).GetAdmin() })
-		l.computed = time.Now()
+	if time.Since(l.computed) < recordSizesTTL {
+		return l.sizes
 	}
-	return l.excess
+	isAdmin := func(user string) bool { return user == "" || st.User(user).GetAdmin() }
+	l.sizes, l.computed = recordSizes{byUser: st.RecordBytesByUser()}, time.Now()
+	for user, size := range l.sizes.byUser {
+		if isAdmin(user) {
+			delete(l.sizes.byUser, user)
+		} else {
+			l.sizes.total += size
+		}
+	}
+	for tab := range st.KeptTables() {
+		if bitmaps := st.DeleteBitmapBytes(tab.Id); bitmaps > 0 && isAdmin(st.TableOwner(tab)) {
+			l.sizes.total += bitmaps
+		}
+	}
+	return l.sizes
 }

@@ -3,6 +3,7 @@ package tables
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -14,13 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// catalogShare is the part of the controller's memory that the definitions of one owner may take. Every
-// node holds all definitions and cannot evict them, so too many would end it again after each restart.
-const catalogShare = 16
-
-// checkCatalogSize rejects changes that grow an owner's definitions beyond the limit. Administrators
-// have no limit.
-func checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
+// checkCatalogSize rejects changes that grow an owner's definitions beyond the owner's share of
+// resource.StateBudget.Definitions. Administrators have no limit.
+func (mgr *Manager) checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
 	owners, ownerOf := map[string]bool{}, after.CachedOwner()
 	for _, c := range changes {
 		switch {
@@ -31,12 +28,13 @@ func checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
 			owners[ownerOf(state.OwningID(c.GetObject()))] = true
 		}
 	}
+	maps.DeleteFunc(owners, func(owner string, _ bool) bool { return !isLimited(after, owner) })
+	if len(owners) == 0 {
+		return nil
+	}
+	sizes := ownedBytes(after)
 	for owner := range owners {
-		if !isLimited(after, owner) {
-			continue
-		}
-		size := ownedBytes(after, owner)
-		if err := checkOwnedBytes(owner, size); err != nil && size > ownedBytes(before, owner) {
+		if err := mgr.checkOwnedBytes(sizes, owner); err != nil && sizes[owner] > ownedBytes(before)[owner] {
 			return err
 		}
 	}
@@ -46,25 +44,32 @@ func checkCatalogSize(before, after *state.State, changes []*pb.Change) error {
 // isLimited reports whether the limits of this file apply to a role. "" stands for the administrators.
 func isLimited(st *state.State, role string) bool { return role != "" && !st.User(role).GetAdmin() }
 
-func checkOwnedBytes(owner string, size int64) error {
-	if limit := resource.Process().Total / catalogShare; size > limit {
+// checkOwnedBytes rejects an owner whose entry in sizes exceeds the owner's share.
+func (mgr *Manager) checkOwnedBytes(sizes map[string]int64, owner string) error {
+	others := -sizes[owner]
+	for _, size := range sizes {
+		others += size
+	}
+	if limit := resource.FairShare(mgr.Budget.Definitions, others); sizes[owner] > limit {
 		return api.Errorf(http.StatusInsufficientStorage, "the definitions of the objects that %q owns would take %s of memory, but the limit is %s: "+
-			"drop objects and use PURGE DROPPED TABLE, or wait for the segment builds of recent ALTER TABLE statements",
-			owner, resource.Bytes(size), resource.Bytes(limit))
+			"drop objects and use PURGE DROPPED TABLE, wait for the segment builds of recent ALTER TABLE statements, "+
+			"or give the cluster's processes more memory", owner, resource.Bytes(sizes[owner]), resource.Bytes(limit))
 	}
 	return nil
 }
 
-// ownedBytes estimates the memory of an owner's definitions, with the buckets that open rewrites will add.
-func ownedBytes(st *state.State, owner string) int64 {
-	n := st.CatalogBytes(owner)
+// ownedBytes estimates the memory of each limited owner's definitions, with the buckets that open rewrites will add.
+func ownedBytes(st *state.State) map[string]int64 {
+	sizes := st.CatalogBytes(func(owner string) bool { return isLimited(st, owner) })
 	for job := range st.Jobs() {
-		if tab := st.Table(job.TableId); tab != nil && job.Kind == schema.TaskRewrite && state.JobOpen(job) && st.Owner(tab.Id) == owner {
-			plan, _ := tasks.PlanOf(job) // a job without a readable plan adds nothing
-			n += addedBytes(tab, plan.Layout)
+		if tab := st.Table(job.TableId); tab != nil && job.Kind == schema.TaskRewrite && state.JobOpen(job) {
+			if owner := st.Owner(tab.Id); isLimited(st, owner) {
+				plan, _ := tasks.PlanOf(job) // a job without a readable plan adds nothing
+				sizes[owner] += addedBytes(tab, plan.Layout)
+			}
 		}
 	}
-	return n
+	return sizes
 }
 
 // addedBytes estimates the memory of the buckets that a new layout adds to a table.
@@ -77,7 +82,7 @@ func addedBytes(tab *pb.Table, layout *pb.BucketLayout) int64 {
 func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layout *pb.BucketLayout, user string, begin func() error) error {
 	st, added := mgr.Cluster.State(), addedBytes(tab, layout)
 	owner := st.Owner(tab.Id)
-	if err := checkHistorySize(st, cmp.Or(owner, user)); err != nil && tab.Temporal && isLimited(st, user) {
+	if err := mgr.checkHistorySize(st, cmp.Or(owner, user)); err != nil && tab.Temporal && isLimited(st, user) {
 		return err
 	}
 	if err := mgr.Records.CheckOwner(st, tab); err != nil && isLimited(st, user) {
@@ -94,7 +99,9 @@ func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layou
 	if err := mgr.Cluster.CatchUp(ctx); err != nil {
 		return err
 	}
-	if err := checkOwnedBytes(owner, ownedBytes(mgr.Cluster.State(), owner)+added); err != nil {
+	sizes := ownedBytes(mgr.Cluster.State())
+	sizes[owner] += added
+	if err := mgr.checkOwnedBytes(sizes, owner); err != nil {
 		return err
 	}
 	return begin()
@@ -104,7 +111,7 @@ func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layou
 // first calls checkCatalogSize on the latest state, because each of the user's concurrent transactions has
 // passed that check only alone.
 func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
-	if err := cmp.Or(checkNewTokens(mgr.Cluster.State(), cmd), mgr.checkNewRows(ctx, cmd)); err != nil {
+	if err := cmp.Or(mgr.checkNewTokens(mgr.Cluster.State(), cmd), mgr.checkNewRows(ctx, cmd)); err != nil {
 		return nil, err
 	}
 	user := definerOf(cmd)
@@ -134,7 +141,7 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 			_ = d.apply(part, user) // the proposal reports a conflict
 		}
 	}
-	return cmp.Or(mgr.checkNewSegments(before, d.changes), checkCatalogSize(before, d.st, d.changes), checkNewDefinitions(before, d.st, d.changes, user))
+	return cmp.Or(mgr.checkNewSegments(before, d.changes), mgr.checkCatalogSize(before, d.st, d.changes), mgr.checkNewDefinitions(before, d.st, d.changes, user))
 }
 
 // definerOf returns the user for whom cmd creates, changes or undrops a table or an object, or "".

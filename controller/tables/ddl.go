@@ -80,7 +80,7 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 	}
 	batch := proposer.BatchOf(d.out.Commands, r.User, r.Key)
 	if checkedLater := !r.Check && definerOf(batch) != ""; !checkedLater && !before.User(r.User).GetAdmin() {
-		if err := checkCatalogSize(before, d.st, d.changes); err != nil {
+		if err := mgr.checkCatalogSize(before, d.st, d.changes); err != nil {
 			return nil, err
 		}
 	}

@@ -48,6 +48,7 @@ type Manager struct {
 	Authz     *authz.Authorizer
 	Placement *placement.Manager
 	Records   *status.RecordLimit
+	Budget    resource.StateBudget
 
 	Log           *slog.Logger
 	Ctx           context.Context // cancelled at shutdown

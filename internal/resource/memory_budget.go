@@ -36,6 +36,29 @@ func Divide(total int64) Budget {
 	return Budget{Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8), Decoding: part(8)}
 }
 
+// StateBudget holds the limits on the parts of the cluster state that users can make grow, in bytes. Nodes cannot evict
+// the state, so too much of it would end them again after each restart. Users divide each limit by FairShare.
+type StateBudget struct {
+	// Definitions limits the tables and objects of all owners other than administrators.
+	Definitions int64
+	// History limits the definitions and tokens in the commit log, which nothing ever frees.
+	History int64
+	// Records limits one role's copy of the records of segments and archived commits, for all users other than
+	// administrators, together with the delete bitmaps of all tables.
+	Records int64
+	// Commits limits the commits that have not been archived.
+	Commits int64
+}
+
+// State returns the limits that a controller with this budget applies. standalone is true if the same process also runs
+// a broker and a server, which have their own copies of the records, and need the rest of the memory.
+func (b Budget) State(standalone bool) StateBudget {
+	if standalone {
+		return StateBudget{Definitions: b.Total / 12, History: b.Total / 16, Records: b.Total / 12, Commits: b.Total / 16}
+	}
+	return StateBudget{Definitions: b.Total / 8, History: b.Total / 8, Records: b.Total / 3, Commits: b.Total / 16}
+}
+
 // Process returns the memory budget of this process, derived from physical memory, cgroup limits
 // and GOMEMLIMIT.
 var Process = sync.OnceValue(func() Budget {

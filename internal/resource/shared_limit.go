@@ -2,10 +2,15 @@ package resource
 
 import "sync"
 
-// SharedLimit divides a resource that cannot be reclaimed among users. A user may hold three quarters of
-// what the other users have left, so some of the resource always remains for the next user. This is the
-// dynamic threshold of Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
-// Switches" (1998). It is safe for concurrent use.
+// FairShare returns how much of limit a user may hold while the other users hold others: three quarters of what they
+// have left, so that some always remains for the next user. This is the dynamic threshold of Choudhury and Hahne,
+// "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches" (1998).
+func FairShare(limit, others int64) int64 {
+	left := max(limit-others, 0)
+	return left - left/4
+}
+
+// SharedLimit divides a resource that cannot be reclaimed among users, by FairShare. It is safe for concurrent use.
 type SharedLimit struct {
 	Limit int64 // must not change after the first Take
 
@@ -22,9 +27,10 @@ func (l *SharedLimit) Take(user string, n int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	own := l.byUser[user]
-	share := l.Limit - (l.used - own)
-	if user != "" {
-		share -= share / 4
+	others := l.used - own
+	share := FairShare(l.Limit, others)
+	if user == "" {
+		share = l.Limit - others
 	}
 	if own+n > share {
 		return false

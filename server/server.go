@@ -165,6 +165,8 @@ func (s *Server) addCaches() {
 	}
 	budget := resource.Process()
 	add(stringCacheBytes(s.cfg.engine(nil).CacheBytes), encoding.SetStringCacheLimit)
+	add(encoding.ChunkCacheBytes, encoding.SetChunkCacheLimit)
+	add(blockstore.CacheBytes, s.writes.Reader.SetCapacity)
 	add(budget.Consuming, mutable.SetLazyIndexLimit)
 	add(s.segments.Masks.Capacity(), s.segments.Masks.SetCapacity)
 	add(budget.Caches/2, s.jsonPaths.setCapacity)

@@ -23,8 +23,8 @@ const (
 	// its whole object, because a request costs more than the bytes of its neighbors, and because
 	// the same server often needs those too.
 	minRangeBytes = 256 << 10
-	// cacheBytes limits the cache. Prefetched data that nobody has read yet may use half of it.
-	cacheBytes = 64 << 20
+	// CacheBytes is the full capacity of a Reader's cache. Prefetched data that nobody has read yet may use half of it.
+	CacheBytes = 64 << 20
 	// readAhead is the number of blocks that Prefetch considers.
 	readAhead = 16
 	// cacheTime is how long a download stays cached.
@@ -52,6 +52,7 @@ type Reader struct {
 	read    []*fetch // the fetches that have been read, which are evicted first, oldest first
 	// cached is the total size of fetches, and unread is the part that has not been read.
 	cached, unread uint64
+	capacity       uint64    // the limit on cached
 	running        int       // number of downloads in progress
 	stalledSince   time.Time // see Stalled; zero unless a download is running or the last one failed
 	failedAt       time.Time // when the last download failed; zero if it got an answer
@@ -84,7 +85,7 @@ type fetch struct {
 // NewReader returns a Reader, which the caller must close. keys is nil if the cluster does not
 // encrypt.
 func NewReader(store objstore.Store, keys *keyring.Ring) *Reader {
-	r := &Reader{store: store, keys: keys, fetches: map[extent]*fetch{}}
+	r := &Reader{store: store, keys: keys, capacity: CacheBytes, fetches: map[extent]*fetch{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -124,7 +125,7 @@ func (r *Reader) Prefetch(blocks iter.Seq[*pb.WriteBlock]) {
 	defer r.mu.Unlock()
 	n := 0
 	for b := range blocks {
-		if n++; n > readAhead || r.unread >= cacheBytes/2 {
+		if n++; n > readAhead || r.unread >= r.capacity/2 {
 			return
 		}
 		if isValid(b.Location) {
@@ -183,11 +184,25 @@ func (r *Reader) readStored(ctx context.Context, at *pb.BlockLocation) ([]byte, 
 		r.evict(f)
 	case !f.read && r.fetches[f.extent] == f:
 		f.read, r.read = true, append(r.read, f)
-		for r.unread -= f.size; r.cached > cacheBytes && len(r.read) > 1; {
-			r.evict(r.read[0])
-		}
+		r.unread -= f.size
+		r.shrink()
 	}
 	return stored, err
+}
+
+// SetCapacity changes the capacity of the cache, in bytes.
+func (r *Reader) SetCapacity(bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.capacity = uint64(bytes)
+	r.shrink()
+}
+
+// shrink evicts the downloads that have been read until the rest fit, except for the latest. The caller holds mu.
+func (r *Reader) shrink() {
+	for r.cached > r.capacity && len(r.read) > 1 {
+		r.evict(r.read[0])
+	}
 }
 
 // block returns the verified bytes of a block within a finished download.

@@ -3,7 +3,7 @@ package resource
 import "testing"
 
 // Statements and caches give way to the memory that nothing can reclaim. That must leave the collector its room even if
-// all of its limits are reached at once.
+// all of its limits are reached at once. Buffers of a fixed size, such as the controller's recent keys, come on top.
 func TestUnreclaimableBudgetsFitInTheHeap(t *testing.T) {
 	b := Divide(1 << 30)
 	// Consumers pause at five quarters of their budget. Open segments take half of Caches, and so do the other caches

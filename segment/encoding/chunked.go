@@ -293,16 +293,29 @@ func appendValue(dst *column.Vector, v []byte) error {
 const (
 	cacheSlots    = 1024
 	cacheMaxChunk = 4 * chunkTarget
+	// ChunkCacheBytes is the full capacity of the chunk cache.
+	ChunkCacheBytes = cacheSlots * cacheMaxChunk
 )
 
 var (
 	chunkCache [cacheSlots]atomic.Pointer[chunk]
-	nextColumn atomic.Uint64
+	// unusedSlots is the number of slots at the end of chunkCache that must stay empty.
+	unusedSlots atomic.Uint64
+	nextColumn  atomic.Uint64
 )
+
+// SetChunkCacheLimit limits the process-wide cache of decoded chunks to at most ChunkCacheBytes, and at least one chunk.
+func SetChunkCacheLimit(bytes int64) {
+	slots := min(max(bytes/cacheMaxChunk, 1), cacheSlots)
+	unusedSlots.Store(uint64(cacheSlots - slots))
+	for i := slots; i < cacheSlots; i++ {
+		chunkCache[i].Store(nil)
+	}
+}
 
 // cached returns chunk i from the cache, decoding it if necessary.
 func (c *Chunked) cached(i int) (*chunk, error) {
-	slot := &chunkCache[(c.id*31+uint64(i))%cacheSlots]
+	slot := &chunkCache[(c.id*31+uint64(i))%(cacheSlots-unusedSlots.Load())]
 	if ch := slot.Load(); ch != nil && ch.column == c.id && ch.number == i {
 		return ch, nil
 	}

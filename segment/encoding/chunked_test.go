@@ -22,6 +22,37 @@ func randomTexts(rng *rand.Rand, n int) *column.Vector {
 	return v
 }
 
+func TestChunkCacheShrinks(t *testing.T) {
+	defer SetChunkCacheLimit(ChunkCacheBytes)
+	v := randomTexts(rand.New(rand.NewPCG(1, 2)), 6000)
+	buf, err := AppendChunked(nil, v, CodecLZ4, chunkTarget/2, func() {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := NewChunked(aligned(buf), v.N)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, slots := range []int{8, 3} {
+		SetChunkCacheLimit(int64(slots) * cacheMaxChunk)
+		for doc := range v.N {
+			out := column.New(schema.Text, 0)
+			if err := c.Gather([]uint32{uint32(doc)}, out); err != nil || !bytes.Equal(out.Bytes(0), v.Bytes(doc)) {
+				t.Fatalf("value %d differs: %v", doc, err)
+			}
+		}
+		cached := 0
+		for i := range chunkCache {
+			if chunkCache[i].Load() != nil {
+				cached++
+			}
+		}
+		if cached != slots {
+			t.Errorf("%d chunks are cached, want %d", cached, slots)
+		}
+	}
+}
+
 func TestChunkedEqualsValues(t *testing.T) {
 	rng := rand.New(rand.NewPCG(11, 12))
 	for _, codec := range []Codec{CodecNone, CodecLZ4, CodecZSTD} {

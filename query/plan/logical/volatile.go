@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -36,6 +37,9 @@ func HasVolatileCTE(q *Query) bool {
 // plan.ElementOf, the marker for an element of a multi-value column, which is declared volatile
 // only so that rules leave it in place.
 func HasVolatile(e plan.Expr) bool {
+	if r, ok := e.(*RecordExpr); ok {
+		return slices.ContainsFunc(r.Parts(), HasVolatile)
+	}
 	found := false
 	WalkDeep(e, func(x plan.Expr) { found = found || plan.IsVolatileCall(x) && !plan.IsElement(x) })
 	return found
@@ -83,6 +87,15 @@ func (s *SharedOperands) Bind(body plan.Expr) plan.Expr {
 		body = &let
 	}
 	return body
+}
+
+// RejectVolatile returns an error that names a construct if one of its operands is volatile. It is for
+// constructs that repeat an operand where SharedOperands cannot bind it, such as in several aggregates.
+func RejectVolatile(construct string, loc int, operands ...plan.Expr) error {
+	if !slices.ContainsFunc(operands, HasVolatile) {
+		return nil
+	}
+	return sqlerr.Unsupported("a volatile function in " + construct).At(loc).WithHint("Call the function in a subquery in FROM.")
 }
 
 // CoalesceOf expands COALESCE to a CASE, so that later arguments are evaluated lazily.

@@ -207,6 +207,10 @@ func (p *planner) filter(n plan.Node, l *layout, conds []plan.Expr) (plan.Node, 
 // output plans the select list, DISTINCT, ORDER BY and LIMIT. Sort keys that are not outputs get
 // extra columns, which are dropped at the end.
 func (p *planner) output(n plan.Node, l *layout, q *logical.Query, b *logical.SelectBody, outer *outerLink) (plan.Node, error) {
+	n, l, err := p.appendColumns(n, l, sharedSortKeys(b, l))
+	if err != nil {
+		return nil, err
+	}
 	o := outputs{b: b}
 	for _, t := range b.Targets {
 		o.exprs = append(o.exprs, t.Expr)
@@ -246,6 +250,35 @@ func (p *planner) output(n plan.Node, l *layout, q *logical.Query, b *logical.Se
 		return nil, err
 	}
 	return dropColumns(n, len(b.Targets)), nil
+}
+
+// sharedSortKeys returns the volatile expressions that the keys of ORDER BY and DISTINCT ON share with the
+// select list, if the key is not simply the output column. A row is sorted by its fields, and a jsonb value by
+// a function of it. The key and the output must see the same value, so it has to be computed before both.
+func sharedSortKeys(b *logical.SelectBody, l *layout) (shared []plan.Expr) {
+	add := func(e plan.Expr) {
+		if !slices.Contains(shared, e) && l.find(e) < 0 && !plan.Contains(e, plan.IsSetCall) {
+			shared = append(shared, e)
+		}
+	}
+	keys := slices.Clone(b.DistinctOn)
+	for _, k := range b.Order {
+		keys = append(keys, k.Expr)
+	}
+	for _, key := range keys {
+		if !logical.HasVolatile(key) {
+			continue
+		}
+		value := key
+		if c, ok := key.(*plan.Call); ok && c.Fn.Name == "jsonb_order_key" {
+			value = c.Args[0]
+		}
+		same := func(e plan.Expr) bool { return plan.SameExpr(e, value) }
+		if slices.ContainsFunc(b.Targets, func(t logical.Target) bool { return !plan.SameExpr(t.Expr, key) && plan.Contains(t.Expr, same) }) {
+			add(value)
+		}
+	}
+	return shared
 }
 
 // postponesTargets reports whether a select list must be computed after ORDER BY and LIMIT. As in

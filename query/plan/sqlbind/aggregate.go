@@ -72,6 +72,10 @@ func (x *exprBinder) withSumFallback(f *pg.FuncCall, name string, bind func(*pg.
 	}
 	switch t := arg.Type(); {
 	case name == "avg" && t == schema.Interval:
+		defer x.setRepeats(x.repeats)
+		if err := x.multiplyRepeats(2, int(f.Location)); err != nil {
+			return nil, err
+		}
 		op := []*pg.Node{{Node: &pg.Node_String_{String_: &pg.String{Sval: "/"}}}}
 		return x.expr(&pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{
 			Kind: pg.A_Expr_Kind_AEXPR_OP, Name: op, Lexpr: like("sum", f.Args[0]), Rexpr: like("count", f.Args[0]), Location: f.Location,
@@ -333,7 +337,10 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 		}
 		call.OrderBy = append(call.OrderBy, keys...)
 	}
-	return call, spec.ResultType(), nil
+	if x.repeats > 1 {
+		err = logical.RejectVolatile("this aggregate", loc, &logical.AggExpr{Call: *call})
+	}
+	return call, spec.ResultType(), err
 }
 
 // isComposedItem reports whether e wraps the arguments of one of composedAggs.
@@ -434,6 +441,10 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
 			"column references are not supported as direct arguments of %s when the query uses grouping sets", name).At(int(f.Location))
+	}
+	defer x.setRepeats(x.repeats)
+	if err := x.multiplyRepeats(2, int(f.Location)); err != nil {
+		return nil, err
 	}
 	return x.expr(hypotheticalAggregate(f, name))
 }

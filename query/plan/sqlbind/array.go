@@ -54,7 +54,7 @@ func (x *exprBinder) array(a *pg.A_ArrayExpr, t schema.Type) (plan.Expr, error) 
 
 // indirection binds (record).field or array[i].
 func (x *exprBinder) indirection(a *pg.A_Indirection) (plan.Expr, error) {
-	e, err := x.expr(a.Arg)
+	e, err := x.fieldSource(a.Arg)
 	if err != nil {
 		return nil, err
 	}

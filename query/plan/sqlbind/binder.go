@@ -36,8 +36,8 @@ type binder struct {
 	// maxChained.
 	chained int
 	// repeats is the number of times that the current expression gets bound; 0 means once. Some
-	// Pinot aggregates expand to expressions that repeat their arguments, and nesting them
-	// multiplies the work, so maxRepeats limits this count.
+	// aggregates expand to expressions that repeat their arguments, which therefore cannot be
+	// volatile. Nesting them multiplies the work, so maxRepeats limits this count.
 	repeats       int
 	args          []plan.Expr // arguments of the SQL function being inlined, or nil
 	nested        int         // depth of enclosing views and functions

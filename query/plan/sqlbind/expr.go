@@ -32,6 +32,7 @@ type exprBinder struct {
 	// outputs is true if a name may also refer to an alias in the select list, as in QUALIFY.
 	outputs  bool
 	position wherePosition // of the next expression
+	fieldsOf *pg.FuncCall  // the call being bound whose fields are selected, if any; see fieldSource
 }
 
 // expr binds an expression.

@@ -365,7 +365,7 @@ func (x *exprBinder) tableFunction(n *pg.Node) (*plan.Call, string, error) {
 		}
 		return x.rowsFrom(lists)
 	}
-	e, err := x.populateRecord(name, args, true, int(f.Location))
+	e, err := x.populateRecord(f, name, args, true)
 	if e == nil && err == nil {
 		e, err = x.Call(name, args, int(f.Location))
 	}

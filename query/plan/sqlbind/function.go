@@ -92,7 +92,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (plan.Expr, error) {
 	if e, err := x.TypeCall(name, args, loc); e != nil || err != nil {
 		return e, err
 	}
-	if e, err := x.populateRecord(name, args, false, loc); e != nil || err != nil {
+	if e, err := x.populateRecord(f, name, args, false); e != nil || err != nil {
 		return e, err
 	}
 	call := x.Call

@@ -97,12 +97,15 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		return x.ElementsIn(left, list, negated, int(e.Location))
 	}
 	var parts []plan.Expr
+	var operands logical.SharedOperands
 	// jsonb values cannot be compared by their stored bytes, so they skip these fast paths and are
 	// compared one by one through Binary.
 	if left.Type() != schema.JSONB {
 		if in := x.ConstantIn(left, list, negated); in != nil {
 			return in, nil
 		}
+	}
+	if left = operands.Share(left); left.Type() != schema.JSONB {
 		if list, nodes, parts, err = x.InArray(left, list, nodes, negated, x.sc.Relations()); err != nil {
 			return nil, err
 		}
@@ -117,7 +120,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		}
 		parts = append(parts, p)
 	}
-	return plan.FoldLogic(parts, !negated), nil
+	return operands.Bind(plan.FoldLogic(parts, !negated)), nil
 }
 
 func (x *exprBinder) between(e *pg.A_Expr) (plan.Expr, error) {

@@ -130,7 +130,7 @@ const maxRepeats = 4 * pinotfn.MaxFunnelSteps
 // restores the count.
 func (b *binder) multiplyRepeats(n, loc int) error {
 	if b.repeats = max(b.repeats, 1) * n; b.repeats > maxRepeats {
-		return sqlerr.New(sqlerr.StatementTooComplex, "funnel, range and percentile aggregates are nested too deeply").At(loc).
+		return sqlerr.New(sqlerr.StatementTooComplex, "aggregates are nested too deeply").At(loc).
 			WithHint("Compute the inner aggregates in a subquery or a WITH clause.")
 	}
 	return nil

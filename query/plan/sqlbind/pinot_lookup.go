@@ -54,6 +54,9 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (plan.Expr, error) {
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, int(f.Location))
 	}
+	if err := logical.RejectVolatile("lookup", int(f.Location), e); err != nil { // each row of the table evaluates the keys
+		return nil, err
+	}
 	if missing := x.lookedUpDefault(e); missing != nil {
 		return plan.OrElse(e, missing), nil
 	}

@@ -83,8 +83,8 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 			return nil, sqlerr.New(typecheck.CodeCannotCoerce, "cannot cast type record to %s", strings.Join(sqltree.NameParts(c.TypeName.Names), ".")).At(loc).
 				WithDetail("Input has %d columns, but the type has %d.", len(row.Fields), len(t.cols))
 		}
-	} else if logical.HasVolatile(e) { // each field evaluates e again
-		return nil, sqlerr.Unsupported("casting the result of a volatile function to a row type").At(loc).WithHint("Call the function in a subquery in FROM.")
+	} else if err := logical.RejectVolatile("a cast to a row type", loc, e); err != nil { // each field evaluates e again
+		return nil, err
 	} else if err := x.CheckRepeat(e, len(t.cols), loc); err != nil {
 		return nil, err
 	}
@@ -127,10 +127,18 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (plan.Expr, error) {
 	return out, nil
 }
 
+// fieldSource binds the n of (n).field or (n).*.
+func (x *exprBinder) fieldSource(n *pg.Node) (plan.Expr, error) {
+	defer func(before *pg.FuncCall) { x.fieldsOf = before }(x.fieldsOf)
+	x.fieldsOf = n.GetFuncCall()
+	return x.expr(n)
+}
+
 // populateRecord binds json[b]_populate_record and json[b]_populate_recordset, whose result type is
 // the row type of the first argument. It returns nil for other calls. inFrom is true for a call in
 // FROM.
-func (x *exprBinder) populateRecord(name string, args []plan.Expr, inFrom bool, loc int) (plan.Expr, error) {
+func (x *exprBinder) populateRecord(f *pg.FuncCall, name string, args []plan.Expr, inFrom bool) (plan.Expr, error) {
+	loc := int(f.Location)
 	kind, one := strings.CutSuffix(name, "_populate_record")
 	if !one {
 		kind, _ = strings.CutSuffix(name, "_populate_recordset")
@@ -151,6 +159,10 @@ func (x *exprBinder) populateRecord(name string, args []plan.Expr, inFrom bool, 
 		return nil, err
 	}
 	if one && !inFrom {
+		// Each field evaluates doc again. PostgreSQL does that only for (f(…)).*.
+		if err := logical.RejectVolatile("the document of "+name, loc, doc); err != nil && x.fieldsOf != f {
+			return nil, err
+		}
 		out := &logical.RecordExpr{Names: base.Names, Typ: base.Typ}
 		if base.Nullable {
 			out.Nullable, out.Presence = true, logical.IfPresent(plan.BoolConst(true), doc, base.Presence)

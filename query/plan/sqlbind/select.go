@@ -261,7 +261,7 @@ func (sb *selectBinder) expandStar(n *pg.Node) ([]scopeColumn, error) {
 	}
 	x := sb.exprs("the select list")
 	x.aggs, x.sets = true, true
-	e, err := x.expr(inner)
+	e, err := x.fieldSource(inner)
 	if err != nil {
 		return nil, err
 	}

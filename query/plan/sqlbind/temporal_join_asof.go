@@ -21,6 +21,9 @@ func addAsofBounds(tc *typecheck.Checker, item *logical.JoinItem, by plan.Inequa
 	left, at, op := by.Left, by.Right, by.Op
 	right := stripCasts(at)
 	add := func(op string, a, c plan.Expr) error {
+		if err := logical.RejectVolatile("the inequality or the tolerance of this ASOF JOIN", -1, a, c); err != nil {
+			return err
+		}
 		cond, err := tc.Call(op, []plan.Expr{a, c}, -1)
 		item.On = append(item.On, cond)
 		return err

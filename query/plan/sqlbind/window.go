@@ -1,8 +1,6 @@
 package sqlbind
 
 import (
-	"slices"
-
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -166,7 +164,7 @@ func (x *exprBinder) windowKey(n *pg.Node) (plan.Expr, error) {
 		}
 	}
 	e, err := x.expr(n)
-	if err == nil && slices.ContainsFunc(logical.RecordFields(e), logical.HasVolatile) {
+	if err == nil && logical.HasVolatile(e) {
 		x.sel.windowKeys = append(x.sel.windowKeys, sharedKey{syntax: n, expr: e})
 	}
 	return e, err

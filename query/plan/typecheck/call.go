@@ -99,17 +99,20 @@ func (tc *Checker) Variadic(name string, args []plan.Expr, loc int) (plan.Expr, 
 
 // Overlaps binds (a, b) OVERLAPS (c, d), where b and d may be intervals.
 func (tc *Checker) Overlaps(args []plan.Expr, loc int) (plan.Expr, error) {
+	var operands logical.SharedOperands
 	for i := 1; i < len(args); i += 2 {
 		if args[i].Type().ID != schema.TypeInterval {
 			continue
 		}
-		sum, err := tc.Call("+", []plan.Expr{args[i-1], args[i]}, loc)
+		args[i-1] = operands.Share(args[i-1])
+		sum, err := tc.Call("+", []plan.Expr{args[i-1], operands.Share(args[i])}, loc)
 		if err != nil {
 			return nil, err
 		}
 		args[i] = sum
 	}
-	return tc.Call("overlaps", args, loc)
+	out, err := tc.Call("overlaps", args, loc)
+	return operands.Bind(out), err
 }
 
 // NotAggregate returns the error for a scalar function that is called with aggregate syntax.

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
@@ -89,6 +90,8 @@ func (tc *Checker) ElementsIn(mv plan.Expr, list []plan.Expr, negated bool, loc 
 // elementsEqual is the fallback of ElementsIn for values that do not convert to the element type,
 // such as 1.5 for integers.
 func (tc *Checker) elementsEqual(mv plan.Expr, list []plan.Expr, negated bool, loc int) (plan.Expr, error) {
+	var operands logical.SharedOperands
+	mv = operands.Share(mv)
 	if err := tc.CheckRepeat(mv, len(list), loc); err != nil {
 		return nil, err
 	}
@@ -100,7 +103,7 @@ func (tc *Checker) elementsEqual(mv plan.Expr, list []plan.Expr, negated bool, l
 		}
 		parts[i] = e
 	}
-	e := plan.FoldLogic(parts, true)
+	e := operands.Bind(plan.FoldLogic(parts, true))
 	if negated {
 		e = &plan.Not{Arg: e}
 	}

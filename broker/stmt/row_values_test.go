@@ -85,3 +85,25 @@ func TestGroupingSetsWithASetReturningKeyMatchOnlyWrittenExpressions(t *testing.
 		select unnest(a), count(*) from m group by rollup (unnest(a), unnest(a) + 1) order by unnest(a) + 1, 1 nulls first => 5|1 |1 5|1
 	`)
 }
+
+func TestDistinctRowsCanBeSorted(t *testing.T) {
+	testengine.RunScript(t, rowValueTables+`
+		insert into m values (10, 1), (2, 1)
+		select distinct m from m order by m => (1,1) (2,1) (3,) (10,1)
+		select distinct row(k, id) from m order by row(k, id) desc limit 2 => (,3) (1,10)
+		select (r).id from (select distinct m r from m order by 1 desc limit 2) s order by 1 => 3 10
+		select distinct n from m left join n using (id) order by 1 nulls first =>  (1,)
+		select distinct m from m order by id => 42P10
+	`)
+}
+
+func TestRowValueInSubquery(t *testing.T) {
+	testengine.RunScript(t, rowValueTables+`
+		select id from m where m in (select m from m where id > 1) order by 1 => 2 3
+		select id from m where m not in (select o from (select id a, k b from m where id > 1) o) => 1
+		select m < all (select m from m where id > 1) from m order by id => t f f
+		select count(*) from n where n not in (select n from m left join n on false) => 0
+		select count(*) from m where m in (select row(id, k::text) from m) => 42804
+		select count(*) from m where (id, k) in (select m from m) => 42601
+	`)
+}

@@ -73,11 +73,12 @@ func (p *planner) distinctAsGroups(n plan.Node, q *logical.Query, b *logical.Sel
 		}
 	}
 	b.Distinct, b.Grouped = false, true
-	for _, t := range b.Targets {
-		if !slices.ContainsFunc(b.GroupBy, func(e plan.Expr) bool { return plan.SameExpr(e, t.Expr) }) {
-			b.GroupBy = append(b.GroupBy, t.Expr)
+	// A sort key is an output column, or a field of a row in an output column. It adds no groups.
+	b.EachOutput(func(key plan.Expr) {
+		if !slices.ContainsFunc(b.GroupBy, func(e plan.Expr) bool { return plan.SameExpr(e, key) }) {
+			b.GroupBy = append(b.GroupBy, key)
 		}
-	}
+	})
 }
 
 // aggregate plans an aggregation, with partial aggregation in the leaves where possible.

@@ -35,14 +35,11 @@ func (sb *selectBinder) order() error {
 	unsorted := slices.Clone(sb.body.DistinctOn)
 	for _, n := range sb.stmt.SortClause {
 		s := n.GetSortBy()
-		keys, err := sb.exprs("ORDER BY").SortKeys(s, func(n *pg.Node) (plan.Expr, error) { return sb.outputExpr(n, "ORDER BY") })
+		keys, err := sb.exprs("ORDER BY").SortKeys(s, sb.sortExpr)
 		if err != nil {
 			return err
 		}
 		for _, k := range keys {
-			if sb.body.Distinct && !sb.isTarget(k.Expr) {
-				return sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(sql.NodeLoc(s.Node))
-			}
 			isKey := func(e plan.Expr) bool { return plan.SameExpr(e, k.Expr) }
 			if unsorted = slices.DeleteFunc(unsorted, isKey); len(unsorted) > 0 && !slices.ContainsFunc(sb.body.DistinctOn, isKey) {
 				return sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
@@ -57,8 +54,18 @@ func (sb *selectBinder) order() error {
 	return nil
 }
 
+// sortExpr binds the expression of an ORDER BY item.
+func (sb *selectBinder) sortExpr(n *pg.Node) (plan.Expr, error) {
+	e, err := sb.outputExpr(n, "ORDER BY")
+	if err == nil && sb.body.Distinct && !sb.isTarget(e) {
+		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(sql.NodeLoc(n))
+	}
+	return e, err
+}
+
 func (sb *selectBinder) isTarget(e plan.Expr) bool {
-	return slices.ContainsFunc(sb.body.Targets, func(t logical.Target) bool { return plan.SameExpr(t.Expr, e) })
+	e = logical.AsValue(e)
+	return slices.ContainsFunc(sb.body.Targets, func(t logical.Target) bool { return plan.SameExpr(logical.AsValue(t.Expr), e) })
 }
 
 // outputExpr binds an item of ORDER BY or DISTINCT ON. The item is tried as the position of an

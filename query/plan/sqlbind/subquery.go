@@ -272,10 +272,19 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position w
 	if err != nil {
 		return nil, err
 	}
-	if r, ok := arg.(*logical.RecordExpr); ok {
-		return x.rowQuantified(s, r, name, q, position)
-	}
 	cols := q.VisibleCols()
+	if r, ok := arg.(*logical.RecordExpr); ok {
+		if r.Constructor || len(cols) != 1 || cols[0].Typ.ID != schema.TypeRecord {
+			return x.rowQuantified(s, r, name, q, position)
+		}
+		// As in t IN (SELECT t FROM t), both sides are composite values.
+		if other, ok := logical.NewQueryRelation("", q).Ref(0, loc).(*logical.RecordExpr); ok && !slices.EqualFunc(r.Fields, other.Fields, haveSimilarTypes) {
+			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare rows whose fields differ in number or type").At(loc)
+		}
+		arg = logical.AsValue(r)
+		q.ValueColumns()
+		cols = q.VisibleCols()
+	}
 	if len(cols) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "subquery has too many columns").At(loc)
 	}
@@ -304,6 +313,12 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position w
 		Syntax: x.source().ComparableSyntax(s),
 		Scope:  x.sc,
 	}, nil
+}
+
+// haveSimilarTypes reports whether two fields of composite values can be compared without a cast.
+func haveSimilarTypes(a, b plan.Expr) bool {
+	l, r := typecheck.PlainType(a.Type()), typecheck.PlainType(b.Type())
+	return l == r || plan.SameOrder(l, r) || l.ID == schema.TypeRecord && r.ID == schema.TypeRecord
 }
 
 // withCTE wraps e in the scalar subquery (WITH c AS (…) SELECT e), so that e can read the CTE c. It

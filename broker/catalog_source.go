@@ -399,7 +399,11 @@ func (s *source) queryEach(ctx context.Context, table string, segments map[strin
 			return nil
 		}, func(err error) {
 			if err != nil {
-				fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s: %w", id, err))
+				code := sqlerr.ConnectionFailure
+				if reported, ok := errors.AsType[*sqlerr.Error](err); ok {
+					code = reported.Code
+				}
+				fail(id, sqlerr.New(code, "server %s: %w", id, err))
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -259,7 +260,12 @@ func (g grpcServer) SystemTable(ctx context.Context, r *pb.SystemTableRequest) (
 	}
 	b, err := g.s.SystemTable(ctx, r.Table, r.Args...)
 	if err != nil {
-		return nil, status.Error(codes.NotFound, err.Error())
+		s := status.New(codes.NotFound, err.Error())
+		if _, ok := errors.AsType[*sqlerr.Error](err); ok {
+			detailed, _ := s.WithDetails(queryError(err)) // nil if the message is not valid UTF-8
+			s = cmp.Or(detailed, s)
+		}
+		return nil, s.Err()
 	}
 	raw, err := batchcodec.Encode(b)
 	if err != nil {

@@ -183,6 +183,26 @@ func testQueryService(t *testing.T) {
 	}
 }
 
+func TestSystemTableErrorKeepsItsSQLState(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1, func(s *Server) { s.env.Memory = resource.NewPool(1 << 20) })
+		f.exec("CREATE TABLE fed (doc jsonb) WITH (replication = 3)")
+		f.exec("INSERT INTO fed SELECT jsonb_object_agg(lpad(i::text, 250, 'k'), 1) FROM generate_series(1, 999) i")
+		time.Sleep(time.Minute) // every replica has the row
+		if _, err := rowsText(f.conn, "SELECT count(*) FROM system.json_paths"); err == nil || !strings.Contains(err.Error(), "SQLSTATE 53200") {
+			t.Errorf("got %v, want SQLSTATE 53200", err)
+		}
+		request := &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: clusterstate.SystemJSONPaths}
+		for _, seg := range f.first.srv.View().State().TableByName("fed").Sorted() {
+			request.Args = append(request.Args, seg.Name)
+		}
+		_, err := f.first.client().SystemTable(t.Context(), request)
+		if details := status.Convert(err).Details(); len(details) != 1 || details[0].(*pb.QueryError).Sqlstate != sqlerr.OutOfMemory {
+			t.Errorf("the gRPC error %v has the details %v, want SQLSTATE 53200", err, details)
+		}
+	})
+}
+
 // A fragment stops on a timeout, a cancellation, or a client disconnect.
 func TestFragmentsEnd(t *testing.T) { testutil.VirtualTime(t, testFragmentsEnd) }
 

@@ -302,6 +302,11 @@ func (d *Dialer) Ping(ctx context.Context, st *clusterview.State, instance strin
 func (r *remote) SystemTable(ctx context.Context, name string, segments ...string) (*column.Batch, error) {
 	res, err := r.c.SystemTable(ctx, &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: name, Args: segments})
 	if err != nil {
+		for _, detail := range status.Convert(err).Details() {
+			if e, ok := detail.(*pb.QueryError); ok {
+				return nil, decodeQueryError(e)
+			}
+		}
 		return nil, api.Plain(err)
 	}
 	return batchcodec.Decode(res.Batch)

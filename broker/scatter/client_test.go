@@ -1,6 +1,7 @@
 package scatter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -44,6 +45,10 @@ func (svc *fakeQueryService) Execute(r *pb.QueryRequest, out grpc.ServerStreamin
 }
 
 func (svc *fakeQueryService) SystemTable(_ context.Context, r *pb.SystemTableRequest) (*pb.SystemTableResponse, error) {
+	if r.Table == "large" {
+		s, err := status.New(codes.NotFound, "out of memory").WithDetails(&pb.QueryError{Sqlstate: sqlerr.OutOfMemory})
+		return nil, cmp.Or(err, s.Err())
+	}
 	if r.Table != "known" {
 		return nil, status.Error(codes.NotFound, "no such table")
 	}
@@ -138,6 +143,9 @@ func TestRemoteAnswers(t *testing.T) {
 	b, err := s.SystemTable(t.Context(), "known")
 	if err != nil || b.N != 1 {
 		t.Errorf("system table %v, %v", b, err)
+	}
+	if _, err := s.SystemTable(t.Context(), "large"); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
 	if _, err := s.SystemTable(t.Context(), "unknown"); status.Code(err) != codes.NotFound {
 		t.Errorf("error %v", err)

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // Limits on the recent changes that are buffered for watchers.
@@ -82,7 +83,7 @@ func weight(changes []*pb.Change, before []*pb.Segment) int {
 			size += len(r.Reason) + len(r.Sample)
 		}
 		if c.GetDeleted() { // earlier entries refer to the same bitmaps, and are evicted first
-			size += deleteBitmapBytes(c.GetSegment().GetDeleteBitmaps())
+			size += int(state.SegmentBitmapBytes(c.GetSegment()))
 		}
 		n += size / ringUnit
 	}
@@ -92,17 +93,9 @@ func weight(changes []*pb.Change, before []*pb.Segment) int {
 		old, next := seg.GetDeleteBitmaps(), changes[i].GetSegment().GetDeleteBitmaps()
 		size := pointerBytes * len(old)
 		if len(old) > 0 && len(next) > 0 && old[0] != next[0] {
-			size += deleteBitmapBytes(old)
+			size += int(state.SegmentBitmapBytes(seg))
 		}
 		n += size / ringUnit
-	}
-	return n
-}
-
-func deleteBitmapBytes(bitmaps []*pb.DeleteBitmap) (n int) {
-	const recordBytes = 96
-	for _, b := range bitmaps {
-		n += recordBytes + len(b.Rows)
 	}
 	return n
 }

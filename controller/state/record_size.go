@@ -6,17 +6,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// segmentRecordBytes estimates the memory that one role needs for the record of seg, which may be nil. Brokers also
-// keep decoded statistics.
+// segmentRecordBytes estimates the memory that one role needs for the record of seg, which may be nil, without its
+// delete bitmaps. Brokers also keep decoded statistics.
 func segmentRecordBytes(seg *pb.Segment) int64 {
 	if seg == nil {
 		return 0
 	}
-	return 2<<10 + 2*int64(len(seg.ColumnStats)) + segmentBitmapBytes(seg)
+	return 2<<10 + 2*int64(len(seg.ColumnStats))
 }
 
-// segmentBitmapBytes returns the part of segmentRecordBytes that delete bitmaps take.
-func segmentBitmapBytes(seg *pb.Segment) (n int64) {
+// SegmentBitmapBytes estimates the memory of the delete bitmaps of seg, which may be nil.
+func SegmentBitmapBytes(seg *pb.Segment) (n int64) {
 	const headerBytes = 128
 	for _, d := range seg.GetDeleteBitmaps() {
 		n += headerBytes + int64(len(d.Rows))

@@ -26,16 +26,17 @@ type SegmentTotals struct {
 	// rowNumberEnds holds the end of each segment's range of row numbers, by table ID and then in
 	// descending order.
 	rowNumberEnds sortedMap[uint64]
-	// recordBytes is the sum of segmentRecordBytes by table ID, including retired segments and dropped tables. Table ID 0
-	// holds the sum over all tables.
+	// recordBytes is the sum of segmentRecordBytes and SegmentBitmapBytes by table ID, including retired segments and
+	// dropped tables. Table ID 0 holds the sum over all tables.
 	recordBytes sortedMap[int64]
-	// bitmapBytes is like recordBytes, for segmentBitmapBytes.
+	// bitmapBytes is like recordBytes, for SegmentBitmapBytes alone.
 	bitmapBytes sortedMap[int64]
 }
 
 // countRecord updates recordBytes and bitmapBytes for a segment change. One argument may be nil.
 func (t *SegmentTotals) countRecord(old, next *pb.Segment) {
-	records, bitmaps := segmentRecordBytes(next)-segmentRecordBytes(old), segmentBitmapBytes(next)-segmentBitmapBytes(old)
+	bitmaps := SegmentBitmapBytes(next) - SegmentBitmapBytes(old)
+	records := segmentRecordBytes(next) - segmentRecordBytes(old) + bitmaps
 	for _, tableID := range []uint32{cmp.Or(next, old).GetTableId(), 0} {
 		addToSum(&t.recordBytes, key32(tableID), records)
 		addToSum(&t.bitmapBytes, key32(tableID), bitmaps)

@@ -33,7 +33,7 @@ func (f Footprint) RolledUp() Footprint {
 }
 
 // sharedBytes returns the memory that a build needs besides that of its current column.
-func (f Footprint) sharedBytes() int64 { return rowBytes*f.rows + groupBytes*f.groups }
+func (f Footprint) sharedBytes() int64 { return RowBytes*f.rows + groupBytes*f.groups }
 
 // Plus returns the footprint of a merge of both inputs.
 func (f Footprint) Plus(other Footprint) Footprint {
@@ -84,8 +84,8 @@ func (f Footprint) WithoutIndexes() Footprint {
 
 // These weights come from TestBuildMemory and TestRollupMemory, which compare them with the heap.
 const (
-	// rowBytes covers a row's checksum, position, sequence number and dictionary IDs.
-	rowBytes = 48
+	// RowBytes covers a row's checksum, position, sequence number and dictionary IDs.
+	RowBytes = 48
 	// groupBytes covers a group of a rollup: first its entry in a hash table, and later a numeric sum.
 	groupBytes = 80
 	// stringCopies is how often a build holds a string: as loaded, in a sorted and in a packed dictionary,
@@ -369,7 +369,7 @@ func (a *accumulator) buildBytes() int64 {
 	f.plan, f.values, f.entries, f.dictBytes = a.plan, max(held.values, int64(a.data.n)), held.entries, held.dictBytes
 	f.vectors, f.longest = held.vectors, held.longest
 	f.sample(values)
-	return rowBytes*int64(a.data.n) + f.buildBytes()
+	return RowBytes*int64(a.data.n) + f.buildBytes()
 }
 
 // PeakBytes estimates the peak memory of a sequential Write, including the buffered rows.

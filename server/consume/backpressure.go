@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -149,8 +150,7 @@ var errTooLarge = errors.New("the segment is too large for this server")
 // controller ends a segment at the last committed row, however far behind its consumers are.
 func (s *Service) isTooLarge(ended *pb.Segment, live *mutable.Segment) bool {
 	// Repeated values take almost no memory here, but a build has a checksum and other arrays for all rows.
-	const buildBytesPerRow = 32
-	maxRows := max(s.env.Memory.Size()/2/buildBytesPerRow, schema.DefaultFlushRows)
+	maxRows := max(s.env.Memory.Size()/2/build.RowBytes, schema.DefaultFlushRows)
 	return ended.SpareSequences > 0 && live.Rows() > 0 &&
 		(s.exceedsMemory(live, 1) || live.Bytes() > s.segments.Memory.Limit.Load()/2 || int64(live.Rows()) > maxRows)
 }

@@ -14,10 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// maxJSONPaths is how many of a table's most frequent paths are kept after each page of segments.
-// Documents can have any number of distinct keys.
-const maxJSONPaths = 20_000
-
 // JSONPaths implements catalog.Source. It fails if a server does not respond, because the counts
 // would be too low.
 func (s *source) JSONPaths(ctx context.Context, want catalog.TableFilter) func() ([]catalog.JSONPath, error) {
@@ -66,8 +62,8 @@ func (s *source) pathsOfTable(ctx context.Context, t *clusterview.Table) ([]cata
 		if err := s.querySegments(ctx, clusterstate.SystemJSONPaths, page, firstServing, add); err != nil {
 			return nil, err
 		}
-		if len(found) > maxJSONPaths {
-			for _, k := range slices.SortedFunc(maps.Keys(found), byRows)[maxJSONPaths:] {
+		if len(found) > clusterstate.MaxJSONPaths {
+			for _, k := range slices.SortedFunc(maps.Keys(found), byRows)[clusterstate.MaxJSONPaths:] {
 				delete(found, k)
 			}
 		}

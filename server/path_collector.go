@@ -24,13 +24,11 @@ import (
 // This file counts the paths in the JSON columns of a server's segments, for system.json_paths.
 
 // JSON documents can have any number of distinct keys. These constants limit the (path, type) pairs
-// that are tracked, per column unless stated otherwise.
+// that are tracked, per column.
 const (
 	maxPerSegment = 1000
 	maxPerTable   = 5000
-	// maxPerResponse applies to all columns together. A broker keeps no more for a table.
-	maxPerResponse = 20_000
-	// bytesPerPath limits the total length of the paths, for each one that the limits above allow.
+	// bytesPerPath limits the total length of the paths, for each one that these limits or clusterstate.MaxJSONPaths allow.
 	bytesPerPath = 256
 )
 
@@ -159,7 +157,7 @@ func mostFrequentPaths(byColumn map[tableColumn][]pathCount) (kept []columnPath)
 				cmp.Compare(a.table, b.table), cmp.Compare(a.column, b.column), cmp.Compare(a.path, b.path), cmp.Compare(a.typ, b.typ))
 		})
 		n := 0
-		for bytes := 0; n < min(len(kept), maxPerResponse) && bytes < maxPerResponse*bytesPerPath; n++ {
+		for bytes := 0; n < min(len(kept), clusterstate.MaxJSONPaths) && bytes < clusterstate.MaxJSONPaths*bytesPerPath; n++ {
 			bytes += len(kept[n].path)
 		}
 		kept = kept[:n]
@@ -175,7 +173,7 @@ func mostFrequentPaths(byColumn map[tableColumn][]pathCount) (kept []columnPath)
 		for _, p := range total.list {
 			kept = append(kept, columnPath{col, p})
 		}
-		if len(kept) > 2*maxPerResponse {
+		if len(kept) > 2*clusterstate.MaxJSONPaths {
 			trim()
 		}
 	}

@@ -132,7 +132,7 @@ func TestPathCountsObeyMemoryLimits(t *testing.T) {
 }
 
 func TestPathsOfAllColumnsAreLimited(t *testing.T) {
-	for pathBytes, want := range map[int]int{10: maxPerResponse, 2 * bytesPerPath: maxPerResponse/2 + 100} {
+	for pathBytes, want := range map[int]int{10: clusterstate.MaxJSONPaths, 2 * bytesPerPath: clusterstate.MaxJSONPaths/2 + 100} {
 		byColumn := map[tableColumn][]pathCount{}
 		for c := range 100 {
 			var list []pathCount

@@ -38,6 +38,10 @@ const (
 	SystemJSONPaths = "json_paths"
 )
 
+// MaxJSONPaths is how many of the most frequent paths a response for SystemJSONPaths has, and how many a broker keeps
+// for a table after each response. It applies to all columns together.
+const MaxJSONPaths = 20_000
+
 // The kinds of rows in SystemIngestionFields.
 const (
 	FieldColumnFilled = "column with values"

@@ -75,19 +75,12 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 	info := &pb.CommitInfo{Author: tx.User}
 	info.Message, _ = tx.settings.Get("commit_message")
 	info.Token, _ = tx.settings.Get("commit_token")
-	if v, _ := tx.settings.Get("commit_load"); v != "" {
-		var err error
-		if info.Load, err = strconv.ParseUint(v, 10, 63); err != nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_load", v)
-		}
+	var err error
+	if info.Load, _, err = tx.numberSetting("commit_load", "a load number"); err != nil {
+		return nil, err
 	}
-	if v, _ := tx.settings.Get("commit_if_head"); v != "" {
-		n, err := strconv.ParseUint(v, 10, 63)
-		if err != nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_if_head", v).
-				WithHint("The value must be a commit number or an empty string.")
-		}
-		info.HasHead, info.IfHead = true, n
+	if info.IfHead, info.HasHead, err = tx.numberSetting("commit_if_head", "a commit number"); err != nil {
+		return nil, err
 	}
 	if c := tx.CommitClause; c != nil {
 		if c.Message != "" {
@@ -105,6 +98,19 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 		return nil, sqlerr.New("54000", "the commit's message and token have %d bytes, but the limit is %d", n, maxCommitTextBytes)
 	}
 	return info, nil
+}
+
+// numberSetting parses a setting that holds a number or is empty. what describes the number in errors.
+func (tx *Txn) numberSetting(name, what string) (n uint64, isSet bool, err error) {
+	v, _ := tx.settings.Get(name)
+	if v == "" {
+		return 0, false, nil
+	}
+	if n, err = strconv.ParseUint(v, 10, 63); err != nil {
+		return 0, false, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", name, v).
+			WithHint("The value must be %s or an empty string.", what)
+	}
+	return n, true, nil
 }
 
 // maxCommitTextBytes is small because every process keeps the records of the last 20,000 commits in memory.

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,7 +76,8 @@ func renameOwnedSequences(st *state.State, m *pb.Manifest, table string) map[str
 		for i, seq := range part.OwnedSequences {
 			formerSpace, name := schema.SplitSchema(seq.Name)
 			if table != m.Table.Name || formerSpace != space || taken(name) {
-				name = pgname.Unused(table, owningColumn(part.Table.Schema, seq), "seq", taken)
+				column := clusterstate.ColumnOf(part.Table.Schema, state.OwningColumn(seq))
+				name = pgname.Unused(table, column.GetName(), "seq", taken)
 			}
 			raw := schema.JoinSchema(space, name)
 			renames[schema.FoldName(seq.Name)], reserved[schema.FoldName(raw)] = raw, true
@@ -86,13 +86,4 @@ func renameOwnedSequences(st *state.State, m *pb.Manifest, table string) map[str
 		}
 	}
 	return renames
-}
-
-// owningColumn returns the name of the column of s that owns a sequence, or "".
-func owningColumn(s *pb.Schema, seq *pb.SQLObject) string {
-	var def struct{ Sequence struct{ Column uint32 } } // see catalog.Definition
-	if json.Unmarshal(seq.Definition, &def) != nil {
-		return "" // AdoptManifest rejects the sequence
-	}
-	return clusterstate.ColumnOf(s, def.Sequence.Column).GetName()
 }

@@ -418,12 +418,28 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 }
 
+// sequenceDefinition is the JSON definition of a sequence (see catalog.Definition). Only brokers know all of its fields.
+type sequenceDefinition struct {
+	Sequence map[string]json.RawMessage `json:"sequence"`
+}
+
+func decodeSequence(seq *pb.SQLObject) (def sequenceDefinition, ok bool) {
+	ok = json.Unmarshal(seq.Definition, &def) == nil && def.Sequence != nil
+	return def, ok
+}
+
+// OwningColumn returns the ID of the column that owns a sequence. It returns 0 if there is none, or if the definition
+// is unreadable.
+func OwningColumn(seq *pb.SQLObject) uint32 {
+	def, _ := decodeSequence(seq)
+	id, _ := strconv.ParseUint(string(def.Sequence["column"]), 10, 32)
+	return uint32(id)
+}
+
 // adoptSequence creates a sequence that a table owns, with the name, options and position of seq.
 func (t *tx) adoptSequence(table uint32, seq *pb.SQLObject) error {
-	var def struct { // see catalog.Definition
-		Sequence map[string]json.RawMessage `json:"sequence"`
-	}
-	if json.Unmarshal(seq.Definition, &def) != nil || def.Sequence == nil {
+	def, ok := decodeSequence(seq)
+	if !ok {
 		return apierr.Invalid("the definition of sequence %q is unreadable", seq.Name)
 	}
 	def.Sequence["table"] = strconv.AppendUint(nil, uint64(table), 10)

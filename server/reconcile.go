@@ -122,8 +122,7 @@ func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
 		}
 	}
 	s.consumers.StopDroppedTables(st)
-	s.consumers.NotePurges(st)
-	// Work that visits every consumer, index or open segment runs about once a second, however many passes there are.
+	// Work that visits every consumer, job, index or open segment runs about once a second, however many passes there are.
 	periodic := !time.Now().Before(s.progress.nextPeriodic)
 	if !periodic {
 		list.Segments = slices.DeleteFunc(list.Segments, func(item instance.WorkItem) bool {
@@ -134,6 +133,7 @@ func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
 	s.sealed.RemoveDeleted(st)
 	if periodic {
 		s.progress.nextPeriodic = time.Now().Add(reconcileInterval / 2)
+		s.consumers.NotePurges(st)
 		s.segments.Trim()
 		s.sealed.EvictDecrypted(st)
 		s.keys.AccountMemory()

@@ -26,19 +26,20 @@ type SegmentTotals struct {
 	// rowNumberEnds holds the end of each segment's range of row numbers, by table ID and then in
 	// descending order.
 	rowNumberEnds sortedMap[uint64]
-	// recordBytes is the sum of segmentRecordBytes by table ID, including retired segments and dropped tables. Table ID 0
-	// holds the sum over all tables.
+	// recordBytes is the sum of segmentRecordBytes and SegmentBitmapBytes by table ID, including retired segments and
+	// dropped tables. Table ID 0 holds the sum over all tables.
 	recordBytes sortedMap[int64]
-	// bitmapBytes is the sum of segmentBitmapBytes by table ID.
+	// bitmapBytes is the sum of SegmentBitmapBytes by table ID.
 	bitmapBytes sortedMap[int64]
 }
 
 // countRecord updates recordBytes and bitmapBytes for a segment change. One argument may be nil.
 func (t *SegmentTotals) countRecord(old, next *pb.Segment) {
-	table, records := key32(cmp.Or(next, old).GetTableId()), segmentRecordBytes(next)-segmentRecordBytes(old)
+	bitmaps := SegmentBitmapBytes(next) - SegmentBitmapBytes(old)
+	table, records := key32(cmp.Or(next, old).GetTableId()), segmentRecordBytes(next)-segmentRecordBytes(old)+bitmaps
 	addToSum(&t.recordBytes, table, records)
 	addToSum(&t.recordBytes, key32(0), records)
-	addToSum(&t.bitmapBytes, table, segmentBitmapBytes(next)-segmentBitmapBytes(old))
+	addToSum(&t.bitmapBytes, table, bitmaps)
 }
 
 // NextRowNumber returns a row number that is greater than those of all segments of a table.

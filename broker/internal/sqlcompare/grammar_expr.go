@@ -48,7 +48,7 @@ var operators = map[kind][]string{
 		"({int} IS NULL)", "({int} IS NOT NULL)", "({text} IS NULL)", "({int} IS DISTINCT FROM {int})", "(({int}, {text}) < ({int}, {text}))",
 		"(NOT {bool})", "(NOT {bool})", "({bool} AND {bool})", "({bool} OR {bool})", "({bool} OR {bool})", "({bool} AND {bool} OR {bool} AND {bool})",
 		"({bool} IS TRUE)", "({bool} IS NOT FALSE)", "coalesce({bool}, {bool})",
-		"({@coin} = {@coin})", "(nullif({coin}, 0) IS DISTINCT FROM 0)", "(({coin}, 0) < (1, 1))",
+		"({@coin} = {@coin})", "(nullif({coin}, 0) IS DISTINCT FROM 0)", "(({coin}, 0) < (1, 1))", "({coin} IN ((SELECT 0), (SELECT 1)))",
 		"({int} / {int4} < {=int})", "(6 / {int4} > 2)", "(({varchar})::int <= {int})", "(({varchar})::int = {=int})",
 	},
 }

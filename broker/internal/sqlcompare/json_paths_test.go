@@ -147,6 +147,9 @@ var pathGrammar = map[string][]string{
 var (
 	pathSymbol    = regexp.MustCompile(`<[a-z]+>`)
 	pinotFunction = regexp.MustCompile(`json_match|jsonExtract|jsonPath`)
+	// For the json type, PostgreSQL counts a negative index in a path from the end of the first array at that depth, even if
+	// the path does not lead there. {b,-1} in {"a": [0], "b": [1, 2]} yields 1, but 2 for jsonb.
+	negativeIndexInPath = regexp.MustCompile(`,-1[,}]|, '-1'`)
 )
 
 func (s *documentShape) expand(r *rand.Rand, symbol string) string {
@@ -335,7 +338,7 @@ func comparePaths(t *testing.T, ours, theirs engine, query, column, typ string) 
 	}
 	check("parsed from text", run(ours, "(raw::"+typ+")"))
 	check("second run, which fills caches", run(ours, column))
-	if theirs != nil && !pinotFunction.MatchString(query) {
+	if theirs != nil && !pinotFunction.MatchString(query) && (typ != "json" || !negativeIndexInPath.MatchString(query)) {
 		// Ignore two kinds of PostgreSQL errors. With LIMIT, PostgreSQL can fail on the output
 		// expressions of rows that it does not return. It also has no comparison operators or casts
 		// for the json type.

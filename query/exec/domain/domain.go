@@ -46,10 +46,12 @@ type domain struct {
 	widest int    // most segment dictionaries in one Share call
 	sorted int    // number of leading values of dict that are known to be in ascending order
 	// merged is used instead of dict when dict would take too much memory. It points into the
-	// segment dictionaries instead of copying their values. tooLarge is the number of values at
-	// which dict last exceeded its memory limit, or 0 if it has not.
-	merged   *dictUnion
+	// segment dictionaries instead of copying their values.
+	merged *dictUnion
+	// tooLarge is the number of values at which dict last exceeded its memory limit, and exceeded is that limit in
+	// bytes, which changes with the capacity of the cache. Both are 0 if dict has always fit.
 	tooLarge int
+	exceeded int64
 	item     *cache.Item
 }
 
@@ -117,13 +119,14 @@ func (c *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*D
 	}()
 	d.shares++
 	if !d.covers(dicts) {
-		if !build || estimatedBytes(dicts) > c.maxDomainBytes() || d.tooLarge > 0 && total >= d.tooLarge {
+		limit := c.maxDomainBytes()
+		if !build || estimatedBytes(dicts) > limit || total >= d.tooLarge && limit <= d.exceeded {
 			return nil, nil
 		}
 		d.resetIfStale(total)
-		if !d.build(dicts, c.maxDomainBytes(), stop) {
+		if !d.build(dicts, limit, stop) {
 			if !stop() {
-				d.tooLarge = total
+				d.tooLarge, d.exceeded = total, limit
 			}
 			c.account(d)
 			return nil, nil

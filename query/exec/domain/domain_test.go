@@ -120,6 +120,21 @@ func TestDomainsAreBounded(t *testing.T) {
 	}
 }
 
+func TestDomainIsBuiltOnceTheCacheHasGrown(t *testing.T) {
+	var dicts []Source
+	for i := range 20 {
+		dicts = append(dicts, Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(i*1000, (i+1)*1000))})
+	}
+	c, key := New(cache.New(1<<20)), Key{Type: schema.Text}
+	if dict, _ := c.Share(key, dicts, true, never); dict != nil {
+		t.Fatal("a domain beyond the limit was built")
+	}
+	c.shared.SetCapacity(16 << 20)
+	if dict, _ := c.Share(key, dicts, true, never); dict == nil {
+		t.Error("a domain that fits now was rejected")
+	}
+}
+
 func TestDomainExpiresDroppedSegments(t *testing.T) {
 	c := New(cache.New(2 << 30))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}

@@ -159,11 +159,7 @@ func New(cfg Config) (*Server, error) {
 
 // addCaches sets the capacities of the server's caches, and lets them give way to the process's other memory.
 func (s *Server) addCaches() {
-	add := func(capacity int64, resize func(int64)) {
-		resize(capacity)
-		s.cfg.Memory.AddCache(capacity, resize)
-	}
-	budget := resource.Process()
+	add, budget := s.cfg.Memory.AddCache, resource.Process()
 	add(stringCacheBytes(s.cfg.engine(nil).CacheBytes), encoding.SetStringCacheLimit)
 	add(encoding.ChunkCacheBytes, encoding.SetChunkCacheLimit)
 	add(blockstore.CacheBytes, s.writes.Reader.SetCapacity)

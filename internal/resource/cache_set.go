@@ -36,16 +36,19 @@ type resizableCache struct {
 	resize   func(capacity int64)
 }
 
-// AddCache registers a cache of data that can be recomputed, and whose full capacity is the given number of bytes. While
-// the heap is crowded, p calls resize with a smaller capacity, and later with the full one again. resize must evict what
-// no longer fits, now or soon. It runs on a goroutine of its own, and never concurrently with itself.
+// AddCache registers a cache of data that can be recomputed, and whose full capacity is the given number of bytes.
+// AddCache calls resize with the current capacity, which is the full one if p is nil. p calls it again from other
+// goroutines whenever the capacity changes, but never concurrently. resize must evict what no longer fits, now or soon.
 func (p *Pool) AddCache(capacity int64, resize func(capacity int64)) {
 	if p == nil {
+		resize(capacity)
 		return
 	}
+	c := &resizableCache{capacity: capacity, resize: resize}
 	p.caches.mu.Lock()
-	defer p.caches.mu.Unlock()
-	p.caches.caches = append(p.caches.caches, &resizableCache{capacity: capacity, resize: resize})
+	p.caches.caches = append(p.caches.caches, c)
+	p.caches.mu.Unlock()
+	p.caches.applyHalvings(c)
 }
 
 // CacheShare returns the part of their full capacities that the caches may use now, between 1/16 and 1.
@@ -78,11 +81,7 @@ func (s *cacheSet) halve(n int) <-chan struct{} {
 func (s *cacheSet) resize(caches []*resizableCache, done chan struct{}) {
 	var wg sync.WaitGroup
 	for _, c := range caches {
-		safego.BestEffort(&wg, func() { // one cache that waits for a lock must not delay the others
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.resize(c.capacity >> s.currentHalvings())
-		})
+		safego.BestEffort(&wg, func() { s.applyHalvings(c) }) // one cache that waits for a lock must not delay the others
 	}
 	wg.Wait()
 	s.mu.Lock()
@@ -90,6 +89,12 @@ func (s *cacheSet) resize(caches []*resizableCache, done chan struct{}) {
 	if close(done); s.resized == done {
 		s.resized = nil
 	}
+}
+
+func (s *cacheSet) applyHalvings(c *resizableCache) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.resize(c.capacity >> s.currentHalvings())
 }
 
 // makeRoom halves the capacities until n more bytes fit in the heap or the caches are as small as they get. heap is the

@@ -51,6 +51,17 @@ func TestCachesFollowTheRoomInTheHeap(t *testing.T) {
 	})
 }
 
+// The roles of a process start one after another, and the first ones can crowd the heap.
+func TestCacheAddedToACrowdedHeapStartsSmall(t *testing.T) {
+	pool := NewPool(1 << 20)
+	pool.AddCache(160, func(int64) {})
+	<-pool.caches.halve(maxHalvings)
+	var capacity atomic.Int64
+	if pool.AddCache(160, capacity.Store); capacity.Load() != 10 {
+		t.Errorf("capacity %d, want 10", capacity.Load())
+	}
+}
+
 // blockCache holds blocks of 1 MiB up to its capacity.
 type blockCache struct {
 	mu     sync.Mutex

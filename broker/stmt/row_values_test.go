@@ -105,5 +105,6 @@ func TestRowValueInSubquery(t *testing.T) {
 		select count(*) from n where n not in (select n from m left join n on false) => 0
 		select count(*) from m where m in (select row(id, k::text) from m) => 42804
 		select count(*) from m where (id, k) in (select m from m) => 42601
+		select r in (select m from m where id > 1) from (select unnest(array_agg(m order by id)) r from m) s => f t t
 	`)
 }

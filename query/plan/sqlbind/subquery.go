@@ -273,15 +273,15 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position w
 		return nil, err
 	}
 	cols := q.VisibleCols()
-	if r, ok := arg.(*logical.RecordExpr); ok {
-		if r.Constructor || len(cols) != 1 || cols[0].Typ.ID != schema.TypeRecord {
-			return x.rowQuantified(s, r, name, q, position)
-		}
-		// As in t IN (SELECT t FROM t), both sides are composite values.
-		if other, ok := logical.NewQueryRelation("", q).Ref(0, loc).(*logical.RecordExpr); ok && !slices.EqualFunc(r.Fields, other.Fields, haveSimilarTypes) {
+	selectsRow := len(cols) == 1 && cols[0].Typ.ID == schema.TypeRecord
+	if r, ok := arg.(*logical.RecordExpr); ok && (r.Constructor || !selectsRow) {
+		return x.rowQuantified(s, r, name, q, position)
+	}
+	if selectsRow && arg.Type().ID == schema.TypeRecord { // both sides are composite values, as in t IN (SELECT t FROM t)
+		if !haveSimilarTypes(arg, logical.NewQueryRelation("", q).Ref(0, loc)) {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare rows whose fields differ in number or type").At(loc)
 		}
-		arg = logical.AsValue(r)
+		arg = logical.AsValue(arg)
 		q.ValueColumns()
 		cols = q.VisibleCols()
 	}
@@ -315,8 +315,13 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position w
 	}, nil
 }
 
-// haveSimilarTypes reports whether two fields of composite values can be compared without a cast.
+// haveSimilarTypes reports whether two composite values, or two of their fields, can be compared without a cast. It
+// assumes so for a row whose fields are unknown, such as a nested row or an element of an array.
 func haveSimilarTypes(a, b plan.Expr) bool {
+	left, isRow := a.(*logical.RecordExpr)
+	if right, ok := b.(*logical.RecordExpr); ok && isRow {
+		return slices.EqualFunc(left.Fields, right.Fields, haveSimilarTypes)
+	}
 	l, r := typecheck.PlainType(a.Type()), typecheck.PlainType(b.Type())
 	return l == r || plan.SameOrder(l, r) || l.ID == schema.TypeRecord && r.ID == schema.TypeRecord
 }

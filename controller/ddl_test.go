@@ -200,6 +200,24 @@ func createAsAnalyst(t *testing.T, n *testNode, name string, buckets int) error 
 	return err
 }
 
+func TestDefinitionsGivenByAnAdministratorLeaveRoomForOthers(t *testing.T) {
+	setMemory(t, 2<<20)
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("Server_a_1", 1))
+		for i := range 20 {
+			cmd := defined(fmt.Sprint("t", i), false)
+			cmd.Owner = "alluvium_operator"
+			if _, err := n.cluster.Propose(t.Context(), cmd); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := createAsAnalyst(t, n, "own", 1); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestBucketsOfAnOwnerAreLimited(t *testing.T) {
 	setMemory(t, 21<<20) // enough for about 60 buckets
 	testutil.Bubble(t, func(t *testing.T) {

@@ -46,9 +46,12 @@ func isLimited(st *state.State, role string) bool { return role != "" && !st.Use
 
 // checkOwnedBytes rejects an owner whose entry in sizes exceeds the owner's share.
 func (mgr *Manager) checkOwnedBytes(sizes map[string]int64, owner string) error {
-	others := -sizes[owner]
-	for _, size := range sizes {
-		others += size
+	var others int64
+	for other, size := range sizes {
+		if other != owner {
+			// An administrator can give an owner more than the largest share, which must not lock out everybody else.
+			others += min(size, resource.FairShare(mgr.Budget.Definitions, 0))
+		}
 	}
 	if limit := resource.FairShare(mgr.Budget.Definitions, others); sizes[owner] > limit {
 		return api.Errorf(http.StatusInsufficientStorage, "the definitions of the objects that %q owns would take %s of memory, but the limit is %s: "+

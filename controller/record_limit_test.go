@@ -174,7 +174,7 @@ func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
 		_ = first.deleteUntilRejected(14) // at the table's own limit
 		expectRecordLimit(t, n, tab.deleteUntilRejected(1))
 		// Deleted segments are kept until a server has recorded their late rows, so a rejection would keep the owner over the limit.
-		if err := n.usage.Records.CheckDeletes(n.State(), n.State().TableByName("events"), tab.nextRows()); err != nil {
+		if err := n.usage.Records.CheckDeletes(n.State(), n.State().TableByName("events"), 8000); err != nil {
 			t.Errorf("late rows: %v", err)
 		}
 		if err := tab.commit(&pb.TableWrites{Truncate: true}); err != nil {
@@ -200,8 +200,8 @@ func TestDeleteBitmapsOfAnAdministratorsTableAreLimited(t *testing.T) {
 		}
 		// The bitmaps are far beyond the budget of a standalone process.
 		standalone, small := &status.RecordLimit{Bytes: resource.Process().State(true).Records}, newDeletingTable(t, n, "small", "")
-		tab, oneRow := n.State().Table(small.id), []*pb.SegmentRows{{Rows: clusterstate.EncodeDeleteBitmap(roaring.BitmapOf(0))}}
-		if few, many := standalone.CheckDeletes(n.State(), tab, oneRow), standalone.CheckDeletes(n.State(), tab, small.nextRows()); few != nil || many == nil {
+		tab := n.State().Table(small.id)
+		if few, many := standalone.CheckDeletes(n.State(), tab, 20), standalone.CheckDeletes(n.State(), tab, 8000); few != nil || many == nil {
 			t.Errorf("deleting one row: %v; many rows: %v", few, many)
 		}
 		drop := &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}}
@@ -233,6 +233,34 @@ func TestAllRecordsShareOneBudget(t *testing.T) {
 			t.Errorf("the records take %d of %d bytes", used, budget)
 		}
 	})
+}
+
+// Records beyond the budget would leave nothing to the other users.
+func TestDeletesInManyTablesStayWithinTheBudget(t *testing.T) {
+	setMemory(t, 3<<18)
+	for name, tablesPerCommit := range map[string]int{"one commit": 20, "one second": 1} {
+		testutil.Bubble(t, func(t *testing.T) {
+			n := startSingleNode(t, nil)
+			register(t, n, serverInstance("s1", 1))
+			var writes []*pb.TableWrites
+			for i := range 20 {
+				tab := newDeletingTable(t, n, fmt.Sprint("t", i), analyst)
+				rows := roaring.New()
+				for row := uint32(0); row < 120_000; row += 2 {
+					rows.Add(row)
+				}
+				deletes := tab.nextRows()
+				deletes[0].Rows = clusterstate.EncodeDeleteBitmap(rows) // a sixteenth of the budget
+				writes = append(writes, &pb.TableWrites{TableId: tab.id, Deletes: deletes})
+			}
+			for tables := range slices.Chunk(writes, tablesPerCommit) {
+				_, _ = n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: tables}}})
+			}
+			if used, budget := n.State().RecordBytes(), n.usage.Records.Bytes; used > budget {
+				t.Errorf("%s: the records take %d of %d bytes", name, used, budget)
+			}
+		})
+	}
 }
 
 func TestArchivedCommitsOfAnAuthorAreLimited(t *testing.T) {

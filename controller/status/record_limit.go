@@ -13,8 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// recordSizesTTL is how long the sizes per user are cached. Computing them visits every table.
-const recordSizesTTL = time.Second
+// Computing the sizes per user visits every table. They are therefore cached for recordSizesTTL, or until the records
+// have grown by 1/recordSizesSteps of their budget.
+const recordSizesTTL, recordSizesSteps = time.Second, 64
 
 // RecordLimit divides resource.StateBudget.Records among the users other than administrators, and among the delete bitmaps
 // of all tables. Callers check it before they accept new rows, and never before a seal or a merge. It is safe for
@@ -31,6 +32,7 @@ type RecordLimit struct {
 type recordSizes struct {
 	byUser map[string]int64 // the users other than administrators; never modified in place
 	total  int64            // the sum of byUser, plus the delete bitmaps of administrators' tables
+	all    int64            // state.State.RecordBytes at the same time
 }
 
 // CheckUser returns a 507 error if a user other than an administrator exceeds the user's share.
@@ -46,12 +48,9 @@ func (l *RecordLimit) CheckOwner(st *state.State, tab *pb.Table) error {
 	return l.CheckUser(st, st.TableOwner(tab))
 }
 
-// CheckDeletes returns a 507 error if tab, which may be nil, cannot get these delete bitmaps.
-func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table, deletes []*pb.SegmentRows) error {
-	var added int64
-	for _, d := range deletes {
-		added += int64(len(d.Rows))
-	}
+// CheckDeletes returns a 507 error if tab, which may be nil, cannot get more delete bitmaps. added is the size in bytes of
+// the bitmaps that the commit adds to all tables, which could each fit in a share and together exceed the budget.
+func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table, added int64) error {
 	if tab == nil || l.hasRoom(st, added) {
 		return nil
 	}
@@ -114,11 +113,11 @@ func (l *RecordLimit) checkBitmaps(st *state.State, tab *pb.Table, added int64) 
 func (l *RecordLimit) currentSizes(st *state.State) recordSizes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.computed) < recordSizesTTL {
+	if time.Since(l.computed) < recordSizesTTL && st.RecordBytes()-l.sizes.all < l.Bytes/recordSizesSteps {
 		return l.sizes
 	}
 	isAdmin := func(user string) bool { return user == "" || st.User(user).GetAdmin() }
-	l.sizes, l.computed = recordSizes{byUser: st.RecordBytesByUser()}, time.Now()
+	l.sizes, l.computed = recordSizes{byUser: st.RecordBytesByUser(), all: st.RecordBytes()}, time.Now()
 	for user, size := range l.sizes.byUser {
 		if isAdmin(user) {
 			delete(l.sizes.byUser, user)

@@ -33,13 +33,19 @@ func (mgr *Manager) checkNewRows(ctx context.Context, cmd *pb.Command) error {
 
 // checkWrites rejects a commit that exceeds the record limit of a table's owner or of its author, or a table's limit on delete bitmaps.
 func (mgr *Manager) checkWrites(st *state.State, writes *pb.CommitWrites) error {
+	var bitmapBytes int64
+	for _, w := range writes.Tables {
+		for _, d := range w.Deletes {
+			bitmapBytes += int64(len(d.Rows))
+		}
+	}
 	for _, w := range writes.Tables {
 		var err error
 		if len(w.Blocks) > 0 || w.Rollback > 0 {
 			err = cmp.Or(mgr.Records.CheckOwner(st, st.Table(w.TableId)), mgr.Records.CheckUser(st, writes.Info.GetAuthor()))
 		}
 		if err == nil && len(w.Deletes) > 0 {
-			err = mgr.Records.CheckDeletes(st, st.Table(w.TableId), w.Deletes)
+			err = mgr.Records.CheckDeletes(st, st.Table(w.TableId), bitmapBytes)
 		}
 		if err != nil {
 			return err

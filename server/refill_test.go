@@ -415,6 +415,11 @@ func TestMonotonicReadsAfterRestartBeforeRefill(t *testing.T) {
 		}
 		time.AfterFunc(time.Second, release)
 		c.srv.Close()
+		// The last pass of the reconcile loop can find that the shutdown has made the consumer's task fail.
+		name := c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0].Name
+		c.srv.env.Tasks.Begin(name)
+		c.srv.env.Tasks.End(name, c.srv.env.Ctx.Err())
+		c.srv.finishStartup(list)
 
 		c.start()
 		time.Sleep(2 * unavailableGrace)

@@ -144,6 +144,8 @@ func (s *Server) finishStartup(list instance.Worklist) {
 	}
 	sealed, consuming := s.pendingAtStartup(list)
 	switch {
+	case s.env.Ctx.Err() != nil:
+		return // a shutdown makes tasks fail, so their segments no longer count as pending
 	case sealed:
 		c.began = time.Time{}
 		return

@@ -283,7 +283,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 		return nil, apierr.Conflict("cannot commit load %d: it has %d staged segments, expected %d", l.Id, l.Segments, c.Segments)
 	}
 	if l.Mode != pb.LoadMode_LOAD_SWAP && t.locks.BlocksWriters(t.entry(), l.TableId, nil) {
-		return nil, apierr.Conflict("cannot commit load %d: a transaction has locked the table with LOCK TABLE", l.Id)
+		return nil, apierr.Conflict("cannot commit load %d: an open transaction has locked the table against writers, with LOCK TABLE or by changing its definition", l.Id)
 	}
 	if err := t.checkFiles(l); err != nil {
 		return nil, err

@@ -362,6 +362,12 @@ func (r *runner) load(st step) error {
 	line := "POST /ingestFromFile?tableNameWithType=" + r.name + "_OFFLINE"
 	r.comment("%s %s", line, strings.Join(strings.Fields(content), " "))
 	if err := r.cluster.send(line, form.FormDataContentType(), body.String(), nil); err != nil {
+		// As in write, the open transaction can block writers. A load then fails instead of waiting.
+		if r.tx != nil && r.tx.alters() && strings.Contains(err.Error(), "locked the table against writers") {
+			r.comment("fails with 409")
+			r.coverage[st.op.name+" (409)"]++
+			return nil
+		}
 		return err
 	}
 	r.coverage[st.op.name]++

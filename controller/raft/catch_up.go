@@ -223,6 +223,9 @@ func (g *guardedTransport) run() {
 			if g.catchUp.on.Load() && denyElectionRPC(rpc) {
 				continue
 			}
+			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+				req.Entries = joinEntries(req.Entries)
+			}
 			connected := g.isolation.context()
 			if connected.Err() != nil {
 				g.isolation.reject(rpc)

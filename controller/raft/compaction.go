@@ -26,8 +26,8 @@ func (n *Node) runCompactionLoop() {
 			return
 		}
 		err := n.Snapshot()
-		if logs, onDisk := n.logs.(*logStore); err == nil && onDisk && previous > 0 {
-			err = logs.DeleteRange(1, previous)
+		if _, onDisk := n.logs.(*logStore); err == nil && onDisk && previous > 0 {
+			err = n.lazy.DeleteRange(1, previous)
 		}
 		if err != nil {
 			n.fsm.log.Warn("could not compact the Raft log", "err", err)

@@ -101,6 +101,7 @@ type Node struct {
 	disk             *diskGuard
 	isolation        *isolation
 	logs             raft.LogStore
+	lazy             *lazyLog // wraps disk, which wraps logs; all changes of the log go through it
 	snaps            raft.SnapshotStore
 	watchers         atomic.Int64
 	announced        atomic.Uint64 // highest log index to announce to followers as committed
@@ -158,6 +159,7 @@ func (n *Node) open(cfg Config) error {
 	}
 	n.closers, n.logs, n.snaps = st.closers, st.logs, st.snaps
 	n.disk = n.guardDisk(st, cfg.Disk)
+	n.lazy = newLazyLog(n.disk)
 	if err := n.catchUp.load(); err != nil {
 		return err
 	}
@@ -191,7 +193,8 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	elections := make(chan bool, 16)
 	conf.NotifyCh = elections
 	transport := &snapshotLoopDetector{guardedTransport: n.votes, past: make(chan uint64, 1)}
-	if n.raft, err = raft.NewRaft(conf, n.fsm, n.disk, n.disk, st.snaps, transport); err != nil {
+	n.raft, err = raft.NewRaft(conf, loadingFSM{n.fsm, n.lazy}, n.lazy, n.disk, st.snaps, loadingTransport{transport, n.lazy})
+	if err != nil {
 		return fmt.Errorf("could not start raft: %w", err)
 	}
 	n.workers.Go(func() { n.monitorProgress(elections) })
@@ -313,7 +316,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 	commit := n.raft.CommitIndex()
 	var l raft.Log
-	if err := n.logs.GetLog(commit, &l); err != nil || l.Term != n.raft.CurrentTerm() {
+	if err := n.lazy.GetLog(commit, &l); err != nil || l.Term != n.raft.CurrentTerm() {
 		err := n.Barrier(ctx)
 		// A new leader's commit index may be stale until it commits an entry in its own term, so
 		// return the index applied after the barrier.
@@ -323,7 +326,7 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	for i := commit; i > 0; i-- {
-		if err := n.logs.GetLog(i, &l); err != nil {
+		if err := n.lazy.GetLog(i, &l); err != nil {
 			// The entries up to i were compacted into a snapshot, so the state includes them.
 			return n.State().Index, nil
 		}

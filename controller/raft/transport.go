@@ -227,7 +227,7 @@ func (s *streamLayer) foreign(n []byte) bool {
 // protocol fails the handshake.
 func (s *streamLayer) proof(who string, a, b []byte) []byte {
 	h := hmac.New(sha256.New, s.secret)
-	h.Write([]byte("alluvium raft 1 " + who))
+	h.Write([]byte("alluvium raft 2 " + who))
 	h.Write(a)
 	h.Write(b)
 	return h.Sum(nil)

@@ -32,8 +32,7 @@ func (n *Node) Seal() (uint64, error) {
 // Wipe erases from disk all entries up to an index returned by Seal, and all older snapshots.
 // Followers that lack these entries receive a snapshot.
 func (n *Node) Wipe(index uint64) error {
-	logs, onDisk := n.logs.(*logStore)
-	if !onDisk {
+	if _, onDisk := n.logs.(*logStore); !onDisk {
 		return nil
 	}
 	if n.raft.AppliedIndex() < index {
@@ -53,7 +52,7 @@ func (n *Node) Wipe(index uint64) error {
 	if len(kept) == 0 || slices.ContainsFunc(kept, func(m *raft.SnapshotMeta) bool { return m.Index < index }) {
 		return ErrNotYet
 	}
-	return logs.DeleteRange(1, index)
+	return n.lazy.DeleteRange(1, index)
 }
 
 // filler is the Extensions value of the dummy entry that logStore.seal appends and then truncates

@@ -154,7 +154,7 @@ func (x *Text) Match(q *fulltext.Query, stop func() error) (*roaring.Bitmap, boo
 		docs, err := x.word(q.Word)
 		return docs, true, err
 	case len(q.Phrase) > 0:
-		docs, err := x.phrase(q.Phrase)
+		docs, err := x.phrase(q.Phrase, stop)
 		return docs, false, err
 	case q.Pattern != nil:
 		docs, err := x.pattern(q.Pattern, stop)
@@ -230,10 +230,10 @@ func (x *Text) addDocs(id uint64, docs *roaring.Bitmap) error {
 }
 
 // phrase returns the documents that have all words.
-func (x *Text) phrase(words []string) (*roaring.Bitmap, error) {
+func (x *Text) phrase(words []string, stop func() error) (*roaring.Bitmap, error) {
 	docs, err := x.word(words[0])
 	for _, w := range words[1:] {
-		if err != nil || docs.IsEmpty() {
+		if err = cmp.Or(err, stop()); err != nil || docs.IsEmpty() {
 			break
 		}
 		var next *roaring.Bitmap

@@ -143,3 +143,14 @@ func FuzzOpenText(f *testing.F) {
 		_ = x.Check()
 	})
 }
+
+func TestTextPhraseStops(t *testing.T) {
+	x, err := OpenText(buildText(t, []string{"a"}), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	canceled := errors.New("canceled")
+	if _, _, err := x.Match(&fulltext.Query{Phrase: []string{"a", "a"}}, func() error { return canceled }); !errors.Is(err, canceled) {
+		t.Errorf("got %v", err)
+	}
+}

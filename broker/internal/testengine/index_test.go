@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
@@ -261,6 +262,22 @@ func randomCondition(r *rand.Rand, depth int) string {
 	}
 	tests := []string{"= 1", "= 'x'", "<> 2", "IN (1, 'y')", "NOT IN ('x')", "IS NULL", "IS NOT NULL", "> 1", "BETWEEN 1 AND 2.5"}
 	return fmt.Sprintf("%q %s", path, tests[r.IntN(len(tests))])
+}
+
+func TestTextIndexChargesItsQuery(t *testing.T) {
+	fields := []schema.Field{{ID: 1, Name: "note", Type: schema.Text}}
+	var rows [][]string
+	for i := range 20_000 { // so that the index is cheaper than a scan
+		rows = append(rows, []string{fmt.Sprint("w", i)})
+	}
+	s := newVariants(t, fields, schema.IndexingConfig{NoDictionary: []string{"note"}, Text: []string{"note"}}, rows...).sessions["postgres"]
+	if _, err := run(s, "SET memory_limit = '16MB'"); err != nil {
+		t.Fatal(err)
+	}
+	_, err := run(s, "SELECT count(*) FROM indexed WHERE text_match(note, '"+strings.Repeat("abcd ", 100_000)+"')")
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want an error about memory", err)
+	}
 }
 
 func TestTextIndexBySQL(t *testing.T) {

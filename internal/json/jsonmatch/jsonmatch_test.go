@@ -116,6 +116,7 @@ func TestParseErrors(t *testing.T) {
 	f(`REGEXP_LIKE("$.a", 'x', 'q')`, "unknown REGEXP_LIKE flag")
 	f(strings.Repeat("(", 1000)+`"$.a"=1`+strings.Repeat(")", 1000), "nested too deeply")
 	f(strings.Repeat(`"$.a"=1 OR `, 70)+`"$.a"=1`, "more than 64 comparisons")
+	f(strings.Repeat(`"$.a"=1 OR `, 70)+`)`, "more than 64 comparisons") // before the rest takes any memory
 	f(`"$.a" = 1 ; drop`, `unexpected ";"`)
 }
 

@@ -39,9 +39,6 @@ func Parse(s string) (*Cond, error) {
 	}
 	n := 0
 	c.Tests(func(t *Cond) { t.atom = n; n++ })
-	if n > maxTests {
-		return nil, fmt.Errorf("the condition has more than %d comparisons", maxTests)
-	}
 	return c, nil
 }
 
@@ -50,6 +47,7 @@ type parser struct {
 	lex      lexer
 	tok      token
 	depth    int
+	tests    int
 	patterns saferegexp.Compiler
 }
 
@@ -150,6 +148,9 @@ func (p *parser) not() (*Cond, error) {
 func not(c *Cond) *Cond { return &Cond{Op: OpNot, Args: []*Cond{c}} }
 
 func (p *parser) test() (*Cond, error) {
+	if p.tests++; p.tests > maxTests {
+		return nil, fmt.Errorf("the condition has more than %d comparisons", maxTests)
+	}
 	if p.tok.is("REGEXP_LIKE") {
 		return p.regexpLike()
 	}

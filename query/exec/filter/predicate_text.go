@@ -27,7 +27,9 @@ func findTextMatch(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexRe
 	if x == nil {
 		return nil, nil
 	}
-	q, err := textfn.ParseTextMatch(string(text.B))
+	call := fn.Call{Ctx: ctx}
+	defer call.Release()
+	q, err := textfn.ParseTextMatch(&call, text.B)
 	if err != nil {
 		return nil, err
 	}

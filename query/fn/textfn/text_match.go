@@ -12,9 +12,12 @@ func registerTextMatch(r *fn.Registry) {
 	r.Alias("text_match", "textmatch")
 }
 
-// ParseTextMatch parses the query of text_match.
-func ParseTextMatch(query string) (*fulltext.Query, error) {
-	q, err := fulltext.Parse(query)
+// ParseTextMatch parses the query of text_match, and reserves the memory of the result in c.
+func ParseTextMatch(c *fn.Call, query []byte) (*fulltext.Query, error) {
+	if err := c.Reserve(fn.MulSize(len(query), queryWorkFactor)); err != nil {
+		return nil, err
+	}
+	q, err := fulltext.Parse(string(query))
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid TEXT_MATCH query: %w", err)
 	}
@@ -26,10 +29,7 @@ const queryWorkFactor, wordsWorkFactor = 64, 16
 
 func textMatch(c *fn.Call, i int) error {
 	m, err := fn.Memoize(c, func() (*fulltext.Matcher, error) {
-		if err := c.Reserve(fn.MulSize(c.ArgSize(1, i), queryWorkFactor)); err != nil {
-			return nil, err
-		}
-		q, err := ParseTextMatch(c.Str(1, i))
+		q, err := ParseTextMatch(c, c.Bytes(1, i))
 		if err != nil {
 			return nil, err
 		}

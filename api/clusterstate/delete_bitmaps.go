@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment/encoding"
@@ -30,6 +32,21 @@ func DeletedRowCount(seg *pb.Segment) (n uint64) {
 // LiveRowCount returns the number of rows of an ended segment that are not marked as deleted.
 func LiveRowCount(seg *pb.Segment) uint64 { return seg.Rows - min(seg.Rows, DeletedRowCount(seg)) }
 
+// ShareDeleteBitmaps returns seg with the delete bitmaps of known in place of equal ones. It changes neither segment, and
+// known may be nil. A node keeps its old state while it reads a snapshot, and may have no room for two copies of all bitmaps.
+func ShareDeleteBitmaps(seg, known *pb.Segment) *pb.Segment {
+	n, old := 0, known.GetDeleteBitmaps()
+	for n < min(len(old), len(seg.DeleteBitmaps)) && proto.Equal(old[n], seg.DeleteBitmaps[n]) {
+		n++
+	}
+	if n == 0 {
+		return seg
+	}
+	seg = ShallowCopy(seg)
+	seg.DeleteBitmaps = slices.Concat(old[:n], seg.DeleteBitmaps[n:])
+	return seg
+}
+
 // ParseDeleteBitmap decodes and validates an untrusted delete bitmap in linear time.
 func ParseDeleteBitmap(raw []byte) (*roaring.Bitmap, error) {
 	// The library's Validate takes quadratic time in a container's runs, and controllers call this while they apply the log.
@@ -41,6 +58,12 @@ func ParseDeleteBitmap(raw []byte) (*roaring.Bitmap, error) {
 		return nil, err
 	}
 	return rows, nil
+}
+
+// OpenDeleteBitmap returns the rows of a bitmap in the cluster state, which was validated before it was stored.
+// The result refers to d's memory, so the cost depends only on the number of containers.
+func OpenDeleteBitmap(d *pb.DeleteBitmap) (*roaring.Bitmap, error) {
+	return encoding.OpenChecked(d.Rows)
 }
 
 // EncodeDeleteBitmap compacts rows in place and encodes them for ParseDeleteBitmap.

@@ -77,6 +77,19 @@ func (s *State) withKeptDeletes(ev *pb.WatchEvent) (*pb.WatchEvent, error) {
 	return ev, nil
 }
 
+// withSharedDeletes returns a copy of a snapshot's event that refers to the delete bitmaps that s already has.
+func (s *State) withSharedDeletes(ev *pb.WatchEvent) *pb.WatchEvent {
+	ev = clusterstate.ShallowCopy(ev)
+	ev.Changes = slices.Clone(ev.Changes)
+	for i, c := range ev.Changes {
+		if seg := c.GetSegment(); len(seg.GetDeleteBitmaps()) > 0 {
+			ev.Changes[i] = clusterstate.ShallowCopy(c)
+			ev.Changes[i].Entity = &pb.Change_Segment{Segment: clusterstate.ShareDeleteBitmaps(seg, s.Segment(seg.TableId, seg.Name))}
+		}
+	}
+	return ev
+}
+
 // Segments iterates over the segments by name: for name, seg := range t.Segments.
 func (t *Table) Segments(yield func(string, *pb.Segment) bool) {
 	for n, seg := range treemap.All(t.segments.byName) {

@@ -239,6 +239,7 @@ func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 		in.pending = newState()
 		in.pending.TablesVersion = v.State().TablesVersion + 1
 	}
+	ev = v.State().withSharedDeletes(ev)
 	in.pending = in.pending.apply(ev)
 	in.deleted = deletedSegments(in.deleted, ev)
 	if !ev.SnapshotEnd {

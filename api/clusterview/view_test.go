@@ -155,6 +155,24 @@ func TestViewKeepsEarlierDeletes(t *testing.T) {
 	})
 }
 
+func TestSnapshotSharesDeletes(t *testing.T) {
+	v := New("i", quiet())
+	receive := func(index uint64, rows ...string) []*pb.DeleteBitmap {
+		c := segmentChange(1, "s", 0, false)
+		for _, r := range rows {
+			c.GetSegment().DeleteBitmaps = append(c.GetSegment().DeleteBitmaps, &pb.DeleteBitmap{Rows: []byte(r)})
+		}
+		if err := v.receive(&receiver{}, snapshot(index, "c1", true, tableChange(1, "t", false), c)); err != nil {
+			t.Fatal(err)
+		}
+		return v.State().Segment(1, "s").DeleteBitmaps
+	}
+	old, next := receive(5, "a", "b"), receive(6, "a", "c", "d")
+	if len(next) != 3 || next[0] != old[0] || string(next[1].Rows) != "c" {
+		t.Errorf("got the bitmaps %v, want a shared a, and c and d", next)
+	}
+}
+
 func TestViewNeverGoesBack(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		v, s := follow(t, nil,

@@ -46,7 +46,7 @@ func (snapshot) Release() {}
 // because an upgraded binary can read it.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	st, err := state.Read(r)
+	st, err := state.ReadReplacing(r, f.state())
 	var newer *cmdversion.NewerError
 	if errors.As(err, &newer) {
 		f.halt(err)

@@ -228,7 +228,7 @@ func checkLive(seg *pb.Segment, d *pb.SegmentRows) (*roaring.Bitmap, error) {
 		if old.Index <= d.Version {
 			continue // the transaction's snapshot already includes these deletes
 		}
-		gone, err := clusterstate.ParseDeleteBitmap(old.Rows)
+		gone, err := clusterstate.OpenDeleteBitmap(old)
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,9 @@
 package state
 
 import (
+	"bytes"
 	"fmt"
+	"runtime"
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -201,5 +203,51 @@ func TestDeletesDoNotCopyBitmaps(t *testing.T) {
 	}
 	if m.must(batch); m.deadIn("one") != "[1][2 3 4 5]" {
 		t.Errorf("dead are %s", m.deadIn("one"))
+	}
+}
+
+// withDeletedRows returns a machine whose segment "one" has a delete bitmap of many containers.
+func withDeletedRows(t *testing.T) (m *machine, table uint32) {
+	m, table = offline(t)
+	l := m.load(begin(table, "a", pb.LoadMode_LOAD_APPEND))
+	one := stage(l.Id, "one", 1)
+	one.GetStageSegment().Segment.Rows = 1 << 22
+	m.must(one)
+	m.must(commitOf(l.Id, 1))
+	var rows []uint32
+	for row := uint32(0); row < 1<<22; row += 17 {
+		rows = append(rows, row)
+	}
+	m.must(deleteRows(table, "one", 0, rows...))
+	return m, table
+}
+
+// All commits wait while the controllers apply a delete.
+func TestSmallDeleteDoesNotDecodeEarlierOnes(t *testing.T) {
+	m, tab := withDeletedRows(t)
+	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 17*100_000))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, res := m.st.Apply(m.st.Index+1, deleteRows(tab, "one", 0, 1))
+	runtime.ReadMemStats(&after)
+	if got, size := after.TotalAlloc-before.TotalAlloc, len(m.st.Segment("one").DeleteBitmaps[0].Rows); res.Code != 0 || got > uint64(size/2) {
+		t.Errorf("allocated %d bytes with an earlier bitmap of %d bytes (error: %q)", got, size, res.Error)
+	}
+}
+
+func TestRestoredStateSharesDeletes(t *testing.T) {
+	m, tab := withDeletedRows(t)
+	old := m.st
+	m.must(deleteRows(tab, "one", 0, 1))
+	var snapshot bytes.Buffer
+	if _, err := m.st.WriteTo(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	st, err := ReadReplacing(&snapshot, old)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := st.Segment("one").DeleteBitmaps; len(got) != 2 || got[0] != old.Segment("one").DeleteBitmaps[0] {
+		t.Errorf("got %d bitmaps, want the old state's and another one", len(got))
 	}
 }

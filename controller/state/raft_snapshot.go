@@ -5,6 +5,7 @@ import (
 	"io"
 	"iter"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
@@ -116,7 +117,10 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 
 // Read reads a snapshot that WriteTo wrote. It returns a *cmdversion.NewerError if the snapshot requires a
 // newer release.
-func Read(r io.Reader) (*State, error) {
+func Read(r io.Reader) (*State, error) { return ReadReplacing(r, New()) }
+
+// ReadReplacing is like Read, for a state that will replace old. The two share their equal delete bitmaps.
+func ReadReplacing(r io.Reader, old *State) (*State, error) {
 	s := New()
 	in := recordio.NewReader(r)
 	for first := true; ; first = false {
@@ -133,6 +137,9 @@ func Read(r io.Reader) (*State, error) {
 			}
 			s.buildIndexes()
 			return s, nil
+		}
+		if seg := rec.GetEntity().GetSegment(); len(seg.GetDeleteBitmaps()) > 0 {
+			rec.GetEntity().Entity = &pb.Change_Segment{Segment: clusterstate.ShareDeleteBitmaps(seg, old.Segment(seg.Name))}
 		}
 		if err := s.restore(rec); err != nil {
 			return nil, err

@@ -276,7 +276,7 @@ func (c *Client) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespons
 		return nil, tooLarge
 	}
 	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.ApplyResponse, error) {
-		return cc.Propose(ctx, &pb.ApplyRequest{ProtocolVersion: ProtocolVersion, Command: raw})
+		return cc.Propose(AnnounceCommand(ctx, raw), &pb.ApplyRequest{ProtocolVersion: ProtocolVersion, Command: raw})
 	})
 }
 

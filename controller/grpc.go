@@ -3,7 +3,9 @@ package controller
 import (
 	"context"
 	"net/http"
+	"slices"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
@@ -16,7 +18,12 @@ import (
 // RegisterGRPC adds the controller's service to a gRPC server, which must have
 // been made with api.ServerOptions.
 func (c *Controller) RegisterGRPC(s *grpc.Server) {
-	pb.RegisterControllerServer(s, &grpcService{c: c})
+	service, admitted := pb.Controller_ServiceDesc, semaphore.NewWeighted(admittedBytes)
+	service.Methods = slices.Clone(service.Methods)
+	for i, m := range service.Methods {
+		service.Methods[i].Handler = admitCommands(admitted, m.Handler)
+	}
+	s.RegisterService(&service, &grpcService{c: c})
 }
 
 // grpcService adapts a Controller to gRPC.
@@ -128,6 +135,7 @@ func (g *grpcService) Propose(ctx context.Context, r *pb.ApplyRequest) (*pb.Appl
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
+	r.Command = nil // frees a copy of a large command
 	return serveChange(ctx, g, g.c.Propose, cmd)
 }
 
@@ -144,6 +152,7 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
+	r.Command = nil // as in Propose
 	res, err := g.c.cluster.ApplyAsLeader(ctx, cmd)
 	if err != nil && proposer.IsRetryable(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)

@@ -212,7 +212,7 @@ func (p *Proposer) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	}
 	actx, cancel := context.WithTimeout(ctx, ForwardTimeout)
 	defer cancel()
-	res, err := leader.Apply(actx, &pb.ApplyRequest{ProtocolVersion: api.ProtocolVersion, Command: raw})
+	res, err := leader.Apply(api.AnnounceCommand(actx, raw), &pb.ApplyRequest{ProtocolVersion: api.ProtocolVersion, Command: raw})
 	if err != nil {
 		return nil, ForwardError(actx, err)
 	}

@@ -29,6 +29,8 @@ type lazyLog struct {
 
 	mu      sync.Mutex
 	headers map[uint64]raft.Log // of the large entries that were stored since the process started
+	// unapplied is the latest large entry until it is applied, or nil. Each follower's request would need a copy otherwise.
+	unapplied *raft.Log
 }
 
 func newLazyLog(log *diskGuard) *lazyLog {
@@ -69,7 +71,7 @@ func (z *lazyLog) StoreLogs(logs []*raft.Log) error {
 	defer z.mu.Unlock()
 	for _, l := range logs {
 		if isLarge(l) {
-			z.headers[l.Index] = headerOf(l)
+			z.headers[l.Index], z.unapplied = headerOf(l), l
 		}
 	}
 	return nil
@@ -85,6 +87,18 @@ func (z *lazyLog) forget(from, to uint64) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	maps.DeleteFunc(z.headers, func(index uint64, _ raft.Log) bool { return from <= index && index <= to })
+	if l := z.unapplied; l != nil && from <= l.Index && l.Index <= to {
+		z.unapplied = nil
+	}
+}
+
+// markApplied releases the command of an entry that the state machine has reached.
+func (z *lazyLog) markApplied(index uint64) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	if l := z.unapplied; l != nil && l.Index <= index {
+		z.unapplied = nil
+	}
 }
 
 // load returns the whole entry for a result of GetLog, which it does not change.
@@ -92,7 +106,13 @@ func (z *lazyLog) load(l *raft.Log) (*raft.Log, error) {
 	if string(l.Extensions) != string(headerOnly) {
 		return l, nil
 	}
-	whole := &raft.Log{}
+	z.mu.Lock()
+	whole := z.unapplied
+	z.mu.Unlock()
+	if whole != nil && whole.Index == l.Index && whole.Term == l.Term {
+		return whole, nil
+	}
+	whole = &raft.Log{}
 	if err := z.diskGuard.GetLog(l.Index, whole); err != nil {
 		z.forget(l.Index, l.Index) // GetLog must now report the damage, so that the library sends a snapshot
 		return nil, fmt.Errorf("could not read entry %d of the Raft log: %w", l.Index, err)
@@ -132,6 +152,7 @@ func (f loadingFSM) Apply(l *raft.Log) any {
 	if err != nil {
 		panic(err)
 	}
+	defer f.entries.markApplied(l.Index)
 	return f.fsm.Apply(whole)
 }
 

@@ -50,6 +50,7 @@ func TestLazyLog(t *testing.T) {
 		}
 	}
 
+	log.markApplied(4)
 	stale := request(log)
 	if err := errors.Join(log.DeleteRange(3, 4), log.StoreLog(&raft.Log{Index: 3, Term: 2})); err != nil {
 		t.Fatal(err)

@@ -52,6 +52,7 @@ type undoEntry struct{ cause, row uint64 }
 const keyOnlyFlag = 1 << 63
 
 const (
+	undoEntryBytes   = 16
 	undoChunkEntries = 1 << 14
 	// maxUndoEntries limits a partition's undo log to 256 MiB.
 	maxUndoEntries = 1 << 24
@@ -144,10 +145,10 @@ func (d *deadSet) from(cause uint64) int {
 	return at
 }
 
-// trimLog drops chunks older than before and enforces maxUndoEntries.
-func (d *deadSet) trimLog(before time.Time) {
+// trimLog drops chunks older than before while the log has more than keep entries, and enforces maxUndoEntries.
+func (d *deadSet) trimLog(before time.Time, keep int) {
 	drop := 0
-	for n := d.n; drop < len(d.log) && (d.log[drop].at.Before(before) || n > maxUndoEntries); drop++ {
+	for n := d.n; drop < len(d.log) && (d.log[drop].at.Before(before) && n > keep || n > maxUndoEntries); drop++ {
 		n -= len(d.log[drop].list)
 	}
 	if drop == 0 {
@@ -240,7 +241,7 @@ func (d *deadSet) bytes() int64 {
 		}
 	}
 	for _, x := range d.log {
-		n += int64(cap(x.list)) * 16
+		n += int64(cap(x.list)) * undoEntryBytes
 	}
 	return n
 }

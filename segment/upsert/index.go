@@ -128,11 +128,11 @@ func (x *Index) Skip(row uint64) {
 	x.next = max(x.next, row)
 }
 
-// TrimUndoLog drops visibility history older than before.
-func (x *Index) TrimUndoLog(before time.Time) {
+// TrimUndoLog drops visibility history older than before, oldest first, until Stats.UndoBytes is at most keepBytes.
+func (x *Index) TrimUndoLog(before time.Time, keepBytes int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.dead.trimLog(before)
+	x.dead.trimLog(before, int(keepBytes/undoEntryBytes))
 }
 
 // Close frees the key map. Later indexing and visibility requests return ErrClosed.
@@ -200,7 +200,9 @@ func (x *Index) indexBatch(r *reader, now time.Time, rejected *roaring.Bitmap) (
 		x.err = err
 		return false, err
 	}
-	x.next = x.rows.end
+	if x.next = x.rows.end; x.next >= r.end && x.rows.vec.MemoryBytes() > maxIdleBatchBytes {
+		x.rows.vec, x.rows.memory = column.Vector{}, nil
+	}
 	return x.next < r.end, nil
 }
 
@@ -288,13 +290,14 @@ func (x *Index) evictExpired() error {
 type Stats struct {
 	Keys            int
 	KeyBytes, Bytes int64 // size of the key map, and of the whole index
+	UndoBytes       int64 // size of the entries in the undo log
 }
 
 // Stats returns the current size of the index.
 func (x *Index) Stats() Stats {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	s := Stats{Keys: x.keys.n, KeyBytes: x.keys.bytes()}
+	s := Stats{Keys: x.keys.n, KeyBytes: x.keys.bytes(), UndoBytes: int64(x.dead.n) * undoEntryBytes}
 	s.Bytes = s.KeyBytes + x.dead.bytes() + x.values.bytes()
 	return s
 }

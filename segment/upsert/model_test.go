@@ -449,7 +449,7 @@ func TestSnapshotTooOld(t *testing.T) {
 	if _, err := x.Visible(p.live.Snapshot(), 50); !errors.Is(err, ErrSnapshotTooOld) {
 		t.Errorf("read position before the undo log: %v", err)
 	}
-	x.TrimUndoLog(time.Now())
+	x.TrimUndoLog(time.Now(), 0)
 	if _, err := x.Visible(p.live.Snapshot(), 149); !errors.Is(err, ErrSnapshotTooOld) {
 		t.Errorf("read position trimmed from the undo log: %v", err)
 	}

@@ -94,6 +94,9 @@ func (r *reader) locate(row uint64) (doc uint32, there bool, err error) {
 // maxBatchBytes limits the decoded values of one column of a batch. A segment stores a repeated key only once.
 const maxBatchBytes = 32 << 20
 
+// maxIdleBatchBytes limits the buffer that an index keeps while it has no rows to read. A server can have thousands of indexes.
+const maxIdleBatchBytes = 256 << 10
+
 // read fills b starting at sequence number from, which must be less than r.end. It reads fewer rows if their keys are long.
 func (r *reader) read(from uint64, b *batch) (err error) {
 	if b.memory == nil {

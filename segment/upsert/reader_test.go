@@ -3,6 +3,7 @@ package upsert
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -31,5 +32,10 @@ func TestLongKeysAreReadInSmallBatches(t *testing.T) {
 		if err := r.read(next, &b); err != nil || b.seqs[0] != next || len(b.vec.Data) > 2*maxBatchBytes {
 			t.Fatalf("from row %d: read %d bytes (error: %v)", next, len(b.vec.Data), err)
 		}
+	}
+	x := New(Rule{Key: []uint32{1}}, 0, nil, nil)
+	defer x.Close()
+	if err := x.IndexRows(live.Snapshot(), time.Now()); err != nil || x.rows.vec.MemoryBytes() > maxIdleBatchBytes {
+		t.Errorf("the idle index keeps a buffer of %d bytes (error: %v)", x.rows.vec.MemoryBytes(), err)
 	}
 }

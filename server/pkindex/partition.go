@@ -339,7 +339,7 @@ func (part *Partition) arrivalTime(seg segment.Segment) time.Time {
 	if now.Sub(at) > keep {
 		return time.Time{}
 	}
-	part.Index().TrimUndoLog(now.Add(-keep))
+	part.Index().TrimUndoLog(now.Add(-keep), 0)
 	return at
 }
 

@@ -27,10 +27,11 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// AccountMemory charges the indexes to the memory budget. Most of their memory is off-heap, so it
-// also adjusts the garbage collector's limit. Only the reconcile loop calls it.
+// AccountMemory limits the undo logs and charges the indexes to the memory budget. Most of their memory is
+// off-heap, so it also adjusts the garbage collector's limit. Only the reconcile loop calls it.
 func (s *Set) AccountMemory() {
 	m, filed := &s.segments.Memory, s.segments.Memory.Arena.FileBackedBytes()
+	s.limitUndoLogs(m.Limit.Load() / 2)
 	n := max(s.bytes()-filed, 0)
 	m.Keys.Store(n)
 	s.env.Metrics.KeysHeld.Set(float64(n))

@@ -108,7 +108,7 @@ func (c *TemporalCache) release(x *temporalIndex, table string) {
 	c.heap.Hit(item)
 	if capacity > 0 && bytes > capacity && x.MappedBytes() == 0 {
 		if now, last := time.Now().Unix(), c.warned.Load(); now-last >= 600 && c.warned.CompareAndSwap(last, now) {
-			c.log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
+			c.log.Warn("temporal table keys do not fit in the cache and are reread by every query; add memory or increase --cache-bytes",
 				"table", table, "needs", resource.Bytes(bytes), "has", resource.Bytes(capacity))
 		}
 	}

@@ -136,6 +136,11 @@ func (z *lazyLog) loadRequest(req *raft.AppendEntriesRequest) (err error) {
 			break
 		}
 	}
+	if n := len(req.Entries); n > 0 {
+		// The library's follower commits up to the end of its own log, where it may have entries of an old
+		// leader. Figure 2 of the Raft paper commits only up to the last entry of the request.
+		req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.Entries[n-1].Index)
+	}
 	req.Entries = splitEntries(req.Entries)
 	return nil
 }

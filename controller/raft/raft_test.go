@@ -31,7 +31,9 @@ func open(t testing.TB, cfg Config) *Node {
 	if cfg.Listener == nil {
 		cfg.Listener = memnet.Listen()
 	}
-	cfg.Dial = func(addr string, _ time.Duration) (net.Conn, error) { return memnet.Dial(context.Background(), addr) }
+	if cfg.Dial == nil {
+		cfg.Dial = func(addr string, _ time.Duration) (net.Conn, error) { return memnet.Dial(context.Background(), addr) }
+	}
 	n, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)

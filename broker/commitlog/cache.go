@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -27,6 +29,28 @@ type Cache struct {
 	packed    runCache[[]byte]
 	records   runCache[[]*pb.Commit]
 	summaries runCache[*runSummary]
+
+	users, loading resource.KeyedSlots // see awaitTurn
+}
+
+// awaitTurn lets one caller at a time load an archive, which can take a thirtieth of the memory. Users take turns if ctx
+// is a statement's fn.Context. The caller must call done unless there is an error.
+func (c *Cache) awaitTurn(ctx context.Context) (done func(), err error) {
+	user := ""
+	if statement, ok := ctx.(interface{ Account() *resource.Account }); ok {
+		user = statement.Account().User()
+	}
+	const allSlots = math.MaxInt
+	leave, err := c.users.Acquire(ctx, user, allSlots)
+	if err != nil {
+		return nil, err
+	}
+	finish, err := c.loading.Acquire(ctx, "", allSlots)
+	if err != nil {
+		leave()
+		return nil, err
+	}
+	return func() { finish(); leave() }, nil
 }
 
 // SetCapacity changes the capacity of each part of the cache from CacheBytes to another positive number of bytes.
@@ -92,8 +116,13 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 	if list, ok := l.Cache.records.get(r); ok {
 		return list, nil
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
+	done, err := l.Cache.awaitTurn(ctx)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	defer done()
+	if list, ok := l.Cache.records.get(r); ok {
+		return list, nil
 	}
 	data, err := l.fetch(ctx, r)
 	if err != nil {

@@ -7,13 +7,18 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // fakeController serves archived commit records and counts the requests. Each archive is keyed by
@@ -23,10 +28,12 @@ type fakeController struct {
 	archives map[uint64][]byte
 	err      error
 	fetches  int
+	latency  time.Duration
 }
 
 func (c *fakeController) ReadCommits(_ context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
 	c.fetches++
+	time.Sleep(c.latency)
 	return &pb.CommitRecords{Data: c.archives[r.First]}, c.err
 }
 
@@ -70,6 +77,42 @@ func TestRecordFetchesEachArchiveOnce(t *testing.T) {
 			t.Errorf("%+v: got commit %d and error %v after %d fetches", step, c.GetNumber(), err, controller.fetches)
 		}
 	}
+}
+
+type userContext struct {
+	context.Context
+	memory *resource.Account
+}
+
+func (c userContext) Account() *resource.Account { return c.memory }
+
+func TestUsersTakeTurnsToLoadArchives(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		log, controller := newLog(t)
+		controller.latency = time.Second
+		log.Cache.SetCapacity(1) // keeps only the latest archive
+		began := time.Now()
+		read := func(user string, number uint64) {
+			ctx := userContext{t.Context(), (*resource.Pool)(nil).OpenFor(user, nil, 0, nil)}
+			if c, err := log.Record(ctx, number); err != nil || c.Number != number {
+				t.Errorf("got %v, %v, want commit %d", c, err, number)
+			}
+		}
+		var readers sync.WaitGroup
+		for _, number := range []uint64{1, 5, 5, 1, 1, 5, 5} {
+			readers.Go(func() { read("busy", number) })
+			synctest.Wait()
+		}
+		if controller.fetches != 1 {
+			t.Errorf("%d archives are being loaded at once", controller.fetches)
+		}
+		if read("other", 5); time.Since(began) != 2*time.Second {
+			t.Errorf("another user waited for %v", time.Since(began))
+		}
+		if readers.Wait(); controller.fetches != 4 {
+			t.Errorf("%d fetches, want 4: a reader that has waited must use the cache", controller.fetches)
+		}
+	})
 }
 
 func TestSummariesMatchRecords(t *testing.T) {
@@ -123,7 +166,7 @@ func TestCacheEvictsOldestArchive(t *testing.T) {
 	var cache runCache[int]
 	runs := []*pb.CommitRun{{Hash: []byte("a")}, {Hash: []byte("b")}, {Hash: []byte("c")}}
 	for i, r := range runs {
-		cache.put(r, i, cacheBytes/2)
+		cache.put(r, i, CacheBytes/2)
 	}
 	for i, r := range runs {
 		if _, cached := cache.get(r); cached != (i > 0) {

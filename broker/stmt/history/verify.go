@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -86,7 +87,7 @@ func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if log == nil {
 		return sqlerr.Unsupported("VERIFY on this server")
 	}
-	buckets, head, err := planVerification(ex.Ctx, t, c, log)
+	buckets, head, err := planVerification(ex.FnCtx, ex.Memory, t, c, log)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,9 @@ func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 			if v.proven && !v.missing || attempt == verifyAttempts {
 				break
 			}
-			again, _, err := planVerification(ex.Ctx, t, c, log)
+			scratch := ex.Memory.OpenScratch() // only one bucket of the new plan is kept, in place of its old one
+			again, _, err := planVerification(ex.FnCtx, scratch, t, c, log)
+			scratch.Close()
 			if err != nil {
 				return err
 			}
@@ -128,17 +131,23 @@ func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 // because it may be caused by rows being removed concurrently.
 const verifyAttempts = 3
 
+// Estimates of the memory that VERIFY needs for a commit in one bucket, and for each of its blocks.
+const checkedCommitBytes, checkedBlockBytes = 384, 128
+
 // planVerification recomputes the hashes of all commits. It returns one verification per hash
 // bucket of t, listing the commits between c.From and c.To to check, and the latest commit number.
 // A last verification checks the rows that rewrites have moved against their original digests.
-func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log txn.CommitLog) (buckets []*verification, head uint64, _ error) {
+// The statement is charged for them through memory.
+func planVerification(
+	ctx context.Context, memory *resource.Account, t *schema.Table, c *sql.Command, log txn.CommitLog,
+) (buckets []*verification, head uint64, _ error) {
 	for range t.Buckets() {
 		buckets = append(buckets, &verification{table: t})
 	}
 	record := log.Log().State.Tables[t.ID].Record()
 	positions, originals := clusterstate.NewRowPositions(record), &verification{table: t, byPosition: true}
 	for x, err := range log.Commits(ctx) {
-		if err != nil {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, 0, err
 		}
 		intact := bytes.Equal(clusterstate.CommitHash(x), x.Hash)
@@ -150,6 +159,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "verification failed for commit %d: %s", x.Number, corruptRecord)
 		}
 		moved, wanted := clusterstate.Moved(record, x.Number), x.Number >= c.From && (c.To == 0 || x.Number <= c.To)
+		var size int
 		for _, e := range entries {
 			if b := schema.BucketOfSeq(e.FirstSeq); !moved && b >= t.Buckets() {
 				return nil, 0, cmp.Or[error](checkLayout(t, log),
@@ -158,6 +168,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 			if moved && wanted {
 				rows := &pb.TableCommit{FirstSeq: e.Position, EndSeq: e.Position + e.Rows(), SchemaVersion: e.SchemaVersion, Blocks: e.Blocks}
 				originals.todo = append(originals.todo, checkedCommit{number: x.Number, TableCommit: rows, intact: intact})
+				size += checkedCommitBytes + checkedBlockBytes*len(e.Blocks)
 			}
 			if e.Removal.GetRows() > 0 { // the verifications of the buckets check what is left
 				originals.removal, originals.removedEnd = &pb.Removal{}, math.MaxUint64
@@ -167,10 +178,14 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 			tc := clusterstate.StoredRange(record, entries, schema.Bucket(b))
 			if tc != nil && wanted {
 				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, moved})
+				size += checkedCommitBytes + checkedBlockBytes*len(tc.Blocks)
 			}
 			if r := clusterstate.RemainderDigests(tc); r != nil {
 				v.removal, v.removedEnd = r, max(v.removedEnd, r.End)
 			}
+		}
+		if err := memory.Reserve(int64(size)); err != nil {
+			return nil, 0, err
 		}
 	}
 	return append(buckets, originals), head, nil

@@ -101,6 +101,15 @@ func (s *seqIndex) loadSeqs() (err error) {
 	return nil
 }
 
+// SeqBytes returns the memory that verification and digests need to locate the rows of seg.
+func SeqBytes(seg segment.Segment) (int64, error) {
+	col, err := seg.Column(segment.SeqColumnID)
+	if err != nil || col == nil {
+		return 0, err
+	}
+	return (8 + 4) * int64(seg.NumDocs()), nil // seqIndex.seqs and seqIndex.docs
+}
+
 // at returns the i-th row in sequence order.
 func (s *seqIndex) at(i uint32) row {
 	r := row{seq: s.first + uint64(i), doc: i}

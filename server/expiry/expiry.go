@@ -18,14 +18,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/temporal"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // Expired returns, per segment, the documents that no query within retention horizon h can observe.
 // For each bucket that they cover, segs must hold all rows from the start up to some sequence
-// number. reserve, if not nil, is called before memory is allocated.
+// number. Large arrays are allocated from offHeap unless it is nil. reserve is called for all other memory.
 func Expired(
 	ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment,
-	reserve func(bytes int64) error,
+	offHeap *offheap.Memory, reserve func(bytes int64) error,
 ) ([]*roaring.Bitmap, error) {
 	if h == nil {
 		return emptyBitmaps(len(segs)), nil
@@ -42,7 +43,7 @@ func Expired(
 		if len(own) == 0 {
 			continue
 		}
-		found, err := expiredInBucket(ctx, st, t, b, h, own, reserve)
+		found, err := expiredInBucket(ctx, st, t, b, h, own, offHeap, reserve)
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +56,7 @@ func Expired(
 
 func expiredInBucket(
 	ctx context.Context, st *clusterview.State, t *clusterview.Table, b clusterview.Bucket, h *pb.Horizon,
-	segs []segment.Segment, reserve func(bytes int64) error,
+	segs []segment.Segment, offHeap *offheap.Memory, reserve func(bytes int64) error,
 ) ([]*roaring.Bitmap, error) {
 	kept := []temporal.RetainedRange{retainedRange(b, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
 	for _, p := range h.Pins {
@@ -72,7 +73,9 @@ func expiredInBucket(
 		}
 		kept = append(kept, r)
 	}
-	return temporal.NewTable(temporal.ColumnsOf(t.Def)).Expired(ctx, segs, kept, reserve)
+	index := temporal.NewTableIn(offHeap, temporal.ColumnsOf(t.Def))
+	defer index.Release()
+	return index.Expired(ctx, segs, kept, reserve)
 }
 
 func emptyBitmaps(n int) []*roaring.Bitmap {

@@ -15,16 +15,30 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 	"github.com/alluviumdb/alluvium/server/expiry"
 )
 
 // expire rewrites the segments of a temporal table without its expired history.
 func expire(ctx context.Context, w *Work) error {
 	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-		return expiry.Expired(ctx, st, t, t.Horizon(), segs, nil)
+		return w.expiredRows(ctx, st, t, segs)
 	})
+}
+
+// expiredRows indexes all keys of segs, which can be far larger than their files.
+func (w *Work) expiredRows(ctx context.Context, st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
+	var offHeap *offheap.Memory
+	if w.m.cfg.Keys == nil { // its files are not encrypted
+		offHeap = offheap.NewMemory(mergeLimit()/4, w.dir)
+	}
+	memory := w.openAccount(ctx, mergeLimit())
+	defer memory.Close()
+	return expiry.Expired(ctx, st, t, t.Horizon(), segs, offHeap, memory.Reserve)
 }
 
 // erase rewrites the segments of a temporal table without the keys that ERASE selects.
@@ -72,17 +86,23 @@ func (w *Work) removeTemporalRows(
 	if err != nil {
 		return err
 	}
+	memory, err := w.reserveSeqs(ctx, pieces)
+	defer memory.Close()
+	if err != nil {
+		return err
+	}
 	end := uint64(0)
 	for _, seg := range w.Attempt.Replaces {
 		end = max(end, seg.FirstSeq+clusterstate.SeqCount(seg))
 	}
-	if err := expiry.VerifyBeforeRemoval(ctx, w.Attempt.Table, w.commits(ctx, st, 0, st.Head()), end, segs, gone); err != nil {
+	if err := expiry.VerifyBeforeRemoval(ctx, w.Attempt.Table, w.commits(ctx, memory, st, 0, st.Head()), end, segs, gone); err != nil {
 		return verificationError(err)
 	}
 	told, err := expiry.Digests(ctx, t, end, segs, gone)
 	if err != nil {
 		return err
 	}
+	memory.Release(memory.Used())
 	told.Holds = expiry.Holds(st, t)
 	if err := w.rewriteWithout(ctx, pieces, gone); err != nil {
 		return err
@@ -90,8 +110,24 @@ func (w *Work) removeTemporalRows(
 	return w.Result(told)
 }
 
-// commits iterates over the commits in (after, last].
-func (w *Work) commits(ctx context.Context, st *clusterview.State, after, last uint64) iter.Seq2[*pb.Commit, error] {
+// reserveSeqs returns an account that holds the memory for verifying inputs. The caller must close it, even after an error.
+func (w *Work) reserveSeqs(ctx context.Context, inputs []build.MergeInput) (*resource.Account, error) {
+	memory, total := w.openAccount(ctx, 0), int64(0)
+	for _, in := range inputs {
+		n, err := expiry.SeqBytes(in.Segment)
+		if err != nil {
+			return memory, err
+		}
+		total += n
+	}
+	if err := memory.Reserve(total); err != nil {
+		return memory, fmt.Errorf("could not load the row numbers of %d segments: %w", len(inputs), err)
+	}
+	return memory, nil
+}
+
+// commits iterates over the commits in (after, last]. It keeps the archives that fit in memory.
+func (w *Work) commits(ctx context.Context, memory *resource.Account, st *clusterview.State, after, last uint64) iter.Seq2[*pb.Commit, error] {
 	records := map[uint64][]byte{} // compressed; a rewrite iterates once per bucket
 	runs := slices.DeleteFunc(slices.Clone(st.OldCommits()), func(r *pb.CommitRun) bool { return r.Last <= after })
 	all := clusterstate.AllCommits(runs, st.Commits(after), func(r *pb.CommitRun) ([]byte, error) {
@@ -99,7 +135,9 @@ func (w *Work) commits(ctx context.Context, st *clusterview.State, after, last u
 			return records[r.First], nil
 		}
 		res, err := w.m.cfg.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
-		records[r.First] = res.GetData()
+		if n := int64(len(res.GetData())); !memory.UnderPressure(n) && memory.TryReserve(n) {
+			records[r.First] = res.GetData()
+		}
 		return res.GetData(), err
 	})
 	return func(yield func(*pb.Commit, error) bool) {

@@ -116,6 +116,11 @@ func (w *Work) copyHistory(ctx context.Context, out *rebucket.Writer, inputs []b
 	if err != nil {
 		return err
 	}
+	memory, err := w.reserveSeqs(ctx, inputs)
+	defer memory.Close()
+	if err != nil {
+		return err
+	}
 	tab := w.Attempt.Table
 	var buckets []*expiry.RowVerifier
 	for b := range clusterstate.Buckets(tab) {
@@ -126,7 +131,7 @@ func (w *Work) copyHistory(ctx context.Context, out *rebucket.Writer, inputs []b
 			return verificationError(err)
 		}
 	}
-	commits := w.commits(ctx, st, after, tab.Rewrite.Commit)
+	commits := w.commits(ctx, memory, st, after, tab.Rewrite.Commit)
 	for _, v := range buckets {
 		w.Progress(uint64(v.Bucket), uint64(len(buckets)), "verifying the rows")
 		if err := v.Verify(ctx, commits); err != nil {

@@ -1,6 +1,7 @@
 package minion
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -52,6 +54,8 @@ type Work struct {
 	m   *Minion
 	dir string
 	tmp int
+	// evict cancels the executor; see openAccount.
+	evict context.CancelCauseFunc
 	// erasure is true if this subtask purges rows for an erasure request; see mustDiscardRejected.
 	erasure bool
 	// droppedColumns has the IDs of the dropped columns that a purge removes.
@@ -115,7 +119,19 @@ func (w *Work) execute(ctx context.Context) error {
 	if err := w.m.fs.MkdirAll(w.dir); err != nil {
 		return err
 	}
-	return segment.Guard(func() error { return do(ctx, w) })
+	ctx, w.evict = context.WithCancelCause(ctx)
+	defer w.evict(nil)
+	err := segment.Guard(func() error { return do(ctx, w) })
+	if errors.Is(err, context.Canceled) {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return err
+}
+
+// openAccount returns an account in the process's pool, which may fail the subtask to reclaim the memory. A limit of 0
+// means the pool's size. The caller must close the account.
+func (w *Work) openAccount(ctx context.Context, limit int64) *resource.Account {
+	return w.m.cfg.Memory.Open(ctx.Done(), limit, w.evict)
 }
 
 func (w *Work) report(ctx context.Context, status pb.SubtaskStatus, note string) (*pb.ReportSubtaskResponse, error) {

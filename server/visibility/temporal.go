@@ -321,7 +321,7 @@ func (f *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clus
 	if next == nil {
 		next = t.Horizon()
 	}
-	gone, err := expiry.Expired(ctx, st, t, next, segs, ctx.Memory.Reserve)
+	gone, err := expiry.Expired(ctx, st, t, next, segs, nil, ctx.Memory.Reserve)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -60,6 +60,8 @@ var StoredShapes = []Shape{
 		Post+`{"a":`+strings.Repeat("[", 250)+"%s"+strings.Repeat("]", 250)+"}"), "1", ","),
 	sized("wide history in new buckets", 8000, steps("CREATE TABLE t (k int, s text, KEY (k)) WITH SYSTEM VERSIONING",
 		"PUT INTO t SELECT i, repeat('x', 200000) FROM generate_series(1, #) i", "ALTER TABLE t SET (buckets = 2)")),
+	repeated("row numbers in new buckets", 25, steps("CREATE TABLE t (k bool, KEY (k)) WITH SYSTEM VERSIONING PARTITION BY (k)", "%s",
+		"ALTER TABLE t SET (buckets = 2)"), "PUT INTO t SELECT mod(n, 2) = 0 FROM public.numbers, generate_series(1, 400)", Then),
 	repeated("returned escapes", 15, steps("CREATE TABLE t (n int)", "INSERT INTO t VALUES (1) RETURNING %s"), "repeat(chr(1), 7000000 + n * #)", ", "),
 	repeated("many foreign keys", 256, steps("CREATE TABLE p ("+each(1500, "c# int", ",")+", "+each(100, "UNIQUE (c#, "+each(9, "c149#", ",")+")", ",")+", UNIQUE (c1))",
 		"CREATE TABLE t (n int, %s)"), "FOREIGN KEY (n) REFERENCES p (c1)", ","),

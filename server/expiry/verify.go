@@ -132,6 +132,9 @@ func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 	// A removal is the record of rows that were expired or erased. Only the latest one is needed,
 	// because it has digests of the remaining rows of all commits that have lost rows.
 	var removal *pb.Removal
+	defer func() { // a rewrite keeps the verifiers of all buckets
+		v.defs, v.incomplete, v.rows = nil, nil, digester{segs: v.rows.segs}
+	}()
 	positions := clusterstate.NewRowPositions(v.Table)
 	for c, err := range commits {
 		if err = errors.Join(err, ctx.Err()); err != nil {
@@ -145,7 +148,7 @@ func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 		removal = cmp.Or(clusterstate.RemainderDigests(r.TableCommit), removal)
 		selected, err := selects(r)
 		if err == nil && selected {
-			err = v.checkBlocks(r, end)
+			err = v.checkBlocks(ctx, r, end)
 		}
 		if err != nil {
 			return err
@@ -173,25 +176,33 @@ func (v *RowVerifier) useSchema(version uint32) (err error) {
 // checkBlocks compares each row block of a commit with its recorded digest, unless rows of the
 // block have been removed. It adds a commit with missing rows to v.incomplete, which
 // checkRemainders verifies later.
-func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
+func (v *RowVerifier) checkBlocks(ctx context.Context, r rowRange, end uint64) error {
 	moved := clusterstate.Moved(v.Table, r.commit) // the commit's other rows are in other buckets
 	if to := min(r.EndSeq, end); moved && r.FirstSeq < to || v.rows.count(r.FirstSeq, to) != to-r.FirstSeq {
 		v.incomplete = append(v.incomplete, r)
 	}
 	from := r.FirstSeq
 	for _, b := range r.Blocks {
-		v.rows.gather(from, from+b.Rows)
-		from += b.Rows
-		rows := v.rows.retained
-		for i := 1; i < len(rows); i++ {
-			if rows[i].seq == rows[i-1].seq {
-				return v.mismatch(r.commit, r.commit, "include a duplicate")
-			}
+		step := b.Rows
+		if moved { // the block stands for the whole commit, and has no digest
+			step = readRows
 		}
-		v.Verified += uint64(len(rows))
-		if uint64(len(rows)) == b.Rows && b.Rows > 0 && !moved {
-			if err := v.checkBlock(r, b, rows); err != nil {
+		for to := from + b.Rows; from < to; from = min(from+step, to) {
+			if err := ctx.Err(); err != nil {
 				return err
+			}
+			v.rows.gather(from, min(from+step, to))
+			rows := v.rows.retained
+			for i := 1; i < len(rows); i++ {
+				if rows[i].seq == rows[i-1].seq {
+					return v.mismatch(r.commit, r.commit, "include a duplicate")
+				}
+			}
+			v.Verified += uint64(len(rows))
+			if uint64(len(rows)) == b.Rows && !moved {
+				if err := v.checkBlock(r, b, rows); err != nil {
+					return err
+				}
 			}
 		}
 	}

@@ -198,7 +198,7 @@ func (d *dictionary) grow() error {
 	if err != nil {
 		return err
 	}
-	clear(slots.Items) // reading a fresh page before writing it would fault twice
+	slots.Clear() // reading a fresh page before writing it would fault twice
 	d.slots.Free()
 	d.slots, d.width = slots, uint(bits.TrailingZeros(uint(len(slots.Items))))
 	var buf [prefetchRows]uint32

@@ -145,6 +145,25 @@ func (arr *Array[T]) Relocate(a *Allocator, n int) (Allocation, error) {
 		return Allocation{}, err
 	}
 	old := arr.Mem
-	arr.Items, arr.Mem = next.Items[:copy(next.Items, arr.Items)], next.Mem
+	items := next.Items[:len(arr.Items)]
+	inSteps(items, func(step []T, at int) { copy(step, arr.Items[at:]) })
+	arr.Items, arr.Mem = items, next.Mem
 	return old, nil
+}
+
+// Clear zeroes the items.
+func (arr *Array[T]) Clear() { inSteps(arr.Items, func(step []T, _ int) { clear(step) }) }
+
+// inSteps calls f with consecutive parts of items and their offsets. Go cannot preempt one call of copy or clear, which
+// takes many seconds if a large array must be read from disk. The garbage collector would stop the process for that long.
+//
+// inSteps is not inlined, so that each call of f is a preemption point.
+//
+//go:noinline
+func inSteps[T any](items []T, f func(step []T, at int)) {
+	const stepBytes = 256 << 10
+	n := int(max(stepBytes/BytesOf[T](1), 1))
+	for at := 0; at < len(items); at += n {
+		f(items[at:min(at+n, len(items))], at)
+	}
 }

@@ -82,3 +82,31 @@ func TestFailedGrowLeavesArrayUnchanged(t *testing.T) {
 		t.Errorf("the array changed: %d items, %d mapped bytes", len(arr.Items), a.MappedBytes())
 	}
 }
+
+func TestLargeArraysAreCopiedAndClearedInSteps(t *testing.T) {
+	a := &Allocator{Memory: NewMemory(0, t.TempDir())}
+	arr, err := NewArray[uint32](a, 1<<18+1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer arr.Free()
+	inSteps(arr.Items, func(step []uint32, at int) {
+		if BytesOf[uint32](len(step)) > 256<<10 {
+			t.Errorf("a step has %d items", len(step))
+		}
+		for i := range step {
+			step[i] = uint32(at + i)
+		}
+	})
+	if err := arr.Grow(a, 1); err != nil || len(arr.Items) != 1<<18+1 {
+		t.Fatalf("%d items after growing (error: %v)", len(arr.Items), err)
+	}
+	for i, x := range arr.Items {
+		if x != uint32(i) {
+			t.Fatalf("item %d is %d", i, x)
+		}
+	}
+	if arr.Clear(); slices.Max(arr.Items) != 0 {
+		t.Error("Clear left an item")
+	}
+}

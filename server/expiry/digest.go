@@ -241,6 +241,16 @@ func (d *digester) gather(from, to uint64) {
 	}
 }
 
+// firstIn returns the lowest sequence number in [from, to) that a segment has, or to if there is none.
+func (d *digester) firstIn(from, to uint64) uint64 {
+	for _, s := range d.segs {
+		if first, end := s.within(from, to); first < end {
+			to = s.at(first).seq
+		}
+	}
+	return to
+}
+
 // maxReadBytes limits the memory of a batch from readInParts that has several rows.
 const maxReadBytes = 32 << 20
 

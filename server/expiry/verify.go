@@ -187,7 +187,8 @@ func (v *RowVerifier) checkBlocks(ctx context.Context, r rowRange, end uint64) e
 		if moved { // the block stands for the whole commit, and has no digest
 			step = readRows
 		}
-		for to := from + b.Rows; from < to; from = min(from+step, to) {
+		// Skipping the gaps keeps a forged row count from making the loop endless.
+		for to := from + b.Rows; from < to; from = v.rows.firstIn(min(from+step, to), to) {
 			if err := ctx.Err(); err != nil {
 				return err
 			}

@@ -30,3 +30,15 @@ func TestVerifierMemoryIsBounded(t *testing.T) {
 		t.Error("the verifier keeps its buffers")
 	}
 }
+
+func TestVerifierEndsDespiteAForgedRowCount(t *testing.T) {
+	const forged = 1 << 62
+	v := RowVerifier{Table: &pb.Table{Id: 1, Layouts: []*pb.BucketLayout{{Commit: 2}}}}
+	for _, first := range []uint64{forged / 2, 5} {
+		v.rows.segs = append(v.rows.segs, &seqIndex{seg: countedSegment{docs: 10}, first: first, removed: roaring.New()})
+	}
+	entry := &pb.TableCommit{TableId: 1, EndSeq: forged, Blocks: []*pb.CommitBlock{{Rows: forged}}}
+	if err := v.checkBlocks(t.Context(), rowRange{entry, 1}, forged); err != nil || v.Verified != 20 {
+		t.Errorf("verified %d rows, want 20 (error: %v)", v.Verified, err)
+	}
+}

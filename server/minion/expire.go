@@ -87,10 +87,10 @@ func (w *Work) removeTemporalRows(
 		return err
 	}
 	memory, err := w.reserveSeqs(ctx, pieces)
-	defer memory.Close()
 	if err != nil {
 		return err
 	}
+	defer memory.Close()
 	end := uint64(0)
 	for _, seg := range w.Attempt.Replaces {
 		end = max(end, seg.FirstSeq+clusterstate.SeqCount(seg))
@@ -110,18 +110,20 @@ func (w *Work) removeTemporalRows(
 	return w.Result(told)
 }
 
-// reserveSeqs returns an account that holds the memory for verifying inputs. The caller must close it, even after an error.
+// reserveSeqs returns an account that holds the memory for verifying inputs. The caller must close it.
 func (w *Work) reserveSeqs(ctx context.Context, inputs []build.MergeInput) (*resource.Account, error) {
-	memory, total := w.openAccount(ctx, 0), int64(0)
+	var total int64
 	for _, in := range inputs {
 		n, err := expiry.SeqBytes(in.Segment)
 		if err != nil {
-			return memory, err
+			return nil, err
 		}
 		total += n
 	}
+	memory := w.openAccount(ctx, 0)
 	if err := memory.Reserve(total); err != nil {
-		return memory, fmt.Errorf("could not load the row numbers of %d segments: %w", len(inputs), err)
+		memory.Close()
+		return nil, fmt.Errorf("could not load the row numbers of %d segments: %w", len(inputs), err)
 	}
 	return memory, nil
 }

@@ -117,10 +117,10 @@ func (w *Work) copyHistory(ctx context.Context, out *rebucket.Writer, inputs []b
 		return err
 	}
 	memory, err := w.reserveSeqs(ctx, inputs)
-	defer memory.Close()
 	if err != nil {
 		return err
 	}
+	defer memory.Close()
 	tab := w.Attempt.Table
 	var buckets []*expiry.RowVerifier
 	for b := range clusterstate.Buckets(tab) {

@@ -23,7 +23,7 @@ func AnnounceCommand(ctx context.Context, raw []byte) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, commandBytesKey, strconv.Itoa(len(raw)))
 }
 
-// AnnouncedBytes returns the size that an incoming call has announced, at most MaxCommandBytes, or 0.
+// AnnouncedBytes returns the command size in an incoming call's gRPC header, capped at MaxCommandBytes, or 0 without that header.
 func AnnouncedBytes(ctx context.Context) int64 {
 	values := metadata.ValueFromIncomingContext(ctx, commandBytesKey)
 	if len(values) == 0 {

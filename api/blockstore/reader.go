@@ -198,7 +198,7 @@ func (r *Reader) SetCapacity(bytes int64) {
 	r.shrink()
 }
 
-// shrink evicts the downloads that have been read until the rest fit, except for the latest. The caller holds mu.
+// shrink evicts already read downloads, oldest first, until the cache fits. It keeps the newest one. The caller holds mu.
 func (r *Reader) shrink() {
 	for r.cached > r.capacity && len(r.read) > 1 {
 		r.evict(r.read[0])

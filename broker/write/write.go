@@ -70,7 +70,7 @@ type Writer struct {
 	open   []uint64   // sequence numbers of the commit requests in flight, ascending
 
 	inline blockstore.InlineBudget
-	// CommitCache holds the archived commits that CommitLog has read.
+	// CommitCache caches the archived commits that are read through Log.
 	CommitCache commitlog.Cache
 }
 

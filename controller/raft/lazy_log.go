@@ -101,7 +101,7 @@ func (z *lazyLog) markApplied(index uint64) {
 	}
 }
 
-// load returns the whole entry for a result of GetLog, which it does not change.
+// load returns the complete entry for l, a result of GetLog. If l is only a header, load reads the command. It never modifies l.
 func (z *lazyLog) load(l *raft.Log) (*raft.Log, error) {
 	if string(l.Extensions) != string(headerOnly) {
 		return l, nil

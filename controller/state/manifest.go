@@ -418,7 +418,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 }
 
-// sequenceDefinition is the JSON definition of a sequence (see catalog.Definition). Only brokers know all of its fields.
+// sequenceDefinition is a sequence's JSON definition (see catalog.Definition). Its fields stay raw, so that rewriting one keeps the others.
 type sequenceDefinition struct {
 	Sequence map[string]json.RawMessage `json:"sequence"`
 }

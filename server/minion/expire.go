@@ -30,7 +30,7 @@ func expire(ctx context.Context, w *Work) error {
 	})
 }
 
-// expiredRows indexes all keys of segs, which can be far larger than their files.
+// expiredRows returns the expired rows of each segment. It indexes all keys, which can be far larger than the segment files.
 func (w *Work) expiredRows(ctx context.Context, st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	var offHeap *offheap.Memory
 	if w.m.cfg.Keys == nil { // its files are not encrypted

@@ -73,7 +73,7 @@ func (c *TemporalCache) SetCapacity(bytes int64) {
 	c.heap.SetCapacity(c.heapCapacity())
 }
 
-// heapCapacity returns what the off-heap arrays leave of the budget.
+// heapCapacity returns the bytes available on the heap: the budget minus the off-heap memory in use, but at least a quarter of it.
 func (c *TemporalCache) heapCapacity() int64 {
 	anonymous, _ := c.memory.Usage()
 	return max(c.Capacity()-anonymous, c.Capacity()/4)

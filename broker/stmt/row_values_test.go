@@ -108,3 +108,27 @@ func TestRowValueInSubquery(t *testing.T) {
 		select r in (select m from m where id > 1) from (select unnest(array_agg(m order by id)) r from m) s => f t t
 	`)
 }
+
+// The field types of these rows are known only at run time. IN must agree with =, although it can use a hash table.
+func TestRowsOfDissimilarTypes(t *testing.T) {
+	testengine.RunScript(t, `
+		create table a (i int)
+		insert into a values (1)
+		create view ints as select unnest(array_agg(a)) r from a
+		select r in (select row('1'::text)) from ints => 42804
+		select r not in (select row('1'::text)) from ints => 42804
+		select r <> all (select row('1'::text)) from ints => 42804
+		select r in (select row(1, 2)) from ints => 42804
+		select r in (select row('1'::text) where r is not null) from ints => 42804
+		select r in (select unnest(array[row(2), row('1'::text)])) from ints => 42804
+		select count(*) from a where a in (select row(i::text) from a) => 42804
+		select array[r] in (select array[row('1'::text)]) from ints => 42804
+		select array[r] = array[row('1'::text)] from ints => 42804
+		select x in (select row(row('1'::text))) from (select row(r) x from ints) s => 42804
+		select x = row(row('1'::text)) from (select unnest(array[row(r)]) x from ints) s => 42804
+		select x in (select row('a'::bytea)) from (select unnest(array[row('a'::text)]) x) s => 42804
+		select r = row(1::float8), r in (select row(1::float8)), r not in (select row(1::float8)) from ints => t|t|f
+		select r in (select row(1.0)), r in (select row(2::bigint)), r in (select null::a) from ints => t|f|
+		select x in (select row(row(1::float8))), x in (select row(null::a)) from (select row(r) x from ints) s => t|f
+	`)
+}

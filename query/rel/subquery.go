@@ -54,6 +54,8 @@ type subResult struct {
 	col     *column.Vector
 	keys    *join.Table // hash table over col, for = ANY and <> ALL
 	hasNull bool
+	// types is set if keys holds records, or arrays of them. A value with other field types cannot be looked up there.
+	types *kernel.KeyTypes
 }
 
 // bytes estimates the memory of a memoized result.
@@ -202,6 +204,15 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	if !s.equality() {
 		return r, nil
 	}
+	if r.col.Type.ID == schema.TypeRecord {
+		r.types = &kernel.KeyTypes{}
+		for k := range r.col.N {
+			if !r.types.Add(r.col.Value(k)) {
+				return r, nil
+			}
+			r.col.AbortIfCanceled()
+		}
+	}
 	reserve := s.q.Mem.Reserve
 	if len(s.refs) > 0 {
 		reserve = s.q.Mem.Check // a correlated result is short-lived unless it is memoized
@@ -227,7 +238,7 @@ func (s *subquery) equality() bool {
 // quantifyAll evaluates the ANY or ALL comparison for each of the n rows of arg against the same
 // subquery result r.
 func (s *subquery) quantifyAll(r *subResult, arg *column.Vector, n int, sel column.Bitmap) (*column.Vector, error) {
-	if r.keys != nil && r.col.N > 0 {
+	if r.keys != nil && r.types == nil && r.col.N > 0 {
 		return s.lookUpAll(r, arg, n), nil
 	}
 	s.out.Reset(schema.Bool)
@@ -254,7 +265,7 @@ func (s *subquery) quantify(r *subResult, x column.Value) (column.Value, error) 
 		return column.BoolValue(all), nil
 	case x.Null && !s.node.Op.NullCall:
 		return null, nil
-	case r.keys != nil:
+	case r.keys != nil && (r.types == nil || r.types.Add(x)):
 		return s.lookUp(r, x, all), nil
 	}
 	if err := s.q.Ctx.Canceled(); err != nil {

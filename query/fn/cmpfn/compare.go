@@ -96,10 +96,13 @@ func registerCompare(r *fn.Registry) {
 // compareEval returns the vectorized comparison of two vectors of one kind. It dispatches on the
 // kind once per batch.
 func compareEval(op cmpOp) fn.EvalFunc {
-	return func(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+	return func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		a, b := args[0], args[1]
 		out.Reset(schema.Bool)
 		out.Resize(n)
+		if a.Type.ID == schema.TypeRecord {
+			return compareRecordArrays(ctx, op, a, b, sel, out.Bools)
+		}
 		switch a.Kind() {
 		case schema.KindInt32:
 			compareSlices(op, a.Int32s, b.Int32s, a.Const, b.Const, out.Bools)

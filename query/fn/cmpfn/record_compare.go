@@ -23,18 +23,49 @@ func compareRecords(ctx *fn.Context, a, b []byte) (int, error) {
 		return 0, err
 	}
 	for i := range min(len(x), len(y)) {
-		v, w, err := castToCommonType(ctx, x[i].Value, y[i].Value)
-		if err != nil {
-			return 0, err
-		}
-		if c := kernel.CompareRows(column.NewConst(v, 1), 0, column.NewConst(w, 1), 0); c != 0 {
-			return c, nil
+		if c, err := compareFields(ctx, x[i].Value, y[i].Value); c != 0 || err != nil {
+			return c, err
 		}
 	}
 	if len(x) != len(y) {
 		return cmp.Compare(len(x), len(y)), sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare record types with different numbers of columns")
 	}
 	return 0, nil
+}
+
+// compareFields compares two values that may differ in type, or contain records that do.
+func compareFields(ctx *fn.Context, v, w column.Value) (int, error) {
+	if v.Type.ID != schema.TypeRecord || w.Type.ID != schema.TypeRecord || v.Type.List != w.Type.List || v.Null || w.Null {
+		v, w, err := castToCommonType(ctx, v, w)
+		if err != nil {
+			return 0, err
+		}
+		return kernel.CompareRows(column.NewConst(v, 1), 0, column.NewConst(w, 1), 0), nil
+	}
+	if !v.Type.List {
+		return compareRecords(ctx, v.B, w.B)
+	}
+	for i := range min(v.List.N, w.List.N) {
+		if c, err := compareFields(ctx, v.List.Value(i), w.List.Value(i)); c != 0 || err != nil {
+			return c, err
+		}
+	}
+	return cmp.Compare(v.List.N, w.List.N), ctx.Canceled()
+}
+
+// compareRecordArrays compares the selected rows of two vectors of arrays of records.
+func compareRecordArrays(ctx *fn.Context, op cmpOp, a, b *column.Vector, sel column.Bitmap, out []bool) error {
+	for i := range out {
+		if sel != nil && !sel.Get(i) {
+			continue
+		}
+		order, err := compareFields(ctx, a.Value(i), b.Value(i))
+		if err != nil {
+			return err
+		}
+		out[i] = op.holds(order)
+	}
+	return nil
 }
 
 // castToCommonType casts two values to their common type.

@@ -278,9 +278,6 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position w
 		return x.rowQuantified(s, r, name, q, position)
 	}
 	if selectsRow && arg.Type().ID == schema.TypeRecord { // both sides are composite values, as in t IN (SELECT t FROM t)
-		if !haveSimilarTypes(arg, logical.NewQueryRelation("", q).Ref(0, loc)) {
-			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare rows whose fields differ in number or type").At(loc)
-		}
 		arg = logical.AsValue(arg)
 		q.ValueColumns()
 		cols = q.VisibleCols()
@@ -313,17 +310,6 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, position w
 		Syntax: x.source().ComparableSyntax(s),
 		Scope:  x.sc,
 	}, nil
-}
-
-// haveSimilarTypes reports whether two composite values, or two of their fields, can be compared without a cast. It
-// assumes so for a row whose fields are unknown, such as a nested row or an element of an array.
-func haveSimilarTypes(a, b plan.Expr) bool {
-	left, isRow := a.(*logical.RecordExpr)
-	if right, ok := b.(*logical.RecordExpr); ok && isRow {
-		return slices.EqualFunc(left.Fields, right.Fields, haveSimilarTypes)
-	}
-	l, r := typecheck.PlainType(a.Type()), typecheck.PlainType(b.Type())
-	return l == r || plan.SameOrder(l, r) || l.ID == schema.TypeRecord && r.ID == schema.TypeRecord
 }
 
 // withCTE wraps e in the scalar subquery (WITH c AS (…) SELECT e), so that e can read the CTE c. It

@@ -32,6 +32,7 @@ func (v *View) NoteCommitted(index uint64) {
 // A controller that is cut off from the leader keeps its watches alive but sends no changes, which
 // looks like an idle cluster. A probe fails there, so api.Client fails over, and the watch follows
 // once a probe has succeeded elsewhere. If no controller has a leader, the watch stays where it is.
+// A successful probe also restarts a broken watch, whose backoff can be longer than a query waits.
 func (v *View) RunLagProbe(ctx context.Context, c api.Controller) {
 	for {
 		select {
@@ -52,6 +53,10 @@ func (v *View) probeUntil(ctx context.Context, c api.Controller, index uint64) {
 		if !first {
 			if latest, err := c.LatestIndex(period); err == nil {
 				index = min(index, latest) // do not wait for an index beyond the end of the leader's log
+				select {
+				case v.reachable <- struct{}{}:
+				default:
+				}
 			}
 		}
 		_, err := v.WaitFor(period, reached)

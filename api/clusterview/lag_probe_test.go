@@ -20,6 +20,7 @@ type idleController struct {
 	pb.UnimplementedControllerServer
 	index           uint64
 	isolated        bool
+	down            atomic.Bool // watches fail
 	probes, watches atomic.Int32
 }
 
@@ -33,6 +34,9 @@ func (c *idleController) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.S
 
 func (c *idleController) Watch(_ *pb.WatchRequest, stream pb.Controller_WatchServer) error {
 	c.watches.Add(1)
+	if c.down.Load() {
+		return api.ToStatus(api.ErrUnavailable)
+	}
 	err := stream.Send(snapshot(c.index, "c1", true))
 	for err == nil && retry.Sleep(stream.Context(), 1250*time.Millisecond) {
 		err = stream.Send(step(c.index))
@@ -69,6 +73,24 @@ func TestLagProbeLeavesIsolatedController(t *testing.T) {
 		v.NoteCommitted(9)
 		// The view must catch up within the three seconds that a query waits for a lagging server.
 		time.Sleep(2900 * time.Millisecond)
+		if got := v.State().Index; got != 9 {
+			t.Errorf("the view is at index %d, want 9", got)
+		}
+	})
+}
+
+func TestLagProbeEndsBackoff(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &idleController{index: 9}
+		c.down.Store(true)
+		v := probedView(t, c)
+		time.Sleep(time.Minute)
+		for failed := c.watches.Load(); c.watches.Load() == failed; {
+			time.Sleep(10 * time.Millisecond)
+		}
+		c.down.Store(false) // at the start of the longest backoff
+		v.NoteCommitted(9)
+		time.Sleep(2 * lagProbePeriod)
 		if got := v.State().Index; got != 9 {
 			t.Errorf("the view is at index %d, want 9", got)
 		}

@@ -44,6 +44,7 @@ type View struct {
 	// committed is the highest log index passed to NoteCommitted since RunLagProbe last read it.
 	committed atomic.Uint64
 	lagging   chan struct{} // wakes RunLagProbe
+	reachable chan struct{} // unbuffered; ends the backoff of Run when a probe has succeeded
 
 	// These are set before Run.
 	cluster   string
@@ -58,7 +59,9 @@ type View struct {
 
 // New returns a view that is empty until Run has received a snapshot.
 func New(instance string, log *slog.Logger) *View {
-	v := &View{instance: instance, log: log, lagging: make(chan struct{}, 1), subs: map[chan struct{}]struct{}{}}
+	v := &View{
+		instance: instance, log: log, lagging: make(chan struct{}, 1), reachable: make(chan struct{}), subs: map[chan struct{}]struct{}{},
+	}
 	v.state.Store(newState())
 	return v
 }
@@ -193,7 +196,11 @@ func (v *View) Run(ctx context.Context, c api.Controller) {
 			return
 		}
 		v.watchFailed(err)
-		retry.Sleep(ctx, backoff.Next())
+		select {
+		case <-time.After(backoff.Next()):
+		case <-v.reachable:
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -61,7 +61,7 @@ func newLog(t *testing.T) (commitlog.Log, *archive) {
 	for _, c := range recent {
 		changes = append(changes, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
 	}
-	return commitlog.Log{State: clusterview.New("", slog.Default()).State().With(changes), Controller: a, Cache: &commitlog.Cache{}}, a
+	return commitlog.Log{State: clusterview.New("", slog.Default()).State().With(changes), Controller: a, Cache: commitlog.NewCache()}, a
 }
 
 // commitQuery returns all values of a query on the relation c.
@@ -116,7 +116,7 @@ func TestSkipsCommits(t *testing.T) {
 		t.Helper()
 		log.Cache = shared
 		want := commitQuery(t, full, text)
-		log.Cache, a.fetches, visited = &commitlog.Cache{}, 0, 0
+		log.Cache, a.fetches, visited = commitlog.NewCache(), 0, 0
 		if got := commitQuery(t, v, text); !slices.Equal(got, want) || a.fetches > maxFetches || visited > maxCommits {
 			t.Errorf("%s: %q from %d runs and %d commits, want %q", text, got, a.fetches, visited, want)
 		}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/lru"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -23,14 +23,25 @@ const (
 	recordBytes, summaryBytes = 600, 80
 )
 
-// Cache caches the records of archived commits, which are immutable. The zero value is ready to use
-// and safe for concurrent use.
+// Cache caches the records of archived commits, which are immutable. It is safe for concurrent use.
 type Cache struct {
-	packed    runCache[[]byte]
-	records   runCache[[]*pb.Commit]
-	summaries runCache[*runSummary]
+	// The key is the hash of an archive (pb.CommitRun).
+	packed    *lru.Cache[string, []byte]
+	records   *lru.Cache[string, []*pb.Commit]
+	summaries *lru.Cache[string, *runSummary]
 
 	users, loading resource.KeyedSlots // see awaitTurn
+}
+
+// NewCache returns an empty cache.
+func NewCache() *Cache {
+	return &Cache{
+		packed:    lru.New[string, []byte](math.MaxInt, CacheBytes),
+		records:   lru.New[string, []*pb.Commit](math.MaxInt, CacheBytes),
+		summaries: lru.New[string, *runSummary](math.MaxInt, CacheBytes),
+		users:     resource.KeyedSlots{PerKey: 1},
+		loading:   resource.KeyedSlots{PerKey: 1},
+	}
 }
 
 // awaitTurn lets one caller at a time load an archive, which can take a thirtieth of the memory. Users take turns if ctx
@@ -40,12 +51,11 @@ func (c *Cache) awaitTurn(ctx context.Context) (done func(), err error) {
 	if statement, ok := ctx.(interface{ Account() *resource.Account }); ok {
 		user = statement.Account().User()
 	}
-	const allSlots = math.MaxInt
-	leave, err := c.users.Acquire(ctx, user, allSlots)
+	leave, err := c.users.Acquire(ctx, user, 1)
 	if err != nil {
 		return nil, err
 	}
-	finish, err := c.loading.Acquire(ctx, "", allSlots)
+	finish, err := c.loading.Acquire(ctx, "", 1)
 	if err != nil {
 		leave()
 		return nil, err
@@ -55,65 +65,14 @@ func (c *Cache) awaitTurn(ctx context.Context) (done func(), err error) {
 
 // SetCapacity changes the capacity of each part of the cache from CacheBytes to another positive number of bytes.
 func (c *Cache) SetCapacity(bytes int64) {
-	c.packed.setCapacity(int(bytes))
-	c.records.setCapacity(int(bytes))
-	c.summaries.setCapacity(int(bytes))
-}
-
-// runCache is a FIFO cache with one value per archive of commits (pb.CommitRun), keyed by the
-// archive's hash.
-type runCache[V any] struct {
-	mu       sync.Mutex
-	values   map[string]V
-	queue    []cacheEntry
-	bytes    int
-	capacity int // 0 means CacheBytes
-}
-
-type cacheEntry struct {
-	key   string
-	bytes int
-}
-
-func (c *runCache[V]) get(r *pb.CommitRun) (V, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	v, ok := c.values[string(r.Hash)]
-	return v, ok
-}
-
-func (c *runCache[V]) put(r *pb.CommitRun, v V, bytes int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	key := string(r.Hash)
-	if _, ok := c.values[key]; ok {
-		return
-	}
-	if c.values == nil {
-		c.values = map[string]V{}
-	}
-	c.values[key], c.queue, c.bytes = v, append(c.queue, cacheEntry{key, bytes}), c.bytes+bytes
-	c.shrink()
-}
-
-func (c *runCache[V]) setCapacity(bytes int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.capacity = bytes
-	c.shrink()
-}
-
-// shrink evicts the oldest values until the rest fit, but always keeps the newest one. The caller holds mu.
-func (c *runCache[V]) shrink() {
-	for c.bytes > cmp.Or(c.capacity, CacheBytes) && len(c.queue) > 1 {
-		delete(c.values, c.queue[0].key)
-		c.queue, c.bytes = c.queue[1:], c.bytes-c.queue[0].bytes
-	}
+	c.packed.SetMaxBytes(bytes)
+	c.records.SetMaxBytes(bytes)
+	c.summaries.SetMaxBytes(bytes)
 }
 
 // records returns the commits in an archive, fetching them from the controllers on a cache miss.
 func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error) {
-	if list, ok := l.Cache.records.get(r); ok {
+	if list := l.Cache.records.Get(string(r.Hash)); list != nil {
 		return list, nil
 	}
 	done, err := l.Cache.awaitTurn(ctx)
@@ -121,7 +80,7 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 	defer done()
-	if list, ok := l.Cache.records.get(r); ok {
+	if list := l.Cache.records.Get(string(r.Hash)); list != nil {
 		return list, nil
 	}
 	data, err := l.fetch(ctx, r)
@@ -138,14 +97,14 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 	for _, c := range list {
 		bytes += recordBytes*max(len(c.Tables), 1) + len(c.Message) + len(c.Token)
 	}
-	l.Cache.packed.put(r, data, len(data))
-	l.Cache.records.put(r, list, bytes)
+	l.Cache.packed.Put(string(r.Hash), data, int64(len(data)))
+	l.Cache.records.Put(string(r.Hash), list, int64(bytes))
 	return list, nil
 }
 
 // fetch returns the compressed records of an archive, without verifying them.
 func (l Log) fetch(ctx context.Context, r *pb.CommitRun) ([]byte, error) {
-	if data, ok := l.Cache.packed.get(r); ok {
+	if data := l.Cache.packed.Get(string(r.Hash)); data != nil {
 		return data, nil
 	}
 	res, err := l.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
@@ -168,7 +127,7 @@ type runSummary struct {
 }
 
 func (l Log) summarize(ctx context.Context, r *pb.CommitRun) (*runSummary, error) {
-	if s, ok := l.Cache.summaries.get(r); ok {
+	if s := l.Cache.summaries.Get(string(r.Hash)); s != nil {
 		return s, nil
 	}
 	list, err := l.records(ctx, r)
@@ -187,7 +146,7 @@ func (l Log) summarize(ctx context.Context, r *pb.CommitRun) (*runSummary, error
 			s.removals, bytes = append(s.removals, c), bytes+recordBytes*len(c.Tables)
 		}
 	}
-	l.Cache.summaries.put(r, s, bytes)
+	l.Cache.summaries.Put(string(r.Hash), s, int64(bytes))
 	return s, nil
 }
 

@@ -63,7 +63,7 @@ func newLog(t *testing.T) (Log, *fakeController) {
 	for _, c := range recent {
 		changes = append(changes, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
 	}
-	return Log{State: clusterview.New("", slog.Default()).State().With(changes), Controller: controller, Cache: &Cache{}}, controller
+	return Log{State: clusterview.New("", slog.Default()).State().With(changes), Controller: controller, Cache: NewCache()}, controller
 }
 
 func TestRecordFetchesEachArchiveOnce(t *testing.T) {
@@ -159,18 +159,5 @@ func TestFailedFetchesAreNotCached(t *testing.T) {
 	controller.archives[1] = intact
 	if c, err := log.Record(t.Context(), 1); err != nil || c.GetNumber() != 1 {
 		t.Errorf("retry: got %v, %v", c, err)
-	}
-}
-
-func TestCacheEvictsOldestArchive(t *testing.T) {
-	var cache runCache[int]
-	runs := []*pb.CommitRun{{Hash: []byte("a")}, {Hash: []byte("b")}, {Hash: []byte("c")}}
-	for i, r := range runs {
-		cache.put(r, i, CacheBytes/2)
-	}
-	for i, r := range runs {
-		if _, cached := cache.get(r); cached != (i > 0) {
-			t.Errorf("archive %d: cached = %v", i, cached)
-		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -14,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/lru"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -394,11 +394,14 @@ func hasStreamPartitions(t *clusterview.Table) bool {
 
 const maxCachedSnapshots = 64
 
-// snapshotCache is an LRU cache of tables as of snapshots, because reconstructing one visits the
+// snapshotCache caches tables as of snapshots, because reconstructing one visits the
 // segments that have changed since. It is safe for concurrent use.
 type snapshotCache struct {
-	mu sync.Mutex
-	m  map[string]*cachedSnapshot
+	byKey *lru.Cache[string, *cachedSnapshot]
+}
+
+func newSnapshotCache() snapshotCache {
+	return snapshotCache{lru.New[string, *cachedSnapshot](maxCachedSnapshots, 0)}
 }
 
 type cachedSnapshot struct {
@@ -407,7 +410,6 @@ type cachedSnapshot struct {
 	table  *clusterview.Past
 	router *routing.Router
 	cut    []plan.SnapshotMark
-	used   time.Time // guarded by snapshotCache.mu
 }
 
 // of returns the segments and read positions of a table as of a snapshot, from the cache if
@@ -421,7 +423,7 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		return nil, snapshotTooOldError(st, t, at)
 	}
 	key := at.Key()
-	p := c.get(key)
+	p := c.byKey.Get(key)
 	if p == nil || !p.of.SameLayout(now) {
 		p = &cachedSnapshot{id: t.ID, of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork(st, t.ID)}
 		ends := p.table.Cut
@@ -434,49 +436,16 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		for _, partition := range slices.Sorted(maps.Keys(ends)) {
 			p.cut = append(p.cut, plan.SnapshotMark{Partition: partition, Seq: ends[partition]})
 		}
-		c.put(key, p)
+		c.byKey.Put(key, p, 0)
 	}
 	return &tableSource{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, deleteIndex: p.table.DeleteIndex, at: at, cut: p.cut}, nil
 }
 
-// get returns an entry, or nil.
-func (c *snapshotCache) get(key string) *cachedSnapshot {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := c.m[key]
-	if p != nil {
-		p.used = time.Now()
-	}
-	return p
-}
-
 // retain evicts the entries whose table has changed in st. They would keep deleted segments alive.
 func (c *snapshotCache) retain(st *clusterview.State) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.DeleteFunc(c.m, func(_ string, p *cachedSnapshot) bool {
+	c.byKey.DeleteFunc(func(p *cachedSnapshot) bool {
 		return st.Tables[p.id] == nil || !p.of.SameLayout(st.Tables[p.id])
 	})
-}
-
-// put inserts an entry, evicting the least recently used one if the cache is full.
-func (c *snapshotCache) put(key string, p *cachedSnapshot) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p.used = time.Now()
-	if c.m == nil {
-		c.m = map[string]*cachedSnapshot{}
-	}
-	if len(c.m) >= maxCachedSnapshots && c.m[key] == nil {
-		oldest := ""
-		for k, o := range c.m {
-			if oldest == "" || o.used.Before(c.m[oldest].used) {
-				oldest = k
-			}
-		}
-		delete(c.m, oldest)
-	}
-	c.m[key] = p
 }
 
 // snapshotTooOldError returns the error for an expired snapshot, which names the oldest readable one if it is known.

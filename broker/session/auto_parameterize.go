@@ -29,7 +29,7 @@ func (s *Session) parameterized(key textKey) []sql.Statement {
 		return nil
 	}
 	key.text, key.pattern = p.Text, true
-	known := s.eng.texts.get(key)
+	known := s.eng.texts.Get(key)
 	if known == nil {
 		known = []sql.Statement{} // an empty list caches the fact that the query cannot be parameterized
 		if st, ok := sql.ParsePattern(text, key.pinot, &p); ok {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/lru"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -85,7 +86,7 @@ func (s *Session) Endpoints() []*catalog.Endpoint {
 }
 
 // responseCache holds the encoded responses of endpoints for all sessions.
-type responseCache = lruCache[responseKey, cachedResponse]
+type responseCache = lru.Cache[responseKey, cachedResponse]
 
 // maxResponses is the capacity of the responseCache.
 const maxResponses = 100_000
@@ -146,7 +147,7 @@ func (slot *ResponseSlot) Get() (body []byte, age time.Duration) {
 	if slot == nil {
 		return nil, 0
 	}
-	cached := slot.session.eng.responses.get(slot.key)
+	cached := slot.session.eng.responses.Get(slot.key)
 	if age = slot.now.Sub(cached.started); age >= slot.maxAge {
 		return nil, 0
 	}
@@ -157,5 +158,5 @@ func (slot *ResponseSlot) Get() (body []byte, age time.Duration) {
 // Put caches a complete response, and takes ownership of body.
 func (slot *ResponseSlot) Put(body []byte, rows int64) {
 	k := slot.key
-	slot.session.eng.responses.put(k, cachedResponse{body, rows, slot.now}, entryBytes+int64(cap(body)+len(k.caller)+len(k.text)+len(k.arguments)))
+	slot.session.eng.responses.PutIfSmall(k, cachedResponse{body, rows, slot.now}, entryBytes+int64(cap(body)+len(k.caller)+len(k.text)+len(k.arguments)))
 }

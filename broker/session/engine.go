@@ -31,6 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/lru"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -138,6 +139,9 @@ type Engine struct {
 	queries  map[string]sessionQuery
 }
 
+// Limits of the cache of compiled constraints.
+const maxConstrainedTables, constraintCacheBytes = 1000, 32 << 20
+
 // New returns an engine.
 func New(cfg Config) *Engine {
 	if cfg.MaxStatementTime == 0 {
@@ -154,15 +158,17 @@ func New(cfg Config) *Engine {
 	}
 	caches := resource.Process().Caches
 	e := &Engine{
-		cfg: cfg, now: cfg.Now, plans: newLRU[planKey, *compiler.Query](cfg.PlanCacheSize, caches/4),
-		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts), caches/8), metrics: newMetrics(cfg.Registerer, cfg.Spill),
+		cfg: cfg, now: cfg.Now, plans: lru.New[planKey, *compiler.Query](cfg.PlanCacheSize, caches/4),
+		texts: lru.New[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts), caches/8), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
-		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8), log: newQueryLog(),
+		responses: lru.New[responseKey, cachedResponse](maxResponses, caches/8), log: newQueryLog(),
 		definitions: &definitionLedger{pool: cfg.Memory, state: cfg.ClusterState, holders: map[*definitionHolder]struct{}{}},
 	}
-	cfg.Memory.AddCache(e.plans.maxBytes, e.plans.setMaxBytes)
-	cfg.Memory.AddCache(e.texts.maxBytes, e.texts.setMaxBytes)
-	cfg.Memory.AddCache(e.responses.maxBytes, e.responses.setMaxBytes)
+	cfg.Memory.AddCache(caches/4, e.plans.SetMaxBytes)
+	cfg.Memory.AddCache(caches/8, e.texts.SetMaxBytes)
+	cfg.Memory.AddCache(caches/8, e.responses.SetMaxBytes)
+	constraints := lru.New[*schema.Table, any](maxConstrainedTables, constraintCacheBytes)
+	cfg.Memory.AddCache(constraintCacheBytes, constraints.SetMaxBytes)
 	// Clients keep the IDs of stored results, so a restarted broker must not issue the same IDs again.
 	e.nextID.Store(uint64(cfg.Now().UnixMicro()))
 	e.services = &stmt.Services{
@@ -170,6 +176,7 @@ func New(cfg Config) *Engine {
 		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
 		Admission: resource.NewAdmissionQueue(), MergeSlots: stmt.NewMergeSlots(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
+		Constraints: constraints,
 	}
 	return e
 }

@@ -4,67 +4,19 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/alluviumdb/alluvium/internal/lru"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-func TestPlanCacheEvictsLRU(t *testing.T) {
-	c := newLRU[planKey, *compiler.Query](2, 1<<20)
-	key := func(text string) planKey { return planKey{text: text} }
-	a, b := &compiler.Query{}, &compiler.Query{}
-	c.put(key("a"), a, 1)
-	c.put(key("b"), b, 1)
-	c.get(key("a"))
-	c.put(key("c"), &compiler.Query{}, 1)
-	if c.get(key("a")) != a || c.get(key("b")) != nil {
-		t.Error("the least recently used plan was not evicted")
-	}
-	c.put(key("a"), b, 1)
-	if c.get(key("a")) != b || c.order.Len() != 2 || len(c.byKey) != 2 {
-		t.Error("a plan was not replaced")
-	}
-	long := key(strings.Repeat("x", maxCachedText+1))
-	if putPlan(c, long, a, 0); c.get(long) != nil {
+func TestLongTextIsNotCached(t *testing.T) {
+	c, long := lru.New[planKey, *compiler.Query](2, 1<<20), planKey{text: strings.Repeat("x", maxCachedText+1)}
+	if putPlan(c, long, &compiler.Query{}, 0); c.Get(long) != nil {
 		t.Error("a long text was cached")
 	}
-	if c.get(planKey{text: "a", zone: "Asia/Tokyo"}) != nil {
-		t.Error("the plan was reused for another time zone")
-	}
-	if c.startEpoch(0); c.get(key("a")) == nil {
-		t.Error("a plan of the current catalog was dropped")
-	}
-	if c.startEpoch(1); c.get(key("a")) != nil || c.order.Len() != 0 || c.bytes != 0 {
-		t.Error("a plan of an older catalog was kept")
-	}
-}
-
-func TestCacheLimitsBytes(t *testing.T) {
-	c := newLRU[int, bool](1000, 100)
-	for i := range 10 {
-		c.put(i, true, 20)
-	}
-	c.put(10, true, 60)
-	if c.get(4) || !c.get(5) || c.get(10) || c.bytes != 100 {
-		t.Errorf("the cache holds %d entries with %d bytes", c.order.Len(), c.bytes)
-	}
-}
-
-func TestCacheDoesNotReturnIdleEntries(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
-		c := newLRU[int, bool](10, 100)
-		c.put(1, true, 1)
-		c.put(2, true, 1)
-		time.Sleep(maxIdle - time.Minute)
-		c.get(2)
-		time.Sleep(2 * time.Minute)
-		if c.get(1) || !c.get(2) {
-			t.Error("only the entry that was used within maxIdle should remain")
-		}
-	})
 }
 
 // TestTextsAreParsedOnce checks the cache of parsed statements, including a change of dialect and

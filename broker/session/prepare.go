@@ -54,7 +54,7 @@ func (s *Session) parseCached(text string) ([]sql.Statement, error) {
 		text = sql.Unescape(text)
 	}
 	key := textKey{text: text, pinot: s.settings.Dialect() == fn.Pinot}
-	if stmts := s.eng.texts.get(key); stmts != nil {
+	if stmts := s.eng.texts.Get(key); stmts != nil {
 		return stmts, nil
 	}
 	if stmts := s.parameterized(key); stmts != nil {
@@ -237,7 +237,7 @@ func (s *Session) planQuery(ctx context.Context, p *stmt.Prepared, parsed *sql.S
 
 func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement, key planKey) error {
 	p.CatalogVersion, p.Resolution = key.catalog, s.settings.Resolution()
-	if q := s.eng.plans.get(key); q != nil && !q.Stale(s.eng.cfg.Statistics) {
+	if q := s.eng.plans.Get(key); q != nil && !q.Stale(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
 		s.env.RecordPlan(q)
 		p.Query = q
@@ -250,7 +250,8 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 		if !s.txn.HasLocalCatalog() && !q.Uncacheable {
 			// Only shareable plans are cached. A plan that uses uncommitted DDL or temporary tables
 			// is specific to this session, and caching it could keep the temporary rows in memory.
-			s.eng.plans.startEpoch(s.txn.Shared.Version())
+			// Plans of an older catalog are never used again, and they keep its definitions alive without a charge.
+			s.eng.plans.StartEpoch(s.txn.Shared.Version())
 			putPlan(s.eng.plans, key, q, parsed.SharedBytes())
 		}
 		p.Query = q

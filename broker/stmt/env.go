@@ -6,13 +6,11 @@
 // A leaf is a part of a plan that reads a table and runs on the servers. A runner (leaf.Runner)
 // executes the leaves of one statement.
 //
-// Lock order: Running.slot is held while a statement waits in the admission queue. The mutex of a
-// TableCache is never held with another.
+// Lock order: Running.slot is held while a statement waits in the admission queue.
 package stmt
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -26,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/lru"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -121,39 +120,8 @@ type Services struct {
 	Admission   *resource.AdmissionQueue
 	Changes     resource.LogLimiter // limits the DDL of users other than superusers
 	PlanSeconds interface{ Observe(float64) }
-	Constraints TableCache           // compiled constraints; used by package constraint
-	MergeSlots  *resource.KeyedSlots // by table ID; see NewMergeSlots
-}
-
-// TableCache caches one value for each version of a table definition. It is emptied when it is full.
-type TableCache struct {
-	mu     sync.Mutex
-	values map[*schema.Table]any
-	bytes  int64 // of all values that were added since the cache was emptied
-}
-
-const maxCachedTables, maxCachedBytes = 1000, 32 << 20
-
-// Get returns the cached value, or nil.
-func (c *TableCache) Get(t *schema.Table) any {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.values[t]
-}
-
-// Put caches a value of the given size, which must not be modified afterwards.
-func (c *TableCache) Put(t *schema.Table, v any, bytes int64) {
-	const fieldBytes = 256 // the key keeps an old version of the table alive
-	if bytes += fieldBytes * int64(len(t.Schema.Fields)); bytes > maxCachedBytes {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.values == nil || len(c.values) >= maxCachedTables || c.bytes+bytes > maxCachedBytes {
-		c.values, c.bytes = map[*schema.Table]any{}, 0
-	}
-	c.bytes += bytes
-	c.values[t] = v
+	Constraints *lru.Cache[*schema.Table, any] // compiled constraints; used by package constraint
+	MergeSlots  *resource.KeyedSlots           // by table ID; see NewMergeSlots
 }
 
 // DefaultLimit returns the LIMIT of a query without one, 0 for none. The default limit is part of

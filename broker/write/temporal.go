@@ -30,7 +30,7 @@ func (w *Writer) Head() uint64 { return w.view.State().Head() }
 
 // Log implements txn.CommitLog.
 func (w *Writer) Log() commitlog.Log {
-	return commitlog.Log{State: w.view.State(), Controller: w.ctl, Cache: &w.CommitCache}
+	return commitlog.Log{State: w.view.State(), Controller: w.ctl, Cache: w.CommitCache}
 }
 
 // Commits implements txn.CommitLog.

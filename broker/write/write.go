@@ -71,7 +71,7 @@ type Writer struct {
 
 	inline blockstore.InlineBudget
 	// CommitCache caches the archived commits that are read through Log.
-	CommitCache commitlog.Cache
+	CommitCache *commitlog.Cache
 }
 
 // New returns a Writer that commits through ctl. store returns the deep store. keys is nil if the
@@ -79,7 +79,7 @@ type Writer struct {
 func New(view *clusterview.View, ctl api.Controller, store func(context.Context) (objstore.Store, error), keys *keyring.Ring, log *slog.Logger) *Writer {
 	var id [9]byte
 	rand.Read(id[:]) // never fails (crypto/rand)
-	w := &Writer{view: view, ctl: ctl, log: log, id: hex.EncodeToString(id[:])}
+	w := &Writer{view: view, ctl: ctl, log: log, id: hex.EncodeToString(id[:]), CommitCache: commitlog.NewCache()}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.uploader = blockstore.NewUploader(w.ctx, blockstore.UploaderConfig{
 		Store: store, Keys: keys, State: view.State, Propose: ctl.Propose, Patience: uploadPatience, Log: log,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -32,9 +33,9 @@ func (mgr *Manager) checkCatalogSize(before, after *state.State, changes []*pb.C
 	if len(owners) == 0 {
 		return nil
 	}
-	sizes := ownedBytes(after)
+	sizes, sizesBefore := ownedBytes(after), sync.OnceValue(func() map[string]int64 { return ownedBytes(before) })
 	for owner := range owners {
-		if err := mgr.checkOwnedBytes(sizes, owner); err != nil && sizes[owner] > ownedBytes(before)[owner] {
+		if err := mgr.checkOwnedBytes(sizes, owner); err != nil && sizes[owner] > sizesBefore()[owner] {
 			return err
 		}
 	}

@@ -174,7 +174,7 @@ func TestExpiredPreservesRetainedResults(t *testing.T) {
 		for _, since := range []uint64{ret.horizon, last} { // the second pass retains only the last commit
 			ret.horizon = since
 			want, kept := ret.results(t), ret.kept()
-			found, err := NewTable(h.table.cols).Expired(t.Context(), h.segs, kept, nil)
+			found, err := NewTable(nil, h.table.cols).Expired(t.Context(), h.segs, kept, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -197,13 +197,13 @@ func TestExpiredPreservesRetainedResults(t *testing.T) {
 				}
 				h.segs[i] = segment.Mask(unmask(seg), stays, new(segment.Identity))
 			}
-			h.table = NewTable(h.table.cols)
+			h.table = NewTable(nil, h.table.cols)
 			for i, got := range ret.results(t) {
 				if got != want[i] {
 					t.Errorf("was %s\nis  %s", want[i], got)
 				}
 			}
-			again, err := NewTable(h.table.cols).Expired(t.Context(), h.segs, kept, nil)
+			again, err := NewTable(nil, h.table.cols).Expired(t.Context(), h.segs, kept, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

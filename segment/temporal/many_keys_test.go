@@ -77,7 +77,7 @@ func BenchmarkManyKeys(b *testing.B) {
 }
 
 func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []segment.Segment, seen []Rows, types []schema.Type) {
-	t := NewTableIn(m, cols)
+	t := NewTable(m, cols)
 	defer func() { t.Release() }()
 	run := func(name string, f func() error) {
 		b.Run(name, func(b *testing.B) {
@@ -104,7 +104,7 @@ func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []seg
 	}
 	run("index", func() error {
 		t.Release()
-		t = NewTableIn(m, cols)
+		t = NewTable(m, cols)
 		return t.Index(segs, &Query{})
 	})
 	run("first point", point) // builds the posting lists; use -benchtime 1x
@@ -118,7 +118,7 @@ func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []seg
 func TestBatchesPartitionKeys(t *testing.T) {
 	const keys, periods = 1000, 3
 	cols, segs, seen := manyKeys(t, keys, periods, schema.Int32)
-	table := NewTable(cols)
+	table := NewTable(nil, cols)
 	for _, table.batch = range []int{1, 7, 90, 100, keyBatchEvents} {
 		r, n := table.newResolver(&Query{Seen: seen, Valid: Always}), 0
 		err := errors.Join(r.openAll(segs), r.eachBatch(func(events []event) error {

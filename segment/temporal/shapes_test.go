@@ -156,7 +156,7 @@ func (p *prices) event(r *rand.Rand, i int) (key, from int, to int32) {
 }
 
 func newPrices() *Table {
-	return NewTable(Columns{Key: []uint32{1}, From: 2, To: 3, Time: schema.Date})
+	return NewTable(nil, Columns{Key: []uint32{1}, From: 2, To: 3, Time: schema.Date})
 }
 
 // counting wraps a segment and counts the values read from its valid-time columns.

@@ -26,14 +26,12 @@ type Table struct {
 	refs    int
 }
 
-// NewTable returns a Table for a table whose rows have these columns. Its state is on the heap and
-// is charged to the queries that build it. The caller does not have to call Release.
-func NewTable(cols Columns) *Table { return NewTableIn(nil, cols) }
-
-// NewTableIn is like NewTable, but allocates large arrays from m, unless m is nil, and charges no
-// query for them. The Table has one reference. Callers must hold a reference while they use the Table or its Keys, but not while
-// they use the results.
-func NewTableIn(m *offheap.Memory, cols Columns) *Table {
+// NewTable returns a Table for a table whose rows have these columns. It allocates large arrays from m, and charges no
+// query for them. The Table has one reference. Callers must hold a reference while they use the Table or its Keys, but not
+// while they use the results.
+//
+// If m is nil, the state is on the heap and is charged to the queries that build it, and Release is optional.
+func NewTable(m *offheap.Memory, cols Columns) *Table {
 	a := &offheap.Allocator{Memory: m}
 	return &Table{
 		cols: cols, keys: newKeyDict(a, len(cols.Key)), alloc: a, indexes: map[indexKey]*indexed{}, refs: 1,

@@ -22,7 +22,7 @@ func BenchmarkResolve(b *testing.B) {
 	t, end := newPrices(), uint64(rows)
 	b.Run("index", func(b *testing.B) {
 		for b.Loop() {
-			if err := NewTable(t.cols).Index(segs, &Query{}); err != nil {
+			if err := NewTable(nil, t.cols).Index(segs, &Query{}); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -75,7 +75,7 @@ func newHistory(r *rand.Rand) *history {
 	if h.pair {
 		cols.Key = append(cols.Key, colField)
 	}
-	h.table = NewTable(cols)
+	h.table = NewTable(nil, cols)
 	if r.IntN(2) == 0 { // favor incremental updates and index lookups
 		h.table.share, h.table.few = 1, 1
 	}
@@ -216,7 +216,7 @@ func (h *history) opened(t *testing.T, name string) *immutable.Segment {
 // resetTable replaces the Table with an empty one in m.
 func (h *history) resetTable(m *offheap.Memory) {
 	old := h.table
-	h.table = NewTableIn(m, old.cols)
+	h.table = NewTable(m, old.cols)
 	h.table.share, h.table.few, h.table.batch = old.share, old.few, old.batch
 	old.Release()
 }

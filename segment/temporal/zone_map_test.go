@@ -29,7 +29,7 @@ func TestZoneMapPruning(t *testing.T) {
 		{ID: colEvent, Name: "event", Type: schema.Int64},
 	}}
 	cols := Columns{Key: []uint32{colKey}, From: colFrom, To: colTo, Time: date}
-	h.table = NewTable(cols)
+	h.table = NewTable(nil, cols)
 	fs, scattered := vfs.NewMem(), 0
 	for n, name := range []string{"periods", "corrections"} {
 		b := &column.Batch{N: rows}
@@ -105,7 +105,7 @@ func TestZoneMapAfterMerge(t *testing.T) {
 		{ID: colTo, Name: "vt", Type: date}, {ID: colEvent, Name: "event", Type: schema.Int64}, {ID: colOp, Name: "_op", Type: schema.Int32},
 		{ID: colNote, Name: "note", Type: schema.Int32},
 	}}}
-	h.table = NewTable(Columns{Key: []uint32{colKey}, From: colFrom, To: colTo, Op: colOp, Time: date})
+	h.table = NewTable(nil, Columns{Key: []uint32{colKey}, From: colFrom, To: colTo, Op: colOp, Time: date})
 	for range 2 {
 		for i := range rows {
 			from := r.Int64N(days)
@@ -123,7 +123,7 @@ func TestZoneMapAfterMerge(t *testing.T) {
 	for day := int64(0); day < days; day += 250 {
 		q := moment(2*rows - 500)
 		q.Valid = At(day)
-		h.table = NewTable(known.cols)
+		h.table = NewTable(nil, known.cols)
 		want := h.query(t, q, false)
 		h.table = known
 		h.same(t, "a moment", h.query(t, q, false), want)

@@ -177,6 +177,6 @@ func currentVersions(l *plan.Leaf, events []segment.Segment) (*plan.Leaf, []segm
 			out.Cols[i].ID, out.Cols[i].Pseudo = extra.ID(), ""
 		}
 	}
-	versions, err := temporal.NewTable(temporal.ColumnsOf(withHiddenColumns(l.Table))).Resolve(events, &q)
+	versions, err := temporal.NewTable(nil, temporal.ColumnsOf(withHiddenColumns(l.Table))).Resolve(events, &q)
 	return &out, versions, err
 }

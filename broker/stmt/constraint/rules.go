@@ -88,9 +88,9 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 	if !hasRules(t.Schema) {
 		return nil, nil
 	}
-	k, version, p := &env.Constraints, env.Catalog().Version(), env.Settings.Parsed()
+	version, p := env.Catalog().Version(), env.Settings.Parsed()
 	current := literalSettings{p.SearchPath, p.Zone, p.Styles}
-	r, _ := k.Get(t).(*Rules)
+	r, _ := env.Constraints.Get(t).(*Rules)
 	if r != nil && r.catalog == version && r.settings == current {
 		env.PlannedBytes += r.bytes
 		return r, checkOwnerCalls(env, r, t)
@@ -100,7 +100,8 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 		return nil, err
 	}
 	r.catalog, r.settings = version, current
-	k.Put(t, r, r.bytes)
+	const fieldBytes = 256 // the key keeps an old version of the table alive
+	env.Constraints.PutIfSmall(t, r, r.bytes+fieldBytes*int64(len(t.Schema.Fields)))
 	return r, checkOwnerCalls(env, r, t)
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -25,12 +26,49 @@ func (s *snapshot) definitionSQL(o *object, path []string) string {
 	if err := plan.Current().Canceled(); err != nil { // a system table can print every definition
 		sqlerr.Abort(err)
 	}
+	targets := s.targetsOf(o)
+	if last := o.trees.printed.Load(); last != nil && slices.Equal(last.path, path) && slices.Equal(last.targets, targets) {
+		return last.text
+	}
 	text := sql.TrimEnd(strings.TrimSpace(o.SQL))
 	stmt, err := o.statement()
 	if err != nil {
 		return text
 	}
-	return replaceReferences(text, stmt, s.newRenamer(o, stmt, path).currentName)
+	text = replaceReferences(text, stmt, s.newRenamer(o, stmt, path).currentName)
+	// The memory limit of definitions allows for a few copies of their text, but not for long select lists or paths.
+	if len(path) <= maxPrintedPath && len(text) <= 2*len(o.SQL)+printedSlack {
+		o.trees.printed.Store(&printedSQL{text, slices.Clone(path), targets})
+	}
+	return text
+}
+
+const printedSlack, maxPrintedPath = 512, 8
+
+// printedSQL is a result of definitionSQL, with everything besides the definition that it depends on.
+type printedSQL struct {
+	text    string
+	path    []string
+	targets []refTarget
+}
+
+// refTarget is what renamer.currentName reads about the object of a Ref. It is zero if the object does not exist.
+type refTarget struct {
+	namespace, name string
+	isTable         bool
+	columns         weak.Pointer[schema.Schema] // weak, so that it keeps no old version of a table alive
+}
+
+func (s *snapshot) targetsOf(o *object) []refTarget {
+	targets := make([]refTarget, len(o.Refs))
+	for i, r := range o.Refs {
+		if s.isFunction(r.ID) {
+			targets[i] = refTarget{namespace: s.objects[r.ID].namespace, name: s.objects[r.ID].name}
+		} else if e := s.entryByID(r.ID); e != nil {
+			targets[i] = refTarget{e.namespace, e.name, e.isTable(), weak.Make(e.table.Schema)}
+		}
+	}
+	return targets
 }
 
 // replaceReferences rewrites the names of tables and functions in text, which is the source of stmt.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -159,6 +160,8 @@ type object struct {
 type syntaxTrees struct {
 	mu     cancelableMutex // guards byText, and is held during a parse
 	byText map[string]weak.Pointer[sql.Statement]
+
+	printed atomic.Pointer[printedSQL] // the last result of definitionSQL, which outlives the trees
 }
 
 // decoded returns the snapshot's object for the same version as o, or nil. s may be nil.

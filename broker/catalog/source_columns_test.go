@@ -98,3 +98,35 @@ func TestWaitForAnotherStatementsParseIsCanceled(t *testing.T) {
 		t.Errorf("got %v, want a cancellation", err)
 	}
 }
+
+func TestSourceIsParsedAgainOnlyIfItsNamesChange(t *testing.T) {
+	src := newFakeSource()
+	events := *src.tables[0]
+	ref := Ref{Name: events.Name, ID: events.ID}
+	for _, f := range events.Schema.Fields {
+		ref.Columns = append(ref.Columns, RefColumn{f.ID, f.Name})
+	}
+	body, _ := json.Marshal(Definition{SQL: "SELECT id FROM events e", Refs: []Ref{ref}})
+	objects := []*pb.SQLObject{{Id: 10, Kind: KindView, Name: "v", Definition: body}}
+	var s *snapshot
+	check := func(table schema.Table, path []string, want string, wantParse bool) {
+		t.Helper()
+		s = newSnapshot([]*schema.Table{&table}, 0, objects, nil, s)
+		view := s.objects[10]
+		view.trees.byText = nil
+		if got := s.definitionSQL(view, path); got != want || (view.trees.byText != nil) != wantParse {
+			t.Errorf("got %q with parse = %v, want %q with %v", got, view.trees.byText != nil, want, wantParse)
+		}
+	}
+	public := []string{schema.PublicSchema}
+	check(events, public, "SELECT id FROM events e", true)
+	check(events, public, "SELECT id FROM events e", false)
+	check(events, nil, "SELECT id FROM public.events e", true)
+	events.Name = "renamed"
+	check(events, nil, "SELECT id FROM public.renamed e", true)
+	check(events, nil, "SELECT id FROM public.renamed e", false)
+	id := events.Schema.Fields[events.Schema.Index("id")]
+	id.Name = "num"
+	events.Schema = &schema.Schema{Fields: []schema.Field{id}}
+	check(events, nil, "SELECT id FROM (SELECT num AS id FROM public.renamed) e", true)
+}

@@ -50,9 +50,8 @@ type Config struct {
 	Crashes *timebudget.CrashGuard
 	// HTTPListener and GRPCListener are the listeners on which the caller serves Handler and
 	// RegisterGRPC; the controller uses only their addresses. The controller takes ownership of
-	// RaftListener and serves it. If RaftListener is nil, the controller listens on RaftAddr.
+	// RaftListener and serves it.
 	HTTPListener, GRPCListener, RaftListener net.Listener
-	RaftAddr                                 string
 	// AdvertiseHTTP, AdvertiseGRPC and AdvertiseRaft are the addresses at which other nodes reach
 	// this controller. They default to the listeners' addresses.
 	AdvertiseHTTP, AdvertiseGRPC, AdvertiseRaft string
@@ -197,8 +196,8 @@ func (c *Config) setDefaults() {
 	if c.AdvertiseGRPC == "" && c.GRPCListener != nil {
 		c.AdvertiseGRPC = c.GRPCListener.Addr().String()
 	}
-	if c.AdvertiseRaft == "" {
-		c.AdvertiseRaft = addrOf(c.RaftListener, c.RaftAddr)
+	if c.AdvertiseRaft == "" && c.RaftListener != nil {
+		c.AdvertiseRaft = c.RaftListener.Addr().String()
 	}
 	if c.ID == "" {
 		c.ID = instanceID("Controller", c.AdvertiseHTTP)
@@ -217,8 +216,8 @@ func (c *Config) validate() error {
 	if addrOf(c.GRPCListener, c.AdvertiseGRPC) == "" {
 		errs = append(errs, errors.New("the gRPC address is missing"))
 	}
-	if addrOf(c.RaftListener, c.RaftAddr) == "" {
-		errs = append(errs, errors.New("the Raft address is missing"))
+	if c.RaftListener == nil {
+		errs = append(errs, errors.New("the Raft listener is missing"))
 	}
 	if addrOf(c.HTTPListener, c.AdvertiseHTTP) == "" {
 		errs = append(errs, errors.New("the HTTP address is missing"))

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -136,13 +135,6 @@ func (c *Controller) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	l := c.cfg.RaftListener
-	if l == nil {
-		var err error
-		if l, err = net.Listen("tcp", c.cfg.RaftAddr); err != nil {
-			return fmt.Errorf("could not listen on the Raft address: %w", err)
-		}
-	}
 	if err := c.clearUploads(); err != nil {
 		return fmt.Errorf("could not clear the upload directory: %w", err)
 	}
@@ -151,7 +143,7 @@ func (c *Controller) Start(ctx context.Context) error {
 		dir = recovery.RaftDir(c.cfg.DataDir)
 	}
 	node, err := raft.Open(raft.Config{
-		ID: c.cfg.ID, Dir: dir, Box: cipher, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
+		ID: c.cfg.ID, Dir: dir, Box: cipher, Listener: c.cfg.RaftListener, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
 		Secret: c.cfg.Secret, Timeout: c.cfg.ElectionTimeout, Logger: c.log, Dial: c.cfg.raftDial(), Join: len(c.cfg.Others) > 0,
 		Disk: c.cfg.Disk,
 	})

@@ -10,13 +10,15 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 func TestNewRejectsInvalidConfig(t *testing.T) {
 	f := func(name, want string, change func(*Config)) {
 		t.Helper()
-		cfg := Config{Demo: true, Secret: "s", AdvertiseHTTP: "127.0.0.1:9000", AdvertiseGRPC: "127.0.0.1:9002", RaftAddr: "127.0.0.1:0"}
-		cfg.DeepStore = newDeepStore(t)
+		cfg := Config{Demo: true, Secret: "s", AdvertiseHTTP: "127.0.0.1:9000", AdvertiseGRPC: "127.0.0.1:9002"}
+		cfg.DeepStore, cfg.RaftListener = newDeepStore(t), memnet.Listen()
+		defer cfg.RaftListener.Close()
 		change(&cfg)
 		c, err := New(cfg)
 		if err == nil {

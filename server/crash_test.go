@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -23,7 +24,7 @@ func testCrashAtEveryFileOperation(t *testing.T) {
 	c.srv.Close()
 	disk, rows := vfs.NewMem(), 0
 	for failAt := int64(1); failAt <= 45; failAt++ {
-		c.fs = &vfs.ErrorFS{FS: disk, FailAt: failAt, Sticky: true}
+		c.fs = &vfstest.ErrorFS{FS: disk, FailAt: failAt, Sticky: true}
 		if err := c.tryStart(); err != nil {
 			continue // the data directory could not be created
 		}
@@ -81,7 +82,7 @@ type brokenDisk struct {
 
 func (b *brokenDisk) Create(name string) (vfs.File, error) {
 	if b.down.Load() {
-		return nil, vfs.ErrInjected
+		return nil, vfstest.ErrInjected
 	}
 	return b.FS.Create(name)
 }

@@ -6,12 +6,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/disk"
+	"github.com/alluviumdb/alluvium/internal/disk/disktest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // monitorDisk gives the server a disk that can hang, from its next start on.
-func (c *cluster) monitorDisk() *disk.Hang {
-	hang := &disk.Hang{}
+func (c *cluster) monitorDisk() *disktest.Hang {
+	hang := &disktest.Hang{}
 	c.monitor = disk.StartMonitor(disk.Config{Dir: c.t.TempDir(), Fault: hang.Fault, Log: quiet()})
 	c.t.Cleanup(c.monitor.Close)
 	return hang

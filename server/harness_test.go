@@ -33,6 +33,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -440,7 +441,7 @@ func (d *killableDisk) fault() error {
 		d.dead.Store(true)
 	}
 	if d.dead.Load() {
-		return vfs.ErrInjected
+		return vfstest.ErrInjected
 	}
 	return nil
 }

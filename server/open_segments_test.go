@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
 	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 	"github.com/alluviumdb/alluvium/server/consume"
@@ -111,7 +112,7 @@ type unmappableFS struct {
 
 func (f *unmappableFS) Map(name string) (*vfs.Mapping, error) {
 	if f.broken.Load() {
-		return nil, vfs.ErrInjected
+		return nil, vfstest.ErrInjected
 	}
 	return f.FS.Map(name)
 }

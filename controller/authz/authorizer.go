@@ -97,13 +97,6 @@ func (m *modelCache) of(st *state.State) *access.Model {
 	return m.model
 }
 
-// TableObject returns the object on which a table's privileges are granted. name may have a type
-// suffix.
-func TableObject(st *state.State, name string) (access.Object, bool) {
-	raw, _ := schema.SplitTableName(name)
-	return ObjectOfTables(st.TablesNamed(raw))
-}
-
 // ObjectOfTables returns the object on which privileges are granted for a table. For a hybrid
 // table, the caller passes both tables, with the REALTIME table first. For the storage table of a
 // materialized view, the object is the view.

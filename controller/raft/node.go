@@ -249,11 +249,6 @@ func HasState(dir string) bool {
 	return err == nil && len(entries) > 0 || founded == nil
 }
 
-// Apply proposes an encoded command and waits until it is applied here.
-func (n *Node) Apply(ctx context.Context, command []byte) (*state.Result, error) {
-	return n.Enqueue(ctx, command)()
-}
-
 // Enqueue proposes an encoded command, which precedes all later proposals and barriers in the log.
 // The caller must call wait exactly once. It returns when the command is applied here.
 func (n *Node) Enqueue(ctx context.Context, command []byte) (wait func() (*state.Result, error)) {

@@ -382,3 +382,8 @@ func TestRingCountsReplacedBitmaps(t *testing.T) {
 		t.Errorf("a list of 1,024 shared bitmaps weighs %d", n)
 	}
 }
+
+// Apply proposes an encoded command and waits until it is applied here.
+func (n *Node) Apply(ctx context.Context, command []byte) (*state.Result, error) {
+	return n.Enqueue(ctx, command)()
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/disk"
+	"github.com/alluviumdb/alluvium/internal/disk/disktest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -19,15 +20,15 @@ func monitorDisk(t *testing.T, fault func(isSync bool) error) *disk.Monitor {
 }
 
 // votersWithDisks starts three voters whose disks can hang.
-func votersWithDisks(t *testing.T) (map[string]*Node, map[*Node]*disk.Hang) {
+func votersWithDisks(t *testing.T) (map[string]*Node, map[*Node]*disktest.Hang) {
 	peers, listeners := map[string]string{}, map[string]net.Listener{}
 	for _, id := range []string{"a", "b", "c"} {
 		listeners[id] = memnet.Listen()
 		peers[id] = listeners[id].Addr().String()
 	}
-	nodes, disks := map[string]*Node{}, map[*Node]*disk.Hang{}
+	nodes, disks := map[string]*Node{}, map[*Node]*disktest.Hang{}
 	for id, l := range listeners {
-		hang := &disk.Hang{}
+		hang := &disktest.Hang{}
 		nodes[id] = open(t, Config{ID: id, Listener: l, Peers: peers, Disk: monitorDisk(t, hang.Fault)})
 		disks[nodes[id]] = hang
 	}
@@ -93,7 +94,7 @@ func TestLeaderThatCannotApplyIsReplaced(t *testing.T) {
 
 func TestSingleVoterWaitsForItsDisk(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		var hang disk.Hang
+		var hang disktest.Hang
 		n := open(t, Config{ID: "a", Disk: monitorDisk(t, hang.Fault)})
 		lead(t, n)
 		end := hang.Begin(t.Context(), true)

@@ -35,7 +35,7 @@ func TestFindS3(t *testing.T) {
 		for i := range keys {
 			keys[i] = "s3://b/" + keys[i]
 		}
-		inputs, err := Find(t.Context(), keys, Options{S3: objstore.Options{S3Endpoint: srv.URL, Region: "us-east-1"}})
+		inputs, err := Find(t.Context(), keys, Options{S3: objstore.Options{S3Endpoint: srv.URL}})
 		var got []string
 		for _, in := range inputs {
 			got = append(got, strings.TrimPrefix(in.Path, "s3://b/"))
@@ -89,7 +89,7 @@ func TestPrefetch(t *testing.T) {
 		}
 		inputs = append(inputs, Input{Path: "s3://b/" + key, Format: CSV, Bytes: int64(len(text))})
 	}
-	stores := NewStores(objstore.Options{S3Endpoint: srv.URL, Region: "us-east-1"})
+	stores := NewStores(objstore.Options{S3Endpoint: srv.URL})
 	defer stores.Close()
 	stop := stores.Prefetch(t.Context(), inputs)
 	other := stores.Prefetch(t.Context(), inputs[:3])

@@ -58,10 +58,8 @@ var widths = map[Type]int{Int: 4, Long: 8, Float: 4, Double: 8, Boolean: 4, Time
 // Segment is an open Pinot segment. Different cursors may be used concurrently, each by one
 // goroutine.
 type Segment struct {
-	// Name and Table come from the metadata. Table may end in _OFFLINE or _REALTIME.
-	Name, Table string
-	Rows        int
-	Columns     []Column
+	Rows    int
+	Columns []Column
 	// Reserve is called before a cursor allocates n bytes for a dictionary, ids or a chunk, which
 	// Cursor.Bytes does not include yet. It may block, and its error is returned unchanged. The
 	// default does nothing; replace it before opening a cursor.
@@ -118,7 +116,6 @@ func (s *Segment) readMetadata() (err error) {
 	if pad := s.meta["segment.padding.character"]; pad != "" && pad != "\x00" && pad != `\u0000` {
 		return unsupported("strings padded with %q", pad)
 	}
-	s.Name, s.Table = s.meta["segment.name"], s.meta["segment.table.name"]
 	if s.Rows, err = s.meta.count("segment.total.docs"); err != nil {
 		return err
 	}

@@ -94,7 +94,7 @@ func readColumn(s *Segment, col Column) error {
 
 func TestUnsupportedFeatures(t *testing.T) {
 	s := sample(t, "refused")
-	if s.Name != "refused" || s.Table != "samples" || s.Rows != 20 || len(s.Columns) != 3 {
+	if s.Rows != 20 || len(s.Columns) != 3 {
 		t.Fatalf("%+v", s)
 	}
 	for _, col := range s.Columns {

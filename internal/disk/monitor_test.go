@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/disk/disktest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -21,7 +22,7 @@ func startMonitor(t *testing.T, fault func(isSync bool) error) *Monitor {
 
 func TestIdleProcessNoticesStallAndRecovery(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		var hang Hang
+		var hang disktest.Hang
 		m := startMonitor(t, hang.Fault)
 		end := hang.Begin(t.Context(), true)
 		if time.Sleep(probeInterval + StallTimeout + tickInterval); !m.Stalled() {
@@ -89,7 +90,7 @@ func TestWriteError(t *testing.T) {
 
 func TestWriteDeadline(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		var hang Hang
+		var hang disktest.Hang
 		fsys := startMonitor(t, hang.Fault).FS(vfs.NewMem())
 		f, err := fsys.Create("f")
 		if err != nil {

@@ -56,6 +56,8 @@ var rules = []rule{
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/httpmemory", []string{"internal/resource"}},
 	{"internal/disk", []string{"internal/resource", "internal/vfs"}},
+	{"internal/disk/disktest", nil},
+	{"internal/vfs/vfstest", []string{"internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
 	{"internal/testutil", nil},

@@ -24,7 +24,7 @@ func TestRealS3(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", os.Getenv("ALLUVIUM_TEST_S3_KEY"))
 	t.Setenv("AWS_SECRET_ACCESS_KEY", os.Getenv("ALLUVIUM_TEST_S3_SECRET"))
 	prefix := fmt.Sprintf("s3://alluvium/objstore-test-%d", time.Now().UnixNano())
-	s, err := Open(context.Background(), prefix, Options{S3Endpoint: endpoint, Region: "us-east-1"})
+	s, err := Open(context.Background(), prefix, Options{S3Endpoint: endpoint})
 	if err != nil {
 		t.Fatal(err)
 	}

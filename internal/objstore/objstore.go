@@ -98,10 +98,8 @@ type Store interface {
 type Options struct {
 	// S3Endpoint replaces AWS's endpoint (path-style addressing is used then).
 	S3Endpoint string
-	// Region is tried first, and defaults to the environment's or us-east-1. Redirects to other
-	// regions are followed.
-	Region string
-	// Access overrides the environment's credentials. Its region overrides Region.
+	// Access overrides the environment's credentials. Its region is tried first, and defaults to the environment's or
+	// us-east-1. Redirects to other regions are followed.
 	Access awsconf.Access
 	// RequesterPays accepts the charges of Requester Pays buckets.
 	RequesterPays bool

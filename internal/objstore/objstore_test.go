@@ -34,7 +34,7 @@ func stores(t *testing.T) map[string]Store {
 	t.Cleanup(srv.Close)
 	t.Setenv("AWS_ACCESS_KEY_ID", "k")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
-	s3, err := Open(ctx, "s3://deep/a/prefix", Options{S3Endpoint: srv.URL, Region: "us-east-1"})
+	s3, err := Open(ctx, "s3://deep/a/prefix", Options{S3Endpoint: srv.URL})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,6 @@ const attempts = 3
 const idleConnections = 288
 
 func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, error) {
-	o.Access.Region = cmp.Or(o.Access.Region, o.Region)
 	cfg, transport, err := awsconf.Load(ctx, o.Access)
 	if err != nil {
 		return nil, fmt.Errorf("deep store: %w", err)

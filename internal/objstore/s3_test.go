@@ -19,7 +19,7 @@ func watchedS3(t *testing.T, query string, before s3test.Interceptor) *s3Store {
 	t.Helper()
 	srv := s3test.Start(t, "deep")
 	srv.Intercept(before)
-	s, err := Open(t.Context(), "s3://deep/p"+query, Options{S3Endpoint: srv.URL, Region: "us-east-1"})
+	s, err := Open(t.Context(), "s3://deep/p"+query, Options{S3Endpoint: srv.URL})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,6 @@ const (
 	FeatureNotSupported    = "0A000"
 	CardinalityViolation   = "21000"
 	UniqueViolation        = "23505"
-	DataException          = "22000"
 	StringTooLong          = "22001"
 	NumericOutOfRange      = "22003"
 	DatetimeOverflow       = "22008"

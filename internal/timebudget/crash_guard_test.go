@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
 )
 
 var fatal, innocent = timebudget.Key{Table: 1, Version: "a"}, timebudget.Key{Table: 2, Version: "a"}
@@ -67,7 +68,7 @@ func TestRepeatedCrashesSuspendWork(t *testing.T) {
 func TestProbationClearsCrashesAndEndsWrites(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		fs := crash(t, vfs.NewMem(), innocent, 2)
-		counter := vfs.NewErrorFS(fs, 1<<60)
+		counter := vfstest.NewErrorFS(fs, 1<<60)
 		g := openGuard(counter)
 		wantRun(t, g, innocent, nil)
 		time.Sleep(time.Minute)

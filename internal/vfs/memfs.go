@@ -224,10 +224,10 @@ func (m *MemFS) Stat(name string) (Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := m.names[name]; n != nil {
-		return Info{Name: path.Base(name), Size: int64(len(n.data)), ModTime: n.mod}, nil
+		return Info{Size: int64(len(n.data)), ModTime: n.mod}, nil
 	}
 	if m.dirs[name] {
-		return Info{Name: path.Base(name), Dir: true}, nil
+		return Info{Dir: true}, nil
 	}
 	return Info{}, notExist("stat", name)
 }

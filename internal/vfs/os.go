@@ -103,7 +103,7 @@ func (osFS) Stat(name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return Info{Name: st.Name(), Size: st.Size(), Dir: st.IsDir(), ModTime: st.ModTime()}, nil
+	return Info{Size: st.Size(), Dir: st.IsDir(), ModTime: st.ModTime()}, nil
 }
 
 func (osFS) SyncDir(dir string) error {

@@ -56,7 +56,6 @@ type File interface {
 
 // Info describes a file or a directory.
 type Info struct {
-	Name    string
 	Size    int64
 	Dir     bool
 	ModTime time.Time

@@ -10,8 +10,7 @@ import (
 // classes that are disjoint from the next literal. A class must contain all non-ASCII characters or
 // none, so that matching can work on bytes.
 type linear struct {
-	steps  []linearStep
-	groups int
+	steps []linearStep
 }
 
 // linearStep is one part of a pattern.
@@ -45,7 +44,7 @@ func newLinear(pattern string) *linear {
 	if err != nil {
 		return nil
 	}
-	l := &linear{groups: re.MaxCap() + 1}
+	l := &linear{}
 	re = re.Simplify()
 	if re.Op != syntax.OpConcat || len(re.Sub) == 0 || re.Sub[0].Op != syntax.OpBeginText {
 		return nil

@@ -39,7 +39,7 @@ func TestLinear(t *testing.T) {
 func checkLinear(t *testing.T, l *linear, re *regexp.Regexp, src []byte) {
 	t.Helper()
 	want := re.FindSubmatchIndex(src)
-	m := make([]int, 2*l.groups)
+	m := make([]int, 2*(re.NumSubexp()+1))
 	ok := l.find(src, m)
 	if ok != (want != nil) || ok && !slices.Equal(m, want) {
 		t.Fatalf("%s on %q: %v %v, want %v", re, src, ok, m, want)
@@ -67,7 +67,7 @@ func BenchmarkRegexpReplace(b *testing.B) {
 	re, src := linearPatterns[0], []byte("http://www.some-site.example.org/path/to/a/page?with=query")
 	b.Run("linear", func(b *testing.B) {
 		l := newLinear(re)
-		m := make([]int, 2*l.groups)
+		m := make([]int, 2*(regexp.MustCompile(re).NumSubexp()+1))
 		for b.Loop() {
 			l.find(src, m)
 		}

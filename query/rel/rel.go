@@ -118,8 +118,6 @@ type Stats struct {
 
 // Rows is the result of a plan. It is used by one goroutine and must be closed.
 type Rows interface {
-	// Columns describes the columns of all batches.
-	Columns() []plan.OutCol
 	// Next returns the next batch, or nil at the end. The batch is valid until the next call.
 	Next() (*column.Batch, error)
 	// Close cancels the plan and waits for its goroutines. It is idempotent.

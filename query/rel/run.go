@@ -96,18 +96,15 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		}
 		return nil, err
 	}
-	return &rows{q: q, op: op, cols: root.Columns()}, nil
+	return &rows{q: q, op: op}, nil
 }
 
 // rows is the result of a plan.
 type rows struct {
 	q    *query
 	op   operator
-	cols []plan.OutCol
 	done bool
 }
-
-func (r *rows) Columns() []plan.OutCol { return r.cols }
 
 // Next implements Rows. The batches belong to no statement, so that an abort cannot interrupt a
 // consumer such as a transaction while it copies them.

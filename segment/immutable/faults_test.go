@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
@@ -18,14 +19,14 @@ var ctx = context.Background()
 func TestBuildFaults(t *testing.T) {
 	rng := rand.New(rand.NewPCG(8, 8))
 	tb := smallTable(rng, 3000)
-	count := vfs.NewErrorFS(vfs.NewMem(), 0)
+	count := vfstest.NewErrorFS(vfs.NewMem(), 0)
 	if _, err := build.FromBatches(ctx, count, "seg", tb.batches(rng), tb.cfg); err != nil {
 		t.Fatal(err)
 	}
 	for n := int64(1); n <= count.Count(); n++ {
 		mem := vfs.NewMem()
-		_, err := build.FromBatches(ctx, vfs.NewErrorFS(mem, n), "seg", tb.batches(rng), tb.cfg)
-		if !errors.Is(err, vfs.ErrInjected) {
+		_, err := build.FromBatches(ctx, vfstest.NewErrorFS(mem, n), "seg", tb.batches(rng), tb.cfg)
+		if !errors.Is(err, vfstest.ErrInjected) {
 			t.Fatalf("operation %d: %v", n, err)
 		}
 		if names, _ := mem.List("."); len(names) != 0 {
@@ -41,7 +42,7 @@ func TestBuildCrash(t *testing.T) {
 	tb := smallTable(rng, 3000)
 	for n := int64(1); ; n++ {
 		mem := vfs.NewMem()
-		e := vfs.NewErrorFS(mem, n)
+		e := vfstest.NewErrorFS(mem, n)
 		e.Sticky = true
 		_, err := build.FromBatches(ctx, e, "seg", tb.batches(rng), tb.cfg)
 		s, openErr := Open(mem.CrashClone(), "seg", Options{VerifyAll: true})
@@ -63,7 +64,7 @@ func TestOpenFaults(t *testing.T) {
 	mem := vfs.NewMem()
 	tb := smallTable(rng, 100)
 	tb.build(t, rng, mem, "seg")
-	if _, err := Open(vfs.NewErrorFS(mem, 1), "seg", Options{}); !errors.Is(err, vfs.ErrInjected) {
+	if _, err := Open(vfstest.NewErrorFS(mem, 1), "seg", Options{}); !errors.Is(err, vfstest.ErrInjected) {
 		t.Errorf("failing map: %v", err)
 	}
 	if _, err := Open(mem, "other", Options{}); !errors.Is(err, fs.ErrNotExist) {

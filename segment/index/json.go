@@ -112,9 +112,6 @@ func (x *JSON) readFirst(b []byte, paths, terms int) error {
 	return nil
 }
 
-// Options returns the options that the index was built with.
-func (x *JSON) Options() segment.JSONOptions { return x.options }
-
 // Sizes returns the number of paths, terms and flattened records.
 func (x *JSON) Sizes() (paths, terms int, records uint32) { return x.paths.n, x.terms.n, x.total }
 

@@ -123,7 +123,7 @@ func checkJSON(t *testing.T, x *JSON, cond string, docs []string) {
 			}
 		}
 		if has := got.Contains(uint32(i)); has != want && (exact || want) {
-			t.Fatalf("%s of %s (options %+v, exact %v): %v, want %v", cond, d, x.Options(), exact, has, want)
+			t.Fatalf("%s of %s (options %+v, exact %v): %v, want %v", cond, d, x.options, exact, has, want)
 		}
 	}
 }

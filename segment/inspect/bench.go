@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -58,7 +59,7 @@ func Bench(ctx context.Context, fsys vfs.FS, path string, opt BenchOptions) ([]C
 	dir := s.Directory()
 	for i := range dir.Columns {
 		c := &dir.Columns[i]
-		if !wanted(c.Meta.Name, opt.Columns) {
+		if len(opt.Columns) > 0 && !slices.Contains(opt.Columns, c.Meta.Name) {
 			continue
 		}
 		b, err := benchColumn(ctx, s, c, opt.Time)

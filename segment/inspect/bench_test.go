@@ -17,7 +17,7 @@ func TestBench(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := inspect.Describe(fs, "seg", inspect.Options{})
+	r, err := inspect.Describe(fs, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,11 +51,11 @@ func TestBenchFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := inspect.Describe(fs, "seg", inspect.Options{Columns: []string{"price"}})
+	r, err := inspect.Describe(fs, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b[r.Columns[0].Buffers[0].Offset] ^= 1
+	b[columnNamed(r, "price").Buffers[0].Offset] ^= 1
 	if err := vfs.WriteFile(fs, "bad", b); err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func TestIndexDetails(t *testing.T) {
 	if _, err := build.FromBatches(ctx, mem, "seg", []*column.Batch{{N: rows, Cols: cols}}, cfg); err != nil {
 		t.Fatal(err)
 	}
-	r, err := inspect.Describe(mem, "seg", inspect.Options{})
+	r, err := inspect.Describe(mem, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,7 +60,7 @@ func TestDumpEncodings(t *testing.T) {
 	if _, err := build.FromBatches(ctx, mem, "seg", []*column.Batch{{N: rows, Cols: cols}}, cfg); err != nil {
 		t.Fatal(err)
 	}
-	r, err := inspect.Describe(mem, "seg", inspect.Options{Samples: 2})
+	r, err := inspect.Describe(mem, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -78,7 +78,7 @@ func TestDumpIndexes(t *testing.T) {
 	if _, err := inspect.Verify(ctx, mem, "seg"); err != nil {
 		t.Fatal(err)
 	}
-	r, err := inspect.Describe(mem, "seg", inspect.Options{Samples: 2})
+	r, err := inspect.Describe(mem, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}

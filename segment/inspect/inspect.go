@@ -18,14 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// Options configures Describe.
-type Options struct {
-	// Samples is the number of dictionary values shown per column; 0 means 5,
-	// negative none.
-	Samples int
-	// Columns limits the report to these names; empty means all.
-	Columns []string
-}
+// maxSamples is the number of dictionary values shown per column.
+const maxSamples = 5
 
 // Report describes a segment file.
 type Report struct {
@@ -100,7 +94,7 @@ type Buffer struct {
 
 // Describe reads the segment file at path. Columns whose buffers are corrupt
 // are described with an Error; only a corrupt footer is an error.
-func Describe(fsys vfs.FS, path string, opt Options) (*Report, error) {
+func Describe(fsys vfs.FS, path string) (*Report, error) {
 	s, err := immutable.Open(fsys, path, immutable.Options{})
 	if err != nil {
 		return nil, err
@@ -110,26 +104,12 @@ func Describe(fsys vfs.FS, path string, opt Options) (*Report, error) {
 	dir := s.Directory()
 	for i := range dir.Columns {
 		c := &dir.Columns[i]
-		if !wanted(c.Meta.Name, opt.Columns) {
-			continue
-		}
 		d := describe(c, s.NumDocs())
-		addSamples(&d, s, c.Meta.ID, opt.Samples)
+		addSamples(&d, s, c.Meta.ID)
 		r.Columns = append(r.Columns, d)
 	}
-	if len(opt.Columns) == 0 {
-		r.StarTrees = starTrees(s)
-	}
+	r.StarTrees = starTrees(s)
 	return r, nil
-}
-
-func wanted(name string, names []string) bool {
-	for _, n := range names {
-		if n == name {
-			return true
-		}
-	}
-	return len(names) == 0
 }
 
 func properties(s *immutable.Segment) *Report {
@@ -192,22 +172,19 @@ func countParts(c *format.Column, b *format.Buffer, rows uint32) int {
 	return 0
 }
 
-func addSamples(d *Column, s *immutable.Segment, id uint32, n int) {
+func addSamples(d *Column, s *immutable.Segment, id uint32) {
 	c, err := s.Column(id)
 	if err != nil {
 		d.Error = err.Error()
 		return
 	}
 	d.Details = indexDetails(c)
-	if n == 0 {
-		n = 5
-	}
 	dict := c.Dictionary()
-	if dict == nil || n < 0 {
+	if dict == nil {
 		return
 	}
 	values := dict.Values()
-	n = min(n, values.N)
+	n := min(maxSamples, values.N)
 	for i := range n {
 		// Space the samples evenly over the dictionary, including its first and last value.
 		at := i

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -101,7 +102,7 @@ func golden(t *testing.T, name string, got []byte) {
 // so the test also detects changes to the file format.
 func TestDumpGolden(t *testing.T) {
 	fs, _ := events(t)
-	r, err := inspect.Describe(fs, "seg", inspect.Options{})
+	r, err := inspect.Describe(fs, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,15 +117,8 @@ func TestDumpGolden(t *testing.T) {
 	golden(t, "dump.json", js.Bytes())
 }
 
-func TestDescribeNamedColumns(t *testing.T) {
-	fs, _ := events(t)
-	r, err := inspect.Describe(fs, "seg", inspect.Options{Columns: []string{"user"}, Samples: -1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(r.Columns) != 1 || r.Columns[0].Name != "user" || r.Columns[0].Samples != nil {
-		t.Errorf("columns: %+v", r.Columns)
-	}
+func columnNamed(r *inspect.Report, name string) inspect.Column {
+	return r.Columns[slices.IndexFunc(r.Columns, func(c inspect.Column) bool { return c.Name == name })]
 }
 
 func TestVerify(t *testing.T) {
@@ -154,7 +148,7 @@ func TestVerify(t *testing.T) {
 
 func TestDescribeNamesFaults(t *testing.T) {
 	fs, _ := events(t)
-	r, err := inspect.Describe(fs, "seg", inspect.Options{Columns: []string{"price"}})
+	r, err := inspect.Describe(fs, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,14 +156,14 @@ func TestDescribeNamesFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b[r.Columns[0].Buffers[0].Offset] ^= 1
+	b[columnNamed(r, "price").Buffers[0].Offset] ^= 1
 	if err := vfs.WriteFile(fs, "bad", b); err != nil {
 		t.Fatal(err)
 	}
-	if r, err = inspect.Describe(fs, "bad", inspect.Options{Columns: []string{"price"}}); err != nil {
+	if r, err = inspect.Describe(fs, "bad"); err != nil {
 		t.Fatal(err)
 	}
-	if r.Columns[0].Error == "" {
+	if columnNamed(r, "price").Error == "" {
 		t.Error("no fault shown for a corrupt column")
 	}
 }

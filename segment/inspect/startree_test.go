@@ -46,7 +46,7 @@ func treeFile(t *testing.T) vfs.FS {
 // TestStarTreeGolden compares a star-tree dump with a golden file, which also detects changes to
 // the stored format.
 func TestStarTreeGolden(t *testing.T) {
-	r, err := inspect.Describe(treeFile(t), "seg", inspect.Options{})
+	r, err := inspect.Describe(treeFile(t), "seg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestStarTreeGolden(t *testing.T) {
 
 func TestStarTreeFaults(t *testing.T) {
 	fs := treeFile(t)
-	r, err := inspect.Describe(fs, "seg", inspect.Options{})
+	r, err := inspect.Describe(fs, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestStarTreeFaults(t *testing.T) {
 	if err := vfs.WriteFile(fs, "bad", b); err != nil {
 		t.Fatal(err)
 	}
-	if r, err = inspect.Describe(fs, "bad", inspect.Options{}); err != nil || r.StarTrees[0].Error == "" {
+	if r, err = inspect.Describe(fs, "bad"); err != nil || r.StarTrees[0].Error == "" {
 		t.Errorf("no fault shown for a corrupt star-tree (%v)", err)
 	}
 	if _, err := inspect.Verify(ctx, fs, "bad"); !errors.Is(err, segment.ErrCorrupt) {

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
@@ -215,7 +216,7 @@ func TestFaultAtEveryOperation(t *testing.T) {
 	for _, sticky := range []bool{false, true} {
 		for at, done := int64(1), false; !done; at += testutil.Scale[int64](19, 1) {
 			mem := memory(t)
-			disk := &vfs.ErrorFS{FS: mem, FailAt: at, Sticky: sticky}
+			disk := &vfstest.ErrorFS{FS: mem, FailAt: at, Sticky: sticky}
 			j, s, _ := open(t, disk, "")
 			written := uint32(0)
 			for i := range 20 {

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -192,7 +193,7 @@ func (h *history) write(t *testing.T, r *rand.Rand, build func(fs vfs.FS, name s
 	h.names++
 	name := fmt.Sprint("seg", h.names)
 	if r != nil && r.IntN(3) == 0 {
-		if err := build(&vfs.ErrorFS{FS: h.fs, FailAt: 1 + r.Int64N(30), Sticky: true}, name); err == nil {
+		if err := build(&vfstest.ErrorFS{FS: h.fs, FailAt: 1 + r.Int64N(30), Sticky: true}, name); err == nil {
 			return name
 		}
 		h.restart(t)

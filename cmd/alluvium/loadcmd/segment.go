@@ -20,12 +20,11 @@ func NewSegment() *cobra.Command {
 }
 
 func segmentDump() *cobra.Command {
-	opt := inspect.Options{}
 	cmd := &cobra.Command{
 		Use: "dump FILE…", Short: "Print the layout, properties and columns of segment files", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			for _, f := range files {
-				r, err := inspect.Describe(vfs.OS, f, opt)
+				r, err := inspect.Describe(vfs.OS, f)
 				if err != nil {
 					return fmt.Errorf("%s: %w", f, err)
 				}

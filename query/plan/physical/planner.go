@@ -211,7 +211,7 @@ func (p *planner) output(n plan.Node, l *layout, q *logical.Query, b *logical.Se
 	if err != nil {
 		return nil, err
 	}
-	o := outputs{b: b}
+	var o outputs
 	for _, t := range b.Targets {
 		o.exprs = append(o.exprs, t.Expr)
 		o.out = append(o.out, plan.OutCol{Name: t.Name, Type: t.Expr.Type()})
@@ -315,7 +315,6 @@ func (p *planner) projectLast(n plan.Node, exprs []plan.Expr, out []plan.OutCol,
 
 // outputs collects the expressions of a select list and its sort keys.
 type outputs struct {
-	b     *logical.SelectBody
 	exprs []plan.Expr
 	out   []plan.OutCol
 	index logical.ExprIndex

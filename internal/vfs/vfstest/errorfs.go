@@ -1,8 +1,11 @@
-package vfs
+// Package vfstest injects faults into a file system.
+package vfstest
 
 import (
 	"errors"
 	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 // ErrInjected is the error that an ErrorFS injects.
@@ -11,7 +14,7 @@ var ErrInjected = errors.New("injected fault")
 // ErrorFS wraps a file system and injects an error into operation number FailAt. If Sticky is set,
 // all later operations fail too, as on a broken disk.
 type ErrorFS struct {
-	FS
+	vfs.FS
 	// FailAt is the operation, counted from 1, that fails; 0 means none.
 	FailAt int64
 	Sticky bool
@@ -20,7 +23,7 @@ type ErrorFS struct {
 }
 
 // NewErrorFS returns a file system over inner that fails at operation failAt.
-func NewErrorFS(inner FS, failAt int64) *ErrorFS { return &ErrorFS{FS: inner, FailAt: failAt} }
+func NewErrorFS(inner vfs.FS, failAt int64) *ErrorFS { return &ErrorFS{FS: inner, FailAt: failAt} }
 
 // Count returns the number of operations seen so far.
 func (e *ErrorFS) Count() int64 { return e.count.Load() }
@@ -33,7 +36,7 @@ func (e *ErrorFS) step() error {
 	return nil
 }
 
-func (e *ErrorFS) file(f File, err error) (File, error) {
+func (e *ErrorFS) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +44,7 @@ func (e *ErrorFS) file(f File, err error) (File, error) {
 }
 
 // Create implements FS.
-func (e *ErrorFS) Create(name string) (File, error) {
+func (e *ErrorFS) Create(name string) (vfs.File, error) {
 	if err := e.step(); err != nil {
 		return nil, err
 	}
@@ -49,7 +52,7 @@ func (e *ErrorFS) Create(name string) (File, error) {
 }
 
 // Open implements FS.
-func (e *ErrorFS) Open(name string) (File, error) {
+func (e *ErrorFS) Open(name string) (vfs.File, error) {
 	if err := e.step(); err != nil {
 		return nil, err
 	}
@@ -57,7 +60,7 @@ func (e *ErrorFS) Open(name string) (File, error) {
 }
 
 // OpenReadWrite implements FS.
-func (e *ErrorFS) OpenReadWrite(name string) (File, error) {
+func (e *ErrorFS) OpenReadWrite(name string) (vfs.File, error) {
 	if err := e.step(); err != nil {
 		return nil, err
 	}
@@ -65,7 +68,7 @@ func (e *ErrorFS) OpenReadWrite(name string) (File, error) {
 }
 
 // Map implements FS.
-func (e *ErrorFS) Map(name string) (*Mapping, error) {
+func (e *ErrorFS) Map(name string) (*vfs.Mapping, error) {
 	if err := e.step(); err != nil {
 		return nil, err
 	}
@@ -113,9 +116,9 @@ func (e *ErrorFS) List(dir string) ([]string, error) {
 }
 
 // Stat implements FS.
-func (e *ErrorFS) Stat(name string) (Info, error) {
+func (e *ErrorFS) Stat(name string) (vfs.Info, error) {
 	if err := e.step(); err != nil {
-		return Info{}, err
+		return vfs.Info{}, err
 	}
 	return e.FS.Stat(name)
 }
@@ -129,7 +132,7 @@ func (e *ErrorFS) SyncDir(dir string) error {
 }
 
 type errorFile struct {
-	File
+	vfs.File
 	fs *ErrorFS
 }
 

@@ -1,11 +1,12 @@
-package disk
+// Package disktest simulates faults of a disk.
+package disktest
 
 import (
 	"context"
 	"sync/atomic"
 )
 
-// Hang simulates a disk that hangs, for tests. The zero value lets all writes through.
+// Hang simulates a disk that hangs. The zero value lets all writes through.
 type Hang struct{ active atomic.Pointer[hangPeriod] }
 
 type hangPeriod struct {
@@ -20,7 +21,7 @@ func (h *Hang) Begin(ctx context.Context, onlySyncs bool) (end func()) {
 	return end
 }
 
-// Fault is a value for Config.Fault.
+// Fault is a value for disk.Config.Fault.
 func (h *Hang) Fault(isSync bool) error {
 	if p := h.active.Load(); p != nil && (isSync || !p.onlySyncs) {
 		<-p.ctx.Done()

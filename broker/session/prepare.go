@@ -25,10 +25,7 @@ import (
 
 // Parse parses any number of statements. The result may be cached and must not be modified.
 func (s *Session) Parse(text string) ([]sql.Statement, error) {
-	stmts, err := s.parseCached(text)
-	if err == nil && len(text) > maxUnchargedText { // even a cached tree, which can be evicted while it is in use
-		err = s.resize(&s.memory.tree, parsedBytes(text, stmts))
-	}
+	stmts, err := s.parseCharged(text)
 	if err != nil {
 		s.eng.metrics.failed(err)
 		s.addToQueryLog(&logEntry{start: s.eng.now(), err: err})
@@ -48,6 +45,24 @@ func parsedBytes(text string, stmts []sql.Statement) int64 {
 
 // maxUnchargedText is the length in bytes up to which the syntax tree of a request is not charged.
 const maxUnchargedText = 512
+
+// parseCharged charges the session even for a cached tree, which can be evicted while it is in use.
+func (s *Session) parseCharged(text string) ([]sql.Statement, error) {
+	if len(text) <= maxUnchargedText {
+		return s.parseCached(text)
+	}
+	// Hundreds of sessions can parse shorter texts at once. A long text is charged when it gets its turn.
+	if len(text) < longText {
+		if err := s.resize(&s.memory.tree, sql.TreeBytes(text)); err != nil {
+			return nil, err
+		}
+	}
+	stmts, err := s.parseCached(text)
+	if err != nil {
+		return nil, err
+	}
+	return stmts, s.resize(&s.memory.tree, parsedBytes(text, stmts))
+}
 
 func (s *Session) parseCached(text string) ([]sql.Statement, error) {
 	if s.settings.Parsed().Escapes {

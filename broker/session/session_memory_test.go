@@ -40,6 +40,14 @@ func TestSessionBudget(t *testing.T) {
 	}
 }
 
+// The syntax error shows whether the parser has run.
+func TestShortTextIsChargedBeforeItIsParsed(t *testing.T) {
+	s := openSession(t, testengine.New(t).Engine(session.Config{Memory: resource.NewPool(4 << 20)}), session.Options{})
+	if _, err := s.Parse("SELECT " + strings.Repeat("a+a,", 3000) + ")"); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
+	}
+}
+
 // A name is a substring of its request, so whatever keeps a name must copy it or be charged for the request.
 func TestRetainedRequestsAreCharged(t *testing.T) {
 	const padding = 1 << 20

@@ -177,7 +177,7 @@ func (p *Pool) busiestUser() (user string, busiest userLoad) {
 	for _, u := range p.users() {
 		var l userLoad
 		u.each(func(a *Account) {
-			if a.user != "" && a.done != nil && !a.overdue() { // only a statement's account has done
+			if a.user != "" && !a.isSession() && !a.overdue() {
 				l = userLoad{append(l.statements, a), l.activity + bits.OnesCount64(a.activity), l.age + now - a.opened}
 			}
 		})
@@ -197,7 +197,7 @@ func (p *Pool) largestSessions(ended map[string]int) (user string, sessions []*A
 		var own []*Account
 		var bytes int64
 		u.each(func(a *Account) {
-			if a.user != "" && a.done == nil {
+			if a.isSession() {
 				own, bytes = append(own, a), bytes+a.Used()+unchargedSessionBytes
 			}
 		})

@@ -64,6 +64,9 @@ func (a *Account) overdue() bool {
 	return at != nil && time.Since(*at) >= evictionGrace
 }
 
+// isSession reports whether a belongs to a user's session or stored result. Only a statement's account has done.
+func (a *Account) isSession() bool { return a.user != "" && a.done == nil }
+
 // Pool returns the pool of a. Both may be nil.
 func (a *Account) Pool() *Pool {
 	if a == nil {
@@ -99,7 +102,7 @@ func (a *Account) TryReserve(n int64) bool {
 	if a == nil {
 		return true
 	}
-	if now := a.count(n); a.limit > 0 && now > a.limit || a.pool != nil && !a.pool.tryTake(n) && !a.pool.overdraw(a, n) {
+	if now := a.count(n); a.limit > 0 && now > a.limit || a.pool != nil && !a.pool.tryTake(a, n) && !a.pool.overdraw(a, n) {
 		a.count(-n)
 		return false
 	}

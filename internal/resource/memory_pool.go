@@ -67,7 +67,7 @@ func (p *Pool) Track(user string, done <-chan struct{}, n int64, end func(error)
 	a := p.OpenFor(user, done, 0, end)
 	a.MarkActive()
 	a.count(n)
-	if !p.tryTake(n) {
+	if !p.tryTake(a, n) {
 		a.forced = n
 		p.forced.Add(n)
 		p.used.Add(n)
@@ -121,14 +121,26 @@ func (p *Pool) Used() int64 {
 }
 
 func (p *Pool) reserve(a *Account, n int64) error {
-	if p == nil || p.tryTake(n) || p.overdraw(a, n) {
+	if p == nil || p.tryTake(a, n) || p.overdraw(a, n) {
 		return nil
 	}
 	return p.reclaim(a, n)
 }
 
-// tryTake takes n bytes if they are free.
-func (p *Pool) tryTake(n int64) bool { return p.takeWithin(p.size-p.claimed.Load(), n) }
+// tryTake takes n bytes for a if they are free.
+func (p *Pool) tryTake(a *Account, n int64) bool {
+	return p.takeWithin(p.sizeFor(a)-p.claimed.Load(), n)
+}
+
+// sizeFor returns the size up to which a may fill the pool. A session takes over syntax trees and plans that
+// already exist, so they are uncharged while it waits. The statements of its user must leave room for them. Otherwise
+// they would use the released bytes to allocate ever more of them.
+func (p *Pool) sizeFor(a *Account) int64 {
+	if a.user == "" || a.isSession() {
+		return p.size
+	}
+	return p.size - a.owner.awaited.Load()
+}
 
 // takeWithin takes n bytes if at most limit bytes are in use afterwards.
 func (p *Pool) takeWithin(limit, n int64) bool {
@@ -160,6 +172,10 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	if n > p.size || a.reserved() > p.size { // the account already includes n
 		return p.overPool(a.Used())
 	}
+	if a.isSession() {
+		a.owner.awaited.Add(n)
+		defer a.owner.awaited.Add(-n)
+	}
 	if p.charged.Load() > 0 && p.takeFromGarbage(a, n) {
 		return nil
 	}
@@ -182,7 +198,7 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 			largestBytes = largest.Used()
 		}
 		// A claim is no reason to cancel a statement, and its end would wake nobody.
-		if p.takeWithin(p.size, n) || p.overdraw(a, n) {
+		if p.takeWithin(p.sizeFor(a), n) || p.overdraw(a, n) {
 			return nil
 		}
 		if largest == a || largest == nil || a.evicted.Load() != nil || a.Canceled() {
@@ -222,7 +238,7 @@ func (p *Pool) takeFromGarbage(a *Account, n int64) bool {
 		for _, a := range accounts {
 			a.endUnreachableCharges()
 		}
-		return p.takeWithin(p.size, n)
+		return p.takeWithin(p.sizeFor(a), n)
 	})
 }
 

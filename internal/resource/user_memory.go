@@ -15,6 +15,8 @@ type userMemory struct {
 	name string
 	used atomic.Int64 // the sum of Account.used
 	open int          // the number of accounts, guarded by Pool.mu
+	// awaited is the part of used that the user's sessions are still waiting for.
+	awaited atomic.Int64
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}

@@ -1,6 +1,9 @@
 package resource
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+)
 
 func TestLightUserOverdrawsBesideAForcedHold(t *testing.T) {
 	p := NewPool(100_000)
@@ -57,4 +60,28 @@ func TestTrackedBuffersDoNotDelayLightUsers(t *testing.T) {
 	if buffers.Close(); pool.forced.Load() != 0 {
 		t.Errorf("the overdraft is still raised by %d bytes", pool.forced.Load())
 	}
+}
+
+func TestStatementsLeaveRoomForWaitingSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool(100_000)
+		open := func(user string) *Account { return p.OpenFor(user, t.Context().Done(), 0, func(error) {}) }
+		largest := open("guest")
+		if err := largest.Reserve(80_000); err != nil {
+			t.Fatal(err)
+		}
+		charged := make(chan error)
+		go func() { charged <- p.OpenFor("guest", nil, 0, nil).Reserve(30_000) }()
+		synctest.Wait()
+		if open("guest").TryReserve(10_000) {
+			t.Error("a statement has taken the memory that its user's session waits for")
+		}
+		if !open("other").TryReserve(10_000) {
+			t.Error("a waiting session has blocked another user")
+		}
+		largest.Close()
+		if err := <-charged; err != nil || !open("guest").TryReserve(60_000) {
+			t.Errorf("the rest of the pool is not free after the wait (error: %v)", err)
+		}
+	})
 }

@@ -42,6 +42,9 @@ type parseWork struct {
 // maxPadding limits parseWork.padding. The syntax tree of a fragment can keep its padded text alive.
 const maxPadding = 64 << 20
 
+// maxQuickFragmentBytes limits parseWork.fragmentBytes in ParseQuick, whose callers have charged only TreeBytes.
+const maxQuickFragmentBytes = 256 << 10
+
 // maxRescanned limits parseWork.rescanned, which can be quadratic, to about a second. Not every caller can cancel.
 const maxRescanned = 1 << 25
 
@@ -87,7 +90,9 @@ func (w *parseWork) pad(offset int, fragment string) (string, error) {
 	if w.padding += offset + len(fragment); w.padding > maxPadding {
 		return "", sqlerr.New(sqlerr.StatementTooComplex, "statement has too many time clauses, QUALIFY clauses or stored expressions for its length")
 	}
-	w.fragmentBytes += int64(offset) + TreeBytes(fragment)
+	if w.fragmentBytes += int64(offset) + TreeBytes(fragment); w.quick && w.fragmentBytes > maxQuickFragmentBytes {
+		return "", sqlerr.New(sqlerr.StatementTooComplex, "%w", ErrSlow)
+	}
 	return strings.Repeat(" ", offset) + fragment, w.canceled()
 }
 

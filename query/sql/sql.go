@@ -110,7 +110,7 @@ func ParseUntil(text string, pinot bool, stop func() error) ([]Statement, error)
 var ErrSlow = errors.New("statement is too complex to parse")
 
 // ParseQuick is like ParseUntil, but fails with ErrSlow if the grammar, which cannot be interrupted, may
-// need much longer than for other texts of the same length.
+// need much longer than for other texts of the same length, or if the result needs much more than TreeBytes.
 func ParseQuick(text string, pinot bool, stop func() error) ([]Statement, error) {
 	return parseText(text, pinot, true, &parseWork{text: text, stop: stop, quick: true})
 }

@@ -250,6 +250,20 @@ func TestParseLimits(t *testing.T) {
 	f("size", "select '"+strings.Repeat("x", MaxTextBytes)+"'")
 }
 
+func TestParseQuickLimitsFragments(t *testing.T) {
+	for _, text := range []string{
+		"select 1 from t" + strings.Repeat(", t for system_time as of a", 300),
+		"select 1" + strings.Repeat(" union all select 1 qualify a", 300),
+	} {
+		if _, err := ParseQuick(text, false, nil); !errors.Is(err, ErrSlow) {
+			t.Errorf("%.50s: got %v, want ErrSlow", text, err)
+		}
+		if _, err := Parse(text, false); err != nil {
+			t.Errorf("%.50s: %v", text, err)
+		}
+	}
+}
+
 func TestParseQuick(t *testing.T) {
 	for open, slow := range map[string]bool{"concat(": false, "substring(": true, "substring option() (": true} {
 		text := "select " + strings.Repeat(open, 12) + "a" + strings.Repeat(", 1)", 12)

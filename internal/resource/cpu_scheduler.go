@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"math"
 	"math/bits"
 	"runtime"
 	"slices"
@@ -10,15 +11,19 @@ import (
 )
 
 // CPUScheduler is a cooperative least-attained-service scheduler that keeps long queries from
-// delaying short ones. It is safe for concurrent use.
+// delaying short ones, and one user's queries from delaying another's. It is safe for concurrent use.
 //
 // A query runs unscheduled for its first GracePeriod of work. After that, each of its goroutines
-// must hold a slot, of which there is one per core. Between morsels, a goroutine yields its slot to
-// a waiter that has used less CPU. To prevent starvation, every fourth decision picks the oldest
-// waiter.
+// must hold a slot, of which there is one per core. Consumers with a stream backlog use the same slots.
+// Between morsels, a goroutine yields its slot to a waiter that outranks it. These rules apply in order:
 //
-// Consumers with a stream backlog use the same slots. Priority alternates between them and queries,
-// so each gets about half under contention.
+//  1. Of consumers and queries, the class that has recently worked for less time comes first.
+//  2. So does, among queries, the user who has recently worked for less time.
+//  3. The query or table that has used less CPU comes first. To prevent starvation, every fourth
+//     decision that reaches this rule picks the oldest waiter instead.
+//
+// Unscheduled work counts toward rules 1 and 2. A user who keeps more than a core busy gets no GracePeriod while a lighter
+// user's query is scheduled. A flood of short queries would otherwise leave that query a slot, but no core.
 //
 // A slot is a lease. If a query spends more than leaseTime on one morsel, a waiter gets the slot, and the
 // query finishes the morsel without one. A few expensive rows thus cannot stall all other queries. A consumer
@@ -30,10 +35,12 @@ type CPUScheduler struct {
 	GracePeriod time.Duration
 	slots       int
 
-	mu        sync.Mutex // guards the fields below
-	leases    []*slotLease
-	waiting   []*slotWaiter // in the order of their arrival
-	decisions int           // number of scheduling decisions
+	mu      sync.Mutex // guards the fields below
+	leases  []*slotLease
+	waiting []*slotWaiter // in the order of their arrival
+	recent  recentUsage
+	// The decisions of each class are counted separately, because the classes can alternate in step with oldestEvery.
+	backlogDecisions, queryDecisions int
 
 	waited atomic.Int64 // total wait time in ns
 }
@@ -46,23 +53,14 @@ type slotWaiter struct {
 
 // slotLease is a slot that a goroutine holds. It is in force while it is in CPUScheduler.leases.
 type slotLease struct {
-	backlog bool
+	tenant
 	renewed time.Time // guarded by CPUScheduler.mu
 }
 
 // priority determines which waiting goroutine gets the next free CPU slot.
 type priority struct {
-	backlog bool
-	used    time.Duration // CPU time used so far by the query, or by a table's lagging stream consumers
-}
-
-// before reports whether a has a higher priority than b. If backlogs is true, stream consumers with
-// a backlog are preferred over queries; otherwise queries are preferred.
-func (a priority) before(b priority, backlogs bool) bool {
-	if a.backlog != b.backlog {
-		return a.backlog == backlogs
-	}
-	return a.magnitude() < b.magnitude()
+	tenant
+	used time.Duration // CPU time used so far by the query, or by a table's lagging stream consumers
 }
 
 // magnitude buckets CPU time by powers of four; a bucket is served FIFO. With exact times, a stream
@@ -88,8 +86,7 @@ func NewCPUScheduler(slots int) *CPUScheduler {
 func (s *CPUScheduler) acquire(done <-chan struct{}, who priority, held *slotLease) *slotLease {
 	s.mu.Lock()
 	if slices.Contains(s.leases, held) {
-		if !s.yield(held, who) {
-			held.renewed = time.Now()
+		if s.renew(held); !s.yield(held, who) {
 			s.mu.Unlock()
 			return held
 		}
@@ -103,13 +100,37 @@ func (s *CPUScheduler) acquire(done <-chan struct{}, who priority, held *slotLea
 	return s.wait(done, w)
 }
 
+// deniesGrace reports whether even the short queries of t must hold a slot now.
+func (s *CPUScheduler) deniesGrace(t tenant) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.recent.isHeavy(t) {
+		return false
+	}
+	own := s.recent.rank(t)
+	isLighter := func(other tenant) bool { return !other.backlog && s.recent.rank(other) < own }
+	return slices.ContainsFunc(s.leases, func(l *slotLease) bool { return isLighter(l.tenant) }) ||
+		slices.ContainsFunc(s.waiting, func(w *slotWaiter) bool { return isLighter(w.tenant) })
+}
+
+// record adds work that t has done without a slot to its recent usage.
+func (s *CPUScheduler) record(t tenant, work time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.recent.add(t, work, time.Now())
+}
+
 // yield passes the slot of the lease held to a waiter that outranks the holder, and reports whether there was one.
 func (s *CPUScheduler) yield(held *slotLease, who priority) bool {
 	if len(s.waiting) == 0 {
 		return false
 	}
-	next, must := s.next()
-	if !must && !s.waiting[next].before(who, s.backlogs()) {
+	own, best := s.recent.rank(who.tenant), s.bestRank()
+	if own < best {
+		return false
+	}
+	next, must := s.next(best)
+	if own == best && !must && who.magnitude() <= s.waiting[next].magnitude() {
 		return false
 	}
 	s.endLease(held)
@@ -178,44 +199,61 @@ func (s *CPUScheduler) release(lease *slotLease) {
 // passOn ends a lease, unless it has been revoked, and grants the slot to a waiter if there is one.
 func (s *CPUScheduler) passOn(lease *slotLease) {
 	if s.endLease(lease) && len(s.waiting) > 0 {
-		next, _ := s.next()
+		next, _ := s.next(s.bestRank())
 		s.grant(next)
 	}
 }
 
 func (s *CPUScheduler) newLease(who priority) *slotLease {
-	lease := &slotLease{backlog: who.backlog, renewed: time.Now()}
+	lease := &slotLease{tenant: who.tenant, renewed: time.Now()}
 	s.leases = append(s.leases, lease)
 	return lease
+}
+
+// renew restarts a lease, and records the time since its last renewal.
+func (s *CPUScheduler) renew(lease *slotLease) {
+	now := time.Now()
+	s.recent.add(lease.tenant, now.Sub(lease.renewed), now)
+	lease.renewed = now
 }
 
 // endLease reports whether the lease was still in force.
 func (s *CPUScheduler) endLease(lease *slotLease) bool {
 	i := slices.Index(s.leases, lease)
 	if i >= 0 {
+		s.renew(lease)
 		s.leases = slices.Delete(s.leases, i, i+1)
 	}
 	return i >= 0
 }
 
-// next returns the index of the waiter that should run next. must is true if the oldest waiter was
-// picked to prevent starvation; it then gets the slot regardless of priority.
-func (s *CPUScheduler) next() (i int, must bool) {
-	s.decisions++
-	if s.decisions%oldestEvery == 0 {
-		return 0, true
+// bestRank returns the lowest rank of any waiter. There must be one.
+func (s *CPUScheduler) bestRank() int {
+	best := math.MaxInt
+	for _, w := range s.waiting {
+		best = min(best, s.recent.rank(w.tenant))
+	}
+	return best
+}
+
+// next returns the index of the waiter that should run next, among those of the given rank. must is true
+// if the oldest one was picked to prevent starvation; it then gets the slot regardless of its CPU time.
+func (s *CPUScheduler) next(rank int) (i int, must bool) {
+	i = slices.IndexFunc(s.waiting, func(w *slotWaiter) bool { return s.recent.rank(w.tenant) == rank })
+	decisions := &s.queryDecisions
+	if s.waiting[i].backlog {
+		decisions = &s.backlogDecisions
+	}
+	if *decisions++; *decisions%oldestEvery == 0 {
+		return i, true
 	}
 	for k, w := range s.waiting {
-		if w.before(s.waiting[i].priority, s.backlogs()) {
+		if w.magnitude() < s.waiting[i].magnitude() && s.recent.rank(w.tenant) == rank {
 			i = k
 		}
 	}
 	return i, false
 }
-
-// backlogs reports whether stream consumers with a backlog currently have priority over queries.
-// The priority alternates between the two classes.
-func (s *CPUScheduler) backlogs() bool { return s.decisions/oldestEvery%2 == 1 }
 
 func (s *CPUScheduler) grant(i int) {
 	s.waiting[i].granted <- s.newLease(s.waiting[i].priority)
@@ -228,6 +266,8 @@ type CPUUsage struct {
 	Scheduler *CPUScheduler // nil disables scheduling
 	// Done cancels waits for a slot.
 	Done <-chan struct{}
+	// User runs the query. It is empty for internal work.
+	User string
 	// Backlog marks a stream consumer that is catching up. Unlike a query, it needs a CPU slot from
 	// the start.
 	Backlog bool
@@ -244,6 +284,8 @@ type Worker struct {
 	slot  *slotLease // nil if the worker has none
 	start time.Time
 	spent time.Duration // work time of the current morsel
+	// unscheduled is the work time without a slot that the scheduler has not recorded yet.
+	unscheduled time.Duration
 }
 
 // Begin starts a morsel, a unit of work that should take at most a few milliseconds. It may wait
@@ -255,9 +297,9 @@ func (w *Worker) Begin() {
 
 func (w *Worker) resume() {
 	u := w.Usage
-	if used := time.Duration(u.used.Load()); u.Scheduler != nil && (used >= u.Scheduler.GracePeriod || u.Backlog) {
+	if who := (priority{u.tenant(), time.Duration(u.used.Load())}); w.needsSlot(who) {
 		runtime.Gosched() // let goroutines that need no slot run
-		w.slot = u.Scheduler.acquire(u.Done, priority{u.Backlog, used}, w.slot)
+		w.slot = u.Scheduler.acquire(u.Done, who, w.slot)
 	}
 	if u.Backlog {
 		YieldToQueries()
@@ -267,6 +309,13 @@ func (w *Worker) resume() {
 	w.start = time.Now()
 }
 
+func (w *Worker) needsSlot(who priority) bool {
+	s := w.Usage.Scheduler
+	return s != nil && (w.slot != nil || who.backlog || who.used >= s.GracePeriod || s.deniesGrace(who.tenant))
+}
+
+func (u *CPUUsage) tenant() tenant { return tenant{u.Backlog, u.User} }
+
 // Reset clears the accumulated work time. It is called when stream consumers start on a new
 // backlog.
 func (u *CPUUsage) Reset() { u.used.Store(0) }
@@ -274,7 +323,9 @@ func (u *CPUUsage) Reset() { u.used.Store(0) }
 // End finishes a morsel and returns its work time.
 func (w *Worker) End() time.Duration {
 	took := time.Since(w.start)
-	w.spent += took
+	if w.spent += took; w.slot == nil {
+		w.unscheduled += took
+	}
 	w.Usage.used.Add(int64(took))
 	return w.spent
 }
@@ -289,6 +340,10 @@ func (w *Worker) MaybeYield() {
 
 // Leave releases the worker's slot. It must be called when the work is done.
 func (w *Worker) Leave() {
+	if w.unscheduled > 0 && w.Usage.Scheduler != nil {
+		w.Usage.Scheduler.record(w.Usage.tenant(), w.unscheduled)
+		w.unscheduled = 0
+	}
 	if w.slot != nil {
 		w.Usage.Scheduler.release(w.slot)
 		w.slot = nil

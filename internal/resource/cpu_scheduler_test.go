@@ -2,6 +2,7 @@ package resource
 
 import (
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,17 +10,19 @@ import (
 )
 
 // compute simulates work in morsels of one millisecond.
-func compute(u *CPUUsage, work time.Duration) {
+func compute(u *CPUUsage, work time.Duration) { computeMorsels(u, work, time.Millisecond) }
+
+func computeMorsels(u *CPUUsage, work, morsel time.Duration) {
 	w := Worker{Usage: u}
 	defer w.Leave()
-	for range work / time.Millisecond {
+	for range work / morsel {
 		select {
 		case <-u.Done:
 			return
 		default:
 		}
 		w.Begin()
-		time.Sleep(time.Millisecond)
+		time.Sleep(morsel)
 		w.End()
 	}
 }
@@ -178,4 +181,68 @@ func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
 			t.Errorf("one partition of a fresh table had %v, six of another %v", got, had)
 		}
 	})
+}
+
+// Neither the number of a tenant's goroutines nor the length of their morsels may increase its share.
+func TestTenantsShareTheCores(t *testing.T) {
+	f := func(backlog bool, morsel, work, longest time.Duration) {
+		t.Helper()
+		testutil.Bubble(t, func(t *testing.T) {
+			scheduler, done := NewCPUScheduler(1), make(chan struct{})
+			var flood sync.WaitGroup
+			defer flood.Wait()
+			defer close(done)
+			for range 100 {
+				u := &CPUUsage{Scheduler: scheduler, Done: done, User: "guest", Backlog: backlog}
+				flood.Go(func() { computeMorsels(u, time.Hour, morsel) })
+			}
+			time.Sleep(3 * time.Second)
+			start := time.Now()
+			compute(&CPUUsage{Scheduler: scheduler, User: "customer"}, work)
+			if took := time.Since(start); took > longest || work > time.Second && took < work*5/4 {
+				t.Errorf("beside morsels of %v (backlog: %t), %v of work took %v", morsel, backlog, work, took)
+			}
+		})
+	}
+	for _, backlog := range []bool{false, true} {
+		f(backlog, time.Millisecond, 100*time.Millisecond, 110*time.Millisecond)
+		f(backlog, 500*time.Millisecond, 100*time.Millisecond, 600*time.Millisecond)
+		f(backlog, 100*time.Millisecond, 10*time.Second, 30*time.Second) // a share may be half of the other
+	}
+}
+
+func TestFloodOfShortQueriesYieldsToAnotherUser(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		scheduler := NewCPUScheduler(2)
+		var queries atomic.Int64
+		var flood sync.WaitGroup
+		for range 20 {
+			flood.Go(func() {
+				for start := time.Now(); time.Since(start) < 2*time.Second; queries.Add(1) {
+					compute(&CPUUsage{Scheduler: scheduler, User: "guest"}, 5*time.Millisecond)
+				}
+			})
+		}
+		defer flood.Wait()
+		time.Sleep(time.Second)
+		if n := queries.Load(); n < 3900 {
+			t.Errorf("without another user, only %d queries have run", n)
+		}
+		customer := &CPUUsage{Scheduler: scheduler, User: "customer"}
+		customer.used.Store(int64(defaultGracePeriod))
+		before := queries.Load()
+		compute(customer, 100*time.Millisecond)
+		if n := queries.Load() - before; n > 60 { // one slot suffices for 20, and 20 more were running
+			t.Errorf("%d short queries have run beside 100 ms of another user's work", n)
+		}
+	})
+}
+
+func TestRecentUsageForgetsIdleUsers(t *testing.T) {
+	var r recentUsage
+	start := time.Now()
+	r.add(tenant{user: "early"}, time.Second, start)
+	if r.add(tenant{user: "late"}, time.Second, start.Add(time.Hour)); len(r.byUser) != 1 || r.queries != time.Second {
+		t.Errorf("after an hour: %+v", r)
+	}
 }

@@ -130,7 +130,7 @@ func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(
 	if n == 1 {
 		return task(0)
 	}
-	usage := &resource.CPUUsage{Scheduler: e.scheduler, Done: ctx.Done()}
+	usage := &resource.CPUUsage{Scheduler: e.scheduler, Done: ctx.Done(), User: ctx.Memory.User()}
 	usage.Pacer.Start(ctx.NowMicros)
 	return e.helpers.Parallel(n, e.helpers.Workers(float64(work)), func(_, i int) error {
 		w := resource.Worker{Usage: usage}

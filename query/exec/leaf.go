@@ -57,7 +57,7 @@ func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 	q := &query{Task: scan.NewTask(ctx, leaf, e.helpers, &e.buffers, opt.MemoryLimit), e: e, opt: opt}
 	q.cpuUsage.Scheduler = e.scheduler
 	if ctx != nil && ctx.Context != nil {
-		q.cpuUsage.Done = ctx.Done()
+		q.cpuUsage.Done, q.cpuUsage.User = ctx.Done(), ctx.Memory.User()
 		q.cpuUsage.Pacer.Start(ctx.NowMicros)
 	}
 	return q

@@ -1,0 +1,68 @@
+package resource
+
+import (
+	"math/bits"
+	"time"
+)
+
+// tenant is who a CPU slot is accounted to: a user's queries, or all stream consumers with a backlog.
+type tenant struct {
+	backlog bool
+	user    string
+}
+
+// usageHalfLife is how fast recentUsage forgets. A newcomer can keep other users from the slots for about this long.
+const usageHalfLife = 250 * time.Millisecond
+
+// recentUsage records how long tenants have worked, with exponential decay. It compares time and not
+// morsels, because a user controls how long a morsel takes. It is not safe for concurrent use, and the zero value
+// is ready to use.
+type recentUsage struct {
+	backlogs, queries time.Duration
+	byUser            map[string]time.Duration // divides up queries
+	decayed           time.Time
+}
+
+// add records that t has worked for the given time, until now.
+func (r *recentUsage) add(t tenant, work time.Duration, now time.Time) {
+	r.decay(now)
+	if t.backlog {
+		r.backlogs += work
+		return
+	}
+	if r.byUser == nil {
+		r.byUser = map[string]time.Duration{}
+	}
+	r.queries += work
+	r.byUser[t.user] += work
+}
+
+func (r *recentUsage) decay(now time.Time) {
+	halvings := now.Sub(r.decayed) / usageHalfLife
+	if halvings < 1 {
+		return
+	}
+	r.decayed, r.backlogs, r.queries = now, r.backlogs>>halvings, r.queries>>halvings
+	for user := range r.byUser {
+		if r.byUser[user] >>= halvings; r.byUser[user] < time.Millisecond {
+			delete(r.byUser, user)
+		}
+	}
+}
+
+// isHeavy reports whether the user of t has recently kept more than about one core busy.
+func (r *recentUsage) isHeavy(t tenant) bool { return r.byUser[t.user] > 2*usageHalfLife }
+
+// rank orders tenants: the lowest should run next. Consumers never have the same rank as queries. Users are
+// bucketed by powers of two, so that the shorter query wins among users with similar usage.
+func (r *recentUsage) rank(t tenant) int {
+	const first, last = -1, 64
+	switch {
+	case !t.backlog:
+		return bits.Len64(uint64(r.byUser[t.user] / time.Millisecond))
+	case r.backlogs < r.queries:
+		return first
+	default:
+		return last
+	}
+}

@@ -4,7 +4,9 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -205,6 +207,9 @@ func (srv *Server) respond(rt *Route, r *http.Request) (any, error) {
 		defer release()
 	}
 	v, err := rt.Handle(r)
+	if errors.Is(err, context.Canceled) && r.Context().Err() != nil { // for example, to reclaim the request's memory
+		return nil, api.Errorf(http.StatusServiceUnavailable, "request was canceled, but may have taken effect: %v", context.Cause(r.Context()))
+	}
 	if _, raw := v.(json.RawMessage); raw || err != nil {
 		return v, err
 	}

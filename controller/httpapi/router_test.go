@@ -8,11 +8,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -80,4 +82,16 @@ func TestAbandonedRequestIsNotServed(t *testing.T) {
 	abandon()
 	handler := (&Server{}).chargeRequest(&Route{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the handler ran") }))
 	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
+}
+
+func TestCanceledRequestReportsTheCause(t *testing.T) {
+	ctx, abort := context.WithCancelCause(t.Context())
+	route := &Route{Method: http.MethodPut, Handle: func(r *http.Request) (any, error) {
+		abort(errors.New("out of memory"))
+		return nil, r.Context().Err()
+	}}
+	_, err := (&Server{}).respond(route, httptest.NewRequestWithContext(ctx, http.MethodPut, "/", nil))
+	if !errors.Is(err, api.ErrUnavailable) || !strings.Contains(err.Error(), "out of memory") {
+		t.Errorf("got %v, want status 503 with the cause", err)
+	}
 }

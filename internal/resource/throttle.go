@@ -29,6 +29,14 @@ type Throttle struct {
 	runsUntil atomic.Int64 // the uptime in ns before which the work does not wait again
 }
 
+// NewThrottle returns the Throttle of work that another process has admitted. It samples the load for Yield.
+func NewThrottle(user string) *Throttle {
+	if pacing.allowed.Load() {
+		busyGoroutines()
+	}
+	return &Throttle{User: user}
+}
+
 // Admit is called before a request is served. If ctx has ended, Admit returns its cause, and the request
 // must not be served. Otherwise a client could release its whole queue at once by closing its connections.
 func (t *Throttle) Admit(ctx context.Context) error {

@@ -29,8 +29,8 @@ type Context struct {
 	// Memory is the statement's memory account, in which functions reserve large allocations. Nil
 	// means unlimited.
 	Memory *resource.Account
-	// Throttle makes Canceled wait while the process is overloaded. It is nil on servers, whose workers
-	// hold CPU slots.
+	// Throttle makes Canceled wait while the process is overloaded. Servers need it in addition to
+	// CPU slots, because a worker yields its slot only between batches, and expensive rows make a batch take seconds.
 	Throttle *resource.Throttle
 	// SideEffects, if not nil, is set before a function with side effects is called. The work that made the
 	// call must then not be repeated.

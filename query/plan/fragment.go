@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -131,7 +132,7 @@ type SnapshotMark struct {
 // Context returns the context in which the fragment's expressions are
 // evaluated, without a context.Context.
 func (f *Fragment) Context() *fn.Context {
-	ctx := &fn.Context{NowMicros: f.NowMicros, Zone: f.Zone, Dialect: f.Dialect, User: f.User}
+	ctx := &fn.Context{NowMicros: f.NowMicros, Zone: f.Zone, Dialect: f.Dialect, User: f.User, Throttle: resource.NewThrottle(f.User)}
 	for _, name := range pgtype.StyleSettings {
 		if v, ok := f.Settings[name]; ok {
 			ctx.Styles.Set(name, v) // the broker has already validated the value

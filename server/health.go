@@ -39,7 +39,7 @@ func (s *Server) awaitsStream(seg *pb.Segment) bool {
 func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 	h := s.segments.Get(seg.Name)
 	switch {
-	case instance.TableLocked(t): // a table without its encryption key must not block readiness
+	case instance.TableLocked(t), s.keys.Paused(seg): // one table that lacks its encryption key or disk space must not block readiness
 		return false
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
 		return h == nil || !h.IsSealed() || !h.Indexed(seg)

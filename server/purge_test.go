@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/minion"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -85,6 +86,29 @@ func testPurgedKeys(t *testing.T) {
 	servers[1].kill()
 	servers[1].start()
 	add(5, 2+4+16+32+64, "d 64 0", "b 128 1")
+}
+
+// A key index without room on the disk must still forget the purged keys, or a wipe would never finish.
+func TestPurgeOfPausedKeyIndex(t *testing.T) {
+	arena := resource.NewArena(0, t.TempDir())
+	arena.Files.Limit = 400
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startKeyed(t, 1, 3, keyedFull)[0]
+		c.tune = func(s *Server) { s.segments.Memory.Arena = arena }
+		c.restart()
+		c.stream.Add(0, `{"user":"a","n":1,"at":1}`, `{"user":"b","n":1000,"at":1}`, `{"user":"a","n":2,"at":2}`)
+		c.awaitDurable(1)
+		c.awaitTotal(2, 1002)
+		user := c.srv.env.ArenaUser(c.srv.View().State().TableByName("events").Def.ID)
+		arena.Files.Take(user, 300)
+		c.post("/v1/tables/events/purge", `{"where":"n = 1000"}`, http.StatusOK)
+		c.startMinion()
+		eventually(t, "the index is emptied", func() bool {
+			return c.srv.keys.All()[0].Index().Stats().Keys == 0 && c.srv.keys.PurgesApplied(c.srv.View().State())
+		})
+		arena.Files.Release(user, 300)
+		c.awaitTotal(1, 2)
+	})
 }
 
 // Purging a partial-upsert table requires paused ingestion, because new rows could otherwise

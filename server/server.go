@@ -96,11 +96,15 @@ func New(cfg Config) (*Server, error) {
 	}
 	cfg.setDefaults()
 	view := clusterview.New(cfg.Instance.Id, cfg.Logger)
-	arenaDir := ""
-	if cfg.FS == vfs.OS && cfg.Keys == nil {
-		// Spill to files only on the plain OS file system. Arena files bypass cfg.FS, so they would
-		// not be encrypted.
-		arenaDir = cfg.DataDir
+	// The files of key indexes are mapped, and bypass cfg.FS. Primary-key indexes encrypt their own entries, which the arrays
+	// of temporal indexes cannot.
+	var keyArena *resource.Arena
+	temporalDir := ""
+	if cfg.FS == vfs.OS {
+		keyArena = resource.NewArena(cfg.MaxConsumingBytes/4*3, cfg.DataDir)
+		if keyArena.Encrypted = cfg.Keys != nil; !keyArena.Encrypted {
+			temporalDir = cfg.DataDir
+		}
 	}
 	cfg.FS = crypt.FS(cfg.Keys, cfg.Disk.FS(cfg.FS), encryptionRule(cfg.DataDir, view))
 	ctx, cancel := context.WithCancel(context.Background())
@@ -122,9 +126,7 @@ func New(cfg Config) (*Server, error) {
 
 	s.segments = segstore.NewSet()
 	s.segments.Memory.Limit.Store(cfg.MaxConsumingBytes)
-	if arenaDir != "" {
-		s.segments.Memory.Arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: arenaDir}
-	}
+	s.segments.Memory.Arena = keyArena
 	s.peers = peer.NewPool(env, api.QueryDialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))
 	s.keys = pkindex.NewSet(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.QuarantineCorrupt(segs, cause) })
 	s.keys.Secret = cfg.Secret
@@ -143,7 +145,7 @@ func New(cfg Config) (*Server, error) {
 	s.segments.Opener, s.segments.OnChange = s.sealed.OpenClosed, env.Unsettled.Mark
 	s.scrubber = lifecycle.NewScrubber(s.sealed, cfg.ScrubAge)
 	engine := exec.New(cfg.engine(scheduler))
-	s.temporals = visibility.NewTemporalCache(env.Log, cfg.temporalBytes(), arenaDir)
+	s.temporals = visibility.NewTemporalCache(env.Log, cfg.temporalBytes(), temporalDir)
 	s.fragments = executor.New(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, executor.Config{
 		Engine: engine, Filters: visibility.NewFilters(env, s.segments, s.keys, s.temporals), Memory: cfg.Memory, Spill: cfg.Spill,
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -219,6 +220,53 @@ func testRestoredRowsAreIndexed(t *testing.T) {
 	c.tune = func(s *Server) { s.keys.MaxIndexLagRows = 10 }
 	c.restart()
 	c.awaitTotal(30, (170+199)*30/2)
+}
+
+// An index that has filled its share of the disk pauses. Queries get a clear error, the server stays ready, and the index
+// continues without losing a row once there is room.
+func TestKeyIndexPausesAtDiskLimit(t *testing.T) {
+	const limit, keys = 4 << 20, 30_000
+	for name, how := range map[string]string{
+		"full":    `"upsertConfig":{"mode":"FULL"}`,
+		"partial": `"upsertConfig":{"mode":"PARTIAL","partialUpsertStrategies":{"n":"INCREMENT"}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			arena := resource.NewArena(0, t.TempDir())
+			arena.Files.Limit, arena.Encrypted = limit, true
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := startKeyed(t, 1, 7000, how)[0]
+				c.tune = func(s *Server) { s.segments.Memory.Arena = arena }
+				c.restart()
+				add := func(from, to int) {
+					var records []string
+					for i := from; i < to; i++ {
+						records = append(records, fmt.Sprintf(`{"user":"u%d","n":1}`, i))
+					}
+					c.stream.Add(0, records...)
+				}
+				add(0, keys/2)
+				c.awaitTotal(keys/2, keys/2)
+				others := limit - arena.FileBackedBytes()/3*4 // leaves a share of the current size
+				arena.Files.Take("", others)
+				add(keys/2, keys)
+				testutil.Eventually(t, func() error {
+					_, _, err := c.total()
+					if _, ready := c.srv.Health(); !ready || err == nil || !strings.Contains(err.Error(), "limit on the disk space of key indexes") {
+						return errors.Join(fmt.Errorf("ready is %t", ready), err)
+					}
+					return nil
+				})
+				time.Sleep(time.Minute)
+				if health, ready := c.srv.Health(); !ready {
+					t.Errorf("the server is not ready: %v", health)
+				}
+				arena.Files.Release("", others)
+				c.awaitTotal(keys, keys)
+				c.restart()
+				c.awaitTotal(keys, keys)
+			})
+		})
+	}
 }
 
 // TestPartialRows checks that all replicas merge partial upserts identically.

@@ -26,13 +26,7 @@ const shareDetail = "A user can use three quarters of the part of this limit tha
 func (l *SharedLimit) Take(user string, n int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	own := l.byUser[user]
-	others := l.used - own
-	share := FairShare(l.Limit, others)
-	if user == "" {
-		share = l.Limit - others
-	}
-	if own+n > share {
+	if l.byUser[user]+n > l.share(user) {
 		return false
 	}
 	if l.byUser == nil {
@@ -41,6 +35,23 @@ func (l *SharedLimit) Take(user string, n int64) bool {
 	l.byUser[user] += n
 	l.used += n
 	return true
+}
+
+// share returns how much a user may hold. The caller holds l.mu.
+func (l *SharedLimit) share(user string) int64 {
+	others := l.used - l.byUser[user]
+	if user == "" {
+		return l.Limit - others
+	}
+	return FairShare(l.Limit, others)
+}
+
+// NearlyFull reports whether a user holds more than seven eighths of the user's share.
+func (l *SharedLimit) NearlyFull(user string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	share := l.share(user)
+	return l.byUser[user] > share-share/8
 }
 
 // Release undoes Take.

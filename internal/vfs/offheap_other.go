@@ -8,6 +8,7 @@ func Allocate(size int) ([]byte, error) { return make([]byte, size), nil }
 // Free releases memory from Allocate.
 func Free([]byte) error { return nil }
 
-func allocateInFile(_ string, size int) ([]byte, error) { return Allocate(size) }
+// AllocateInFile is like Allocate on this platform.
+func AllocateInFile(_ string, size int) ([]byte, error) { return Allocate(size) }
 
 func reserve(size int) ([]byte, error) { return Allocate(size) }

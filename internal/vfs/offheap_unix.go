@@ -22,9 +22,9 @@ func Free(b []byte) error {
 	return unix.Munmap(b)
 }
 
-// allocateInFile maps an unlinked temporary file. It writes the zeros up front, so a full disk
-// causes an error now rather than SIGBUS later.
-func allocateInFile(dir string, size int) ([]byte, error) {
+// AllocateInFile maps an unlinked temporary file. It writes the zeros up front, so a full disk
+// causes an error now rather than SIGBUS later. The caller must call FreeInFile.
+func AllocateInFile(dir string, size int) ([]byte, error) {
 	f, err := os.CreateTemp(dir, "memory-*.tmp")
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ func (c *longKeys) Read(from uint32, n int, dst *column.Vector) error {
 }
 
 func TestLongKeysAreReadInPieces(t *testing.T) {
-	table, col := NewTableIn(nil, Columns{Key: []uint32{1}}), &longKeys{}
+	table, col := NewTableIn(nil, "", Columns{Key: []uint32{1}}), &longKeys{}
 	defer table.Release()
 	var got []uint32
 	err := table.Keys().NewEncoder().Encode([]segment.Column{col}, 0, 100, func(ids []uint32, _ int64) error {

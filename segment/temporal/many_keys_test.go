@@ -77,7 +77,7 @@ func BenchmarkManyKeys(b *testing.B) {
 }
 
 func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []segment.Segment, seen []Rows, types []schema.Type) {
-	t := NewTableIn(m, cols)
+	t := NewTableIn(m, "", cols)
 	defer func() { t.Release() }()
 	run := func(name string, f func() error) {
 		b.Run(name, func(b *testing.B) {
@@ -104,7 +104,7 @@ func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []seg
 	}
 	run("index", func() error {
 		t.Release()
-		t = NewTableIn(m, cols)
+		t = NewTableIn(m, "", cols)
 		return t.Index(segs, &Query{})
 	})
 	run("first point", point) // builds the posting lists; use -benchtime 1x

@@ -50,7 +50,7 @@ func TestManyKeysUnderMemoryLimit(t *testing.T) {
 		if err := NewTable(cols).Index(segs, &Query{Reserve: account.Reserve}); err == nil {
 			t.Error("a Table that cannot spill exceeded the memory limit")
 		}
-		table, dir := NewTableIn(m, cols), m.Arena.Dir
+		table, dir := NewTableIn(m, "", cols), m.Arena.Dir
 		for _, c := range []struct {
 			q    Query
 			rows int
@@ -84,7 +84,7 @@ func TestManyKeysUnderMemoryLimit(t *testing.T) {
 // The arrays of small segments and buckets stay on the heap, and a table can have any number of those.
 func TestHeapArraysOfMappedTableAreCharged(t *testing.T) {
 	cols, segs, _ := manyKeys(t, 10_000, 1, schema.Text, schema.Int32)
-	table, account := NewTableIn(offheap.NewMemory(1<<30, t.TempDir()), cols), resource.NewAccount(0)
+	table, account := NewTableIn(offheap.NewMemory(1<<30, t.TempDir()), "", cols), resource.NewAccount(0)
 	defer table.Release()
 	if err := table.Index(segs, &Query{Reserve: account.Reserve}); err != nil {
 		t.Fatal(err)
@@ -150,7 +150,7 @@ func TestMappedTableFreesIndexes(t *testing.T) {
 	_, small, _ := manyKeys(t, 10, 1, schema.Int32)
 	m := tinyMemory(t, 0)
 	m.MinMapped = rows
-	table := NewTableIn(m, cols)
+	table := NewTableIn(m, "", cols)
 	defer table.Release()
 	index := func(seg segment.Segment, first uint64) {
 		r := table.newResolver(&Query{})

@@ -28,13 +28,13 @@ type Table struct {
 
 // NewTable returns a Table for a table whose rows have these columns. Its state is on the heap and
 // is charged to the queries that build it. The caller does not have to call Release.
-func NewTable(cols Columns) *Table { return NewTableIn(nil, cols) }
+func NewTable(cols Columns) *Table { return NewTableIn(nil, "", cols) }
 
 // NewTableIn is like NewTable, but allocates large arrays from m, unless m is nil, and charges no
-// query for them. The Table has one reference. Callers must hold a reference while they use the Table or its Keys, but not while
-// they use the results.
-func NewTableIn(m *offheap.Memory, cols Columns) *Table {
-	a := &offheap.Allocator{Memory: m}
+// query for them. Their files count toward the disk share of user. The Table has one reference. Callers must hold a
+// reference while they use the Table or its Keys, but not while they use the results.
+func NewTableIn(m *offheap.Memory, user string, cols Columns) *Table {
+	a := &offheap.Allocator{Memory: m, User: user}
 	return &Table{
 		cols: cols, keys: newKeyDict(a, len(cols.Key)), alloc: a, indexes: map[indexKey]*indexed{}, refs: 1,
 		batch: keyBatchEvents, share: advanceShare, few: fewLeft,

@@ -216,7 +216,7 @@ func (h *history) opened(t *testing.T, name string) *immutable.Segment {
 // resetTable replaces the Table with an empty one in m.
 func (h *history) resetTable(m *offheap.Memory) {
 	old := h.table
-	h.table = NewTableIn(m, old.cols)
+	h.table = NewTableIn(m, "", old.cols)
 	h.table.share, h.table.few, h.table.batch = old.share, old.few, old.batch
 	old.Release()
 }

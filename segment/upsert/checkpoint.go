@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/crc32c"
-	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -178,7 +178,7 @@ func (s *saver) keys(x *Index, from uint64) (next uint64, more bool, buf []byte,
 	of := x.keys.dir[x.keys.index(from)]
 	buf = numbers(s.buf[:0], from, uint64(of.depth))
 	for i := range of.slots + spareSlots {
-		w := of.wordAt(i)
+		a, w := of.get(i)
 		if w == 0 {
 			continue
 		}
@@ -189,7 +189,7 @@ func (s *saver) keys(x *Index, from uint64) (next uint64, more bool, buf []byte,
 			}
 			w = word(row-x.keys.base, uint16(w>>48))
 		}
-		buf = numbers(buf, of.hashAt(i), w)
+		buf = numbers(buf, a, w)
 	}
 	s.buf = buf
 	last := from | math.MaxUint64>>of.depth
@@ -297,7 +297,7 @@ func clearBit(block []byte, row uint64) {
 
 // Restore loads a checkpoint written by Save. On error, the caller can rebuild the index from the
 // partition's rows.
-func Restore(r io.Reader, rule Rule, find Find, arena *vfs.Arena) (*Index, error) {
+func Restore(r io.Reader, rule Rule, find Find, arena *resource.Arena) (*Index, error) {
 	x := New(rule, 0, find, arena)
 	if err := (&restorer{r: r, x: x}).run(); err != nil {
 		x.Close()

@@ -199,7 +199,7 @@ func (s *shard) fill(keys []byte) bool {
 		if free >= s.slots+spareSlots-1 {
 			return false
 		}
-		copy(s.mem[free*slotBytes:], keys[:slotBytes])
+		s.set(free, binary.LittleEndian.Uint64(keys), binary.LittleEndian.Uint64(keys[8:]))
 		free++
 		s.n++
 	}

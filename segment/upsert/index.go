@@ -21,6 +21,7 @@ package upsert
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -29,7 +30,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -82,7 +82,7 @@ type Index struct {
 
 // New returns an empty index for a partition that starts at sequence number first. find fetches
 // previously indexed rows. arena allocates the key map, and nil means no limit.
-func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
+func New(rule Rule, first uint64, find Find, arena *resource.Arena) *Index {
 	x := &Index{
 		rule:        rule,
 		find:        find,
@@ -148,6 +148,9 @@ func (x *Index) Close() {
 // ErrClosed is returned by an index that was closed.
 var ErrClosed = errors.New("the primary key index is closed")
 
+// ErrPaused is returned by an index that takes no more rows until its arena has room.
+var ErrPaused = errors.New("the primary key index is paused")
+
 // batchRows is the number of rows indexed per lock acquisition.
 const batchRows = 4096
 
@@ -156,6 +159,7 @@ const prefetchRows = 256
 
 // IndexRows indexes the rows of seg from Next onward. Rows between Next and the start of seg count as
 // deleted. now is the ingestion time, or zero if no reader needs a snapshot from before these rows.
+// After an error that wraps ErrPaused, the index is intact, and a later call continues.
 func (x *Index) IndexRows(seg segment.Segment, now time.Time) error {
 	return x.IndexRowsExcept(seg, now, nil)
 }
@@ -184,6 +188,9 @@ func (x *Index) indexBatch(r *reader, now time.Time, rejected *roaring.Bitmap) (
 	}
 	if x.next >= r.end {
 		return false, nil
+	}
+	if err := x.keys.arena.CheckRoom(); err != nil { // a failure in the middle of a batch would ruin the index
+		return false, fmt.Errorf("%w: %w", ErrPaused, err)
 	}
 	if x.next <= r.first {
 		x.mark(r.first)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // keyMap maps key hashes to the sequence number of the current row, using extendible hashing: the
@@ -12,7 +12,7 @@ import (
 // they do not affect GC pacing. A key costs 18 to 23 bytes, including empty slots.
 type keyMap struct {
 	dir        []*shard // a shard of lower depth occupies several adjacent entries
-	arena      *vfs.Arena
+	arena      *resource.Arena
 	depth      uint
 	n          int
 	splitSlots int // slot count at which a shard splits
@@ -25,7 +25,7 @@ type keyMap struct {
 	touched uint64
 }
 
-func newKeyMap(arena *vfs.Arena) *keyMap {
+func newKeyMap(arena *resource.Arena) *keyMap {
 	s, _ := newShard(arena, 0, 0) // an empty shard is allocated on the heap, which cannot fail
 	return &keyMap{dir: []*shard{s}, arena: arena, splitSlots: maxSlots}
 }
@@ -38,7 +38,7 @@ func (m *keyMap) prefetch(hashes []uint64) {
 	var sum uint64
 	for _, a := range hashes {
 		s := m.dir[m.index(a)]
-		sum += s.hashAt(s.home(a))
+		sum += uint64(s.mem[s.home(a)*slotBytes])
 	}
 	m.touched = sum
 }
@@ -58,7 +58,10 @@ func (m *keyMap) find(h hash) slotRef {
 }
 
 // row returns the row of a key that was found.
-func (r slotRef) row() uint64 { return r.base + rowOf(r.shard.wordAt(r.at)) }
+func (r slotRef) row() uint64 {
+	_, w := r.shard.get(r.at)
+	return r.base + rowOf(w)
+}
 
 // put maps h to row. r must be the result of find(h).
 func (m *keyMap) put(r slotRef, h hash, row uint64) error {
@@ -170,7 +173,7 @@ func (m *keyMap) ascend(from uint64) iter.Seq2[hash, uint64] {
 		for i < len(m.dir) {
 			s := m.dir[i]
 			for ; at < s.slots+spareSlots; at++ {
-				a, w := s.hashAt(at), s.wordAt(at)
+				a, w := s.get(at)
 				if w != 0 && a >= from && !yield(hash{a, uint16(w >> 48)}, m.base+rowOf(w)) {
 					return
 				}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -74,7 +75,7 @@ func TestHashes(t *testing.T) {
 // Keys beyond the memory limit spill to files and remain accessible.
 func TestKeysBeyondMemory(t *testing.T) {
 	const keys, limit = 200_000, 1 << 20
-	before, arena := vfs.OffHeapBytes(), &vfs.Arena{Limit: limit, Dir: t.TempDir()}
+	before, arena := vfs.OffHeapBytes(), resource.NewArena(limit, t.TempDir())
 	m := newKeyMap(arena)
 	m.splitSlots = 1 << 13
 	for row := range uint64(keys) {
@@ -95,7 +96,7 @@ func TestKeysBeyondMemory(t *testing.T) {
 		t.Errorf("%d bytes in memory and %d in files are left", vfs.OffHeapBytes()-before, arena.FileBackedBytes())
 	}
 
-	m = newKeyMap(&vfs.Arena{Dir: filepath.Join(t.TempDir(), "gone")})
+	m = newKeyMap(resource.NewArena(0, filepath.Join(t.TempDir(), "gone")))
 	defer m.free()
 	for row := uint64(0); row < keys; row++ {
 		h := hash{a: mix(row)}
@@ -104,6 +105,35 @@ func TestKeysBeyondMemory(t *testing.T) {
 		}
 	}
 	t.Error("no error for keys that fit neither in memory nor on disk")
+}
+
+// The files of an encrypted arena hold no hash or row number, and the map works as in memory.
+func TestEncryptedKeyFiles(t *testing.T) {
+	const keys = 50_000
+	arena := resource.NewArena(0, t.TempDir())
+	arena.Encrypted = true
+	m := newKeyMap(arena)
+	defer m.free()
+	m.splitSlots = 1 << 14
+	for row := range uint64(2 * keys) {
+		h := hash{a: mix(row % keys)}
+		if err := m.put(m.find(h), h, row); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := m.deleteFunc(func(row uint64) bool { return row%10 == 0 }); err != nil {
+		t.Fatal(err)
+	}
+	for key := range uint64(keys) {
+		h := hash{a: mix(key)}
+		at := m.find(h)
+		if at.found != (key%10 != 0) || at.found && at.row() != keys+key {
+			t.Fatalf("key %d: found %t", key, at.found)
+		}
+		if a, w := at.shard.stored(at.at); at.found && (a == h.a || w == word(keys+key, 0)) {
+			t.Fatalf("key %d is not encrypted", key)
+		}
+	}
 }
 
 // unmix is the inverse of mix.

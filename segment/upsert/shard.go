@@ -1,10 +1,13 @@
 package upsert
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
 	"encoding/binary"
 	"math/bits"
 
-	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // shard is an ordered linear-probing hash table. The home slot is monotonic in the hash and entries
@@ -15,12 +18,19 @@ import (
 //
 //	0        8         14    16
 //	| hash a | row + 1 | tag |
+//
+// If the shard is in a file that must be encrypted, each occupied slot is one AES block, under a key that only this shard
+// has and that is never stored. The cipher needs no tweak, because no two slots have the same plaintext, and so entries can
+// move without being encrypted again. The file reveals which slots are occupied.
 type shard struct {
 	mem   []byte
 	slots int // number of slots that hashes map to, excluding the overflow area (spareSlots)
 	n     int
-	depth uint      // length of the shared hash prefix, in bits
-	block vfs.Block // backs mem if it is off-heap
+	depth uint           // length of the shared hash prefix, in bits
+	block resource.Block // backs mem if it is off-heap
+
+	cipher cipher.Block    // nil unless the slots are encrypted
+	plain  [slotBytes]byte // scratch for decryption
 }
 
 const (
@@ -38,7 +48,7 @@ const (
 )
 
 // newShard returns an empty shard.
-func newShard(arena *vfs.Arena, slots int, depth uint) (*shard, error) {
+func newShard(arena *resource.Arena, slots int, depth uint) (*shard, error) {
 	s := &shard{slots: max(slots, firstSlots), depth: depth}
 	size := (s.slots + spareSlots) * slotBytes
 	if size < offHeapBytes {
@@ -47,7 +57,11 @@ func newShard(arena *vfs.Arena, slots int, depth uint) (*shard, error) {
 	}
 	var err error
 	s.block, err = arena.Allocate(size)
-	s.mem = s.block.Bytes
+	if s.mem = s.block.Bytes; s.block.MustEncrypt() {
+		var key [32]byte
+		rand.Read(key[:])                   // crypto/rand.Read never fails
+		s.cipher, _ = aes.NewCipher(key[:]) // fails only for an invalid key size
+	}
 	return s, err
 }
 
@@ -55,17 +69,40 @@ func (s *shard) free() {
 	if s.block.Bytes != nil {
 		_ = s.block.Free() // cannot fail for a block that the shard owns
 	}
-	s.mem, s.block = nil, vfs.Block{}
+	s.mem, s.block = nil, resource.Block{}
 }
 
 // full reports whether the shard is at its maximum load factor.
 func (s *shard) full() bool { return s.n >= s.slots-s.slots/7 }
 
-func (s *shard) hashAt(i int) uint64 { return binary.LittleEndian.Uint64(s.mem[i*slotBytes:]) }
-func (s *shard) wordAt(i int) uint64 { return binary.LittleEndian.Uint64(s.mem[i*slotBytes+8:]) }
+// stored returns the two halves of slot i, which may be encrypted.
+func (s *shard) stored(i int) (a, word uint64) {
+	b := s.mem[i*slotBytes : i*slotBytes+slotBytes]
+	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
+}
+
+func (s *shard) isEmpty(i int) bool {
+	a, word := s.stored(i)
+	return a|word == 0
+}
+
+// get returns the hash and the word of slot i. The word is 0 if the slot is empty.
+func (s *shard) get(i int) (a, word uint64) {
+	if s.cipher == nil || s.isEmpty(i) {
+		return s.stored(i)
+	}
+	s.cipher.Decrypt(s.plain[:], s.mem[i*slotBytes:])
+	return binary.LittleEndian.Uint64(s.plain[:]), binary.LittleEndian.Uint64(s.plain[8:])
+}
 
 func (s *shard) set(i int, a, word uint64) {
 	b := s.mem[i*slotBytes : i*slotBytes+slotBytes]
+	if s.cipher != nil { // the kernel can write the page at any moment, so it must never hold the plaintext
+		binary.LittleEndian.PutUint64(s.plain[:], a)
+		binary.LittleEndian.PutUint64(s.plain[8:], word)
+		s.cipher.Encrypt(b, s.plain[:])
+		return
+	}
 	binary.LittleEndian.PutUint64(b, a)
 	binary.LittleEndian.PutUint64(b[8:], word)
 }
@@ -83,12 +120,12 @@ func (s *shard) home(a uint64) int {
 // find returns the slot of a key or, if the key is absent, the slot at which to insert it.
 func (s *shard) find(h hash) (at int, found bool) {
 	for i := s.home(h.a); ; i++ {
-		w := s.wordAt(i)
-		if w == 0 {
-			return i, false
+		a, w := s.stored(i) // unlike get, this call is inlined
+		if s.cipher != nil {
+			a, w = s.get(i)
 		}
-		switch a := s.hashAt(i); {
-		case a > h.a:
+		switch {
+		case w == 0 || a > h.a:
 			return i, false
 		case a == h.a && uint16(w>>48) == h.tag:
 			return i, true
@@ -99,7 +136,7 @@ func (s *shard) find(h hash) (at int, found bool) {
 // insert adds a key at the slot returned by find. It returns false if the overflow area is full.
 func (s *shard) insert(at int, h hash, row uint64) bool {
 	end := at
-	for s.wordAt(end) != 0 {
+	for !s.isEmpty(end) {
 		end++
 	}
 	if end >= s.slots+spareSlots-1 { // the last slot stays empty as a sentinel
@@ -117,7 +154,7 @@ func capacityFor(n int) int { return n + n*3/7 }
 // countRetained counts the keys for which drop returns false.
 func (s *shard) countRetained(drop func(row uint64) bool) (n int) {
 	for i := range s.slots + spareSlots {
-		if w := s.wordAt(i); w != 0 && !drop(rowOf(w)) {
+		if _, w := s.get(i); w != 0 && !drop(rowOf(w)) {
 			n++
 		}
 	}
@@ -130,7 +167,7 @@ func (s *shard) countRetained(drop func(row uint64) bool) (n int) {
 func (s *shard) moveTo(to *shard, from int, end uint64, drop func(row uint64) bool) (next int, ok bool) {
 	free := 0
 	for ; from < s.slots+spareSlots; from++ {
-		a, w := s.hashAt(from), s.wordAt(from)
+		a, w := s.get(from)
 		if w == 0 || drop != nil && drop(rowOf(w)) {
 			continue
 		}

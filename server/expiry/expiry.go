@@ -73,7 +73,7 @@ func expiredInBucket(
 		}
 		kept = append(kept, r)
 	}
-	index := temporal.NewTableIn(offHeap, temporal.ColumnsOf(t.Def))
+	index := temporal.NewTableIn(offHeap, "", temporal.ColumnsOf(t.Def))
 	defer index.Release()
 	return index.Expired(ctx, segs, kept, reserve)
 }

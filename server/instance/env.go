@@ -5,8 +5,10 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,4 +112,10 @@ func (e *Env) OwnerOf(table uint32) string {
 	}
 	acl, _ := access.ReadACL(o) // the controllers accept no unreadable ACL
 	return acl.Owner
+}
+
+// ArenaUser returns the name of the disk share that a table's key indexes count toward (resource.Arena.For). Each table of
+// the administrators has its own, so that a user who can write to one of them cannot stop the others.
+func (e *Env) ArenaUser(table uint32) string {
+	return cmp.Or(e.OwnerOf(table), "\x00"+strconv.Itoa(int(table))) // no user name contains a NUL
 }

@@ -137,7 +137,7 @@ func (part *Partition) baseIndex(row uint64, find upsert.Find) *upsert.Index {
 			x.Close()
 		}
 	}
-	return upsert.New(part.rule(), part.begin, find, part.owner.segments.Memory.Arena)
+	return upsert.New(part.rule(), part.begin, find, part.arena)
 }
 
 func (part *Partition) readCheckpoint(find upsert.Find) (*upsert.Index, error) {
@@ -150,7 +150,7 @@ func (part *Partition) readCheckpoint(find upsert.Find) (*upsert.Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	return upsert.Restore(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), part.rule(), find, part.owner.segments.Memory.Arena)
+	return upsert.Restore(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), part.rule(), find, part.arena)
 }
 
 // dropCheckpoint deletes the checkpoint. The caller holds part.work.

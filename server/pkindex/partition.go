@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/privacy"
 	"github.com/alluviumdb/alluvium/segment"
@@ -36,6 +37,9 @@ type Partition struct {
 	owner *Set
 	id    instance.PartitionID
 	def   *schema.Table
+	arena *resource.Arena
+	// paused is true if the arena had no room in the last reconcile pass. It is owned by the reconcile loop.
+	paused bool
 	// purged is the log index of the last purge that the index and its checkpoint reflect.
 	purged atomic.Uint64
 	// lateRowsDue is the earliest time, in Unix µs, at which reconcileLateRows may commit again.
@@ -100,7 +104,7 @@ func (part *Partition) reset() {
 	if part.closed {
 		return
 	}
-	next := upsert.New(part.rule(), part.begin, part.find, part.owner.segments.Memory.Arena)
+	next := upsert.New(part.rule(), part.begin, part.find, part.arena)
 	part.mu.Lock()
 	old := part.x
 	part.x, part.file.pending = next, part.file.End > 0
@@ -254,12 +258,12 @@ func (part *Partition) evictDropped() {
 }
 
 // CatchUp indexes the rows before end, stopping early at a segment that is not local yet. An error
-// other than cancellation or a failure to open a segment resets the index.
+// other than cancellation, upsert.ErrPaused or a failure to open a segment resets the index.
 func (part *Partition) CatchUp(ctx context.Context, end uint64) error {
 	part.work.Lock()
 	defer part.work.Unlock()
 	err := part.advance(ctx, part.Index(), end)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errCannotOpen) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errCannotOpen) && !errors.Is(err, upsert.ErrPaused) {
 		part.dropCheckpoint()
 		part.reset() // the failed segment may be partly applied
 		return fmt.Errorf("primary key index of table %q, partition %d: %w", part.def.Name, part.id.Partition, err)
@@ -356,7 +360,7 @@ func (part *Partition) TryAdvance(live *mutable.Segment) {
 	if x.Next() < view.Metadata().FirstSeq {
 		return
 	}
-	if err := part.Apply(x, view, part.arrivalTime(view)); err != nil && !part.closed {
+	if err := part.Apply(x, view, part.arrivalTime(view)); err != nil && !part.closed && !errors.Is(err, upsert.ErrPaused) {
 		part.env.Log.Warn("rebuilding primary key index", "table", part.def.Name, "partition", part.id.Partition, "err", err)
 		part.dropCheckpoint()
 		part.reset()
@@ -432,11 +436,11 @@ func (part *Partition) IndexForReplay(ctx context.Context, live *mutable.Segment
 
 // NotReadyError returns the error for a fragment that needs rows that are not indexed yet.
 func (part *Partition) NotReadyError(segments []string) error {
-	return &segstore.MissingError{
-		Segments: segments,
-		Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index",
-			part.id.Partition, part.def.Name),
+	reason := fmt.Sprintf("partition %d of table %q is still building its primary key index", part.id.Partition, part.def.Name)
+	if err := part.arena.CheckRoom(); err != nil {
+		reason = fmt.Sprintf("the primary key index of table %q is paused: %v", part.def.Name, err)
 	}
+	return &segstore.MissingError{Segments: segments, Reason: reason}
 }
 
 // rule returns the rule of the partition's index. Its seed is derived from the cluster secret, so that checkpoints

@@ -76,10 +76,12 @@ func ReplacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
 // immutable, so they are indexed without blocking consumers and queries.
 func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uint64) error {
 	part.work.Lock()
-	x := upsert.New(part.rule(), part.begin, part.find, part.owner.segments.Memory.Arena)
+	x := upsert.New(part.rule(), part.begin, part.find, part.arena)
 	part.work.Unlock()
 	defer func() { x.Close() }() // closes the old index after a successful swap
-	if err := part.advance(ctx, x, sealed); err != nil {
+	if err := part.advance(ctx, x, sealed); errors.Is(err, upsert.ErrPaused) {
+		return part.restartAfterPurge(purged)
+	} else if err != nil {
 		return err
 	}
 	part.work.Lock()
@@ -95,15 +97,36 @@ func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uin
 	if x.Next() < old.Next() || x.First() > part.begin {
 		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", part.def.Name, part.id.Partition)
 	}
-	for _, path := range []string{part.CheckpointPath(), part.CheckpointPath() + ".tmp"} {
-		if err := part.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return instance.StepFailed(metrics.StepDelete, err)
-		}
+	if err := part.removeCheckpointFiles(); err != nil {
+		return err
 	}
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	part.x, part.file, x = x, CheckpointInfo{known: true}, old
 	part.purged.Store(purged)
+	return nil
+}
+
+// restartAfterPurge empties the index, which is then replayed as after a restart. It is for a disk share that has no room
+// for two indexes. Queries must wait for the replay, but the purged keys do not outlast a wipe.
+func (part *Partition) restartAfterPurge(purged uint64) error {
+	part.work.Lock()
+	defer part.work.Unlock()
+	if err := part.removeCheckpointFiles(); err != nil {
+		return err
+	}
+	part.dropCheckpoint()
+	part.reset()
+	part.purged.Store(purged)
+	return nil
+}
+
+func (part *Partition) removeCheckpointFiles() error {
+	for _, path := range []string{part.CheckpointPath(), part.CheckpointPath() + ".tmp"} {
+		if err := part.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return instance.StepFailed(metrics.StepDelete, err)
+		}
+	}
 	return nil
 }
 

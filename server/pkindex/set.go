@@ -109,9 +109,9 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	defer s.mu.Unlock()
 	part := s.m[id]
 	if part == nil {
-		part = &Partition{env: s.env, owner: s, id: id, def: t, begin: firstSeq(id)}
+		part = &Partition{env: s.env, owner: s, id: id, def: t, begin: firstSeq(id), arena: s.segments.Memory.Arena.For(s.env.ArenaUser(t.ID))}
 		part.purged.Store(purgedIndex(s.env.View.State().Tables[t.ID], partition))
-		part.x = upsert.New(part.rule(), part.begin, part.find, part.owner.segments.Memory.Arena)
+		part.x = upsert.New(part.rule(), part.begin, part.find, part.arena)
 		if s.m == nil {
 			s.m = map[instance.PartitionID]*Partition{}
 		}
@@ -119,6 +119,14 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	}
 	part.pins.Add(1)
 	return part
+}
+
+// Paused reports whether the index of a segment's partition waits for disk space.
+func (s *Set) Paused(seg *pb.Segment) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	part := s.m[instance.PartitionID{Table: seg.TableId, Partition: seg.Partition}]
+	return part != nil && part.arena.CheckRoom() != nil
 }
 
 // Reconcile schedules the work of the indexes of the changed partitions. changed holds, for each, the lowest
@@ -194,8 +202,17 @@ func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID,
 
 // scheduleWork starts an index's next task, if any: replay, rebuild after a purge, or checkpoint.
 func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan, purged uint64) {
+	name, full := fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.Partition), part.arena.CheckRoom()
+	if full != nil && !part.paused {
+		s.env.TaskFailed(name, fmt.Errorf("%w: %w", upsert.ErrPaused, full))
+	}
+	part.paused = full != nil
 	var do func(ctx context.Context) error
 	switch {
+	case part.paused && part.purged.Load() < purged:
+		do = func(context.Context) error { return part.restartAfterPurge(purged) }
+	case part.paused:
+		return
 	case part.Index().Next() < span.end && part.canReplay(st, span):
 		do = func(ctx context.Context) error {
 			part.loadCheckpoint()
@@ -213,7 +230,7 @@ func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan,
 	default:
 		return
 	}
-	s.env.QueueTask(metrics.StepPersist, fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.Partition), func(ctx context.Context) error {
+	s.env.QueueTask(metrics.StepPersist, name, func(ctx context.Context) error {
 		release, err := instance.AcquireSlot(ctx, s.keySlots)
 		if err != nil {
 			return err

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // Memory accounts for consuming segments and ended segments that are not built yet, in bytes. Above
@@ -16,7 +16,7 @@ import (
 // Primary-key indexes count against the same limit. Sealing does not shrink them, so a quarter of
 // the limit is reserved for segments, and keys beyond the rest spill to disk.
 type Memory struct {
-	Arena   *vfs.Arena // allocates the primary-key maps
+	Arena   *resource.Arena // allocates the primary-key maps
 	Limit   atomic.Int64
 	Held    atomic.Int64 // bytes used by all unbuilt segments
 	Pending atomic.Int64 // bytes used by ended segments that wait for their build

@@ -52,7 +52,7 @@ func (f *temporalFilter) find(def *schema.Table, bucket schema.Bucket) *temporal
 	x := f.m[id]
 	if x == nil || !x.Retain() {
 		x = &temporalTable{cols: temporal.ColumnsOf(def)}
-		x.temporalIndex = f.cache.add(id, x.cols, f.env.View.State().Head(), func() { f.drop(id, x) })
+		x.temporalIndex = f.cache.add(id, f.env.ArenaUser(def.ID), x.cols, f.env.View.State().Head(), func() { f.drop(id, x) })
 		if f.m == nil {
 			f.m = map[bucketKey]*temporalTable{}
 		}

@@ -79,10 +79,10 @@ func (c *TemporalCache) heapCapacity() int64 {
 	return max(c.Capacity()-anonymous, c.Capacity()/4)
 }
 
-// add creates an empty index, which the caller must release. head is the latest commit. onDrop is
-// called when the index leaves the cache.
-func (c *TemporalCache) add(id bucketKey, cols temporal.Columns, head uint64, onDrop func()) *temporalIndex {
-	x := &temporalIndex{Table: temporal.NewTableIn(c.memory, cols), id: id, created: head, onDrop: onDrop, used: time.Now()}
+// add creates an empty index, which the caller must release. Its files count toward the disk share of user.
+// head is the latest commit. onDrop is called when the index leaves the cache.
+func (c *TemporalCache) add(id bucketKey, user string, cols temporal.Columns, head uint64, onDrop func()) *temporalIndex {
+	x := &temporalIndex{Table: temporal.NewTableIn(c.memory, user, cols), id: id, created: head, onDrop: onDrop, used: time.Now()}
 	x.item = c.newItem(x)
 	x.Retain()
 	c.mu.Lock()

@@ -18,7 +18,7 @@ import (
 // An index that leaves the cache must stay usable until its last query releases it.
 func TestDroppedIndexOutlivesQuery(t *testing.T) {
 	c, drops := NewTemporalCache(slog.New(slog.DiscardHandler), 1, t.TempDir()), 0
-	x := c.add(bucketKey{table: 1}, temporal.Columns{Key: []uint32{1}}, 0, func() { drops++ })
+	x := c.add(bucketKey{table: 1}, "", temporal.Columns{Key: []uint32{1}}, 0, func() { drops++ })
 	c.Sweep(&clusterview.State{}, nil)
 	c.evict(x)
 	c.Clear()
@@ -36,7 +36,7 @@ func TestSweepDropsMovedBuckets(t *testing.T) {
 	c, dropped := NewTemporalCache(slog.New(slog.DiscardHandler), 0, t.TempDir()), [3]bool{}
 	defer c.Clear()
 	for b := range schema.Bucket(len(dropped)) {
-		c.release(c.add(bucketKey{table: 1, bucket: b}, temporal.Columns{Key: []uint32{1}}, 0, func() { dropped[b] = true }), "t")
+		c.release(c.add(bucketKey{table: 1, bucket: b}, "", temporal.Columns{Key: []uint32{1}}, 0, func() { dropped[b] = true }), "t")
 	}
 	local := []instance.PartitionID{{Table: 1, Partition: schema.Bucket(1).Partition(0)}, {Table: 2, Partition: schema.Bucket(2).Partition(0)}}
 	c.Sweep(&clusterview.State{Tables: map[uint32]*clusterview.Table{1: {}}}, func(id instance.PartitionID) bool { return slices.Contains(local, id) })
@@ -59,7 +59,7 @@ func TestEvictedIndexesKeepLittleHeap(t *testing.T) {
 	query := func(table uint32, keyColumns int) (cached bool) {
 		cols := temporal.ColumnsOf(&schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{Temporal: &schema.Temporal{}}})
 		cols.Key, cached = slices.Repeat([]uint32{1}, keyColumns), true
-		x := c.add(bucketKey{table: table}, cols, 0, func() { cached = false })
+		x := c.add(bucketKey{table: table}, "", cols, 0, func() { cached = false })
 		if err := x.Index([]segment.Segment{live.Snapshot()}, &temporal.Query{Own: uncommittedSeq}); err != nil || x.MappedBytes() == 0 {
 			t.Fatalf("%d bytes are off-heap, error: %v", x.MappedBytes(), err)
 		}

@@ -27,7 +27,7 @@ func (longKey) Read(_ uint32, _ int, dst *column.Vector) error {
 
 func TestKeyPushdownObeysLimits(t *testing.T) {
 	cols := temporal.Columns{Key: []uint32{1}}
-	table := &temporalTable{&temporalIndex{Table: temporal.NewTableIn(nil, cols)}, cols}
+	table := &temporalTable{&temporalIndex{Table: temporal.NewTableIn(nil, "", cols)}, cols}
 	defer table.Release()
 	if err := table.Keys().NewEncoder().Encode([]segment.Column{longKey{}}, 0, 1, func([]uint32, int64) error { return nil }); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // ErrAllocation means that memory could not be mapped, usually because the disk is full.
@@ -18,7 +18,7 @@ var ErrAllocation = errors.New("could not allocate off-heap memory")
 // by unlinked, unencrypted files. It is safe for concurrent use.
 type Memory struct {
 	// Arena and MinMapped must not change while the Memory is in use.
-	Arena  vfs.Arena
+	Arena  *resource.Arena
 	mapped atomic.Int64
 	// MinMapped is the size in bytes below which an array stays on the heap, because a process can
 	// have only a limited number of mappings. Tests lower it.
@@ -27,7 +27,7 @@ type Memory struct {
 
 // NewMemory returns a Memory that uses up to limit bytes of anonymous memory, and then files in dir.
 func NewMemory(limit int64, dir string) *Memory {
-	return &Memory{Arena: vfs.Arena{Limit: limit, Dir: dir}, MinMapped: 256 << 10}
+	return &Memory{Arena: resource.NewArena(limit, dir), MinMapped: 256 << 10}
 }
 
 // Usage returns the bytes in anonymous memory and in files. A nil Memory has none.
@@ -42,6 +42,7 @@ func (m *Memory) Usage() (anonymous, fileBacked int64) {
 // Allocator allocates the arrays of one owner and counts their bytes. It is safe for concurrent use.
 type Allocator struct {
 	Memory       *Memory // nil keeps all arrays on the heap
+	User         string  // whose share of the disk the files count toward; see resource.Arena.For
 	heap, mapped atomic.Int64
 }
 
@@ -58,7 +59,7 @@ func (a *Allocator) MappedBytes() int64 { return a.mapped.Load() }
 type Allocation struct {
 	owner *Allocator
 	bytes int64
-	block vfs.Block // the off-heap mapping; zero if the array is on the Go heap
+	block resource.Block // the off-heap mapping; zero if the array is on the Go heap
 }
 
 // Bytes returns the size of the allocation.
@@ -113,7 +114,7 @@ func NewArray[T any](a *Allocator, n int) (Array[T], error) {
 		return Array[T]{make([]T, n), mem}, nil
 	}
 	var err error
-	if mem.block, err = a.Memory.Arena.Allocate(int(mem.bytes)); err != nil {
+	if mem.block, err = a.Memory.Arena.For(a.User).Allocate(int(mem.bytes)); err != nil {
 		return Array[T]{}, fmt.Errorf("%w: %w", ErrAllocation, err)
 	}
 	a.mapped.Add(mem.bytes)

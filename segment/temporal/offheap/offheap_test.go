@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 const mib = 1 << 20
@@ -61,6 +63,21 @@ func TestGrowPreservesItems(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUsersShareTheDisk(t *testing.T) {
+	m := NewMemory(0, t.TempDir())
+	m.Arena.Files.Limit = 8 * mib
+	f := func(user string, bytes int, want error) {
+		t.Helper()
+		arr, err := NewArray[byte](&Allocator{Memory: m, User: user}, bytes)
+		if t.Cleanup(arr.Free); !errors.Is(err, want) {
+			t.Fatalf("%d bytes for %s: got %v, want %v", bytes, user, err, want)
+		}
+	}
+	f("ann", 6*mib, nil)
+	f("ann", mib, resource.ErrArenaFull)
+	f("bob", mib, nil)
 }
 
 func TestFailedGrowLeavesArrayUnchanged(t *testing.T) {

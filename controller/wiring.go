@@ -38,8 +38,13 @@ import (
 // wireServices creates the services, lowest layer first. Each receives only what it uses.
 func (c *Controller) wireServices() {
 	cfg := &c.cfg
+	budget := resource.Process().State(cfg.Standalone)
+	beforeAppend := func(cmd *pb.Command) {
+		cmd.BufferLimits = &pb.BufferLimits{RecentKeyBytes: uint64(budget.RecentKeys), AuditBytes: uint64(budget.Audit)}
+		c.placement.AssignServers(cmd)
+	}
 	c.cluster = proposer.New(proposer.Config{
-		Ctx: c.ctx, BeforeAppend: func(cmd *pb.Command) { c.placement.AssignServers(cmd) }, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
+		Ctx: c.ctx, BeforeAppend: beforeAppend, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
 		Dial: cfg.Dial, Version: cfg.Version, Now: cfg.Now,
 	})
 	c.liveness = members.NewTracker(members.Config{
@@ -74,7 +79,6 @@ func (c *Controller) wireServices() {
 	c.reporter = &status.Reporter{
 		Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Ctx: c.ctx, Secret: cfg.Secret, Now: cfg.Now,
 	}
-	budget := resource.Process().State(cfg.Standalone)
 	c.usage = &status.Accountant{
 		Cluster: c.cluster, Authz: c.authz, Reporter: c.reporter, Log: c.log, Meter: cfg.Meter, Now: cfg.Now,
 		Records: status.RecordLimit{Bytes: budget.Records},
@@ -122,7 +126,7 @@ func (c *Controller) wireServices() {
 	c.subtasks.Planner.Sealed = c.boundaries.SealedBefore
 	c.auditLog = &auditlog.Manager{
 		Cluster: c.cluster, Log: c.log, Recorder: c.recorder, Lease: cfg.Lease,
-		DeepStore: cfg.DeepStore, AuditSinks: cfg.AuditSinks, Now: cfg.Now,
+		DeepStore: cfg.DeepStore, AuditSinks: cfg.AuditSinks, BacklogBytes: uint64(budget.Audit), Now: cfg.Now,
 	}
 }
 

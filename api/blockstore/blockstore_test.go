@@ -83,7 +83,7 @@ func newFixture(t *testing.T, interval time.Duration, keys *keyring.Ring) *fixtu
 			f.renewed = append(f.renewed, cmd.GetRenewUploads().Objects...)
 			return &pb.ApplyResponse{}, nil
 		},
-		Interval: interval, Patience: patience, Log: slog.New(slog.DiscardHandler),
+		Interval: interval, BufferBytes: 64 << 20, Patience: patience, Log: slog.New(slog.DiscardHandler),
 	})
 	f.reader = blockstore.NewReader(f.store, keys)
 	t.Cleanup(f.Close)

@@ -12,14 +12,19 @@ import (
 // The leader normally moves such rows to the deep store long before they reach the limit. If it falls
 // behind, new rows are uploaded instead of being embedded. The zero value is ready to use.
 type InlineBudget struct {
+	Limit int64 // in bytes, for all tables together; at least minInlineTotalBytes applies
+
 	mu        sync.Mutex // guards the fields below
 	checkedAt time.Time
-	full      bool // the rows embedded in the cluster state have reached clusterstate.MaxInlineTotalBytes
+	full      bool // the rows embedded in the cluster state have reached Limit
 }
 
 // inlineCheckInterval is how often the total size of the rows stored inline in the cluster state is
 // recomputed.
 const inlineCheckInterval = time.Second
+
+// minInlineTotalBytes is above the size from which the leader moves inline blocks to the deep store.
+const minInlineTotalBytes = 2 << 20
 
 // HasCapacity reports whether the cluster state can take more inline blocks of a table.
 func (b *InlineBudget) HasCapacity(st *clusterview.State, table uint32) bool {
@@ -34,7 +39,7 @@ func (b *InlineBudget) isFull(st *clusterview.State) bool {
 		for _, t := range st.Tables {
 			held += t.InlineBytes()
 		}
-		b.checkedAt, b.full = now, held >= clusterstate.MaxInlineTotalBytes
+		b.checkedAt, b.full = now, held >= uint64(max(b.Limit, minInlineTotalBytes))
 	}
 	return b.full
 }

@@ -25,8 +25,6 @@ const (
 	// linger is how long an object that nobody waits for accepts more blocks. It lets the statements
 	// of a transaction share one object.
 	linger = time.Second
-	// maxBufferedBytes is the size of the objects not uploaded yet at which Add waits.
-	maxBufferedBytes = 64 << 20
 	// renewInterval is how often leases are renewed. Most objects are committed before that and never
 	// need a lease in the cluster state.
 	renewInterval = clusterstate.UploadLeaseTime / 6
@@ -49,6 +47,8 @@ type UploaderConfig struct {
 	// Interval is the least time between two objects that are not full. It trades latency for fewer
 	// requests.
 	Interval time.Duration
+	// BufferBytes is the size of the objects not uploaded yet at which Add waits. One full object always fits.
+	BufferBytes int64
 	// Patience is how long Add and Await wait while no upload succeeds.
 	Patience time.Duration
 	Log      *slog.Logger
@@ -115,7 +115,7 @@ func (u *Uploader) Add(ctx context.Context, tableKey string, b *pb.WriteBlock, d
 		return err
 	}
 	return u.wait(ctx, func() (bool, error) {
-		if u.buffered >= maxBufferedBytes {
+		if u.buffered >= max(int(u.cfg.BufferBytes), fullBytes) {
 			return false, u.lastErr
 		}
 		if u.open == nil {

@@ -20,9 +20,8 @@ const (
 	// Raft command.
 	MaxInlineBlockBytes = 16 << 10
 	// Brokers stop inlining row blocks in commits when the inline blocks in the cluster state reach
-	// MaxInlineTableBytes for one table or MaxInlineTotalBytes overall.
+	// MaxInlineTableBytes for one table or resource.Budget.Inline overall.
 	MaxInlineTableBytes = 4 << 20
-	MaxInlineTotalBytes = 64 << 20
 )
 
 // BlockID returns the ID of the nth block of rows of a writer, whose ID is random.

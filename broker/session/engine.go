@@ -171,6 +171,7 @@ func New(cfg Config) *Engine {
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
 		Admission: resource.NewAdmissionQueue(), MergeSlots: stmt.NewMergeSlots(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}
+	cfg.Memory.AddCache(stmt.TableCacheBytes, e.services.Constraints.SetCapacity)
 	return e
 }
 

@@ -125,14 +125,28 @@ type Services struct {
 	MergeSlots  *resource.KeyedSlots // by table ID; see NewMergeSlots
 }
 
-// TableCache caches one value for each version of a table definition. It is emptied when it is full.
+// TableCache caches one value for each version of a table definition. It is emptied when it is full. It caches nothing until
+// SetCapacity is called.
 type TableCache struct {
-	mu     sync.Mutex
-	values map[*schema.Table]any
-	bytes  int64 // of all values that were added since the cache was emptied
+	mu       sync.Mutex
+	values   map[*schema.Table]any
+	bytes    int64 // of all values that were added since the cache was emptied
+	capacity int64
 }
 
-const maxCachedTables, maxCachedBytes = 1000, 32 << 20
+// TableCacheBytes is the full capacity of a TableCache.
+const TableCacheBytes = 32 << 20
+
+const maxCachedTables = 1000
+
+// SetCapacity sets the limit in bytes, and empties the cache if it holds more.
+func (c *TableCache) SetCapacity(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.capacity = bytes; c.bytes > bytes {
+		c.values, c.bytes = nil, 0
+	}
+}
 
 // Get returns the cached value, or nil.
 func (c *TableCache) Get(t *schema.Table) any {
@@ -144,12 +158,12 @@ func (c *TableCache) Get(t *schema.Table) any {
 // Put caches a value of the given size, which must not be modified afterwards.
 func (c *TableCache) Put(t *schema.Table, v any, bytes int64) {
 	const fieldBytes = 256 // the key keeps an old version of the table alive
-	if bytes += fieldBytes * int64(len(t.Schema.Fields)); bytes > maxCachedBytes {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.values == nil || len(c.values) >= maxCachedTables || c.bytes+bytes > maxCachedBytes {
+	if bytes += fieldBytes * int64(len(t.Schema.Fields)); bytes > c.capacity {
+		return
+	}
+	if c.values == nil || len(c.values) >= maxCachedTables || c.bytes+bytes > c.capacity {
 		c.values, c.bytes = map[*schema.Table]any{}, 0
 	}
 	c.bytes += bytes

@@ -33,6 +33,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -80,9 +81,11 @@ func New(view *clusterview.View, ctl api.Controller, store func(context.Context)
 	var id [9]byte
 	rand.Read(id[:]) // never fails (crypto/rand)
 	w := &Writer{view: view, ctl: ctl, log: log, id: hex.EncodeToString(id[:])}
+	w.inline.Limit = resource.Process().Inline
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.uploader = blockstore.NewUploader(w.ctx, blockstore.UploaderConfig{
 		Store: store, Keys: keys, State: view.State, Propose: ctl.Propose, Patience: uploadPatience, Log: log,
+		BufferBytes: resource.Process().Uploading,
 	})
 	w.groups.run, w.groups.ctx, w.groups.wg = w.run, w.ctx, &w.wg
 	return w

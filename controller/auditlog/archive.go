@@ -7,6 +7,7 @@ package auditlog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,8 @@ type Manager struct {
 	DeepStore  objstore.Store
 	AuditSinks sink.Options
 	Now        func() time.Time
+
+	BacklogBytes uint64 // see resource.StateBudget.Audit; 0 means that it is large
 
 	errs componentErrors
 }
@@ -94,7 +97,8 @@ func (mgr *Manager) Run(ctx context.Context) {
 			continue
 		}
 		mgr.reconcileSenders(ctx, senders)
-		err := errors.Join(mgr.Archive(ctx, auditRunBytes), mgr.Expire(ctx, mgr.Now()))
+		runBytes := min(cmp.Or(mgr.BacklogBytes/4, auditRunBytes), auditRunBytes) // a run must be due before the backlog is full
+		err := errors.Join(mgr.Archive(ctx, runBytes), mgr.Expire(ctx, mgr.Now()))
 		if ctx.Err() == nil {
 			mgr.recordError(StoreComponent, err)
 		}

@@ -126,7 +126,8 @@ func errorStatus(err error) (uint32, string) {
 // tx applies one command to a private copy of the state and collects the changes.
 type tx struct {
 	State
-	base      *State // the state before the log entry
+	limits    *pb.BufferLimits // see logEntry
+	base      *State           // the state before the log entry
 	cmd       *pb.Command
 	changes   []*pb.Change
 	before    []*pb.Segment
@@ -138,7 +139,7 @@ type tx struct {
 }
 
 func newTx(s *State, index uint64, cmd *pb.Command) *tx {
-	t := &tx{State: *s, base: s, cmd: cmd}
+	t := &tx{State: *s, base: s, cmd: cmd, limits: cmd.GetBufferLimits()}
 	t.Index = index
 	t.observeVersion(cmd)
 	return t
@@ -359,7 +360,7 @@ func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
 // entry describes the current log entry to the state's subcomponents, such as jobs and locks, so
 // that they can apply the command and emit changes.
 func (t *tx) entry() logEntry {
-	return logEntry{Index: t.Index, Command: t.cmd, Emit: t.changed}
+	return logEntry{Index: t.Index, Command: t.cmd, Limits: t.limits, Emit: t.changed}
 }
 
 func (t *tx) changed(c *pb.Change) {

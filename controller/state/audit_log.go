@@ -18,12 +18,11 @@ import (
 // source, numbers its reports so that retries can be deduplicated. Changes to the log and the
 // totals are not sent to the nodes that watch the cluster state.
 
-// Limits on audit log bytes awaiting upload to the deep store. Controller entries have the higher
-// limit, so that an administrator can still act when the buffer is full. Changing these constants
-// changes the semantics of record_audit.
+// Changing these constants changes the semantics of record_audit.
 const (
-	maxAuditInline    = 64 << 20
-	maxAuditReserved  = 2 * maxAuditInline
+	// maxAuditBytes is the largest limit on the entries that await their upload to the deep store. Half of the limit is
+	// reserved for the controllers' entries, so that an administrator can still act when the buffer is full.
+	maxAuditBytes     = 128 << 20
 	auditMarkLifetime = 30 * 24 * time.Hour
 )
 
@@ -63,8 +62,8 @@ func (l *auditLog) Record(e logEntry, c *pb.RecordAudit) error {
 	if c.Number <= mark.GetNumber() {
 		return nil
 	}
-	head := l.mutableHead()
-	if held := head.InlineBytes; held >= maxAuditReserved || held >= maxAuditInline && !c.Reserved {
+	head, limit := l.mutableHead(), bufferLimit(e.Limits.GetAuditBytes(), maxAuditBytes)
+	if held := head.InlineBytes; held >= limit || held >= limit/2 && !c.Reserved {
 		return api.Errorf(http.StatusInsufficientStorage,
 			"the audit log backlog is full: %d MB of audit log entries are waiting to be written to the deep store", held>>20)
 	}

@@ -55,6 +55,10 @@ func TestAuditLog(t *testing.T) {
 		t.Errorf("%v", head)
 	}
 
+	small := recordAudit("a", 3, entry)
+	small.BufferLimits = &pb.BufferLimits{AuditBytes: 2 * m.st.AuditLog().Head().InlineBytes}
+	f(http.StatusInsufficientStorage, small, "4-4 ")
+
 	// Fill the audit buffer to its limit. The value is hard-coded here, because changing the limit
 	// would change how existing log entries are applied.
 	m.st.AuditLog().Head().InlineBytes = 64 << 20

@@ -159,19 +159,25 @@ func TestDeleteRequiresCurrentForeignKeys(t *testing.T) {
 }
 
 func TestKeysOfManyTablesAreLimited(t *testing.T) {
+	testKeysOfManyTables(t, nil, maxRecentKeys/2)
+	testKeysOfManyTables(t, &pb.BufferLimits{RecentKeyBytes: 16 << 20}, 1<<20)
+	testKeysOfManyTables(t, &pb.BufferLimits{RecentKeyBytes: 1 << 40}, maxRecentKeys/2)
+}
+
+func testKeysOfManyTables(t *testing.T, limits *pb.BufferLimits, want int64) {
 	h := &keyHistory{T: t}
 	h.write(1, keysOf(0, 3), nil)
 	keys := &pb.KeyWrites{Hashes: make([]byte, 8*guaranteedKeys/2)}
 	for i := range uint32(1000) {
 		w := &pb.TableWrites{TableId: 100 + i, Keys: keys, Blocks: make([]*pb.WriteBlock, 1)}
-		h.keys.Record(logEntry{Command: &pb.Command{TimeMicros: int64(1 + i)}}, w, 0)
+		h.keys.Record(logEntry{Command: &pb.Command{TimeMicros: int64(1 + i)}, Limits: limits}, w, 0)
 	}
 	var weight int64
 	for k := range valuesWithPrefix(h.keys.records, "") {
 		weight += weightOfKeys(k)
 	}
-	if weight > maxSmallKeys || weight < maxSmallKeys-guaranteedKeys {
-		t.Errorf("the histories have a weight of %d, want just under %d", weight, maxSmallKeys)
+	if weight > want || weight < want-guaranteedKeys {
+		t.Errorf("the histories have a weight of %d, want just under %d", weight, want)
 	}
 	h.write(1, keysOf(0, 3), api.ErrConflict)
 	h.write(1, keysOf(1, 4), nil)

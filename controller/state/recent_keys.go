@@ -32,13 +32,13 @@ type recentKeys struct {
 // a history cannot be checked for conflicts and must retry.
 const (
 	// guaranteedKeys is how much each history retains regardless of its age, as long as the histories
-	// within that size hold at most maxSmallKeys together. A user can create thousands of tables.
+	// within that size fit in half of the limit together. A user can create thousands of tables.
 	guaranteedKeys = 1 << 17
-	maxSmallKeys   = 1 << 23
 	// Larger histories retain their records for keyRetention, so that large commits and long
-	// transactions can overlap. Together, they hold at most maxRecentKeys.
-	keyRetention  = 15 * time.Minute
-	maxRecentKeys = 1 << 23
+	// transactions can overlap. They share the other half.
+	keyRetention = 15 * time.Minute
+	// maxRecentKeys is the largest limit of all histories together. A command can lower it (pb.BufferLimits).
+	maxRecentKeys = 1 << 24
 )
 
 // historyKey returns the key prefix of one of a table's histories.
@@ -114,8 +114,9 @@ func (r *recentKeys) Record(e logEntry, w *pb.TableWrites, written uint64) {
 		}
 		r.Restore(k)
 	}
-	r.trim(now)
-	r.trimSmall()
+	limit := bufferLimit(e.Limits.GetRecentKeyBytes(), 8*maxRecentKeys) / 8
+	r.trim(now, limit/2)
+	r.trimSmall(limit / 2)
 }
 
 // restartMarker takes the place of the hashes, which are otherwise unused, in the record of a truncation that has
@@ -133,7 +134,7 @@ func (r *recentKeys) MarkRestart(tableID uint32, index uint64) {
 }
 
 // trim evicts the oldest records of the oversized histories until the limits hold.
-func (r *recentKeys) trim(now int64) {
+func (r *recentKeys) trim(now int64, limit uint64) {
 	for {
 		var oldest *pb.WrittenKeys
 		var total uint64
@@ -141,17 +142,17 @@ func (r *recentKeys) trim(now int64) {
 			total += weight
 			oldest = r.olderOf(oldest, history)
 		}
-		if oldest == nil || total <= maxRecentKeys && now-oldest.TimeMicros < keyRetention.Microseconds() {
+		if oldest == nil || total <= limit && now-oldest.TimeMicros < keyRetention.Microseconds() {
 			return
 		}
 		r.evict(oldest)
 	}
 }
 
-// trimSmall evicts the oldest records of the histories that are not oversized until maxSmallKeys holds.
-func (r *recentKeys) trimSmall() {
+// trimSmall evicts the oldest records of the histories that are not oversized until their weight is at most limit.
+func (r *recentKeys) trimSmall(limit uint64) {
 	const batchWeight = guaranteedKeys / 32 // each search visits every history, so it evicts at least this much
-	for r.smallWeight > maxSmallKeys {
+	for r.smallWeight > limit {
 		var oldest *pb.WrittenKeys
 		for history, weight := range entriesWithPrefix(r.weights, "") {
 			if weight <= guaranteedKeys {

@@ -26,6 +26,12 @@ type Budget struct {
 	Caches int64
 	// Decoding is what the readers of files and streams may hold while they decode (DecodePool).
 	Decoding int64
+	// Feeding is for the decoded stream records of all tables that wait for their commits.
+	Feeding int64
+	// Uploading is for the written rows that wait for their upload, once in a broker and once in a server.
+	Uploading int64
+	// Inline limits one role's copy of the written rows that are embedded in the cluster state.
+	Inline int64
 }
 
 // Divide derives a Budget from total bytes. The remainder is headroom for the garbage collector and
@@ -33,11 +39,16 @@ type Budget struct {
 func Divide(total int64) Budget {
 	total = total >> 20 << 20 // whole megabytes are easier to read
 	part := func(n int64) int64 { return total / n >> 20 << 20 }
-	return Budget{Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8), Decoding: part(8)}
+	b := Budget{
+		Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8),
+		Feeding: part(32), Uploading: min(part(64), 64<<20), Inline: min(part(256), 64<<20),
+	}
+	b.Decoding = part(8) - b.Feeding - 2*b.Uploading // rows on their way into a table share an eighth
+	return b
 }
 
 // StateBudget holds the limits on the parts of the cluster state that users can make grow, in bytes. Nodes cannot evict
-// the state, so too much of it would end them again after each restart. Users divide each limit by FairShare.
+// the state, so too much of it would end them again after each restart. Users divide the first three limits by FairShare.
 type StateBudget struct {
 	// Definitions limits the tables and objects of all owners other than administrators.
 	Definitions int64
@@ -48,15 +59,25 @@ type StateBudget struct {
 	Records int64
 	// Commits limits the commits that have not been archived.
 	Commits int64
+	// RecentKeys limits the hashes of written keys that controllers keep for conflict checks.
+	RecentKeys int64
+	// Audit limits the audit log entries that have not been archived.
+	Audit int64
 }
 
 // State returns the limits that a controller with this budget applies. standalone is true if the same process also runs
 // a broker and a server, which have their own copies of the records, and need the rest of the memory.
 func (b Budget) State(standalone bool) StateBudget {
 	if standalone {
-		return StateBudget{Definitions: b.Total / 12, History: b.Total / 16, Records: b.Total / 12, Commits: b.Total / 16}
+		return StateBudget{
+			Definitions: b.Total / 12, History: b.Total / 16, Records: b.Total / 12,
+			Commits: b.Total / 64, RecentKeys: b.Total / 32, Audit: b.Total / 64,
+		}
 	}
-	return StateBudget{Definitions: b.Total / 8, History: b.Total / 8, Records: b.Total / 3, Commits: b.Total / 16}
+	return StateBudget{
+		Definitions: b.Total / 8, History: b.Total / 8, Records: b.Total / 3,
+		Commits: b.Total / 16, RecentKeys: b.Total / 16, Audit: b.Total / 16,
+	}
 }
 
 // Process returns the memory budget of this process, derived from physical memory, cgroup limits

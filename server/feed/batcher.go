@@ -175,7 +175,7 @@ func (b *batcher) take(units []*microBatch) {
 			closes = closes || r.To.Done // other servers wait for this commit to read the child partitions
 		}
 		mb := b.open.add(unit)
-		closes = closes || f.deliveries != nil || mb.rows >= f.commitRows() || mb.bytes >= f.svc.MaxBufferedBytes
+		closes = closes || f.deliveries != nil || mb.rows >= f.commitRows() || mb.bytes >= f.svc.bufferBytes()
 		b.answer(f, true)
 	}
 	if closes {

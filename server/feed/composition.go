@@ -65,7 +65,7 @@ func (f *feeder) removeMissing(mb *microBatch) error {
 	}
 	for b := range f.table.Buckets() {
 		// If the bucket's keys do not fit in memory, each pass compares a share of them.
-		passes := uint64(rows[b]*keyEntryBytes/f.svc.MaxBufferedBytes) + 1
+		passes := uint64(rows[b]*keyEntryBytes/f.svc.bufferBytes()) + 1
 		for pass := range passes {
 			if err := c.removeFrom(st, b, func(key string) bool { return xxhash.Sum64String(key)%passes == pass }); err != nil {
 				return err
@@ -173,7 +173,7 @@ func (c *composition) removeFrom(st *clusterview.State, bucket schema.Bucket, se
 		})
 		if missing.N > 0 && spillErr == nil {
 			mb.recordRead(st, missing)
-			if mb.add(&feedPart{rows: c.removals(missing), n: missing.N}); mb.bytes >= f.svc.MaxBufferedBytes {
+			if mb.add(&feedPart{rows: c.removals(missing), n: missing.N}); mb.bytes >= f.svc.bufferBytes() {
 				spillErr = mb.spill()
 			}
 		}

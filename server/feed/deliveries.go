@@ -110,7 +110,7 @@ func (d *deliveryAssembler) store(p deliveryPart) error {
 			largest = s.rows
 		}
 	}
-	if total < d.f.svc.MaxBufferedBytes {
+	if total < d.f.svc.bufferBytes() {
 		return nil
 	}
 	return largest.spill()

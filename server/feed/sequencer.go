@@ -105,7 +105,7 @@ func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lan
 
 // isFull reports whether the reader of l must wait. The caller holds s.mu.
 func (s *sequencer) isFull(l *lane) bool {
-	return l.bytes > s.f.svc.MaxBufferedBytes/int64(len(s.lanes))
+	return l.bytes > s.f.svc.bufferBytes()/int64(len(s.lanes))
 }
 
 // enqueue adds the events of a batch, of which the last is its end. It then blocks while the lane is full.
@@ -412,7 +412,7 @@ func (s *sequencer) flush() error {
 			s.unit, s.submitted = &microBatch{f: s.f}, time.Now()
 		}
 	}
-	if s.unit.bytes < s.f.svc.MaxBufferedBytes {
+	if s.unit.bytes < s.f.svc.bufferBytes() {
 		return nil
 	}
 	return s.unit.spill()

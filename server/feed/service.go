@@ -28,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -68,15 +69,22 @@ func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring) *Service {
 	return &Service{
 		MaxBufferedBytes: maxBufferedBytes, MaxGroupLag: maxGroupLag, MaxUnappendedRows: maxUnappendedRows,
 		ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
-		env: env, peers: pool,
+		env: env, peers: pool, inline: blockstore.InlineBudget{Limit: resource.Process().Inline},
 		uploader: blockstore.NewUploader(env.Ctx, blockstore.UploaderConfig{
 			Store: func(context.Context) (objstore.Store, error) { return env.DeepStore, nil }, Keys: keys,
 			Propose: func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 				return env.Controller.Propose(ctx, cmd)
 			},
-			State: env.View.State, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log,
+			State: env.View.State, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log, BufferBytes: resource.Process().Uploading,
 		}),
 	}
+}
+
+// bufferBytes returns the limit on the memory of a micro-batch. Sessions share resource.Budget.Feeding equally.
+func (s *Service) bufferBytes() int64 {
+	const batchesPerSession = 4 // one is being read, two wait, and one is being committed
+	share := resource.Process().Feeding / batchesPerSession / int64(max(s.Sessions.Load(), 1))
+	return min(max(share, minBufferedBytes), s.MaxBufferedBytes)
 }
 
 // Close stops the uploads. All feeds must have stopped.

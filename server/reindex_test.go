@@ -9,11 +9,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -115,6 +120,40 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	c.add(0, 1000, 200)
 	c.awaitDurable(6)
 	c.awaitEvents(1200)
+}
+
+// A segment that is too large to reindex reports that once. It still answers queries, and the server stays healthy.
+func TestReindexBeyondMemory(t *testing.T) { testutil.VirtualTime(t, testReindexBeyondMemory) }
+
+func testReindexBeyondMemory(t *testing.T) {
+	const rows = 20_000
+	c := newCluster(t, 1, rows, "")
+	c.add(0, 0, rows)
+	c.awaitDurable(1)
+	c.memory = resource.NewPool(128 << 10)
+	c.restart()
+	f := func(indexes string, wantFailures float64, wantError bool) {
+		t.Helper()
+		c.putIndexes(rows, indexes)
+		time.Sleep(10 * time.Minute)
+		c.awaitEvents(rows)
+		name := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name
+		report := c.srv.segmentReport(c.srv.View().State(), name, c.srv.segments.Get(name), nil)
+		health, ready := c.srv.Health()
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(c.srv.env.Metrics.StepErrors.WithLabelValues(metrics.StepReindex))
+		counted, err := registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		failures := counted[0].Metric[0].Counter.GetValue()
+		if !ready || health["segments"] != "ok" || failures != wantFailures || strings.Contains(report.Error, "too large") != wantError {
+			t.Errorf("ready %t, health %q, %v failures, error %q", ready, health["segments"], failures, report.Error)
+		}
+	}
+	f(noIndexes, 1, true)
+	f(moreIndexes, 2, true)
+	f(`"invertedIndexColumns":["user"]`, 2, false)
 }
 
 // TestIndexesAfterCrash restarts the server with derived files (local segment copies with rebuilt

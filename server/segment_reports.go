@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -158,6 +159,7 @@ func (s *Server) segmentReport(st *clusterview.State, name string, h *segstore.H
 	info := h.Info()
 	r := &pb.SegmentReport{Name: name, State: h.ReportedState(info.State), Rows: uint64(info.Rows), Bytes: info.Bytes}
 	r.SupersededRows = h.SupersededRows(r.Rows)
+	failure = cmp.Or(failure, s.sealed.RefusedReindex(st.Tables[h.TableID], h))
 	switch {
 	case info.Err != nil:
 		r.Error = info.Err.Error()

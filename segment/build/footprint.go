@@ -3,6 +3,7 @@ package build
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"unicode"
@@ -58,8 +59,11 @@ func (f Footprint) Bytes() int64 {
 // maxColumnBytes returns plan.maxBytes for a build with the given pool, which may be nil.
 func maxColumnBytes(pool *resource.Pool) int64 { return pool.Size() / 4 * 3 }
 
-// Check returns an error if a build with Config.Memory set to pool could end the process, because it would take
-// most of Go's memory limit. Work that is not a seal then fails instead. pool may be nil.
+// ErrTooLarge means that a build cannot fit in this process, however long it waits.
+var ErrTooLarge = errors.New("the segment is too large")
+
+// Check returns an error that wraps ErrTooLarge if a build with Config.Memory set to pool could end the process,
+// because it would take most of Go's memory limit. Work that is not a seal then fails instead. pool may be nil.
 func (f Footprint) Check(pool *resource.Pool) error {
 	var need int64
 	for _, c := range f.columns {
@@ -67,7 +71,8 @@ func (f Footprint) Check(pool *resource.Pool) error {
 		need = max(need, f.sharedBytes()+c.buildBytes()-index+min(index, maxColumnBytes(pool)))
 	}
 	if limit := 2 * maxColumnBytes(pool); pool != nil && need > limit {
-		return fmt.Errorf("building the segment would take about %s of memory, but the limit in this process is %s", resource.Bytes(need), resource.Bytes(limit))
+		return fmt.Errorf("%w: building it would take about %s of memory, but the limit in this process is %s",
+			ErrTooLarge, resource.Bytes(need), resource.Bytes(limit))
 	}
 	return nil
 }

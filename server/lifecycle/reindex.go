@@ -109,7 +109,7 @@ func (c *layoutCache) sweep(st *clusterview.State) {
 
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
 func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	if !s.layouts.isOutdated(t, h.Info().Summary) { // see mayBeOutdated
+	if !s.layouts.isOutdated(t, h.Info().Summary) || s.RefusedReindex(t, h) != nil { // see mayBeOutdated
 		return nil
 	}
 	err := s.runBuild(ctx, s.reindexes, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
@@ -118,7 +118,29 @@ func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	if errors.Is(err, errBuildInterrupted) {
 		return nil
 	}
+	if errors.Is(err, build.ErrTooLarge) {
+		// A retry would read the whole segment in vain. A failed task would also make the server look unhealthy,
+		// which any table's owner could then cause.
+		layout, _ := s.layouts.desired(t, h.Info().SchemaVersion)
+		h.Refused.Store(&segstore.RefusedLayout{Layout: layout, Err: err})
+		s.env.Metrics.StepErrors.WithLabelValues(metrics.StepReindex).Inc()
+		s.env.Log.Warn("segment keeps its old encodings and indexes", "table", t.Name, "segment", seg.Name, "err", err)
+		return nil
+	}
 	return err
+}
+
+// RefusedReindex returns an error if a segment is known to be too large for the layout that t asks for. It does not wait.
+// t may be nil.
+func (s *Service) RefusedReindex(t *clusterview.Table, h *segstore.Handle) error {
+	refused := h.Refused.Load()
+	if refused == nil || t == nil || t.Def == nil {
+		return nil
+	}
+	if e, ok := s.layouts.cached(t, h.Info().SchemaVersion); !ok || e.layout != refused.Layout {
+		return nil
+	}
+	return refused.Err
 }
 
 func (s *Service) reindexFile(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle, trees build.StarTreeCompiler) error {

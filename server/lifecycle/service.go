@@ -164,7 +164,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		return metrics.StepUpload, func(ctx context.Context) error { return s.Upload(ctx, t, seg) }
 	case s.needsKeyCheck(t, h):
 		return stepKeyCheck, func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
-	case s.layouts.mayBeOutdated(t, h.Info().Summary):
+	case s.layouts.mayBeOutdated(t, h.Info().Summary) && s.RefusedReindex(t, h) == nil:
 		return queueOf(s.laneFor(t, s.reindexes)), func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
 	}
 	return "", nil

@@ -25,6 +25,12 @@ const (
 	StateError     = "ERROR"
 )
 
+// RefusedLayout is a layout (encodings and indexes) that a segment cannot get, with the reason.
+type RefusedLayout struct {
+	Layout string
+	Err    error
+}
+
 // Handle is one segment on this server, like Pinot's SegmentDataManager. The segment is consuming,
 // sealed in memory, a local file, or a remote object. The last two can be closed (open_segments.go).
 // It is safe for concurrent use.
@@ -54,6 +60,8 @@ type Handle struct {
 	// HandedOver applies to a segment that is no longer assigned to this server. It is true once
 	// another server has confirmed that it has a copy.
 	HandedOver atomic.Bool
+	// Refused is set if the segment is too large to be reindexed in this process.
+	Refused atomic.Pointer[RefusedLayout]
 	// Keys is the partition's primary-key index, or nil. It is set before the handle is shared.
 	Keys KeyIndex
 	// visibleRows is the number of rows that queries saw at the last count, or nil if unknown.

@@ -303,3 +303,46 @@ func TestEncryptionRoles(t *testing.T) {
 	}
 	f("admin", "PUT /tables/t", fmt.Sprintf(config, ""), http.StatusOK, "switches from key aws-kms:k")
 }
+
+// Columns that do not fit in the memory for decrypted data are read through the block cache in a temporal table, and
+// count toward memory_limit in an upsert table.
+func TestDecryptedMemoryOfVersionedTables(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	fake := keyfake.Start(t, "cluster")
+	c := &s3Cluster{batchCluster: newBatchClusterWith(t, func(cfg *Config) {
+		cfg.Encryption = Encryption{DecryptedBytes: 1, Config: keyring.Config{ClusterKey: "aws-kms:cluster", KMSEndpoint: fake.URL}}
+	})}
+	c.conn = c.connect()
+	kafka, _ := startKafkaTopics(t, "events")
+	c.exec("CREATE TABLE history (k int, s text, KEY (k)) WITH SYSTEM VERSIONING")
+	c.exec(fmt.Sprintf(`CREATE TABLE events (k int PRIMARY KEY, s text)
+		WITH (stream = kafka, stream.topic = events, stream.brokers = '%s', stream.writable = true, mode = upsert)`, kafka))
+	const rows = "SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(1, 200000) i"
+	c.exec("PUT INTO history " + rows)
+	c.exec("PUT INTO history VALUES (7, 'new')")
+	c.sealEvents(c.conn, "history")
+	c.exec("SET result_cache = off")
+	c.until("the temporal table is read through the block cache", func() (bool, any) {
+		c.expectInt("SELECT sum(length(s)) FROM history", 199_999*64+3)
+		_, metrics := get(t, "http://"+c.Addr("server-http-addr")+"/metrics")
+		return !strings.Contains(metrics, "alluvium_server_decrypted_misses_total 0"), nil
+	})
+	c.exec("INSERT INTO events " + rows)
+	c.expectInt("SELECT count(*) FROM events", 200_000)
+	c.post("/tables/events/forceCommit", "")
+	c.eventually("SELECT coalesce(sum(rows), 0)::bigint"+durableSegmentsOf("events"), 200_000)
+	runScript(t, c.conn, `
+SET memory_limit = '4MB'
+> SET
+
+SELECT count(*) FROM events WHERE s = md5('1') || md5('-1')
+> ERROR 53200
+
+RESET memory_limit
+> RESET
+
+SELECT count(*) FROM events WHERE s = md5('1') || md5('-1')
+> 1
+`)
+}

@@ -150,7 +150,12 @@ func (s *Service) runSegments(
 	remote := s.sealed.ViewRemote(ctx, segs)
 	defer s.sealed.EndRemote(remote)
 	if s.sealed.DecryptionLimited() && f.Leaf != nil && f.Leaf.Table != nil {
-		defer s.sealed.ReserveDecrypted(ctx, f, segs)()
+		done, err := s.sealed.ReserveDecrypted(ctx, memory, f, segs)
+		defer done()
+		if err != nil {
+			segstore.ReleaseAll(segs)
+			return stats.Leaf{}, err
+		}
 	}
 	defer segstore.ReleaseAll(segs)
 	s.env.RunningLeaves.Add(1)

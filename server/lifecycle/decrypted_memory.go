@@ -10,10 +10,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/segment/temporal"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -24,6 +28,7 @@ import (
 //
 //   - A fragment whose columns do not fit reads the file through the block cache, like a remote
 //     segment. A large scan therefore evicts no decrypted columns.
+//   - Primary-key indexes cannot read through the block cache, so a fragment of their table is charged for such columns.
 //   - When memory runs low, idle segments are reopened, which frees their decrypted columns.
 
 // decryptedMemory accounts for the memory of decrypted columns.
@@ -53,9 +58,13 @@ func (d *decryptedMemory) register(r prometheus.Registerer) {
 }
 
 // ReserveDecrypted reserves memory for the columns that a fragment will decrypt. It replaces the
-// elements of segs that do not fit with block-cache views. Call done after releasing the segments.
-func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
-	var reserved int64
+// elements of segs that do not fit with block-cache views. Call done after releasing the segments, even if
+// there is an error.
+func (s *Service) ReserveDecrypted(
+	ctx context.Context, memory *resource.Account, f *plan.Fragment, segs []segment.Segment,
+) (done func(), err error) {
+	var reserved, charged int64
+	var columns []uint32
 	var viewed []segment.Segment
 	var session *blockcache.Session
 	d, t := &s.decrypted, s.env.View.State().Tables[f.Leaf.Table.ID]
@@ -65,14 +74,25 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		if !ok || !file.Sparse() || h == nil || t == nil || t.Def == nil {
 			continue
 		}
-		var need int64
-		for c := range f.Leaf.Cols {
-			need += file.MissingBytes(f.Leaf.Cols[c].ID)
+		if columns == nil {
+			columns = columnsToRead(f, t.Def)
 		}
-		// Upsert and temporal tables may exceed the limit, because their indexes cannot read
-		// through the block cache.
-		if d.reserved.Add(need)+d.held.Load() <= d.limit.Load() || need == 0 || t.Def.Model().Versioned() {
+		var need int64
+		for _, id := range columns {
+			need += file.MissingBytes(id)
+		}
+		total := d.reserved.Add(need) + d.held.Load()
+		if total <= d.limit.Load() || need == 0 {
 			reserved += need
+			continue
+		}
+		if t.Def.Model().HasKeyIndex() {
+			if err = reserveBeyondLimit(memory, need, total); err != nil {
+				d.reserved.Add(-need - reserved)
+				reserved = 0
+				break
+			}
+			reserved, charged = reserved+need, charged+need
 			continue
 		}
 		d.reserved.Add(-need)
@@ -94,7 +114,31 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		segstore.ReleaseAll(viewed)
 		d.held.Add(reserved)
 		d.reserved.Add(-reserved)
+		memory.Release(charged)
+	}, err
+}
+
+// columnsToRead returns the IDs of the columns that a fragment reads, including those of a temporal key index.
+func columnsToRead(f *plan.Fragment, t *schema.Table) (ids []uint32) {
+	if t.Model().KeepsHistory() {
+		cols := temporal.ColumnsOf(t)
+		ids = append(cols.Key, cols.From, cols.To, cols.Op)
 	}
+	for c := range f.Leaf.Cols {
+		ids = append(ids, f.Leaf.Cols[c].ID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// reserveBeyondLimit charges a fragment for n bytes that take the decrypted memory to total. They outlast the fragment
+// until EvictDecrypted frees them, so total needs a bound too.
+func reserveBeyondLimit(memory *resource.Account, n, total int64) error {
+	if limit := resource.Process().Queries; total > limit {
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the decrypted columns of upsert and dedup tables would take more than %s", resource.Bytes(limit)).
+			WithHint("Read fewer columns or segments, or give the server more memory.")
+	}
+	return memory.Reserve(n)
 }
 
 // EvictDecrypted measures the decrypted memory and, near the limit, reopens the least recently used

@@ -27,12 +27,12 @@ type Table struct {
 }
 
 // NewTable returns a Table for a table whose rows have these columns. It allocates large arrays from m, and charges no
-// query for them. The Table has one reference. Callers must hold a reference while they use the Table or its Keys, but not
-// while they use the results.
+// query for them. Their files count toward the disk share of user. The Table has one reference. Callers must hold a
+// reference while they use the Table or its Keys, but not while they use the results.
 //
 // If m is nil, the state is on the heap and is charged to the queries that build it, and Release is optional.
-func NewTable(m *offheap.Memory, cols Columns) *Table {
-	a := &offheap.Allocator{Memory: m}
+func NewTable(m *offheap.Memory, user string, cols Columns) *Table {
+	a := &offheap.Allocator{Memory: m, User: user}
 	return &Table{
 		cols: cols, keys: newKeyDict(a, len(cols.Key)), alloc: a, indexes: map[indexKey]*indexed{}, refs: 1,
 		batch: keyBatchEvents, share: advanceShare, few: fewLeft,

@@ -11,6 +11,9 @@ const hiddenColumns = 1 << 31
 // index's hidden columns are derived from the column id.
 const maxDerivable = 1 << 26
 
+// NoGranularity is above all granularities. It keeps the ids of ComputedColumnID apart from those of TruncatedColumnID.
+const NoGranularity = 15
+
 // Hidden reports whether columnID identifies a hidden column.
 func Hidden(columnID uint32) bool { return columnID >= hiddenColumns }
 
@@ -28,6 +31,5 @@ func TruncatedColumnName(column string, g schema.Granularity) string {
 // ComputedColumnID returns the id of the hidden column that holds a segment's computed star-tree
 // dimension number n, counted from 0 without gaps. The column's name is StarTreeExpression.Key.
 func ComputedColumnID(n int) uint32 {
-	const noGranularity = 15 // keeps the ids apart from those of TruncatedColumnID
-	return hiddenColumns | uint32(n)<<4 | noGranularity
+	return hiddenColumns | uint32(n)<<4 | NoGranularity
 }

@@ -1,9 +1,13 @@
 package immutable
 
 import (
+	"context"
 	"io"
+	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/shred"
 )
@@ -32,28 +36,79 @@ func (s *Segment) Held() int64 {
 	return s.mapping.Pager.Held()
 }
 
-// MissingBytes returns the additional bytes of decrypted data needed to open a column, excluding its
-// indexes.
-func (s *Segment) MissingBytes(id uint32) (bytes int64) {
+// MissingBytes returns the additional bytes of decrypted data needed to read a column, and to search its
+// indexes if indexes is true.
+func (s *Segment) MissingBytes(id uint32, indexes bool) (bytes int64) {
 	i, ok := s.byID[id]
 	if !ok || !s.Sparse() {
 		return 0
 	}
-	// Count all sub-columns of a JSON column, because it is not yet known which paths the query
-	// reads.
-	if dir, ok := s.footer.Columns[i].Meta.JSON.(*shred.Directory); ok {
+	// Count all hidden columns that stand in for this one, because it is not yet known which JSON paths or
+	// truncated times the query reads.
+	entry := &s.footer.Columns[i]
+	if dir, ok := entry.Meta.JSON.(*shred.Directory); ok {
 		for _, sub := range dir.SubColumns() {
-			bytes += s.MissingBytes(sub)
+			bytes += s.MissingBytes(sub, indexes)
 		}
 	}
-	for c := &s.footer.Columns[i]; c != nil; c = c.Child {
-		for _, role := range [...]format.Role{format.RoleForward, format.RoleDictionary, format.RoleTexts, format.RoleNulls} {
-			if b := c.Buffer(role); b != nil {
-				bytes += s.mapping.Pager.MissingBytes(int64(b.Offset), int64(b.Length))
-			}
+	for g := range schema.Granularity(segment.NoGranularity) {
+		if truncated, ok := segment.TruncatedColumnID(id, g); ok {
+			bytes += s.MissingBytes(truncated, true)
+		}
+	}
+	for c := entry; c != nil; c = c.Child {
+		bytes += s.missingIn(c, indexes)
+	}
+	if base, ok := listedBase(entry); ok {
+		if i, ok := s.byID[base]; ok {
+			bytes += s.missingIn(&s.footer.Columns[i], false)
 		}
 	}
 	return bytes
+}
+
+// MissingTreeBytes returns the additional bytes of decrypted data needed to open all star-trees.
+func (s *Segment) MissingTreeBytes() (bytes int64) {
+	for i := 0; s.Sparse() && i < len(s.footer.StarTrees); i++ {
+		t := &s.footer.StarTrees[i]
+		bytes += s.mapping.Pager.MissingBytes(int64(t.Nodes.Offset), int64(t.Nodes.Length))
+		t.EachColumn(func(c *format.Column) { bytes += s.missingIn(c, false) })
+		for k := range t.Dimensions {
+			bytes += s.MissingBytes(t.Dimensions[k].Meta.ID, false)
+		}
+	}
+	return bytes
+}
+
+// missingIn is like MissingBytes, but counts only the buffers of c itself.
+func (s *Segment) missingIn(c *format.Column, indexes bool) (bytes int64) {
+	for i := range c.Buffers {
+		if b := &c.Buffers[i]; indexes || slices.Contains(openedRoles, b.Role) {
+			bytes += s.mapping.Pager.MissingBytes(int64(b.Offset), int64(b.Length))
+		}
+	}
+	return bytes
+}
+
+// openedRoles lists the buffers that opening a column reads.
+var openedRoles = []format.Role{format.RoleForward, format.RoleDictionary, format.RoleTexts, format.RoleNulls, format.RoleOffsets, format.RoleZones}
+
+// ViaBlockCache returns a reader of an encrypted file that decrypts into the block cache instead of the mapping.
+// It works until the last Release of s.
+func (s *Segment) ViaBlockCache(session *blockcache.Session) (*Remote, error) {
+	read := func(_ context.Context, off int64, p []byte) error {
+		_, err := s.ReadAt(p, off)
+		return err
+	}
+	object := &blockcache.Object{Name: s.Metadata().Name, Read: read, Local: true, Counters: new(blockcache.Counters)}
+	r, err := OpenRemote(session, object, s.SizeBytes())
+	if err != nil {
+		return nil, err
+	}
+	// If the file is shared with another segment, its footer has that segment's name. Use the
+	// corrected metadata of the open file.
+	*r.Metadata() = *s.Metadata()
+	return r, nil
 }
 
 // ReadAt decrypts part of the file into p without keeping the plaintext in memory. It requires

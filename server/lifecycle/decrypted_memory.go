@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
@@ -29,14 +30,11 @@ import (
 //   - A fragment whose columns do not fit reads the file through the block cache, like a remote
 //     segment. A large scan therefore evicts no decrypted columns.
 //   - Primary-key indexes cannot read through the block cache, so a fragment of their table is charged for such columns.
+//   - Warm-up stops at the limit.
 //   - When memory runs low, idle segments are reopened, which frees their decrypted columns.
 
 // decryptedMemory accounts for the memory of decrypted columns.
 type decryptedMemory struct {
-	limit atomic.Int64 // in bytes
-	// limited is true if the local files would exceed the memory limit if fully decrypted. Otherwise,
-	// query fragments skip the accounting.
-	limited atomic.Bool
 	// held is the last measured usage plus what fragments have decrypted since. reserved is set
 	// aside for running fragments. Both are in bytes.
 	held, reserved atomic.Int64
@@ -57,14 +55,15 @@ func (d *decryptedMemory) register(r prometheus.Registerer) {
 			func() float64 { return float64(d.misses.Load()) }))
 }
 
-// ReserveDecrypted reserves memory for the columns that a fragment will decrypt. It replaces the
+// ReserveDecrypted reserves memory for the columns, indexes and star-trees that a fragment will decrypt. It replaces the
 // elements of segs that do not fit with block-cache views. Call done after releasing the segments, even if
 // there is an error.
 func (s *Service) ReserveDecrypted(
 	ctx context.Context, memory *resource.Account, f *plan.Fragment, segs []segment.Segment,
 ) (done func(), err error) {
 	var reserved, charged int64
-	var columns []uint32
+	var columns map[uint32]bool
+	var growths []growth
 	var viewed []segment.Segment
 	var session *blockcache.Session
 	d, t := &s.decrypted, s.env.View.State().Tables[f.Leaf.Table.ID]
@@ -77,12 +76,12 @@ func (s *Service) ReserveDecrypted(
 		if columns == nil {
 			columns = columnsToRead(f, t.Def)
 		}
-		var need int64
-		for _, id := range columns {
-			need += file.MissingBytes(id)
+		need := missingBytes(file, f, columns)
+		if need > 0 {
+			growths = append(growths, growth{file, file.Held(), need})
 		}
 		total := d.reserved.Add(need) + d.held.Load()
-		if total <= d.limit.Load() || need == 0 {
+		if total <= s.segments.DecryptedLimit.Load() || need == 0 {
 			reserved += need
 			continue
 		}
@@ -112,23 +111,80 @@ func (s *Service) ReserveDecrypted(
 			}
 		}
 		segstore.ReleaseAll(viewed)
-		d.held.Add(reserved)
+		for _, g := range growths {
+			d.held.Add(g.bytes())
+		}
 		d.reserved.Add(-reserved)
 		memory.Release(charged)
 	}, err
 }
 
+// missingBytes returns the most that a fragment may decrypt of file. columns is the result of columnsToRead.
+func missingBytes(file *immutable.Segment, f *plan.Fragment, columns map[uint32]bool) (n int64) {
+	if f.Settings[plan.SettingCheckStatistics] != "" { // VERIFY reads all columns
+		for i := range file.Metadata().Columns {
+			n += file.MissingBytes(file.Metadata().Columns[i].ID, false)
+		}
+	}
+	for id, indexes := range columns {
+		n += file.MissingBytes(id, indexes)
+	}
+	if f.Leaf.Aggregate {
+		n += file.MissingTreeBytes()
+	}
+	return n
+}
+
+// growth tracks how much of a file a fragment decrypts. That is often far less than it has reserved, because
+// it may skip the segment, or use only some of its indexes.
+type growth struct {
+	file         *immutable.Segment
+	before, most int64
+}
+
+func (g growth) bytes() int64 { return min(max(g.file.Held()-g.before, 0), g.most) }
+
 // columnsToRead returns the IDs of the columns that a fragment reads, including those of a temporal key index.
-func columnsToRead(f *plan.Fragment, t *schema.Table) (ids []uint32) {
+// The value is true if the fragment may search the column's indexes.
+func columnsToRead(f *plan.Fragment, t *schema.Table) map[uint32]bool {
+	l, ids := f.Leaf, map[uint32]bool{}
+	for c := range l.Cols {
+		ids[l.Cols[c].ID] = len(l.Joins) > 0 // the keys of a join filter the scan
+	}
+	search := func(e plan.Expr) {
+		for _, c := range scan.ColumnsOf(e) {
+			ids[l.Cols[c].ID] = true
+		}
+	}
+	if l.Filter != nil {
+		search(l.Filter)
+	}
+	if len(l.OrderBy) > 0 && !l.Aggregate { // a nearest-neighbor search
+		search(l.OrderBy[0].Expr)
+	}
 	if t.Model().KeepsHistory() {
 		cols := temporal.ColumnsOf(t)
-		ids = append(cols.Key, cols.From, cols.To, cols.Op)
+		for _, id := range append(cols.Key, cols.From, cols.To, cols.Op) {
+			if _, listed := ids[id]; !listed {
+				ids[id] = false
+			}
+		}
 	}
-	for c := range f.Leaf.Cols {
-		ids = append(ids, f.Leaf.Cols[c].ID)
+	return ids
+}
+
+// admitDecrypted reports whether a column of seg and its indexes fit within the limit, and if so, counts them as held.
+func (s *Service) admitDecrypted(seg segment.Segment, id uint32) bool {
+	file, ok := seg.(*immutable.Segment)
+	if !ok || !file.Sparse() {
+		return true
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	d, need := &s.decrypted, file.MissingBytes(id, true)
+	if d.held.Add(need)+d.reserved.Load() > s.segments.DecryptedLimit.Load() {
+		d.held.Add(-need)
+		return false
+	}
+	return true
 }
 
 // reserveBeyondLimit charges a fragment for n bytes that take the decrypted memory to total. They outlast the fragment
@@ -159,9 +215,8 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 			held += n
 		}
 	}
-	size, limit, idle := s.segments.FileBytes(), s.decrypted.limit.Load(), time.Now().Add(-segstore.IdleTime).Unix()
+	size, limit, idle := s.segments.FileBytes(), s.segments.DecryptedLimit.Load(), time.Now().Add(-segstore.IdleTime).Unix()
 	s.decrypted.held.Store(held)
-	s.decrypted.limited.Store(size > limit)
 	if size <= limit || held <= limit/8*7 {
 		return
 	}
@@ -180,7 +235,9 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 }
 
 // SetDecryptedLimit sets the limit on the memory of decrypted columns, in bytes. The next call of EvictDecrypted applies it.
-func (s *Service) SetDecryptedLimit(bytes int64) { s.decrypted.limit.Store(bytes) }
+func (s *Service) SetDecryptedLimit(bytes int64) { s.segments.DecryptedLimit.Store(bytes) }
 
 // DecryptionLimited reports whether fragments must call ReserveDecrypted.
-func (s *Service) DecryptionLimited() bool { return s.decrypted.limited.Load() }
+func (s *Service) DecryptionLimited() bool {
+	return s.cfg.Keys != nil && s.segments.ExceedsDecryptedLimit()
+}

@@ -1,7 +1,6 @@
 package segstore
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 
@@ -20,6 +19,25 @@ func (h *Handle) DecryptedSize() (held int64, ok bool) {
 		return 0, false
 	}
 	return file.Held(), true
+}
+
+// ExceedsDecryptedLimit reports whether the local files would exceed DecryptedLimit if they were all decrypted.
+func (s *Set) ExceedsDecryptedLimit() bool { return s.FileBytes() > s.DecryptedLimit.Load() }
+
+// ReadOnce is for work that passes over many segments outside a query, faster than their decrypted columns
+// are evicted. Call done after reading the named segment. It closes the segment, which frees its columns, if
+// the read has decrypted any and not all files fit in memory.
+func (s *Set) ReadOnce(name string) (done func()) {
+	h := s.Get(name)
+	if h == nil {
+		return func() {}
+	}
+	before, _ := h.DecryptedSize()
+	return func() {
+		if after, _ := h.DecryptedSize(); after > before && s.ExceedsDecryptedLimit() {
+			h.Close()
+		}
+	}
 }
 
 // EncryptedFile is the state of a segment's encrypted file.
@@ -42,23 +60,10 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 	if e.source == file {
 		return e.cached
 	}
-	read := func(_ context.Context, off int64, p []byte) error {
-		_, err := file.ReadAt(p, off)
-		return err
-	}
-	meta := file.Metadata()
-	pieces, err := immutable.OpenRemote(session, &blockcache.Object{
-		Name:     meta.Name,
-		Read:     read,
-		Local:    true,
-		Counters: new(blockcache.Counters),
-	}, file.SizeBytes())
+	pieces, err := file.ViaBlockCache(session)
 	if err != nil {
 		return nil
 	}
-	// If the file is shared with another segment, its footer has that segment's name. Use the
-	// corrected metadata of the open file.
-	*pieces.Metadata() = *meta
 	e.setCachedReader(file, pieces)
 	return pieces
 }

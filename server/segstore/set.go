@@ -47,6 +47,9 @@ type Set struct {
 	Opener   Opener
 	OnChange func(instance.SegmentID)
 
+	// DecryptedLimit is the limit on the memory of decrypted columns, in bytes.
+	DecryptedLimit atomic.Int64
+
 	open openSet
 
 	mu          sync.RWMutex

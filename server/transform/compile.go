@@ -54,7 +54,9 @@ type compiler struct {
 	values  map[string]*value       // compiled values by name
 	// names lists the record fields to read, as spelled in the records.
 	names []string
-	errs  []error
+	// unnesting lists the arrays for which a call of levelOf is in progress.
+	unnesting []string
+	errs      []error
 }
 
 func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, streamed bool) (*pipeline, error) {
@@ -367,7 +369,8 @@ func (c *compiler) spellings(name string) []string {
 	out := []string{name}
 	if x := c.cfg.Ingestion.Complex; x != nil && !schema.IsRecordPart(name) {
 		for _, from := range slices.Sorted(maps.Keys(x.Prefixes)) {
-			if rest, ok := strings.CutPrefix(name, x.Prefixes[from]); ok {
+			// An unnested array is not looked for among its own elements.
+			if rest, ok := strings.CutPrefix(name, x.Prefixes[from]); ok && !(c.unnests(name) && strings.HasPrefix(from+rest, name+x.Delimiter)) {
 				out = append(out, from+rest)
 			}
 		}

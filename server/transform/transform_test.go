@@ -254,6 +254,11 @@ func TestComplexTypes(t *testing.T) {
 		`{"a":[{"x":1,"b":[1,"x"]}],"c":["p"]}`, "refused: a_b: ",
 		`{"a":{"x":3,"b":4},"c":"p"}`, "3|4|p")
 	expect(t, table(t, "id:INT op:STRING", complex(`"prefixesToRename":{"after.":""}`)), `{"op":"c","after":{"id":1}}`, "1|c")
+	expect(t, table(t, "id:INT x:INT", complex(`"fieldsToUnnest":["a"],"prefixesToRename":{"a.":""}`)), `{"id":7,"a":[{"x":1},{"x":2}]}`, "7|1; 7|2")
+	circular := table(t, "a.x:INT b.x:INT", complex(`"fieldsToUnnest":["a","b"],"prefixesToRename":{"a.y":"b","b.y":"a"}`))
+	if err := Check(circular); err == nil || !strings.Contains(err.Error(), "circular dependency") {
+		t.Errorf("arrays that are read from each other: %v", err)
+	}
 	expect(t, table(t, "word:STRING", complex(`"fieldsToUnnest":["word"]`)+","+transforms("word", "split(text, ' ')")), `{"text":"a b"}`, "a; b")
 	expect(t, table(t, "list.name:STRING", complex(`"fieldsToUnnest":["list"]`)+
 		`,"enrichmentConfigs":[{"enricherType":"generateColumn","preComplexTypeTransform":true,"properties":{"fieldToFunctionMap":{"list":"trim(data)"}}}]`),

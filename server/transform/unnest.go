@@ -100,6 +100,12 @@ func (c *compiler) levelOf(name string) int {
 	if at := slices.IndexFunc(c.p.levels, func(l *level) bool { return l.name == name }); at > 0 {
 		return at
 	}
+	if slices.Contains(c.unnesting, name) {
+		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest", fmt.Errorf("the array %q has a circular dependency on its own elements", name))
+		return 0
+	}
+	c.unnesting = append(c.unnesting, name)
+	defer func() { c.unnesting = c.unnesting[:len(c.unnesting)-1] }()
 	l := &level{name: name}
 	own := schema.Field{Name: arrayField + name, Type: schema.JSON}
 	switch r, f := c.byName[name], c.field(name); {

@@ -15,6 +15,10 @@ import (
 // partitions. Beyond that it prunes too little.
 const maxPartitionShare = 2
 
+// maxRecordedPartitions limits the partition numbers of one segment, over all of its columns. Every node keeps
+// them in the cluster state, and brokers also keep their unions for each group of segments.
+const maxRecordedPartitions = 256
+
 // Partitions is the set of partitions that a column's values map to. It is used for segment
 // pruning.
 type Partitions struct {
@@ -69,28 +73,30 @@ func FindPartitions(seg Segment, id uint32, how schema.Partitioning) (*Partition
 
 // PartitionsOf returns the partitions of each partition column of t, keyed by column id. They are
 // computed from the values, so a producer that partitions incorrectly cannot cause rows to be
-// pruned. If a column fails, the results of the other columns are returned with the error.
+// pruned. A column is left out if it would exceed maxRecordedPartitions together with the columns before it.
+// If a column fails, the results of the other columns are returned with the error.
 func PartitionsOf(seg Segment, t *schema.Table) (map[uint32]*Partitions, error) {
 	if t.Config == nil || len(t.Config.Indexing.Partition) == 0 {
 		return nil, nil
 	}
 	out := map[uint32]*Partitions{}
 	var errs []error
-	for name, how := range t.Config.Indexing.Partition {
-		i := t.Schema.Index(name)
-		if i < 0 {
+	room := maxRecordedPartitions
+	for i := range t.Schema.Fields {
+		f := &t.Schema.Fields[i]
+		how, partitioned := t.Config.Indexing.Partition[f.Name]
+		if !partitioned {
 			continue
 		}
-		id := t.Schema.Fields[i].ID
 		err := Guard(func() error {
-			p, err := FindPartitions(seg, id, how)
-			if p != nil {
-				out[id] = p
+			p, err := FindPartitions(seg, f.ID, how)
+			if p != nil && len(p.Has) <= room {
+				out[f.ID], room = p, room-len(p.Has)
 			}
 			return err
 		})
 		if err != nil {
-			errs = append(errs, fmt.Errorf("column %q: %w", name, err))
+			errs = append(errs, fmt.Errorf("column %q: %w", f.Name, err))
 		}
 	}
 	return out, errors.Join(errs...)

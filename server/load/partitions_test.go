@@ -87,6 +87,34 @@ func TestSegmentsArePartitioned(t *testing.T) {
 	}
 }
 
+// TestRecordedPartitionsAreLimited checks that a table's config cannot make the statistics of a segment large.
+func TestRecordedPartitionsAreLimited(t *testing.T) {
+	f := func(rows int, want ...int) {
+		t.Helper()
+		text := []byte("n,key\n")
+		for i := range rows {
+			text = fmt.Appendf(text, "%d,%d\n", i, i%100)
+		}
+		path := filepath.Join(t.TempDir(), "rows.csv")
+		if err := os.WriteFile(path, text, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		table := keyedTable(schema.MaxPartitions)
+		table.Config.Indexing.Partition["n"] = table.Config.Indexing.Partition["key"]
+		_, has, _, _ := loadPartitioned(t, Options{Table: table, Name: "one"}, path)
+		var got []int
+		for _, numbers := range has {
+			got = append(got, len(numbers))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%d rows: the columns have %v partitions, want %v", rows, got, want)
+		}
+	}
+	f(150, 100, 150)
+	f(200, 200)
+	f(5000, 100)
+}
+
 func TestPartitionsOfParquet(t *testing.T) {
 	path := ssbFile(t, 2000)
 	_, _, _, wantSum := loadPartitioned(t, Options{Table: ssbTable()}, path)

@@ -120,6 +120,9 @@ var StoredShapes = []Shape{
 		"INSERT INTO t SELECT array_fill(i::real, ARRAY[2000]) FROM generate_series(1, #) i", seal)),
 	repeated("many columns", 1500, steps("CREATE TABLE t (n int, %s)", "INSERT INTO t (n) SELECT generate_series(1, 200000)", seal, "SELECT count(t.*) FROM t"),
 		"c# numeric DEFAULT #", ","),
+	repeated("many value partitions", 1500, steps(`CREATE TABLE t (%s) WITH (config = '{"tableIndexConfig": `+
+		`{"segmentPartitionConfig": {"columnPartitionMap": {%s}}}}')`, "INSERT INTO t SELECT %s FROM generate_series(1, 90000) i", seal, "SELECT count(*) FROM t"),
+		"c# int", ",", `"c#": {"functionName": "Modulo", "numPartitions": 100000}`, ",", "i", ","),
 	repeated("many buckets", 200, steps("CREATE TABLE t (n int, %s) WITH (buckets = 128)",
 		each(40, "INSERT INTO t (n) SELECT generate_series(1, 5000)", Then), seal),
 		"c# text DEFAULT '#'", ","),

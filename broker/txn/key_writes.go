@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -63,6 +66,32 @@ func limitKeys(tables []*pb.TableWrites) {
 			w.Keys = &pb.KeyWrites{
 				Written: k.Written, RequireNoInserts: k.RequireNoInserts, ReferencedIndex: k.ReferencedIndex,
 				Any: k.Any || len(k.Hashes)+len(k.Referenced) > 0, AnyFreed: k.AnyFreed || len(k.Freed) > 0,
+			}
+		}
+	}
+}
+
+// Controllers keep the key hashes of the latest commits to temporal tables, and limit them only for each table.
+// maxTemporalKeys limits those of all tables in a commit. The record of a table takes as much memory as temporalRecordKeys.
+const maxTemporalKeys, temporalRecordKeys = 4 * clusterstate.MaxCommitKeys, 48
+
+// limitTemporalKeys removes the pb.WriteBlock.KeyHashes of the tables that do not fit in maxTemporalKeys. Concurrent
+// transactions then compare their reads with the stored rows, as they do after any large commit.
+func limitTemporalKeys(tables []*pb.TableWrites) {
+	room := maxTemporalKeys
+	for _, w := range tables {
+		keys := 0
+		for _, b := range w.Blocks {
+			keys += len(b.KeyHashes)
+		}
+		if keys > 0 && keys+temporalRecordKeys <= room {
+			room -= keys + temporalRecordKeys
+			continue
+		}
+		for i, b := range w.Blocks {
+			if len(b.KeyHashes) > 0 {
+				w.Blocks[i] = proto.CloneOf(b)
+				w.Blocks[i].KeyHashes = nil
 			}
 		}
 	}

@@ -185,6 +185,7 @@ func (s *WriteSet) commands() (out []*pb.Command) {
 		}
 	}
 	limitKeys(tables)
+	limitTemporalKeys(tables)
 	return out
 }
 

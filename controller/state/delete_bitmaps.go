@@ -327,12 +327,8 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 	moved := false
 	for _, s := range ended.DeleteBitmaps {
 		rows := unionOf([]*pb.DeleteBitmap{s})
-		behind := roaring.New()
-		for _, r := range rows.ToArray() {
-			if uint64(r) >= first {
-				behind.Add(uint32(uint64(r) - first))
-			}
-		}
+		// A few kilobytes of runs can hold billions of rows, so the rows must not be visited one by one.
+		behind := roaring.AddOffset64(rows, -int64(first)) // drops the rows before first
 		rows.RemoveRange(ended.Rows, 1<<32)
 		if !rows.IsEmpty() {
 			stay = append(stay, newDeleteBitmap(rows, s))

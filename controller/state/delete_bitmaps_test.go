@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func rowsOf(rows ...uint32) []byte {
@@ -118,6 +119,36 @@ func TestDeletesPastSegmentEnd(t *testing.T) {
 		m.st = &s.State
 		if got := m.deadIn("a") + " " + m.deadIn("b"); got != want {
 			t.Errorf("partition %d: deleted rows %s, want %s", partition, got, want)
+		}
+	}
+}
+
+// One transaction can insert and delete far more rows than a segment holds, and each seal moves the remaining deletes.
+func TestLongRunsPastSegmentEnd(t *testing.T) {
+	const deleted = 50_000_000
+	rowsBelow := func(end uint64) *roaring.Bitmap {
+		rows := roaring.New()
+		rows.AddRange(0, end)
+		for i := range uint32(20_000) { // fills an array container and a bitmap container
+			rows.AddMany([]uint32{uint32(end) + 3*i, uint32(end) + 100*i})
+		}
+		return rows
+	}
+	for _, sealed := range []uint64{1, 1 << 16, 5_000_001} {
+		m := newMachine(t)
+		ended := &pb.Segment{Name: "a", Partition: clusterstate.WritePartition, Rows: sealed,
+			DeleteBitmaps: []*pb.DeleteBitmap{newDeleteBitmap(rowsBelow(deleted), &pb.DeleteBitmap{Index: 1})}}
+		next := &pb.Segment{Name: "b", Partition: clusterstate.WritePartition, Sequence: 1, FirstSeq: sealed}
+		s := newTx(m.st, 9, &pb.Command{})
+		s.setSegment(ended)
+		s.setSegment(next)
+		before := testutil.AllocatedBytes()
+		s.carryDeletes(ended, next)
+		if allocated := testutil.AllocatedBytes() - before; allocated > deleted/2 {
+			t.Errorf("a seal at row %d allocates %d bytes", sealed, allocated)
+		}
+		if s.Segment("a").DeleteBitmaps[0].Count != sealed || !unionOf(s.Segment("b").DeleteBitmaps).Equals(rowsBelow(deleted-sealed)) {
+			t.Errorf("a seal at row %d moves the wrong rows", sealed)
 		}
 	}
 }

@@ -37,8 +37,22 @@ func expectRecordLimit(t *testing.T, n *testNode, err error) {
 	}
 }
 
-func TestSegmentsOfAnOwnerAreLimited(t *testing.T) {
-	setMemory(t, 4<<20/3) // enough for 42 segments
+// ownedTable creates a table that accepts writes.
+func ownedTable(t *testing.T, n *testNode, name, owner string) *pb.Table {
+	t.Helper()
+	cmd := defined(name, false)
+	cmd.Owner = owner
+	_, err := n.Propose(t.Context(), cmd)
+	tab := n.State().TableByName(name)
+	partitions := []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}}
+	if _, failed := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.GetId(), Partitions: partitions}); failed != nil {
+		t.Fatal(err, failed)
+	}
+	return tab
+}
+
+func TestWriteBlocksOfAnOwnerAreLimited(t *testing.T) {
+	setMemory(t, 4<<20/3) // enough for 220 blocks
 	testutil.Bubble(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
@@ -46,18 +60,49 @@ func TestSegmentsOfAnOwnerAreLimited(t *testing.T) {
 			_, err := n.Propose(t.Context(), cmd)
 			return err
 		}
-		create := func(name, owner string) *pb.Table {
-			cmd := defined(name, false)
-			cmd.Owner = owner
-			err := propose(cmd)
-			tab := n.State().TableByName(name)
-			partitions := []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}}
-			if _, failed := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.GetId(), Partitions: partitions}); failed != nil {
-				t.Fatal(err, failed)
+		write := func(tab *pb.Table, blocks int) error {
+			w := &pb.TableWrites{TableId: tab.Id}
+			for i := range blocks {
+				w.Blocks = append(w.Blocks, &pb.WriteBlock{Id: fmt.Sprint(n.State().Index, i), Rows: 1, SchemaVersion: tab.SchemaVersion, Data: []byte("rows")})
 			}
-			return tab
+			return propose(&pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}})
 		}
-		tab, second, foreign := create("t", analyst), create("second", analyst), create("foreign", "")
+		writeAndCheckSeal := func(tab *pb.Table, blocks int, want bool) {
+			t.Helper()
+			err := errors.Join(write(tab, blocks), n.usage.EnforceQuotas(t.Context()))
+			if sealed := len(slices.Collect(n.State().TableSegments(tab.Id))) > 1; err != nil || sealed != want {
+				t.Errorf("%d more blocks in %s: sealed %v, %v", blocks, tab.Name, sealed, err)
+			}
+		}
+		tab, second, foreign := ownedTable(t, n, "t", analyst), ownedTable(t, n, "second", analyst), ownedTable(t, n, "foreign", "")
+		expectRecordLimit(t, n, write(tab, 300))
+		writeAndCheckSeal(foreign, 300, false)
+		writeAndCheckSeal(tab, 80, false)
+		writeAndCheckSeal(tab, 80, true)
+		if err := propose(&pb.Command{User: analyst, Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		expectRecordLimit(t, n, write(second, 100))
+		purge := &pb.Command{Body: &pb.Command_PurgeDroppedTables{PurgeDroppedTables: &pb.PurgeDroppedTables{TableIds: []uint32{tab.Id}}}}
+		err := propose(purge)
+		time.Sleep(time.Second)
+		if err := errors.Join(err, write(second, 100)); err != nil || n.State().NumBlocks(tab.Id) != 0 {
+			t.Errorf("after the purge: %v", err)
+		}
+	})
+}
+
+func TestSegmentsOfAnOwnerAreLimited(t *testing.T) {
+	setMemory(t, 1500<<10) // enough for 39 segments and their blocks
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
+		register(t, n, serverInstance("s1", 1))
+		propose := func(cmd *pb.Command) error {
+			_, err := n.Propose(t.Context(), cmd)
+			return err
+		}
+		tab, second, foreign := ownedTable(t, n, "t", analyst), ownedTable(t, n, "second", analyst), ownedTable(t, n, "foreign", "")
 		write := func(number uint64, blocks ...*pb.WriteBlock) error {
 			writes := &pb.CommitWrites{Writer: "w", Number: number, Tables: []*pb.TableWrites{{TableId: tab.Id, Truncate: true, Blocks: blocks}}}
 			return propose(&pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: writes}})

@@ -89,6 +89,7 @@ func (t *tx) deleteWrites(id uint32) {
 	for key := range entriesWithPrefix(t.blocks, key32(id)) {
 		t.blocks.Delete(key)
 	}
+	t.blockCounts.Delete(key32(id))
 }
 
 // keepsDropped reports whether the tables that c drops are kept for UNDROP TABLE. A table that no

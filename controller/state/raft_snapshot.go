@@ -238,7 +238,7 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_Segment:
 		s.segments.Load(e.Segment)
 	case *pb.Change_WriteBlock:
-		s.blocks.Set(blockKey(e.WriteBlock.GetTableId(), e.WriteBlock.GetFirstSeq()), e.WriteBlock)
+		s.putBlock(e.WriteBlock)
 	case *pb.Change_Job:
 		s.work.RestoreJob(e.Job)
 	case *pb.Change_Object:

@@ -38,6 +38,9 @@ type State struct {
 	backups    sortedMap[*pb.Backup]       // table backups, by name
 	fileRefs   sortedMap[int]              // references of clones, backups and dropped tables per file
 
+	// blockCounts is the number of blocks by table ID. It is derived from blocks; see putBlock.
+	blockCounts sortedMap[int64]
+
 	rejected sortedMap[*pb.RejectedRecords] // rejected records that no block carries, by table and log index
 
 	dropped         sortedMap[*pb.DroppedTable] // tables that can be undropped, by ID

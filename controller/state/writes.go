@@ -216,7 +216,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh map[string]*bl
 		}
 		t.own[tab.Id] += b.Rows
 		p.InlineBytes += uint64(len(b.Data))
-		t.blocks.Set(blockKey(tab.Id, b.FirstSeq), b)
+		t.putBlock(b)
 		t.changed(blockChange(b))
 		if d := fresh[b.Id]; d != nil {
 			d.firstSeq = b.FirstSeq
@@ -228,6 +228,13 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh map[string]*bl
 		}
 	}
 	return nil
+}
+
+// putBlock adds or replaces a block, and maintains blockCounts.
+func (s *State) putBlock(b *pb.WriteBlock) {
+	before := s.blocks.Len()
+	s.blocks.Set(blockKey(b.GetTableId(), b.GetFirstSeq()), b)
+	addToSum(&s.blockCounts, key32(b.GetTableId()), int64(s.blocks.Len()-before))
 }
 
 // maxPaddedValues limits rows times current columns for a block that was written before columns were added. A server
@@ -272,7 +279,7 @@ func (t *tx) splitBlock(ended *pb.Segment) {
 	head.Rows = end - last.FirstSeq
 	tail.FirstSeq, tail.Rows, tail.SkippedRows = end, last.Rows-head.Rows, last.SkippedRows+head.Rows
 	for _, b := range []*pb.WriteBlock{tail, head} { // in this order, a watcher has a block for every row after each change
-		t.blocks.Set(blockKey(b.TableId, b.FirstSeq), b)
+		t.putBlock(b)
 		t.changed(blockChange(b))
 	}
 	if len(tail.Data) > 0 {
@@ -304,6 +311,7 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 		}
 		gone = append(gone, b)
 	}
+	addToSum(&t.blockCounts, key32(tableID), -int64(len(gone)))
 	held := uint64(0)
 	for _, b := range gone {
 		held += uint64(len(b.Data))

@@ -37,16 +37,37 @@ type recordSizes struct {
 
 // CheckUser returns a 507 error if a user other than an administrator exceeds the user's share.
 func (l *RecordLimit) CheckUser(st *state.State, user string) error {
-	return l.checkUser(st, user, false)
+	return l.checkUser(st, user, 0, false)
 }
 
 // CheckOwner is like CheckUser for the owner of tab, which may be nil.
 func (l *RecordLimit) CheckOwner(st *state.State, tab *pb.Table) error {
-	if tab == nil || l.hasRoom(st, 0) { // finding the owner parses an ACL
+	return l.CheckBlocks(st, tab, 0)
+}
+
+// CheckBlocks is like CheckOwner for a commit that adds the given number of write blocks to all of its tables.
+func (l *RecordLimit) CheckBlocks(st *state.State, tab *pb.Table, blocks int) error {
+	added := state.BlockRecordBytes * int64(blocks)
+	if tab == nil || l.hasRoom(st, added) || isAdmin(st, st.TableOwner(tab)) { // finding the owner parses an ACL
 		return nil
 	}
-	return l.CheckUser(st, st.TableOwner(tab))
+	return l.checkUser(st, st.TableOwner(tab), added, false)
 }
+
+// minSealedBlocks is the number of write blocks per bucket whose records take more memory than that of their segment.
+const minSealedBlocks = 64
+
+// shouldSeal reports whether tab should be sealed early, so that the records of its write blocks do not take its owner
+// to the limit. Servers seal according to their own memory, of which they can have far more than a controller.
+func (l *RecordLimit) shouldSeal(st *state.State, tab *pb.Table) bool {
+	if st.NumBlocks(tab.Id) < minSealedBlocks*int64(clusterstate.Buckets(tab)) || l.hasRoom(st, st.RecordBytes()) {
+		return false
+	}
+	size := l.currentSizes(st).byUser[st.TableOwner(tab)]
+	return size > l.share(st, size)/2
+}
+
+func isAdmin(st *state.State, user string) bool { return user == "" || st.User(user).GetAdmin() }
 
 // CheckDeletes returns a 507 error if tab, which may be nil, cannot get more delete bitmaps. added is the size in bytes of
 // the bitmaps that the commit adds to all tables, which could each fit in a share and together exceed the budget.
@@ -54,7 +75,7 @@ func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table, added int64) 
 	if tab == nil || l.hasRoom(st, added) {
 		return nil
 	}
-	err := cmp.Or(l.checkUser(st, st.TableOwner(tab), true), l.checkBitmaps(st, tab, added))
+	err := cmp.Or(l.checkUser(st, st.TableOwner(tab), 0, true), l.checkBitmaps(st, tab, added))
 	if err == nil {
 		return nil
 	}
@@ -78,10 +99,10 @@ func (l *RecordLimit) share(st *state.State, own int64) int64 {
 	return max(resource.FairShare(l.Bytes, others), l.Bytes/guaranteedShare)
 }
 
-// checkUser implements CheckUser. A user who deletes may exceed the share by a sixth, which is half of what it leaves to
-// the next user, so that an owner with too many segments can still delete rows.
-func (l *RecordLimit) checkUser(st *state.State, user string, deletes bool) error {
-	if l.hasRoom(st, 0) {
+// checkUser implements CheckUser for a user who adds some bytes. A user who deletes may exceed the share by a sixth, which is
+// half of what it leaves to the next user, so that an owner with too many segments can still delete rows.
+func (l *RecordLimit) checkUser(st *state.State, user string, added int64, deletes bool) error {
+	if l.hasRoom(st, added) {
 		return nil
 	}
 	size := l.currentSizes(st).byUser[user]
@@ -89,12 +110,12 @@ func (l *RecordLimit) checkUser(st *state.State, user string, deletes bool) erro
 	if deletes {
 		limit += limit / 6
 	}
-	if size <= limit {
+	if size += added; size <= limit {
 		return nil
 	}
-	return api.Errorf(http.StatusInsufficientStorage, "the records of the segments, deleted rows and archived commits of %q take %s of memory, "+
-		"but the limit is %s: wait for merges, drop tables and use PURGE DROPPED TABLE, or give the cluster's processes more memory",
-		user, resource.Bytes(size), resource.Bytes(limit))
+	return api.Errorf(http.StatusInsufficientStorage, "the records of the segments, unsealed writes, deleted rows and archived commits of %q "+
+		"need %s of memory, but the limit is %s: wait for seals and merges, drop tables and use PURGE DROPPED TABLE, "+
+		"or give the cluster's processes more memory", user, resource.Bytes(size), resource.Bytes(limit))
 }
 
 // checkBitmaps limits the delete bitmaps of a table to a share. It also applies to the tables of administrators,
@@ -116,17 +137,16 @@ func (l *RecordLimit) currentSizes(st *state.State) recordSizes {
 	if time.Since(l.computed) < recordSizesTTL && st.RecordBytes()-l.sizes.all < l.Bytes/recordSizesSteps {
 		return l.sizes
 	}
-	isAdmin := func(user string) bool { return user == "" || st.User(user).GetAdmin() }
 	l.sizes, l.computed = recordSizes{byUser: st.RecordBytesByUser(), all: st.RecordBytes()}, time.Now()
 	for user, size := range l.sizes.byUser {
-		if isAdmin(user) {
+		if isAdmin(st, user) {
 			delete(l.sizes.byUser, user)
 		} else {
 			l.sizes.total += size
 		}
 	}
 	for tab := range st.KeptTables() {
-		if bitmaps := st.DeleteBitmapBytes(tab.Id); bitmaps > 0 && isAdmin(st.TableOwner(tab)) {
+		if bitmaps := st.DeleteBitmapBytes(tab.Id); bitmaps > 0 && isAdmin(st, st.TableOwner(tab)) {
 			l.sizes.total += bitmaps
 		}
 	}

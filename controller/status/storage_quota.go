@@ -44,11 +44,17 @@ func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[
 }
 
 // EnforceQuotas pauses ingestion for tables over their storage quota or the RecordLimit, and resumes it once they fit.
-// Queries are unaffected.
+// Queries are unaffected. It also seals the tables whose write blocks bring their owner close to the RecordLimit.
 func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	st := a.Cluster.State()
 	full := a.overQuota(st, 0, 0)
 	for tab := range st.Tables() {
+		if a.Records.shouldSeal(st, tab) {
+			seal := &pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, SkipStream: true}}}
+			if _, err := a.Cluster.Propose(ctx, seal); err != nil {
+				return err
+			}
+		}
 		def, err := clusterstate.DecodeTable(tab)
 		if err != nil || !def.Source().HasStream() {
 			continue

@@ -33,8 +33,9 @@ func (mgr *Manager) checkNewRows(ctx context.Context, cmd *pb.Command) error {
 
 // checkWrites rejects a commit that exceeds the record limit of a table's owner or of its author, or a table's limit on delete bitmaps.
 func (mgr *Manager) checkWrites(st *state.State, writes *pb.CommitWrites) error {
-	var bitmapBytes int64
+	blocks, bitmapBytes := 0, int64(0)
 	for _, w := range writes.Tables {
+		blocks += len(w.Blocks)
 		for _, d := range w.Deletes {
 			bitmapBytes += int64(len(d.Rows))
 		}
@@ -42,7 +43,7 @@ func (mgr *Manager) checkWrites(st *state.State, writes *pb.CommitWrites) error 
 	for _, w := range writes.Tables {
 		var err error
 		if len(w.Blocks) > 0 || w.Rollback > 0 {
-			err = cmp.Or(mgr.Records.CheckOwner(st, st.Table(w.TableId)), mgr.Records.CheckUser(st, writes.Info.GetAuthor()))
+			err = cmp.Or(mgr.Records.CheckBlocks(st, st.Table(w.TableId), blocks), mgr.Records.CheckUser(st, writes.Info.GetAuthor()))
 		}
 		if err == nil && len(w.Deletes) > 0 {
 			err = mgr.Records.CheckDeletes(st, st.Table(w.TableId), bitmapBytes)

@@ -43,8 +43,8 @@ type StateBudget struct {
 	Definitions int64
 	// History limits the definitions and tokens in the commit log, which nothing ever frees.
 	History int64
-	// Records limits one role's copy of the records of segments and archived commits, for all users other than
-	// administrators, together with the delete bitmaps of all tables.
+	// Records limits one role's copy of the records of segments, write blocks and archived commits, for all users other
+	// than administrators, together with the delete bitmaps of all tables.
 	Records int64
 	// Commits limits the commits that have not been archived.
 	Commits int64

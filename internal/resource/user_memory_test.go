@@ -3,6 +3,8 @@ package resource
 import (
 	"testing"
 	"testing/synctest"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestLightUserOverdrawsBesideAForcedHold(t *testing.T) {
@@ -63,7 +65,7 @@ func TestTrackedBuffersDoNotDelayLightUsers(t *testing.T) {
 }
 
 func TestStatementsLeaveRoomForWaitingSessions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(100_000)
 		open := func(user string) *Account { return p.OpenFor(user, t.Context().Done(), 0, func(error) {}) }
 		largest := open("guest")

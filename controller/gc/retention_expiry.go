@@ -41,6 +41,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/keyring"
 )
@@ -68,6 +69,8 @@ type Collector struct {
 	CommitBytes     int64 // see resource.StateBudget.Commits
 	Now             func() time.Time
 
+	// freezeSlots limits the concurrent freezes of each owner. They run the owner's expressions, to which no limit of the owner applies.
+	freezeSlots resource.KeyedSlots
 	freezing    sync.Map // IDs of the retention jobs that are waiting for a broker
 	unexpirable atomic.Pointer[unexpirable]
 	lastExpiry  atomic.Pointer[expiryPass]

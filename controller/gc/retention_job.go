@@ -73,9 +73,19 @@ func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.
 		return c.expireSegments(ctx, st, job)
 	}
 	if _, running := c.freezing.LoadOrStore(job.Id, true); !running {
+		owner := st.Owner(job.TableId)
 		safego.BestEffort(nil, func() {
 			defer c.freezing.Delete(job.Id)
-			if err := c.Jobs.Step(c.Ctx, c.Cluster.State(), job, c.expireSegments); err != nil && c.Ctx.Err() == nil {
+			release, err := c.freezeSlots.Acquire(c.Ctx, owner, 1)
+			if err != nil {
+				return
+			}
+			defer release()
+			now := c.Cluster.State()
+			if now.Job(job.Id).GetStatus() != pb.JobStatus_JOB_RUNNING || now.Table(job.TableId) == nil {
+				return // the job or its table has ended during the wait
+			}
+			if err := c.Jobs.Step(c.Ctx, now, job, c.expireSegments); err != nil && c.Ctx.Err() == nil {
 				c.Log.Warn("could not expire segments; retrying", "table", job.Subject, "err", err)
 			}
 		})

@@ -200,6 +200,12 @@ var StoredShapes = []Shape{
 	repeated("cursors over deleted rows", 66, steps("CREATE TABLE t AS SELECT mod(i, 7) n FROM generate_series(1, 30000000) i", seal,
 		"DELETE FROM t WHERE n = 0", "BEGIN; %s", idle), "DECLARE c# NO SCROLL CURSOR FOR TABLE t; MOVE c#", ";"),
 	sized("slow view", 20_000_000, withView("20000", "SELECT k, sum(length(md5(repeat('x', # + n)))) FROM t GROUP BY k")),
+	repeated("slow freezes", 420, steps("%s", "%s", "%s", each(20, idle, Then)),
+		steps("CREATE TABLE t# (at timestamp NOT NULL, n int) WITH (time_column = at, retention = '30 days')",
+			"INSERT INTO t# SELECT now() - interval '9 days', generate_series(1, 2000)", "ALTER TABLE t# ADD sealed int"), Then,
+		"CREATE MATERIALIZED VIEW v# WITH (retention = '2 years') AS "+
+			"SELECT date_trunc('day', at) d, sum(length(md5(repeat('x', 3000000 + n)))) FROM t# GROUP BY 1", Then,
+		"ALTER TABLE t# SET (retention = '1 day')", Then),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
 	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),
 	repeated("view with many sketches", 200, withView("200000", "SELECT k, %s FROM t GROUP BY k"), "approx_count_distinct(n + #) c#", ","),

@@ -17,12 +17,12 @@ import (
 // must hold a slot, of which there is one per core. Consumers with a stream backlog use the same slots.
 // Between morsels, a goroutine yields its slot to a waiter that outranks it. These rules apply in order:
 //
-//  1. Of consumers and queries, the class that has recently worked for less time comes first.
-//  2. So does, among queries, the user who has recently worked for less time.
+//  1. Of consumers and queries, the class that has recently held slots for less time comes first.
+//  2. Among queries, the user who has recently worked for less time comes first.
 //  3. The query or table that has used less CPU comes first. To prevent starvation, every fourth
 //     decision that reaches this rule picks the oldest waiter instead.
 //
-// Unscheduled work counts toward rules 1 and 2. A user who keeps more than a core busy gets no GracePeriod while a lighter
+// Unscheduled work counts only toward rule 2. A user who keeps more than a core busy gets no GracePeriod while a lighter
 // user's query is scheduled. A flood of short queries would otherwise leave that query a slot, but no core.
 //
 // A slot is a lease. If a query spends more than leaseTime on one morsel, a waiter gets the slot, and the
@@ -117,7 +117,7 @@ func (s *CPUScheduler) deniesGrace(t tenant) bool {
 func (s *CPUScheduler) record(t tenant, work time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.recent.add(t, work, time.Now())
+	s.recent.addUnscheduled(t, work, time.Now())
 }
 
 // yield passes the slot of the lease held to a waiter that outranks the holder, and reports whether there was one.

@@ -246,3 +246,27 @@ func TestRecentUsageForgetsIdleUsers(t *testing.T) {
 		t.Errorf("after an hour: %+v", r)
 	}
 }
+
+// Short queries can work for longer than all slots together, so consumers could never catch up with that time.
+func TestShortQueriesDoNotLetBacklogsStarveLongOnes(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		scheduler, done := NewCPUScheduler(2), make(chan struct{})
+		var others sync.WaitGroup
+		defer others.Wait()
+		defer close(done)
+		for range 4 {
+			others.Go(func() { compute(&CPUUsage{Scheduler: scheduler, Done: done, Backlog: true}, time.Hour) })
+			others.Go(func() {
+				for range 1000 {
+					compute(&CPUUsage{Scheduler: scheduler}, 5*time.Millisecond)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		start := time.Now()
+		compute(&CPUUsage{Scheduler: scheduler}, 100*time.Millisecond)
+		if took := time.Since(start); took > 300*time.Millisecond {
+			t.Errorf("100 ms of work took %v", took)
+		}
+	})
+}

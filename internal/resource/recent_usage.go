@@ -18,22 +18,29 @@ const usageHalfLife = 250 * time.Millisecond
 // morsels, because a user controls how long a morsel takes. It is not safe for concurrent use, and the zero value
 // is ready to use.
 type recentUsage struct {
-	backlogs, queries time.Duration
-	byUser            map[string]time.Duration // divides up queries
+	backlogs, queries time.Duration            // the work of each class that held a slot
+	byUser            map[string]time.Duration // all work of queries
 	decayed           time.Time
 }
 
-// add records that t has worked for the given time, until now.
+// add records that t has held a slot for the given time, until now.
 func (r *recentUsage) add(t tenant, work time.Duration, now time.Time) {
-	r.decay(now)
-	if t.backlog {
+	if r.addUnscheduled(t, work, now); t.backlog {
 		r.backlogs += work
+	} else {
+		r.queries += work
+	}
+}
+
+// addUnscheduled records work without a slot, which counts only among users. It can exceed the time of all slots, so
+// consumers would otherwise outrank the waiting queries forever.
+func (r *recentUsage) addUnscheduled(t tenant, work time.Duration, now time.Time) {
+	if r.decay(now); t.backlog {
 		return
 	}
 	if r.byUser == nil {
 		r.byUser = map[string]time.Duration{}
 	}
-	r.queries += work
 	r.byUser[t.user] += work
 }
 

@@ -64,8 +64,8 @@ func (f *feeder) removeMissing(mb *microBatch) error {
 		return nil
 	}
 	for b := range f.table.Buckets() {
-		// If the bucket's keys do not fit in memory, each pass compares a share of them.
-		passes := uint64(rows[b]*keyEntryBytes/f.svc.bufferBytes()) + 1
+		// If the bucket's keys do not fit in memory, each pass compares a share of them. Every pass reads all rows.
+		passes := uint64(rows[b]*keyEntryBytes/f.svc.burstBytes()) + 1
 		for pass := range passes {
 			if err := c.removeFrom(st, b, func(key string) bool { return xxhash.Sum64String(key)%passes == pass }); err != nil {
 				return err

@@ -71,7 +71,7 @@ func (s *sequencer) awaitsOtherHalf(e *changeEvent) bool {
 // would end its wait. The caller holds s.mu.
 func (s *sequencer) cannotReadOn(l *lane) bool {
 	h := s.f.waits[waitForOtherHalf].Load()
-	return s.isFull(l) || h != nil && l.drainedAt.Sub(h.since) > lossTimeout && slices.ContainsFunc(s.ordered, s.isFull)
+	return s.cannotGrow(l) || h != nil && l.drainedAt.Sub(h.since) > lossTimeout && slices.ContainsFunc(s.ordered, s.cannotGrow)
 }
 
 // eventBeforeInsert returns the head of another lane if the second half of e is queued behind it, or nil.

@@ -105,7 +105,16 @@ func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lan
 
 // isFull reports whether the reader of l must wait. The caller holds s.mu.
 func (s *sequencer) isFull(l *lane) bool {
+	if s.f.waits[waitForOtherHalf].Load() != nil {
+		return s.cannotGrow(l)
+	}
 	return l.bytes > s.f.svc.bufferBytes()/int64(len(s.lanes))
+}
+
+// cannotGrow reports whether l is full even while half of a key change waits. Giving up that wait can lose values, so
+// the lane may then exceed the session's share of the memory. The caller holds s.mu.
+func (s *sequencer) cannotGrow(l *lane) bool {
+	return l.bytes > s.f.svc.burstBytes()/int64(len(s.lanes))
 }
 
 // enqueue adds the events of a batch, of which the last is its end. It then blocks while the lane is full.

@@ -87,6 +87,12 @@ func (s *Service) bufferBytes() int64 {
 	return min(max(share, minBufferedBytes), s.MaxBufferedBytes)
 }
 
+// burstBytes returns the limit on memory that a session needs rarely and briefly, and that must not shrink with the
+// number of sessions.
+func (s *Service) burstBytes() int64 {
+	return min(max(resource.Process().Feeding, minBufferedBytes), s.MaxBufferedBytes)
+}
+
 // Close stops the uploads. All feeds must have stopped.
 func (s *Service) Close() { s.uploader.Close() }
 

@@ -127,6 +127,7 @@ func TestRowsOfDissimilarTypes(t *testing.T) {
 		select x in (select row(row('1'::text))) from (select row(r) x from ints) s => 42804
 		select x = row(row('1'::text)) from (select unnest(array[row(r)]) x from ints) s => 42804
 		select x in (select row('a'::bytea)) from (select unnest(array[row('a'::text)]) x) s => 42804
+		select x = row('a '::varchar), x in (select row('a '::varchar)) from (select unnest(array[row('a'::char(3))]) x) s => t|t
 		select r = row(1::float8), r in (select row(1::float8)), r not in (select row(1::float8)) from ints => t|t|f
 		select r in (select row(1.0)), r in (select row(2::bigint)), r in (select null::a) from ints => t|f|
 		select x in (select row(row(1::float8))), x in (select row(null::a)) from (select row(r) x from ints) s => t|f

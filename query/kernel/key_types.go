@@ -56,7 +56,7 @@ func keyClass(t schema.Type) schema.Type {
 		return t
 	case t.IsInteger() || t.ID == schema.TypeNumeric:
 		return schema.Numeric
-	case t.IsText() && t.Kind() == schema.KindBytes:
+	case t.IsText() && t.Kind() == schema.KindBytes && t.ID != schema.TypeChar: // char(n) ignores the padding of the other side too
 		return schema.Text
 	}
 	return schema.Type{ID: t.ID, List: t.List}

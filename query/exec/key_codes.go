@@ -53,7 +53,7 @@ func (q *query) globalCodes(segs []*filter.Filter, i int, minRepeats float64) (*
 	if values == 0 || float64(values)*minRepeats > rows {
 		return nil, nil
 	}
-	dict, tables := q.e.domains.Share(key, sources, true, func() bool { return pool.Canceled(q.Ctx) != nil })
+	dict, tables := q.e.domains.Share(key, sources, true, func() bool { return pool.IsDone(q.Ctx) })
 	// Check the size again, because the cached dictionary may also hold values of other segments.
 	if dict == nil || float64(dict.Size())*minRepeats > 2*rows {
 		return nil, nil

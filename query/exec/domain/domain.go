@@ -99,7 +99,8 @@ type Source struct {
 // Share returns a read-only global dictionary that contains all values of the segment dictionaries
 // dicts, and an ID-to-code table for each of them. Values that have no code yet are added only if
 // build is set. Share returns nil if codes remain missing, a dictionary has no identity, the global
-// dictionary would be too large, or stop, which is polled periodically, returns true.
+// dictionary would be too large, or stop, which is polled periodically, returns true. stop must not wait, because it
+// runs under a lock that all queries of the column need.
 func (c *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*Dict, []*Codes) {
 	total := 0
 	for i := range dicts {

@@ -136,7 +136,7 @@ func (inp *input) computeValues() error {
 }
 
 // canceled reports whether the query was cancelled.
-func (inp *input) canceled() bool { return pool.Canceled(inp.Ctx) != nil }
+func (inp *input) canceled() bool { return pool.IsDone(inp.Ctx) }
 
 // maxWorkers returns the maximum number of goroutines that may execute this scan.
 func (inp *input) maxWorkers() int { return inp.Helpers.Workers(math.Inf(1)) }

@@ -139,3 +139,13 @@ func Guard(f func() error) (err error) {
 
 // Canceled returns an error if the context is done, and nil otherwise.
 func Canceled(ctx *fn.Context) error { return ctx.Canceled() }
+
+// IsDone reports whether the context is done. Unlike Canceled, it never waits for the end of an overload, so the caller
+// may hold a lock that other users' queries need.
+func IsDone(ctx *fn.Context) bool {
+	if ctx == nil || ctx.Context == nil {
+		return false
+	}
+	ctx.Memory.MarkActive()
+	return ctx.Err() != nil
+}

@@ -66,6 +66,9 @@ func (s *session) gather() error {
 		if next == nil {
 			out = nil
 		}
+		if b.open == nil && len(b.ready) == 0 && len(b.offered) == 0 {
+			s.leaveBuffers()
+		}
 		if len(b.ready) > 1 {
 			in = nil // backpressure: commits are slower than the stream
 		}
@@ -84,6 +87,12 @@ func (s *session) gather() error {
 		case <-s.ctx.Done():
 			return nil
 		}
+	}
+}
+
+func (s *session) leaveBuffers() {
+	for _, f := range s.feeders {
+		f.leaveBuffer()
 	}
 }
 
@@ -175,7 +184,7 @@ func (b *batcher) take(units []*microBatch) {
 			closes = closes || r.To.Done // other servers wait for this commit to read the child partitions
 		}
 		mb := b.open.add(unit)
-		closes = closes || f.deliveries != nil || mb.rows >= f.commitRows() || mb.bytes >= f.svc.bufferBytes()
+		closes = closes || f.deliveries != nil || mb.rows >= f.commitRows() || f.fillsBuffer(mb.bytes)
 		b.answer(f, true)
 	}
 	if closes {

@@ -173,7 +173,7 @@ func (c *composition) removeFrom(st *clusterview.State, bucket schema.Bucket, se
 		})
 		if missing.N > 0 && spillErr == nil {
 			mb.recordRead(st, missing)
-			if mb.add(&feedPart{rows: c.removals(missing), n: missing.N}); mb.bytes >= f.svc.bufferBytes() {
+			if mb.add(&feedPart{rows: c.removals(missing), n: missing.N}); f.fillsBuffer(mb.bytes) {
 				spillErr = mb.spill()
 			}
 		}

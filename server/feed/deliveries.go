@@ -110,7 +110,7 @@ func (d *deliveryAssembler) store(p deliveryPart) error {
 			largest = s.rows
 		}
 	}
-	if total < d.f.svc.bufferBytes() {
+	if !d.f.fillsBuffer(total) {
 		return nil
 	}
 	return largest.spill()

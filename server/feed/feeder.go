@@ -109,6 +109,7 @@ type feeder struct {
 	blockCount     atomic.Uint64 // number of blocks created
 	partitionCount atomic.Int32  // number of partitions being read, across all servers
 	uncommitted    atomic.Int32  // number of pending commits with records of the table
+	sharesBuffer   atomic.Bool   // see fillsBuffer
 	markCommits    uint64        // number of commits with change marks; owned by runCommits
 }
 

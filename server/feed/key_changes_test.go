@@ -7,10 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// One fetch can exceed a session's share of the memory. That must not end the wait for the other half of a key change.
-func TestKeyChangeWaitsBeyondTheSessionsShare(t *testing.T) {
+// One fetch can exceed a feeder's share of the memory. That must not end the wait for the other half of a key change.
+func TestKeyChangeWaitsBeyondTheFeedersShare(t *testing.T) {
 	svc := &Service{MaxBufferedBytes: maxBufferedBytes}
-	svc.Sessions.Store(1 << 20)
+	svc.sharers.Store(1 << 20)
 	half := changeEvent{order: eventOrder{deletes: true, changesKey: true}}
 	half.Op, half.WAL.LSN = ingest.ChangeDelete, 1
 	l := &lane{bytes: 2 * minBufferedBytes}

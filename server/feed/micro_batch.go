@@ -23,8 +23,6 @@ const (
 	// maxUnappendedRows is the number of committed rows that a server's consuming segments may lack
 	// before backpressure applies. Queries have to wait for those rows.
 	maxUnappendedRows = 1 << 20
-	// minBufferedBytes and maxBufferedBytes bound the limit on the memory of a micro-batch; see Service.bufferBytes.
-	minBufferedBytes, maxBufferedBytes = 256 << 10, 128 << 20
 )
 
 // microBatch holds records of one table that are committed together: first a unit (see batcher), and then all

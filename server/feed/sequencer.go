@@ -108,11 +108,11 @@ func (s *sequencer) isFull(l *lane) bool {
 	if s.f.waits[waitForOtherHalf].Load() != nil {
 		return s.cannotGrow(l)
 	}
-	return l.bytes > s.f.svc.bufferBytes()/int64(len(s.lanes))
+	return s.f.fillsBuffer(l.bytes * int64(len(s.lanes)))
 }
 
 // cannotGrow reports whether l is full even while half of a key change waits. Giving up that wait can lose values, so
-// the lane may then exceed the session's share of the memory. The caller holds s.mu.
+// the lane may then exceed the feeder's share of the memory. The caller holds s.mu.
 func (s *sequencer) cannotGrow(l *lane) bool {
 	return l.bytes > s.f.svc.burstBytes()/int64(len(s.lanes))
 }
@@ -421,7 +421,7 @@ func (s *sequencer) flush() error {
 			s.unit, s.submitted = &microBatch{f: s.f}, time.Now()
 		}
 	}
-	if s.unit.bytes < s.f.svc.bufferBytes() {
+	if !s.f.fillsBuffer(s.unit.bytes) {
 		return nil
 	}
 	return s.unit.spill()

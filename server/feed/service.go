@@ -61,6 +61,7 @@ type Service struct {
 	peers    *peer.Pool
 	uploader *blockstore.Uploader
 	inline   blockstore.InlineBudget
+	sharers  atomic.Int32 // the number of feeders that share the memory for buffers; see feeder.fillsBuffer
 }
 
 // New returns a service without feeds. keys is nil if the cluster does not encrypt. The caller must close
@@ -78,19 +79,6 @@ func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring) *Service {
 			State: env.View.State, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log, BufferBytes: resource.Process().Uploading,
 		}),
 	}
-}
-
-// bufferBytes returns the limit on the memory of a micro-batch. Sessions share resource.Budget.Feeding equally.
-func (s *Service) bufferBytes() int64 {
-	const batchesPerSession = 4 // one is being read, two wait, and one is being committed
-	share := resource.Process().Feeding / batchesPerSession / int64(max(s.Sessions.Load(), 1))
-	return min(max(share, minBufferedBytes), s.MaxBufferedBytes)
-}
-
-// burstBytes returns the limit on memory that a session needs rarely and briefly, and that must not shrink with the
-// number of sessions.
-func (s *Service) burstBytes() int64 {
-	return min(max(resource.Process().Feeding, minBufferedBytes), s.MaxBufferedBytes)
 }
 
 // Close stops the uploads. All feeds must have stopped.

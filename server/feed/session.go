@@ -135,6 +135,7 @@ func (s *Service) runSession(group []*Feed) error {
 		env: s.env, svc: s, ctx: ctx, cancel: cancel, group: group,
 		units: make(chan *microBatch), commits: make(chan *pendingCommit), stopped: make(chan *blockSink),
 	}
+	defer ses.leaveBuffers()
 	stages := []func() error{ses.watch, ses.gather, ses.runCommits}
 	for _, fd := range group {
 		f := newFeeder(ses, fd)

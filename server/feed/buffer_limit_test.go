@@ -1,0 +1,28 @@
+package feed
+
+import (
+	"math"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
+
+func TestOnlyBusyFeedersShareTheBuffer(t *testing.T) {
+	s := &session{svc: &Service{MaxBufferedBytes: math.MaxInt64}}
+	busy, other := &feeder{session: s}, &feeder{session: s}
+	large := resource.Process().Feeding / batchesPerFeeder / 4 * 3
+	for range 300 {
+		if quiet := (&feeder{session: s}); quiet.fillsBuffer(1000) {
+			t.Fatal("a small batch fills the buffer")
+		}
+	}
+	if busy.fillsBuffer(large) {
+		t.Error("quiet feeders have reduced the share")
+	}
+	if other.fillsBuffer(minBufferedBytes); !busy.fillsBuffer(large) {
+		t.Error("each of two busy feeders may use more than half")
+	}
+	if other.leaveBuffer(); busy.fillsBuffer(large) {
+		t.Error("the share has not grown back")
+	}
+}

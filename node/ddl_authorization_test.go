@@ -28,6 +28,16 @@ func (f *ownerFixture) expect(conn *pgx.Conn, sql, want string) {
 	}
 }
 
+func TestOwnerOfATableCommentsOnItsIndex(t *testing.T) {
+	t.Parallel()
+	f := newOwnerFixture(t)
+	run(t, f.eve, "CREATE TABLE own (a int)", "CREATE INDEX own_a ON own (a)", "COMMENT ON INDEX own_a IS 'old'", "COMMENT ON INDEX own_a IS 'new'")
+	f.expect(f.eve, "SELECT obj_description('own_a'::regclass, 'pg_class')", "new")
+	run(t, f.eve, "COMMENT ON INDEX own_a IS NULL", "COMMENT ON INDEX own_a IS 'last'", "DROP INDEX own_a")
+	run(t, f.admin, "CREATE INDEX secret_s ON secret (s)")
+	f.expect(f.eve, "COMMENT ON INDEX secret_s IS 'mine'", "ERROR 42501")
+}
+
 // A transaction's DDL must not commit once its names refer to other tables, or its objects have other owners.
 func TestDDLCommitsOnlyWhatWasAuthorized(t *testing.T) {
 	t.Parallel()

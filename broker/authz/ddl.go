@@ -248,6 +248,9 @@ func (az *Checker) checkModify(owners expectedOwners, o *pb.SQLObject) error {
 		if len(o.Uses) == 0 {
 			return az.Require(access.Administer)
 		}
+		if about := az.catalog().Object(o.Uses[0]); about.GetKind() == catalog.KindIndex { // an index has no owner of its own
+			return az.checkModify(owners, about)
+		}
 		return az.checkOwner(owners, o.Uses[0], o.Name)
 	}
 	return az.checkOwner(owners, o.Id, o.Name)

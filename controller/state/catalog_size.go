@@ -39,7 +39,11 @@ func (s *State) CachedOwner() func(id uint32) string {
 	owners := map[uint32]string{}
 	return func(id uint32) string {
 		if _, ok := owners[id]; !ok {
-			owners[id] = s.Owner(id)
+			relation := id
+			if o := s.Object(id); o.GetKind() == "index" { // a comment can belong to an index, which has no owner of its own
+				relation = OwningID(o)
+			}
+			owners[id] = s.Owner(relation)
 		}
 		return owners[id]
 	}

@@ -22,6 +22,16 @@ func TestCatalogBytesReadsEachACLOnce(t *testing.T) {
 	}
 }
 
+func TestCommentOnAnIndexCountsForTheTablesOwner(t *testing.T) {
+	s := New()
+	s.objects.Restore(&pb.SQLObject{Id: access.ACLID(1), Kind: access.KindACL, Uses: []uint32{1}, Definition: []byte(`{"owner":"ann"}`)})
+	s.objects.Restore(&pb.SQLObject{Id: 2, Kind: "index", Uses: []uint32{1}})
+	s.objects.Restore(&pb.SQLObject{Id: 3, Kind: "comment", Uses: []uint32{2}})
+	if sizes := s.CatalogBytes(everyOwner); sizes[""] != 0 {
+		t.Errorf("got %v, want everything to count for ann", sizes)
+	}
+}
+
 func TestCatalogBytesCountsUnbuiltSegments(t *testing.T) {
 	h := newHistory(t)
 	before := h.st.CatalogBytes(everyOwner)[""]

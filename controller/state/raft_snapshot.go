@@ -234,7 +234,7 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_History:
 		s.histories.Set(key32(e.History.GetTableId()), e.History)
 	case *pb.Change_Rejected:
-		s.rejected.Set(rejectedKey(e.Rejected), e.Rejected)
+		s.putRejected(e.Rejected)
 	case *pb.Change_Segment:
 		s.segments.Load(e.Segment)
 	case *pb.Change_WriteBlock:

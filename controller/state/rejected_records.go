@@ -1,7 +1,9 @@
 package state
 
 import (
+	"cmp"
 	"iter"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -13,7 +15,30 @@ import (
 // row sequence numbers identify it, so the state holds the records of requests and stream commits without rows.
 
 // maxRejectedBytes limits these records for each table, because a client can send nothing but invalid ones.
-const maxRejectedBytes = 64 << 10
+// maxAllRejectedBytes limits the rejectedBytes of all tables, because a user can create thousands of tables.
+const maxRejectedBytes, maxAllRejectedBytes = 64 << 10, 8 << 20
+
+// rejectedBytes estimates the memory of r, which may be nil.
+func rejectedBytes(r *pb.RejectedRecords) int64 {
+	const messageBytes = 128
+	if r == nil {
+		return 0
+	}
+	return int64(proto.Size(r) + messageBytes*(1+len(r.Records)))
+}
+
+// putRejected adds or replaces r, and maintains State.rejectedBytes.
+func (s *State) putRejected(r *pb.RejectedRecords) {
+	old, _ := s.rejected.Get(rejectedKey(r))
+	s.rejectedBytes += rejectedBytes(r) - rejectedBytes(old)
+	s.rejected.Set(rejectedKey(r), r)
+}
+
+func (t *tx) deleteRejected(r *pb.RejectedRecords) {
+	t.rejectedBytes -= rejectedBytes(r)
+	t.rejected.Delete(rejectedKey(r))
+	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Rejected{Rejected: r}})
+}
 
 func rejectedKey(r *pb.RejectedRecords) string { return key32(r.GetTableId()) + key64(r.GetIndex()) }
 
@@ -33,7 +58,7 @@ func (t *tx) logRejected(in *pb.RejectedRecords) error {
 	}
 	added := clone(in)
 	added.Index, added.TimeMicros = t.Index, t.cmd.TimeMicros
-	t.rejected.Set(rejectedKey(added), added)
+	t.putRejected(added)
 	t.changed(rejectedChange(added))
 	size := 0
 	for r := range t.tableRejected(in.TableId) {
@@ -44,7 +69,21 @@ func (t *tx) logRejected(in *pb.RejectedRecords) error {
 		size -= proto.Size(r)
 		return over
 	})
+	if t.rejectedBytes > maxAllRejectedBytes {
+		t.dropOldestRejected(maxAllRejectedBytes / 8 * 7) // leaves room, because the search visits all records
+	}
 	return nil
+}
+
+// dropOldestRejected deletes the oldest rejected records of any table, until at most limit bytes are left.
+func (t *tx) dropOldestRejected(limit int64) {
+	byAge := func(a, b *pb.RejectedRecords) int { return cmp.Compare(a.Index, b.Index) }
+	for _, r := range slices.SortedStableFunc(valuesWithPrefix(t.rejected, ""), byAge) {
+		if t.rejectedBytes <= limit {
+			return
+		}
+		t.deleteRejected(r)
+	}
 }
 
 // dropRejectedWhile deletes a table's oldest rejected records for as long as drop returns true.
@@ -53,8 +92,7 @@ func (t *tx) dropRejectedWhile(tableID uint32, drop func(*pb.RejectedRecords) bo
 		if !drop(r) {
 			return
 		}
-		t.rejected.Delete(rejectedKey(r))
-		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Rejected{Rejected: r}})
+		t.deleteRejected(r)
 	}
 }
 

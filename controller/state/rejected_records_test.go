@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -44,4 +45,26 @@ func TestRejectedRecords(t *testing.T) {
 	log()
 	m.must(deleteTable(m.st.Table(tab).Name))
 	expect(m.st, 0)
+}
+
+func TestRejectedRecordsOfAllTablesAreLimited(t *testing.T) {
+	const tables = 4 * maxAllRejectedBytes / maxRejectedBytes
+	m := newMachine(t)
+	var ids []uint32
+	for i := range tables {
+		name := fmt.Sprint("t", i)
+		m.must(putSchema(name, "a"))
+		m.must(createTable(name, "a"))
+		ids = append(ids, m.st.TableByName(name).Id)
+		records := []*pb.RejectedRecord{{Sample: make([]byte, maxRejectedBytes/2)}}
+		m.must(&pb.Command{Body: &pb.Command_LogRejected{LogRejected: &pb.RejectedRecords{TableId: ids[len(ids)-1], Records: records}}})
+	}
+	has := func(id uint32) bool { return len(slices.Collect(m.st.tableRejected(id))) > 0 }
+	if has(ids[tables/4]) || !has(ids[tables/4*3]) || m.st.rejectedBytes > maxAllRejectedBytes {
+		t.Errorf("the state has %d bytes of records, which are not only the latest ones", m.st.rejectedBytes)
+	}
+	restored, err := Read(bytes.NewReader(snapshotOf(t, m.st)))
+	if err != nil || restored.rejectedBytes != m.st.rejectedBytes {
+		t.Errorf("the restored state counts a different size (error %v)", err)
+	}
 }

@@ -41,7 +41,8 @@ type State struct {
 	// blockCounts is the number of blocks by table ID. It is derived from blocks; see putBlock.
 	blockCounts sortedMap[int64]
 
-	rejected sortedMap[*pb.RejectedRecords] // rejected records that no block carries, by table and log index
+	rejected      sortedMap[*pb.RejectedRecords] // rejected records that no block carries, by table and log index
+	rejectedBytes int64                          // derived from rejected; see putRejected
 
 	dropped         sortedMap[*pb.DroppedTable] // tables that can be undropped, by ID
 	droppedSegments sortedMap[*pb.Segment]      // their segments, by table and name

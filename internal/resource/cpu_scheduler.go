@@ -113,11 +113,11 @@ func (s *CPUScheduler) deniesGrace(t tenant) bool {
 		slices.ContainsFunc(s.waiting, func(w *slotWaiter) bool { return isLighter(w.tenant) })
 }
 
-// record adds work that t has done without a slot to its recent usage.
-func (s *CPUScheduler) record(t tenant, work time.Duration) {
+// record adds work that a query has done without a slot to its user's recent usage.
+func (s *CPUScheduler) record(user string, work time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.recent.addUnscheduled(t, work, time.Now())
+	s.recent.addForUser(user, work, time.Now())
 }
 
 // yield passes the slot of the lease held to a waiter that outranks the holder, and reports whether there was one.
@@ -297,7 +297,7 @@ func (w *Worker) Begin() {
 
 func (w *Worker) resume() {
 	u := w.Usage
-	if who := (priority{u.tenant(), time.Duration(u.used.Load())}); w.needsSlot(who) {
+	if who := (priority{tenant{u.Backlog, u.User}, time.Duration(u.used.Load())}); w.needsSlot(who) {
 		runtime.Gosched() // let goroutines that need no slot run
 		w.slot = u.Scheduler.acquire(u.Done, who, w.slot)
 	}
@@ -313,8 +313,6 @@ func (w *Worker) needsSlot(who priority) bool {
 	s := w.Usage.Scheduler
 	return s != nil && (w.slot != nil || who.backlog || who.used >= s.GracePeriod || s.deniesGrace(who.tenant))
 }
-
-func (u *CPUUsage) tenant() tenant { return tenant{u.Backlog, u.User} }
 
 // Reset clears the accumulated work time. It is called when stream consumers start on a new
 // backlog.
@@ -341,7 +339,7 @@ func (w *Worker) MaybeYield() {
 // Leave releases the worker's slot. It must be called when the work is done.
 func (w *Worker) Leave() {
 	if w.unscheduled > 0 && w.Usage.Scheduler != nil {
-		w.Usage.Scheduler.record(w.Usage.tenant(), w.unscheduled)
+		w.Usage.Scheduler.record(w.Usage.User, w.unscheduled)
 		w.unscheduled = 0
 	}
 	if w.slot != nil {

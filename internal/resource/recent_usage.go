@@ -25,23 +25,23 @@ type recentUsage struct {
 
 // add records that t has held a slot for the given time, until now.
 func (r *recentUsage) add(t tenant, work time.Duration, now time.Time) {
-	if r.addUnscheduled(t, work, now); t.backlog {
+	r.decay(now)
+	if t.backlog {
 		r.backlogs += work
-	} else {
-		r.queries += work
-	}
-}
-
-// addUnscheduled records work without a slot, which counts only among users. It can exceed the time of all slots, so
-// consumers would otherwise outrank the waiting queries forever.
-func (r *recentUsage) addUnscheduled(t tenant, work time.Duration, now time.Time) {
-	if r.decay(now); t.backlog {
 		return
 	}
+	r.queries += work
+	r.addForUser(t.user, work, now)
+}
+
+// addForUser records work of a user's query, but not for the class of queries. Work without a slot counts only here.
+// It can exceed the time of all slots, so consumers would otherwise outrank the waiting queries forever.
+func (r *recentUsage) addForUser(user string, work time.Duration, now time.Time) {
+	r.decay(now)
 	if r.byUser == nil {
 		r.byUser = map[string]time.Duration{}
 	}
-	r.byUser[t.user] += work
+	r.byUser[user] += work
 }
 
 func (r *recentUsage) decay(now time.Time) {

@@ -234,11 +234,11 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_History:
 		s.histories.Set(key32(e.History.GetTableId()), e.History)
 	case *pb.Change_Rejected:
-		s.rejected.Set(rejectedKey(e.Rejected), e.Rejected)
+		s.putRejected(e.Rejected)
 	case *pb.Change_Segment:
 		s.segments.Load(e.Segment)
 	case *pb.Change_WriteBlock:
-		s.blocks.Set(blockKey(e.WriteBlock.GetTableId(), e.WriteBlock.GetFirstSeq()), e.WriteBlock)
+		s.putBlock(e.WriteBlock)
 	case *pb.Change_Job:
 		s.work.RestoreJob(e.Job)
 	case *pb.Change_Object:

@@ -17,12 +17,12 @@ import (
 // must hold a slot, of which there is one per core. Consumers with a stream backlog use the same slots.
 // Between morsels, a goroutine yields its slot to a waiter that outranks it. These rules apply in order:
 //
-//  1. Of consumers and queries, the class that has recently worked for less time comes first.
-//  2. So does, among queries, the user who has recently worked for less time.
+//  1. Of consumers and queries, the class that has recently held slots for less time comes first.
+//  2. Among queries, the user who has recently worked for less time comes first.
 //  3. The query or table that has used less CPU comes first. To prevent starvation, every fourth
 //     decision that reaches this rule picks the oldest waiter instead.
 //
-// Unscheduled work counts toward rules 1 and 2. A user who keeps more than a core busy gets no GracePeriod while a lighter
+// Unscheduled work counts only toward rule 2. A user who keeps more than a core busy gets no GracePeriod while a lighter
 // user's query is scheduled. A flood of short queries would otherwise leave that query a slot, but no core.
 //
 // A slot is a lease. If a query spends more than leaseTime on one morsel, a waiter gets the slot, and the
@@ -113,11 +113,11 @@ func (s *CPUScheduler) deniesGrace(t tenant) bool {
 		slices.ContainsFunc(s.waiting, func(w *slotWaiter) bool { return isLighter(w.tenant) })
 }
 
-// record adds work that t has done without a slot to its recent usage.
-func (s *CPUScheduler) record(t tenant, work time.Duration) {
+// record adds work that a query has done without a slot to its user's recent usage.
+func (s *CPUScheduler) record(user string, work time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.recent.add(t, work, time.Now())
+	s.recent.addForUser(user, work, time.Now())
 }
 
 // yield passes the slot of the lease held to a waiter that outranks the holder, and reports whether there was one.
@@ -297,7 +297,7 @@ func (w *Worker) Begin() {
 
 func (w *Worker) resume() {
 	u := w.Usage
-	if who := (priority{u.tenant(), time.Duration(u.used.Load())}); w.needsSlot(who) {
+	if who := (priority{tenant{u.Backlog, u.User}, time.Duration(u.used.Load())}); w.needsSlot(who) {
 		runtime.Gosched() // let goroutines that need no slot run
 		w.slot = u.Scheduler.acquire(u.Done, who, w.slot)
 	}
@@ -313,8 +313,6 @@ func (w *Worker) needsSlot(who priority) bool {
 	s := w.Usage.Scheduler
 	return s != nil && (w.slot != nil || who.backlog || who.used >= s.GracePeriod || s.deniesGrace(who.tenant))
 }
-
-func (u *CPUUsage) tenant() tenant { return tenant{u.Backlog, u.User} }
 
 // Reset clears the accumulated work time. It is called when stream consumers start on a new
 // backlog.
@@ -341,7 +339,7 @@ func (w *Worker) MaybeYield() {
 // Leave releases the worker's slot. It must be called when the work is done.
 func (w *Worker) Leave() {
 	if w.unscheduled > 0 && w.Usage.Scheduler != nil {
-		w.Usage.Scheduler.record(w.Usage.tenant(), w.unscheduled)
+		w.Usage.Scheduler.record(w.Usage.User, w.unscheduled)
 		w.unscheduled = 0
 	}
 	if w.slot != nil {

@@ -85,7 +85,7 @@ type textKey struct {
 type textCache = lru.Cache[textKey, []sql.Statement]
 
 func putText(c *textCache, k textKey, stmts []sql.Statement) {
-	c.PutIfSmall(k, stmts, parsedBytes(k.text, stmts))
+	c.PutIfSmall(k, stmts, sql.TreeBytes(k.text)+extensionBytes(stmts))
 }
 
 // maxTexts is the capacity of the textCache.

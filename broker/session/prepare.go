@@ -34,13 +34,12 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 	return stmts, nil
 }
 
-// parsedBytes estimates the memory of the statements that were parsed from text.
-func parsedBytes(text string, stmts []sql.Statement) int64 {
-	n := sql.TreeBytes(text)
-	if len(stmts) > 0 {
-		n += stmts[0].ExtensionBytes
+// extensionBytes returns the memory that the statements of one text share, in addition to its sql.TreeBytes.
+func extensionBytes(stmts []sql.Statement) int64 {
+	if len(stmts) == 0 {
+		return 0
 	}
-	return n
+	return stmts[0].ExtensionBytes
 }
 
 // maxUnchargedText is the length in bytes up to which the syntax tree of a request is not charged.
@@ -51,9 +50,12 @@ func (s *Session) parseCharged(text string) ([]sql.Statement, error) {
 	if len(text) <= maxUnchargedText {
 		return s.parseCached(text)
 	}
-	// Hundreds of sessions can parse shorter texts at once. A long text is charged when it gets its turn.
+	// Hundreds of sessions can parse texts below longText at once, so those are charged first. A longer text waits
+	// for a parser slot, and Session.parse charges it then.
+	var tree int64
 	if len(text) < longText {
-		if err := s.resize(&s.memory.tree, sql.TreeBytes(text)); err != nil {
+		tree = sql.TreeBytes(text)
+		if err := s.resize(&s.memory.tree, tree); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +63,10 @@ func (s *Session) parseCharged(text string) ([]sql.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	return stmts, s.resize(&s.memory.tree, parsedBytes(text, stmts))
+	if len(text) >= longText {
+		tree = sql.TreeBytes(text)
+	}
+	return stmts, s.resize(&s.memory.tree, tree+extensionBytes(stmts))
 }
 
 func (s *Session) parseCached(text string) ([]sql.Statement, error) {

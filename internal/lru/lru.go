@@ -53,7 +53,7 @@ func (c *Cache[K, V]) Get(k K) (v V) {
 // Put replaces the entry of a key. The new entry stays even if it alone exceeds the limit on bytes.
 func (c *Cache[K, V]) Put(k K, v V, bytes int64) { c.put(k, v, bytes, true) }
 
-// PutIfSmall is like Put, but only removes the old entry if the new one would displace many others.
+// PutIfSmall is like Put, but does not cache a value above a quarter of the limit on bytes. It still removes the old entry.
 func (c *Cache[K, V]) PutIfSmall(k K, v V, bytes int64) { c.put(k, v, bytes, false) }
 
 func (c *Cache[K, V]) put(k K, v V, bytes int64, anySize bool) {

@@ -27,7 +27,7 @@ type arenaState struct {
 	Dir   string
 	// Files limits the bytes in Dir.
 	Files SharedLimit
-	// Encrypted is true if no plaintext may reach Dir. See Block.MustEncrypt.
+	// Encrypted is true if callers must encrypt the data that they store in file-backed blocks. See Block.MustEncrypt.
 	Encrypted bool
 
 	anonymous atomic.Int64

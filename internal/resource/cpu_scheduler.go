@@ -18,7 +18,7 @@ import (
 // Between morsels, a goroutine yields its slot to a waiter that outranks it. These rules apply in order:
 //
 //  1. Of consumers and queries, the class that has recently held slots for less time comes first.
-//  2. Among queries, the user who has recently worked for less time comes first.
+//  2. Among queries, the user whose queries have recently used less CPU time comes first.
 //  3. The query or table that has used less CPU comes first. To prevent starvation, every fourth
 //     decision that reaches this rule picks the oldest waiter instead.
 //

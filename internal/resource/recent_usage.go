@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// tenant is who a CPU slot is accounted to: a user's queries, or all stream consumers with a backlog.
+// tenant identifies a group that shares CPU time: one user's queries, or all stream consumers with a backlog.
 type tenant struct {
 	backlog bool
 	user    string

@@ -9,9 +9,9 @@ const (
 	batchesPerFeeder = 4
 )
 
-// fillsBuffer reports whether a micro-batch or a queue of the given size has reached its limit. Feeders share
-// resource.Budget.Feeding equally, but only from the time that they need more than minBufferedBytes until they call
-// leaveBuffer. Hundreds of quiet tables therefore do not force a busy one to make small commits.
+// fillsBuffer reports whether a micro-batch or a queue of the given size has reached its limit. Only busy feeders
+// divide resource.Budget.Feeding, so hundreds of quiet tables do not force a busy one to make small commits. A feeder
+// becomes busy when it buffers minBufferedBytes, and stays busy until it calls leaveBuffer.
 func (f *feeder) fillsBuffer(bytes int64) bool {
 	if bytes >= minBufferedBytes && !f.sharesBuffer.Swap(true) {
 		f.svc.sharers.Add(1)

@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// What a subtask reads of an encrypted file stays in memory until the file is released. A build counts that
-// memory in its footprint. A subtask that reads all segments of a bucket uses a block cache instead.
+// Reading an encrypted segment file decrypts its columns into memory, where they stay until the file is released.
+// A segment build includes them in its memory estimate (build.Footprint). A subtask that reads all segments of a
+// bucket cannot hold that much, and reads through a block cache instead.
 
 // decryptable returns the leading segments that one merge may decrypt together. They are at least two, so that the merge
 // makes progress, and otherwise just enough to make a full segment.

@@ -27,9 +27,38 @@ func (f *feeder) leaveBuffer() {
 	}
 }
 
-// burstBytes returns the limit on memory that a feeder needs rarely and briefly, and that must not shrink with the
-// number of feeders.
-func (s *Service) burstBytes() int64 { return s.boundBuffer(resource.Process().Feeding) }
+// loan is memory that a feeder needs rarely and briefly, and that must not shrink with the number of feeders. The
+// feeder borrows it from the pool of statements. The pool can take it back by ending the session, which loses nothing.
+// A loan is not safe for concurrent use.
+type loan struct {
+	f       *feeder
+	account *resource.Account // nil until something is borrowed
+}
+
+// maxLoan returns the most that a buffer can hold with a loan.
+func (s *Service) maxLoan() int64 { return s.boundBuffer(resource.Process().Feeding) }
+
+// isFull is like fillsBuffer, but lets the buffer exceed the feeder's share if the pool has free memory.
+func (l *loan) isFull(bytes int64) bool {
+	if !l.f.fillsBuffer(bytes) {
+		return false
+	}
+	account := l.open()
+	return bytes > l.f.svc.maxLoan() || !account.TryReserve(max(bytes-account.Used(), 0))
+}
+
+func (l *loan) open() *resource.Account {
+	if f := l.f; l.account == nil {
+		l.account = f.env.Memory.OpenFor(f.env.OwnerOf(f.table.ID), f.ctx.Done(), 0, f.cancel)
+	}
+	return l.account
+}
+
+// repay returns all memory to the pool.
+func (l *loan) repay() {
+	l.account.Close()
+	l.account = nil
+}
 
 func (s *Service) boundBuffer(bytes int64) int64 {
 	return min(max(bytes, minBufferedBytes), s.MaxBufferedBytes)

@@ -8,11 +8,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -31,10 +30,11 @@ type composition struct {
 
 	scopes      map[string]bool // the encoded scopes in the delivery
 	scopeValues *column.Batch   // the same scopes as rows
+	scopeBytes  int64           // the memory of both
 }
 
-// keyEntryBytes is roughly the memory of one key in a set.
-const keyEntryBytes = 64
+// maxScopeBytes limits the memory of a composition's scopes.
+func maxScopeBytes() int64 { return resource.Process().Feeding }
 
 // removeMissing adds a row to a full delivery for each member that the delivery lacks. If the delivery may be
 // incomplete, it reports the marker as rejected instead.
@@ -44,35 +44,51 @@ func (f *feeder) removeMissing(mb *microBatch) error {
 	}
 	c, err := parseComposition(mb)
 	if err != nil {
-		reason := fmt.Sprintf("delivery %q is not applied as a full composition, so it removes no keys: %v", mb.marker.id, err)
-		report := rejection(f.feed.progressOf(mb.rangeOf(mb.end.Partition).From), mb.end.OffsetText, mb.marker.sent, reason)
-		report.Add(mb.rejected) // only the first rejections are retained
-		mb.rejected = report
+		mb.rejectComposition(err)
 		return nil
 	}
 	st, err := f.committedState()
 	if err != nil {
 		return err
 	}
-	rows := make([]int64, f.table.Buckets())
+	scopeLoan, keyLoan := &loan{f: f}, &loan{f: f}
+	defer scopeLoan.repay()
+	defer keyLoan.repay()
 	for b := range f.table.Buckets() {
-		if err := mb.scan(b, func(batch *column.Batch) { rows[b] += c.addScopes(batch) }); err != nil {
+		var memoryErr error
+		err := mb.scan(b, func(rows *column.Batch) {
+			if memoryErr == nil {
+				memoryErr = scopeLoan.open().Reserve(c.addScopes(rows))
+			}
+		})
+		if err := cmp.Or(err, memoryErr); err != nil {
 			return err
 		}
 	}
-	if len(c.scopes) == 0 {
+	switch {
+	case c.scopeBytes > maxScopeBytes():
+		mb.rejectComposition(fmt.Errorf(`the combinations of the columns in "full" need more than %s of the server's memory`, resource.Bytes(maxScopeBytes())))
+		return nil
+	case len(c.scopes) == 0:
 		return nil
 	}
 	for b := range f.table.Buckets() {
-		// If the bucket's keys do not fit in memory, each pass compares a share of them. Every pass reads all rows.
-		passes := uint64(rows[b]*keyEntryBytes/f.svc.burstBytes()) + 1
-		for pass := range passes {
-			if err := c.removeFrom(st, b, func(key string) bool { return xxhash.Sum64String(key)%passes == pass }); err != nil {
+		// If the bucket's keys do not fit in memory, each pass compares a range of them. Every pass reads all rows.
+		for seen := newKeyRange(0); seen != nil; seen = seen.next() {
+			if err := c.removeFrom(st, b, seen, keyLoan); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// rejectComposition reports why the delivery removes no keys.
+func (mb *microBatch) rejectComposition(cause error) {
+	reason := fmt.Sprintf("delivery %q is not applied as a full composition, so it removes no keys: %v", mb.marker.id, cause)
+	report := rejection(mb.f.feed.progressOf(mb.rangeOf(mb.end.Partition).From), mb.end.OffsetText, mb.marker.sent, reason)
+	report.Add(mb.rejected) // only the first rejections are retained
+	mb.rejected = report
 }
 
 // parseComposition returns the composition that the marker of mb declares, or why it must not be applied.
@@ -140,46 +156,63 @@ func (c *composition) scopesOf(keys *column.Batch) *column.Batch {
 	return out
 }
 
-// addScopes records the scopes of delivered rows, and returns the number of rows.
+// addScopes records the scopes of delivered rows, until they exceed maxScopeBytes. It returns the memory that it has added.
 func (c *composition) addScopes(rows *column.Batch) int64 {
-	scopes := c.scopesOf(rowblock.KeyColumns(c.mb.f.table, rows))
+	scopes, before := c.scopesOf(rowblock.KeyColumns(c.mb.f.table, rows)), c.scopeBytes
 	if c.scopeValues == nil {
 		c.scopeValues = scopes.EmptyLike(0)
 	}
-	c.scopeValues.Extend(scopes.Where(func(row int) bool { return addNew(c.scopes, encodeKey(scopes, row)) }))
-	return int64(rows.N)
+	c.scopeValues.Extend(scopes.Where(func(row int) bool {
+		scope := encodeKey(scopes, row)
+		if c.scopeBytes > maxScopeBytes() || !addNew(c.scopes, scope) {
+			return false
+		}
+		c.scopeBytes += keyBytes(scope)
+		return true
+	}))
+	return c.scopeBytes - before
 }
 
-// removeFrom removes the missing members of a bucket whose encoded keys are selected.
-func (c *composition) removeFrom(st *clusterview.State, bucket schema.Bucket, selected func(key string) bool) error {
-	mb, f, seen := c.mb, c.mb.f, map[string]bool{}
+// removeFrom removes the missing members of a bucket that are in the range of seen, which it narrows to fit in memory.
+func (c *composition) removeFrom(st *clusterview.State, bucket schema.Bucket, seen *keyRange, memory *loan) error {
+	mb, f := c.mb, c.mb.f
 	err := mb.scan(bucket, func(rows *column.Batch) {
 		keys := rowblock.KeyColumns(f.table, rows)
 		for row := range keys.N {
-			if key := encodeKey(keys, row); selected(key) {
-				seen[key] = true
-			}
+			seen.add(encodeKey(keys, row))
 		}
+		seen.narrowWhile(memory.isFull)
 	})
 	if err != nil {
 		return err
 	}
-	var spillErr error // must not be lost when the query is retried on another replica
+	var missing []*column.Batch // removed only at the end, because a key that leaves the range is found again by a later pass
 	err = f.query(c.members(st.Head()), bucket, st.Index, func(keys *column.Batch) error {
 		scopes := c.scopesOf(keys)
-		missing := keys.Where(func(row int) bool {
-			key := encodeKey(keys, row)
-			return selected(key) && c.scopes[encodeKey(scopes, row)] && addNew(seen, key)
-		})
-		if missing.N > 0 && spillErr == nil {
-			mb.recordRead(st, missing)
-			if mb.add(&feedPart{rows: c.removals(missing), n: missing.N}); f.fillsBuffer(mb.bytes) {
-				spillErr = mb.spill()
+		found := keys.Where(func(row int) bool { return c.scopes[encodeKey(scopes, row)] && seen.add(encodeKey(keys, row)) })
+		if found.N > 0 {
+			missing = append(missing, found)
+		}
+		if seen.narrowWhile(memory.isFull) {
+			for i, keys := range missing {
+				missing[i] = keys.Where(func(row int) bool { return seen.covers(encodeKey(keys, row)) })
+			}
+			missing = slices.DeleteFunc(missing, func(keys *column.Batch) bool { return keys.N == 0 })
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, keys := range missing {
+		mb.recordRead(st, keys)
+		if mb.add(&feedPart{rows: c.removals(keys), n: keys.N}); f.fillsBuffer(mb.bytes) {
+			if err := mb.spill(); err != nil {
+				return err
 			}
 		}
-		return spillErr
-	})
-	return cmp.Or(spillErr, err)
+	}
+	return nil
 }
 
 // members returns a plan for the keys that are valid in the period as of a commit. It may return a key twice,

@@ -42,7 +42,8 @@ type sequencer struct {
 	f       *feeder
 	changed chan struct{} // signals run that a lane has changed
 
-	mu      sync.Mutex // guards lanes and the fields of each lane that its reader uses
+	mu      sync.Mutex // guards lanes, loan and the fields of each lane that its reader uses
+	loan    loan       // for the lanes while half of a key change waits
 	lanes   map[uint32]*lane
 	ordered []*lane // the lanes that have had a reader, in a fixed order to break ties
 
@@ -86,7 +87,7 @@ type lane struct {
 
 func newSequencer(f *feeder) *sequencer {
 	return &sequencer{
-		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
+		f: f, loan: loan{f: f}, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
 		recent: map[string]eventOrder{}, carried: map[*pb.ChangeMark]resentValues{}, unit: &microBatch{f: f},
 		log: transactionLog{attempts: map[string][]attempt{}, open: map[string]*openTransaction{}, completed: map[string]bool{}},
 	}
@@ -105,16 +106,27 @@ func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lan
 
 // isFull reports whether the reader of l must wait. The caller holds s.mu.
 func (s *sequencer) isFull(l *lane) bool {
-	if s.f.waits[waitForOtherHalf].Load() != nil {
-		return s.cannotGrow(l)
+	bytes := l.bytes * int64(len(s.lanes))
+	if s.f.waits[waitForOtherHalf].Load() != nil { // giving up that wait can lose values
+		return s.loan.isFull(bytes)
 	}
-	return s.f.fillsBuffer(l.bytes * int64(len(s.lanes)))
+	return s.f.fillsBuffer(bytes)
 }
 
-// cannotGrow reports whether l is full even while half of a key change waits. Giving up that wait can lose values, so
-// the lane may then exceed the feeder's share of the memory. The caller holds s.mu.
+// cannotGrow reports whether l would be full even with the largest loan. The caller holds s.mu.
 func (s *sequencer) cannotGrow(l *lane) bool {
-	return l.bytes > s.f.svc.burstBytes()/int64(len(s.lanes))
+	return l.bytes*int64(len(s.lanes)) > s.f.svc.maxLoan()
+}
+
+// stopAwaitingHalf ends the wait for the other half of a key change, if there is one.
+func (s *sequencer) stopAwaitingHalf() {
+	if s.f.waits[waitForOtherHalf].Load() == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.f.waits.end(waitForOtherHalf)
+	s.loan.repay()
 }
 
 // enqueue adds the events of a batch, of which the last is its end. It then blocks while the lane is full.
@@ -158,6 +170,7 @@ func (s *sequencer) wake() {
 
 // run passes the events to the batcher until the session ends.
 func (s *sequencer) run() error {
+	defer s.stopAwaitingHalf()
 	for s.f.ctx.Err() == nil {
 		progressed, err := s.step()
 		if err == nil && (!progressed || s.part.n >= minBlockRows) {
@@ -208,7 +221,7 @@ func (s *sequencer) step() (progressed bool, err error) {
 				"the key change at offset %s of partition %d is waiting for its other event; check that the connector is running", e.format(e.offset), e.lane.at.Partition))
 			return false, nil
 		}
-		s.f.waits.end(waitForOtherHalf)
+		s.stopAwaitingHalf()
 	}
 	s.release(s.pop(e.lane)) // not e, because the queue may have moved before awaitsOtherHalf changed it
 	return true, nil

@@ -48,7 +48,7 @@ func (l *RecordLimit) CheckOwner(st *state.State, tab *pb.Table) error {
 // CheckBlocks is like CheckOwner for a commit that adds the given number of write blocks to all of its tables.
 func (l *RecordLimit) CheckBlocks(st *state.State, tab *pb.Table, blocks int) error {
 	added := state.BlockRecordBytes * int64(blocks)
-	if tab == nil || l.hasRoom(st, added) || isAdmin(st, st.TableOwner(tab)) { // finding the owner parses an ACL
+	if tab == nil || l.hasRoom(st, added) || !st.IsLimited(st.TableOwner(tab)) { // finding the owner parses an ACL
 		return nil
 	}
 	return l.checkUser(st, st.TableOwner(tab), added, false)
@@ -66,8 +66,6 @@ func (l *RecordLimit) shouldSeal(st *state.State, tab *pb.Table) bool {
 	size := l.currentSizes(st).byUser[st.TableOwner(tab)]
 	return size > l.share(st, size)/2
 }
-
-func isAdmin(st *state.State, user string) bool { return user == "" || st.User(user).GetAdmin() }
 
 // CheckDeletes returns a 507 error if tab, which may be nil, cannot get more delete bitmaps. added is the size in bytes of
 // the bitmaps that the commit adds to all tables, which could each fit in a share and together exceed the budget.
@@ -139,14 +137,14 @@ func (l *RecordLimit) currentSizes(st *state.State) recordSizes {
 	}
 	l.sizes, l.computed = recordSizes{byUser: st.RecordBytesByUser(), all: st.RecordBytes()}, time.Now()
 	for user, size := range l.sizes.byUser {
-		if isAdmin(st, user) {
+		if !st.IsLimited(user) {
 			delete(l.sizes.byUser, user)
 		} else {
 			l.sizes.total += size
 		}
 	}
 	for tab := range st.KeptTables() {
-		if bitmaps := st.DeleteBitmapBytes(tab.Id); bitmaps > 0 && isAdmin(st, st.TableOwner(tab)) {
+		if bitmaps := st.DeleteBitmapBytes(tab.Id); bitmaps > 0 && !st.IsLimited(st.TableOwner(tab)) {
 			l.sizes.total += bitmaps
 		}
 	}

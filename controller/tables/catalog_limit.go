@@ -29,7 +29,7 @@ func (mgr *Manager) checkCatalogSize(before, after *state.State, changes []*pb.C
 			owners[ownerOf(state.OwningID(c.GetObject()))] = true
 		}
 	}
-	maps.DeleteFunc(owners, func(owner string, _ bool) bool { return !isLimited(after, owner) })
+	maps.DeleteFunc(owners, func(owner string, _ bool) bool { return !after.IsLimited(owner) })
 	if len(owners) == 0 {
 		return nil
 	}
@@ -41,9 +41,6 @@ func (mgr *Manager) checkCatalogSize(before, after *state.State, changes []*pb.C
 	}
 	return nil
 }
-
-// isLimited reports whether the limits of this file apply to a role. "" stands for the administrators.
-func isLimited(st *state.State, role string) bool { return role != "" && !st.User(role).GetAdmin() }
 
 // checkOwnedBytes rejects an owner whose entry in sizes exceeds the owner's share.
 func (mgr *Manager) checkOwnedBytes(sizes map[string]int64, owner string) error {
@@ -64,10 +61,10 @@ func (mgr *Manager) checkOwnedBytes(sizes map[string]int64, owner string) error 
 
 // ownedBytes estimates the memory of each limited owner's definitions, with the buckets that open rewrites will add.
 func ownedBytes(st *state.State) map[string]int64 {
-	sizes := st.CatalogBytes(func(owner string) bool { return isLimited(st, owner) })
+	sizes := st.CatalogBytes(st.IsLimited)
 	for job := range st.Jobs() {
 		if tab := st.Table(job.TableId); tab != nil && job.Kind == schema.TaskRewrite && state.JobOpen(job) {
-			if owner := st.Owner(tab.Id); isLimited(st, owner) {
+			if owner := st.Owner(tab.Id); st.IsLimited(owner) {
 				plan, _ := tasks.PlanOf(job) // a job without a readable plan adds nothing
 				sizes[owner] += addedBytes(tab, plan.Layout)
 			}
@@ -86,13 +83,13 @@ func addedBytes(tab *pb.Table, layout *pb.BucketLayout) int64 {
 func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layout *pb.BucketLayout, user string, begin func() error) error {
 	st, added := mgr.Cluster.State(), addedBytes(tab, layout)
 	owner := st.Owner(tab.Id)
-	if err := mgr.checkHistorySize(st, cmp.Or(owner, user)); err != nil && tab.Temporal && isLimited(st, user) {
+	if err := mgr.checkHistorySize(st, cmp.Or(owner, user)); err != nil && tab.Temporal && st.IsLimited(user) {
 		return err
 	}
-	if err := mgr.Records.CheckOwner(st, tab); err != nil && isLimited(st, user) {
+	if err := mgr.Records.CheckOwner(st, tab); err != nil && st.IsLimited(user) {
 		return err
 	}
-	if added == 0 || !isLimited(st, user) || !isLimited(st, owner) {
+	if added == 0 || !st.IsLimited(user) || !st.IsLimited(owner) {
 		return begin()
 	}
 	release, err := mgr.Commits.Acquire(ctx, user, 1)
@@ -119,7 +116,7 @@ func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (re
 		return nil, err
 	}
 	user := definerOf(cmd)
-	if !isLimited(mgr.Cluster.State(), user) {
+	if !mgr.Cluster.State().IsLimited(user) {
 		return mgr.Cluster.Propose(ctx, cmd)
 	}
 	ended := mgr.Commits.Run(ctx, user, func() {

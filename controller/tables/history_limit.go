@@ -15,7 +15,7 @@ import (
 func (mgr *Manager) checkHistorySize(st *state.State, user string) error {
 	own := st.CommitLog().PermanentBytesOf(user)
 	others := st.CommitLog().PermanentBytes() - own
-	if limit := resource.FairShare(mgr.Budget.History, others); own > limit && isLimited(st, user) {
+	if limit := resource.FairShare(mgr.Budget.History, others); own > limit && st.IsLimited(user) {
 		return api.Errorf(http.StatusInsufficientStorage, "the definitions and commit tokens of %q in the commit log take %s of memory, "+
 			"and only administrators can add more beyond %s: give the cluster's processes more memory", user, resource.Bytes(own), resource.Bytes(limit))
 	}

@@ -49,7 +49,7 @@ func (mgr *Manager) checkCounterpartOwner(ctx context.Context, d *Definition) er
 	if other == nil {
 		return nil
 	}
-	if owner := st.TableOwner(other); owner != "" && owner != auth.User(ctx) && !st.User(owner).GetAdmin() {
+	if owner := st.TableOwner(other); owner != auth.User(ctx) && st.IsLimited(owner) {
 		return apierr.Conflict("table %s_%s belongs to role %q, which would also own the new table; transfer it to an administrator first",
 			other.Name, other.Type, owner)
 	}

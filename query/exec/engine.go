@@ -137,7 +137,7 @@ func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(
 		w.Begin()
 		defer w.Leave()
 		defer w.End()
-		if err := pool.Canceled(ctx); err != nil {
+		if err := ctx.Canceled(); err != nil {
 			return err
 		}
 		return task(i)

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/domain"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/group"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
@@ -53,7 +52,7 @@ func (q *query) globalCodes(segs []*filter.Filter, i int, minRepeats float64) (*
 	if values == 0 || float64(values)*minRepeats > rows {
 		return nil, nil
 	}
-	dict, tables := q.e.domains.Share(key, sources, true, func() bool { return pool.IsDone(q.Ctx) })
+	dict, tables := q.e.domains.Share(key, sources, true, q.Ctx.IsDone)
 	// Check the size again, because the cached dictionary may also hold values of other segments.
 	if dict == nil || float64(dict.Size())*minRepeats > 2*rows {
 		return nil, nil
@@ -101,7 +100,7 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 			if float64(dict.Size()) > estimatedRows(segs)/4 || !q.reserveOptional(codes.sortBytes(dict)) {
 				continue
 			}
-			o, err := order.SortChecked(values.N, []order.Key{{Vec: values}}, func() error { return pool.Canceled(q.Ctx) })
+			o, err := order.SortChecked(values.N, []order.Key{{Vec: values}}, func() error { return q.Ctx.Canceled() })
 			if err != nil {
 				return err
 			}

@@ -202,7 +202,7 @@ func TestCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	f(ctx, "user request")
-	if err := pool.Canceled(&fn.Context{}); err != nil {
+	if err := (&fn.Context{}).Canceled(); err != nil {
 		t.Errorf("without a context: %v", err)
 	}
 	ctx, cancel = context.WithDeadline(context.Background(), time.Unix(1, 0))

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -13,7 +12,7 @@ import (
 // run executes the leaf using cached results where possible. A leaf's first run is never cached, so
 // one-off queries cause no copying or evictions.
 func (r *cachedRun) run(emit func(*column.Batch) error) (stats.Leaf, error) {
-	if err := pool.Canceled(r.ctx); err != nil {
+	if err := r.ctx.Canceled(); err != nil {
 		return stats.Leaf{}, err
 	}
 	if !r.uncached && len(r.tail) == 0 {

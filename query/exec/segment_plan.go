@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/probe"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -160,7 +159,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		workers = len(segs)
 	}
 	planOne := func(i int) error {
-		if err := pool.Canceled(q.Ctx); err != nil {
+		if err := q.Ctx.Canceled(); err != nil {
 			return err
 		}
 		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i]) {

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -154,7 +153,7 @@ func (r *cachedRun) wait(f *flight) error {
 	case <-f.done:
 		return nil
 	case <-done:
-		return pool.Canceled(r.ctx)
+		return r.ctx.Canceled()
 	}
 }
 
@@ -189,7 +188,7 @@ func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) 
 	}
 	switch {
 	case err != nil:
-		if pool.Canceled(r.ctx) != nil {
+		if r.ctx.Canceled() != nil {
 			f.complete(flightCanceled)
 		}
 		return st, err

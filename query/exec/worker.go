@@ -113,7 +113,7 @@ func (w *worker) read(m *morsel) error {
 			return errStop
 		}
 		w.cpu.MaybeYield()
-		if err := pool.Canceled(w.q.Ctx); err != nil {
+		if err := w.q.Ctx.Canceled(); err != nil {
 			return err
 		}
 		if err := w.within(m, b); err != nil {
@@ -311,7 +311,7 @@ func (w *worker) push() error {
 // checkpoint lets other queries run, and returns an error if this one was canceled.
 func (w *worker) checkpoint() error {
 	w.cpu.MaybeYield()
-	return pool.Canceled(w.q.Ctx)
+	return w.q.Ctx.Canceled()
 }
 
 // takeJoined passes join output to the sink. Joins can multiply rows, so it has its own
@@ -384,7 +384,7 @@ func (w *worker) adapt(n int) error {
 		return nil
 	}
 	w.cpu.MaybeYield()
-	if err := pool.Canceled(w.q.Ctx); err != nil {
+	if err := w.q.Ctx.Canceled(); err != nil {
 		return err
 	}
 	return w.mem.Set(w.sink.Bytes())

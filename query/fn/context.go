@@ -93,17 +93,25 @@ func ZoneNow(ctx *Context, zone *time.Location) int64 {
 	return int64(east)
 }
 
-// Canceled returns a SQL error if the statement was canceled or timed out. ctx may be nil.
-func (ctx *Context) Canceled() error {
+// IsDone reports whether the statement was canceled or timed out. Unlike Canceled, it never waits for the end of an
+// overload, so the caller may hold a lock that other users' queries need. ctx may be nil.
+func (ctx *Context) IsDone() bool {
 	if ctx == nil || ctx.Context == nil {
-		return nil
+		return false
 	}
 	ctx.Memory.MarkActive()
-	ctx.Throttle.Yield(ctx.Context)
-	err := ctx.Err()
-	if err == nil {
+	return ctx.Err() != nil
+}
+
+// Canceled returns a SQL error if the statement was canceled or timed out. ctx may be nil.
+func (ctx *Context) Canceled() error {
+	if ctx != nil && ctx.Context != nil {
+		ctx.Throttle.Yield(ctx.Context)
+	}
+	if !ctx.IsDone() {
 		return nil
 	}
+	err := ctx.Err()
 	var cause *sqlerr.Error
 	switch {
 	case errors.As(context.Cause(ctx.Context), &cause):

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
@@ -201,7 +200,7 @@ func (s *listSearch) evalSingles(ctx *fn.Context, call *plan.Call, col int) (*co
 	in := column.Batch{Cols: make([]*column.Vector, len(s.flt.Cols))}
 	out := column.New(call.Type(), vals.N)
 	for from := 0; from < vals.N; from += scan.ChunkRows {
-		if err := pool.Canceled(ctx); err != nil {
+		if err := ctx.Canceled(); err != nil {
 			return nil, err
 		}
 		part := lists.Slice(from, min(from+scan.ChunkRows, vals.N))

@@ -10,7 +10,6 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn/vectorfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -153,7 +152,7 @@ func (flt *Filter) passing() (column.Bitmap, error) {
 		}
 		sel := all[b.From>>6:][:column.Words(b.N)]
 		sel.SetAll(b.N)
-		if err := cmp.Or(pool.Canceled(flt.Task.Ctx), flt.Apply(run, b, sel)); err != nil {
+		if err := cmp.Or(flt.Task.Ctx.Canceled(), flt.Apply(run, b, sel)); err != nil {
 			return nil, err
 		}
 	}
@@ -258,7 +257,7 @@ func (flt *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]neighbour, error
 	)
 	worst := math.Inf(1)
 	for part := range slices.Chunk(docs, batch) {
-		if err := cmp.Or(pool.Canceled(flt.Task.Ctx), flt.Cols[n.Col].Source.Gather(part, &v)); err != nil {
+		if err := cmp.Or(flt.Task.Ctx.Canceled(), flt.Cols[n.Col].Source.Gather(part, &v)); err != nil {
 			return nil, err
 		}
 		for i, doc := range part {

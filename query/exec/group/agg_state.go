@@ -414,7 +414,7 @@ func (f *idFolder) flush() error {
 // true, the caller guarantees that no (group, value) pair repeats, so a DISTINCT accumulator can
 // skip deduplication.
 func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) error {
-	if err := pool.Canceled(a.inp.Ctx); err != nil {
+	if err := a.inp.Ctx.Canceled(); err != nil {
 		return err
 	}
 	growth := accum.Growth(a.acc, 0, 0, v.N) + int64(v.DataBytes()) // the accumulator may copy every value

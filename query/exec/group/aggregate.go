@@ -484,7 +484,7 @@ func (s *Sink) merge(o *Sink) error {
 		return err
 	}
 	groups, err := s.table.absorb(o.table, func(n int) error {
-		if err := pool.Canceled(s.op.inp.Ctx); err != nil {
+		if err := s.op.inp.Ctx.Canceled(); err != nil {
 			return err
 		}
 		return s.reserve(s.table.growth(n))
@@ -530,7 +530,7 @@ func (s *Sink) emit(emit func(*column.Batch) error) error {
 		return err
 	}
 	for from := 0; from < s.table.n; from += step {
-		if err := pool.Canceled(s.op.inp.Ctx); err != nil {
+		if err := s.op.inp.Ctx.Canceled(); err != nil {
 			return err
 		}
 		to := min(from+step, s.table.n)

@@ -4,7 +4,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -253,7 +252,7 @@ func (f *finalizer) emitRows(rows []uint32, emit func(*column.Batch) error) erro
 		}
 	}
 	for len(rows) > 0 {
-		if err := pool.Canceled(f.s.op.inp.Ctx); err != nil {
+		if err := f.s.op.inp.Ctx.Canceled(); err != nil {
 			return err
 		}
 		part := rows[:min(len(rows), emitGroups)]

@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -66,7 +65,7 @@ func (op *Operator) answer(req *plan.CodeRequest, k *Key, groups float64) ([]int
 	if k.dict.Decode(groupRange(1, n+1), values); !req.Accepts(values) {
 		return nil, nil
 	}
-	sorted, err := order.SortChecked(n, []order.Key{{Vec: values}}, func() error { return pool.Canceled(op.inp.Ctx) })
+	sorted, err := order.SortChecked(n, []order.Key{{Vec: values}}, func() error { return op.inp.Ctx.Canceled() })
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package group
 import (
 	"math"
 
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
@@ -131,12 +130,12 @@ func (inp *input) computeValues() error {
 	}
 	return inp.Helpers.Parallel(len(tasks), workers, func(_, i int) error {
 		tasks[i].seg.DictValues(tasks[i].expr)
-		return pool.Canceled(inp.Ctx)
+		return inp.Ctx.Canceled()
 	})
 }
 
 // canceled reports whether the query was cancelled.
-func (inp *input) canceled() bool { return pool.IsDone(inp.Ctx) }
+func (inp *input) canceled() bool { return inp.Ctx.IsDone() }
 
 // maxWorkers returns the maximum number of goroutines that may execute this scan.
 func (inp *input) maxWorkers() int { return inp.Helpers.Workers(math.Inf(1)) }

@@ -31,7 +31,7 @@ func (op *Operator) finishPartitions(sinks []*Sink, emit func(*column.Batch) err
 	workers := make([]partitionWorker, len(sinks))
 	var found atomic.Int64
 	err = inp.Helpers.Parallel(numPartitions, len(sinks), func(worker, i int) error {
-		if err := pool.Canceled(inp.Ctx); err != nil {
+		if err := inp.Ctx.Canceled(); err != nil {
 			return err
 		}
 		w := &workers[worker]

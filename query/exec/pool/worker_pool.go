@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -135,17 +134,4 @@ func Guard(f func() error) (err error) {
 		}
 	}()
 	return resource.Abortable(f)
-}
-
-// Canceled returns an error if the context is done, and nil otherwise.
-func Canceled(ctx *fn.Context) error { return ctx.Canceled() }
-
-// IsDone reports whether the context is done. Unlike Canceled, it never waits for the end of an overload, so the caller
-// may hold a lock that other users' queries need.
-func IsDone(ctx *fn.Context) bool {
-	if ctx == nil || ctx.Context == nil {
-		return false
-	}
-	ctx.Memory.MarkActive()
-	return ctx.Err() != nil
 }

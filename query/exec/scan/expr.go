@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -251,7 +250,7 @@ func (seg *Segment) EvalDict(ctx *fn.Context, e plan.Expr, col, first int, grow 
 	out := column.New(e.Type(), vals.N-first+1)
 	defer out.Detach() // global dictionaries, which are cached, copy from the result
 	step := func(_ int, v *column.Vector) error {
-		if err := pool.Canceled(ctx); err != nil {
+		if err := ctx.Canceled(); err != nil {
 			return err
 		}
 		in.N, in.Cols[col] = v.N, v

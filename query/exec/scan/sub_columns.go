@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/query/subcolumn"
@@ -38,7 +37,7 @@ func (t *Task) PlanSubColumns(segs []segment.Segment, computed map[plan.Expr]str
 		if pruning.CanMatch(t.Ctx, t.Leaf, pruning.MetadataRanges(segs[i].Metadata())) {
 			plans[i], err = planner.Plan(segs[i])
 		}
-		return cmp.Or(pool.Canceled(t.Ctx), err)
+		return cmp.Or(t.Ctx.Canceled(), err)
 	})
 	t.subColumns = map[segment.Segment]*subcolumn.Plan{}
 	for i, p := range plans {

@@ -127,9 +127,25 @@ func TestRowsOfDissimilarTypes(t *testing.T) {
 		select x in (select row(row('1'::text))) from (select row(r) x from ints) s => 42804
 		select x = row(row('1'::text)) from (select unnest(array[row(r)]) x from ints) s => 42804
 		select x in (select row('a'::bytea)) from (select unnest(array[row('a'::text)]) x) s => 42804
-		select x = row('a '::varchar), x in (select row('a '::varchar)) from (select unnest(array[row('a'::char(3))]) x) s => t|t
+		select x = row('a '::varchar), x in (select row('a '::varchar)) from (select unnest(array[row('a'::char(3))]) x) s => 42804
 		select r = row(1::float8), r in (select row(1::float8)), r not in (select row(1::float8)) from ints => t|t|f
 		select r in (select row(1.0)), r in (select row(2::bigint)), r in (select null::a) from ints => t|f|
 		select x in (select row(row(1::float8))), x in (select row(null::a)) from (select row(r) x from ints) s => t|f
+	`)
+}
+
+// Sorts, groups, set operations and array functions compare rows by their keys, which must agree with the operators.
+func TestKeysOfRowsOfDissimilarTypes(t *testing.T) {
+	testengine.RunScript(t, `
+		select count(*) from (select row(1) union select row(1::float8) union select row(1.00) union select row(1::real)) s => 1
+		select count(*) from (select row('a'::text) union select row('a'::bytea)) s => 2
+		select count(*) from (select row('a'::varchar(3)) union select row('a'::text)) s => 1
+		select count(*) from (select row(array[1, null]) union select row(array[1.0, null]) union select row(array[1::float8, null])) s => 1
+		select count(*) from (select row(array[[1], [2]]) union select row(array[[1::bigint], [2]])) s => 1
+		select count(*) from (select row(null::int) union select row(null::text)) s => 1
+		select string_agg(r::text, '' order by r) from (values (row(2)), (row(1.5::float8)), (row(-3.5)), (row(0::real))) v(r) => (-3.5)(0)(1.5)(2)
+		select greatest(row(2), row(1.5::float8))::text, array[row(1)] @> array[row(1::float8)] => (2)|t
+		select array_position(array[row(0.1)], row(0.1::float8)) => 1
+		select a = b from (select unnest(array[row(current_date)]) a, row(now()) b) s => 42804
 	`)
 }

@@ -87,20 +87,12 @@ func appendStructuredKey(dst []byte, t schema.Type, value []byte) []byte {
 		return appendOrderedBytes(dst, value)
 	}
 	for _, f := range fields {
-		dst = AppendOrderKey(dst, column.NewConst(comparableField(f.Value), 1), 0, false, false)
+		if f.Value.Null {
+			dst = append(dst, 2)
+			continue
+		}
+		class := classOf(f.Value.Type)
+		dst = appendFieldKey(append(dst, 1, byte(class.ID), byte(b2u(class.List))), f.Value)
 	}
 	return append(dst, 0)
-}
-
-// comparableField converts a record field to a representation that does not depend on its type
-// modifier or integer width, because the records of one column may come from different tables.
-func comparableField(v column.Value) column.Value {
-	switch {
-	case v.Null || v.Type.List:
-	case v.Type.IsInteger() || v.Type.IsScaled():
-		return column.NumericValue(schema.Numeric, v.Numeric())
-	case v.Type.ID == schema.TypeChar:
-		v.B = bytes.TrimRight(v.B, " ")
-	}
-	return v
 }

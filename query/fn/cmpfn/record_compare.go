@@ -7,9 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // compareRecords compares two records field by field. NULLs are equal to each other and sort last.
@@ -36,11 +34,11 @@ func compareRecords(ctx *fn.Context, a, b []byte) (int, error) {
 // compareFields compares two values that may differ in type, or contain records that do.
 func compareFields(ctx *fn.Context, v, w column.Value) (int, error) {
 	if v.Type.ID != schema.TypeRecord || w.Type.ID != schema.TypeRecord || v.Type.List != w.Type.List || v.Null || w.Null {
-		v, w, err := castToCommonType(ctx, v, w)
-		if err != nil {
-			return 0, err
+		order, ok := kernel.CompareFields(v, w)
+		if !ok {
+			return 0, sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare dissimilar column types %s and %s", v.Type, w.Type)
 		}
-		return kernel.CompareRows(column.NewConst(v, 1), 0, column.NewConst(w, 1), 0), nil
+		return order, nil
 	}
 	if !v.Type.List {
 		return compareRecords(ctx, v.B, w.B)
@@ -66,23 +64,6 @@ func compareRecordArrays(ctx *fn.Context, op cmpOp, a, b *column.Vector, sel col
 		out[i] = op.holds(order)
 	}
 	return nil
-}
-
-// castToCommonType casts two values to their common type.
-func castToCommonType(ctx *fn.Context, v, w column.Value) (column.Value, column.Value, error) {
-	if pgtype.SameStorage(v.Type, w.Type) || pgtype.SameStorage(w.Type, v.Type) {
-		return v, w, nil
-	}
-	t, ok := pgtype.CommonType([]schema.Type{v.Type, w.Type})
-	if !ok {
-		return v, w, sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare dissimilar column types %s and %s", v.Type, w.Type)
-	}
-	v, err := castfn.CastValue(ctx, v, t)
-	if err != nil {
-		return v, w, err
-	}
-	w, err = castfn.CastValue(ctx, w, t)
-	return v, w, err
 }
 
 // registerRecordCompare registers the comparison operators on records.

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -45,13 +46,19 @@ func (x *JSON) Terms(c *jsonmatch.Cond) int {
 func (x *JSON) match(c *jsonmatch.Cond, stop func() error) (records *roaring.Bitmap, exact bool, err error) {
 	switch c.Op {
 	case jsonmatch.OpTest:
+		exact = true
 		records, err = x.matchTest(c, stop)
-		return records, true, err
 	case jsonmatch.OpNot:
-		return x.matchNot(c.Args[0], stop)
+		records, exact, err = x.matchNot(c.Args[0], stop)
 	case jsonmatch.OpAnd:
-		return x.matchAnd(c, stop)
+		records, exact, err = x.matchAnd(c, stop)
+	default:
+		records, exact, err = x.matchOr(c, stop)
 	}
+	return records, exact, cmp.Or(err, stop()) // the caller may be about to visit every record
+}
+
+func (x *JSON) matchOr(c *jsonmatch.Cond, stop func() error) (records *roaring.Bitmap, exact bool, err error) {
 	records, exact = roaring.New(), true
 	for _, a := range c.Args {
 		part, ok, err := x.match(a, stop)

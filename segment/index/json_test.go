@@ -250,3 +250,22 @@ func testsOfScalars(r *rand.Rand, path string, v any) (out []string) {
 	}
 	return out
 }
+
+// Each negation visits every record, and needs no term.
+func TestJSONNegationsCanBeCanceled(t *testing.T) {
+	x, err := OpenJSON(buildJSON(t, segment.JSONOptions{}, []string{`{"a":1}`}), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := jsonmatch.Parse(`"$.a" = 1`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 100 {
+		c = &jsonmatch.Cond{Op: jsonmatch.OpNot, Args: []*jsonmatch.Cond{c}}
+	}
+	checks := 0
+	if _, _, _, err := x.Match(c, func() error { checks++; return nil }); err != nil || checks < 100 {
+		t.Errorf("%d checks for cancellation, error %v", checks, err)
+	}
+}

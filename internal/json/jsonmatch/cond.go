@@ -77,7 +77,11 @@ func (m *Matches) Match(text []byte, stop func() error) bool {
 }
 
 // Match implements Test.
-func (r *Range) Match(text []byte, _ func() error) bool {
+func (r *Range) Match(text []byte, stop func() error) bool {
+	const longBytes = 4 << 10 // parsing a number takes time in proportion to its length
+	if len(text) > longBytes && stop() != nil {
+		return false
+	}
 	lo, ok := compareBound(text, r.Lo, 1)
 	if !ok {
 		return false

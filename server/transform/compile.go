@@ -221,7 +221,7 @@ func (c *compiler) aliasedField(name string) (field string, aliases []*rule) {
 			break
 		} else if r == nil {
 			return name, aliases
-		} else if !r.expr.IsName() || slices.Contains(aliases, r) {
+		} else if !r.expr.IsName() || len(aliases) == len(c.rules) { // only a cycle is longer
 			break
 		}
 		name, aliases = r.expr.Names[0].Name, append(aliases, r)

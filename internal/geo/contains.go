@@ -36,6 +36,8 @@ func checkPair(a, b *Geometry) error {
 		return errMixed()
 	case a.Kind == KindCollection || b.Kind == KindCollection:
 		return fmt.Errorf("%w: a GeometryCollection cannot be compared", ErrUnsupported)
+	case a.dimension() > 0 && b.dimension() > 0: // points are located exactly
+		return checkMagnitudes(a, b)
 	}
 	return nil
 }

@@ -346,3 +346,19 @@ func TestDistanceCanBeStopped(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestExtremeCoordinatesAreRejected(t *testing.T) {
+	point := NewPoint(5, 1, false)
+	for _, text := range []string{"LINESTRING(-1e200 0, 1e200 0)", "LINESTRING(0 0, 1e-200 0)"} {
+		line := mustWKT(t, text)
+		if d, _, err := Distance(point, line, never); !errors.Is(err, ErrUnsupported) {
+			t.Errorf("distance to %s: %v, %v", text, d, err)
+		}
+		if is, err := Contains(line, line, never); !errors.Is(err, ErrUnsupported) {
+			t.Errorf("%s contains itself: %v, %v", text, is, err)
+		}
+		if is, err := Contains(line, NewPoint(1e-201, 0, false), never); !is || err != nil {
+			t.Errorf("%s contains a point: %v, %v", text, is, err)
+		}
+	}
+}

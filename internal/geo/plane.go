@@ -169,8 +169,33 @@ func Distance(a, b *Geometry, stop func() error) (d float64, ok bool, err error)
 		}
 		d, err = o.Distance(b.Points[0])
 		return d, err == nil, err
+	case a.dimension() > 0 || b.dimension() > 0:
+		if err := checkMagnitudes(a, b); err != nil {
+			return 0, false, err
+		}
 	}
 	return planarDistance(a, b, stop), true, stop()
+}
+
+// The products of differences between coordinates of these magnitudes neither overflow nor underflow.
+const minMagnitude, maxMagnitude = 1e-130, 1e150
+
+// checkMagnitudes returns an error if positions along the edges of the geometries cannot be computed in floating point.
+func checkMagnitudes(list ...*Geometry) error {
+	isExtreme := func(p Point) bool {
+		x, y := math.Abs(p.X), math.Abs(p.Y)
+		return max(x, y) > maxMagnitude || 0 < x && x < minMagnitude || 0 < y && y < minMagnitude
+	}
+	found := false
+	for _, g := range list {
+		g.eachSimple(func(s *Geometry) {
+			s.eachSegment(never, func(a, b Point) { found = found || isExtreme(a) || isExtreme(b) })
+		})
+	}
+	if found {
+		return fmt.Errorf("%w: the magnitude of a coordinate must be 0, or between %g and %g", ErrUnsupported, minMagnitude, maxMagnitude)
+	}
+	return nil
 }
 
 func errMixed() error {

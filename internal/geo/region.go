@@ -12,7 +12,7 @@ type Region struct {
 	Geography bool
 
 	polygon *Geometry // the containing polygon; nil if the region is defined by a distance
-	edges   int
+	size    int       // the number of its parts and edges
 
 	from   Point
 	origin s2.Point
@@ -32,21 +32,25 @@ func Near(p Point, geography bool, radius float64, beyond bool) *Region {
 	}
 }
 
-// Within returns the region of points that g contains, or nil if g does not consist of polygons.
+// Within returns the region of points that g contains, or nil if g does not consist of polygons. It also returns
+// nil for extreme coordinates, which make each edge too slow for coverBudget.
 func Within(g *Geometry) *Region {
-	if g.Kind != KindPolygon && g.Kind != KindMultiPolygon || g.Empty() {
+	if g.Kind != KindPolygon && g.Kind != KindMultiPolygon || g.Empty() || checkMagnitudes(g) != nil {
 		return nil
 	}
 	r := &Region{Geography: g.Geography, polygon: g}
-	g.eachSimple(func(s *Geometry) { s.eachSegment(never, func(_, _ Point) { r.edges++ }) })
+	g.eachSimple(func(s *Geometry) {
+		r.size++
+		s.eachSegment(never, func(_, _ Point) { r.size++ })
+	})
 	return r
 }
 
-// never is the stop function of a Region, whose work coverBudget limits.
+// never is the stop function of work that is linear, or that coverBudget limits.
 func never() error { return nil }
 
 // cost estimates the work to classify a cell, in coverBudget units.
-func (r *Region) cost() int { return 32 + r.edges }
+func (r *Region) cost() int { return 32 + r.size }
 
 // overlap is the relation between a cell and a region.
 type overlap uint8

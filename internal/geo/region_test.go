@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -50,6 +51,13 @@ func TestCover(t *testing.T) {
 			region, has := randomRegion(r)
 			checkCover(t, region, has, points, cells, level)
 		}
+	}
+}
+
+func TestEmptyPartsCountTowardTheCoverBudget(t *testing.T) {
+	g := mustWKT(t, "MULTIPOLYGON("+strings.Repeat("EMPTY,", 1000)+"((0 0, 1 0, 1 1, 0 0)))")
+	if cost := Within(g).cost(); cost < 1000 {
+		t.Errorf("a cell costs %d", cost)
 	}
 }
 

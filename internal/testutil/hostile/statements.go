@@ -145,6 +145,11 @@ var ExecutionShapes = []Shape{
 	sized("exponents in elements", 8000, "SELECT array_fill('[' || repeat('1e999,', 300) || '1]', ARRAY[#])::jsonb[] IS NULL"),
 	sized("subnormal elements", 1_500_000, "SELECT string_to_array(repeat('5e-324,', #) || '1', ',')::float8[] IS NULL"),
 	sized("geometry parts", 1_000_000, "SELECT st_geomfromwkb(decode('0000000007' || lpad(to_hex(#), 8, '0') || repeat('000000000700000000', #), 'hex')) IS NULL"),
+	sized("JSON keys", 15_000_000,
+		`SET dialect = pinot; SELECT jsonExtractKey(concat(repeat('[', 999), repeat(' ', #), '1', repeat(']', 999)), '$..')`),
+	sized("union around a zigzag", 2000, `SET dialect = pinot; SELECT length(st_union(st_geomfromtext(g))) FROM (
+		SELECT concat('LINESTRING(', string_agg(concat(i * 0.001, ' ', i % 2 * 200100), ',' ORDER BY i), ')') g FROM generate_series(0, #) i UNION ALL
+		SELECT concat('MULTIPOINT(', string_agg(concat(i % 2 * 20 - 5, ' ', i * 100), ','), ')') FROM generate_series(1, #) i) s`),
 	sized("JSON descent", 1_000_000,
 		`SET dialect = pinot; SELECT jsonPathExists(concat(repeat('{"k":', #), '1', repeat('}', #)), '$..absent')`),
 	repeated("nested descents", 700, "SELECT (repeat('[', 9000) || repeat(']', 9000))::jsonb @? '%s $ %s'", "$.**{8990} ? (exists(", "", "))", ""),

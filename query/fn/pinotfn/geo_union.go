@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/peterstace/simplefeatures/geom"
+	"github.com/peterstace/simplefeatures/rtree"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/geo"
@@ -157,6 +158,10 @@ type box struct {
 	p, q                     geo.Point
 }
 
+func edgeBox(p, q geo.Point) box {
+	return box{min(p.X, q.X), max(p.X, q.X), min(p.Y, q.Y), max(p.Y, q.Y), p, q}
+}
+
 func (a box) union(b box) box {
 	return box{left: min(a.left, b.left), right: max(a.right, b.right), bottom: min(a.bottom, b.bottom), top: max(a.top, b.top)}
 }
@@ -175,12 +180,12 @@ func (a box) isCollinear(b box) bool {
 // boxes. Nested rings take quadratic time even without intersections, and collinear edges cubic time.
 func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 	var edges, lines []box
+	var starts []geo.Point
 	for line := range linesOf(g) {
 		for k, p := range line {
-			q := line[max(k-1, 0)]
-			edge := box{min(p.X, q.X), max(p.X, q.X), min(p.Y, q.Y), max(p.Y, q.Y), p, q}
+			edge := edgeBox(p, line[max(k-1, 0)])
 			if edges = append(edges, edge); k == 0 {
-				lines = append(lines, edge)
+				lines, starts = append(lines, edge), append(starts, p)
 			}
 			lines[len(lines)-1] = lines[len(lines)-1].union(edge)
 		}
@@ -193,7 +198,14 @@ func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 		}
 		return checkLimits(n * crossingBytes)
 	}
-	err := eachOverlap(edges, check, func(a box, others []box) {
+	links, err := linkingEdges(starts, func(compared int64) error {
+		comparisons += compared
+		return check()
+	})
+	if err != nil {
+		return err
+	}
+	err = eachOverlap(append(edges, links...), check, func(a box, others []box) {
 		var collinear int64
 		for _, b := range others {
 			if a.isCollinear(b) {
@@ -206,6 +218,41 @@ func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 		return err
 	}
 	return eachOverlap(lines, check, func(_ box, others []box) { comparisons += int64(len(others)) })
+}
+
+// linkingEdges predicts the auxiliary edges with which simplefeatures connects the first points of all lines before an
+// overlay. They cross the input like any other edge. From left to right, each point is linked to the nearest one
+// that it is not connected to yet. linkingEdges calls count before it starts, and with the comparisons for each point.
+func linkingEdges(points []geo.Point, count func(comparisons int64) error) (links []box, err error) {
+	if err := count(0); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(points, func(p, q geo.Point) int { return cmp.Or(cmp.Compare(p.X, q.X), cmp.Compare(p.Y, q.Y)) })
+	points = slices.Compact(points)
+	at := func(p geo.Point) rtree.Box { return rtree.Box{MinX: p.X, MaxX: p.X, MinY: p.Y, MaxY: p.Y} }
+	items, parents := make([]rtree.BulkItem, len(points)), make([]int, len(points))
+	for k, p := range points {
+		items[k], parents[k] = rtree.BulkItem{Box: at(p), RecordID: k}, k
+	}
+	rootOf := func(k int) int {
+		for ; parents[k] != k; k = parents[k] {
+			parents[k] = parents[parents[k]]
+		}
+		return k
+	}
+	index := rtree.BulkLoad(items)
+	for k := 0; k < len(points)-1 && err == nil; k++ {
+		root, comparisons := rootOf(k), int64(0)
+		_ = index.PrioritySearch(at(points[k]), func(other int) error { // only returns the errors of this function
+			if comparisons++; rootOf(other) == root {
+				return nil
+			}
+			parents[root], links = rootOf(other), append(links, edgeBox(points[k], points[other]))
+			return rtree.Stop
+		})
+		err = count(comparisons)
+	}
+	return links, err
 }
 
 // eachOverlap sorts boxes from left to right, and calls f for each with the later boxes that overlap it.

@@ -27,4 +27,16 @@ func TestSlowOverlaysAreRejected(t *testing.T) {
 	f("crossing lines", true, 1000, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {X: 1, Y: -i * i}} })
 	f("collinear lines", true, 400, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {Y: i + 400}} })
 	f("nested rings", true, 4500, func(i float64) []geo.Point { return square(-i, -i, 2*i+1) })
+	f("scattered points", false, 20_000, func(i float64) []geo.Point {
+		return []geo.Point{{X: math.Mod(i*math.Phi, 1), Y: math.Mod(i*math.Sqrt2, 1)}}
+	})
+	f("points on both sides of a zigzag", true, 2000, func(i float64) (line []geo.Point) {
+		if i > 0 {
+			return []geo.Point{{X: math.Mod(i, 2)*20 - 5, Y: i * 100}}
+		}
+		for k := range 2000 {
+			line = append(line, geo.Point{X: float64(k) / 1000, Y: float64(k%2) * 200_100})
+		}
+		return line
+	})
 }

@@ -265,7 +265,7 @@ func extractArrayOr(missing func(*fn.Call) error) fn.RowFunc {
 		add := func(item []byte) bool {
 			if len(item) == 0 || string(item) == "null" {
 				appendDefault(c, c.Out.Elems, i)
-			} else if err = c.CountSteps(len(item)); err == nil {
+			} else if err = c.CountSteps(conversionSteps + len(item)); err == nil {
 				err = appendJSONAs(c.Ctx, c.Out.Elems, item)
 			}
 			return err == nil
@@ -281,6 +281,9 @@ func extractArrayOr(missing func(*fn.Call) error) fn.RowFunc {
 		return c.EndList()
 	}
 }
+
+// conversionSteps is the work of parsing a short value. 5e-324 takes 20 µs, and 9e131000 much longer.
+const conversionSteps = 256
 
 // appendJSONAs converts a JSON value to the type of dst and appends it. On error it appends
 // nothing.
@@ -362,8 +365,11 @@ var dotNotation = strings.NewReplacer("['", ".", "']", "", "[", ".", "]", "")
 
 // addDescendants adds all descendants of v down to a depth, in preorder.
 func (w *pathWalk) addDescendants(v []byte, place string, depth int) {
+	if depth <= 0 || !w.proceed(v) {
+		return
+	}
 	eachChild(v, func(key []byte, at int, child []byte) {
-		if depth > 0 && w.err == nil {
+		if w.err == nil {
 			below := w.childPath(place, key, at)
 			w.add(child, below)
 			w.addDescendants(child, below, depth-1)

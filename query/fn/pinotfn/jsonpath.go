@@ -345,7 +345,10 @@ func (s *pathStep) selects(w *pathWalk, key []byte, at, n int, child []byte) boo
 
 func (s *pathStep) passes(w *pathWalk, v []byte) bool {
 	return slices.ContainsFunc(s.anyOf, func(tests []pathTest) bool {
-		return !slices.ContainsFunc(tests, func(t pathTest) bool { return !w.proceed(v) || !t.holds(w.c, v) })
+		return !slices.ContainsFunc(tests, func(t pathTest) bool {
+			w.err = cmp.Or(w.err, w.c.CountSteps(conversionSteps+len(t.literal)))
+			return !w.proceed(v) || !t.holds(w.c, v)
+		})
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -152,16 +153,22 @@ func (w *writer) errorResponse(severity string, err error, sql string) {
 	e := asSQLError(err)
 	w.send(&pgproto3.ErrorResponse{
 		Severity: severity, SeverityUnlocalized: severity,
-		Code: e.Code, Message: e.Message, Detail: e.Detail, Hint: e.Hint,
-		Position: charPosition(sql, e.Position), Where: e.Where,
+		Code: e.Code, Message: printable(e.Message), Detail: printable(e.Detail), Hint: printable(e.Hint),
+		Position: charPosition(sql, e.Position), Where: printable(e.Where),
 		SchemaName: e.About.Schema, TableName: e.About.Table, ColumnName: e.About.Column, ConstraintName: e.About.Constraint,
 	})
 }
 
 func (w *writer) notice(severity, code, message string) {
 	w.send(&pgproto3.NoticeResponse{
-		Severity: severity, SeverityUnlocalized: severity, Code: code, Message: message,
+		Severity: severity, SeverityUnlocalized: severity, Code: code, Message: printable(message),
 	})
+}
+
+// printable makes a text that may quote binary data fit for a message. A zero byte would end its field, and the client
+// would read the rest as further fields.
+func printable(text string) string {
+	return strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", "\uFFFD"), "\uFFFD")
 }
 
 func asSQLError(err error) *sqlerr.Error {

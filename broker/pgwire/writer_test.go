@@ -1,12 +1,17 @@
 package pgwire
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"net"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgproto3/v2"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -38,4 +43,14 @@ func TestClientThatDoesNotRead(t *testing.T) {
 			t.Errorf("a terminated session: %v after %v", err, time.Since(start))
 		}
 	})
+}
+
+func TestErrorCannotInjectFields(t *testing.T) {
+	var out bytes.Buffer
+	w := &writer{w: bufio.NewWriter(&out)}
+	w.errorResponse("ERROR", sqlerr.New("22000", "a\x00C00000\xff"), "")
+	var got pgproto3.ErrorResponse
+	if err := errors.Join(w.w.Flush(), got.Decode(out.Bytes()[5:])); err != nil || got.Code != "22000" || got.Message != "a\uFFFDC00000\uFFFD" {
+		t.Errorf("code %q, message %q, error %v", got.Code, got.Message, err)
+	}
 }

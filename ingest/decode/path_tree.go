@@ -5,7 +5,20 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
+
+// EstimateBytes returns roughly the memory that a decoder for s holds before its first record.
+func EstimateBytes(s *schema.Schema) (n int) {
+	const columnBytes, nodeBytes, patternFactor, defaultFactor = 4 << 10, 1280, 96, 4
+	for i := range s.Fields {
+		f := &s.Fields[i]
+		// Each step of a path is a node, which also holds the text of the path up to that step.
+		steps := strings.Count(f.Path, ".") + strings.Count(f.Path, "[")
+		n += columnBytes + steps*(nodeBytes+len(f.Path)) + patternFactor*len(f.Format.Pattern) + defaultFactor*(len(f.Default)+len(f.Computed))
+	}
+	return n
+}
 
 // node is a key in the trie of the schema's paths. The decoder walks the trie along with the record
 // and skips keys without a node.

@@ -45,7 +45,7 @@ func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, inpu
 	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
 	reject func(line int32, reason string, record []byte)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
-	fixed := decoderBytes(input, format, body)
+	fixed := decoderBytes(t, input, format, body)
 	if err := memory.Reserve(fixed); err != nil {
 		return nil, err
 	}
@@ -92,9 +92,12 @@ func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, inpu
 
 // decoderBytes estimates the memory that decoding body takes before its first record, for the columns and for the fields that
 // the body declares. Hundreds of small requests can each need megabytes.
-func decoderBytes(input *schema.Schema, format string, body []byte) int64 {
-	const columnBytes, csvFieldBytes, arrowFactor, maxArrowBytes = 4 << 10, 256, 128, 12 << 20
-	n := columnBytes * len(input.Fields)
+func decoderBytes(t *schema.Table, input *schema.Schema, format string, body []byte) int64 {
+	const csvFieldBytes, arrowFactor, maxArrowBytes = 256, 128, 12 << 20
+	n := decode.EstimateBytes(input)
+	if input.UnknownFieldsColumn() >= 0 { // newRowDecoder then reads the other columns too
+		n = decode.EstimateBytes(t.Schema)
+	}
 	switch format {
 	case "csv":
 		header := body[:min(csvRecordLength(len(body))(body), maxHeaderBytes)]

@@ -2,6 +2,7 @@ package pushed
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // No request may observe the state of a decoder that an earlier request used.
@@ -103,5 +105,33 @@ func TestCSVHeaderIsCharged(t *testing.T) {
 		if sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("%s: got %v, want SQLSTATE 53200", name, err)
 		}
+	}
+}
+
+func TestDecoderFitsItsEstimate(t *testing.T) {
+	for name, define := range map[string]func(*schema.Field){
+		"plain":     func(*schema.Field) {},
+		"deep path": func(f *schema.Field) { f.Path = "$." + f.Name + strings.Repeat(".a", 62) },
+		"long keys": func(f *schema.Field) { f.Path = "$." + f.Name + strings.Repeat("."+strings.Repeat("K", 60), 15) },
+		"time pattern": func(f *schema.Field) {
+			f.Format = schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: strings.Repeat("Hm", 495)}
+		},
+	} {
+		table := &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}
+		var probed []int
+		for i := range 200 {
+			f := schema.Field{ID: uint32(i + 1), Name: fmt.Sprint("c", i), Type: schema.Timestamp}
+			define(&f)
+			table.Schema.Fields, probed = append(table.Schema.Fields, f), append(probed, i)
+		}
+		before := testutil.LiveBytes()
+		d, err := newRowDecoder(decoderSpec{table: table, input: table.Schema, probed: probed, format: "ndjson"})
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if held, estimate := testutil.LiveBytes()-before, decoderBytes(table, table.Schema, "ndjson", nil); held > estimate {
+			t.Errorf("%s: the decoder holds %d bytes, but is charged %d", name, held, estimate)
+		}
+		runtime.KeepAlive(d)
 	}
 }

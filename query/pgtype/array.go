@@ -44,21 +44,17 @@ func Lengths(l *column.Vector) []int {
 
 var errRagged = sqlerr.New("2202E", "multidimensional arrays must have array expressions with matching dimensions")
 
-// CheckShape returns an error if the subarrays of l are NULL or differ in length.
+// CheckShape returns an error if the subarrays of l are NULL or empty, or differ in length within a dimension.
 func CheckShape(l *column.Vector) error {
-	if !l.Type.List {
-		return nil
-	}
-	for i := range l.N {
-		if l.IsNull(i) {
-			return errRagged
+	for ; l.Type.List && l.N > 0; l = l.Elems.Slice(int(l.Offsets[0]), int(l.Offsets[l.N])) {
+		length := l.Offsets[1] - l.Offsets[0]
+		for i := range l.N {
+			if l.IsNull(i) || l.Offsets[i+1]-l.Offsets[i] != length {
+				return errRagged
+			}
 		}
-		x := l.Value(i).List
-		if i > 0 && x.N != l.Value(0).List.N {
-			return errRagged
-		}
-		if err := CheckShape(x); err != nil {
-			return err
+		if length == 0 {
+			return sqlerr.Unsupported("an array of empty arrays")
 		}
 	}
 	return nil

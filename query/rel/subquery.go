@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -198,7 +199,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	}
 	if s.node.Kind == plan.SubqueryArray {
 		r.value = column.Value{Type: s.node.Typ, List: r.col}
-		return r, nil
+		return r, pgtype.CheckShape(r.col)
 	}
 	r.hasNull = r.col.HasNulls()
 	if !s.equality() {

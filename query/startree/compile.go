@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -134,12 +135,16 @@ func (c Compiler) compile(t *schema.Table, m *schema.StarTreeMetric) (_ *metric,
 var (
 	errNotOne   = errors.New("the expression must be a single aggregate function call")
 	errNoStates = errors.New("the aggregate depends on the order of the rows, so its partial results cannot be merged")
+	errNested   = errors.New("the aggregate's partial results are multidimensional arrays, which a segment cannot store")
 	errNoKey    = errors.New("a star-tree supports only columns, constants, and immutable casts and functions")
 )
 
 func (met *metric) prepare() error {
 	if met.call.Spec.OrderSensitive() || met.call.Spec.SortsRows() || len(met.call.OrderBy) > 0 {
 		return errNoStates
+	}
+	if slices.ContainsFunc(met.StateTypes(), func(t schema.Type) bool { return t.More > 0 }) {
+		return errNested
 	}
 	key, ok := metricKey(met.call, met.cols)
 	if !ok {

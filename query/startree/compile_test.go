@@ -1,6 +1,7 @@
 package startree
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -36,5 +37,14 @@ func TestMetricsDistinguishFunctionsOfDialects(t *testing.T) {
 		if got, _ := metricKey(&leaf.Aggs[0], leaf.Cols); (got == want) != same {
 			t.Errorf("%s has the key %q in PostgreSQL's dialect and %q in Pinot's", argument, want, got)
 		}
+	}
+}
+
+// A segment with such a state column could not be opened, and so would never be sealed.
+func TestMetricOfMultidimensionalArraysIsRejected(t *testing.T) {
+	fields := []schema.Field{{ID: 1, Name: "a", Type: schema.NestedOf(schema.Int32.AsList().AsList())}}
+	table := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Name: "t", Fields: fields}}
+	if _, err := (Compiler{}).compile(table, &schema.StarTreeMetric{Function: "ANY_VALUE", Expression: "a"}); !errors.Is(err, errNested) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -130,6 +130,7 @@ var columnTypes = []*columnType{
 	enumerate(columnType{name: "numeric[]"}, "{}", "{2.5}|{2.50}", "{3,NULL}"),
 	enumerate(columnType{name: "interval[]"}, "{}", `{"1 day"}|{24:00:00}`, `{"2 days",NULL}`),
 	enumerate(columnType{name: "boolean[]"}, "{}", "{f,NULL}", "{t}"),
+	enumerate(columnType{name: "int[][]", toJSON: strings.NewReplacer("{", "[", "}", "]", null, "null").Replace}, "{}", "{{2},{NULL}}", "{{10},{1}}"),
 }
 
 // enumerate sets the sample values and the comparison function of t from values in ascending order.

@@ -10,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -177,8 +179,19 @@ func (u *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 // are kept as they are. Incoming rows are applied one by one instead of combined, because a row older than
 // the stored row must not contribute any value. A stored row is omitted if all incoming rows with
 // its key are older.
-func (u *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
+func (u *implicitUpsert) mergeIntoStored(ctx *fn.Context, found *column.Batch) *column.Batch {
+	found = &column.Batch{N: found.N, Cols: slices.Clone(found.Cols)}
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
+	for c, f := range u.fields {
+		if f.Type.ID != schema.TypeNested {
+			continue
+		}
+		stored := ctx.NewVector(f.Type) // a query returns an array, but the incoming rows have the stored form
+		if err := castfn.Cast(ctx, old.Cols[c], f.Type, nil, stored); err != nil {
+			sqlerr.Abort(err)
+		}
+		old.Cols[c] = stored
+	}
 	newer := make([][]int, found.N)
 	var buf []byte
 	for i := range found.N {

@@ -71,7 +71,7 @@ func (a bitmapApplier) retire(up *updatePlan, b *column.Batch) *column.Batch {
 		b = b.Where(func(i int) bool { return !up.except.has(up.table.ID, b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 	}
 	if up.transform != nil {
-		b = up.transform(b)
+		b = up.transform(a.ex.FnCtx, b)
 	}
 	return a.w.deleted.Add(a.w.env.Txn.View.ClaimRows(up.table, b))
 }

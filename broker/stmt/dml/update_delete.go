@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -80,7 +81,7 @@ type updatePlan struct {
 	// input row that causes the update.
 	onConflict bool
 	// transform, if not nil, rewrites and filters the query's rows.
-	transform    func(found *column.Batch) *column.Batch
+	transform    func(ctx *fn.Context, found *column.Batch) *column.Batch
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time
 }
 

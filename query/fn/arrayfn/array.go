@@ -214,9 +214,10 @@ func registerArrayBuild(r *fn.Registry) {
 		}
 	}
 	r.Poly("array_append(anyarray,anyelement) null", arrayOfFirst, appendTo(0, 1))
-	r.Poly("array_prepend(anyelement,anyarray) null", arrayOfFirst, appendTo(1, 0))
+	arrayOfSecond := func(args []schema.Type) schema.Type { return arrayOfFirst([]schema.Type{args[1], args[0]}) } // the element can be an array too
+	r.Poly("array_prepend(anyelement,anyarray) null", arrayOfSecond, appendTo(1, 0))
 	r.Poly("||(anyarray,anyelement) null", arrayOfFirst, appendTo(0, 1))
-	r.Poly("||(anyelement,anyarray) null", arrayOfFirst, appendTo(1, 0))
+	r.Poly("||(anyelement,anyarray) null", arrayOfSecond, appendTo(1, 0))
 	for _, name := range []string{"array_cat", "||"} {
 		r.Poly(name+"(anyarray,anyarray) null", arrayOfFirst, func(c *fn.Call, i int) error {
 			if c.IsNull(0, i) && c.IsNull(1, i) {

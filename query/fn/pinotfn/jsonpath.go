@@ -344,12 +344,18 @@ func (s *pathStep) selects(w *pathWalk, key []byte, at, n int, child []byte) boo
 }
 
 func (s *pathStep) passes(w *pathWalk, v []byte) bool {
-	return slices.ContainsFunc(s.anyOf, func(tests []pathTest) bool {
-		return !slices.ContainsFunc(tests, func(t pathTest) bool {
-			w.err = cmp.Or(w.err, w.c.CountSteps(conversionSteps+len(t.literal)))
-			return !w.proceed(v) || !t.holds(w.c, v)
-		})
-	})
+	fails := func(t pathTest) bool {
+		if w.proceed(v) {
+			w.err = w.c.CountSteps(conversionSteps + len(t.literal))
+		}
+		return w.err != nil || !t.holds(w.c, v)
+	}
+	for _, tests := range s.anyOf {
+		if w.err != nil || !slices.ContainsFunc(tests, fails) {
+			return w.err == nil
+		}
+	}
+	return false
 }
 
 func (t *pathTest) holds(c *fn.Call, v []byte) bool {

@@ -75,6 +75,7 @@ func TestComments(t *testing.T) {
 		comment on table t is 'table'
 		comment on column t.b is 'column'
 		comment on column t.c is 'x' => 42703
+		comment on column t is 'x' => 42601
 		select obj_description('t'::regclass), col_description('t'::regclass, 2) => table|column
 		comment on table t is null
 		select obj_description('t'::regclass), col_description('t'::regclass, 2) => |column

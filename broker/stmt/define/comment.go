@@ -79,6 +79,9 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 		}
 		return rel.ID, 0, nil
 	case pg.ObjectType_OBJECT_COLUMN:
+		if len(parts) < 2 {
+			return 0, 0, sqlerr.New(sqlerr.SyntaxError, "column name must be qualified")
+		}
 		rel, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(parts[:len(parts)-1]))
 		if err != nil || rel.ID >= catalog.FirstTempID {
 			return 0, 0, err

@@ -14,6 +14,9 @@ func TestArraysAreRectangular(t *testing.T) {
 		select array(select array_fill(1, array[n]) from generate_series(1, 2) n) => 2202E
 		select (array(select null::int[] from generate_series(1, 2)))[1:1][2:] => 2202E
 		select array['{{1}}'::int[][], '{{1,2}}'::int[][]] => 2202E
+		select array(select '{{{{{{1}}}}}}'::int[]) => 54000
+		select array['{{{{{{1}}}}}}'::int[]] => 54000
+		select array_fill('{{{{{{1}}}}}}'::int[], array[1]) => 54000
 		select array['{}'::int[], '{}'] => 0A000
 		select ('{3}'::int[] || '{{1},{2}}'::int[][])::text => {{3},{1},{2}}
 		select '{{1},{2}}'::int[][] || '{{{1.5}},{{2}}}'::numeric[][][] => 2202E

@@ -75,5 +75,13 @@ func ArrayOf(elem schema.Type, loc int) (schema.Type, error) {
 	if elem.Kind() == schema.KindList && !elem.List {
 		return elem, sqlerr.Unsupported("an array of " + elem.String()).At(loc)
 	}
-	return elem.AsList(), nil
+	return elem.AsList(), checkDimensions(elem.AsList(), loc)
+}
+
+// checkDimensions rejects an array type with too many dimensions.
+func checkDimensions(t schema.Type, loc int) error {
+	if n := int(t.More) + 1; n > schema.MaxDimensions {
+		return sqlerr.New("54000", "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, schema.MaxDimensions).At(loc)
+	}
+	return nil
 }

@@ -47,6 +47,9 @@ func (tc *Checker) Call(name string, args []plan.Expr, loc int) (plan.Expr, erro
 		out[i], types[i] = x, x.Type()
 	}
 	call := &plan.Call{Fn: f, Args: out, Typ: f.ResultType(types)}
+	if err := checkDimensions(call.Typ, loc); err != nil {
+		return nil, err
+	}
 	return call, tc.authorize(call)
 }
 

@@ -304,8 +304,7 @@ func TestEncryptionRoles(t *testing.T) {
 	f("admin", "PUT /tables/t", fmt.Sprintf(config, ""), http.StatusOK, "switches from key aws-kms:k")
 }
 
-// Columns that do not fit in the memory for decrypted data are read through the block cache in a temporal table, and
-// count toward memory_limit in an upsert table.
+// Columns that do not fit in the memory for decrypted data are read block by block, by queries and by primary-key indexes.
 func TestDecryptedMemoryOfVersionedTables(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -317,7 +316,7 @@ func TestDecryptedMemoryOfVersionedTables(t *testing.T) {
 	kafka, _ := startKafkaTopics(t, "events")
 	c.exec("CREATE TABLE history (k int, s text, KEY (k)) WITH SYSTEM VERSIONING")
 	c.exec(fmt.Sprintf(`CREATE TABLE events (k int PRIMARY KEY, s text)
-		WITH (stream = kafka, stream.topic = events, stream.brokers = '%s', stream.writable = true, mode = upsert)`, kafka))
+		WITH (stream = kafka, stream.topic = events, stream.brokers = '%s', stream.writable = true, mode = partial_upsert)`, kafka))
 	const rows = "SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(1, 200000) i"
 	c.exec("PUT INTO history " + rows)
 	c.exec("PUT INTO history VALUES (7, 'new')")
@@ -332,17 +331,10 @@ func TestDecryptedMemoryOfVersionedTables(t *testing.T) {
 	c.expectInt("SELECT count(*) FROM events", 200_000)
 	c.post("/tables/events/forceCommit", "")
 	c.eventually("SELECT coalesce(sum(rows), 0)::bigint"+durableSegmentsOf("events"), 200_000)
-	runScript(t, c.conn, `
-SET memory_limit = '4MB'
-> SET
-
-SELECT count(*) FROM events WHERE s = md5('1') || md5('-1')
-> ERROR 53200
-
-RESET memory_limit
-> RESET
-
-SELECT count(*) FROM events WHERE s = md5('1') || md5('-1')
-> 1
-`)
+	c.exec("INSERT INTO events SELECT i, NULL FROM generate_series(1, 200000, 1000) i") // inherits s
+	c.expectInt("SELECT sum(length(s)) FROM events", 200_000*64)
+	c.expectInt("SELECT count(*) FROM events WHERE s = md5('1') || md5('-1')", 1)
+	if _, metrics := get(t, "http://"+c.Addr("server-http-addr")+"/metrics"); !strings.Contains(metrics, "alluvium_server_decrypted_bytes 0\n") {
+		t.Error("columns were decrypted beyond the limit")
+	}
 }

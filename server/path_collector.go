@@ -246,7 +246,6 @@ func (p *segmentPaths) update(ctx context.Context, segments *segstore.Set, h *se
 		return err
 	}
 	defer seg.Release()
-	defer segments.ReadOnce(h.Name)()
 	var rowSum uint64
 	if m := seg.Metadata(); !m.Consuming {
 		rowSum = m.RowSum

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"sync/atomic"
@@ -47,6 +48,14 @@ func (m *Mapping) Fill(off, n int64) error {
 		return nil
 	}
 	return m.Pager.Fill(off, n)
+}
+
+// ReadAt implements io.ReaderAt. It needs no Fill, and does not populate a sparse mapping.
+func (m *Mapping) ReadAt(p []byte, off int64) (int, error) {
+	if m.Pager == nil {
+		return bytes.NewReader(m.Data).ReadAt(p, off)
+	}
+	return m.Pager.ReadAt(p, off)
 }
 
 // Reserved is off-heap address space that consumes memory only where it is written.

@@ -25,8 +25,6 @@ type Footprint struct {
 	rows    int64
 	groups  int64                      // upper bound on the groups of a rollup, or 0
 	columns map[uint32]columnFootprint // by column ID
-	// decrypted is the size of the encrypted input files. What a build reads of them stays in memory until they are closed.
-	decrypted int64
 }
 
 // RolledUp returns the footprint of MergeRolledUp for the same input, in which every row may be a group.
@@ -36,11 +34,11 @@ func (f Footprint) RolledUp() Footprint {
 }
 
 // sharedBytes returns the memory that a build needs besides that of its current column.
-func (f Footprint) sharedBytes() int64 { return RowBytes*f.rows + groupBytes*f.groups + f.decrypted }
+func (f Footprint) sharedBytes() int64 { return RowBytes*f.rows + groupBytes*f.groups }
 
 // Plus returns the footprint of a merge of both inputs.
 func (f Footprint) Plus(other Footprint) Footprint {
-	sum := Footprint{rows: f.rows + other.rows, groups: f.groups + other.groups, decrypted: f.decrypted + other.decrypted, columns: map[uint32]columnFootprint{}}
+	sum := Footprint{rows: f.rows + other.rows, groups: f.groups + other.groups, columns: map[uint32]columnFootprint{}}
 	for _, input := range []Footprint{f, other} {
 		for id, c := range input.columns {
 			sum.columns[id] = c.plus(sum.columns[id])
@@ -67,7 +65,7 @@ var ErrTooLarge = errors.New("the segment is too large")
 // Check returns an error that wraps ErrTooLarge if a build with Config.Memory set to pool could end the process,
 // because it would take most of Go's memory limit. Work that is not a seal then fails instead. pool may be nil.
 func (f Footprint) Check(pool *resource.Pool) error {
-	need := f.decrypted
+	var need int64
 	for _, c := range f.columns {
 		index := c.indexBytes()
 		need = max(need, f.sharedBytes()+c.buildBytes()-index+min(index, maxColumnBytes(pool)))
@@ -81,7 +79,7 @@ func (f Footprint) Check(pool *resource.Pool) error {
 
 // WithoutIndexes returns the footprint without text, JSON and vector indexes.
 func (f Footprint) WithoutIndexes() Footprint {
-	out := Footprint{rows: f.rows, groups: f.groups, decrypted: f.decrypted, columns: map[uint32]columnFootprint{}}
+	out := Footprint{rows: f.rows, groups: f.groups, columns: map[uint32]columnFootprint{}}
 	for id, c := range f.columns {
 		c.words, c.terms, c.vectors = 0, 0, 0
 		out.columns[id] = c
@@ -228,12 +226,6 @@ func (c *columnFootprint) sample(v *column.Vector) {
 	c.sampleBytes, c.words, c.terms = int64(len(text)), int64(words), int64(len(terms))
 }
 
-// encryptable is implemented by *immutable.Segment.
-type encryptable interface {
-	Sparse() bool
-	SizeBytes() uint64
-}
-
 // Measure returns the footprint of a build of seg with cfg.Table and cfg.Memory. It decodes the
 // variable-length columns, a few rows at a time, and fails with SQLSTATE 53200 if even those do not fit in the heap.
 func Measure(ctx context.Context, seg MergeInput, cfg Config) (Footprint, error) {
@@ -242,12 +234,6 @@ func Measure(ctx context.Context, seg MergeInput, cfg Config) (Footprint, error)
 		return Footprint{}, err
 	}
 	f := Footprint{rows: int64(seg.NumDocs()), columns: map[uint32]columnFootprint{}}
-	if file, ok := seg.Segment.(encryptable); ok && file.Sparse() {
-		f.decrypted = int64(file.SizeBytes())
-		if err := f.Check(cfg.Memory); err != nil { // measuring decrypts the file
-			return Footprint{}, err
-		}
-	}
 	dropped := column.NewBitmap(int(f.rows))
 	if seg.Drop != nil {
 		for it := seg.Drop.Iterator(); it.HasNext() && int64(it.PeekNext()) < f.rows; {

@@ -31,7 +31,7 @@ func TestLookUpTouchesFewValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seg, err := open(&vfs.Mapping{Data: raw})
+	seg, err := open(&vfs.Mapping{Data: raw}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

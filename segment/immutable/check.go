@@ -111,12 +111,8 @@ func spanOf(e format.Extent) encoding.Span {
 	return encoding.Span{From: int(e.Offset), To: int(e.Offset + e.Length)}
 }
 
-// checkGaps verifies that only zeros lie between the buffers.
-func (s *Segment) checkGaps() error {
-	if err := s.fill(0, s.end); err != nil {
-		return err
-	}
-	var all []format.Buffer
+// buffers returns all buffers in the order of their offsets.
+func (s *Segment) buffers() (all []format.Buffer) {
 	for i := range s.footer.Columns {
 		for c := &s.footer.Columns[i]; c != nil; c = c.Child {
 			all = append(all, c.Buffers...)
@@ -128,8 +124,16 @@ func (s *Segment) checkGaps() error {
 		t.EachColumn(func(c *format.Column) { all = append(all, c.Buffers...) })
 	}
 	slices.SortFunc(all, func(a, b format.Buffer) int { return cmp.Compare(a.Offset, b.Offset) })
+	return all
+}
+
+// checkGaps verifies that only zeros lie between the buffers.
+func (s *Segment) checkGaps() error {
+	if err := s.fill(0, s.end); err != nil {
+		return err
+	}
 	pos := uint64(format.HeaderBytes)
-	for _, b := range all {
+	for _, b := range s.buffers() {
 		if b.Offset > pos && !zero(s.data[pos:b.Offset]) {
 			return segment.Corruptf("unexpected bytes between buffers at offset %d", pos)
 		}

@@ -305,7 +305,7 @@ var sampleFile = sync.OnceValue(func() sample {
 
 // openBytes opens b as a segment file, reads it and returns a hash of the results.
 func openBytes(b []byte) (uint64, error) {
-	s, err := open(vfs.NewMapping(b, nil))
+	s, err := open(vfs.NewMapping(b, nil), nil)
 	if err != nil {
 		return 0, err
 	}

@@ -4,8 +4,14 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
+	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -16,17 +22,122 @@ import (
 // Each buffer is decrypted into the mapping before its checksum is first verified, and stays in
 // memory until the segment is released.
 
+// DecryptedMemory limits what a group of encrypted files decrypt into their mappings. The operating system cannot
+// reclaim that memory. If a column does not fit, Segment.Column returns a reader that decrypts it block by block, and
+// that has no indexes. Indexes, star-trees, Check and Raw count toward the limit but are never refused.
+//
+// A DecryptedMemory is safe for concurrent use.
+type DecryptedMemory struct {
+	blocks      *blockcache.Cache
+	limit, held atomic.Int64
+}
+
+// NewDecryptedMemory returns a DecryptedMemory with a limit of 0, whose overflow is read through blocks.
+func NewDecryptedMemory(blocks *blockcache.Cache) *DecryptedMemory {
+	return &DecryptedMemory{blocks: blocks}
+}
+
+// SetLimit sets the limit in bytes. It frees nothing; only releasing a segment does.
+func (m *DecryptedMemory) SetLimit(bytes int64) { m.limit.Store(bytes) }
+
+// Limit returns the limit in bytes.
+func (m *DecryptedMemory) Limit() int64 { return m.limit.Load() }
+
+// Held returns the bytes that the open files have decrypted into their mappings, or are about to.
+func (m *DecryptedMemory) Held() int64 { return m.held.Load() }
+
+// decryption is the state of an encrypted file.
+type decryption struct {
+	memory *DecryptedMemory
+	pieces atomic.Pointer[Remote] // reads the file through memory.blocks; nil until it is needed
+
+	mu      sync.Mutex
+	counted int64 // the file's part of memory.held
+}
+
+// count adds the growth of the file's decrypted bytes to memory.held. Concurrent calls can arrive out of order.
+func (d *decryption) count(held int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if held > d.counted {
+		d.memory.held.Add(held - d.counted)
+		d.counted = held
+	}
+}
+
+// close runs at the last Release.
+func (d *decryption) close() {
+	d.memory.held.Add(-d.counted)
+	if r := d.pieces.Load(); r != nil {
+		r.Uncache()
+	}
+}
+
 // fill decrypts n bytes at offset off into the mapping, if the file is encrypted. It must be called
 // within segment.Guard.
 func (s *Segment) fill(off, n uint64) error {
-	if s.mapping == nil { // remote data is already in memory
+	if s.decryption == nil {
 		return nil
 	}
+	defer func() { s.decryption.count(s.Held()) }()
 	return s.mapping.Fill(int64(off), int64(n))
 }
 
+// encryptedColumn returns the column at directory index i, which is not open yet.
+func (s *Segment) encryptedColumn(i int) (segment.Column, error) {
+	m, need := s.decryption.memory, s.missingToOpen(&s.footer.Columns[i], false)
+	if m.held.Add(need) > m.Limit() && need > 0 {
+		m.held.Add(-need)
+		return s.pagedColumn(s.footer.Columns[i].Meta.ID)
+	}
+	defer m.held.Add(-need)
+	return s.wholeColumn(i)
+}
+
+// pagedColumn is a column that is decrypted block by block. Nothing releases a column, so it pins nothing in the
+// block cache. It references the blocks that it may need again until it is garbage-collected.
+type pagedColumn struct{ *viewColumn }
+
+func (s *Segment) pagedColumn(id uint32) (segment.Column, error) {
+	v := s.View(s.decryption.memory.blocks.Session(context.Background()))
+	v.needs, v.kept = segment.Needs{Opened: []uint32{id}, Lookups: map[uint32][]column.Value{id: nil}}, new(keptPieces)
+	p := v.pieces(id)
+	for _, whole := range appendNonNil(nil, p.list, p.values()) {
+		if limit := resource.Process().Query; whole.Length > limit {
+			return nil, v.columnError(p, sqlerr.New(sqlerr.OutOfMemory, "out of memory: decrypting the column would take more than %s", resource.Bytes(limit)))
+		}
+	}
+	c, err := v.Column(id)
+	if err != nil {
+		return nil, v.columnError(p, err)
+	}
+	return pagedColumn{c.(*viewColumn)}, nil
+}
+
+// Read implements segment.Column. Unlike a View's column, it returns a failure to decrypt instead of panicking.
+func (c pagedColumn) Read(from uint32, n int, dst *column.Vector) error {
+	return segment.Guard(func() error { return c.viewColumn.Read(from, n, dst) })
+}
+
+// Gather implements segment.Column. It fails like Read.
+func (c pagedColumn) Gather(docs []uint32, dst *column.Vector) error {
+	return segment.Guard(func() error { return c.viewColumn.Gather(docs, dst) })
+}
+
+// keptPieces replaces the pins of a pagedColumn's view.
+type keptPieces struct {
+	blocks sync.Map // of the dictionary, as *index.Dictionary by *blockcache.Piece
+	stripe atomic.Pointer[keptStripe]
+}
+
+// keptStripe is the stripe that was fetched last.
+type keptStripe struct {
+	piece *blockcache.Piece
+	rows  *Column
+}
+
 // Sparse reports whether the file is decrypted on demand into process memory.
-func (s *Segment) Sparse() bool { return s.mapping.Pager != nil }
+func (s *Segment) Sparse() bool { return s.decryption != nil }
 
 // Held returns the bytes of memory used for decrypted data; see Sparse.
 func (s *Segment) Held() int64 {
@@ -56,6 +167,11 @@ func (s *Segment) MissingBytes(id uint32, indexes bool) (bytes int64) {
 			bytes += s.MissingBytes(truncated, true)
 		}
 	}
+	return bytes + s.missingToOpen(entry, indexes)
+}
+
+// missingToOpen is like MissingBytes, without the hidden columns.
+func (s *Segment) missingToOpen(entry *format.Column, indexes bool) (bytes int64) {
 	for c := entry; c != nil; c = c.Child {
 		bytes += s.missingIn(c, indexes)
 	}
@@ -93,36 +209,47 @@ func (s *Segment) missingIn(c *format.Column, indexes bool) (bytes int64) {
 // openedRoles lists the buffers that opening a column reads.
 var openedRoles = []format.Role{format.RoleForward, format.RoleDictionary, format.RoleTexts, format.RoleNulls, format.RoleOffsets, format.RoleZones}
 
-// ViaBlockCache returns a reader of an encrypted file that decrypts into the block cache instead of the mapping.
-// It works until the last Release of s.
-func (s *Segment) ViaBlockCache(session *blockcache.Session) (*Remote, error) {
-	read := func(_ context.Context, off int64, p []byte) error {
-		_, err := s.ReadAt(p, off)
-		return err
+// View returns a reader that decrypts into the block cache instead of the mapping. It requires Sparse to be true, and
+// a session of the cache of Options.Decrypted. It works until the last Release of s.
+func (s *Segment) View(session *blockcache.Session) *View {
+	d := s.decryption
+	if d.pieces.Load() == nil {
+		read := func(_ context.Context, off int64, p []byte) error {
+			_, err := s.ReadAt(p, off)
+			return err
+		}
+		object := &blockcache.Object{Name: s.Metadata().Name, Read: read, Local: true, Counters: new(blockcache.Counters)}
+		r := newRemote(d.memory.blocks, object, s.SizeBytes(), s.footer)
+		r.file = s
+		d.pieces.CompareAndSwap(nil, r)
 	}
-	object := &blockcache.Object{Name: s.Metadata().Name, Read: read, Local: true, Counters: new(blockcache.Counters)}
-	r, err := OpenRemote(session, object, s.SizeBytes())
-	if err != nil {
-		return nil, err
-	}
-	// If the file is shared with another segment, its footer has that segment's name. Use the
-	// corrected metadata of the open file.
-	*r.Metadata() = *s.Metadata()
-	return r, nil
+	return d.pieces.Load().View(session)
 }
 
-// ReadAt decrypts part of the file into p without keeping the plaintext in memory. It requires
-// Sparse to be true, and fails after the last Release.
+// ReadAt reads part of the file without keeping its plaintext in memory. It fails after the last Release.
 func (s *Segment) ReadAt(p []byte, off int64) (n int, err error) {
 	if !s.Retain() {
 		return 0, segment.ErrClosed
 	}
 	defer s.Release()
 	err = segment.Guard(func() (err error) {
-		n, err = s.mapping.Pager.ReadAt(p, off)
+		n, err = s.mapping.ReadAt(p, off)
 		return err
 	})
 	return n, err
 }
 
-var _ io.ReaderAt = (*Segment)(nil)
+// CheckSums verifies the checksums of all buffers. Unlike Check, it keeps nothing decrypted.
+func (s *Segment) CheckSums() error {
+	scratch := make([]byte, format.StripeBytes)
+	for _, b := range s.buffers() {
+		sum := crc32c.New()
+		if _, err := io.CopyBuffer(sum, io.NewSectionReader(s, int64(b.Offset), int64(b.Length)), scratch); err != nil {
+			return err
+		}
+		if sum.Sum32() != b.CRC {
+			return segment.Corruptf("checksum mismatch in the %v buffer", b.Role)
+		}
+	}
+	return nil
+}

@@ -22,6 +22,7 @@ type Remote struct {
 	columns  []atomic.Pointer[columnPieces] // fetchable byte ranges of each column, computed on first use
 	trees    []blockcache.Piece
 	identity *segment.Identity
+	file     *Segment // see File
 }
 
 var _ segment.Segment = (*Remote)(nil)
@@ -46,8 +47,12 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 		}
 		s.Cache().StoreTail(o, tail)
 	}
+	return newRemote(s.Cache(), o, size, f), nil
+}
+
+func newRemote(cache *blockcache.Cache, o *blockcache.Object, size uint64, f *format.Footer) *Remote {
 	r := &Remote{
-		cache: s.Cache(), object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[columnPieces], len(f.Columns)),
+		cache: cache, object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[columnPieces], len(f.Columns)),
 		trees: make([]blockcache.Piece, len(f.StarTrees)), identity: new(segment.Identity),
 	}
 	for i := range f.StarTrees {
@@ -55,7 +60,7 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 		f.StarTrees[i].EachColumn(func(c *format.Column) { all = append(all, c.Buffers...) })
 		cover(&r.trees[i], all)
 	}
-	return r, nil
+	return r
 }
 
 // fetchTail fetches the footer and trailer of a segment file from the object store.
@@ -92,6 +97,9 @@ func decodeTail(tail []byte, size uint64) (*format.Footer, error) {
 
 // Object returns the underlying cache object.
 func (r *Remote) Object() *blockcache.Object { return r.object }
+
+// File returns the encrypted local file that r reads (see Segment.View), or nil.
+func (r *Remote) File() *Segment { return r.file }
 
 // SizeBytes returns the size of the object.
 func (r *Remote) SizeBytes() uint64 { return r.size }

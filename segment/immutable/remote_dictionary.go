@@ -95,6 +95,11 @@ func (v *View) blockDictionary(p *columnPieces) *index.Dictionary {
 		if block := v.session.Peek(&b.values[i]); block != nil {
 			return block.(*index.Dictionary)
 		}
+		if v.kept != nil {
+			if block, ok := v.kept.blocks.Load(&b.values[i]); ok {
+				return block.(*index.Dictionary)
+			}
+		}
 		missed := func() {
 			if misses.Add(1) > maxBlockMisses {
 				v.pin(b.appendBlocks(nil, nil))
@@ -102,9 +107,13 @@ func (v *View) blockDictionary(p *columnPieces) *index.Dictionary {
 				v.pin(appendNonNil(nil, &b.values[i], b.tables[i]))
 			}
 		}
-		return v.openWithHead(p, &b.values[i], b.tables[i], missed, func(table, raw []byte) (any, error) {
+		block := v.openWithHead(p, &b.values[i], b.tables[i], missed, func(table, raw []byte) (any, error) {
 			return b.Open(i, raw, table)
-		}).(*index.Dictionary)
+		})
+		if v.kept != nil {
+			v.kept.blocks.Store(&b.values[i], block)
+		}
+		return block.(*index.Dictionary)
 	}, func() *index.Dictionary {
 		d, _ := v.session.Peek(whole).(*index.Dictionary)
 		return d

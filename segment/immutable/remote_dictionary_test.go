@@ -59,7 +59,7 @@ var blockedFile = sync.OnceValue(func() []byte {
 // TestDictionaryBlocks compares searches and reads of remote dictionaries with those of the local file.
 func TestDictionaryBlocks(t *testing.T) {
 	file, rng := blockedFile(), rand.New(rand.NewPCG(9, 10))
-	local, err := open(vfs.NewMapping(file, nil))
+	local, err := open(vfs.NewMapping(file, nil), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func readBlocks(file []byte, id uint32) error {
 }
 
 func checkFile(file []byte) error {
-	s, err := open(vfs.NewMapping(file, nil))
+	s, err := open(vfs.NewMapping(file, nil), nil)
 	if err != nil {
 		return err
 	}

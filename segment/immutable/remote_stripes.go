@@ -28,12 +28,21 @@ func (s striped) stripe(i int) *Column {
 	if c := v.session.Peek(piece); c != nil {
 		return c.(*Column)
 	}
+	if v.kept != nil {
+		if last := v.kept.stripe.Load(); last != nil && last.piece == piece {
+			return last.rows
+		}
+	}
 	missed := func() {
 		if piece.Length >= largeStripe {
 			v.pin([]*blockcache.Piece{piece})
 		}
 	}
-	return v.openWithHead(p, piece, p.head, missed, func(head, raw []byte) (any, error) { return p.openStripe(i, head, raw) }).(*Column)
+	c := v.openWithHead(p, piece, p.head, missed, func(head, raw []byte) (any, error) { return p.openStripe(i, head, raw) }).(*Column)
+	if v.kept != nil {
+		v.kept.stripe.Store(&keptStripe{piece, c})
+	}
+	return c
 }
 
 // openWithHead decodes a piece of column p with open, which also receives the bytes of head, if that

@@ -17,6 +17,7 @@ type View struct {
 	*Remote
 	session *blockcache.Session
 	needs   segment.Needs
+	kept    *keptPieces // set only in the view of a pagedColumn, which pins a piece only while opening it
 
 	mu     sync.Mutex // guards the fields below
 	open   map[uint32]*viewColumn
@@ -123,6 +124,9 @@ func (v *View) Load() error {
 // pin keeps the given pieces in the block cache until Unload. It returns a handle for the pieces
 // that were not pinned yet, or nil if all were.
 func (v *View) pin(all []*blockcache.Piece) *blockcache.Pin {
+	if v.kept != nil {
+		return nil
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.pinLocked(all)
@@ -211,10 +215,16 @@ func (v *View) segmentError(err error) error {
 // openPiece pins p until Unload and decodes it with open, which receives a Segment backed by only
 // that piece. The result is shared with other queries, so it must not reference the view.
 func openPiece[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, error)) (x T, err error) {
-	v.mu.Lock()
-	v.pinLocked([]*blockcache.Piece{p})
-	at := v.pinned[p]
-	v.mu.Unlock()
+	var at pinRef
+	if v.kept != nil {
+		at.pin = v.session.Pin(v.object, p)
+		defer at.pin.Release()
+	} else {
+		v.mu.Lock()
+		v.pinLocked([]*blockcache.Piece{p})
+		at = v.pinned[p]
+		v.mu.Unlock()
+	}
 	value, err := at.pin.Open(at.i, func(raw []byte) (any, error) { return open(v.window(p, raw)) })
 	if err != nil {
 		return x, err

@@ -8,7 +8,6 @@
 package immutable
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -26,6 +26,8 @@ type Options struct {
 	// VerifyAll checks all buffers at open instead of each column's at its
 	// first use.
 	VerifyAll bool
+	// Decrypted limits the memory of an encrypted file. If it is nil, all columns are decrypted block by block, without a cache.
+	Decrypted *DecryptedMemory
 }
 
 // Segment is an open segment file. It is safe for concurrent use.
@@ -45,13 +47,16 @@ type Segment struct {
 	// identity is allocated separately, so that cache keys do not keep the segment alive.
 	identity *segment.Identity
 	memo     segment.Memo
+
+	decryption *decryption // nil unless the file is encrypted
 }
 
 // lazyColumn is a column that is opened at its first use.
 type lazyColumn struct {
-	once sync.Once
-	col  *Column
-	err  error
+	once   sync.Once
+	col    *Column
+	err    error
+	opened atomic.Bool // true once col and err are set
 
 	// pruning holds the column's segment pruning indexes, such as a bloom filter. They are separate
 	// from col so that they can be read without opening the column.
@@ -74,19 +79,23 @@ func Open(fsys vfs.FS, path string, opt Options) (*Segment, error) {
 	}
 	var s *Segment
 	err = segment.Guard(func() (err error) {
-		if s, err = open(m); err == nil && opt.VerifyAll {
+		if s, err = open(m, opt.Decrypted); err == nil && opt.VerifyAll {
 			err = s.Check()
 		}
 		return err
 	})
 	if err != nil {
-		_ = m.Unmap() // the first error is the one that matters
+		if s != nil {
+			s.Release()
+		} else {
+			_ = m.Unmap() // the first error is the one that matters
+		}
 		return nil, fmt.Errorf("segment %s: %w", path, err)
 	}
 	return s, nil
 }
 
-func open(m *vfs.Mapping) (*Segment, error) {
+func open(m *vfs.Mapping, decrypted *DecryptedMemory) (*Segment, error) {
 	data := m.Data
 	if !encoding.Aligned(data) {
 		data = encoding.AlignedCopy(data)
@@ -95,20 +104,33 @@ func open(m *vfs.Mapping) (*Segment, error) {
 	if size < format.HeaderBytes+format.TrailerBytes {
 		return nil, segment.Corruptf("invalid file size of %d bytes", size)
 	}
-	if err := errors.Join(m.Fill(0, format.HeaderBytes), m.Fill(int64(size-format.TrailerBytes), format.TrailerBytes)); err != nil {
-		return nil, err
+	// An encrypted file that is merely open holds no decrypted chunks, because there can be very many such files.
+	read := func(off, n uint64) ([]byte, error) {
+		if m.Pager == nil {
+			return data[off : off+n], nil
+		}
+		b := make([]byte, n)
+		_, err := m.ReadAt(b, int64(off))
+		return b, err
 	}
-	if err := format.CheckHeader(data[:format.HeaderBytes]); err != nil {
-		return nil, err
-	}
-	t, err := format.ReadTrailer(data[size-format.TrailerBytes:], uint64(size))
+	raw, err := read(0, format.HeaderBytes)
 	if err != nil {
 		return nil, err
 	}
-	if err := m.Fill(int64(t.FooterOffset), int64(t.FooterLength)); err != nil {
+	if err := format.CheckHeader(raw); err != nil {
 		return nil, err
 	}
-	f, err := readFooter(data[t.FooterOffset:t.FooterOffset+t.FooterLength], t)
+	if raw, err = read(uint64(size-format.TrailerBytes), format.TrailerBytes); err != nil {
+		return nil, err
+	}
+	t, err := format.ReadTrailer(raw, uint64(size))
+	if err != nil {
+		return nil, err
+	}
+	if raw, err = read(t.FooterOffset, t.FooterLength); err != nil {
+		return nil, err
+	}
+	f, err := readFooter(raw, t)
 	if err != nil {
 		return nil, err
 	}
@@ -116,6 +138,12 @@ func open(m *vfs.Mapping) (*Segment, error) {
 		mapping: m, data: data, footer: f, end: t.FooterOffset,
 		byID:    columnsByID(f),
 		columns: make([]lazyColumn, len(f.Columns)), identity: new(segment.Identity),
+	}
+	if m.Pager != nil {
+		if decrypted == nil {
+			decrypted = NewDecryptedMemory(blockcache.New(blockcache.Config{}))
+		}
+		s.decryption = &decryption{memory: decrypted}
 	}
 	s.listTrees()
 	s.refs.Store(1)
@@ -155,7 +183,7 @@ func (s *Segment) Directory() *format.Footer { return s.footer }
 func (s *Segment) Holds(addr uintptr) bool { return s.mapping.Holds(addr) }
 
 // Raw returns the bytes of the file, or nil if they cannot be decrypted. They must not be modified
-// and are valid until Release.
+// and are valid until Release. Raw decrypts all of an encrypted file, which ReadAt avoids.
 func (s *Segment) Raw() []byte {
 	if segment.Guard(func() error { return s.fill(0, uint64(len(s.data))) }) != nil {
 		return nil
@@ -172,6 +200,14 @@ func (s *Segment) Column(id uint32) (segment.Column, error) {
 	if !ok {
 		return nil, nil
 	}
+	if s.decryption != nil && !s.columns[i].opened.Load() && s.refs.Load() > 0 {
+		return s.encryptedColumn(i)
+	}
+	return s.wholeColumn(i)
+}
+
+// wholeColumn is like column, but its result is a nil interface after an error.
+func (s *Segment) wholeColumn(i int) (segment.Column, error) {
 	c, err := s.column(i)
 	if err != nil {
 		return nil, err
@@ -193,6 +229,7 @@ func (s *Segment) column(i int) (*Column, error) {
 		if l.err != nil {
 			l.err = fmt.Errorf("column %q: %w", entry.Meta.Name, l.err)
 		}
+		l.opened.Store(true)
 	})
 	return l.col, l.err
 }
@@ -221,6 +258,9 @@ func (s *Segment) Release() {
 			if c := s.columns[i].col; c != nil && c.dict != nil {
 				c.dict.Clear()
 			}
+		}
+		if s.decryption != nil {
+			s.decryption.close()
 		}
 		s.data = nil
 		_ = s.mapping.Unmap() // nothing can be done about a failing munmap

@@ -180,7 +180,7 @@ func rangesOf(runs []segment.DocRange) []uint32 {
 }
 
 func openTrees(b []byte) (uint64, error) {
-	s, err := open(vfs.NewMapping(b, nil))
+	s, err := open(vfs.NewMapping(b, nil), nil)
 	if err != nil {
 		return 0, err
 	}

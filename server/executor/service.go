@@ -150,12 +150,7 @@ func (s *Service) runSegments(
 	remote := s.sealed.ViewRemote(ctx, segs)
 	defer s.sealed.EndRemote(remote)
 	if s.sealed.DecryptionLimited() && f.Leaf != nil && f.Leaf.Table != nil {
-		done, err := s.sealed.ReserveDecrypted(ctx, memory, f, segs)
-		defer done()
-		if err != nil {
-			segstore.ReleaseAll(segs)
-			return stats.Leaf{}, err
-		}
+		defer s.sealed.ReserveDecrypted(ctx, f, segs)()
 	}
 	defer segstore.ReleaseAll(segs)
 	s.env.RunningLeaves.Add(1)

@@ -77,7 +77,7 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 	if err := s.writeFile(ctx, path, src, footprint, cfg); err != nil {
 		return err
 	}
-	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
+	file, err := immutable.Open(s.env.FS, path, immutable.Options{Decrypted: s.decrypted.DecryptedMemory})
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/inspect"
-	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // openEncrypted returns an encrypted segment with two columns of random strings. The first has a text index.
@@ -36,7 +35,9 @@ func openEncrypted(t *testing.T) (*immutable.Segment, *schema.Table) {
 	if _, err := build.FromBatches(t.Context(), fs, path, []*column.Batch{batch}, build.Config{Table: def}); err != nil {
 		t.Fatal(err)
 	}
-	file, err := immutable.Open(fs, path, immutable.Options{})
+	memory := immutable.NewDecryptedMemory(nil)
+	memory.SetLimit(1 << 30)
+	file, err := immutable.Open(fs, path, immutable.Options{Decrypted: memory})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,9 +75,9 @@ func TestReservationCoversWhatIsDecrypted(t *testing.T) {
 
 func TestWarmUpStopsAtDecryptedLimit(t *testing.T) {
 	file, _ := openEncrypted(t)
-	s := &Service{segments: new(segstore.Set)}
-	s.SetDecryptedLimit(file.MissingBytes(1, true))
-	if !s.admitDecrypted(file, 1) || s.admitDecrypted(file, 2) {
-		t.Error("want the first column admitted, and the second refused")
+	s := &Service{decrypted: decryptedMemory{DecryptedMemory: immutable.NewDecryptedMemory(nil)}}
+	s.SetDecryptedLimit(file.MissingBytes(2, true))
+	if s.fitsDecrypted(file, 1) || !s.fitsDecrypted(file, 2) {
+		t.Error("want only the column without an index to fit")
 	}
 }

@@ -30,7 +30,7 @@ func (s *Service) needsKeyCheck(t *clusterview.Table, h *segstore.Handle) bool {
 	if s.cfg.Keys == nil || instance.TableLocked(t) {
 		return false
 	}
-	checked := h.Encrypted.Key.Load()
+	checked := h.EncryptedBy.Load()
 	return checked == nil || *checked != s.keyOf(t)
 }
 
@@ -64,7 +64,7 @@ func (s *Service) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.S
 	case err != nil && !errors.Is(err, fs.ErrNotExist): // the scrubber restores a missing file
 		return instance.StepFailed(metrics.StepLoad, err)
 	}
-	h.Encrypted.Key.Store(&key)
+	h.EncryptedBy.Store(&key)
 	return nil
 }
 
@@ -89,7 +89,6 @@ func (s *Service) reopen(t *clusterview.Table, seg *pb.Segment, h *segstore.Hand
 	if err != nil {
 		return err
 	}
-	h.Encrypted.Opened.Store(file.Held())
 	if !h.ReplaceFile(file) {
 		file.Release()
 	}

@@ -145,7 +145,7 @@ func (s *Service) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 	if seg.Bytes != 0 && uint64(info.Size) != seg.Bytes {
 		return nil, segment.Corruptf("file has %d bytes, expected %d", info.Size, seg.Bytes)
 	}
-	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
+	file, err := immutable.Open(s.env.FS, path, immutable.Options{Decrypted: s.decrypted.DecryptedMemory})
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +238,7 @@ func (s *Service) recoverEnded(ctx context.Context, t *clusterview.Table, seg *p
 
 // openBuilt opens a file that was built before a crash, checking all of it.
 func (s *Service) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
-	file, err := immutable.Open(s.env.FS, s.env.SegmentPath(seg.TableId, seg.Name), immutable.Options{VerifyAll: true})
+	file, err := immutable.Open(s.env.FS, s.env.SegmentPath(seg.TableId, seg.Name), immutable.Options{VerifyAll: true, Decrypted: s.decrypted.DecryptedMemory})
 	if err != nil {
 		return nil, err
 	}

@@ -80,8 +80,7 @@ func (s *Service) quarantineIfLost(seg *pb.Segment, err error) error {
 }
 
 // QuarantineCorrupt quarantines the segments in segs that are corrupt. cause is the error from
-// reading them. Pass the segments as they were acquired: masked segments and block-cache views are
-// ignored.
+// reading them. Pass the segments as they were acquired: masked and remote segments are ignored.
 func (s *Service) QuarantineCorrupt(segs []segment.Segment, cause error) {
 	for _, seg := range segs {
 		if isCorrupt(seg, cause) {
@@ -98,7 +97,12 @@ func isCorrupt(seg segment.Segment, cause error) bool {
 		if errors.As(cause, &fault) {
 			return seg.Holds(fault.Addr)
 		}
+		if seg.Sparse() { // Check would decrypt all files of the fragment into memory
+			return errors.Is(seg.CheckSums(), segment.ErrCorrupt)
+		}
 		return errors.Is(segment.Guard(seg.Check), segment.ErrCorrupt)
+	case *immutable.View:
+		return seg.File() != nil && isCorrupt(seg.File(), cause)
 	case *mutable.View:
 		return errors.As(cause, &fault) && seg.Holds(fault.Addr)
 	}

@@ -203,7 +203,7 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 
 // openDerived opens a segment's derived file if its rows and layout match.
 func (s *Service) openDerived(layout string, seg *pb.Segment) (*immutable.Segment, error) {
-	file, err := immutable.Open(s.env.FS, s.derivedPath(seg.TableId, seg.Name), immutable.Options{})
+	file, err := immutable.Open(s.env.FS, s.derivedPath(seg.TableId, seg.Name), immutable.Options{Decrypted: s.decrypted.DecryptedMemory})
 	if err != nil {
 		return nil, err
 	}

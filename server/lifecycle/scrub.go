@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -421,5 +420,5 @@ func (s *Service) restoreMapped(seg *pb.Segment) error {
 	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
-	return s.store(path, bytes.NewReader(mapped.Raw()), seg)
+	return s.store(path, io.NewSectionReader(mapped, 0, int64(mapped.SizeBytes())), seg)
 }

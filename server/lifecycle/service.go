@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -105,7 +106,8 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Se
 		seals: newLane("seal", newSlotPool(2)), replays: newLane("replay", newSlotPool(1)),
 		slowBuilds: newLane("slow build", background), reindexes: newLane("reindex", background), longReindexes: long,
 		uploadSlots: slots(2), loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2),
-		treeTime: timebudget.Budgets{Crashes: env.Crashes},
+		decrypted: decryptedMemory{DecryptedMemory: immutable.NewDecryptedMemory(cache)},
+		treeTime:  timebudget.Budgets{Crashes: env.Crashes},
 	}
 }
 

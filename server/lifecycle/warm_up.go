@@ -197,7 +197,7 @@ func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle)
 	defer held.Release()
 	end := time.Now().Add(warmTime)
 	for _, id := range withSubColumns(held.Metadata(), hot) {
-		if ctx.Err() != nil || time.Now().After(end) || !s.admitDecrypted(held, id) {
+		if ctx.Err() != nil || time.Now().After(end) || !s.fitsDecrypted(held, id) {
 			return
 		}
 		if err := touch(held, id); errors.Is(err, segment.ErrCorrupt) {

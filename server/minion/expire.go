@@ -78,20 +78,15 @@ func (w *Work) removeTemporalRows(
 	if err != nil {
 		return err
 	}
-	views, closeViews, err := w.viewTogether(ctx, pieces)
-	if err != nil {
-		return err
-	}
-	defer closeViews()
 	segs := make([]segment.Segment, len(pieces))
-	for i, p := range views {
+	for i, p := range pieces {
 		segs[i] = p.Segment
 	}
 	gone, err := choose(st, t, segs)
 	if err != nil {
 		return err
 	}
-	memory, err := w.reserveSeqs(ctx, views)
+	memory, err := w.reserveSeqs(ctx, pieces)
 	if err != nil {
 		return err
 	}
@@ -108,7 +103,6 @@ func (w *Work) removeTemporalRows(
 		return err
 	}
 	memory.Release(memory.Used())
-	closeViews()
 	told.Holds = expiry.Holds(st, t)
 	if err := w.rewriteWithout(ctx, pieces, gone); err != nil {
 		return err

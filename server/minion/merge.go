@@ -110,7 +110,7 @@ func merge(ctx context.Context, w *Work) error {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	for segs := w.Attempt.Replaces; len(segs) > 0; {
-		n, err := w.mergeLeading(ctx, w.decryptable(segs), how)
+		n, err := w.mergeLeading(ctx, segs, how)
 		if err != nil {
 			return err
 		}
@@ -319,9 +319,7 @@ func dropped(p build.MergeInput) uint64 {
 
 func release(pieces []build.MergeInput) {
 	for _, p := range pieces {
-		if p.Segment != nil { // see rewriteWithout
-			p.Release()
-		}
+		p.Release()
 	}
 }
 

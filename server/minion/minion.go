@@ -36,6 +36,8 @@ import (
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/crypt"
 	"github.com/alluviumdb/alluvium/security/keyring"
+	"github.com/alluviumdb/alluvium/segment/blockcache"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
 // Controller is the controller API that a minion uses.
@@ -85,7 +87,8 @@ type Minion struct {
 	wake    chan struct{}       // signaled when a subtask finishes
 	merging *semaphore.Weighted // the memory that running merges may still take; see mergeLimit
 
-	treeTime timebudget.Budgets
+	treeTime  timebudget.Budgets
+	decrypted *immutable.DecryptedMemory // of the encrypted inputs of all subtasks; nil without keys
 
 	mu       sync.Mutex // guards the fields below
 	working  map[uint64]*Work
@@ -112,6 +115,12 @@ func New(cfg Config) (*Minion, error) {
 	}
 	m.treeTime.Crashes = cfg.Crashes
 	m.merging = semaphore.NewWeighted(mergeLimit())
+	if cfg.Keys != nil {
+		blocks := blockcache.New(blockcache.Config{})
+		m.decrypted = immutable.NewDecryptedMemory(blocks)
+		cfg.Memory.AddCache(mergeLimit()/8, blocks.SetMemoryBytes)
+		cfg.Memory.AddCache(mergeLimit()/8, m.decrypted.SetLimit)
+	}
 	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })
 	return m, nil

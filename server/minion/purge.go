@@ -69,13 +69,8 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 	if err != nil {
 		return err
 	}
-	views, closeViews, err := w.viewTogether(ctx, pieces)
-	if err != nil {
-		return err
-	}
-	defer closeViews()
 	segs, gone := make([]segment.Segment, len(pieces)), make([]*roaring.Bitmap, len(pieces))
-	for i, p := range views {
+	for i, p := range pieces {
 		segs[i] = p.Segment
 		if gone[i], err = cond.Docs(ctx, p.Segment); err != nil {
 			return fmt.Errorf("segment %s: %w", w.Attempt.Replaces[i].Name, err)
@@ -92,7 +87,6 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 	for _, docs := range gone {
 		purged += docs.GetCardinality()
 	}
-	closeViews()
 	if err := w.rewriteWithout(ctx, pieces, gone); err != nil {
 		return err
 	}
@@ -100,8 +94,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 }
 
 // rewriteWithout rewrites each input segment without the documents in gone and without rows that
-// were already marked as deleted. It skips segments with nothing to remove. It releases a rewritten input
-// at once, which frees its decrypted columns, and sets its Segment to nil.
+// were already marked as deleted. It skips segments with nothing to remove.
 func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Attempt.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "writing "+seg.Name)
@@ -116,8 +109,6 @@ func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, go
 		if err := w.buildReplacement(ctx, seg, pieces[i], w.purgedVersion(seg), true); err != nil {
 			return err
 		}
-		pieces[i].Release()
-		pieces[i].Segment = nil
 	}
 	return nil
 }

@@ -46,16 +46,11 @@ func rewriteLayout(ctx context.Context, w *Work) error {
 	if err != nil {
 		return err
 	}
-	files, err := w.openMergeInputs(ctx, w.Attempt.Reads)
-	defer release(files)
+	pieces, err := w.openMergeInputs(ctx, w.Attempt.Reads)
+	defer release(pieces)
 	if err != nil {
 		return err
 	}
-	pieces, closeViews, err := w.viewTogether(ctx, files)
-	if err != nil {
-		return err
-	}
-	defer closeViews()
 	// Only the first round waits for statements, because writers may be waiting for the later ones.
 	deadline := time.Now()
 	if w.Attempt.Number == 0 {

@@ -213,7 +213,7 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 	if h.Sum32() != seg.Crc {
 		return nil, fmt.Errorf("segment %s: %w", seg.Name, segment.Corruptf("the copy in the deep store has checksum %08x, expected %08x", h.Sum32(), seg.Crc))
 	}
-	file, err := immutable.Open(w.m.fs, path, immutable.Options{})
+	file, err := immutable.Open(w.m.fs, path, immutable.Options{Decrypted: w.m.decrypted})
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
@@ -238,7 +238,7 @@ func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, err
 // the subtask's other outputs. seg supplies the metadata that the file lacks: stream position, row
 // accounting and the unrounded MaxTime.
 func (w *Work) Add(ctx context.Context, path string, res build.Result, def *schema.Table, seg *pb.Segment) error {
-	file, err := immutable.Open(w.m.fs, path, immutable.Options{})
+	file, err := immutable.Open(w.m.fs, path, immutable.Options{Decrypted: w.m.decrypted})
 	if err != nil {
 		return err
 	}

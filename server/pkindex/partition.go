@@ -288,14 +288,12 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 			}
 			return nil // the segment is not loaded yet
 		}
-		done := part.owner.segments.ReadOnce(seg.Metadata().Name)
 		err = segment.Guard(func() error { return part.Apply(x, seg, part.arrivalTime(seg)) })
 		if errors.Is(err, segment.ErrCorrupt) {
 			part.owner.onCorrupt([]segment.Segment{seg}, err)
 		}
 		behind := purgedEnd(part.env.View.State().Tables[part.id.Table], seg.Metadata())
 		seg.Release()
-		done()
 		if err != nil {
 			return err
 		}

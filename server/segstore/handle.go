@@ -77,10 +77,11 @@ type Handle struct {
 	SeenInState bool
 	// CRC is the committed checksum that the file is taken to have, or 0 before it is known. Verified
 	// is true once the file has been read and has matched.
-	CRC       atomic.Uint32
-	Verified  atomic.Bool
-	Encrypted EncryptedFile
-	lastUsed  atomic.Int64
+	CRC      atomic.Uint32
+	Verified atomic.Bool
+	// EncryptedBy names the key that the file is known to be encrypted with.
+	EncryptedBy atomic.Pointer[string]
+	lastUsed    atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	live    *mutable.Segment

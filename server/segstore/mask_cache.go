@@ -85,7 +85,7 @@ func (h *Handle) addMask(m *DeleteMask) (added, evicted bool) {
 	if h.dropped {
 		return false, false
 	}
-	if m.File != nil && m.File != segment.Segment(h.stored.file) && m.File != segment.Segment(h.stored.remote) && !h.Encrypted.isCachedReader(m.File) {
+	if m.File != nil && m.File != segment.Segment(h.stored.file) && m.File != segment.Segment(h.stored.remote) {
 		return false, false
 	}
 	if slices.ContainsFunc(h.masks, func(other *DeleteMask) bool { return other.File == m.File && other.Index == m.Index }) {

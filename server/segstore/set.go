@@ -2,7 +2,7 @@
 // change the form of a segment through its Handle, and queries acquire reference-counted snapshots
 // from the Set. The package also accounts for the memory of unbuilt segments, and limits the open ones.
 //
-// Lock order: Handle.mu, then EncryptedFile.mu or openSet.mu, then the mutex of the block cache. Set.mu is
+// Lock order: Handle.mu, then openSet.mu, then the mutex of the block cache. Set.mu is
 // never held together with them.
 package segstore
 
@@ -46,9 +46,6 @@ type Set struct {
 	Limits   OpenLimits
 	Opener   Opener
 	OnChange func(instance.SegmentID)
-
-	// DecryptedLimit is the limit on the memory of decrypted columns, in bytes.
-	DecryptedLimit atomic.Int64
 
 	open openSet
 

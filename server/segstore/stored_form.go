@@ -75,7 +75,6 @@ func (h *Handle) setStored(form storedForm) {
 	}
 	h.stored = form
 	h.dropMasks(func(*DeleteMask) bool { return true })
-	h.Encrypted.DropCachedReader()
 }
 
 // KeepsOpen reports whether seg is the handle's open file or object. h may be nil.
@@ -204,4 +203,14 @@ func (h *Handle) adopt(closed storedForm, seg segment.Segment) bool {
 		h.set.OnChange(h.SegmentID())
 	}
 	return adopted
+}
+
+// DecryptedSize returns the bytes of the open file that are held decrypted, or 0.
+func (h *Handle) DecryptedSize() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.stored.file == nil {
+		return 0
+	}
+	return h.stored.file.Held()
 }

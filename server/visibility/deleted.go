@@ -207,6 +207,9 @@ func fileOf(seg segment.Segment) segment.Segment {
 		return nil
 	}
 	if v, ok := seg.(*immutable.View); ok {
+		if file := v.File(); file != nil {
+			return file
+		}
 		return v.Remote // each query has its own View
 	}
 	return seg

@@ -8,6 +8,8 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // A cluster is a standalone node and a Kafka broker, shared by a batch of random test programs.
@@ -58,6 +61,19 @@ func nodeConfig(t *testing.T) node.Config {
 		*addr = testport.Reserve(t)
 	}
 	return cfg
+}
+
+// encryptedSeeds is a flag bit in a seed. If it is set, the program runs on a node with encryption at rest. All programs
+// of a batch must agree on it.
+const encryptedSeeds = 1 << 42
+
+// encryption has room for a few decrypted chunks, so that most segments are read block by block, and the others are evicted.
+func encryption(t *testing.T) node.Encryption {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "cluster"), []byte(strings.Repeat("a7", 32)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return node.Encryption{Config: keyring.Config{ClusterKey: "file:cluster", Dir: dir}, DecryptedBytes: 64 << 10}
 }
 
 func tableName(i int) string { return fmt.Sprint("t", i) }

@@ -64,6 +64,9 @@ func TestModel(t *testing.T) {
 			if done/batchSize%3 == 2 { // Every third batch tests JSON columns (see documentSeeds).
 				number |= documentSeeds
 			}
+			if done/batchSize%2 == 1 {
+				number |= encryptedSeeds
+			}
 			programs[i] = generate(number)
 		}
 		for i, o := range run(programs) {
@@ -108,6 +111,9 @@ func runBatch(t *testing.T, cfg node.Config, programs []program) []outcome {
 	cfg.DataDir = t.TempDir()
 	// Remove the data after each batch. A long run would fill the disk before t.TempDir cleans up.
 	defer os.RemoveAll(cfg.DataDir)
+	if programs[0].seed&encryptedSeeds != 0 {
+		cfg.Encryption = encryption(t)
+	}
 	c := &cluster{config: cfg}
 	defer c.close()
 	if err := c.start(programs); err != nil {

@@ -64,6 +64,9 @@ func (c *cluster) run(p program, name string) outcome {
 	defer c.leave()
 	r := &runner{definition: p.definition, cluster: c, name: name, frozenKeys: map[string]bool{}}
 	r.coverage = map[string]int{}
+	if e := c.config.Encryption; e.ClusterKey != "" {
+		r.comment("start the node with --cluster-key and --decrypted-bytes %d", e.DecryptedBytes)
+	}
 	defer r.disconnect()
 	if r.err = r.connect(); r.err == nil {
 		r.err = r.createTable(p.columns)

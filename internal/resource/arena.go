@@ -92,7 +92,7 @@ func (a *Arena) CheckRoom() error {
 }
 
 func (a *Arena) fullError() error {
-	return fmt.Errorf("%w (%s, of which one table or owner can use three quarters of what others have left); add servers, memory or disk space",
+	return fmt.Errorf("%w (%s, and this table or its owner has used its share of that); add servers, memory or disk space",
 		ErrArenaFull, Bytes(a.Files.Limit))
 }
 

@@ -3,7 +3,6 @@ package consume
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -25,9 +24,17 @@ import (
 // uses the primary-key index as of the segment's first row.
 
 // waitForKeyIndex pauses the consumer of a partial-upsert table briefly if the primary-key index
-// does not yet cover all earlier segments. It reports whether it paused.
+// is paused or does not yet cover all earlier segments. It reports whether it paused.
 func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
-	if c.merger == nil || c.keys.Index().Next() >= c.seg.FirstSeq {
+	if c.merger == nil {
+		return false
+	}
+	if err := c.keys.Paused(); err != nil { // this usually lasts until an operator acts
+		c.progress.SetState(streams.ConsumerCatchingUp, err)
+		c.reader.Sleep(ctx, time.Second)
+		return true
+	}
+	if c.keys.Index().Next() >= c.seg.FirstSeq {
 		return false
 	}
 	c.progress.SetState(streams.ConsumerCatchingUp, pkindex.ErrBehind)
@@ -53,12 +60,12 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch, canSplit b
 	defer view.Release()
 	next := view.Metadata().FirstSeq + uint64(view.NumDocs())
 	if x.Next() < next && x.Next() >= view.Metadata().FirstSeq {
-		if err := a.keys.Apply(x, view, time.Now()); err != nil {
+		if _, err := a.keys.Apply(x, view, time.Now()); err != nil {
 			return err
 		}
 	}
 	if x.Next() != next {
-		return fmt.Errorf("%w: indexed up to row %d of %d", pkindex.ErrBehind, x.Next(), next)
+		return a.keys.BehindError(x, next)
 	}
 	var limit int64
 	if canSplit {

@@ -2,6 +2,7 @@ package pkindex
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -36,17 +37,19 @@ const (
 )
 
 // Apply adds the rows of a segment to index x, skipping the rows that the cluster state marks as
-// deleted.
-func (part *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
-	sets := part.env.View.State().Segment(part.id.Table, seg.Metadata().Name).GetDeleteBitmaps()
-	if len(sets) == 0 {
-		return x.IndexRows(seg, at)
+// deleted. If x pauses before the last row, complete is false. That is no error: x stays intact and merely lags,
+// and Paused has the reason.
+func (part *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) (complete bool, err error) {
+	var late *roaring.Bitmap
+	if sets := part.env.View.State().Segment(part.id.Table, seg.Metadata().Name).GetDeleteBitmaps(); len(sets) > 0 {
+		if late, err = clusterstate.UnionDeleteBitmaps(sets); err != nil {
+			return false, fmt.Errorf("could not decode the bitmap of out-of-order rows in segment %s: %w", seg.Metadata().Name, err)
+		}
 	}
-	late, err := clusterstate.UnionDeleteBitmaps(sets)
-	if err != nil {
-		return fmt.Errorf("could not decode the bitmap of out-of-order rows in segment %s: %w", seg.Metadata().Name, err)
+	if err = x.IndexRowsExcept(seg, at, late); errors.Is(err, upsert.ErrPaused) {
+		return false, nil
 	}
-	return x.IndexRowsExcept(seg, at, late)
+	return err == nil, err
 }
 
 // reconcileLateRows starts a task that marks late rows as deleted in the cluster state. A late row

@@ -257,13 +257,13 @@ func (part *Partition) evictDropped() {
 	part.Index().PruneMasks(func(name string) bool { return part.owner.segments.Get(name) != nil })
 }
 
-// CatchUp indexes the rows before end, stopping early at a segment that is not local yet. An error
-// other than cancellation, upsert.ErrPaused or a failure to open a segment resets the index.
+// CatchUp indexes the rows before end, stopping early at a segment that is not local yet or if the index
+// pauses. An error other than cancellation or a failure to open a segment resets the index.
 func (part *Partition) CatchUp(ctx context.Context, end uint64) error {
 	part.work.Lock()
 	defer part.work.Unlock()
 	err := part.advance(ctx, part.Index(), end)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errCannotOpen) && !errors.Is(err, upsert.ErrPaused) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errCannotOpen) {
 		part.dropCheckpoint()
 		part.reset() // the failed segment may be partly applied
 		return fmt.Errorf("primary key index of table %q, partition %d: %w", part.def.Name, part.id.Partition, err)
@@ -271,7 +271,7 @@ func (part *Partition) CatchUp(ctx context.Context, end uint64) error {
 	return err
 }
 
-// advance applies the local rows before end to x.
+// advance applies the local rows before end to x, until x pauses.
 func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64) error {
 	for next := x.Next(); next < end; next = x.Next() {
 		if err := ctx.Err(); err != nil {
@@ -288,13 +288,17 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 			}
 			return nil // the segment is not loaded yet
 		}
-		err = segment.Guard(func() error { return part.Apply(x, seg, part.arrivalTime(seg)) })
+		var complete bool
+		err = segment.Guard(func() (err error) {
+			complete, err = part.Apply(x, seg, part.arrivalTime(seg))
+			return err
+		})
 		if errors.Is(err, segment.ErrCorrupt) {
 			part.owner.onCorrupt([]segment.Segment{seg}, err)
 		}
 		behind := purgedEnd(part.env.View.State().Tables[part.id.Table], seg.Metadata())
 		seg.Release()
-		if err != nil {
+		if !complete {
 			return err
 		}
 		x.Skip(behind)
@@ -360,7 +364,7 @@ func (part *Partition) TryAdvance(live *mutable.Segment) {
 	if x.Next() < view.Metadata().FirstSeq {
 		return
 	}
-	if err := part.Apply(x, view, part.arrivalTime(view)); err != nil && !part.closed && !errors.Is(err, upsert.ErrPaused) {
+	if _, err := part.Apply(x, view, part.arrivalTime(view)); err != nil && !part.closed {
 		part.env.Log.Warn("rebuilding primary key index", "table", part.def.Name, "partition", part.id.Partition, "err", err)
 		part.dropCheckpoint()
 		part.reset()
@@ -409,6 +413,19 @@ func NewMerger(t *schema.Table) *upsert.Merger {
 // ErrBehind is returned when a partial upsert needs rows that are not indexed yet.
 var ErrBehind = errors.New("cannot apply partial upserts until the primary key index has caught up")
 
+// BehindError returns the error for a partial upsert that needs the rows before row, some of which x lacks.
+func (part *Partition) BehindError(x *upsert.Index, row uint64) error {
+	return cmp.Or(part.Paused(), fmt.Errorf("%w: indexed up to row %d of %d", ErrBehind, x.Next(), row))
+}
+
+// Paused returns why the partition's indexes take no more rows, or nil if they do.
+func (part *Partition) Paused() error {
+	if err := part.arena.CheckRoom(); err != nil {
+		return fmt.Errorf("the primary key index of table %q is paused: %w", part.def.Name, err)
+	}
+	return nil
+}
+
 // IndexForReplay builds a separate index of exactly the rows before the segment live, which is being
 // replayed. The caller adds the rows of live as it appends them, and must close the index.
 func (part *Partition) IndexForReplay(ctx context.Context, live *mutable.Segment) (*upsert.Index, error) {
@@ -425,7 +442,7 @@ func (part *Partition) IndexForReplay(ctx context.Context, live *mutable.Segment
 	x := part.baseIndex(row, find)
 	err := part.advance(ctx, x, row)
 	if err == nil && x.Next() != row {
-		err = fmt.Errorf("%w: indexed up to row %d of %d", ErrBehind, x.Next(), row)
+		err = part.BehindError(x, row)
 	}
 	if err != nil {
 		x.Close()
@@ -437,8 +454,8 @@ func (part *Partition) IndexForReplay(ctx context.Context, live *mutable.Segment
 // NotReadyError returns the error for a fragment that needs rows that are not indexed yet.
 func (part *Partition) NotReadyError(segments []string) error {
 	reason := fmt.Sprintf("partition %d of table %q is still building its primary key index", part.id.Partition, part.def.Name)
-	if err := part.arena.CheckRoom(); err != nil {
-		reason = fmt.Sprintf("the primary key index of table %q is paused: %v", part.def.Name, err)
+	if err := part.Paused(); err != nil {
+		reason = err.Error()
 	}
 	return &segstore.MissingError{Segments: segments, Reason: reason}
 }

@@ -1,6 +1,7 @@
 package pkindex
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,10 +80,11 @@ func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uin
 	x := upsert.New(part.rule(), part.begin, part.find, part.arena)
 	part.work.Unlock()
 	defer func() { x.Close() }() // closes the old index after a successful swap
-	if err := part.advance(ctx, x, sealed); errors.Is(err, upsert.ErrPaused) {
-		return part.restartAfterPurge(purged)
-	} else if err != nil {
+	if err := part.advance(ctx, x, sealed); err != nil {
 		return err
+	}
+	if x.Next() < sealed && part.Paused() != nil {
+		return part.restartAfterPurge(purged)
 	}
 	part.work.Lock()
 	defer part.work.Unlock()
@@ -95,7 +97,8 @@ func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uin
 		return err
 	}
 	if x.Next() < old.Next() || x.First() > part.begin {
-		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", part.def.Name, part.id.Partition)
+		return cmp.Or(part.Paused(),
+			fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", part.def.Name, part.id.Partition))
 	}
 	if err := part.removeCheckpointFiles(); err != nil {
 		return err

@@ -126,7 +126,7 @@ func (s *Set) Paused(seg *pb.Segment) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	part := s.m[instance.PartitionID{Table: seg.TableId, Partition: seg.Partition}]
-	return part != nil && part.arena.CheckRoom() != nil
+	return part != nil && part.Paused() != nil
 }
 
 // Reconcile schedules the work of the indexes of the changed partitions. changed holds, for each, the lowest
@@ -204,7 +204,7 @@ func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID,
 func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan, purged uint64) {
 	name, full := fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.Partition), part.arena.CheckRoom()
 	if full != nil && !part.paused {
-		s.env.TaskFailed(name, fmt.Errorf("%w: %w", upsert.ErrPaused, full))
+		s.env.TaskFailed(name, full)
 	}
 	part.paused = full != nil
 	var do func(ctx context.Context) error

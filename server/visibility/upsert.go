@@ -51,7 +51,7 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, memory *resource.
 		m := seg.Metadata()
 		part, end := s.keys.ForPartition(t.Def, m.Partition), ends[m.Partition]
 		if lacks := end - min(part.Index().Next(), end); lacks > 0 && lacks <= s.keys.MaxIndexLagRows {
-			if err := part.CatchUp(ctx, end); err != nil && !errors.Is(err, upsert.ErrPaused) {
+			if err := part.CatchUp(ctx, end); err != nil {
 				return nil, err
 			}
 		}

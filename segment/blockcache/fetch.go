@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -65,7 +66,7 @@ func (s *Session) launch(o *Object, missing []*entry) {
 	for _, f := range fetches {
 		var ctx context.Context
 		ctx, f.cancel = context.WithCancel(context.Background())
-		safego.Go(&s.cache.fetching, func() error { return f.run(ctx) }, f.finish)
+		safego.Go(&s.cache.fetching, func() error { return resource.Abortable(func() error { return f.run(ctx) }) }, f.finish)
 	}
 }
 
@@ -108,8 +109,9 @@ func (f *fetch) finish(err error) {
 	}
 }
 
-// aligned allocates n bytes at an 8-byte-aligned address.
-func aligned(n int64) []byte { return make([]byte, n, (n+7)&^7) }
+// aligned allocates n bytes at an 8-byte-aligned address. Pinned pieces can exceed the cache's limit, so it aborts if the
+// heap is full.
+func aligned(n int64) []byte { return resource.Make[byte](int((n + 7) &^ 7))[:n] }
 
 // fromDisk reads the single entry from its cache file and reports whether it succeeded.
 func (f *fetch) fromDisk(ctx context.Context) bool {
@@ -144,7 +146,10 @@ func (f *fetch) fromSource(ctx context.Context) error {
 	}
 	run := coalesceBuffers.Get().(*[]byte)
 	defer coalesceBuffers.Put(run)
-	*run = slices.Grow((*run)[:0], int(f.end-from))[:f.end-from]
+	if int64(cap(*run)) < f.end-from {
+		*run = aligned(f.end - from)
+	}
+	*run = (*run)[:f.end-from]
 	if err := f.read(ctx, from, *run); err != nil {
 		return err
 	}

@@ -107,8 +107,8 @@ func (e *entry) fetched() bool {
 	}
 }
 
-// Wait blocks until all pieces are fetched. It fails with the cause of the session's context or a
-// *SourceError, which wraps segment.ErrCorrupt on a checksum mismatch.
+// Wait blocks until all pieces are fetched. It fails with the cause of the session's context, with SQLSTATE
+// 53200 if the heap is full, or with a *SourceError, which wraps segment.ErrCorrupt on a checksum mismatch.
 func (pin *Pin) Wait() error {
 	for _, e := range pin.entries {
 		if err := pin.wait(e); err != nil {

@@ -62,6 +62,7 @@ func (d *decryption) count(held int64) {
 	if held > d.counted {
 		d.memory.held.Add(held - d.counted)
 		d.counted = held
+		resource.AdjustGCLimit() // one query can fill the memory before the next periodic call
 	}
 }
 
@@ -102,7 +103,11 @@ func (s *Segment) pagedColumn(id uint32) (segment.Column, error) {
 	v := s.View(s.decryption.memory.blocks.Session(context.Background()))
 	v.needs, v.kept = segment.Needs{Opened: []uint32{id}, Lookups: map[uint32][]column.Value{id: nil}}, new(keptPieces)
 	p := v.pieces(id)
-	for _, whole := range appendNonNil(nil, p.list, p.values()) {
+	undivided := appendNonNil(nil, p.list, p.values())
+	if len(p.stripes) == 1 {
+		undivided = append(undivided, &p.stripes[0])
+	}
+	for _, whole := range undivided {
 		if limit := resource.Process().Query; whole.Length > limit {
 			return nil, v.columnError(p, sqlerr.New(sqlerr.OutOfMemory, "out of memory: decrypting the column would take more than %s", resource.Bytes(limit)))
 		}
@@ -124,7 +129,7 @@ func (c pagedColumn) Gather(docs []uint32, dst *column.Vector) error {
 	return segment.Guard(func() error { return c.viewColumn.Gather(docs, dst) })
 }
 
-// keptPieces replaces the pins of a pagedColumn's view.
+// keptPieces replaces the pins of a view that reads one column.
 type keptPieces struct {
 	blocks sync.Map // of the dictionary, as *index.Dictionary by *blockcache.Piece
 	stripe atomic.Pointer[keptStripe]

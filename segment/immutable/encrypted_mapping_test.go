@@ -18,14 +18,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// writeEncrypted writes a segment with two columns of several stripes. The first has unique values, and the second has
+// writeEncrypted writes a segment with two columns of several stripes. The first has no dictionary, and the second has
 // a dictionary of several blocks.
 func writeEncrypted(t *testing.T) (fs vfs.FS, path string, cols []*column.Vector) {
 	t.Helper()
 	const rows, distinct = 100_000, 20_011
 	def := &schema.Table{
 		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.Text}, {ID: 2, Name: "b", Type: schema.Text}}},
-		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{Inverted: []string{"b"}}},
+		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{NoDictionary: []string{"a"}, Inverted: []string{"b"}}},
 	}
 	a, b := column.New(schema.Text, rows), column.New(schema.Text, rows)
 	for range rows {
@@ -69,7 +69,7 @@ func TestDecryptedMemoryIsBounded(t *testing.T) {
 	}
 }
 
-func compareColumn(t *testing.T, file *immutable.Segment, id uint32, want *column.Vector) {
+func compareColumn(t *testing.T, file segment.Segment, id uint32, want *column.Vector) {
 	t.Helper()
 	c, err := file.Column(id)
 	if err != nil {
@@ -86,6 +86,27 @@ func compareColumn(t *testing.T, file *immutable.Segment, id uint32, want *colum
 				t.Fatalf("column %d has another value in row %d", id, from+i)
 			}
 		}
+	}
+}
+
+// A scan prefetches up to 262,144 rows at a time, whatever their width.
+func TestViewOfEncryptedFilePinsNoOutput(t *testing.T) {
+	fs, path, cols := writeEncrypted(t)
+	blocks := blockcache.New(blockcache.Config{})
+	file, err := immutable.Open(fs, path, immutable.Options{Decrypted: immutable.NewDecryptedMemory(blocks)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Release()
+	view := file.View(blocks.Session(t.Context()))
+	defer view.Release()
+	all := []segment.DocRange{{To: file.NumDocs()}}
+	fetched := view.Fetch([]segment.Rows{{Column: 1, Docs: all}, {Column: 2, Docs: all}})
+	defer fetched.Release()
+	compareColumn(t, view, 1, cols[0])
+	compareColumn(t, view, 2, cols[1])
+	if pinned := blocks.Stats().PinnedBytes; pinned != 0 {
+		t.Errorf("%d bytes are pinned", pinned)
 	}
 }
 

@@ -81,6 +81,11 @@ func (c *viewColumn) must() *Column {
 	if !c.late {
 		return c.col
 	}
+	if v := c.view; v.opensPerRead(c.pieces) {
+		col, err := (&View{Remote: v.Remote, session: v.session, kept: new(keptPieces)}).openColumn(c.pieces)
+		v.check(c.pieces, err)
+		return col
+	}
 	col := c.lateCol.Load()
 	if col == nil {
 		var err error
@@ -89,6 +94,12 @@ func (c *viewColumn) must() *Column {
 		c.lateCol.Store(col)
 	}
 	return col
+}
+
+// opensPerRead reports whether the blocks of a column's dictionary stay in memory for only one read, unless the cache has room
+// for them. That applies to the columns of a local file that a query only outputs, whose dictionaries can make up the whole file.
+func (v *View) opensPerRead(p *columnPieces) bool {
+	return v.object.Local && p.blocks != nil && !slices.Contains(v.needs.Opened, p.entry.Meta.ID)
 }
 
 // columnError adds the segment and column names to err.

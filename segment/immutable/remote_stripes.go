@@ -22,6 +22,11 @@ type striped struct {
 // could otherwise be evicted and refetched between reads.
 const largeStripe = 1 << 20
 
+// pinsStripes reports whether the stripes of a column stay in memory for longer than one read. A local file has no
+// latency to hide, and the stripes of wide rows would pin far more than the cache holds. A column that cannot be divided
+// is too costly to read again.
+func (v *View) pinsStripes(p *columnPieces) bool { return !v.object.Local || len(p.stripes) == 1 }
+
 func (s striped) stripe(i int) *Column {
 	v, p := s.view, s.pieces
 	piece := &p.stripes[i]
@@ -34,7 +39,7 @@ func (s striped) stripe(i int) *Column {
 		}
 	}
 	missed := func() {
-		if piece.Length >= largeStripe {
+		if piece.Length >= largeStripe && v.pinsStripes(p) {
 			v.pin([]*blockcache.Piece{piece})
 		}
 	}

@@ -17,7 +17,7 @@ type View struct {
 	*Remote
 	session *blockcache.Session
 	needs   segment.Needs
-	kept    *keptPieces // set only in the view of a pagedColumn, which pins a piece only while opening it
+	kept    *keptPieces // if set, the view pins a piece only while opening it, and needs no Unload
 
 	mu     sync.Mutex // guards the fields below
 	open   map[uint32]*viewColumn
@@ -177,11 +177,17 @@ func (v *View) Fetch(rows []segment.Rows) segment.Prefetch {
 	f := &prefetch{view: v}
 	var all []*blockcache.Piece
 	add := func(p *columnPieces, r segment.Rows) {
+		if v.opensPerRead(p) {
+			return
+		}
 		id, blocks := p.entry.Meta.ID, v.inBlocks(p) && !r.OnlyIDs
 		if blocks || id != r.Column || !slices.Contains(v.needs.Opened, id) {
 			all = v.appendCore(all, p)
 		}
-		if all = v.appendRows(all, p, r.Docs); !blocks {
+		if blocks || v.pinsStripes(p) {
+			all = v.appendRows(all, p, r.Docs)
+		}
+		if !blocks {
 			return
 		}
 		var n int64

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -102,19 +101,9 @@ type pagedColumn struct{ *viewColumn }
 func (s *Segment) pagedColumn(id uint32) (segment.Column, error) {
 	v := s.View(s.decryption.memory.blocks.Session(context.Background()))
 	v.needs, v.kept = segment.Needs{Opened: []uint32{id}, Lookups: map[uint32][]column.Value{id: nil}}, new(keptPieces)
-	p := v.pieces(id)
-	undivided := appendNonNil(nil, p.list, p.values())
-	if len(p.stripes) == 1 {
-		undivided = append(undivided, &p.stripes[0])
-	}
-	for _, whole := range undivided {
-		if limit := resource.Process().Query; whole.Length > limit {
-			return nil, v.columnError(p, sqlerr.New(sqlerr.OutOfMemory, "out of memory: decrypting the column would take more than %s", resource.Bytes(limit)))
-		}
-	}
 	c, err := v.Column(id)
 	if err != nil {
-		return nil, v.columnError(p, err)
+		return nil, v.columnError(v.pieces(id), err)
 	}
 	return pagedColumn{c.(*viewColumn)}, nil
 }

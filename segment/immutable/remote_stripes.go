@@ -22,18 +22,32 @@ type striped struct {
 // could otherwise be evicted and refetched between reads.
 const largeStripe = 1 << 20
 
+// pinsStripes reports whether the stripes of a column stay in memory for longer than one read. A local file has no
+// latency to hide, and the stripes of wide rows would pin far more than the cache holds. A column that cannot be divided
+// is too costly to read again.
+func (v *View) pinsStripes(p *columnPieces) bool { return !v.object.Local || len(p.stripes) == 1 }
+
 func (s striped) stripe(i int) *Column {
 	v, p := s.view, s.pieces
 	piece := &p.stripes[i]
 	if c := v.session.Peek(piece); c != nil {
 		return c.(*Column)
 	}
+	if v.kept != nil {
+		if last := v.kept.stripe.Load(); last != nil && last.piece == piece {
+			return last.rows
+		}
+	}
 	missed := func() {
-		if piece.Length >= largeStripe {
+		if piece.Length >= largeStripe && v.pinsStripes(p) {
 			v.pin([]*blockcache.Piece{piece})
 		}
 	}
-	return v.openWithHead(p, piece, p.head, missed, func(head, raw []byte) (any, error) { return p.openStripe(i, head, raw) }).(*Column)
+	c := v.openWithHead(p, piece, p.head, missed, func(head, raw []byte) (any, error) { return p.openStripe(i, head, raw) }).(*Column)
+	if v.kept != nil {
+		v.kept.stripe.Store(&keptStripe{piece, c})
+	}
+	return c
 }
 
 // openWithHead decodes a piece of column p with open, which also receives the bytes of head, if that

@@ -22,6 +22,8 @@ type JSONIndex interface {
 	Match(c *jsonmatch.Cond, stop func() error) (docs *roaring.Bitmap, exact, covered bool, err error)
 	// Terms returns the number of terms that Match would examine, as a cost estimate.
 	Terms(c *jsonmatch.Cond) int
+	// MatchBytes returns the most memory that Match may need.
+	MatchBytes(c *jsonmatch.Cond) int64
 }
 
 // JSONOptions limits the paths that a JSON index covers. Predicates on other paths are evaluated

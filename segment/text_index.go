@@ -20,4 +20,6 @@ type TextIndex interface {
 	Match(q *fulltext.Query, stop func() error) (docs *roaring.Bitmap, exact bool, err error)
 	// Terms returns the number of terms that Match would examine, as a cost estimate.
 	Terms(q *fulltext.Query) int
+	// MatchBytes returns the most memory that Match may need.
+	MatchBytes(q *fulltext.Query) int64
 }

@@ -59,3 +59,5 @@ func (b brokenJSON) Match(*jsonmatch.Cond, func() error) (*roaring.Bitmap, bool,
 	return nil, false, true, b.err
 }
 func (b brokenJSON) Terms(*jsonmatch.Cond) int { return 0 }
+
+func (b brokenJSON) MatchBytes(*jsonmatch.Cond) int64 { return 0 }

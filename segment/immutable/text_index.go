@@ -57,6 +57,8 @@ type brokenText struct{ err error }
 
 func (b brokenText) Terms(*fulltext.Query) int { return 0 }
 
+func (b brokenText) MatchBytes(*fulltext.Query) int64 { return 0 }
+
 func (b brokenText) Match(*fulltext.Query, func() error) (*roaring.Bitmap, bool, error) {
 	return nil, false, b.err
 }

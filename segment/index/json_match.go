@@ -41,6 +41,17 @@ func (x *JSON) Terms(c *jsonmatch.Cond) int {
 	return n
 }
 
+// MatchBytes implements segment.JSONIndex. Each level of c keeps one bitmap of records while it evaluates an operand, and
+// a conversion between records and documents needs two more.
+func (x *JSON) MatchBytes(c *jsonmatch.Cond) int64 {
+	bitmap := int64(x.total) / 8
+	operand := 2 * bitmap
+	for _, a := range c.Args {
+		operand = max(operand, x.MatchBytes(a))
+	}
+	return bitmap + operand
+}
+
 // match returns a superset of the records that satisfy c, and whether it is exact. The caller owns
 // the bitmap.
 func (x *JSON) match(c *jsonmatch.Cond, stop func() error) (records *roaring.Bitmap, exact bool, err error) {

@@ -32,6 +32,7 @@ type Text struct {
 	posts *Inverted
 	valid *roaring.Bitmap
 	words int
+	docs  uint32
 }
 
 var _ segment.TextIndex = (*Text)(nil)
@@ -48,7 +49,7 @@ func OpenText(buf []byte, docs uint32) (x *Text, err error) {
 	if k != len(s[0]) || n > maxJSONParts {
 		return nil, segment.Corruptf("invalid text index header")
 	}
-	x = &Text{words: int(n)}
+	x = &Text{words: int(n), docs: docs}
 	if x.valid, err = encoding.OpenBitmap(s[2], docs); err != nil {
 		return nil, err
 	}
@@ -183,6 +184,19 @@ func (x *Text) Terms(q *fulltext.Query) int {
 		n += x.Terms(c.Query)
 	}
 	return n
+}
+
+// MatchBytes implements segment.TextIndex.
+func (x *Text) MatchBytes(q *fulltext.Query) int64 {
+	bitmap := int64(x.docs) / 8
+	if len(q.Clauses) == 0 {
+		return 2 * bitmap // the result, and the next word of a phrase
+	}
+	var clause int64
+	for _, c := range q.Clauses {
+		clause = max(clause, x.MatchBytes(c.Query))
+	}
+	return clause + min(3, int64(len(q.Clauses)-1))*bitmap // boolean keeps one for each Occur
 }
 
 // firstWord returns the ordinal of the first word that is greater than or equal to key.

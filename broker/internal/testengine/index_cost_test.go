@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestValueIndexesByCost checks that a text or JSON index is scanned only if that is cheaper than
@@ -39,4 +40,32 @@ func TestValueIndexesByCost(t *testing.T) {
 		}
 	}
 	v.ids(t, "TEXT_MATCH(note, 'word17') AND id < 20", "17", "text index")
+}
+
+// Each level of a nested condition holds bitmaps over all rows of the segment.
+func TestValueIndexesWithinTheMemoryLimit(t *testing.T) {
+	testutil.Slow(t)
+	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "note", Type: schema.Text}, {ID: 3, Name: "doc", Type: schema.JSON}}
+	rows := make([][]string, 100_000)
+	for i := range rows {
+		rows[i] = []string{fmt.Sprint(i), "a", `{"a":[` + strings.Repeat("1,", 9) + `1]}`}
+	}
+	v := newVariants(t, fields, schema.IndexingConfig{
+		NoDictionary: []string{"note", "doc"}, Text: []string{"note"}, JSON: map[string]schema.JSONIndexConfig{"doc": {}},
+	}, rows...)
+	for index, cond := range map[string]string{
+		"text index": "TEXT_MATCH(note, '" + strings.Repeat("+a -b a (", 190) + "a" + strings.Repeat(")", 190) + "')",
+		"json index": "JSON_MATCH(doc, '" + strings.Repeat(`"$.a[*]" = 1 OR NOT (`, 40) + `"$.a[*]" = 2` + strings.Repeat(")", 40) + "')",
+	} {
+		for limit, fits := range map[string]bool{"64MB": true, "6MB": false} {
+			session := v.sessions["postgres"]
+			if _, err := run(session, "SET memory_limit = '"+limit+"'"); err != nil {
+				t.Fatal(err)
+			}
+			plan, err := run(session, "EXPLAIN ANALYZE SELECT count(*) FROM indexed WHERE "+cond)
+			if used := strings.Contains(strings.Join(plan, "\n"), index); err != nil || used != fits {
+				t.Errorf("within %s, the %s is used: %t, error %v", limit, index, used, err)
+			}
+		}
+	}
 }

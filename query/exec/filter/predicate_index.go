@@ -35,7 +35,7 @@ type indexResult struct {
 }
 
 // finders are the index lookups to try. Each returns nil if its index is missing, inapplicable or
-// more expensive than evaluating the predicate.
+// more expensive than evaluating the predicate, or if the lookup does not fit in the query's memory.
 var finders = []func(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error){
 	findJSONMatch, findJSONValue, findTextMatch, findElements, findGeo,
 }

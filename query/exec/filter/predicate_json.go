@@ -46,9 +46,11 @@ func findJSONMatch(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexRe
 }
 
 func (flt *Filter) queryJSONIndex(ctx *fn.Context, x segment.JSONIndex, cond *jsonmatch.Cond) (*indexResult, error) {
-	if float64(x.Terms(cond))*costJSONTerm > flt.rowsHint*costJSONRow {
+	bytes := x.MatchBytes(cond)
+	if float64(x.Terms(cond))*costJSONTerm > flt.rowsHint*costJSONRow || !ctx.Account().TryReserve(bytes) {
 		return nil, nil
 	}
+	defer ctx.Account().Release(bytes)
 	docs, exact, covered, err := x.Match(cond, ctx.Canceled)
 	if err != nil || !covered {
 		return nil, err

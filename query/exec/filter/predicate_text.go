@@ -33,9 +33,11 @@ func findTextMatch(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexRe
 	if err != nil {
 		return nil, err
 	}
-	if float64(x.Terms(q))*costTextTerm > flt.rowsHint*costTextRow {
+	bytes := x.MatchBytes(q)
+	if float64(x.Terms(q))*costTextTerm > flt.rowsHint*costTextRow || !ctx.Account().TryReserve(bytes) {
 		return nil, nil
 	}
+	defer ctx.Account().Release(bytes)
 	docs, exact, err := x.Match(q, ctx.Canceled)
 	if err != nil {
 		return nil, err

@@ -305,6 +305,7 @@ func (r *Reader) InputOf(x *Expr, c *Chunk) (*column.Batch, error) {
 }
 
 func (r *Reader) input(cols, measured []int, c *Chunk) (*column.Batch, error) {
+	clear(r.in.Cols) // the columns of an earlier chunk can be shorter, and an evaluation in slices cuts all columns
 	r.in.N = c.N
 	for _, i := range cols {
 		if slices.Contains(measured, i) {

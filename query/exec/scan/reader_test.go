@@ -296,3 +296,16 @@ func TestIDBuffersOfAWideScanAreCharged(t *testing.T) {
 		t.Errorf("got %v, want an out-of-memory error", err)
 	}
 }
+
+// An evaluation in slices cuts every column of its input, and would exceed the end of one from a shorter chunk.
+func TestInputHasNoColumnsOfEarlierChunks(t *testing.T) {
+	leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Type: schema.Int64}, {ID: 2, Type: schema.Int64}}}
+	seg := testseg.New("s", 3, testseg.Col{ID: 1, Vec: ints(schema.Int64, 1, 2, 3)}, testseg.Col{ID: 2, Vec: ints(schema.Int64, 4, 5, 6)})
+	r := openReader(t, leaf, seg, ref(0), ref(1))
+	for col, c := range []Chunk{{N: 1}, {From: 1, N: 2}} {
+		r.Next(&c)
+		if in, err := r.Input([]int{col}, &c); err != nil || in.Cols[col].N != c.N || in.Cols[1-col] != nil {
+			t.Errorf("the input for column %d is %+v, error %v", col, in, err)
+		}
+	}
+}

@@ -52,8 +52,11 @@ func appendFieldKey(dst []byte, v column.Value) []byte {
 	case classOf(v.Type) != schema.Numeric, kind == schema.KindDecimal:
 		return appendOrdered(dst, column.NewConst(v, 1), 0)
 	case kind == schema.KindFloat32 || kind == schema.KindFloat64:
-		if v.F == 0 || math.IsNaN(v.F) || math.IsInf(v.F, 0) {
+		if math.IsNaN(v.F) || math.IsInf(v.F, 0) {
 			return appendFieldKey(dst, column.NumericValue(schema.Numeric, column.Special(v.F)))
+		}
+		if v.F == math.Trunc(v.F) && -1<<63 <= v.F && v.F < 1<<63 { // beyond 2^53, the shortest text is that of another integer
+			return appendFieldKey(dst, column.IntValue(schema.Int64, int64(v.F)))
 		}
 		// The shortest text that identifies a float sorts like the float, and makes 0.1 equal to the numeric 0.1.
 		mantissa, exponent, _ := bytes.Cut(strconv.AppendFloat(buf[:0], v.F, 'e', -1, 64), []byte("e"))

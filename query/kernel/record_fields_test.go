@@ -39,3 +39,14 @@ func TestNumberFieldsCompareByValue(t *testing.T) {
 		}
 	}
 }
+
+// The shortest text of such a float has other digits than the integer that it equals.
+func TestLargeFloatFieldEqualsBigint(t *testing.T) {
+	for _, n := range []int64{1 << 62, 1<<60 + 256, math.MinInt64} {
+		for offset, want := range []int{0, -1} {
+			if order, _ := CompareFields(column.FloatValue(schema.Float64, float64(n)), column.IntValue(schema.Int64, n+int64(offset))); order != want {
+				t.Errorf("the float %d and the bigint %d have the order %d, want %d", n, n+int64(offset), order, want)
+			}
+		}
+	}
+}

@@ -136,3 +136,25 @@ func TestDamageInPagedColumn(t *testing.T) {
 		t.Errorf("CheckSums returned %v, and left %d bytes decrypted", err, file.Held())
 	}
 }
+
+// The scan caches open columns in the memo. No limit covers the dictionary blocks that a paged column keeps.
+func TestMemoKeepsNoPagedColumn(t *testing.T) {
+	fs, path, _ := writeEncrypted(t)
+	for _, limit := range []int64{0, 1 << 30} {
+		memory := immutable.NewDecryptedMemory(blockcache.New(blockcache.Config{}))
+		memory.SetLimit(limit)
+		file, err := immutable.Open(fs, path, immutable.Options{Decrypted: memory})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := file.Column(2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file.Memo().Put("columns", c)
+		if kept := file.Memo().Get("columns") != nil; kept != (limit > 0) {
+			t.Errorf("with a limit of %d bytes, the memo keeps the column: %v", limit, kept)
+		}
+		file.Release()
+	}
+}

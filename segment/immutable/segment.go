@@ -67,8 +67,14 @@ var _ segment.Segment = (*Segment)(nil)
 var _ segment.Identified = (*Segment)(nil)
 var _ segment.Memoizer = (*Segment)(nil)
 
-// Memo implements segment.Memoizer.
-func (s *Segment) Memo() *segment.Memo { return &s.memo }
+// Memo implements segment.Memoizer. Once the file has been read block by block, the memo keeps nothing. A cached
+// pagedColumn would never use an index, and would hold its dictionary outside of any limit.
+func (s *Segment) Memo() *segment.Memo {
+	if s.decryption != nil && s.decryption.pieces.Load() != nil {
+		return new(segment.Memo)
+	}
+	return &s.memo
+}
 
 // Open maps the file at path and verifies its footer. The caller owns one reference and must call
 // Release.

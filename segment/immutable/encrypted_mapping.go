@@ -85,10 +85,22 @@ func (s *Segment) fill(off, n uint64) error {
 
 // encryptedColumn returns the column at directory index i, which is not open yet.
 func (s *Segment) encryptedColumn(i int) (segment.Column, error) {
-	m, need := s.decryption.memory, s.missingToOpen(&s.footer.Columns[i], false)
+	// A JSON column is paged together with its sub-columns. Otherwise each read would open them anew, without their kept blocks.
+	meta := s.footer.Columns[i].Meta
+	ids := []uint32{meta.ID}
+	if dir, ok := meta.JSON.(*shred.Directory); ok {
+		ids = append(ids, dir.SubColumns()...)
+	}
+	var need int64
+	for _, id := range ids {
+		if k, ok := s.byID[id]; ok {
+			need += s.missingToOpen(&s.footer.Columns[k], false)
+		}
+	}
+	m := s.decryption.memory
 	if m.held.Add(need) > m.Limit() && need > 0 {
 		m.held.Add(-need)
-		return s.pagedColumn(s.footer.Columns[i].Meta.ID)
+		return s.pagedColumn(ids)
 	}
 	defer m.held.Add(-need)
 	return s.wholeColumn(i)
@@ -98,12 +110,16 @@ func (s *Segment) encryptedColumn(i int) (segment.Column, error) {
 // block cache. It references the blocks that it may need again until it is garbage-collected.
 type pagedColumn struct{ *viewColumn }
 
-func (s *Segment) pagedColumn(id uint32) (segment.Column, error) {
+// pagedColumn opens the column ids[0]. The other IDs are those of its sub-columns.
+func (s *Segment) pagedColumn(ids []uint32) (segment.Column, error) {
 	v := s.View(s.decryption.memory.blocks.Session(context.Background()))
-	v.needs, v.kept = segment.Needs{Opened: []uint32{id}, Lookups: map[uint32][]column.Value{id: nil}}, new(keptPieces)
-	c, err := v.Column(id)
+	v.needs, v.kept = segment.Needs{Opened: ids, Lookups: map[uint32][]column.Value{}}, new(keptPieces)
+	for _, id := range ids {
+		v.needs.Lookups[id] = nil // reads the dictionary in blocks
+	}
+	c, err := v.Column(ids[0])
 	if err != nil {
-		return nil, v.columnError(v.pieces(id), err)
+		return nil, v.columnError(v.pieces(ids[0]), err)
 	}
 	return pagedColumn{c.(*viewColumn)}, nil
 }
@@ -120,11 +136,11 @@ func (c pagedColumn) Gather(docs []uint32, dst *column.Vector) error {
 
 // keptPieces replaces the pins of a view that reads one column.
 type keptPieces struct {
-	blocks sync.Map // of the dictionary, as *index.Dictionary by *blockcache.Piece
-	stripe atomic.Pointer[keptStripe]
+	blocks  sync.Map // of the dictionaries, as *index.Dictionary by *blockcache.Piece
+	stripes sync.Map // of the column and its sub-columns, as keptStripe by *columnPieces
 }
 
-// keptStripe is the stripe that was fetched last.
+// keptStripe is the stripe of a column that was fetched last.
 type keptStripe struct {
 	piece *blockcache.Piece
 	rows  *Column

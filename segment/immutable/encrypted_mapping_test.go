@@ -3,6 +3,7 @@ package immutable_test
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -156,5 +157,32 @@ func TestMemoKeepsNoPagedColumn(t *testing.T) {
 			t.Errorf("with a limit of %d bytes, the memo keeps the column: %v", limit, kept)
 		}
 		file.Release()
+	}
+}
+
+// A build reads a few rows at a time, and those can use every block of a sub-column's dictionary.
+func TestPagedJSONDecryptsItsDictionariesOnce(t *testing.T) {
+	const rows, distinct = 60_000, 12_007
+	texts, docs := make([]string, distinct), column.New(schema.JSONB, rows)
+	for i := range texts {
+		texts[i] = rand.Text() + rand.Text() + rand.Text()
+	}
+	for i := range rows {
+		docs.AppendString(fmt.Sprintf(`{"n": %d, "x": "%s"}`, i, texts[i%distinct]))
+	}
+	def := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.JSONB}}}, Config: &schema.TableConfig{}}
+	fs, path := crypt.Temporary(new(keyring.Ring), vfs.OS, crypt.WriteOnce), filepath.Join(t.TempDir(), "s")
+	if _, err := build.FromBatches(t.Context(), fs, path, []*column.Batch{{N: rows, Cols: []*column.Vector{docs}}}, build.Config{Table: def}); err != nil {
+		t.Fatal(err)
+	}
+	blocks := blockcache.New(blockcache.Config{})
+	file, err := immutable.Open(fs, path, immutable.Options{Decrypted: immutable.NewDecryptedMemory(blocks)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Release()
+	compareColumn(t, file, 1, docs)
+	if read := file.View(blocks.Session(t.Context())).Object().Counters.Fetched.Load(); read > 2*int64(file.SizeBytes()) {
+		t.Errorf("decrypted %d bytes of a file with %d", read, file.SizeBytes())
 	}
 }

@@ -34,8 +34,8 @@ func (s striped) stripe(i int) *Column {
 		return c.(*Column)
 	}
 	if v.kept != nil {
-		if last := v.kept.stripe.Load(); last != nil && last.piece == piece {
-			return last.rows
+		if last, ok := v.kept.stripes.Load(p); ok && last.(keptStripe).piece == piece {
+			return last.(keptStripe).rows
 		}
 	}
 	missed := func() {
@@ -45,7 +45,7 @@ func (s striped) stripe(i int) *Column {
 	}
 	c := v.openWithHead(p, piece, p.head, missed, func(head, raw []byte) (any, error) { return p.openStripe(i, head, raw) }).(*Column)
 	if v.kept != nil {
-		v.kept.stripe.Store(&keptStripe{piece, c})
+		v.kept.stripes.Store(p, keptStripe{piece, c})
 	}
 	return c
 }

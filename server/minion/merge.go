@@ -110,13 +110,27 @@ func merge(ctx context.Context, w *Work) error {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	for segs := w.Attempt.Replaces; len(segs) > 0; {
-		n, err := w.mergeLeading(ctx, segs, how)
+		n, err := w.mergeLeading(ctx, w.decryptable(segs), how)
 		if err != nil {
 			return err
 		}
 		segs = segs[n:]
 	}
 	return nil
+}
+
+// decryptable returns the leading segments that one merge may combine. Without encryption, those are all. With it, the
+// dictionaries of a large output would not fit in the block cache, and a scan would decrypt them again for every few
+// thousand rows. The segments are at least two, so that the merge makes progress.
+func (w *Work) decryptable(segs []*pb.Segment) []*pb.Segment {
+	var bytes int64
+	for i := 0; w.m.cfg.Keys != nil && i < len(segs); i++ {
+		if bytes > mergeLimit()/2 && i >= 2 {
+			return segs[:i]
+		}
+		bytes += int64(segs[i].Bytes)
+	}
+	return segs
 }
 
 // mergeLeading merges as many leading segments as can be open together, and returns their number.

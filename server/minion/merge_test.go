@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -178,5 +179,15 @@ func TestMergeLimitsOpenInputs(t *testing.T) {
 	pieces, err := w.openMergeInputs(t.Context(), load.outputs)
 	if release(pieces); err == nil || !strings.Contains(err.Error(), "out of memory") {
 		t.Errorf("opening all inputs: %v", err)
+	}
+}
+
+func TestEncryptedMergesAreLimitedByFileSize(t *testing.T) {
+	fifth := &pb.Segment{Bytes: uint64(mergeLimit() / 5)}
+	for keys, want := range map[*keyring.Ring]int{nil: 5, new(keyring.Ring): 3} {
+		w := &Work{m: &Minion{cfg: Config{Keys: keys}}}
+		if n := len(w.decryptable([]*pb.Segment{fifth, fifth, fifth, fifth, fifth})); n != want {
+			t.Errorf("a merge takes %d segments, want %d", n, want)
+		}
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 // classOf returns the same type for field types that compare by value.
 func classOf(t schema.Type) schema.Type {
-	t, _ = t.Array()
 	switch base := t.Base(); {
 	case base.IsInteger() || base.ID == schema.TypeFloat32 || base.ID == schema.TypeFloat64:
 		t.ID = schema.TypeNumeric

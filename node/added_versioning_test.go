@@ -25,3 +25,15 @@ func TestOldSchemaVersionsStayUnversioned(t *testing.T) {
 		}
 	}
 }
+
+func TestVersioningOfMultidimensionalArrays(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "CREATE TABLE late_grids (id int PRIMARY KEY, a int[][])", "INSERT INTO late_grids VALUES (1, '{{1},{2}}')",
+		"ALTER TABLE late_grids ADD v int", "ALTER TABLE late_grids ADD SYSTEM VERSIONING")
+	expectAnswer(t, conn, "SELECT a::text FROM late_grids", "{{1},{2}}")
+	// Their stored text is not equal for equal values, such as 1.0 and 1.00.
+	runScript(t, conn, `
+CREATE TABLE grid_keys (a numeric[][], KEY (a)) WITH SYSTEM VERSIONING
+> ERROR 22023
+`)
+}

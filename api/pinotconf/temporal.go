@@ -141,7 +141,7 @@ func (v *validator) systemTimeColumns(names []string) {
 // isTemporalKeyType reports whether equal values of t have equal bytes, as a key requires.
 func isTemporalKeyType(t schema.Type) bool {
 	k := t.Kind()
-	return k != schema.KindInvalid && k != schema.KindList && k != schema.KindInterval && t.ID != schema.TypeJSON && t.ID != schema.TypeJSONB
+	return t.Keyable() && k != schema.KindInvalid && k != schema.KindList && k != schema.KindInterval
 }
 
 // checkTemporal rejects changes to a live table's temporal mode, key or valid-time columns.

@@ -125,6 +125,10 @@ func (c *tableChange) stageEvents(ctx context.Context, def *schema.Table) (block
 		return err
 	}
 	err = c.env.ForEachBatch(c.ex, p, nil, func(b *column.Batch) error {
+		b, err := stmt.AsStored(c.ex.FnCtx, b, c.rel.Table.Schema.Fields)
+		if err != nil {
+			return err
+		}
 		if rows.Extend(b); column.MemoryBytes(rows.Cols) < versioningBlockBytes {
 			return nil
 		}

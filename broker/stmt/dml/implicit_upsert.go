@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -180,17 +179,9 @@ func (u *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 // the stored row must not contribute any value. A stored row is omitted if all incoming rows with
 // its key are older.
 func (u *implicitUpsert) mergeIntoStored(ctx *fn.Context, found *column.Batch) *column.Batch {
-	found = &column.Batch{N: found.N, Cols: slices.Clone(found.Cols)}
-	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
-	for c, f := range u.fields {
-		if f.Type.ID != schema.TypeNested {
-			continue
-		}
-		stored := ctx.NewVector(f.Type) // a query returns an array, but the incoming rows have the stored form
-		if err := castfn.Cast(ctx, old.Cols[c], f.Type, nil, stored); err != nil {
-			sqlerr.Abort(err)
-		}
-		old.Cols[c] = stored
+	old, err := stmt.AsStored(ctx, &column.Batch{N: found.N, Cols: found.Cols[2:]}, u.fields) // the form of the incoming rows
+	if err != nil {
+		sqlerr.Abort(err)
 	}
 	newer := make([][]int, found.N)
 	var buf []byte
@@ -201,7 +192,7 @@ func (u *implicitUpsert) mergeIntoStored(ctx *fn.Context, found *column.Batch) *
 		}
 	}
 	out := &column.Batch{}
-	for c, v := range found.Cols {
+	for c, v := range slices.Concat(found.Cols[:2], old.Cols) {
 		next := column.New(v.Type, found.N)
 		for i, rows := range newer {
 			switch {

@@ -21,7 +21,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -296,7 +295,7 @@ func (v *verification) read(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog
 		return err
 	}
 	err = env.ForEachBatch(ex, q, nil, func(b *column.Batch) error {
-		b, err := asStored(ex.FnCtx, b, fields)
+		b, err := stmt.AsStored(ex.FnCtx, b, fields)
 		if err != nil {
 			return err
 		}
@@ -352,20 +351,6 @@ func (v *verification) query(ctx context.Context, env *stmt.Env, log txn.CommitL
 		return nil, nil, err
 	}
 	return &stmt.Prepared{Parsed: parsed, Query: planned, Columns: planned.Columns}, then.Visible().Schema.Fields, nil
-}
-
-// asStored converts the multidimensional arrays of b back to their stored form, which the digests cover.
-func asStored(ctx *fn.Context, b *column.Batch, fields []schema.Field) (*column.Batch, error) {
-	out := &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}
-	for i := range fields {
-		if t := fields[i].Type; t.ID == schema.TypeNested {
-			out.Cols[i] = column.NewCharged(ctx.Memory, t, 0)
-			if err := castfn.Cast(ctx, b.Cols[i], t, nil, out.Cols[i]); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return out, nil
 }
 
 // advanceTo finishes verifying all blocks and commits that end at or before sequence number seq.

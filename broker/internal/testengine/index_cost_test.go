@@ -69,3 +69,27 @@ func TestValueIndexesWithinTheMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+// Filters are planned by all queries at once, so whatever grows with the rows of a segment must be charged.
+func TestFilterPlansAreCharged(t *testing.T) {
+	testutil.Slow(t)
+	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "note", Type: schema.Text}, {ID: 3, Name: "v", Type: schema.Float32.AsList()}}
+	rows := make([][]string, 100_000)
+	for i := range rows {
+		rows[i] = []string{fmt.Sprint(i), []string{"b a", "c"}[i%2], "{1}"}
+	}
+	v := newVariants(t, fields, schema.IndexingConfig{NoDictionary: []string{"note"}, Text: []string{"note"}}, rows...)
+	var phrases []string
+	for i := range 600 {
+		phrases = append(phrases, fmt.Sprintf(`TEXT_MATCH(note, '"b a" x%d')`, i))
+	}
+	v.expect(t, "postgres", "SET memory_limit = '5MB'", "[]")
+	for where, want := range map[string]string{
+		"VECTOR_SIMILARITY(v, '{0}', 10)":     "[10]",
+		"VECTOR_SIMILARITY(v, '{0}', 100000)": "out of memory",
+		strings.Join(phrases[:20], " OR "):    "[50000]",
+		strings.Join(phrases, " OR "):         "out of memory",
+	} {
+		v.expect(t, "postgres", "SELECT count(*) FROM indexed WHERE "+where, want)
+	}
+}

@@ -34,6 +34,13 @@ type indexResult struct {
 	method string
 }
 
+func (r *indexResult) bytes() int64 {
+	if r.maybe == nil {
+		return int64(r.docs.GetSizeInBytes())
+	}
+	return int64(r.docs.GetSizeInBytes() + r.maybe.GetSizeInBytes())
+}
+
 // finders are the index lookups to try. Each returns nil if its index is missing, inapplicable or
 // more expensive than evaluating the predicate, or if the lookup does not fit in the query's memory.
 var finders = []func(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error){
@@ -53,7 +60,11 @@ func (flt *Filter) indexPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sca
 			return nil, fmt.Errorf("segment %s, column %s: %w", flt.Meta.Name, c.Meta.Name, err)
 		}
 		if r != nil && (r.exact || !neg) {
-			return flt.foundPredicate(r, c, e, neg, x), nil
+			p := flt.foundPredicate(r, c, e, neg, x)
+			if _, isBitmap := p.(*predDocs); isBitmap { // the enclosing operator reserves it, unless it merges it with others
+				return p, nil
+			}
+			return p, flt.reserveBitmap(r.bytes())
 		}
 	}
 	return nil, nil

@@ -24,6 +24,7 @@ const (
 	costListRow     = 250.0 // nanoseconds to evaluate a condition on one list
 	costListElement = 1.5   // nanoseconds to test the dictionary ID of one element
 	costListPosting = 2.0   // nanoseconds to merge one entry of a posting list
+	costListID      = 100.0 // nanoseconds to open one posting list
 )
 
 // findElements resolves predicates on a dictionary-encoded list column: constant op ANY (column),
@@ -348,15 +349,16 @@ func (s *listSearch) documents(ids idSet) (docs *roaring.Bitmap, method string, 
 	rows := s.flt.rowsHint * costListRow
 	scan := float64(s.count()) * costListElement
 	if x := s.els.Inverted(); x != nil {
-		if n := postingRows(x, &ids); float64(n)*costListPosting < min(rows, scan) {
-			docs, err = unionPostings(x, &ids)
+		if n := postingRows(x, &ids); float64(n)*costListPosting+float64(ids.n-1)*costListID < min(rows, scan) {
+			docs, err = unionPostings(s.flt.Task.Ctx, x, &ids)
 			return docs, "inverted", err
 		}
 	}
 	if rows < scan {
 		return nil, "", nil
 	}
-	return s.scan(ids), "elements", nil
+	docs, err = s.scan(ids)
+	return docs, "elements", err
 }
 
 // count returns the total number of list elements in the segment's column.
@@ -377,13 +379,16 @@ func postingRows(x segment.InvertedIndex, ids *idSet) int {
 }
 
 // unionPostings returns the union of the posting lists. The caller owns it.
-func unionPostings(x segment.InvertedIndex, ids *idSet) (*roaring.Bitmap, error) {
+func unionPostings(ctx *fn.Context, x segment.InvertedIndex, ids *idSet) (*roaring.Bitmap, error) {
+	const batch = 1024 // each open list takes over a hundred bytes
 	var maps []*roaring.Bitmap
 	var err error
 	ids.each(func(id uint32) bool {
 		var m *roaring.Bitmap
 		if m, err = x.Postings(id); err == nil {
-			maps = append(maps, m)
+			if maps = append(maps, m); len(maps) == batch {
+				maps, err = append(maps[:0], roaring.FastOr(maps...)), ctx.Canceled()
+			}
 		}
 		return err == nil
 	})
@@ -401,12 +406,16 @@ const listChunk = 4096
 
 // scan reads the dictionary IDs of all list elements, and returns the rows that have an element in
 // ids.
-func (s *listSearch) scan(ids idSet) *roaring.Bitmap {
+func (s *listSearch) scan(ids idSet) (*roaring.Bitmap, error) {
 	set := ids.segmentSet()
 	var starts [listChunk + 1]int64
 	var hits column.Bitmap
-	var docs []uint32
+	var docs []uint32 // of one chunk
+	out := roaring.New()
 	for from := uint32(0); from < s.flt.Docs; from += listChunk {
+		if err := s.flt.Task.Ctx.Canceled(); err != nil {
+			return nil, err
+		}
 		n := min(listChunk, s.flt.Docs-from)
 		part := starts[:n+1]
 		s.els.Starts(from, part)
@@ -422,11 +431,10 @@ func (s *listSearch) scan(ids idSet) *roaring.Bitmap {
 		hits[column.Words(count)-1] = 0
 		s.elem.MatchIDs(uint32(first), count, set, hits)
 		s.clearNulls(hits, first, count)
-		docs = appendLists(docs, part, hits[:column.Words(count)], from)
+		docs = appendLists(docs[:0], part, hits[:column.Words(count)], from)
+		out.AddMany(docs)
 	}
-	out := roaring.New()
-	out.AddMany(docs)
-	return out
+	return out, nil
 }
 
 // clearNulls clears the hits of NULL elements, whose dictionary IDs are arbitrary.

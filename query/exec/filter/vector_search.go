@@ -3,6 +3,7 @@ package filter
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn/vectorfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -55,6 +57,9 @@ func (flt *Filter) applySimilarity(similar []plan.Expr) error {
 			return err
 		}
 		all = append(all, p)
+		if err := flt.reserveBitmaps(all[len(all)-1:]); err != nil {
+			return err
+		}
 	}
 	if len(all) == 1 {
 		flt.replace(all[0])
@@ -76,12 +81,17 @@ func (flt *Filter) applyNearestTopN(n *plan.Nearest) error {
 	if err != nil {
 		return err
 	}
-	found, ok, err := flt.searchTopN(x, n, among)
+	memory := &resource.Reservation{Account: flt.Task.Ctx.Account()}
+	defer func() { memory.Account.Release(memory.Held()) }()
+	found, ok, err := flt.searchTopN(x, n, among, memory)
 	if !ok {
 		flt.filter = nil
 		return err
 	}
-	docs := roaring.BitmapOf(flt.candidates(&found, among)...)
+	docs := roaring.New()
+	for part := range flt.candidates(&found, among) {
+		docs.AddMany(part)
+	}
 	if c := flt.Cols[n.Col]; c.HasNulls() && (len(found.Near) < n.K || flt.Task.Leaf.OrderBy[0].NullsFirst) {
 		for it := c.Source.Nulls().Iterator(); it.HasNext(); {
 			if doc := it.Next(); doc < flt.Docs && (among == nil || among.Get(int(doc))) {
@@ -96,14 +106,22 @@ func (flt *Filter) applyNearestTopN(n *plan.Nearest) error {
 // searchTopN searches x for the candidates of a top-N. If the leaf has further sort keys, any row that is as near
 // as the K-th can be in the result, but the index cuts off such ties arbitrarily. The search is then widened until at
 // least half of its rows are farther away. ok is false if the index cannot be used, and after an error.
-func (flt *Filter) searchTopN(x segment.VectorIndex, n *plan.Nearest, among column.Bitmap) (found segment.VectorMatches, ok bool, err error) {
+func (flt *Filter) searchTopN(
+	x segment.VectorIndex, n *plan.Nearest, among column.Bitmap, memory *resource.Reservation,
+) (found segment.VectorMatches, ok bool, err error) {
 	s := flt.search(n, among)
 	if len(flt.Task.Leaf.OrderBy) == 1 {
+		if err := memory.Set(flt.searchBytes(s.K)); err != nil {
+			return found, false, err
+		}
 		found, ok = x.Nearest(s)
 		return found, ok, nil
 	}
 	for wanted, compared := n.K, 0; ; {
 		s.K = 2 * wanted
+		if err := memory.Set(flt.searchBytes(s.K)); err != nil {
+			return found, false, err
+		}
 		found, ok = x.Nearest(s)
 		compared += found.Compared
 		if found.Compared = compared; !ok || len(found.Near) < s.K { // the index has no more rows
@@ -112,7 +130,7 @@ func (flt *Filter) searchTopN(x segment.VectorIndex, n *plan.Nearest, among colu
 		slices.Sort(found.Near)
 		all := *n
 		all.K = len(found.Near)
-		near, err := flt.nearestOf(&all, found.Near)
+		near, err := flt.nearestOf(&all, slices.Chunk(found.Near, candidateBatch))
 		if err != nil || len(near) < n.K {
 			return found, false, err
 		}
@@ -191,6 +209,11 @@ func (flt *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) 
 	if err != nil {
 		return nil, err
 	}
+	memory, bytes := flt.Task.Ctx.Account(), flt.searchBytes(n.K)
+	if err := memory.Reserve(bytes); err != nil {
+		return nil, err
+	}
+	defer memory.Release(bytes)
 	var found segment.VectorMatches
 	if x != nil {
 		var ok bool
@@ -223,21 +246,44 @@ func (flt *Filter) search(n *plan.Nearest, among column.Bitmap) *segment.VectorS
 	return &segment.VectorSearch{Vector: n.Vector, Distance: n.Distance, K: n.K, Breadth: flt.vectors.Breadth, Docs: flt.Docs, Among: among}
 }
 
-// candidates returns, in ascending order, the neighbors that the vector index found, plus the rows
-// marked in among that the index does not cover.
-func (flt *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) []uint32 {
-	docs := append(found.Near, found.Unindexed...)
-	slices.Sort(docs)
-	doc := found.Covered
-	for ; doc < flt.Docs && (among == nil || doc%64 != 0); doc++ {
-		if among == nil || among.Get(int(doc)) {
-			docs = append(docs, doc)
+// searchBytes estimates the memory of a search for k neighbors: the index's candidates, and the growing list of nearestOf.
+func (flt *Filter) searchBytes(k int) int64 {
+	const neighbourBytes = 64
+	return neighbourBytes * min(int64(k), int64(flt.Docs))
+}
+
+// candidateBatch is the number of rows whose vectors are read at a time. It is small, because each embedding is large.
+const candidateBatch = 64
+
+// candidates yields, in ascending order, the neighbors that the vector index found, plus the rows marked in among that
+// the index does not cover. A batch has at most candidateBatch rows, and is valid until the next one.
+func (flt *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) iter.Seq[[]uint32] {
+	return func(yield func([]uint32) bool) {
+		listed := append(found.Near, found.Unindexed...)
+		slices.Sort(listed)
+		for part := range slices.Chunk(listed, candidateBatch) {
+			if !yield(part) {
+				return
+			}
+		}
+		part := make([]uint32, 0, candidateBatch)
+		for doc := int(found.Covered); doc < int(flt.Docs); doc++ {
+			if among != nil {
+				if doc = kernel.FirstSet(among, doc); doc < 0 || doc >= int(flt.Docs) {
+					break
+				}
+			}
+			if part = append(part, uint32(doc)); len(part) == candidateBatch {
+				if !yield(part) {
+					return
+				}
+				part = part[:0]
+			}
+		}
+		if len(part) > 0 {
+			yield(part)
 		}
 	}
-	if doc < flt.Docs {
-		docs = kernel.Positions(among[doc>>6:column.Words(int(flt.Docs))], doc, docs)
-	}
-	return docs
 }
 
 // neighbour is a row with its distance.
@@ -248,15 +294,14 @@ type neighbour struct {
 
 // nearestOf returns the K nearest of docs by exact distance, nearest first. It skips documents without a finite
 // distance.
-func (flt *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]neighbour, error) {
-	const batch = 64 // small, because each embedding is large
+func (flt *Filter) nearestOf(n *plan.Nearest, docs iter.Seq[[]uint32]) ([]neighbour, error) {
 	var (
 		best        []neighbour
 		v           column.Vector
 		other, fits int
 	)
 	worst := math.Inf(1)
-	for part := range slices.Chunk(docs, batch) {
+	for part := range docs {
 		if err := cmp.Or(flt.Task.Ctx.Canceled(), flt.Cols[n.Col].Source.Gather(part, &v)); err != nil {
 			return nil, err
 		}

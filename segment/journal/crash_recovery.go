@@ -35,7 +35,7 @@ type Restored struct {
 	Damage error
 }
 
-// Open recovers a consuming segment after a crash or restart by replaying the journal in dir. It
+// Open recovers a consuming segment after a crash or restart by replaying the journal in dir, which it creates if needed. It
 // returns the segment with its journal. If end is not empty, checkpoints past that offset are
 // ignored. Open fails only if mutable.New rejects cfg or the encryption key is unavailable
 // (vfs.ErrLocked); other errors are reported in Restored.Damage.
@@ -44,6 +44,7 @@ func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *m
 		fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), writer: make(chan struct{}, 1),
 		watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)},
 	}
+	_ = j.makeDir() // the first write tries again, and reports the error
 	rec := recovery{j: j, end: end}
 	seg, err := rec.open()
 	if err != nil {

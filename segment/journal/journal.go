@@ -26,6 +26,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -53,6 +54,7 @@ type Journal struct {
 	key string
 
 	watermark watermarkFile
+	hasDir    atomic.Bool // see makeDir
 
 	// writer is the lock that guards the fields below. Unlike a mutex, it lets virtual time advance
 	// while a write hangs.
@@ -126,6 +128,9 @@ func (j *Journal) checkpoint(v *mutable.View, note string) (map[int]*mutable.Blo
 	if last := &j.rows.at; j.rows.frames > 0 && last.Rows == at.Rows && last.NextOffset == at.NextOffset && j.rows.note == note {
 		return nil, nil
 	}
+	if err := j.makeDir(); err != nil {
+		return nil, err
+	}
 	s := scratches.Get().(*scratch)
 	defer s.release()
 	blocks, err := j.writeBlocks(v, s)
@@ -140,6 +145,19 @@ func (j *Journal) checkpoint(v *mutable.View, note string) (map[int]*mutable.Blo
 		return blocks, j.sync()
 	}
 	return blocks, nil
+}
+
+// makeDir creates the journal's directory, unless it has succeeded before. The disk may be stalled or full when a segment
+// begins. A directory that has been removed since is not created again, because its rows must stay deleted.
+func (j *Journal) makeDir() error {
+	if j.hasDir.Load() {
+		return nil
+	}
+	err := j.fs.MkdirAll(j.dir)
+	if err == nil {
+		j.hasDir.Store(true)
+	}
+	return err
 }
 
 // writeBlocks writes the blocks closed since the last checkpoint.

@@ -246,6 +246,21 @@ func TestFaultAtEveryOperation(t *testing.T) {
 	}
 }
 
+// A segment can begin while the disk is stalled. Its journal must work once the disk does.
+func TestDirectoryIsCreatedLate(t *testing.T) {
+	disk := &vfstest.ErrorFS{FS: vfs.NewMem(), FailAt: 1}
+	j, s, _ := open(t, disk, "")
+	if _, err := disk.Stat(testDir); err == nil {
+		t.Fatal("the directory exists despite the fault")
+	}
+	fill(t, s, 3)
+	checkpoint(t, j, s)
+	j.Close()
+	if _, s, _ := open(t, disk, ""); s.Rows() != 3 {
+		t.Errorf("%d rows are restored, want 3", s.Rows())
+	}
+}
+
 // TestCorruption truncates or corrupts each file and checks that only the rows that depend on it
 // are lost.
 func TestCorruption(t *testing.T) {

@@ -108,7 +108,7 @@ func (j *Journal) AdvanceWatermark(rows uint32) error {
 	if rows <= wf.rows.Load() {
 		return nil
 	}
-	err := wf.write(rows + watermarkStep)
+	err := errors.Join(j.makeDir(), wf.write(rows+watermarkStep))
 	wf.rows.Store(rows + watermarkStep)
 	return err
 }
@@ -134,7 +134,7 @@ func (j *Journal) SetWatermarkUnknown(unknown bool) error {
 	if !unknown {
 		return j.fs.RemoveAll(path)
 	}
-	return errors.Join(vfs.WriteFile(j.fs, path, nil), j.fs.SyncDir(filepath.Dir(j.dir)))
+	return errors.Join(j.makeDir(), vfs.WriteFile(j.fs, path, nil), j.fs.SyncDir(filepath.Dir(j.dir)))
 }
 
 // WatermarkUnknown reports whether the journal in dir is flagged as not knowing how many rows

@@ -35,9 +35,6 @@ type journalNote struct {
 // segment has ended, it recovers rows only up to the end offset.
 func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
 	start, dir := time.Now(), s.env.JournalDir(seg.TableId, seg.Name)
-	if err := s.env.FS.MkdirAll(dir); err != nil {
-		s.journalFailed(seg.Name, err)
-	}
 	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(seg.EndOffset))
 	if err != nil {
 		return nil, nil, res, err

@@ -247,3 +247,19 @@ func TestRestartIdentityBesideOpenInsert(t *testing.T) {
 	expectAnswer(t, conn, "SELECT id FROM restarted", "1")
 	script(t, conn, "DROP TABLE restarted")
 }
+
+// A held cursor is charged only for its rows, so it must not keep the rest of its query in memory.
+func TestHeldCursorReleasesItsQuery(t *testing.T) {
+	testutil.Slow(t)
+	conn := connect(t, sharedNode(t))
+	script(t, conn, "CREATE TABLE held_numbers AS SELECT generate_series(1, 2) n")
+	const cursors, subqueryBytes = 20, 8 * 500_000
+	before := testutil.LiveBytes()
+	for i := range cursors {
+		script(t, conn, fmt.Sprintf("DECLARE held%d CURSOR WITH HOLD FOR "+
+			"SELECT n = ANY (ARRAY(SELECT generate_series(1, 500000::bigint + %[1]d))) FROM held_numbers", i))
+	}
+	if kept := testutil.LiveBytes() - before; kept > cursors*subqueryBytes/2 {
+		t.Errorf("%d cursors keep %d bytes", cursors, kept)
+	}
+}

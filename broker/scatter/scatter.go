@@ -160,7 +160,6 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 // NewRunner returns the leaf runner for one query.
 func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
-	r.charged = r.chargedBuf[:0]
 	if r.reading == nil {
 		r.reading = &snapshot.Tracker{}
 	}
@@ -197,10 +196,9 @@ type runner struct {
 	stale       []string // warnings that the result may be stale
 	staleTables []uint32 // the table of each such warning
 
-	charged         []string  // names of the tables for which quotas have already counted this query
-	chargedBuf      [2]string // initial backing array of charged, which saves an allocation
-	commit          uint64    // commit at which temporal tables were read
-	readNonTemporal bool      // the query read a non-temporal table
+	charged         []string // names of the tables for which quotas have already counted this query
+	commit          uint64   // commit at which temporal tables were read
+	readNonTemporal bool     // the query read a non-temporal table
 }
 
 // pinned returns the cluster state captured at the query's first read, so that all leaves see the
@@ -220,7 +218,7 @@ func (r *runner) Reading() *snapshot.Tracker { return r.reading }
 // SetRepeatedTables implements leaf.Runner.
 func (r *runner) SetRepeatedTables(tables []uint32) { r.repeated = tables }
 
-// Stats implements leaf.Runner.
+// Stats implements leaf.Runner. The result must not point into r, because a cursor keeps it long after its query has ended.
 func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()

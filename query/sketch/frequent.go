@@ -9,6 +9,7 @@ import (
 	"github.com/apache/datasketches-go/frequencies"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // Map sizes of frequent items sketches. They must be powers of two.
@@ -42,8 +43,8 @@ func checkFrequent(b []byte) error {
 	return nil
 }
 
-// FrequentLongs is the Apache DataSketches frequent items sketch for integers. Library errors are
-// ignored because counts and sizes are always valid.
+// FrequentLongs is the Apache DataSketches frequent items sketch for integers. The constructor
+// ignores the library's error, because sizes are always valid.
 type FrequentLongs struct{ s *frequencies.LongsSketch }
 
 // NewFrequentLongs returns an empty sketch with the given maximum hash table size.
@@ -52,8 +53,12 @@ func NewFrequentLongs(mapSize int) *FrequentLongs {
 	return &FrequentLongs{s}
 }
 
-// Add implements Sketch.
-func (s *FrequentLongs) Add(v *column.Vector, i int) { _ = s.s.Update(v.Value(i).I) }
+// Add implements Sketch. It calls sqlerr.Abort if the library gives up on values that were chosen for their equal hashes.
+func (s *FrequentLongs) Add(v *column.Vector, i int) {
+	if s.s.Update(v.Value(i).I) != nil {
+		sqlerr.Abort(sqlerr.New("54000", "too many values of a %s have the same hash", frequentKind))
+	}
+}
 
 // Merge implements Sketch.
 func (s *FrequentLongs) Merge(b []byte) error {

@@ -29,6 +29,8 @@ const (
 	maxOverlayWork = 250_000
 	// comparisonsPerVertex is how many comparisons of two rings or edges take as long as one vertex.
 	comparisonsPerVertex = 32
+	// edgesPerComparison is how many edges of a ring can be tested against a point in the time of one comparison.
+	edgesPerComparison = 4
 )
 
 // Union is the finalizer of ST_UNION: the planar union of geometries. The rounding of intersection
@@ -156,14 +158,17 @@ func linesOf(g *geo.Geometry) iter.Seq[[]geo.Point] {
 type box struct {
 	left, right, bottom, top float64
 	p, q                     geo.Point
+	edges                    int64
 }
 
 func edgeBox(p, q geo.Point) box {
-	return box{min(p.X, q.X), max(p.X, q.X), min(p.Y, q.Y), max(p.Y, q.Y), p, q}
+	return box{min(p.X, q.X), max(p.X, q.X), min(p.Y, q.Y), max(p.Y, q.Y), p, q, 1}
 }
 
 func (a box) union(b box) box {
-	return box{left: min(a.left, b.left), right: max(a.right, b.right), bottom: min(a.bottom, b.bottom), top: max(a.top, b.top)}
+	return box{
+		left: min(a.left, b.left), right: max(a.right, b.right), bottom: min(a.bottom, b.bottom), top: max(a.top, b.top), edges: a.edges + b.edges,
+	}
 }
 
 // isCollinear reports whether two edges are on one straight line, apart from rounding.
@@ -217,7 +222,11 @@ func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 	if err != nil {
 		return err
 	}
-	return eachOverlap(lines, check, func(_ box, others []box) { comparisons += int64(len(others)) })
+	return eachOverlap(lines, check, func(a box, others []box) {
+		for _, b := range others { // validation locates each ring in the other
+			comparisons += 1 + (a.edges+b.edges)/edgesPerComparison
+		}
+	})
 }
 
 // linkingEdges predicts the auxiliary edges with which simplefeatures connects the first points of all lines before an

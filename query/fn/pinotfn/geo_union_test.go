@@ -27,6 +27,16 @@ func TestSlowOverlaysAreRejected(t *testing.T) {
 	f("crossing lines", true, 1000, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {X: 1, Y: -i * i}} })
 	f("collinear lines", true, 400, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {Y: i + 400}} })
 	f("nested rings", true, 4500, func(i float64) []geo.Point { return square(-i, -i, 2*i+1) })
+	f("holes in a long shell", true, 4000, func(i float64) (line []geo.Point) {
+		if i > 0 {
+			return square(i, 0, 0.5)
+		}
+		for k := range 28_000 {
+			sin, cos := math.Sincos(float64(k) * 2 * math.Pi / 28_000)
+			line = append(line, geo.Point{X: 5000 * cos, Y: 5000 * sin})
+		}
+		return line
+	})
 	f("scattered points", false, 20_000, func(i float64) []geo.Point {
 		return []geo.Point{{X: math.Mod(i*math.Phi, 1), Y: math.Mod(i*math.Sqrt2, 1)}}
 	})

@@ -4,10 +4,12 @@ import (
 	"cmp"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// bounded is the accumulator of Spec.NewBounded.
+// bounded is the accumulator of Spec.NewBounded. It returns the errors that sketches raise with sqlerr.Abort, because
+// segment builds do not recover them.
 type bounded struct {
 	accum.Accumulator
 	check func(bytes int64) error
@@ -54,7 +56,8 @@ func (b *bounded) Merge(groups []uint32, n int, states []*column.Vector) error {
 }
 
 // inSteps passes the rows to add. groups must not be nil.
-func (b *bounded) inSteps(groups []uint32, n int, cols []*column.Vector, add func([]uint32, int, []*column.Vector) error) error {
+func (b *bounded) inSteps(groups []uint32, n int, cols []*column.Vector, add func([]uint32, int, []*column.Vector) error) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	for from := 0; from < n && b.err == nil; {
 		rows, before := (&column.Batch{N: n, Cols: cols}).Slice(from, min(from+b.step, n)), b.Bytes()
 		if err := add(groups[from:from+rows.N], rows.N, rows.Cols); err != nil {
@@ -67,7 +70,8 @@ func (b *bounded) inSteps(groups []uint32, n int, cols []*column.Vector, add fun
 	return b.err
 }
 
-func (b *bounded) State(from, to int, dst []*column.Vector) error {
+func (b *bounded) State(from, to int, dst []*column.Vector) (err error) {
+	defer sqlerr.RecoverAbort(&err)
 	if b.err != nil {
 		return b.err
 	}

@@ -64,7 +64,9 @@ func (flt *Filter) guardedLookup(ctx *fn.Context, e plan.Expr, x *scan.Expr) pre
 			return foldConstant(&IDs{Col: i, set: set, src: e})
 		}
 	}
+	flt.prepaid = true // by guardedPredicates
 	p, err := flt.indexPredicate(ctx, e, false, x)
+	flt.prepaid = false
 	if err != nil {
 		return nil // the error must be raised only if a visible row reaches the predicate
 	}

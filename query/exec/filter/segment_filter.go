@@ -32,7 +32,7 @@ type Filter struct {
 	bitmaps int
 	// unreservedBytes is the size of the first unreservedBitmaps of them.
 	unreservedBytes int64
-	// prepaid is true while buildGuarded builds a lookup, whose real size must not affect the charge.
+	// prepaid is true while a guarded lookup is planned or built. Its real size must not affect the charge.
 	prepaid bool
 	// operands is the number of predicates that reserveBitmaps has seen.
 	operands int

@@ -29,8 +29,9 @@ const (
 	maxOverlayWork = 250_000
 	// comparisonsPerVertex is how many comparisons of two rings or edges take as long as one vertex.
 	comparisonsPerVertex = 32
-	// edgesPerComparison is how many edges of a ring can be tested against a point in the time of one comparison.
-	edgesPerComparison = 4
+	// In the time of one comparison, the overlay tests overlayEdges edges of a ring against a point. The validation of a
+	// hole tests shellEdges.
+	overlayEdges, shellEdges = 28, 4
 )
 
 // Union is the finalizer of ST_UNION: the planar union of geometries. The rounding of intersection
@@ -195,7 +196,7 @@ func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 			lines[len(lines)-1] = lines[len(lines)-1].union(edge)
 		}
 	}
-	n, comparisons := int64(len(edges)), int64(0)
+	n, comparisons := int64(len(edges)), holeComparisons(g)
 	check := func() error {
 		if n+comparisons/comparisonsPerVertex > maxOverlayWork {
 			return sqlerr.New("54000", "geometries are too complex for a union: the limit is about %d vertices and intersections", maxOverlayWork).
@@ -223,10 +224,21 @@ func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 		return err
 	}
 	return eachOverlap(lines, check, func(a box, others []box) {
-		for _, b := range others { // validation locates each ring in the other
-			comparisons += 1 + (a.edges+b.edges)/edgesPerComparison
+		for _, b := range others {
+			comparisons += 1 + (a.edges+b.edges)/overlayEdges
 		}
 	})
+}
+
+// holeComparisons returns the work of validating that the holes of each polygon are inside its shell.
+func holeComparisons(g *geo.Geometry) (n int64) {
+	if len(g.Rings) > 1 {
+		n = int64(len(g.Rings)-1) * int64(len(g.Rings[0])) / shellEdges
+	}
+	for i := range g.Parts {
+		n += holeComparisons(&g.Parts[i])
+	}
+	return n
 }
 
 // linkingEdges predicts the auxiliary edges with which simplefeatures connects the first points of all lines before an

@@ -27,16 +27,6 @@ func TestSlowOverlaysAreRejected(t *testing.T) {
 	f("crossing lines", true, 1000, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {X: 1, Y: -i * i}} })
 	f("collinear lines", true, 400, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {Y: i + 400}} })
 	f("nested rings", true, 4500, func(i float64) []geo.Point { return square(-i, -i, 2*i+1) })
-	f("holes in a long shell", true, 4000, func(i float64) (line []geo.Point) {
-		if i > 0 {
-			return square(i, 0, 0.5)
-		}
-		for k := range 28_000 {
-			sin, cos := math.Sincos(float64(k) * 2 * math.Pi / 28_000)
-			line = append(line, geo.Point{X: 5000 * cos, Y: 5000 * sin})
-		}
-		return line
-	})
 	f("scattered points", false, 20_000, func(i float64) []geo.Point {
 		return []geo.Point{{X: math.Mod(i*math.Phi, 1), Y: math.Mod(i*math.Sqrt2, 1)}}
 	})
@@ -49,4 +39,25 @@ func TestSlowOverlaysAreRejected(t *testing.T) {
 		}
 		return line
 	})
+}
+
+func TestHolesCostMoreThanIslands(t *testing.T) {
+	var shell []geo.Point
+	for k := range 50_000 {
+		sin, cos := math.Sincos(float64(k) * 2 * math.Pi / 50_000)
+		shell = append(shell, geo.Point{X: 5000 * cos, Y: 5000 * sin})
+	}
+	holed, islands := &geo.Geometry{Rings: [][]geo.Point{shell}}, &geo.Geometry{Parts: []geo.Geometry{{Rings: [][]geo.Point{shell}}}}
+	for i := range 1000 {
+		x := float64(i)
+		ring := []geo.Point{{X: x}, {X: x + 0.5}, {X: x, Y: 0.5}, {X: x}}
+		holed.Rings, islands.Parts = append(holed.Rings, ring), append(islands.Parts, geo.Geometry{Rings: [][]geo.Point{ring}})
+	}
+	unlimited := func(int64) error { return nil }
+	if err := checkOverlay(unlimited, islands); err != nil {
+		t.Errorf("islands: %v", err)
+	}
+	if err := checkOverlay(unlimited, holed); sqlerr.Code(err) != "54000" {
+		t.Errorf("holes: %v", err)
+	}
 }

@@ -251,7 +251,7 @@ func TestRestartIdentityBesideOpenInsert(t *testing.T) {
 // A held cursor is charged only for its rows, so it must not keep the rest of its query in memory.
 func TestHeldCursorReleasesItsQuery(t *testing.T) {
 	testutil.Slow(t)
-	conn := connect(t, sharedNode(t))
+	conn := connect(t, start(t, testConfig(t))) // not in parallel with other tests, because it measures the heap
 	script(t, conn, "CREATE TABLE held_numbers AS SELECT generate_series(1, 2) n")
 	const cursors, subqueryBytes = 20, 8 * 500_000
 	before := testutil.LiveBytes()

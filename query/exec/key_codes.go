@@ -100,7 +100,7 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 			if float64(dict.Size()) > estimatedRows(segs)/4 || !q.reserveOptional(codes.sortBytes(dict)) {
 				continue
 			}
-			o, err := order.SortChecked(values.N, []order.Key{{Vec: values}}, func() error { return q.Ctx.Canceled() })
+			o, err := order.SortChecked(values.N, []order.Key{{Vec: values}}, q.Ctx.Canceled)
 			if err != nil {
 				return err
 			}

@@ -94,10 +94,11 @@ func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, inpu
 // the body declares. Hundreds of small requests can each need megabytes.
 func decoderBytes(t *schema.Table, input *schema.Schema, format string, body []byte) int64 {
 	const csvFieldBytes, arrowFactor, maxArrowBytes = 256, 128, 12 << 20
-	n := decode.EstimateBytes(input)
+	read := input
 	if input.UnknownFieldsColumn() >= 0 { // newRowDecoder then reads the other columns too
-		n = decode.EstimateBytes(t.Schema)
+		read = t.Schema
 	}
+	n := decode.EstimateBytes(read)
 	switch format {
 	case "csv":
 		header := body[:min(csvRecordLength(len(body))(body), maxHeaderBytes)]

@@ -117,7 +117,7 @@ const scanStep = 1 << 14
 
 // scan sets the bits of the matching IDs in [lo, hi). It returns false if the query was canceled.
 func (m *patternMatcher) scan(ctx *fn.Context, helpers *pool.Helpers, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
-	stop := func() error { return ctx.Canceled() }
+	stop := ctx.Canceled
 	base := lo - lo%scanStep
 	err := helpers.Parallel((hi-base+scanStep-1)/scanStep, helpers.Workers(costExpr*float64(hi-lo)), func(_, task int) error {
 		if err := stop(); err != nil {

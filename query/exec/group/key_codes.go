@@ -65,7 +65,7 @@ func (op *Operator) answer(req *plan.CodeRequest, k *Key, groups float64) ([]int
 	if k.dict.Decode(groupRange(1, n+1), values); !req.Accepts(values) {
 		return nil, nil
 	}
-	sorted, err := order.SortChecked(n, []order.Key{{Vec: values}}, func() error { return op.inp.Ctx.Canceled() })
+	sorted, err := order.SortChecked(n, []order.Key{{Vec: values}}, op.inp.Ctx.Canceled)
 	if err != nil {
 		return nil, err
 	}

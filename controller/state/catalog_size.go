@@ -33,7 +33,7 @@ func (s *State) Owner(id uint32) string {
 	return acl.Owner
 }
 
-// IsLimited reports whether the limits on users apply to a role. They do not apply to administrators, for whom "" stands.
+// IsLimited reports whether the limits on users apply to a role. Administrators are exempt, and "" means the administrators.
 func (s *State) IsLimited(role string) bool { return role != "" && !s.User(role).GetAdmin() }
 
 // CachedOwner returns a function like Owner that reads each ACL only once. Thousands of objects can belong to a

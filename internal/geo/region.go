@@ -33,7 +33,7 @@ func Near(p Point, geography bool, radius float64, beyond bool) *Region {
 }
 
 // Within returns the region of points that g contains, or nil if g does not consist of polygons. It also returns
-// nil for extreme coordinates, which make each edge too slow for coverBudget.
+// nil for extreme coordinates. Their edges need arbitrary-precision arithmetic, whose cost coverBudget does not count.
 func Within(g *Geometry) *Region {
 	if g.Kind != KindPolygon && g.Kind != KindMultiPolygon || g.Empty() || checkMagnitudes(g) != nil {
 		return nil

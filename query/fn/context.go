@@ -93,8 +93,8 @@ func ZoneNow(ctx *Context, zone *time.Location) int64 {
 	return int64(east)
 }
 
-// IsDone reports whether the statement was canceled or timed out. Unlike Canceled, it never waits for the end of an
-// overload, so the caller may hold a lock that other users' queries need. ctx may be nil.
+// IsDone reports whether the statement was canceled or timed out. Canceled can sleep while the CPU is overloaded.
+// IsDone never sleeps, so it is safe under a lock that other users' queries need. ctx may be nil.
 func (ctx *Context) IsDone() bool {
 	if ctx == nil || ctx.Context == nil {
 		return false

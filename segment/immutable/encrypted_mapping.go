@@ -85,7 +85,8 @@ func (s *Segment) fill(off, n uint64) error {
 
 // encryptedColumn returns the column at directory index i, which is not open yet.
 func (s *Segment) encryptedColumn(i int) (segment.Column, error) {
-	// A JSON column is paged together with its sub-columns. Otherwise each read would open them anew, without their kept blocks.
+	// A JSON column and its sub-columns share one block-by-block reader. Otherwise each read would reopen the
+	// sub-columns and decrypt their dictionaries again.
 	meta := s.footer.Columns[i].Meta
 	ids := []uint32{meta.ID}
 	if dir, ok := meta.JSON.(*shred.Directory); ok {
@@ -113,7 +114,7 @@ type pagedColumn struct{ *viewColumn }
 // pagedColumn opens the column ids[0]. The other IDs are those of its sub-columns.
 func (s *Segment) pagedColumn(ids []uint32) (segment.Column, error) {
 	v := s.View(s.decryption.memory.blocks.Session(context.Background()))
-	v.needs, v.kept = segment.Needs{Opened: ids, Lookups: map[uint32][]column.Value{}}, new(keptPieces)
+	v.needs, v.retained = segment.Needs{Opened: ids, Lookups: map[uint32][]column.Value{}}, new(retainedPieces)
 	for _, id := range ids {
 		v.needs.Lookups[id] = nil // reads the dictionary in blocks
 	}
@@ -124,7 +125,8 @@ func (s *Segment) pagedColumn(ids []uint32) (segment.Column, error) {
 	return pagedColumn{c.(*viewColumn)}, nil
 }
 
-// Read implements segment.Column. Unlike a View's column, it returns a failure to decrypt instead of panicking.
+// Read implements segment.Column. The underlying viewColumn panics if it cannot decrypt a block, and Read converts that
+// panic to an error.
 func (c pagedColumn) Read(from uint32, n int, dst *column.Vector) error {
 	return segment.Guard(func() error { return c.viewColumn.Read(from, n, dst) })
 }
@@ -134,14 +136,15 @@ func (c pagedColumn) Gather(docs []uint32, dst *column.Vector) error {
 	return segment.Guard(func() error { return c.viewColumn.Gather(docs, dst) })
 }
 
-// keptPieces replaces the pins of a view that reads one column.
-type keptPieces struct {
+// retainedPieces holds the decoded blocks that a view of one column may read again. The view references them here
+// instead of pinning them in the block cache.
+type retainedPieces struct {
 	blocks  sync.Map // of the dictionaries, as *index.Dictionary by *blockcache.Piece
-	stripes sync.Map // of the column and its sub-columns, as keptStripe by *columnPieces
+	stripes sync.Map // of the column and its sub-columns, as retainedStripe by *columnPieces
 }
 
-// keptStripe is the stripe of a column that was fetched last.
-type keptStripe struct {
+// retainedStripe is the stripe of a column that was fetched last.
+type retainedStripe struct {
 	piece *blockcache.Piece
 	rows  *Column
 }

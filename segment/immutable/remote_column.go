@@ -82,7 +82,7 @@ func (c *viewColumn) must() *Column {
 		return c.col
 	}
 	if v := c.view; v.opensPerRead(c.pieces) {
-		col, err := (&View{Remote: v.Remote, session: v.session, kept: new(keptPieces)}).openColumn(c.pieces)
+		col, err := (&View{Remote: v.Remote, session: v.session, retained: new(retainedPieces)}).openColumn(c.pieces)
 		v.check(c.pieces, err)
 		return col
 	}

@@ -95,8 +95,8 @@ func (v *View) blockDictionary(p *columnPieces) *index.Dictionary {
 		if block := v.session.Peek(&b.values[i]); block != nil {
 			return block.(*index.Dictionary)
 		}
-		if v.kept != nil {
-			if block, ok := v.kept.blocks.Load(&b.values[i]); ok {
+		if v.retained != nil {
+			if block, ok := v.retained.blocks.Load(&b.values[i]); ok {
 				return block.(*index.Dictionary)
 			}
 		}
@@ -110,8 +110,8 @@ func (v *View) blockDictionary(p *columnPieces) *index.Dictionary {
 		block := v.openWithHead(p, &b.values[i], b.tables[i], missed, func(table, raw []byte) (any, error) {
 			return b.Open(i, raw, table)
 		})
-		if v.kept != nil {
-			v.kept.blocks.Store(&b.values[i], block)
+		if v.retained != nil {
+			v.retained.blocks.Store(&b.values[i], block)
 		}
 		return block.(*index.Dictionary)
 	}, func() *index.Dictionary {

@@ -33,9 +33,9 @@ func (s striped) stripe(i int) *Column {
 	if c := v.session.Peek(piece); c != nil {
 		return c.(*Column)
 	}
-	if v.kept != nil {
-		if last, ok := v.kept.stripes.Load(p); ok && last.(keptStripe).piece == piece {
-			return last.(keptStripe).rows
+	if v.retained != nil {
+		if last, ok := v.retained.stripes.Load(p); ok && last.(retainedStripe).piece == piece {
+			return last.(retainedStripe).rows
 		}
 	}
 	missed := func() {
@@ -44,8 +44,8 @@ func (s striped) stripe(i int) *Column {
 		}
 	}
 	c := v.openWithHead(p, piece, p.head, missed, func(head, raw []byte) (any, error) { return p.openStripe(i, head, raw) }).(*Column)
-	if v.kept != nil {
-		v.kept.stripes.Store(p, keptStripe{piece, c})
+	if v.retained != nil {
+		v.retained.stripes.Store(p, retainedStripe{piece, c})
 	}
 	return c
 }

@@ -15,9 +15,9 @@ import (
 // Decoding and validation use the same code as local files.
 type View struct {
 	*Remote
-	session *blockcache.Session
-	needs   segment.Needs
-	kept    *keptPieces // if set, the view pins a piece only while opening it, and needs no Unload
+	session  *blockcache.Session
+	needs    segment.Needs
+	retained *retainedPieces // if set, the view pins a piece only while opening it, and needs no Unload
 
 	mu     sync.Mutex // guards the fields below
 	open   map[uint32]*viewColumn
@@ -124,7 +124,7 @@ func (v *View) Load() error {
 // pin keeps the given pieces in the block cache until Unload. It returns a handle for the pieces
 // that were not pinned yet, or nil if all were.
 func (v *View) pin(all []*blockcache.Piece) *blockcache.Pin {
-	if v.kept != nil {
+	if v.retained != nil {
 		return nil
 	}
 	v.mu.Lock()
@@ -222,7 +222,7 @@ func (v *View) segmentError(err error) error {
 // that piece. The result is shared with other queries, so it must not reference the view.
 func openPiece[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, error)) (x T, err error) {
 	var at pinRef
-	if v.kept != nil {
+	if v.retained != nil {
 		at.pin = v.session.Pin(v.object, p)
 		defer at.pin.Release()
 	} else {

@@ -22,7 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// immutable.DecryptedMemory bounds the columns that encrypted files keep decrypted, whoever reads them. The server adds:
+// immutable.DecryptedMemory limits the memory of decrypted columns for all readers. The server adds three policies:
 //
 //   - A fragment whose columns, indexes and star-trees do not fit reads the file through the block cache, like a remote
 //     segment. It can then still use the indexes, and a large scan evicts no decrypted columns.
@@ -136,8 +136,8 @@ func (s *Service) fitsDecrypted(seg segment.Segment, id uint32) bool {
 	return !ok || !file.Sparse() || d.Held()+d.reserved.Load()+file.MissingBytes(id, true) <= d.Limit()
 }
 
-// EvictDecrypted reopens the least recently used segments if the decrypted memory is near its limit.
-// Only the reconcile loop calls it.
+// EvictDecrypted frees the decrypted columns of the least recently used segments, by reopening their files, if the
+// decrypted memory is near its limit. Only the reconcile loop calls it.
 func (s *Service) EvictDecrypted(st *clusterview.State) {
 	limit, idle := s.decrypted.Limit(), time.Now().Add(-segstore.IdleTime).Unix()
 	if !s.DecryptionLimited() || s.decrypted.Held() <= limit/8*7 {

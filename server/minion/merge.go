@@ -121,7 +121,7 @@ func merge(ctx context.Context, w *Work) error {
 
 // decryptable returns the leading segments that one merge may combine. Without encryption, those are all. With it, the
 // dictionaries of a large output would not fit in the block cache, and a scan would decrypt them again for every few
-// thousand rows. The segments are at least two, so that the merge makes progress.
+// thousand rows. If segs has two or more segments, so does the result, so that the merge makes progress.
 func (w *Work) decryptable(segs []*pb.Segment) []*pb.Segment {
 	var bytes int64
 	for i := 0; w.m.cfg.Keys != nil && i < len(segs); i++ {

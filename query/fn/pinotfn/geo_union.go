@@ -243,7 +243,8 @@ func holeComparisons(g *geo.Geometry) (n int64) {
 
 // linkingEdges predicts the auxiliary edges with which simplefeatures connects the first points of all lines before an
 // overlay. They cross the input like any other edge. From left to right, each point is linked to the nearest one
-// that it is not connected to yet. linkingEdges calls count before it starts, and with the comparisons for each point.
+// that it is not connected to yet. linkingEdges calls count once with 0, and then with the number of comparisons that
+// each point needed. It stops at the first error of count.
 func linkingEdges(points []geo.Point, count func(comparisons int64) error) (links []box, err error) {
 	if err := count(0); err != nil {
 		return nil, err

@@ -73,6 +73,7 @@ type Options struct {
 type Engine struct {
 	helpers   *pool.Helpers
 	scheduler *resource.CPUScheduler
+	planning  resource.KeyedSlots // by user; see planningTurn
 	// forceTrees uses star-trees even if a scan is cheaper. For tests.
 	forceTrees bool
 	// forceMerges is for tests. It overrides the cost heuristics of GROUP BY, so that string keys
@@ -99,6 +100,7 @@ func New(cfg Config) *Engine {
 	e := &Engine{
 		helpers:            pool.NewHelpers(n),
 		scheduler:          cfg.Scheduler,
+		planning:           resource.KeyedSlots{PerKey: planningSlots()},
 		cache:              cache.New(cfg.CacheBytes),
 		seed:               maphash.MakeSeed(),
 		partitionThreshold: group.PartitionThreshold,

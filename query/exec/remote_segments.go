@@ -230,14 +230,16 @@ func (l *remoteLeaf) wave(segs []segment.Segment, most int) int {
 }
 
 // planRemote calls planOne concurrently for the remote segments and reserves their memory.
-func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne func(i int) error) error {
+func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne func(int, *planningTurn) error) error {
 	var g safego.Group
 	var failed atomic.Bool
 	g.SetLimit(maxRemotePlanners)
 	for i := 0; i < len(segs) && !failed.Load(); i++ {
 		if q.remote.reads(segs[i]) {
 			g.Start(func() error {
-				err := pool.Guard(func() error { return planOne(i) })
+				var turn planningTurn
+				defer turn.end()
+				err := pool.Guard(func() error { return planOne(i, &turn) })
 				failed.CompareAndSwap(false, err != nil)
 				return err
 			})

@@ -158,7 +158,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 	if docs > 1<<20 && (q.Leaf.Filter != nil || q.joins != nil) && pointLookupColumn(q.Leaf) < 0 || q.vectors.First != nil {
 		workers = len(segs)
 	}
-	planOne := func(i int) error {
+	planOne := func(i int, turn *planningTurn) error {
 		if err := q.Ctx.Canceled(); err != nil {
 			return err
 		}
@@ -174,17 +174,28 @@ func (q *query) planSegments(segs []segment.Segment) error {
 				return err
 			}
 		}
+		if err := turn.begin(q); err != nil {
+			return err
+		}
 		begun := time.Now()
 		p, err := newSegPlan(q, segs[i])
 		planning.Add(int64(time.Since(begun)))
 		plans[i] = p
 		return err
 	}
-	err := q.Helpers.Parallel(len(segs), workers, func(_, i int) error {
-		if q.remote.reads(segs[i]) {
+	var turn planningTurn
+	err := q.Helpers.ParallelThen(len(segs), workers, func(worker, i int) error {
+		switch {
+		case q.remote.reads(segs[i]):
 			return nil
+		case worker > 0: // the pool limits the number of helpers
+			return planOne(i, nil)
 		}
-		return planOne(i)
+		return planOne(i, &turn)
+	}, func(worker int) {
+		if worker == 0 {
+			turn.end()
+		}
 	})
 	if err == nil && q.remote != nil {
 		err = q.planRemote(segs, plans, planOne)

@@ -282,10 +282,11 @@ func segmentDistance(a, b, c, d Point) float64 {
 	if a != b && c != d && segmentsIntersect(a, b, c, d) {
 		return 0
 	}
-	return min(pointToSegment(a, c, d), pointToSegment(b, c, d), pointToSegment(c, a, b), pointToSegment(d, a, b))
+	return min(PointToSegment(a, c, d), PointToSegment(b, c, d), PointToSegment(c, a, b), PointToSegment(d, a, b))
 }
 
-func pointToSegment(p, a, b Point) float64 {
+// PointToSegment returns the planar distance from p to the segment between a and b.
+func PointToSegment(p, a, b Point) float64 {
 	dx, dy := b.X-a.X, b.Y-a.Y
 	length := dx*dx + dy*dy
 	if length == 0 {

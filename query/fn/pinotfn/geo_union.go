@@ -160,10 +160,11 @@ type box struct {
 	left, right, bottom, top float64
 	p, q                     geo.Point
 	edges                    int64
+	scale                    float64 // see checkSnapping
 }
 
 func edgeBox(p, q geo.Point) box {
-	return box{min(p.X, q.X), max(p.X, q.X), min(p.Y, q.Y), max(p.Y, q.Y), p, q, 1}
+	return box{left: min(p.X, q.X), right: max(p.X, q.X), bottom: min(p.Y, q.Y), top: max(p.Y, q.Y), p: p, q: q, edges: 1}
 }
 
 func (a box) union(b box) box {
@@ -181,7 +182,7 @@ func (a box) isCollinear(b box) bool {
 	return a.p != a.q && onLine(b.p) && onLine(b.q)
 }
 
-// checkOverlay checks that an overlay is short and that its memory is available. The number of
+// checkOverlay checks that an overlay is short and precise, and that its memory is available. The number of
 // intersections can be quadratic, and is estimated as the pairs of edges with overlapping bounding
 // boxes. Nested rings take quadratic time even without intersections, and collinear edges cubic time.
 func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
@@ -223,11 +224,64 @@ func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 	if err != nil {
 		return err
 	}
-	return eachOverlap(lines, check, func(a box, others []box) {
+	err = eachOverlap(lines, check, func(a box, others []box) {
 		for _, b := range others {
 			comparisons += 1 + (a.edges+b.edges)/overlayEdges
 		}
 	})
+	if err != nil {
+		return err
+	}
+	return checkSnapping(check, g)
+}
+
+// checkSnapping rejects input that the overlay would distort. The overlay snaps a vertex to any vertex or edge within
+// a tolerance that grows with the largest coordinate of the whole input. For a feature with far smaller coordinates,
+// that is no longer a rounding error.
+func checkSnapping(check func() error, g *geo.Geometry) error {
+	const (
+		snapTolerance = 0x1p-40 // two cells of 512 ulps, diagonally, relative to the largest coordinate
+		roundingError = 1e-9    // relative to the coordinates of an edge and its neighbors
+	)
+	var tolerance float64
+	for line := range linesOf(g) {
+		tolerance = max(tolerance, snapTolerance*magnitude(line))
+	}
+	var small []box
+	for line := range linesOf(g) {
+		for k := range line {
+			e := edgeBox(line[k], line[max(k-1, 0)])
+			if e.scale = magnitude(line[max(k-2, 0):min(k+2, len(line))]); roundingError*e.scale < tolerance {
+				e.left, e.right, e.bottom, e.top = e.left-tolerance, e.right+tolerance, e.bottom-tolerance, e.top+tolerance
+				small = append(small, e)
+			}
+		}
+	}
+	var err error
+	compare := func(a, b box) {
+		for _, p := range []geo.Point{a.p, a.q} {
+			if d := geo.PointToSegment(p, b.p, b.q); d < tolerance && d > roundingError*max(a.scale, b.scale) {
+				err = sqlerr.New(sqlerr.NumericOutOfRange, "the coordinates of a union differ too much in magnitude to keep (%g %g) in place", p.X, p.Y).
+					WithHint("Filter out geometries with outlying coordinates.")
+			}
+		}
+	}
+	return eachOverlap(small, func() error { return cmp.Or(err, check()) }, func(a box, others []box) {
+		for _, b := range others {
+			if err == nil {
+				compare(a, b)
+				compare(b, a)
+			}
+		}
+	})
+}
+
+// magnitude returns the largest absolute coordinate of points.
+func magnitude(points []geo.Point) (largest float64) {
+	for _, p := range points {
+		largest = max(largest, math.Abs(p.X), math.Abs(p.Y))
+	}
+	return largest
 }
 
 // holeComparisons returns the work of validating that the holes of each polygon are inside its shell.

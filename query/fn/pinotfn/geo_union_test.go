@@ -2,6 +2,7 @@ package pinotfn
 
 import (
 	"math"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/geo"
@@ -59,5 +60,61 @@ func TestHolesCostMoreThanIslands(t *testing.T) {
 	}
 	if err := checkOverlay(unlimited, holed); sqlerr.Code(err) != "54000" {
 		t.Errorf("holes: %v", err)
+	}
+}
+
+func TestUnionsThatSnappingWouldDistortAreRejected(t *testing.T) {
+	f := func(rejected bool, texts ...string) {
+		t.Helper()
+		var parts []geo.Geometry
+		for _, text := range texts {
+			g, err := geo.ParseWKT(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			parts = append(parts, *g)
+		}
+		if _, err := unite(func(int64) error { return nil }, parts); (err != nil) != rejected || rejected && sqlerr.Code(err) != "22003" {
+			t.Errorf("%v: %v", texts, err)
+		}
+	}
+	const square = "POLYGON((0 0,1 0,1 1,0 1,0 0))"
+	f(true, "MULTIPOINT(1e15 0,1 1,2 2,3 3)", "POINT(-5 -5)")
+	f(true, "LINESTRING(0 0,1 1,2 0,3 1,1e13 0)", "POINT(-5 -5)")
+	f(true, "LINESTRING(0 0,1000 1000)", "POINT(500 510)", "POINT(1e15 0)")
+	f(true, square, "POINT(1e300 0)")
+	f(false, square, "POINT(1e10 0)")
+	f(false, "POINT(1 1)", "POINT(1 1)", "POINT(1e300 0)")
+	f(false, "MULTIPOINT(1e-9 0,2e-9 0,0 0,180 90)", "POINT(-5 -5)")
+	// Rounding noise is snapped, even near the origin.
+	f(false, square, "POLYGON((1e-17 0,-1e-17 1,-1 1,-1 0,1e-17 0))", "POINT(1e7 0)")
+}
+
+func TestUnionKeepsPointsOfAnyMagnitudeOrFails(t *testing.T) {
+	rng, computed := rand.New(rand.NewPCG(1, 2)), 0
+	for range 2000 {
+		var parts []geo.Geometry
+		distinct := map[geo.Point]bool{}
+		for range 2 + rng.IntN(6) {
+			scale := math.Pow10(rng.IntN(20) - 5)
+			p := geo.Point{X: scale * float64(rng.IntN(9)-4), Y: scale * float64(rng.IntN(9)-4)}
+			parts, distinct[p] = append(parts, geo.Geometry{Kind: geo.KindPoint, Points: []geo.Point{p}}), true
+		}
+		union, err := unite(func(int64) error { return nil }, parts)
+		if err != nil {
+			continue
+		}
+		computed++
+		for line := range linesOf(union) {
+			for _, p := range line {
+				delete(distinct, p)
+			}
+		}
+		if len(distinct) > 0 {
+			t.Fatalf("the union of %v lacks %v", parts, distinct)
+		}
+	}
+	if computed < 1000 {
+		t.Errorf("only %d unions were computed", computed)
 	}
 }

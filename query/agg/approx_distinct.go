@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/agg/approx"
+	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // hllDef is approx_count_distinct(x [, precision]) and Pinot's
@@ -100,14 +101,8 @@ var cpcDef = definition{
 	params:          cpcParams,
 	result:          fixed(schema.Int64),
 	states:          fixedStates(schema.Bytea),
-	open:            func(s *Spec) accum.Accumulator { return approx.NewCPC(s.sketchConfig(0, cpcLgK)) },
+	open:            func(s *Spec) accum.Accumulator { return approx.NewCPC(s.sketchConfig(0, raw.DefaultLgK)) },
 }
-
-const (
-	cpcLgK    = 12
-	cpcMinLgK = 4
-	cpcMaxLgK = 16
-)
 
 // cpcParams validates the optional sketch size, given as lgK or as Pinot's 'nominalEntries=K'
 // string.
@@ -116,5 +111,5 @@ func cpcParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sizeParams("lgK", cpcMinLgK, cpcMaxLgK)(s, params)
+	return sizeParams("lgK", raw.MinLgK, raw.MaxLgK)(s, params)
 }

@@ -14,7 +14,9 @@ import (
 const (
 	DefaultLgK = 12
 	MinLgK     = 4
-	MaxLgK     = 18
+	// MaxLgK bounds the time to read a crafted sketch without a window, which can list 2^lgK/2 exceptions;
+	// see maxCPCExceptions.
+	MaxLgK = 16
 )
 
 // CPC is the Apache DataSketches compressed probabilistic counting sketch (Lang, 2017). Append
@@ -73,7 +75,7 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 	}
 	le := binary.LittleEndian
 	if len(b) < 8 || b[3] > MaxLgK || le.Uint16(b[6:]) != thetaSeedHash {
-		return nil, malformed(b, cpcKind+" (the seed must be the default, and lgK at most 18)")
+		return nil, malformed(b, cpcKind+" (the seed must be the default, and lgK at most 16)")
 	}
 	lgK, coupons := int(b[3]), cpcCoupons(b)
 	listed := coupons

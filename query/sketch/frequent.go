@@ -3,6 +3,7 @@ package sketch
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"math/bits"
 
 	"github.com/apache/datasketches-go/common"
@@ -17,15 +18,21 @@ const (
 	DefaultMapSize = 256
 	MinMapSize     = 8
 	MaxMapSize     = 1 << maxLgMapSize
-	maxLgMapSize   = 18
+	// The library's hash table has a fixed seed and linear probing, and cannot be canceled. Strings that
+	// were chosen to collide take quadratic time, which is under a second at this size. Its 16-bit
+	// probe distances would overflow in a table of more than 2^15 slots.
+	maxLgMapSize = 14
 )
 
 const frequentKind = "frequent items sketch"
 
 // checkFrequent validates sizes and counts before the library allocates for them.
 func checkFrequent(b []byte) error {
-	if len(b) < 8 || b[4] > maxLgMapSize || len(b) > 8 && len(b) < 32 {
+	if len(b) < 8 || len(b) > 8 && len(b) < 32 {
 		return malformed(b, frequentKind)
+	}
+	if b[4] > maxLgMapSize || len(b) > 8 && binary.LittleEndian.Uint32(b[8:]) > MaxMapSize/4*3 {
+		return malformed(b, fmt.Sprintf("%s (its map size must be at most %d)", frequentKind, MaxMapSize))
 	}
 	if len(b) == 8 {
 		return nil

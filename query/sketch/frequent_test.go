@@ -30,3 +30,14 @@ func TestCollidingFrequentLongsAreRejected(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// The library would grow its table for any number of items, whatever size the header declares.
+func TestOversizedFrequentSketchesAreRejected(t *testing.T) {
+	for mapSize, ok := range map[int]bool{MaxMapSize: true, 2 * MaxMapSize: false} {
+		encoded := counted(NewFrequentStrings(mapSize), 0, int64(mapSize)/4*3).Append(nil)
+		encoded[4] = maxLgMapSize
+		if err := NewFrequentStrings(MaxMapSize).Merge(encoded); (err == nil) != ok {
+			t.Errorf("map size %d: %v", mapSize, err)
+		}
+	}
+}

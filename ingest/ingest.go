@@ -277,6 +277,15 @@ type Reader interface {
 	Close() error
 }
 
+// Reuse returns an empty slice with room for the n elements of a reader's next batch. It reuses buf unless buf is
+// far larger, so that each partition does not hold on to the buffers of its last backlog.
+func Reuse[T any](buf []T, n int) []T {
+	if n > cap(buf) || cap(buf) > 8*max(n, 64) {
+		return make([]T, 0, n+n/8)
+	}
+	return buf[:0]
+}
+
 // RetryFunc is called when a fetch has failed and its source will retry it after a backoff. It must be safe
 // for concurrent use and must not block. A source accepts nil.
 type RetryFunc func(partition uint32, attempt int, err error)

@@ -27,16 +27,18 @@ import (
 // big-endian, so that byte order is the order of the partition.
 type Source struct {
 	*sharedClient
-	closeOnce  sync.Once
-	parkAfter  time.Duration // initial idle time after which a reader closes its client (see reader.poll)
-	topic      string
-	committed  bool  // isolation level read_committed
-	metadata   bool  // include record headers
-	fetchBytes int32 // size limit of one fetch response
-	only       schema.PartitionSet
-	admin      *kadm.Client
-	onRetry    ingest.RetryFunc
-	broker     string // first seed broker, for error messages
+	closeOnce    sync.Once
+	parkAfter    time.Duration // initial idle time after which a reader closes its client (see reader.poll)
+	topic        string
+	committed    bool  // isolation level read_committed
+	metadata     bool  // include record headers
+	fetchBytes   int32 // size limit of one fetch response
+	budget       *fetchBudget
+	largeBatches limitedDecompressor // decompresses the largest batches that fetchBytes allows
+	only         schema.PartitionSet
+	admin        *kadm.Client
+	onRetry      ingest.RetryFunc
+	broker       string // first seed broker, for error messages
 }
 
 var _ ingest.Source = (*Source)(nil)
@@ -55,6 +57,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFun
 	return &Source{
 		topic: cfg.Topic, committed: o.committed, metadata: cfg.Metadata || cfg.Decoder == "debezium", fetchBytes: o.fetchBytes, only: o.only,
 		sharedClient: shared, admin: kadm.NewClient(shared.client), onRetry: onRetry, broker: o.broker, parkAfter: defaultParkAfter,
+		budget: processFetchBudget(), largeBatches: newLimitedDecompressor(decompressedLimit(o.fetchBytes)),
 	}, warnings, nil
 }
 

@@ -6,17 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // A response delayed by a network partition must not count as fresh.
 func TestDelayedResponseIsBackdated(t *testing.T) {
-	d, err := newFetchDecompressor(minAllowance, minDecompressedBytes, resource.NewDecodePool(0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := reader{decompressor: d}
+	var r reader
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
 	if at := r.LastResponse(); !at.Before(before) {

@@ -39,7 +39,7 @@ func (r *reader) awaitEpochCheck(ctx context.Context, fetches kgo.Fetches) error
 				continue
 			}
 		}
-		r.client.Close()
+		r.disconnect()
 		return errors.Join(err, r.connect())
 	}
 }

@@ -127,14 +127,14 @@ func readOptions(ctx context.Context, cfg *schema.StreamConfig) (options, []stri
 	return o, p.unused(), nil
 }
 
-// fetchBytes parses the fetch size, which bounds a reader's memory. The limit is soft: a broker
+// fetchBytes parses the upper limit on the fetch size. The limit is soft: a broker
 // still returns a single larger batch.
 func fetchBytes(v string) (int32, error) {
 	if v == "" {
 		return defaultFetchBytes, nil
 	}
 	n, err := strconv.ParseInt(v, 10, 32)
-	if err != nil || n < 1<<10 || n > 1<<30 {
+	if err != nil || n < minFetchBytes || n > 1<<30 {
 		return 0, fmt.Errorf("kafka: max.partition.fetch.bytes %q is not a number from 1024 to 1073741824", v)
 	}
 	return int32(n), nil

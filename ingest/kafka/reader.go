@@ -14,23 +14,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // reader reads one partition. It has its own client so that partitions do not block each other. The
-// client buffers at most one unpolled fetch, so a reader uses about twice the decompressed fetch
-// size, which fetchDecompressor bounds. An idle reader closes its client (see poll).
+// client buffers at most one unpolled fetch, so a reader uses about twice the parsed size of a
+// response, which fetchMemory bounds. An idle reader closes its client (see poll).
 //
 // The reader requests transaction control records and drops them itself. They advance the offset
 // past aborted records and commit markers; otherwise a caught-up reader of a transactional topic
 // would appear to lag forever.
 type reader struct {
-	src          *Source
-	client       *kgo.Client // nil while the partition is idle and the idleWatcher polls it instead
-	decompressor *fetchDecompressor
-	partition    int32
-	next         int64
+	src       *Source
+	client    *kgo.Client  // nil while the partition is idle and the idleWatcher polls it instead
+	memory    *fetchMemory // of the current or the last client
+	partition int32
+	next      int64
 	// The idleWatcher has found no records in the offsets from next to emptyTo, because compaction has removed them. The
 	// client reports nothing in that case. next does not advance, so a broker's wrong answer cannot lose records.
 	// reportedEmptyTo is the latest emptyTo that a batch has reported.
@@ -70,6 +69,7 @@ const (
 	// defaultFetchBytes is used where the stream sets no
 	// max.partition.fetch.bytes.
 	defaultFetchBytes = 8 << 20
+	minFetchBytes     = 1 << 10
 	// maxRecords limits the batch size, and thus the decoder's memory.
 	maxRecords = 16384
 	maxBackoff = 5 * time.Second
@@ -82,12 +82,10 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 		return nil, err
 	}
 	r := &reader{src: s, partition: int32(partition), next: next, stream: at.Stream, mark: at.Mark, parkAfter: s.parkAfter}
-	if r.decompressor, err = newFetchDecompressor(max(int(s.fetchBytes), minAllowance), decompressedLimit(s.fetchBytes), resource.Decoding()); err != nil {
-		return nil, fmt.Errorf("kafka: %w", err)
-	}
 	if err := r.connect(); err != nil {
 		return nil, err
 	}
+	r.memory.setWaiting(false)
 	r.batch.Offset = func(i int) ingest.Offset { return encodeOffset(r.polled[i].Offset) }
 	r.batch.MarkOf = func(i int) string { return markOf(r.polled[i]).String() }
 	return r, nil
@@ -98,32 +96,40 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 func (r *reader) connect() error { return r.connectAt(r.next) }
 
 func (r *reader) connectAt(offset int64) error {
-	cl, err := r.src.newClient(r.partition, offset, r.src.fetchBytes, kgo.KeepRetryableFetchErrors(), kgo.WithHooks(r), kgo.WithDecompressor(r.decompressor))
+	memory := newFetchMemory(r.src.budget, r.src.largeBatches, r.src.metadata)
+	cl, err := r.src.newClient(r.partition, offset, memory, r.src.fetchBytes, kgo.KeepRetryableFetchErrors(), kgo.WithHooks(r))
 	if err != nil {
+		memory.close()
 		return fmt.Errorf("kafka: %w", err)
 	}
-	r.client = cl
+	r.client, r.memory = cl, memory
 	return nil
 }
 
-// newClient returns a client that reads one partition from an offset, in responses of about fetchBytes.
-func (s *Source) newClient(partition int32, offset int64, fetchBytes int32, more ...kgo.Opt) (*kgo.Client, error) {
+// newClient returns a client that reads one partition from an offset, in responses of up to about fetchBytes.
+func (s *Source) newClient(partition int32, offset int64, memory *fetchMemory, fetchBytes int32, more ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(slices.Concat([]kgo.Opt{
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: {partition: kgo.NoResetOffset().At(offset)}}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxWait(fetchMaxWait),
 		kgo.FetchMaxBytes(fetchBytes),
-		kgo.FetchMaxPartitionBytes(fetchBytes),
+		kgo.FetchMaxPartitionBytes(memory.fetchBytes(fetchBytes)),
 		kgo.KeepControlRecords(),
+		kgo.WithDecompressor(memory), kgo.WithPools(memory), kgo.WithHooks(memory),
 	}, more, s.opts)...)
+}
+
+// disconnect closes the reader's client.
+func (r *reader) disconnect() {
+	r.memory.close()
+	r.client.Close()
 }
 
 // Close implements ingest.Reader.
 func (r *reader) Close() error {
-	r.decompressor.close()
 	r.stopWatch()
 	if r.client != nil {
-		r.client.Close()
+		r.disconnect()
 	}
 	return nil
 }
@@ -143,7 +149,6 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 	if err == nil && kmsg.Key(key) == kmsg.Fetch {
 		given := time.Now().Add(-max(readWait+timeToRead-fetchMaxWait, 0))
 		r.lastResponse.Store(&given)
-		r.decompressor.beginResponse()
 	}
 }
 
@@ -166,7 +171,10 @@ func (r *reader) report(err error) (attempt int) {
 // Fetch implements ingest.Reader. The batch is empty if the offset advanced only over transaction
 // markers and aborted records, or if the remaining offsets have no records.
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
-	r.decompressor.setBatchInUse(false)
+	clear(r.records) // they would keep the previous response in memory
+	clear(r.polled)
+	r.memory.setWaiting(true)
+	defer func() { r.memory.setWaiting(false) }()
 	for {
 		if !r.verified {
 			if err := r.awaitTopic(ctx); err != nil {
@@ -191,7 +199,6 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		// whereas a persistent error recurs.
 		if b := r.buildBatch(fetches); b != nil {
 			r.attempt.Store(0)
-			r.decompressor.setBatchInUse(true)
 			return b, nil
 		}
 		if err := ctx.Err(); err != nil {
@@ -201,7 +208,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		// belonged to an aborted transaction. The current client has moved past these batches,
 		// whereas a new client created by recover would fetch them again.
 		if err := fetches.Err(); err != nil && !errors.Is(err, errFetchFull) {
-			if err := r.recover(ctx, r.src.explain(fetchRequest, r.decompressor.explainTooLarge(err))); err != nil {
+			if err := r.recover(ctx, r.src.explain(fetchRequest, r.src.largeBatches.explainTooLarge(err))); err != nil {
 				return nil, err
 			}
 		}
@@ -247,7 +254,7 @@ func (r *reader) recover(ctx context.Context, err error) error {
 	if kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicID) {
 		return nil
 	}
-	r.client.Close()
+	r.disconnect()
 	return r.connect()
 }
 
@@ -272,13 +279,14 @@ func (r *reader) reconnect(ctx context.Context) error {
 	if err := retry.Wait(ctx, 100*time.Millisecond); err != nil {
 		return err
 	}
-	r.client.Close()
+	r.disconnect()
 	return r.connect()
 }
 
 // buildBatch converts fetched records to a batch. It returns nil if there is nothing to report.
 func (r *reader) buildBatch(fetches kgo.Fetches) *ingest.RawBatch {
-	r.records, r.polled = r.records[:0], r.polled[:0]
+	n := fetches.NumRecords()
+	r.records, r.polled = ingest.Reuse(r.records, n), ingest.Reuse(r.polled, n)
 	before, end := r.next, int64(-1)
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		end = max(end, r.src.endOf(&p.FetchPartition))

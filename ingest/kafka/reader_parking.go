@@ -36,6 +36,7 @@ func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {
 		defer cancel()
 		defer context.AfterFunc(r.watch.answered, cancel)()
 	}
+	r.client.UpdateFetchMaxBytes(r.src.fetchBytes, r.memory.fetchBytes(r.src.fetchBytes))
 	start := time.Now()
 	fetches := r.client.PollRecords(ctx, maxRecords)
 	if !interrupted(ctx, fetches) {
@@ -51,7 +52,7 @@ func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {
 		}
 		r.stopWatch()
 	case r.watch.answered.Err() != nil:
-		r.client.Close()
+		r.disconnect()
 		r.client, r.parkedAt = nil, time.Now()
 	}
 	return nil, nil
@@ -126,22 +127,25 @@ func (r *reader) decodeWatched() (_ kgo.FetchPartition, all bool) {
 	if r.src.committed {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
-	p, next := kgo.ProcessFetchPartition(opts, raw, &boundedDecompressor{r.decompressor.small, minAllowance}, nil)
+	// Nothing is leased for these records. The library ignores a batch that is cut short.
+	room, prefix := max(r.src.budget.allowance(), ordinaryBatchBytes), *raw
+	prefix.RecordBatches = raw.RecordBatches[:min(int64(len(raw.RecordBatches)), room/maxParseExpansion)]
+	p, next := kgo.ProcessFetchPartition(opts, &prefix, &boundedDecompressor{r.src.budget, min(room, smallBatchBytes)}, nil)
 	all = p.Err == nil && len(p.Records) <= maxRecords && (len(raw.RecordBatches) == 0 || next >= r.src.endOf(&p))
 	p.Records, p.Err = p.Records[:min(len(p.Records), maxRecords)], nil
 	return p, all
 }
 
-// boundedDecompressor decompresses batches up to a total size. It never waits for memory.
+// boundedDecompressor decompresses batches up to a total parsed size. It never waits for memory.
 type boundedDecompressor struct {
-	batches   kgo.Decompressor
+	budget    *fetchBudget
 	remaining int64
 }
 
 // Decompress implements kgo.Decompressor.
 func (d *boundedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	out, err := d.batches.Decompress(src, codec)
-	if d.remaining -= max(int64(len(out)), minRecordCost*countRecords(out)); d.remaining < 0 {
+	out, n, err := d.budget.decompress(smallBatches, src, codec)
+	if d.remaining -= n; d.remaining < 0 {
 		return nil, errFetchFull
 	}
 	return out, err

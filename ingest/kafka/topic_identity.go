@@ -193,11 +193,15 @@ func (s *Source) bounds(ctx context.Context, partition uint32) (first, end int64
 
 // recordAt reads the first record at or after offset.
 func (s *Source) recordAt(ctx context.Context, partition int32, offset int64) (*kgo.Record, error) {
-	cl, err := s.newClient(partition, offset, 1<<10, kgo.MaxDecompressBatchBytes(decompressedLimit(s.fetchBytes)))
+	memory := newFetchMemory(s.budget, s.largeBatches, false)
+	cl, err := s.newClient(partition, offset, memory, minFetchBytes)
+	if err == nil {
+		defer cl.Close()
+	}
+	defer memory.close() // runs first
 	if err != nil {
 		return nil, fmt.Errorf("kafka: %w", err)
 	}
-	defer cl.Close()
 	for {
 		fetches := cl.PollRecords(ctx, 1)
 		if records := fetches.Records(); len(records) > 0 {

@@ -101,12 +101,15 @@ const resolveTimeout = 15 * time.Second
 // batch on the next call.
 func (r *enrichedReader) Fetch(ctx context.Context) (b *ingest.RawBatch, err error) {
 	if r.pending == nil {
+		clear(r.records) // they would keep the source's previous batch in memory
+		clear(r.meta)
+		r.records, r.meta = r.records[:0], r.meta[:0]
 		if r.pending, err = r.Reader.Fetch(ctx); err != nil {
 			r.pending = nil
 			return nil, err
 		}
 	}
-	r.records = append(r.records[:0], r.pending.Records...)
+	r.records = append(ingest.Reuse(r.records, len(r.pending.Records)), r.pending.Records...)
 	if err := r.resolve(ctx); err != nil {
 		return nil, err
 	}
@@ -159,7 +162,7 @@ func (r *enrichedReader) resolveKeys(ctx context.Context) error {
 }
 
 func (r *enrichedReader) addMetadata() {
-	r.meta = slices.Grow(r.meta[:0], len(r.records))[:len(r.records)]
+	r.meta = ingest.Reuse(r.meta, len(r.records))[:len(r.records)]
 	for i := range r.records {
 		r.meta[i] = ingest.Metadata{Topic: r.src.topic, Partition: r.partition, Offset: r.src.FormatOffset(r.batch.Offset(i))}
 		if m := r.records[i].Meta; m != nil {

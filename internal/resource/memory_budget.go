@@ -26,6 +26,9 @@ type Budget struct {
 	Caches int64
 	// Decoding is what the readers of files and streams may hold while they decode (DecodePool).
 	Decoding int64
+	// Fetching is for the responses of Kafka brokers, apart from one ordinary batch for each partition. It comes out
+	// of the headroom.
+	Fetching int64
 	// Feeding is for the decoded stream records of all tables that wait for their commits.
 	Feeding int64
 	// Uploading is for the written rows that wait for their upload, once in a broker and once in a server.
@@ -41,7 +44,7 @@ func Divide(total int64) Budget {
 	part := func(n int64) int64 { return total / n >> 20 << 20 }
 	b := Budget{
 		Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8),
-		Feeding: part(32), Uploading: min(part(64), 64<<20), Inline: min(part(256), 64<<20),
+		Fetching: part(16), Feeding: part(32), Uploading: min(part(64), 64<<20), Inline: min(part(256), 64<<20),
 	}
 	b.Decoding = part(8) - b.Feeding - 2*b.Uploading // rows on their way into a table share an eighth
 	return b

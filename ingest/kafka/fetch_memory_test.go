@@ -1,0 +1,184 @@
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// A fetch of well-compressed batches is decompressed in parts, and no record is lost or repeated.
+func TestFetchIsBoundedAfterDecompression(t *testing.T) {
+	testutil.Slow(t)
+	fx := newFixture(t, 1, nil)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fx.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	value := bytes.Repeat([]byte{' '}, 900_000)
+	const records = 100
+	for range records {
+		if err := cl.ProduceSync(fx.ctx, &kgo.Record{Value: value}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := fx.reader(0)
+	for read := int64(0); read < records; {
+		batch, err := r.Fetch(fx.ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if size := len(batch.Records) * len(value); size > minDecompressedBytes+len(value) {
+			t.Fatalf("one fetch holds %d bytes", size)
+		}
+		read += int64(len(batch.Records))
+		expect(t, "next offset", fx.offset(batch.Next), read)
+	}
+	expect(t, "retries", fx.events.retryCount(), 0)
+}
+
+// eachCodec runs a test with uncompressed and with compressed batches.
+func eachCodec(t *testing.T, test func(t *testing.T, codec kgo.CompressionCodec)) {
+	t.Run("uncompressed", func(t *testing.T) { test(t, kgo.NoCompression()) })
+	t.Run("zstd", func(t *testing.T) { test(t, kgo.ZstdCompression()) })
+}
+
+// produceBatches appends equal batches of n copies of a record to partition 0.
+func (fx *fixture) produceBatches(codec kgo.CompressionCodec, batches, n int, record kgo.Record) {
+	fx.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fx.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec),
+		kgo.ManualFlushing(), kgo.MaxBufferedRecords(n))
+	if err != nil {
+		fx.t.Fatal(err)
+	}
+	defer cl.Close()
+	for range batches {
+		for range n {
+			copied := record
+			cl.Produce(fx.ctx, &copied, nil)
+		}
+		if err := cl.Flush(fx.ctx); err != nil {
+			fx.t.Fatal(err)
+		}
+	}
+}
+
+// fetchesWithin reports whether a batch arrives in time.
+func (fx *fixture) fetchesWithin(r ingest.Reader, timeout time.Duration) bool {
+	fx.t.Helper()
+	ctx, cancel := context.WithTimeout(fx.ctx, timeout)
+	defer cancel()
+	_, err := r.Fetch(ctx)
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		fx.t.Fatal(err)
+	}
+	return err == nil
+}
+
+func TestReadersOfABacklogDivideTheBudget(t *testing.T) {
+	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
+		const readers, batches, perBatch, budget = 8, 100, 100, 16 << 20
+		fx := newFixture(t, 1, nil)
+		fx.src.budget = newFetchBudget(budget)
+		fx.produceBatches(codec, batches, perBatch, kgo.Record{Value: bytes.Repeat([]byte("x"), 80)})
+		var all []ingest.Reader
+		for range readers {
+			all = append(all, fx.reader(0))
+		}
+		for _, r := range slices.Backward(all) {
+			for read, fetches := int64(0), 0; read < batches*perBatch; fetches++ {
+				batch, err := r.Fetch(fx.ctx)
+				if err != nil {
+					t.Fatal(err)
+				}
+				// The first response may have been requested before the other readers were opened.
+				n := int64(len(batch.Records))
+				if size := n * (80 + recordBytes); fetches > 1 && size > budget/readers/4 {
+					t.Errorf("fetch %d takes %d bytes", fetches, size)
+				}
+				read += n
+				expect(t, "next offset", fx.offset(batch.Next), read)
+			}
+		}
+		for _, r := range all {
+			r.Close()
+		}
+		expect(t, "clients", fx.src.budget.clients.Load(), 0)
+		expect(t, "retries", fx.events.retryCount(), 0)
+	})
+}
+
+// A batch of tiny records takes 30 times its size once it is parsed.
+func TestLargeBatchesTakeTurns(t *testing.T) {
+	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
+		const long, short = testutil.Timeout, 300 * time.Millisecond
+		fx := newFixture(t, 1, nil)
+		fx.src.budget = newFetchBudget(0) // only one lease at a time
+		fx.produceBatches(codec, 2, 20_000, kgo.Record{Value: []byte("x")})
+		fx.produce(0, 1)
+
+		stalled, first, second := fx.reader(0), fx.reader(0), fx.reader(0)
+		testutil.Eventually(t, func() error {
+			if stalled.LastResponse().IsZero() {
+				return errors.New("the stalled reader has not prefetched")
+			}
+			return nil
+		})
+		expect(t, "a large batch beside a stalled reader", fx.fetchesWithin(first, long), true)
+		expect(t, "a second large batch", fx.fetchesWithin(second, short), false)
+		expect(t, "a small batch", fx.fetchesWithin(fx.reader(40_000), long), true)
+		stalled.Close()
+		first.Close()
+		_, next := fx.read(second, 40_001)
+		expect(t, "next offset", next, 40_001)
+	})
+}
+
+func TestHeadersAreKeptOnlyIfTheyAreRead(t *testing.T) {
+	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
+		const headers = 100_000
+		fx := newFixture(t, 1, nil)
+		fx.produceBatches(codec, 1, 1, kgo.Record{Value: []byte("x"), Headers: make([]kgo.RecordHeader, headers)})
+		for metadata, want := range map[bool]int{false: 0, true: headers} {
+			fx.src.metadata, fx.src.budget = metadata, newFetchBudget(8<<20)
+			r := fx.reader(0)
+			fx.read(r, 1)
+			expect(t, "headers", len(r.(*reader).polled[0].Headers), want)
+			expect(t, "the whole pool is free", fx.src.budget.pool.NewLease().TryGrow(4<<20), !metadata)
+		}
+	})
+}
+
+func TestOversizedBatchIsRejected(t *testing.T) {
+	compressor, err := kgo.DefaultCompressor(kgo.SnappyCompression())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const limit = smallBatchBytes
+	record := func(headers int) []byte {
+		body := binary.AppendVarint([]byte{0, 0, 0, 1, 2, 'x'}, int64(headers)) // no key, and the value x
+		body = append(body, bytes.Repeat([]byte{0, 1}, headers)...)
+		return append(binary.AppendVarint(nil, int64(len(body))), body...)
+	}
+	f := func(what string, batch []byte, want error) {
+		t.Helper()
+		m := newFetchMemory(newFetchBudget(0), newLimitedDecompressor(limit), false)
+		defer m.close()
+		if _, err := m.Decompress(compressor.Compress(new(bytes.Buffer), batch)); !errors.Is(err, want) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	f("an ordinary batch", bytes.Repeat(record(3), 1000), nil)
+	f("too many bytes", make([]byte, limit+1), kgo.ErrMaxDecompress)
+	f("too many records", bytes.Repeat(record(0), limit/100), kgo.ErrMaxDecompress)
+	f("too many headers", record(limit/50), kgo.ErrMaxDecompress)
+}

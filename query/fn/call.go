@@ -2,7 +2,9 @@ package fn
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -92,7 +94,11 @@ const settleRows = 256
 
 // Rowwise adapts a row function to Func.Eval. It skips rows that are not selected or that pass NULL
 // to a strict function, evaluates constant arguments once, and reserves memory for large arguments.
+// It rejects a JSON result that is nested too deeply to be parsed again.
 func Rowwise(fn *Func, f RowFunc) EvalFunc {
+	if fn.Ret == schema.JSON || fn.Ret == schema.JSONB {
+		f = limitJSONDepth(f)
+	}
 	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(resultType(fn, args))
 		c := Call{Ctx: ctx, Args: args, Out: out}
@@ -135,6 +141,22 @@ func Rowwise(fn *Func, f RowFunc) EvalFunc {
 			}
 		}
 		return nil
+	}
+}
+
+// JSONDepthError returns the error 54001 for a value that is nested more deeply than jsontext.MaxDepth.
+func JSONDepthError() error {
+	return sqlerr.New(sqlerr.StatementTooComplex, "a JSON value cannot be nested more than %d levels deep", jsontext.MaxDepth)
+}
+
+func limitJSONDepth(f RowFunc) RowFunc {
+	return func(c *Call, i int) error {
+		start := len(c.Out.Data)
+		err := f(c, i)
+		if err == nil && jsontext.TooDeep(c.Out.Data[start:]) {
+			return JSONDepthError()
+		}
+		return err
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -275,7 +276,7 @@ const MaxTextFactor = 3
 // stack of a recursive walk over it.
 func ParsedBytes(b []byte) int {
 	// Brackets within strings could hide the real depth, so each opening bracket counts as a level.
-	const valueBytes, levelBytes, maxLevels = 96, 512, 10_000
+	const valueBytes, levelBytes = 96, 512
 	separators, brackets := 0, 0
 	for _, c := range b {
 		switch c {
@@ -285,7 +286,7 @@ func ParsedBytes(b []byte) int {
 			brackets++
 		}
 	}
-	return MulSize(separators+brackets, valueBytes) + min(brackets, maxLevels)*levelBytes
+	return MulSize(separators+brackets, valueBytes) + min(brackets, jsontext.MaxDepth)*levelBytes
 }
 
 // ResultBytes estimates the size of the variable-length data and array elements of v.

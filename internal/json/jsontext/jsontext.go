@@ -53,6 +53,28 @@ func skipNested(b []byte, i int) int {
 	return i
 }
 
+// MaxDepth is the deepest nesting of arrays and objects that encoding/json accepts.
+const MaxDepth = 10_000
+
+// TooDeep reports whether the nesting of b exceeds MaxDepth. It does not read a text that is too short for that.
+func TooDeep(b []byte) bool {
+	if len(b) <= 2*MaxDepth || bytes.Count(b, []byte("["))+bytes.Count(b, []byte("{")) <= MaxDepth {
+		return false
+	}
+	depth := 0
+	for i := 0; i < len(b) && depth <= MaxDepth; i++ {
+		switch b[i] {
+		case '"':
+			i = skipString(b, i) - 1
+		case '{', '[':
+			depth++
+		case '}', ']':
+			depth--
+		}
+	}
+	return depth > MaxDepth
+}
+
 func endsScalar(c byte) bool {
 	switch c {
 	case ',', ']', '}', ' ', '\n', '\t', '\r':

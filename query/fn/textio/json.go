@@ -18,10 +18,18 @@ func InvalidJSONError(t string) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s", t)
 }
 
+// syntaxError returns the error for a text that the JSON parser has rejected as input of the type named t.
+func syntaxError(t string, text []byte) error {
+	if jsontext.TooDeep(text) {
+		return fn.JSONDepthError()
+	}
+	return InvalidJSONError(t).WithDetail("The text is not valid JSON: %.60q.", text)
+}
+
 // parseJSON validates JSON and returns an unchanged copy.
 func parseJSON(s []byte) ([]byte, error) {
 	if !json.Valid(s) {
-		return nil, InvalidJSONError("json").WithDetail("The text is not valid JSON: %.60q.", s)
+		return nil, syntaxError("json", s)
 	}
 	return bytes.Clone(s), nil
 }
@@ -98,7 +106,7 @@ func JSONBError(doc []byte, err error) error {
 	case errors.Is(err, jsonb.ErrExponent):
 		return sqlerr.New("54000", "jsonb value is too large: %w", err)
 	}
-	return InvalidJSONError("jsonb").WithDetail("The text is not valid JSON: %.60q.", doc)
+	return syntaxError("jsonb", doc)
 }
 
 // JSONKind names the kind of a JSON text, as json_typeof does.

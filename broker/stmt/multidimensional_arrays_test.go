@@ -17,7 +17,7 @@ func TestArraysAreRectangular(t *testing.T) {
 		select array(select '{{{{{{1}}}}}}'::int[]) => 54000
 		select array['{{{{{{1}}}}}}'::int[]] => 54000
 		select array_fill('{{{{{{1}}}}}}'::int[], array[1]) => 54000
-		select array['{}'::int[], '{}'] => 0A000
+		select array['{}'::int[], '{}'] => {}
 		select ('{3}'::int[] || '{{1},{2}}'::int[][])::text => {{3},{1},{2}}
 		select '{{1},{2}}'::int[][] || '{{{1.5}},{{2}}}'::numeric[][][] => 2202E
 		select array_prepend(null, '{{1},{2}}'::int[][]) => 2202E

@@ -267,8 +267,10 @@ func (x *array) eval(fr *frame) (*column.Vector, error) {
 				return nil, err
 			}
 		}
-		for _, v := range x.vecs {
-			if fr.sel == nil || fr.sel.Get(i) {
+		// An array of only NULL and empty arrays is empty.
+		hasElements := func(v *column.Vector) bool { return fn.HasElements(v, i) }
+		if (fr.sel == nil || fr.sel.Get(i)) && (x.typ.More == 0 || slices.ContainsFunc(x.vecs, hasElements)) {
+			for _, v := range x.vecs {
 				x.out.Elems.AppendFrom(v, i)
 			}
 		}

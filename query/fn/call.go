@@ -413,6 +413,11 @@ func (c *Call) ElementRange(k, i int) (v *column.Vector, from, to int) {
 	return v.Elems, int(v.Offsets[i]), int(v.Offsets[i+1])
 }
 
+// HasElements reports whether row i of a vector of arrays is neither NULL nor empty.
+func HasElements(v *column.Vector, i int) bool {
+	return !v.IsNull(i) && v.Offsets[RowIndex(v, i)] < v.Offsets[RowIndex(v, i)+1]
+}
+
 // ElementsOf returns the non-NULL elements of an array argument. The result may alias the argument.
 func ElementsOf[T FixedWidth](c *Call, k, i int) []T {
 	v, from, to := c.ElementRange(k, i)

@@ -199,25 +199,30 @@ func arrayOfFirst(args []schema.Type) schema.Type {
 }
 
 func registerArrayBuild(r *fn.Registry) {
-	appendTo := func(list, elem int) fn.RowFunc {
+	appendTo := func(list, elem int, isOperator bool) fn.RowFunc {
 		return func(c *fn.Call, i int) error {
-			if elem < list {
+			// With ||, a NULL or empty array adds no row to a multidimensional array.
+			adds := !isOperator || !c.Args[elem].Type.List || fn.HasElements(c.Args[elem], i)
+			if !adds && c.IsNull(elem, i) && c.IsNull(list, i) {
+				return c.PutNull()
+			}
+			if adds && elem < list {
 				c.Out.Elems.AppendFrom(c.Args[elem], i)
 			}
 			if !c.IsNull(list, i) {
 				kernel.Concat(c.Out.Elems, c.List(list, i))
 			}
-			if elem > list {
+			if adds && elem > list {
 				c.Out.Elems.AppendFrom(c.Args[elem], i)
 			}
 			return c.EndList()
 		}
 	}
-	r.Poly("array_append(anyarray,anyelement) null", arrayOfFirst, appendTo(0, 1))
+	r.Poly("array_append(anyarray,anyelement) null", arrayOfFirst, appendTo(0, 1, false))
 	arrayOfSecond := func(args []schema.Type) schema.Type { return arrayOfFirst([]schema.Type{args[1], args[0]}) } // the element can be an array too
-	r.Poly("array_prepend(anyelement,anyarray) null", arrayOfSecond, appendTo(1, 0))
-	r.Poly("||(anyarray,anyelement) null", arrayOfFirst, appendTo(0, 1))
-	r.Poly("||(anyelement,anyarray) null", arrayOfSecond, appendTo(1, 0))
+	r.Poly("array_prepend(anyelement,anyarray) null", arrayOfSecond, appendTo(1, 0, false))
+	r.Poly("||(anyarray,anyelement) null", arrayOfFirst, appendTo(0, 1, true))
+	r.Poly("||(anyelement,anyarray) null", arrayOfSecond, appendTo(1, 0, true))
 	for _, name := range []string{"array_cat", "||"} {
 		r.Poly(name+"(anyarray,anyarray) null", arrayOfFirst, func(c *fn.Call, i int) error {
 			if c.IsNull(0, i) && c.IsNull(1, i) {

@@ -349,6 +349,9 @@ func (ev *evaluator) array(e *plan.Array) (column.Value, error) {
 		list.Append(v)
 	}
 	if e.Typ.More > 0 {
+		if pgtype.Flat(list).N == 0 { // only NULL and empty arrays
+			list = column.New(list.Type, 0)
+		}
 		if err := pgtype.CheckShape(list); err != nil {
 			return column.Value{}, err
 		}

@@ -3,6 +3,7 @@ package typecheck
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -32,6 +33,25 @@ func hasAnyDimensions(e plan.Expr) bool {
 		return len(e.Elems) == 0
 	}
 	return false
+}
+
+// withCommonDimensions gives the NULL and empty array constants in list the dimensions of the other arrays.
+func withCommonDimensions(list []plan.Expr) []plan.Expr {
+	if !DifferInDimensions(plan.ExprTypes(list)) {
+		return list
+	}
+	list, more := slices.Clone(list), commonDimensions(list)
+	for i, e := range list {
+		if t := e.Type(); t.List && t.More != more && hasAnyDimensions(e) {
+			t.More = more
+			if c, ok := e.(*plan.Const); ok && c.Value.Null {
+				list[i] = &plan.Const{Value: column.NullValue(t)}
+			} else {
+				list[i] = &plan.Array{Typ: t}
+			}
+		}
+	}
+	return list
 }
 
 // DifferInDimensions reports whether there are arrays with different numbers of dimensions.

@@ -18,7 +18,9 @@ import (
 
 // Call resolves a function or operator and converts its arguments.
 func (tc *Checker) Call(name string, args []plan.Expr, loc int) (plan.Expr, error) {
-	args = logical.AsValues(args)
+	if args = logical.AsValues(args); name == "||" || name == "array_cat" {
+		args = withCommonDimensions(args)
+	}
 	f, castTo, err := builtins.Resolve(name, plan.ExprTypes(args), tc.Dialect)
 	if err != nil {
 		return nil, ErrorAt(err, loc)

@@ -242,7 +242,7 @@ func (tc *Checker) ResolveUnknown(e plan.Expr, loc int) (plan.Expr, error) {
 // CommonType converts the expressions to their common type, which it also returns. The parameter
 // what names the construct, such as CASE, in errors, and locs(i) is the source position of list[i].
 func (tc *Checker) CommonType(list []plan.Expr, what string, locs func(int) int) ([]plan.Expr, schema.Type, error) {
-	list = logical.AsValues(list)
+	list = withCommonDimensions(logical.AsValues(list))
 	t, ok := pgtype.CommonType(plan.ExprTypes(list))
 	if !ok && tc.Pinot() {
 		list = tc.pinotCommon(list)

@@ -3,6 +3,7 @@ package plan
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,37 +12,53 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
 // maxListText is the number of list values that a printed expression shows.
 const maxListText = 20
 
-// ExprString prints an expression as SQL, in the style of EXPLAIN.
-func ExprString(e Expr) string {
-	var b strings.Builder
+type printer struct {
+	strings.Builder
+	exact bool // see ExprSQL
+}
+
+// ExprSQL is like ExprString, but for text that is parsed again: it quotes keywords, gives constants their types and
+// abbreviates no list. Not every expression has a SQL form, so callers must compare the result of parsing with e.
+func ExprSQL(e Expr) string {
+	b := printer{exact: true}
 	printExpr(&b, e)
 	return b.String()
 }
 
-func printExpr(b *strings.Builder, e Expr) {
+// ExprString prints an expression as SQL, in the style of EXPLAIN.
+func ExprString(e Expr) string {
+	var b printer
+	printExpr(&b, e)
+	return b.String()
+}
+
+func printExpr(b *printer, e Expr) {
 	switch e := e.(type) {
 	case nil:
 		b.WriteString("NULL")
 	case *ColRef:
-		b.WriteString(QuoteName(e.Name, e.Index))
+		b.WriteString(b.identifier(e.Name, QuoteName(e.Name, e.Index)))
 	case *OuterRef:
 		fmt.Fprintf(b, "outer%d.#%d", e.Depth, e.Index)
 	case *Const:
-		b.WriteString(literalString(e.Value))
+		b.WriteString(b.literal(e.Value))
 	case *Param:
 		fmt.Fprintf(b, "$%d", e.N)
 	case *Call:
 		printCall(b, e)
 	case *Cast:
-		b.WriteByte('(')
-		printExpr(b, e.Arg)
-		b.WriteString(")::" + e.Typ.String())
+		printJoined(b, []Expr{e.Arg}, "")
+		// The binder adds the cast from json to jsonb. An explicit one would be stricter.
+		if !b.exact || e.Arg.Type() != schema.JSON || e.Typ != schema.JSONB {
+			b.WriteString("::" + b.typeName(e.Typ))
+		}
 	case *And:
 		printJoined(b, e.Args, " AND ")
 	case *Or:
@@ -60,7 +77,7 @@ func printExpr(b *strings.Builder, e Expr) {
 		printCase(b, e)
 	case *Array:
 		b.WriteString("ARRAY[")
-		PrintList(b, e.Elems)
+		printList(b, e.Elems)
 		b.WriteByte(']')
 	case *Let:
 		b.WriteString("(LET value = ")
@@ -94,10 +111,26 @@ func QuoteName(name string, index int) string {
 	return name
 }
 
-// literalString formats a constant. Numbers and booleans are unquoted, and other values have the
-// form 'text'::type.
-func literalString(v column.Value) string {
-	if v.Null {
+// identifier returns name as the parser needs it, or inExplain.
+func (b *printer) identifier(name, inExplain string) string {
+	if b.exact && name != "" {
+		return pgtype.QuoteIdent(name)
+	}
+	return inExplain
+}
+
+func (b *printer) typeName(t schema.Type) string {
+	if b.exact && t.Length == 0 { // character and bit would have the length 1
+		return strings.NewReplacer("character varying", "varchar", "character", "bpchar", "bit varying", "varbit", "bit", `"bit"`).Replace(t.String())
+	}
+	return t.String()
+}
+
+// literal formats a constant as 'text'::type. EXPLAIN omits the quotes and the type of numbers and booleans.
+func (b *printer) literal(v column.Value) string {
+	if v.Null && b.exact {
+		return "NULL::" + b.typeName(v.Type)
+	} else if v.Null {
 		return "NULL"
 	}
 	// The text of wide numerics and nested rows can be thousands of times larger than the value. The digest keeps
@@ -109,30 +142,24 @@ func literalString(v column.Value) string {
 	}
 	ChargeText(size)
 	text := textio.FormatValue(&fn.Context{}, v)
-	switch {
-	case v.Type.IsNumeric() || v.Type.ID == schema.TypeBool && !v.Type.List:
+	if v.Type == schema.Int32 && v.I >= 0 || !b.exact && (v.Type.IsNumeric() || v.Type == schema.Bool) {
 		return text
 	}
-	return sqlquote.Literal(text) + "::" + v.Type.String()
+	return sqlquote.Literal(text) + "::" + b.typeName(v.Type)
 }
 
-func printCall(b *strings.Builder, e *Call) {
+func printCall(b *printer, e *Call) {
 	name := e.Fn.Name
 	if printQuantified(b, e) || printSyntax(b, e) {
 		return
 	}
-	if c := name[0]; c == '_' || c >= 'a' && c <= 'z' {
-		b.WriteString(name)
-		b.WriteByte('(')
-		PrintList(b, e.Args)
+	if c := name[0]; c == '_' || c >= 'a' && c <= 'z' || len(e.Args) > 2 {
+		if !slices.Contains([]string{"coalesce", "greatest", "least"}, name) { // these keywords are the syntax of the call
+			name = b.identifier(name, name)
+		}
+		b.WriteString(name + "(")
+		printList(b, e.Args)
 		b.WriteByte(')')
-		return
-	}
-	if name == SubscriptName {
-		printExpr(b, e.Args[0])
-		b.WriteByte('[')
-		printExpr(b, e.Args[1])
-		b.WriteByte(']')
 		return
 	}
 	b.WriteByte('(')
@@ -145,26 +172,23 @@ func printCall(b *strings.Builder, e *Call) {
 	b.WriteByte(')')
 }
 
-// printSyntax prints a call that represents special SQL syntax: an array slice, a ROW constructor
+// printSyntax prints a call that represents special SQL syntax: an array subscript or slice, a ROW constructor
 // or a VARIADIC call. It returns false for other calls.
-func printSyntax(b *strings.Builder, e *Call) bool {
+func printSyntax(b *printer, e *Call) bool {
 	of, variadic := strings.CutPrefix(e.Fn.Name, VariadicPrefix)
 	switch {
-	case e.Fn.Name == SliceName:
+	case e.Fn.Name == SubscriptName || e.Fn.Name == SliceName || e.Fn.Name == slicesName:
+		printSubscripts(b, e)
+	case e.Fn.Name == flatName: // the binder adds this call
 		printExpr(b, e.Args[0])
-		b.WriteByte('[')
-		printExpr(b, e.Args[1])
-		b.WriteByte(':')
-		printExpr(b, e.Args[2])
-		b.WriteByte(']')
 	case e.Typ.ID == schema.TypeRecord && len(e.Args) > 0 && (of == "row" || of == "whole_row"):
 		b.WriteString("ROW(")
-		PrintList(b, e.Args[1:])
+		printList(b, e.Args[1:])
 		b.WriteByte(')')
 	case variadic:
 		b.WriteString(of + "(")
 		last := len(e.Args) - 1
-		if PrintList(b, e.Args[:last]); last > 0 {
+		if printList(b, e.Args[:last]); last > 0 {
 			b.WriteString(", ")
 		}
 		b.WriteString("VARIADIC ")
@@ -176,8 +200,26 @@ func printSyntax(b *strings.Builder, e *Call) bool {
 	return true
 }
 
+// printSubscripts prints array[i] or array[a:b][c:d].
+func printSubscripts(b *printer, e *Call) {
+	_, isColumn := e.Args[0].(*ColRef)
+	if inner, ok := e.Args[0].(*Call); isColumn || ok && inner.Fn.Name == SubscriptName && e.Args[0].Type().List {
+		printExpr(b, e.Args[0]) // one subscript for each dimension
+	} else {
+		printJoined(b, e.Args[:1], "")
+	}
+	for bounds := range slices.Chunk(e.Args[1:], 2) {
+		b.WriteByte('[')
+		if printExpr(b, bounds[0]); len(bounds) == 2 {
+			b.WriteByte(':')
+			printExpr(b, bounds[1])
+		}
+		b.WriteByte(']')
+	}
+}
+
 // printQuantified prints x op ANY (array) and x op ALL (array).
-func printQuantified(b *strings.Builder, e *Call) bool {
+func printQuantified(b *printer, e *Call) bool {
 	if op, ok := strings.CutPrefix(e.Fn.Name, AnyElementPrefix); ok || e.Fn.Name == BetweenName {
 		printAnyElement(b, e, op)
 		return true
@@ -199,7 +241,7 @@ func printQuantified(b *strings.Builder, e *Call) bool {
 }
 
 // printAnyElement prints ANY (array) op x and ANY (array) BETWEEN x AND y.
-func printAnyElement(b *strings.Builder, e *Call, op string) {
+func printAnyElement(b *printer, e *Call, op string) {
 	b.WriteString("(ANY (")
 	printExpr(b, e.Args[0])
 	if e.Fn.Name == BetweenName {
@@ -214,8 +256,14 @@ func printAnyElement(b *strings.Builder, e *Call, op string) {
 	b.WriteByte(')')
 }
 
-// PrintList writes comma-separated expressions in the format of ExprString.
-func PrintList(b *strings.Builder, list []Expr) {
+// ListString prints comma-separated expressions in the format of ExprString.
+func ListString(list []Expr) string {
+	var b printer
+	printList(&b, list)
+	return b.String()
+}
+
+func printList(b *printer, list []Expr) {
 	for i, e := range list {
 		if i > 0 {
 			b.WriteString(", ")
@@ -224,7 +272,7 @@ func PrintList(b *strings.Builder, list []Expr) {
 	}
 }
 
-func printJoined(b *strings.Builder, list []Expr, sep string) {
+func printJoined(b *printer, list []Expr, sep string) {
 	b.WriteByte('(')
 	for i, e := range list {
 		if i > 0 {
@@ -235,29 +283,35 @@ func printJoined(b *strings.Builder, list []Expr, sep string) {
 	b.WriteByte(')')
 }
 
-func printIn(b *strings.Builder, e *In) {
+func printIn(b *printer, e *In) {
 	b.WriteByte('(')
 	printExpr(b, e.Arg)
 	if e.Negated {
 		b.WriteString(" NOT")
 	}
 	b.WriteString(" IN (")
-	for i := range min(e.List.N, maxListText) {
+	shown := e.List.N
+	if !b.exact {
+		shown = min(shown, maxListText)
+	}
+	for i := range shown {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(literalString(e.List.Value(i)))
+		b.WriteString(b.literal(e.List.Value(i)))
 	}
-	if e.List.N > maxListText {
-		fmt.Fprintf(b, ", … %d more", e.List.N-maxListText)
+	if e.List.N > shown {
+		fmt.Fprintf(b, ", … %d more", e.List.N-shown)
 	}
-	if e.HasNull {
+	if e.HasNull && shown > 0 {
 		b.WriteString(", NULL")
+	} else if e.HasNull {
+		b.WriteString("NULL")
 	}
 	b.WriteString("))")
 }
 
-func printCase(b *strings.Builder, e *Case) {
+func printCase(b *printer, e *Case) {
 	b.WriteString("CASE")
 	for _, w := range e.Whens {
 		b.WriteString(" WHEN ")
@@ -272,7 +326,7 @@ func printCase(b *strings.Builder, e *Case) {
 	b.WriteString(" END")
 }
 
-func printSubquery(b *strings.Builder, e *Subquery) {
+func printSubquery(b *printer, e *Subquery) {
 	name := [...]string{"", "EXISTS", "ANY", "ALL", "ARRAY"}[e.Kind]
 	if e.Arg != nil {
 		printExpr(b, e.Arg)
@@ -289,7 +343,7 @@ func printSubquery(b *strings.Builder, e *Subquery) {
 
 // AggString prints an aggregation.
 func AggString(c *AggCall) string {
-	var b strings.Builder
+	var b printer
 	b.WriteString(c.Spec.Name + "(")
 	if c.Spec.Distinct {
 		b.WriteString("DISTINCT ")
@@ -300,7 +354,7 @@ func AggString(c *AggCall) string {
 	if len(c.Args) == 0 {
 		b.WriteByte('*')
 	}
-	PrintList(&b, c.Args)
+	printList(&b, c.Args)
 	params := c.Params
 	if params == nil {
 		for _, p := range c.Spec.Params {
@@ -310,7 +364,7 @@ func AggString(c *AggCall) string {
 	if len(params) > 0 && len(c.Args) > 0 {
 		b.WriteString(", ")
 	}
-	PrintList(&b, params)
+	printList(&b, params)
 	if len(c.OrderBy) > 0 {
 		b.WriteString(" ORDER BY " + KeysString(c.OrderBy))
 	}
@@ -325,7 +379,7 @@ func AggString(c *AggCall) string {
 
 // KeysString formats sort keys as in ORDER BY.
 func KeysString(keys []SortKey) string {
-	var b strings.Builder
+	var b printer
 	for i, k := range keys {
 		if i > 0 {
 			b.WriteString(", ")
@@ -343,12 +397,12 @@ func KeysString(keys []SortKey) string {
 
 // WindowString prints a window function for EXPLAIN.
 func WindowString(c *WindowCall) string {
-	var b strings.Builder
+	var b printer
 	if c.Agg != nil {
 		b.WriteString(AggString(c.Agg))
 	} else {
 		b.WriteString(c.Func + "(")
-		PrintList(&b, c.Args)
+		printList(&b, c.Args)
 		b.WriteByte(')')
 	}
 	if c.IgnoreNulls {
@@ -356,9 +410,7 @@ func WindowString(c *WindowCall) string {
 	}
 	var parts []string
 	if len(c.PartitionBy) > 0 {
-		var list strings.Builder
-		PrintList(&list, c.PartitionBy)
-		parts = append(parts, "PARTITION BY "+list.String())
+		parts = append(parts, "PARTITION BY "+ListString(c.PartitionBy))
 	}
 	if len(c.OrderBy) > 0 {
 		parts = append(parts, "ORDER BY "+KeysString(c.OrderBy))

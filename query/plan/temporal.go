@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -146,23 +145,9 @@ func (l *Leaf) ImpliesFilterOf(of *Leaf) bool {
 	}
 	own := map[string]bool{}
 	for _, c := range Conjuncts(l.Filter) {
-		own[ConditionKey(c)] = true
+		own[ExprSQL(c)] = true
 	}
-	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[ConditionKey(c)] })
-}
-
-// ConditionKey returns the text of a condition, followed by the values of its IN lists, which the text abbreviates.
-func ConditionKey(e Expr) string {
-	key := []byte(ExprString(e))
-	Walk(e, func(x Expr) bool {
-		if in, ok := x.(*In); ok {
-			for i := range in.List.N {
-				key = column.AppendValueOf(key, in.List.Value(i))
-			}
-		}
-		return true
-	})
-	return string(key)
+	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[ExprSQL(c)] })
 }
 
 // String formats the clause for EXPLAIN.

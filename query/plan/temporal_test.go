@@ -23,3 +23,13 @@ func TestImpliedFiltersCompareWholeLists(t *testing.T) {
 		}
 	}
 }
+
+// EXPLAIN prints true as t.
+func TestImpliedFiltersTellColumnsFromConstants(t *testing.T) {
+	either := func(e plan.Expr) *plan.Leaf {
+		return &plan.Leaf{Filter: &plan.Case{Whens: []plan.When{{Cond: &plan.ColRef{Name: "k", Typ: schema.Bool}, Then: e}}, Typ: schema.Bool}}
+	}
+	if either(&plan.Const{Value: column.BoolValue(true)}).ImpliesFilterOf(either(&plan.ColRef{Name: "t", Typ: schema.Bool})) {
+		t.Error("the constant true was taken for the column t")
+	}
+}

@@ -137,6 +137,7 @@ var (
 	errNoStates = errors.New("the aggregate depends on the order of the rows, so its partial results cannot be merged")
 	errNested   = errors.New("the aggregate's partial results are multidimensional arrays, which a segment cannot store")
 	errNoKey    = errors.New("a star-tree supports only columns, constants, and immutable casts and functions")
+	errNoSQL    = errors.New("a star-tree cannot store this form of expression")
 )
 
 func (met *metric) prepare() error {

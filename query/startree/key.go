@@ -111,6 +111,8 @@ func (p *keyPrinter) expr(e plan.Expr) {
 		}
 	case *plan.Case:
 		p.operator("case "+e.Typ.String(), e)
+	case *plan.Array:
+		p.operator("array "+e.Typ.String(), e)
 	default:
 		p.ok = false
 	}

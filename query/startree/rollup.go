@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -158,7 +159,7 @@ func (r *rollup) computedText(e plan.Expr) (string, bool) {
 
 // sqlOf prints an expression with the table's current column names, which a view's query may predate.
 func (r *rollup) sqlOf(e plan.Expr) string {
-	return plan.ExprString(plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+	return plan.ExprSQL(plan.Rewrite(e, func(x plan.Expr) plan.Expr {
 		if ref, ok := x.(*plan.ColRef); ok {
 			return &plan.ColRef{Index: ref.Index, Name: r.leaf.Cols[ref.Index].Name, Typ: ref.Typ}
 		}
@@ -217,10 +218,13 @@ func (r *rollup) metric(call *plan.AggCall) {
 	}
 	m := r.metricFor(call)
 	met, err := r.compiler().compile(r.table, &m)
-	if err == nil {
-		if key, ok := metricKey(call, r.leaf.Cols); !ok || key != met.key {
-			err = errNoKey
-		}
+	if err == nil && met.key == CountKey {
+		return // the count of a constant
+	}
+	if key, ok := metricKey(call, r.leaf.Cols); !ok && !errors.Is(err, errNoStates) {
+		err = errNoKey
+	} else if err == nil && key != met.key || isBindError(err) {
+		err = errNoSQL
 	}
 	if err != nil {
 		r.fail("%s: %w", m.String(), err)
@@ -230,6 +234,9 @@ func (r *rollup) metric(call *plan.AggCall) {
 		r.tree.Metrics = append(r.tree.Metrics, m)
 	}
 }
+
+// isBindError reports whether err is in the SQLSTATE class of syntax errors and unresolved names.
+func isBindError(err error) bool { return err != nil && strings.HasPrefix(sqlerr.Code(err), "42") }
 
 func (r *rollup) metricFor(call *plan.AggCall) schema.StarTreeMetric {
 	m := schema.StarTreeMetric{Function: strings.ToUpper(call.Spec.Name)}

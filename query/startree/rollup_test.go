@@ -79,6 +79,7 @@ func TestRollup(t *testing.T) {
 		query := "SELECT " + key + ", count(*) FROM sales GROUP BY 1"
 		f(query, "shop:", "+"+query)
 	}
+	f("SELECT extract(year FROM at), max(extract(day FROM at)) FROM sales GROUP BY 1", `$("extract"('year'::text, at)): MAX("extract"('day'::text, at))`)
 	f("SELECT paid::date, count(*) FROM sales GROUP BY 1", "in a named time zone")
 	f("SELECT extract(hour FROM paid), count(*) FROM sales GROUP BY 1", "in a named time zone")
 	f("SELECT doc->'kind', count(*) FROM sales GROUP BY 1", "returns a scalar")

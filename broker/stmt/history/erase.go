@@ -52,7 +52,7 @@ func checkKeyCondition(ex *stmt.Execution, t *schema.Table, where string) (map[s
 			}
 			columns[c.Name] = c.ID
 		}
-		words = append(words, plan.ConditionKey(leaf.Filter))
+		words = append(words, plan.ExprSQL(leaf.Filter))
 		foreign = foreign || norm.DependsOnSession(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
 	}
 	switch {

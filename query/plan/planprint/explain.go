@@ -367,9 +367,7 @@ func (d *details) list(label string, list []plan.Expr) {
 	if len(list) == 0 {
 		return
 	}
-	var b strings.Builder
-	plan.PrintList(&b, list)
-	d.add("%s: %s", label, b.String())
+	d.add("%s: %s", label, plan.ListString(list))
 }
 
 func (d *details) aggs(list []plan.AggCall) {
@@ -414,9 +412,7 @@ func (d *details) sets(n *plan.Aggregate) {
 		for i, k := range set {
 			list[i] = n.GroupBy[k]
 		}
-		var b strings.Builder
-		plan.PrintList(&b, list)
-		d.add("Grouping Set: (%s)", b.String())
+		d.add("Grouping Set: (%s)", plan.ListString(list))
 	}
 }
 

@@ -200,33 +200,32 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 // inlineAliases makes the rules that use an intermediate value such as p = price read the record's field instead.
 // Its type then follows from each use, whereas the alias itself could only be text.
 func (c *compiler) inlineAliases() {
+	fields := map[string]string{}
 	for _, r := range c.rules {
 		for i, id := range r.expr.Names {
-			if field, aliases := c.aliasedField(id.Name); len(aliases) > 0 && field != r.name && !slices.Contains(aliases, r) {
-				r.expr.Names[i].Name = field
-				for _, alias := range aliases {
-					alias.inlined = true
-				}
+			if field := c.aliasedField(id.Name, fields); field != "" && field != id.Name {
+				r.expr.Names[i].Name, c.byName[id.Name].inlined = field, true
 			}
 		}
 	}
 }
 
-// aliasedField follows intermediate values that are bare names, and returns the undeclared record field at their end.
-// aliases is empty if name is no such value.
-func (c *compiler) aliasedField(name string) (field string, aliases []*rule) {
-	for c.field(name) == nil && !c.unnests(name) {
-		r := c.byName[name]
-		if _, declared := c.cfg.Ingestion.SourceTypes[name]; declared {
-			break
-		} else if r == nil {
-			return name, aliases
-		} else if !r.expr.IsName() || len(aliases) == len(c.rules) { // only a cycle is longer
-			break
-		}
-		name, aliases = r.expr.Names[0].Name, append(aliases, r)
+// aliasedField follows intermediate values that are bare names, and returns the undeclared record field at their end,
+// or "" if there is none. known caches the results, so that a chain is followed only once.
+func (c *compiler) aliasedField(name string, known map[string]string) string {
+	if field, ok := known[name]; ok {
+		return field
 	}
-	return "", nil
+	known[name] = "" // also ends a cycle
+	_, declared := c.cfg.Ingestion.SourceTypes[name]
+	switch r := c.byName[name]; {
+	case declared || c.field(name) != nil || c.unnests(name):
+	case r == nil:
+		known[name] = name
+	case r.expr.IsName():
+		known[name] = c.aliasedField(r.expr.Names[0].Name, known)
+	}
+	return known[name]
 }
 
 func (r *rule) describe() string {

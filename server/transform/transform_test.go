@@ -7,12 +7,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -576,4 +578,26 @@ func TestUsesOfAFieldAreIndependent(t *testing.T) {
 	expect(t, table(t, "x:INT", transforms("x", "a")+","+filter("a = 'n/a'")), `{"a":"n/a"}`, "", `{"a":5}`, "5", `{"a":"five"}`, "refused: x: ")
 	expect(t, table(t, "y:STRING x:INT[] z:JSON", transforms("y", "a", "x", "a", "z", "a")), `{"a":[1,2]}`, "[1,2]|{1,2}|[1,2]", `{"a":"3"}`, `3|{3}|"3"`)
 	expect(t, table(t, "y:STRING x:BYTES", transforms("y", "a", "x", "a")), `{"a":"3031"}`, `3031|\x3031`)
+}
+
+// Each alias must be followed once, however many rules lead to it.
+func TestAliasChainIsLinear(t *testing.T) {
+	allocated := func(n int) uint64 {
+		pairs := []string{"x", fmt.Sprintf("a%d + 1", n)}
+		for i := n; i > 0; i-- {
+			pairs = append(pairs, fmt.Sprint("a", i), fmt.Sprint("a", i-1))
+		}
+		tab := table(t, "x:INT", transforms(pairs...))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if _, err := compile(tab.Config, tab.Schema, decode.Options{}, true); err != nil {
+			t.Fatal(err)
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	allocated(1) // builds the function registry
+	if short, long := allocated(1000), allocated(4000); long > 6*short {
+		t.Errorf("1,000 aliases allocated %d bytes, and 4,000 allocated %d", short, long)
+	}
 }

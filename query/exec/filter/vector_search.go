@@ -109,22 +109,17 @@ func (flt *Filter) applyNearestTopN(n *plan.Nearest) error {
 func (flt *Filter) searchTopN(
 	x segment.VectorIndex, n *plan.Nearest, among column.Bitmap, memory *resource.Reservation,
 ) (found segment.VectorMatches, ok bool, err error) {
-	s := flt.search(n, among)
-	if len(flt.Task.Leaf.OrderBy) == 1 {
-		if err := memory.Set(flt.searchBytes(s.K)); err != nil {
-			return found, false, err
-		}
-		found, ok = x.Nearest(s)
-		return found, ok, nil
-	}
+	s, needsTies := flt.search(n, among), len(flt.Task.Leaf.OrderBy) > 1
 	for wanted, compared := n.K, 0; ; {
-		s.K = 2 * wanted
+		if needsTies {
+			s.K = 2 * wanted
+		}
 		if err := memory.Set(flt.searchBytes(s.K)); err != nil {
 			return found, false, err
 		}
 		found, ok = x.Nearest(s)
 		compared += found.Compared
-		if found.Compared = compared; !ok || len(found.Near) < s.K { // the index has no more rows
+		if found.Compared = compared; !ok || !needsTies || len(found.Near) < s.K { // the index may have no more rows
 			return found, ok, nil
 		}
 		slices.Sort(found.Near)

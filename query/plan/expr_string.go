@@ -119,9 +119,12 @@ func (b *printer) identifier(name, inExplain string) string {
 	return inExplain
 }
 
+// unlimitedTypeNames avoids the names character and bit, which imply the length 1.
+var unlimitedTypeNames = strings.NewReplacer("character varying", "varchar", "character", "bpchar", "bit varying", "varbit", "bit", `"bit"`)
+
 func (b *printer) typeName(t schema.Type) string {
-	if b.exact && t.Length == 0 { // character and bit would have the length 1
-		return strings.NewReplacer("character varying", "varchar", "character", "bpchar", "bit varying", "varbit", "bit", `"bit"`).Replace(t.String())
+	if b.exact && t.Length == 0 {
+		return unlimitedTypeNames.Replace(t.String())
 	}
 	return t.String()
 }

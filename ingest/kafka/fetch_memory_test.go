@@ -86,7 +86,7 @@ func (fx *fixture) fetchesWithin(r ingest.Reader, timeout time.Duration) bool {
 
 func TestReadersOfABacklogDivideTheBudget(t *testing.T) {
 	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
-		const readers, batches, perBatch, budget = 8, 100, 100, 16 << 20
+		const readers, batches, perBatch, budget = 8, 100, 100, 4 << 20
 		fx := newFixture(t, 1, nil)
 		fx.src.budget = newFetchBudget(budget)
 		fx.produceBatches(codec, batches, perBatch, kgo.Record{Value: bytes.Repeat([]byte("x"), 80)})
@@ -120,19 +120,20 @@ func TestReadersOfABacklogDivideTheBudget(t *testing.T) {
 // A batch of tiny records takes 30 times its size once it is parsed.
 func TestLargeBatchesTakeTurns(t *testing.T) {
 	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
-		const long, short = testutil.Timeout, 300 * time.Millisecond
+		const long, short = 20 * time.Second, 300 * time.Millisecond // after 30 s, the pool would let a reader overdraw
 		fx := newFixture(t, 1, nil)
 		fx.src.budget = newFetchBudget(0) // only one lease at a time
 		fx.produceBatches(codec, 2, 20_000, kgo.Record{Value: []byte("x")})
 		fx.produce(0, 1)
 
-		stalled, first, second := fx.reader(0), fx.reader(0), fx.reader(0)
+		stalled := fx.reader(0)
 		testutil.Eventually(t, func() error {
 			if stalled.LastResponse().IsZero() {
 				return errors.New("the stalled reader has not prefetched")
 			}
 			return nil
 		})
+		first, second := fx.reader(0), fx.reader(0)
 		expect(t, "a large batch beside a stalled reader", fx.fetchesWithin(first, long), true)
 		expect(t, "a second large batch", fx.fetchesWithin(second, short), false)
 		expect(t, "a small batch", fx.fetchesWithin(fx.reader(40_000), long), true)

@@ -488,3 +488,22 @@ func TestRegionIsNeeded(t *testing.T) {
 	f(true, map[string]string{"endpoint": "http://127.0.0.1:1"})
 	f(true, map[string]string{"stream.kinesis.region": "eu-west-1"})
 }
+
+func TestBacklogIsReadInSmallResponses(t *testing.T) {
+	const records, size = 400, 30_000
+	fx := newFixture(t, 1)
+	for range records {
+		_, err := fx.client.PutRecord(fx.ctx, &kinesis.PutRecordInput{StreamName: &fx.stream, Data: make([]byte, size), PartitionKey: aws.String("k")})
+		fx.must(err)
+		fx.clock.advance(time.Second)
+	}
+	r := fx.open(0, fx.src.horizon())
+	for read := 0; read < records; {
+		b, err := r.Fetch(fx.ctx)
+		fx.must(err)
+		if bytes := len(b.Records) * size; bytes > amazonBytes || bytes < amazonBytes/2 && read+len(b.Records) < records {
+			t.Errorf("a response has %d bytes", bytes)
+		}
+		read += len(b.Records)
+	}
+}

@@ -178,7 +178,7 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 			return nil, err
 		}
 	}
-	out, err := p.shard.read(ctx, p.iterator, p.src.limit)
+	out, err := p.shard.read(ctx, p.iterator, p.shard.backlogLimit(p.src.limit))
 	if err != nil {
 		return nil, p.pollError(err)
 	}

@@ -1,6 +1,7 @@
 package kinesis
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -24,6 +25,8 @@ type shard struct {
 	readLock  *semaphore.Weighted
 	next      time.Time // when the rate limit allows the next GetRecords; guarded by readLock
 	throttled int       // consecutive throttled reads; guarded by readLock
+	// recordBytes is the average size of the records in the last response that had any, or 0. Guarded by readLock.
+	recordBytes int64
 
 	pollers atomic.Int64 // readers that are not using fan-out
 
@@ -43,6 +46,17 @@ func (s *shard) await(ctx context.Context) error {
 	return nil
 }
 
+// assumedRecordBytes sizes the first read of a shard. It is about the size of an aggregated record.
+const assumedRecordBytes = 32 << 10
+
+// backlogLimit returns how many records to ask for in a backlog, up to limit. A full response of 10 MiB for each
+// shard could exhaust the memory, and would be no faster: twice what Kinesis delivers between two reads is
+// enough. The caller holds readLock.
+func (s *shard) backlogLimit(limit int32) int32 {
+	bytes := int64(2 * amazonBytes / min(s.stream.rate(), defaultRate))
+	return int32(min(max(bytes/cmp.Or(s.recordBytes, assumedRecordBytes), 1), int64(limit)))
+}
+
 // read calls GetRecords and schedules the shard's next read. It backs off after throttling, and
 // waits longer after a large response to stay within the throughput limit. The caller holds
 // readLock.
@@ -58,6 +72,9 @@ func (s *shard) read(ctx context.Context, iterator *string, limit int32) (*kines
 	}
 	if err == nil {
 		out.ResultMetadata.Set(requestTimeKey{}, start)
+		if n := int64(len(out.Records)); n > 0 {
+			s.recordBytes = sizeOf(out.Records)/n + 1
+		}
 	}
 	if err == nil && !s.stream.isEmulator() {
 		wait = max(wait, time.Duration(sizeOf(out.Records))*time.Second/amazonBytes)

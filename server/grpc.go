@@ -62,6 +62,9 @@ func decodeFragment(ctx context.Context, raw []byte) (f *plan.Fragment, err erro
 	return f, nil
 }
 
+// maxConstantExpansion bounds the ratio of a constant's memory to its encoded size. An array of NULLs comes closest.
+const maxConstantExpansion = 32
+
 // Execute implements pb.ServerServer.
 func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServer[pb.QueryChunk]) error {
 	if err := checkVersion(r.ProtocolVersion); err != nil {
@@ -100,7 +103,11 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 		time.AfterFunc(executor.AbandonDelay, func() { f.Abandon(why) })
 	}
 	out.track = func(bytes int64) *resource.Account { return g.s.cfg.Memory.Track(f.User, ctx.Done(), bytes, evict) }
-	if size := proto.Size(r); size >= api.MinChargedMessageBytes {
+	size := proto.Size(r)
+	if len(r.Fragment) >= api.MinChargedMessageBytes/maxConstantExpansion {
+		size += max(f.ConstantBytes()-len(r.Fragment), 0)
+	}
+	if size >= api.MinChargedMessageBytes {
 		memory := g.s.cfg.Memory.OpenFor(f.User, ctx.Done(), 0, evict)
 		defer memory.Close()
 		if err := memory.Reserve(int64(size)); err != nil {

@@ -144,7 +144,7 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 // request encodes a fragment and its build sides.
 func (r *remote) request(ctx context.Context, queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
 	var raw []byte
-	err := r.withMemory(ctx, encodingCopies*constantBytes(f), func() (err error) {
+	err := r.withMemory(ctx, encodingCopies*f.ConstantBytes(), func() (err error) {
 		raw, err = fragcodec.Encode(f)
 		return err
 	})

@@ -8,10 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 const (
@@ -52,27 +49,4 @@ func (r *remote) send(ctx context.Context, req *pb.QueryRequest) (grpc.ServerStr
 		return nil, err
 	}
 	return &grpc.GenericClientStream[pb.QueryRequest, pb.QueryChunk]{ClientStream: stream}, stream.CloseSend()
-}
-
-// constantBytes estimates the size of the constants in f.
-func constantBytes(f *plan.Fragment) (n int) {
-	operators := []plan.Node{f.Leaf}
-	if f.Stage != nil {
-		operators = plan.Operators(f.Stage.Root)
-	}
-	add := func(e plan.Expr) bool {
-		switch e := e.(type) {
-		case *plan.Const:
-			n += fn.ValueBytes(e.Value)
-		case *plan.In:
-			n += fn.ValueBytes(column.Value{List: e.List})
-		case *plan.Subquery:
-			operators = append(operators, plan.Operators(e.Plan)...)
-		}
-		return true
-	}
-	for i := 0; i < len(operators); i++ {
-		plan.EachExpr(operators[i], func(e plan.Expr) { plan.Walk(e, add) })
-	}
-	return n
 }

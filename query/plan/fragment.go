@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -148,3 +149,33 @@ const SettingCheckStatistics = "check_statistics"
 // FalseStatistics is the SQLSTATE with which a server reports that this comparison failed. Unlike
 // sqlerr.DataCorrupted, it does not make the broker try another replica. Clients never receive it.
 const FalseStatistics = "XX002"
+
+// ConstantBytes estimates the memory of the constants in f, once for each reference, as a decoded fragment has them.
+// It can be many times their encoded size.
+func (f *Fragment) ConstantBytes() (n int) {
+	operators := []Node{f.Leaf}
+	if f.Stage != nil {
+		operators = Operators(f.Stage.Root)
+	}
+	addList := func(list *column.Vector) {
+		if list != nil {
+			n += int(list.MemoryBytes())
+		}
+	}
+	add := func(e Expr) bool {
+		switch e := e.(type) {
+		case *Const:
+			n += len(e.Value.B)
+			addList(e.Value.List)
+		case *In:
+			addList(e.List)
+		case *Subquery:
+			operators = append(operators, Operators(e.Plan)...)
+		}
+		return true
+	}
+	for i := 0; i < len(operators); i++ {
+		EachExpr(operators[i], func(e Expr) { Walk(e, add) })
+	}
+	return n
+}

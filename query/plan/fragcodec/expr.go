@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -36,7 +37,7 @@ const (
 	tagDistantOuterRef // an outer reference with a depth of more than 1
 )
 
-// maxExprDepth bounds the nesting of a decoded expression.
+// maxExprDepth bounds the nesting of an expression.
 const maxExprDepth = 4000
 
 // Flags of tagIn.
@@ -47,8 +48,9 @@ const (
 
 // encoder appends to dst and records a failure in err.
 type encoder struct {
-	dst []byte
-	err error
+	dst   []byte
+	err   error
+	depth int // of expressions and operators
 	// inStage is true in the operators of a stage. Only they can evaluate subqueries and variables.
 	inStage bool
 	// level is the number of enclosing subqueries and right sides of lateral joins, whose outer rows are in scope.
@@ -84,7 +86,16 @@ func (enc *encoder) keys(keys []plan.SortKey) {
 	}
 }
 
+// descend enters an expression or an operator. It records an error if the decoder would reject the depth.
+func (enc *encoder) descend(limit int) {
+	if enc.depth++; enc.depth > limit && enc.err == nil {
+		enc.err = sqlerr.New(sqlerr.StatementTooComplex, "the query is nested too deeply to send to the servers")
+	}
+}
+
 func (enc *encoder) expr(e plan.Expr) {
+	enc.descend(maxExprDepth)
+	defer func() { enc.depth-- }()
 	switch e := e.(type) {
 	case *plan.ColRef:
 		enc.byte(tagColRef)

@@ -1,6 +1,7 @@
 package fragcodec
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -149,17 +151,48 @@ func TestEncodeFragmentRejectsBrokerExpressions(t *testing.T) {
 	}
 }
 
-func TestDecodeFragmentBoundsNesting(t *testing.T) {
-	var e plan.Expr = &plan.Const{Value: column.BoolValue(true)}
-	for range maxExprDepth + 10 {
-		e = &plan.Not{Arg: e}
+func TestEncoderAndDecoderBoundNesting(t *testing.T) {
+	encode := func(depth int) ([]byte, error) {
+		var e plan.Expr = &plan.Const{Value: column.BoolValue(true)}
+		for range depth - 1 {
+			e = &plan.Not{Arg: e}
+		}
+		return Encode(&plan.Fragment{Leaf: &plan.Leaf{Table: &schema.Table{}, Filter: e, Limit: -1}})
 	}
-	b, err := Encode(&plan.Fragment{Leaf: &plan.Leaf{Table: &schema.Table{}, Filter: e, Limit: -1}})
+	b, err := encode(maxExprDepth)
+	if err == nil {
+		_, err = Decode(b)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	if _, err := encode(maxExprDepth + 1); sqlerr.Code(err) != sqlerr.StatementTooComplex {
+		t.Errorf("encoder: %v", err)
+	}
+	d := decoder{src: bytes.Repeat([]byte{tagNot}, maxExprDepth+1)}
+	if d.expr(); !errors.Is(d.err, ErrFragment) || !strings.Contains(d.err.Error(), "nested") {
+		t.Errorf("decoder: %v", d.err)
+	}
+}
+
+// A server charges a query for its constants, which can take far more memory than their encoding.
+func TestConstantBytesCoverDecodedArrays(t *testing.T) {
+	const elements, references = 10_000, 3
+	nulls := column.New(schema.Interval, elements)
+	for range elements {
+		nulls.AppendNull()
+	}
+	array := &plan.Const{Value: column.Value{Type: schema.Interval.AsList(), List: nulls}}
+	b, err := Encode(&plan.Fragment{Leaf: &plan.Leaf{Table: &schema.Table{}, Output: slices.Repeat([]plan.Expr{array}, references), Limit: -1}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Decode(b); !errors.Is(err, ErrFragment) {
-		t.Errorf("got %v", err)
+	f, err := Decode(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := f.ConstantBytes(); got < 16*elements*references {
+		t.Errorf("%d encoded bytes count as %d", len(b), got)
 	}
 }
 

@@ -39,12 +39,14 @@ const (
 	tagMaterialize
 )
 
-// maxNodeDepth bounds the nesting of decoded operators.
+// maxNodeDepth bounds the nesting of operators.
 const maxNodeDepth = 500
 
 // node appends an operator of a stage: its tag, its inputs, and then its fields. Column names are
 // omitted.
 func (enc *encoder) node(n plan.Node) {
+	enc.descend(maxNodeDepth)
+	defer func() { enc.depth-- }()
 	switch n := n.(type) {
 	case *plan.Redistribute:
 		enc.tag(n.IsBroadcast(), tagBroadcast, tagRedistribute)

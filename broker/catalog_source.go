@@ -371,6 +371,7 @@ func visibleSegments(tables ...*clusterview.Table) (out []*pb.Segment) {
 // queryEach sends one request to each server in segments, with the segment names that it lists.
 func (s *source) queryEach(ctx context.Context, table string, segments map[string][]string, row func(instance string, b *column.Batch, i int)) map[string]error {
 	st, seen := s.b.view.State(), s.Observe(ctx, nil)
+	deadline, hasDeadline := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, systemTableTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -402,6 +403,8 @@ func (s *source) queryEach(ctx context.Context, table string, segments map[strin
 				code := sqlerr.ConnectionFailure
 				if reported, ok := errors.AsType[*sqlerr.Error](err); ok {
 					code = reported.Code
+				} else if hasDeadline && time.Until(deadline) <= 0 { // gRPC can notice the statement's timeout before ctx does
+					code = sqlerr.QueryCanceled
 				}
 				fail(id, sqlerr.New(code, "server %s: %w", id, err))
 			}

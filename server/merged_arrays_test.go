@@ -43,7 +43,12 @@ func testMergedArraysAreBounded(t *testing.T, writable bool, compared string) {
 	awaitResult(t, f.conn, "SELECT n, cardinality(a), cardinality(u) FROM fed", "4 4 4\n")
 	awaitResult(t, f.conn, `SELECT count(DISTINCT offset_text) FILTER (WHERE reason LIKE '%APPEND would grow the array in column "a"%'), count(*)
 		FROM system.ingestion_errors`, "3 9\n")
+	checkReplicasAgree(t, f)
+}
 
+// checkReplicasAgree checks that all servers have built the same files.
+func checkReplicasAgree(t *testing.T, f *sharedFeed) {
+	t.Helper()
 	time.Sleep(10 * time.Second)
 	durable := f.first.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 	if len(durable) == 0 {
@@ -105,7 +110,7 @@ func testOverflowingIncrements(t *testing.T, writable bool) {
 	f := startFeedCluster(t, 1)
 	f.exec(fmt.Sprintf(`CREATE TABLE fed (id int PRIMARY KEY, n smallint, total numeric) WITH (mode = partial_upsert, stream.writable = %t,
 		config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT","total":"INCREMENT"}}}', %s)`, writable, fedStream))
-	records := slices.Repeat([]string{`{"id":1,"n":10000,"total":1.25}`}, 600) // enough for upsert.ErrManyOverflows
+	records := slices.Repeat([]string{`{"id":1,"n":10000,"total":1.25}`}, 600) // enough for upsert.ErrBatchTooLarge
 	f.first.stream.Add(0, append(records, `{"id":1,"n":7,"total":1}`)...)
 	awaitResult(t, f.conn, "SELECT n, total::text FROM fed", "30007 4.75\n")
 	awaitResult(t, f.conn, `SELECT DISTINCT 1 FROM system.ingestion_errors WHERE reason LIKE '%would overflow column "n"%'`, "1\n")
@@ -211,5 +216,22 @@ func TestRecordWithManyOverflowsIsRejected(t *testing.T) {
 		f.first.stream.Add(0, small, `{"id":1,"items":[`+strings.Repeat(`{"n":30000},`, 1000)+`{"n":1}]}`, small)
 		awaitResult(t, f.conn, "SELECT n FROM fed", "2\n")
 		awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors WHERE reason LIKE 'too many rows overflow%'", "1\n")
+	})
+}
+
+// The servers have pools of different sizes, and must reject the same record.
+func TestRecordThatInheritsTooMuchIsRejected(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		pools := []int64{192 << 20, 256 << 20, 1 << 30}
+		f := startFeedCluster(t, 1, func(s *Server) { s.env.Memory, pools = resource.NewPool(pools[0]), pools[1:] })
+		f.exec(`CREATE TABLE fed (id int PRIMARY KEY, n int, body text) WITH (replication = 3, mode = partial_upsert,
+			config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}', stream = kafka,
+			stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest, stream.flush_rows = 5)`)
+		const update = `{"id":1,"n":1}`
+		f.first.stream.Add(0, fmt.Sprintf(`{"id":1,"n":0,"body":%q}`, strings.Repeat("x", 1<<20)),
+			strings.Repeat(update, 3), strings.Repeat(update, 300), update)
+		awaitResult(t, f.conn, "SELECT n, length(body) FROM fed", fmt.Sprintln(4, 1<<20))
+		awaitResult(t, f.conn, "SELECT offset_text FROM system.ingestion_errors WHERE reason LIKE '%can inherit at most%'", "2\n")
+		checkReplicasAgree(t, f)
 	})
 }

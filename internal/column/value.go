@@ -56,3 +56,36 @@ type Batch struct {
 	N    int
 	Cols []*Vector
 }
+
+// VariableBytes returns the memory that x takes in a vector beyond the fixed width of its row: the bytes of a string,
+// or the elements of an array. It depends only on the value, not on the vector that holds it.
+func (x Value) VariableBytes() int64 {
+	switch {
+	case x.Null:
+		return 0
+	case x.List == nil:
+		return int64(len(x.B))
+	}
+	n := int64(x.List.N) * RowWidth(x.List.Type)
+	if kind := x.List.Kind(); kind == schema.KindBytes || kind == schema.KindList {
+		for i := range x.List.N {
+			n += x.List.Value(i).VariableBytes()
+		}
+	}
+	return n
+}
+
+// RowWidth returns the memory that every row of a vector of type t takes, in bytes.
+func RowWidth(t schema.Type) int64 {
+	switch t.Kind() {
+	case schema.KindBool:
+		return 1
+	case schema.KindInt64, schema.KindFloat64:
+		return 8
+	case schema.KindInterval:
+		return 16
+	case schema.KindDecimal:
+		return 24
+	}
+	return 4
+}

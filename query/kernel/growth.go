@@ -85,19 +85,7 @@ func (s *PairSet) Growth(pairs int) int64 {
 }
 
 // ValueBytes returns the size of one value in a vector, or the minimum for variable-length types.
-func ValueBytes(t schema.Type) int64 {
-	switch t.Kind() {
-	case schema.KindBool:
-		return 1
-	case schema.KindInt64, schema.KindFloat64:
-		return 8
-	case schema.KindDecimal:
-		return 24
-	case schema.KindInterval:
-		return 16
-	}
-	return 4
-}
+func ValueBytes(t schema.Type) int64 { return column.RowWidth(t) }
 
 // IsVariable reports whether values differ in size.
 func IsVariable(t schema.Type) bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -20,6 +21,9 @@ type Merger struct {
 	// Memory pays for the previous and the merged values. It may be nil.
 	Memory     *resource.Account
 	OnOverflow OverflowAction
+	// Indivisible says that the caller cannot retry with fewer rows. Merge then reads only a few previous values at a
+	// time, so that it reaches MaxInheritedBytes before it exhausts Memory. The result is the same.
+	Indivisible bool
 
 	fields     []schema.Field
 	strategies []schema.Strategy // merge strategy per field; "" keeps the incoming value
@@ -37,6 +41,8 @@ type Merger struct {
 	void []bool
 	// rejected holds, by index in the batch, why rows have been replaced with their previous versions.
 	rejected map[int]error
+	// allowance is how many more bytes the rows may inherit. It is negative once they have inherited too much.
+	allowance int64
 }
 
 // OverflowAction says what becomes of a row that overflows a sum, or grows an array beyond segment.MaxMergedArrayBytes.
@@ -53,12 +59,27 @@ const (
 	RejectRow
 )
 
-// ErrManyOverflows means that a batch must be split or rejected. Each rejected row repeats the merge, which takes
-// quadratic time. If some rows cause this error, so does every batch that contains them.
-var ErrManyOverflows = errors.New("too many rows overflow their partial upsert strategy")
+// ErrBatchTooLarge means that a batch of stream records must be split, or rejected if it is one record. If some rows
+// cause this error, so does every batch that contains them, and a single row never does. Replicas therefore reject the
+// same records, wherever their batches end and however much memory they have.
+var ErrBatchTooLarge = errors.New("too many rows")
 
-// maxRemergedRows limits the product of a batch's rows and its rejected rows.
-const maxRemergedRows = 1 << 18
+var (
+	errManyOverflows = fmt.Errorf("%w overflow their partial upsert strategy", ErrBatchTooLarge)
+	errInheritsMuch  = fmt.Errorf("%w inherit long values from their previous versions; the rows of one record can inherit at most %d MiB",
+		ErrBatchTooLarge, MaxInheritedBytes>>20)
+)
+
+const (
+	// MaxInheritedBytes limits the strings and arrays that the rows of a stream record take from their previous
+	// versions, unless the record has only one row.
+	MaxInheritedBytes = 32 << 20
+	// maxRemergedRows limits the product of a batch's rows and its rejected rows. Each rejected row repeats the merge,
+	// which takes quadratic time.
+	maxRemergedRows = 1 << 18
+	// indivisibleReadRows is the number of strings or arrays that are read at once if Merger.Indivisible is set.
+	indivisibleReadRows = 4
+)
 
 // erasureFilter identifies the rows of erased data subjects by one column.
 type erasureFilter struct {
@@ -129,7 +150,7 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 		case m.OnOverflow == FailBatch:
 			return rows, m.before[i].overflow
 		case len(m.rejected)*rows.N > maxRemergedRows:
-			return rows, ErrManyOverflows
+			return rows, errManyOverflows
 		}
 		// Later rows of the key must be merged again.
 		if rows, err = m.reject(x, rows, old, i); err != nil {
@@ -163,20 +184,26 @@ func (m *Merger) mergeOnce(x *Index, rows column.Batch) (column.Batch, []uint64,
 			m.erased[k].was, m.erased[k].merged = nil, nil
 		}
 	}()
+	if m.allowance = math.MaxInt64; m.OnOverflow == RejectRow && rows.N > 1 {
+		m.allowance = MaxInheritedBytes
+	}
 	old, err := m.lookUp(x, &rows)
 	if err != nil || !slices.ContainsFunc(m.before, func(r priorRow) bool { return r.kind != noPrior }) {
 		return rows, old, err
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
 	for i, how := range m.strategies {
-		if !m.late && len(m.rejected) == 0 && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
+		if !m.late && len(m.rejected) == 0 && overwrites(how, rows.Cols[i].HasNulls()) {
 			continue
 		}
-		was, err := m.read(x, old, m.fields[i])
+		was, err := m.readInherited(x, old, i, rows.Cols[i])
 		if err != nil {
 			return rows, old, err
 		}
 		out.Cols[i] = m.column(i, rows.Cols[i], was)
+	}
+	if m.allowance < 0 {
+		return rows, old, errInheritsMuch
 	}
 	return out, old, nil
 }
@@ -223,13 +250,17 @@ func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value,
 	var old column.Value
 	r, how := &m.before[out.N], m.strategies[field]
 	switch {
-	case r.kind == noPrior, r.kind == inSegment && m.void[r.old]:
+	case !m.inherits(r, how, fresh.Null):
 		out.Append(fresh)
 		return nil
 	case r.kind == inBatch:
 		old = out.Value(int(r.row))
 	default:
 		old = was.Value(r.old)
+	}
+	if m.allowance -= old.VariableBytes(); m.allowance < 0 { // mergeOnce discards the rows
+		out.Append(fresh)
+		return nil
 	}
 	if m.OnOverflow == FailBatch && old.List != nil && fresh.List != nil && (how == schema.Append || how == schema.Union) {
 		// Any number of statements can merge their uncommitted rows at once.
@@ -247,6 +278,19 @@ func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value,
 	}
 	out.Append(merged)
 	return nil
+}
+
+// inherits reports whether a merged value depends on the row's previous version.
+func (m *Merger) inherits(r *priorRow, how schema.Strategy, isNull bool) bool {
+	if r.kind == noPrior || r.kind == inSegment && m.void[r.old] {
+		return false
+	}
+	return r.late || !overwrites(how, isNull)
+}
+
+// overwrites reports whether a strategy ignores the previous value.
+func overwrites(how schema.Strategy, isNull bool) bool {
+	return how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !isNull
 }
 
 // dropVoidPrior makes row i inherit nothing if its previous version is erased or purged. That includes a version in
@@ -267,11 +311,8 @@ func (m *Merger) mergeErasedFields(rows *column.Batch, i int) {
 }
 
 func (r *priorRow) merged(f *schema.Field, how schema.Strategy, old, fresh column.Value) (column.Value, error) {
-	switch {
-	case r.late:
+	if r.late {
 		return old, nil
-	case how == "":
-		return fresh, nil
 	}
 	return segment.MergeValues(f, how, old, fresh)
 }
@@ -408,31 +449,85 @@ func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, e
 	return readField(m.Memory, x.find, old, f, m.void)
 }
 
+// readInherited is like read, but returns NULL for the values that no row inherits. It stops as soon as the other
+// values exceed the allowance, because appendMerged would count each of them at least once.
+func (m *Merger) readInherited(x *Index, old []uint64, field int, fresh *column.Vector) (*column.Vector, error) {
+	f, needed := m.fields[field], make([]bool, len(old))
+	if kind := f.Type.Kind(); kind != schema.KindBytes && kind != schema.KindList {
+		return m.read(x, old, f)
+	}
+	for k := range m.before {
+		if r := &m.before[k]; r.kind == inSegment && m.inherits(r, m.strategies[field], fresh.IsNull(k)) {
+			needed[r.old] = true
+		}
+	}
+	var seqs []uint64
+	var positions []int // of seqs in old
+	for i, seq := range old {
+		if needed[i] {
+			seqs, positions = append(seqs, seq), append(positions, i)
+		}
+	}
+	step := len(seqs)
+	if m.Indivisible {
+		step = indivisibleReadRows
+	}
+	out, left := column.NewCharged(m.Memory, f.Type, len(old)), m.allowance
+	padTo := func(n int) {
+		for out.N < n {
+			out.AppendNull()
+		}
+	}
+	err := visitField(m.Memory, x.find, seqs, f, step, func(i int, v column.Value, purged bool) error {
+		if left -= v.VariableBytes(); left < 0 {
+			return errInheritsMuch
+		}
+		padTo(positions[i])
+		m.void[out.N] = purged
+		out.Append(v)
+		return nil
+	})
+	padTo(len(old))
+	return out, err
+}
+
 // readField returns the values of column f for the rows with the ascending sequence numbers in old. A
 // row that has been purged from its segment reads as NULL and is flagged in purged.
 func readField(memory *resource.Account, find Find, old []uint64, f schema.Field, purged []bool) (*column.Vector, error) {
 	out := column.NewCharged(memory, f.Type, len(old))
+	err := visitField(memory, find, old, f, len(old), func(i int, v column.Value, isPurged bool) error {
+		purged[i] = purged[i] || isPurged
+		out.Append(v)
+		return nil
+	})
+	return out, err
+}
+
+// visitField visits the values of column f for the rows with the given ascending sequence numbers. It reads at most
+// step values at a time. A value is valid only during its visit, and is NULL if its row has been purged.
+func visitField(
+	memory *resource.Account, find Find, rows []uint64, f schema.Field, step int, visit func(i int, v column.Value, purged bool) error,
+) error {
 	var part column.Vector
 	part.ChargeTo(memory)
-	for out.N < len(old) {
-		rows := old[out.N:]
-		seg := find(rows[0])
+	for at := 0; at < len(rows); {
+		seg := find(rows[at])
 		if seg == nil {
-			return nil, fmt.Errorf("could not read the previous version of an upserted row: row %d is not in any segment", rows[0])
+			return fmt.Errorf("could not read the previous version of an upserted row: row %d is not in any segment", rows[at])
 		}
-		n, err := gather(seg, rows, f, &part)
+		n, err := gather(seg, rows[at:min(at+step, len(rows))], f, &part)
+		if err == nil && n == 0 {
+			err = visit(at, column.NullValue(f.Type), true)
+		}
+		for i := 0; i < n && err == nil; i++ {
+			err = visit(at+i, part.Value(i), false)
+		}
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if n == 0 {
-			purged[out.N] = true
-			out.AppendNull()
-		}
-		for i := range n {
-			out.AppendFrom(&part, i)
-		}
+		at += max(n, 1)
 	}
-	return out, nil
+	return nil
 }
 
 // gather reads field f of the given rows from seg into dst. It stops at the first row that seg does

@@ -219,6 +219,7 @@ func TestUnionOfUncommittedRowsObeysLimits(t *testing.T) {
 		sqlerr.QueryCanceled: resource.NewPool(1<<30).Open(canceled, 0, func(error) {}),
 	} {
 		m := Merger{Memory: memory, fields: []schema.Field{{Type: typ}}, strategies: []schema.Strategy{schema.Union}, before: []priorRow{{}, {kind: inBatch}}}
+		m.allowance = MaxInheritedBytes
 		if err := resource.Abortable(func() error { m.column(0, rows, nil); return nil }); sqlerr.Code(err) != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
@@ -247,5 +248,80 @@ func TestValuesAreMergedWithoutTheIndexLock(t *testing.T) {
 	}
 	if _, err := NewMerger(def).Merge(x, row); err != nil || !unlocked {
 		t.Errorf("got the error %v; the index was unlocked: %t", err, unlocked)
+	}
+}
+
+// Whether a record inherits too much must not depend on where its previous versions are, or on free memory.
+func TestInheritedBytesAreLimited(t *testing.T) {
+	const valueBytes = 1 << 20
+	const fitting = MaxInheritedBytes / valueBytes
+	long, null := column.TextValue(strings.Repeat("x", valueBytes)), column.NullValue(schema.Text)
+	longList := column.Value{Type: schema.Text.AsList(), List: column.NewConst(long, 1).Flatten()}
+	emptyList := column.Value{Type: longList.Type, List: column.New(schema.Text, 0)}
+	for name, c := range map[string]struct {
+		how            schema.Strategy
+		stored, update column.Value
+		keys, rows     int
+		want           error
+	}{
+		"at the limit":  {schema.Overwrite, long, null, 1, fitting, nil},
+		"one key":       {schema.Overwrite, long, null, 1, fitting + 1, ErrBatchTooLarge},
+		"many rows":     {schema.Ignore, long, column.TextValue("y"), 1, 20_000, ErrBatchTooLarge},
+		"many keys":     {schema.Overwrite, long, null, 200, 200, ErrBatchTooLarge},
+		"overwritten":   {schema.Overwrite, long, column.TextValue("y"), 200, 200, nil},
+		"appended":      {schema.Append, longList, emptyList, 1, 20_000, ErrBatchTooLarge},
+		"only one row":  {schema.Overwrite, column.TextValue(strings.Repeat("x", MaxInheritedBytes+1)), null, 1, 1, nil},
+		"united arrays": {schema.Union, longList, emptyList, 2, 20_000, ErrBatchTooLarge},
+	} {
+		t.Run(name, func(t *testing.T) {
+			def := &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
+				{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "v", Type: c.stored.Type},
+			}}, Config: &schema.TableConfig{Upsert: &schema.UpsertConfig{Partial: true, Default: c.how}}}
+			live, err := mutable.New(mutable.Config{Name: "s", Table: def})
+			if err != nil {
+				t.Fatal(err)
+			}
+			x := New(*RuleOf(def), 0, func(uint64) segment.Segment { return live.Snapshot() }, nil)
+			defer x.Close()
+			add := func(b *column.Batch, key int, v column.Value) *column.Batch {
+				if b == nil {
+					b = &column.Batch{Cols: []*column.Vector{column.New(schema.Int64, 0), column.New(v.Type, 0)}}
+				}
+				b.Cols[0].Append(column.IntValue(schema.Int64, int64(key)))
+				b.Cols[1].Append(v)
+				b.N++
+				return b
+			}
+			var record *column.Batch
+			for i := range c.rows {
+				record = add(record, i%c.keys, c.update)
+			}
+			if c.want == nil && c.keys > 1 { // a NULL makes Merge read the column
+				record = add(record, 0, null)
+			}
+			merge := func(rows *column.Batch) error {
+				m := NewMerger(def)
+				m.Memory, m.OnOverflow, m.Indivisible = resource.NewAccount(5*MaxInheritedBytes), RejectRow, true
+				return resource.Abortable(func() error { _, err := m.Merge(x, *rows); return err })
+			}
+			if c.want != nil && c.keys == 1 {
+				both := add(nil, 0, c.stored)
+				both.Extend(record)
+				if err := merge(both); !errors.Is(err, c.want) {
+					t.Errorf("with the previous version in the batch: got %v, want %v", err, c.want)
+				}
+			}
+			for key := range c.keys {
+				if err := live.Append(add(nil, key, c.stored)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := errors.Join(live.Commit(mutable.Commit{}), x.IndexRows(live.Snapshot(), time.Now())); err != nil {
+				t.Fatal(err)
+			}
+			if err := merge(record); !errors.Is(err, c.want) {
+				t.Errorf("got %v, want %v", err, c.want)
+			}
+		})
 	}
 }

@@ -92,7 +92,7 @@ func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*inges
 		size, splitAt = a.out.Rows.N, writelog.SplitAt
 	}
 	switch err := a.mergeRows(ctx, b, size > 1); {
-	case sqlerr.Code(err) == sqlerr.OutOfMemory && size > 1, errors.Is(err, upsert.ErrManyOverflows):
+	case sqlerr.Code(err) == sqlerr.OutOfMemory && size > 1, errors.Is(err, upsert.ErrBatchTooLarge):
 		first, rest := splitAt(b, size/2)
 		a.reader.Unread(rest)
 		a.reader.Unread(first)

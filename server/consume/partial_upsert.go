@@ -80,8 +80,9 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch, canSplit b
 	if a.merger.OnOverflow = upsert.RejectRow; b.Acknowledged {
 		a.merger.OnOverflow = upsert.GrowArray
 	}
+	a.merger.Indivisible = !canSplit
 	a.out.Rows, err = a.merger.Merge(x, a.out.Rows)
-	if errors.Is(err, upsert.ErrManyOverflows) && !canSplit { // a single record has been unnested
+	if errors.Is(err, upsert.ErrBatchTooLarge) && !canSplit { // a single record has several rows
 		a.out.Rows, a.out.RecordRows = *a.out.Rows.Slice(0, 0), []uint32{0}
 		a.out.Rejected = []ingest.Rejected{{Reason: err.Error()}}
 		return nil

@@ -254,7 +254,7 @@ func testRandomTransactions(t *testing.T, rng *rand.Rand, metadata bool) {
 		update := func(id, change int) {
 			body := "__debezium_unavailable_value"
 			if balances[id] += change; bodies[id] == "" || rng.IntN(4) == 0 {
-				bodies[id] = fmt.Sprint(rng.IntN(1000))
+				bodies[id] = strings.Repeat(fmt.Sprint(rng.IntN(1000)), 1+rng.IntN(300)) // a few fill the buffer
 				body = bodies[id]
 			}
 			record := fmt.Sprintf(`{"op":"u","after":{"id":%d,"n":%d,"body":%q,"added":1},"source":{"table":"accounts","ts_ms":%d,"txId":%d},`+

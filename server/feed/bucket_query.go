@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"time"
 
@@ -14,7 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
@@ -23,10 +26,18 @@ import (
 // cluster view to catch up.
 const remoteQueryTimeout = 30 * time.Second
 
+// maxEmittedBytes is the size at which ReadBucket ends a batch. The feeder holds a batch of each bucket that it reads,
+// and one from another server must fit in a message.
+const maxEmittedBytes = 1 << 20
+
+// errOutOfMemory matches the errors of queries that a replica had too little memory for, also on another server.
+var errOutOfMemory = api.Errorf(http.StatusInsufficientStorage, "out of memory")
+
 // query runs a leaf plan on a replica of a bucket, once that replica has all rows up to the given
 // log index. emit takes ownership of each batch. If a replica fails, the query is retried on another
-// one, so emit may receive rows twice.
-func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, index uint64, emit func(*column.Batch) error) error {
+// one, so emit may receive rows twice. canSplit says that the caller reacts to errOutOfMemory with smaller
+// queries, so that this error is no reason to try other replicas or to yield to another feeder.
+func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, index uint64, canSplit bool, emit func(*column.Batch) error) error {
 	seg := f.state().Bucket(bucket).Segment()
 	if len(seg.GetReplicas()) == 0 {
 		return fmt.Errorf("bucket %d has no replicas", bucket)
@@ -46,8 +57,8 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, index uint64, emit
 		} else {
 			err = f.queryPeer(id, leaf, bucket, index, emit)
 		}
-		if err == nil {
-			return nil
+		if err == nil || canSplit && errors.Is(err, errOutOfMemory) {
+			return err
 		}
 	}
 	f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
@@ -81,7 +92,7 @@ func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket,
 			err = emit(rows)
 		}
 	}
-	return fmt.Errorf("server %s: %w", server, api.Plain(err))
+	return fmt.Errorf("server %s: %w", server, api.Plain(api.FromStatus(err)))
 }
 
 // ReadBucket runs a leaf over this server's replica of a bucket, once the replica
@@ -109,6 +120,28 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 			fragment.Segments = append(fragment.Segments, seg.Name)
 		}
 	}
-	_, err = s.Execute(ctx, newFeedID(), fragment, emit)
+	_, err = s.Execute(ctx, newFeedID(), fragment, func(rows *column.Batch) error { return emitInPieces(rows, emit) })
+	if sqlerr.Code(err) == sqlerr.OutOfMemory {
+		return api.Errorf(errOutOfMemory.Code, "%v", err)
+	}
 	return err
+}
+
+// emitInPieces divides rows so that only the last row of a piece takes its strings and arrays beyond maxEmittedBytes.
+func emitInPieces(rows *column.Batch, emit func(*column.Batch) error) error {
+	from, bytes := 0, int64(0)
+	for row := range rows.N {
+		for _, v := range rows.Cols {
+			if kernel.IsVariable(v.Type) {
+				bytes += v.Value(row).VariableBytes()
+			}
+		}
+		if bytes >= maxEmittedBytes || row == rows.N-1 {
+			if err := emit(rows.Slice(from, row+1)); err != nil {
+				return err
+			}
+			from, bytes = row+1, 0
+		}
+	}
+	return nil
 }

@@ -82,7 +82,7 @@ func (s *session) commit(c *pendingCommit) error {
 		also = append(also, commands...)
 	}
 	for _, mb := range c.tables {
-		if err := mb.awaitUploads(); err != nil {
+		if err := mb.f.awaitUploads(mb.staged); err != nil {
 			return err
 		}
 	}

@@ -187,7 +187,7 @@ func (c *composition) removeFrom(st *clusterview.State, bucket schema.Bucket, se
 		return err
 	}
 	var missing []*column.Batch // removed only at the end, because a key that leaves the range is found again by a later pass
-	err = f.query(c.members(st.Head()), bucket, st.Index, func(keys *column.Batch) error {
+	err = f.query(c.members(st.Head()), bucket, st.Index, false, func(keys *column.Batch) error {
 		scopes := c.scopesOf(keys)
 		found := keys.Where(func(row int) bool { return c.scopes[encodeKey(scopes, row)] && seen.add(encodeKey(keys, row)) })
 		if found.N > 0 {

@@ -74,7 +74,7 @@ func newEventRules(t *schema.Table) *eventRules {
 	r.opt = transform.Options(t)
 	r.opt.Runs, r.opt.TimeColumn = true, ""
 	r.opt.FillDefault = func(f *schema.Field) bool {
-		// Never fill in a default for the valid-time end, because storedVersions finds only
+		// Never fill in a default for the valid-time end, because latestVersions finds only
 		// open-ended row versions.
 		if t.Config.ReadsChanges() && f.Name == x.ValidTo {
 			return false

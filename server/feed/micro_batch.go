@@ -127,27 +127,40 @@ func (mb *microBatch) spill() error {
 	if err := f.restoreOmitted(mb); err != nil {
 		return err
 	}
-	list, err := f.stage(mb.parts, writelog.RejectedRecords{}, false)
+	return mb.stageParts()
+}
+
+// stageParts stages the buffered rows, which must be complete.
+func (mb *microBatch) stageParts() error {
+	list, err := mb.f.stage(mb.parts, writelog.RejectedRecords{}, false)
 	mb.staged, mb.parts, mb.bytes = append(mb.staged, list...), nil, 0
 	return err
 }
 
-func (mb *microBatch) awaitUploads() error {
-	return mb.f.retryUpload(func() error { return mb.f.svc.uploader.Await(mb.f.ctx, mb.staged) })
+func (f *feeder) awaitUploads(blocks []*pb.WriteBlock) error {
+	return f.retryUpload(func() error { return f.svc.uploader.Await(f.ctx, blocks) })
 }
 
-// scanStaged reads the staged rows of a bucket back from the deep store, in order.
-func (mb *microBatch) scanStaged(bucket schema.Bucket, visit func(*column.Batch)) error {
-	err := mb.awaitUploads()
-	for _, b := range mb.staged {
-		if err == nil && schema.Bucket(b.Bucket) == bucket {
-			var data []byte
-			if data, err = mb.f.svc.Blocks.Read(mb.f.ctx, b); err == nil {
-				err = visitBlock(data, visit)
-			}
+// stagedIn returns the staged blocks of a bucket, in order.
+func (mb *microBatch) stagedIn(bucket schema.Bucket) []*pb.WriteBlock {
+	return slices.DeleteFunc(slices.Clone(mb.staged), func(b *pb.WriteBlock) bool { return schema.Bucket(b.Bucket) != bucket })
+}
+
+// readStaged reads staged blocks back from the deep store, in order.
+func (f *feeder) readStaged(blocks []*pb.WriteBlock, visit func(*pb.WriteBlock, *column.Batch)) error {
+	if err := f.awaitUploads(blocks); err != nil {
+		return err
+	}
+	for _, b := range blocks {
+		data, err := f.svc.Blocks.Read(f.ctx, b)
+		if err == nil {
+			err = visitBlock(data, func(rows *column.Batch) { visit(b, rows) })
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // scan visits the rows that readers have assigned to a bucket, whether or not they are staged.
@@ -165,7 +178,7 @@ func (mb *microBatch) scan(bucket schema.Bucket, visit func(*column.Batch)) erro
 			}
 		}
 	}
-	return mb.scanStaged(bucket, visit)
+	return mb.f.readStaged(mb.stagedIn(bucket), func(_ *pb.WriteBlock, rows *column.Batch) { visit(rows) })
 }
 
 func visitBlock(data []byte, visit func(*column.Batch)) error {

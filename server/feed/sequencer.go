@@ -173,7 +173,7 @@ func (s *sequencer) run() error {
 	defer s.stopAwaitingHalf()
 	for s.f.ctx.Err() == nil {
 		progressed, err := s.step()
-		if err == nil && (!progressed || s.part.n >= minBlockRows) {
+		if err == nil && (!progressed || s.part.n >= minBlockRows || s.f.fillsBuffer(s.part.size())) {
 			err = s.flush()
 		}
 		if err != nil {

@@ -1,11 +1,15 @@
 package feed
 
 import (
+	"errors"
+	"iter"
+	"maps"
 	"math"
 	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -18,18 +22,37 @@ func (s *session) committedState() (*clusterview.State, error) {
 	return s.env.View.WaitFor(s.ctx, func(st *clusterview.State) bool { return st.Index >= s.committedIndex.Load() })
 }
 
-// previousVersions returns the latest row version of each key before mb.parts, by encoded primary key.
-func (f *feeder) previousVersions(mb *microBatch, keys *column.Batch) (map[string]version, error) {
-	versions := map[string]version{}
-	for row := range keys.N {
-		versions[encodeKey(keys, row)] = version{}
-	}
-	var mu sync.Mutex
-	keep := func(rows *column.Batch) {
-		mu.Lock()
-		defer mu.Unlock()
-		f.updateVersions(versions, rows)
-	}
+// storedVersion is the latest row version of a key before the parts of a micro-batch.
+type storedVersion struct {
+	keyRow int // in storedVersions.keys
+	exists bool
+	bytes  int64 // the size of its values in storedVersions.columns
+	// The staged block that has the version, and its position there. block is nil if the version is in the table.
+	block    *pb.WriteBlock
+	blockRow int
+	row      int // in storedVersions.values, or -1
+}
+
+func (v *storedVersion) isLoaded() bool { return v.row >= 0 }
+
+// storedVersions knows where the versions of some keys are, and holds the values of as many as fit in the feeder's buffer.
+type storedVersions struct {
+	f       *feeder
+	st      *clusterview.State
+	keys    *column.Batch
+	buckets []schema.Bucket           // by row of keys
+	byKey   map[string]*storedVersion // by encoded primary key
+	columns []int
+
+	mu     sync.Mutex       // guards the fields below and the versions while the buckets are read
+	values []*column.Vector // by column index; nil for those that are not in columns
+	loaded []*storedVersion // by row of values
+	bytes  int64            // the size of values
+}
+
+// findStoredVersions finds the latest row version of each key before mb.parts. It usually also loads the given columns
+// of all of them.
+func (f *feeder) findStoredVersions(mb *microBatch, keys *column.Batch, columns []int) (*storedVersions, error) {
 	st, err := f.committedState()
 	if err != nil {
 		return nil, err
@@ -37,46 +60,155 @@ func (f *feeder) previousVersions(mb *microBatch, keys *column.Batch) (map[strin
 	if !mb.truncates {
 		mb.recordRead(st, keys)
 	}
-	buckets := rowblock.BucketsOfKeys(f.table, keys)
-	var queries safego.Group
-	queries.SetLimit(maxBucketQueries)
-	for _, b := range slices.Compact(slices.Sorted(slices.Values(buckets))) {
-		own := keys.Where(func(row int) bool { return buckets[row] == b })
-		queries.Start(func() error {
-			if !mb.truncates {
-				if err := f.storedVersions(b, st, own, keep); err != nil {
-					return err
-				}
+	s := &storedVersions{f: f, st: st, keys: keys, buckets: rowblock.BucketsOfKeys(f.table, keys), byKey: map[string]*storedVersion{}, columns: columns}
+	var all []*storedVersion
+	for row := range keys.N {
+		if key := encodeKey(keys, row); s.byKey[key] == nil {
+			s.byKey[key] = &storedVersion{keyRow: row, row: -1}
+			all = append(all, s.byKey[key])
+		}
+	}
+	s.unload()
+	return s, s.forEachBucket(all, func(bucket schema.Bucket, own []*storedVersion) error {
+		if !mb.truncates {
+			if err := s.query(bucket, own, func(rows *column.Batch) { s.locate(nil, rows) }); err != nil {
+				return err
 			}
-			return mb.scanStaged(b, keep)
+		}
+		return f.readStaged(mb.stagedIn(bucket), s.locate)
+	})
+}
+
+// locate records rows as the latest versions of their keys, and loads them while the buffer has room. block is nil
+// for rows of the table.
+func (s *storedVersions) locate(block *pb.WriteBlock, rows *column.Batch) {
+	s.forEachVersion(rows, func(v *storedVersion, row int) {
+		deleted := s.f.rules.op < len(rows.Cols) && s.f.rules.deletes(rows, row) // the rows of a query have no operation
+		*v = storedVersion{keyRow: v.keyRow, exists: !deleted, block: block, blockRow: row, row: -1}
+		for _, col := range s.columns {
+			v.bytes += column.RowWidth(rows.Cols[col].Type) + rows.Cols[col].Value(row).VariableBytes()
+		}
+		if v.exists && !s.f.fillsBuffer(s.bytes) {
+			s.copyValues(v, rows, row)
+		}
+	})
+}
+
+// load replaces the loaded versions with the first of wanted that fit in the buffer, and at least one. A version that
+// has vanished from the table no longer exists afterwards.
+func (s *storedVersions) load(wanted iter.Seq[*storedVersion]) error {
+	s.unload()
+	chosen, bytes := map[*storedVersion]bool{}, int64(0)
+	for v := range wanted {
+		if !chosen[v] {
+			chosen[v], bytes = true, bytes+v.bytes
+		}
+		if s.f.fillsBuffer(bytes) {
+			break
+		}
+	}
+	keep := func(block *pb.WriteBlock, rows *column.Batch) {
+		s.forEachVersion(rows, func(v *storedVersion, row int) {
+			if chosen[v] && !v.isLoaded() && v.block == block && (block == nil || v.blockRow == row) {
+				s.copyValues(v, rows, row)
+			}
 		})
 	}
-	return versions, queries.Wait()
+	err := s.forEachBucket(slices.Collect(maps.Keys(chosen)), func(bucket schema.Bucket, own []*storedVersion) error {
+		var inTable []*storedVersion
+		var blocks []*pb.WriteBlock
+		for _, v := range own {
+			if v.block == nil {
+				inTable = append(inTable, v)
+			} else if !slices.Contains(blocks, v.block) {
+				blocks = append(blocks, v.block)
+			}
+		}
+		if err := s.query(bucket, inTable, func(rows *column.Batch) { keep(nil, rows) }); err != nil {
+			return err
+		}
+		return s.f.readStaged(blocks, keep)
+	})
+	for v := range chosen {
+		v.exists = v.isLoaded()
+	}
+	return err
 }
 
-// updateVersions applies rows to the keys that versions already has.
-func (f *feeder) updateVersions(versions map[string]version, rows *column.Batch) {
-	keys := rowblock.KeyColumns(f.table, rows)
-	rows = rows.Where(func(row int) bool {
-		_, wanted := versions[encodeKey(keys, row)]
-		return wanted
-	})
-	keys = rowblock.KeyColumns(f.table, rows)
-	for row := range rows.N {
-		v := version{rows, row}
-		if f.rules.op < len(rows.Cols) && f.rules.deletes(rows, row) { // the rows of a query have no operation
-			v = version{}
-		}
-		versions[encodeKey(keys, row)] = v
+func (s *storedVersions) unload() {
+	for _, v := range s.loaded {
+		v.row = -1
+	}
+	fields := s.f.table.Schema.Fields
+	s.values, s.loaded, s.bytes = make([]*column.Vector, len(fields)), nil, 0
+	for _, col := range s.columns {
+		s.values[col] = column.New(fields[col].Type, 0)
 	}
 }
 
-// maxBucketQueries limits the concurrent queries of previousVersions.
+func (s *storedVersions) copyValues(v *storedVersion, rows *column.Batch, row int) {
+	for _, col := range s.columns {
+		s.values[col].Append(rows.Cols[col].Value(row))
+	}
+	v.row, s.loaded, s.bytes = len(s.loaded), append(s.loaded, v), s.bytes+v.bytes
+}
+
+// forEachVersion visits the rows whose keys s knows, with s.mu held.
+func (s *storedVersions) forEachVersion(rows *column.Batch, visit func(v *storedVersion, row int)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := rowblock.KeyColumns(s.f.table, rows)
+	for row := range rows.N {
+		if v := s.byKey[encodeKey(keys, row)]; v != nil {
+			visit(v, row)
+		}
+	}
+}
+
+// maxBucketQueries limits the buckets that are read at once.
 const maxBucketQueries = 8
 
-// storedVersions visits the latest row versions of at least the given keys in one bucket. In a temporal table,
+// forEachBucket concurrently calls read with the versions of each bucket.
+func (s *storedVersions) forEachBucket(versions []*storedVersion, read func(schema.Bucket, []*storedVersion) error) error {
+	byBucket := map[schema.Bucket][]*storedVersion{}
+	for _, v := range versions {
+		byBucket[s.buckets[v.keyRow]] = append(byBucket[s.buckets[v.keyRow]], v)
+	}
+	var reads safego.Group
+	reads.SetLimit(maxBucketQueries)
+	for bucket, own := range byBucket {
+		reads.Start(func() error { return read(bucket, own) })
+	}
+	return reads.Wait()
+}
+
+// query visits the table's rows for at least the keys of versions, which belong to one bucket. It may visit a row
+// twice. A scan holds thousands of rows at once, so it asks for fewer keys at a time if the rows are too wide for that.
+func (s *storedVersions) query(bucket schema.Bucket, versions []*storedVersion, visit func(*column.Batch)) error {
+	for n := len(versions); len(versions) > 0; n = min(n, len(versions)) {
+		var keys feedPart
+		for _, v := range versions[:n] {
+			keys.appendRow(s.keys, v.keyRow)
+		}
+		err := s.f.query(s.f.latestVersions(s.st, keys.rows), bucket, s.st.Index, n > 1, func(rows *column.Batch) error {
+			visit(rows)
+			return nil
+		})
+		switch {
+		case err == nil:
+			versions = versions[n:]
+		case errors.Is(err, errOutOfMemory) && n > 1:
+			n = max(n/4, 1)
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+// latestVersions returns a plan for the latest row versions of at least the given keys. In a temporal table,
 // those are the versions whose valid time has no end.
-func (f *feeder) storedVersions(bucket schema.Bucket, st *clusterview.State, keys *column.Batch, visit func(*column.Batch)) error {
+func (f *feeder) latestVersions(st *clusterview.State, keys *column.Batch) *plan.Leaf {
 	leaf, keyNames := f.selectColumns(f.table.Visible().Schema.Fields), f.table.Schema.PrimaryKey
 	if x := f.table.Temporal(); x != nil {
 		leaf.Temporal = &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(st.Head())}, Valid: plan.Always}
@@ -89,10 +221,7 @@ func (f *feeder) storedVersions(bucket schema.Bucket, st *clusterview.State, key
 		outputs = append(outputs, f.table.Schema.Index(name))
 	}
 	restrict(leaf, outputs, keys)
-	return f.query(leaf, bucket, st.Index, func(rows *column.Batch) error {
-		visit(rows)
-		return nil
-	})
+	return leaf
 }
 
 // restrict filters the given outputs of leaf by the columns of allowed. The filter tests each column separately,

@@ -1,0 +1,127 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+const omittedValue = "__debezium_unavailable_value"
+
+// documentFeed sends the change events of a source table (id, n, body). n numbers the events.
+type documentFeed struct {
+	*sharedFeed
+	transaction, events int
+}
+
+func newDocumentFeed(t *testing.T, options string, tune func(*Server)) *documentFeed {
+	f := &documentFeed{sharedFeed: startFeedCluster(t, 1, tune)}
+	f.exec("CREATE TABLE fed (id int PRIMARY KEY, n int, body text, gone boolean) " + options +
+		", replication = 1, buckets = 3, stream = kafka, stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest, stream.decoder = debezium)")
+	return f
+}
+
+func (f *documentFeed) emit(op string, id int, body string) {
+	f.events++
+	f.first.stream.Add(0, fmt.Sprintf(`{"op":%q,"before":{"id":%d},"after":{"id":%[2]d,"n":%d,"body":%q},"source":{"ts_ms":1,"txId":%d}}`,
+		op, id, f.events, body, f.transaction+1))
+}
+
+// writtenRows returns the number of rows in the table's blocks, and in the largest block.
+func (f *documentFeed) writtenRows() (total, most uint64) {
+	for _, c := range f.servers { // a server's view has only the blocks of its own buckets
+		for _, table := range c.srv.env.View.State().Tables {
+			for bucket := range table.Buckets() {
+				for b := range bucket.Blocks(0) {
+					total, most = total+b.Rows, max(most, b.Rows)
+				}
+			}
+		}
+	}
+	return total, most
+}
+
+// The events of one transaction are small, but their complete rows are many times larger than the feeder's buffer.
+func TestOmittedValuesExceedTheBuffer(t *testing.T) {
+	const keys, updates, bodyBytes, bufferBytes = 40, 5, 16 << 10, 64 << 10
+	for name, c := range map[string]struct {
+		options     string
+		lastRowWins bool
+	}{
+		"upsert":   {"WITH (mode = upsert, deleted_by = gone", true},
+		"compared": {"WITH (mode = upsert, deleted_by = gone, compare_by = n", false},
+		"temporal": {"WITH SYSTEM VERSIONING WITH (stream.commit_rows = 1", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				f := newDocumentFeed(t, c.options, func(s *Server) { s.feeds.MaxBufferedBytes = bufferBytes })
+				insert := func(id int) { f.emit("c", id, strings.Repeat(fmt.Sprintf("%04d", id), bodyBytes/4)) }
+				for id := range keys / 2 {
+					insert(id)
+				}
+				awaitResult(t, f.conn, "SELECT count(*) FROM fed", fmt.Sprintln(keys/2))
+				// The previous versions of the other keys are in staged blocks of the same transaction.
+				f.transaction++
+				for id := keys / 2; id < keys; id++ {
+					insert(id)
+				}
+				for i := range keys * updates {
+					f.emit("u", i%keys, omittedValue)
+				}
+				f.emit("u", 99, omittedValue) // has no previous version
+				f.emit("d", 1, "")
+				f.emit("c", 101, omittedValue)
+				f.emit("u", 101, omittedValue)
+				awaitResult(t, f.conn, fmt.Sprintf("SELECT count(*), max(n) FROM fed WHERE n > %d AND body = repeat(lpad((id %% 100)::text, 4, '0'), %d)",
+					keys*updates, bodyBytes/4), fmt.Sprintln(keys, f.events))
+				awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors", "1\n")
+				if name == "temporal" {
+					awaitResult(t, f.conn, "SELECT count(DISTINCT commit) FROM system.commits WHERE author LIKE 'kafka:%'", "2\n")
+				}
+				total, _ := f.writtenRows()
+				if all := uint64(f.events - 1); c.lastRowWins && total >= all || !c.lastRowWins && total != all {
+					t.Errorf("%d of %d rows were written", total, all)
+				}
+			})
+		})
+	}
+}
+
+func TestRestoredRowsAreStagedInParts(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const bodyBytes, bufferBytes = 64 << 10, 256 << 10
+		f := newDocumentFeed(t, "WITH (mode = upsert, deleted_by = gone, compare_by = n", func(s *Server) { s.feeds.MaxBufferedBytes = bufferBytes })
+		f.emit("c", 1, strings.Repeat("x", bodyBytes))
+		for range 100 {
+			f.emit("u", 1, omittedValue)
+		}
+		awaitResult(t, f.conn, "SELECT n, length(body) FROM fed", fmt.Sprintln(f.events, bodyBytes))
+		if _, most := f.writtenRows(); most == 0 || most > bufferBytes/bodyBytes {
+			t.Errorf("the largest block has %d rows", most)
+		}
+	})
+}
+
+// A scan cannot hold the stored rows of all updated keys, on the feeder's server or on the others.
+func TestOmittedValuesExceedTheMemoryOfAQuery(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const keys, bodyBytes = 900, 32 << 10
+		f := newDocumentFeed(t, "WITH (mode = upsert, deleted_by = gone", func(s *Server) {
+			s.cfg.Memory = resource.NewPool(12 << 20)
+			s.env.Memory = s.cfg.Memory
+		})
+		for id := range keys {
+			f.emit("c", id, strings.Repeat("x", bodyBytes))
+		}
+		awaitResult(t, f.conn, "SELECT count(*) FROM fed", fmt.Sprintln(keys))
+		f.transaction++
+		for id := range keys {
+			f.emit("u", id, omittedValue)
+		}
+		awaitResult(t, f.conn, fmt.Sprint("SELECT count(*) FROM fed WHERE n > ", keys), fmt.Sprintln(keys))
+		awaitResult(t, f.conn, "SELECT count(*) FROM fed WHERE id % 100 = 0 AND body = repeat('x', 32768)", fmt.Sprintln(keys/100))
+	})
+}

@@ -1,12 +1,15 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
 )
 
 const omittedValue = "__debezium_unavailable_value"
@@ -110,8 +113,10 @@ func TestOmittedValuesExceedTheMemoryOfAQuery(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		const keys, bodyBytes = 900, 32 << 10
 		f := newDocumentFeed(t, "WITH (mode = upsert, deleted_by = gone", func(s *Server) {
-			s.cfg.Memory = resource.NewPool(12 << 20)
-			s.env.Memory = s.cfg.Memory
+			s.feeds.Execute = func(ctx context.Context, id string, scan *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+				scan.MemoryLimit = 8 << 20
+				return s.Execute(ctx, id, scan, emit)
+			}
 		})
 		for id := range keys {
 			f.emit("c", id, strings.Repeat("x", bodyBytes))

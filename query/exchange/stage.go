@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -183,7 +182,7 @@ func copyBytes(b *column.Batch) (n int64) {
 	for _, v := range b.Cols {
 		for v.Kind() == schema.KindList && !v.Const && v.N > 0 {
 			v = v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[v.N]))
-			n += int64(v.N) * kernel.ValueBytes(v.Type)
+			n += int64(v.N) * column.RowWidth(v.Type)
 		}
 		switch {
 		case v.Const:

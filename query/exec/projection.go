@@ -146,7 +146,7 @@ func (s *rowSink) Consume(c *scan.Chunk) error {
 func (s *rowSink) reserve(v *column.Vector) error {
 	n := 2 * v.MemoryBytes() // the source vector and its copy
 	if v.Const {
-		n += int64(v.N) * (kernel.ValueBytes(v.Type) + int64(fn.ResultBytes(v)))
+		n += int64(v.N) * (column.RowWidth(v.Type) + int64(fn.ResultBytes(v)))
 	}
 	if n < pool.MinReserve {
 		return nil

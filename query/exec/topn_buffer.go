@@ -47,7 +47,7 @@ func newTopBuffer(op *topN) *topBuffer {
 	b := &topBuffer{op: op, cutoff: noCutoff}
 	for _, k := range op.order {
 		b.keys, b.spare = append(b.keys, column.New(k.Expr.Type(), 0)), append(b.spare, &column.Vector{})
-		b.keyWidth += kernel.ValueBytes(k.Expr.Type())
+		b.keyWidth += column.RowWidth(k.Expr.Type())
 	}
 	return b
 }

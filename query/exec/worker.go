@@ -365,7 +365,7 @@ const (
 func maxStep(q *query) int {
 	width := int64(1)
 	for _, e := range q.Exprs {
-		width += kernel.ValueBytes(e.Expr.Type())
+		width += column.RowWidth(e.Expr.Type())
 	}
 	return int(min(max(2*stepBytes/width, firstStep), scan.ChunkRows))
 }

@@ -84,9 +84,6 @@ func (s *PairSet) Growth(pairs int) int64 {
 	return tableGrowth(s.n, len(s.groups), pairs, pairBytes)
 }
 
-// ValueBytes returns the size of one value in a vector, or the minimum for variable-length types.
-func ValueBytes(t schema.Type) int64 { return column.RowWidth(t) }
-
 // IsVariable reports whether values differ in size.
 func IsVariable(t schema.Type) bool {
 	return t.Kind() == schema.KindBytes || t.Kind() == schema.KindList

@@ -94,7 +94,7 @@ func (m *Merger) Growth(rows int) int64 {
 func (m *Merger) ResultBytes() int64 {
 	n := int64(0)
 	for i, a := range m.accs {
-		n += kernel.ValueBytes(m.specs[i].ResultType()) * int64(m.n)
+		n += column.RowWidth(m.specs[i].ResultType()) * int64(m.n)
 		if kernel.IsVariable(m.specs[i].ResultType()) {
 			n += a.Bytes()
 		}

@@ -189,10 +189,10 @@ func SetRows(b *column.Batch, types []schema.Type, set []int) *column.Batch {
 // NullKeyBytes returns the size of the columns that SetRows adds to the given number of rows.
 func NullKeyBytes(types []schema.Type, set []int, rows int) (n int64) {
 	for _, t := range types {
-		n += kernel.ValueBytes(t)
+		n += column.RowWidth(t)
 	}
 	for _, k := range set {
-		n -= kernel.ValueBytes(types[k])
+		n -= column.RowWidth(types[k])
 	}
 	return n * int64(rows)
 }

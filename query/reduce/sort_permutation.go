@@ -72,12 +72,12 @@ func FurtherKeyBytes(b *column.Batch, keys []SortKey, limit int64) int64 {
 		case t.Kind() == schema.KindBool:
 			bits += 2 // the value and NULL
 		case len(b.Cols[k.Col].Nulls) > 0:
-			bits += 2 * min(8*kernel.ValueBytes(t), 64) // the NULL bit can push the value into the next word
+			bits += 2 * min(8*column.RowWidth(t), 64) // the NULL bit can push the value into the next word
 		default:
-			bits += min(8*kernel.ValueBytes(t), 64)
+			bits += min(8*column.RowWidth(t), 64)
 		}
 		if limit >= 0 && limit < int64(b.N)/4 {
-			bits += 8 * kernel.ValueBytes(t)
+			bits += 8 * column.RowWidth(t)
 		}
 	}
 	return int64(b.N) * bits / 8

@@ -85,7 +85,7 @@ func (g *grouping) resultBytes() int64 {
 	n := 2 * reduce.NullKeyBytes(g.a.keyTypes(), g.set, g.n) // the concatenation of the sets copies them
 	for i, a := range g.accs {
 		t := g.a.calls[i].spec.ResultType()
-		n += kernel.ValueBytes(t) * int64(g.n)
+		n += column.RowWidth(t) * int64(g.n)
 		if kernel.IsVariable(t) {
 			n += a.Bytes()
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -97,7 +96,7 @@ func rangeBytes(v *column.Vector, from, to int) int64 {
 	case v.Kind() == schema.KindList:
 		return copies * (4*rows + rangeBytes(v.Elems, int(v.Offsets[from]), int(v.Offsets[to])))
 	default:
-		return copies * rows * kernel.ValueBytes(v.Type)
+		return copies * rows * column.RowWidth(v.Type)
 	}
 }
 

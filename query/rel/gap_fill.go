@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -305,7 +304,7 @@ func (f *filler) checkLimits() error {
 	}
 	rowBytes := int64(32)
 	for _, v := range f.in.Cols {
-		rowBytes += 2 * kernel.ValueBytes(v.Type) // the buffer copies the batch
+		rowBytes += 2 * column.RowWidth(v.Type) // the buffer copies the batch
 	}
 	return f.rt.Mem.Check(int64(len(f.rows)) * rowBytes)
 }

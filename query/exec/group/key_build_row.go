@@ -148,7 +148,7 @@ func (rk *buildRowKeys) column(t *groupTable, c int, groups []uint32) *column.Ve
 func (rk *buildRowKeys) bytes(c int) int64 {
 	col := &rk.op.inp.Leaf.Cols[c]
 	if col.Join == 0 {
-		return kernel.ValueBytes(col.Type) + 4
+		return column.RowWidth(col.Type) + 4
 	}
 	rows := rk.op.inp.Leaf.Joins[col.Join-1].Table.Rows()
 	return rows.Cols[col.BuildCol].MemoryBytes()/int64(max(rows.N, 1)) + 4

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -222,7 +223,7 @@ func (s *Sink) columnBytes(i int) int64 {
 	if out.Key >= 0 {
 		return s.keyBytes(out.Key)
 	}
-	n := (kernel.ValueBytes(out.expr.Type()) + 4) * int64(s.table.n)
+	n := (column.RowWidth(out.expr.Type()) + 4) * int64(s.table.n)
 	for _, c := range out.cols {
 		if k, ok := s.op.keyOf[c]; ok {
 			n += s.keyBytes(k)
@@ -236,7 +237,7 @@ func (s *Sink) columnBytes(i int) int64 {
 // resultBytes estimates the size of an aggregate's final values.
 func (s *Sink) resultBytes(a *aggState) int64 {
 	t := a.call.Call.Spec.ResultType()
-	n := kernel.ValueBytes(t) * int64(s.table.n)
+	n := column.RowWidth(t) * int64(s.table.n)
 	if kernel.IsVariable(t) {
 		n += a.acc.Bytes()
 	}
@@ -250,7 +251,7 @@ func (s *Sink) resultBytes(a *aggState) int64 {
 // for each group.
 func (s *Sink) keyBytes(i int) int64 {
 	k := s.table.keys[i]
-	n := (kernel.ValueBytes(s.op.Keys[i].Type) + 4) * int64(s.table.n)
+	n := (column.RowWidth(s.op.Keys[i].Type) + 4) * int64(s.table.n)
 	if k.dict != nil {
 		n += k.dict.CopyBytes(s.table.n)
 	}

@@ -82,7 +82,7 @@ func (pt *partitioner) filledBytes() (n int64) {
 
 func filledBytes(v *column.Vector) (n int64) {
 	for ; v != nil; v = v.Elems {
-		n += kernel.ValueBytes(v.Type)*int64(v.N) + int64(len(v.Data))
+		n += column.RowWidth(v.Type)*int64(v.N) + int64(len(v.Data))
 	}
 	return n
 }

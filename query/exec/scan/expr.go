@@ -213,7 +213,7 @@ func (seg *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, err
 
 // evalDictReserved is like EvalDict but charges the result to the leaf's memory.
 func (seg *Segment) evalDictReserved(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
-	held := kernel.ValueBytes(e.Type()) * int64(seg.Cols[col].Values.N)
+	held := column.RowWidth(e.Type()) * int64(seg.Cols[col].Values.N)
 	if err := seg.Task.Mem.Reserve(held); err != nil {
 		return nil, err
 	}

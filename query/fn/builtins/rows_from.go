@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -42,7 +41,7 @@ func RowsFrom(fns []*fn.Func, args [][]schema.Type) *fn.Func {
 		out := &column.Batch{N: rows}
 		for _, b := range parts {
 			for _, v := range b.Cols {
-				bytes += int64(rows-b.N) * kernel.ValueBytes(v.Type)
+				bytes += int64(rows-b.N) * column.RowWidth(v.Type)
 				if err := memory.Set(bytes); err != nil {
 					return nil, err
 				}

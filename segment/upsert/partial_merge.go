@@ -184,10 +184,18 @@ func (m *Merger) mergeOnce(x *Index, rows column.Batch) (column.Batch, []uint64,
 			m.erased[k].was, m.erased[k].merged = nil, nil
 		}
 	}()
-	if m.allowance = math.MaxInt64; m.OnOverflow == RejectRow && rows.N > 1 {
-		m.allowance = MaxInheritedBytes
+	allowance := int64(math.MaxInt64)
+	if m.OnOverflow == RejectRow && rows.N > 1 {
+		allowance = MaxInheritedBytes
 	}
+	m.allowance = allowance
 	old, err := m.lookUp(x, &rows)
+	if err == nil && m.allowance < 0 {
+		err = errInheritsMuch
+	}
+	// lookUp has merged the fields that identify erased rows. They must count only once, because replicas learn
+	// of an erasure at different times.
+	m.allowance = allowance
 	if err != nil || !slices.ContainsFunc(m.before, func(r priorRow) bool { return r.kind != noPrior }) {
 		return rows, old, err
 	}

@@ -325,3 +325,27 @@ func TestInheritedBytesAreLimited(t *testing.T) {
 		})
 	}
 }
+
+// Replicas learn of an erasure at different times, so the erasure of another subject must not change the count.
+func TestErasureDoesNotChangeInheritedBytes(t *testing.T) {
+	const valueBytes = 1 << 20
+	def := &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
+		{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "v", Type: schema.Text},
+	}}, Config: &schema.TableConfig{Upsert: &schema.UpsertConfig{Partial: true, Default: schema.Overwrite}}}
+	x := New(*RuleOf(def), 0, nil, nil)
+	defer x.Close()
+	for inheriting, want := range map[int]error{MaxInheritedBytes / valueBytes: nil, MaxInheritedBytes/valueBytes + 1: ErrBatchTooLarge} {
+		values := column.New(schema.Text, 0)
+		values.Append(column.TextValue(strings.Repeat("x", valueBytes)))
+		for range inheriting {
+			values.AppendNull()
+		}
+		keys := column.NewConst(column.IntValue(schema.Int64, 1), values.N).Flatten()
+		m := NewMerger(def)
+		m.OnOverflow = RejectRow
+		m.Erased(1, func(column.Value) bool { return false })
+		if _, err := m.Merge(x, column.Batch{N: values.N, Cols: []*column.Vector{keys, values}}); !errors.Is(err, want) {
+			t.Errorf("%d rows inherit: got %v, want %v", inheriting, err, want)
+		}
+	}
+}

@@ -56,7 +56,7 @@ func TestOmittedValuesExceedTheBuffer(t *testing.T) {
 	}{
 		"upsert":   {"WITH (mode = upsert, deleted_by = gone", true},
 		"compared": {"WITH (mode = upsert, deleted_by = gone, compare_by = n", false},
-		"temporal": {"WITH SYSTEM VERSIONING WITH (stream.commit_rows = 1", true},
+		"temporal": {"WITH SYSTEM VERSIONING WITH (stream.commit_rows = 1", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testutil.VirtualTime(t, func(t *testing.T) {
@@ -83,6 +83,7 @@ func TestOmittedValuesExceedTheBuffer(t *testing.T) {
 				awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors", "1\n")
 				if name == "temporal" {
 					awaitResult(t, f.conn, "SELECT count(DISTINCT commit) FROM system.commits WHERE author LIKE 'kafka:%'", "2\n")
+					awaitResult(t, f.conn, "SELECT count(*) FROM HISTORY(fed) WITH SHADOWED WHERE id = 2", fmt.Sprintln(1+updates))
 				}
 				total, _ := f.writtenRows()
 				if all := uint64(f.events - 1); c.lastRowWins && total >= all || !c.lastRowWins && total != all {

@@ -119,12 +119,10 @@ func (mb *microBatch) omittedColumns() []int {
 	return slices.Collect(maps.Keys(columns))
 }
 
-// lastRowWins reports whether the last row of a key in a commit hides the earlier ones from every query.
+// lastRowWins reports whether the last row of a key in a commit hides the earlier ones from every query. It never
+// does in a temporal table, where HISTORY … WITH SHADOWED returns them.
 func lastRowWins(t *schema.Table) bool {
-	if x := t.Temporal(); x != nil {
-		return x.SystemOnly()
-	}
-	return t.Config.Upsert.Compare == "" && !t.MergesRows()
+	return t.Temporal() == nil && t.Config.Upsert.Compare == "" && !t.MergesRows()
 }
 
 // restorer makes two passes over the change events of a micro-batch, in order. The first finds the source of each

@@ -196,7 +196,7 @@ func (s *storedVersions) query(bucket schema.Bucket, versions []*storedVersion, 
 		})
 		switch {
 		case err == nil:
-			versions = versions[n:]
+			versions, n = versions[n:], n+n/4+1 // memory may have been short only for a moment
 		case errors.Is(err, errOutOfMemory) && n > 1:
 			n = max(n/4, 1)
 		default:

@@ -277,6 +277,13 @@ type Reader interface {
 	Close() error
 }
 
+// MemorySharer is a Reader that buffers records in memory that it shares with other readers.
+type MemorySharer interface {
+	// ExceedsShare reports whether the reader holds more than its share. A caller that will not fetch for a while
+	// should then close the reader.
+	ExceedsShare() bool
+}
+
 // Reuse returns an empty slice with room for the n elements of a reader's next batch. It reuses buf unless buf is
 // far larger, so that each partition does not hold on to the buffers of its last backlog.
 func Reuse[T any](buf []T, n int) []T {

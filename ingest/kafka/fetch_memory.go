@@ -18,42 +18,57 @@ const (
 	// ordinaryBatchBytes is the parsed size of a batch that a producer has filled with ordinary records. A broker
 	// returns at least one batch, however little a client asks for.
 	ordinaryBatchBytes = 4 << 20
-	// brokerBatchBytes is the size of the largest batch that a broker accepts by default (message.max.bytes).
-	brokerBatchBytes = 1 << 20
+	// turnTime is how long a stalled reader can keep others from parsing ordinary batches.
+	turnTime = time.Second
 	// initialExpansion is the ratio of parsed to fetched size that a client assumes for its first response.
 	initialExpansion = 8
 )
 
-// fetchBudget is the memory for the fetch responses of all clients of a process. They divide one half equally, and
-// lease the other half for batches that exceed their shares. It is safe for concurrent use.
+// fetchBudget is the memory for the fetch responses of all clients of a process. It is safe for concurrent use.
 type fetchBudget struct {
-	shared  int64
-	pool    *resource.DecodePool
-	clients atomic.Int64
-	// parsing limits the work on batches whose size is not known yet. A holder of a slot waits for nothing else.
+	// shared is divided into the clients' allowances.
+	shared int64
+	// turns is for responses that exceed their allowance, up to ordinaryBatchBytes each. Its leases expire, because a
+	// reader may hold one while it waits for another partition.
+	turns *resource.DecodePool
+	// large is for the rest.
+	large *resource.DecodePool
+	// clients counts the open clients, and busy those whose responses use much of an equal share.
+	clients, busy atomic.Int64
+	// parsing limits the work on batches whose size is not known yet. Only the holders of headerSlots ever wait.
 	parsing resource.KeyedSlots
 }
 
+// The keys of fetchBudget.parsing.
+const (
+	plainSlots  = "plain"
+	headerSlots = "headers"
+)
+
 func newFetchBudget(bytes int64) *fetchBudget {
-	return &fetchBudget{shared: bytes / 2, pool: resource.NewDecodePool(bytes / 2)}
+	return &fetchBudget{shared: bytes / 2, turns: resource.NewDecodePool(bytes / 4), large: resource.NewDecodePool(bytes / 4)}
 }
 
 var processFetchBudget = sync.OnceValue(func() *fetchBudget { return newFetchBudget(resource.Process().Fetching) })
 
-// allowance returns the parsed size that a response should have. A client fetches one response while its
-// reader uses another.
-func (b *fetchBudget) allowance() int64 {
-	return max(b.shared/(2*max(b.clients.Load(), 1)), minAllowance)
+// allowance returns the parsed size that a response should have. Busy clients divide the budget among themselves, so
+// that many quiet partitions do not slow a busy one. A client fetches one response while its reader uses another.
+func (b *fetchBudget) allowance(isBusy bool) int64 {
+	among := b.clients.Load()
+	if isBusy {
+		among = b.busy.Load()
+	}
+	return max(b.shared/(2*max(among, 1)), minAllowance)
 }
 
 // decompress calls d.decompress in one of the slots.
 func (b *fetchBudget) decompress(d limitedDecompressor, src []byte, codec kgo.CompressionCodecType) ([]byte, int64, error) {
-	defer b.acquireSlot()()
+	defer b.acquireSlot(plainSlots)()
 	return d.decompress(src, codec)
 }
 
-func (b *fetchBudget) acquireSlot() (release func()) {
-	release, _ = b.parsing.Acquire(context.Background(), "", 1) // fails only with its context
+func (b *fetchBudget) acquireSlot(key string) (release func()) {
+	release, _ = b.parsing.Acquire(context.Background(), key, 1) // fails only with its context
 	return release
 }
 
@@ -61,21 +76,24 @@ func (b *fetchBudget) acquireSlot() (release func()) {
 // client decompresses and parses all batches of a response at once.
 //
 // The client asks for as many bytes as will fit its allowance, if they expand like the last ones. A response
-// that turns out to be larger is parsed only while the reader waits for it, so a stalled reader's prefetch stays
-// encoded. What exceeds even an ordinary batch is leased, and may have to wait for other readers.
+// that turns out to be larger stays encoded until the reader waits for it, and until it has its turn among other such
+// responses. What exceeds even an ordinary batch is leased for as long as it is in use.
 //
 // For each batch, the client calls Decompress if the batch is compressed, GetRecords before it parses the batch,
 // and OnFetchBatchRead afterwards. It processes one batch at a time.
 type fetchMemory struct {
-	budget *fetchBudget
-	large  limitedDecompressor
+	budget       *fetchBudget
+	largeBatches limitedDecompressor
 	// keepHeaders is false if nothing reads the records' headers.
 	keepHeaders bool
 	ctx         context.Context // cancels waits
 	cancel      context.CancelFunc
 	// expansion is the ratio of parsed to fetched size in the latest response with records, in sixteenths.
-	expansion atomic.Int64
-	batch     batchInProgress
+	expansion  atomic.Int64
+	isBusy     atomic.Bool // changes with mu held
+	batch      batchInProgress
+	turn       *resource.Lease // of fetchBudget.turns; ends when the reader asks for more records
+	turnExpiry *time.Timer     // nil until the first turn
 
 	mu      sync.Mutex
 	current *responseMemory
@@ -94,15 +112,15 @@ var (
 
 // responseMemory tracks the memory of one fetch response.
 type responseMemory struct {
-	allowance int64
-	lease     *resource.Lease
-	isLeased  atomic.Bool // whether lease has ever grown
-	size      int64       // as fetched
+	allowance  int64
+	lease      *resource.Lease
+	isLeased   atomic.Bool // whether lease has ever grown
+	hasHadTurn atomic.Bool
 	// The batches that have been processed took consumed bytes of the response, and take used bytes of memory.
 	consumed, used int64
 }
 
-// free returns the memory that the response can use without a lease.
+// free returns the memory that the response can use without a lease of fetchBudget.large.
 func (r *responseMemory) free() int64 { return max(r.allowance, ordinaryBatchBytes) }
 
 // batchInProgress is the batch that the client is processing.
@@ -116,7 +134,8 @@ type batchInProgress struct {
 // newFetchMemory returns the memory of a new client, whose reader waits for records. The caller must close it.
 func newFetchMemory(budget *fetchBudget, large limitedDecompressor, keepHeaders bool) *fetchMemory {
 	budget.clients.Add(1)
-	m := &fetchMemory{budget: budget, large: large, keepHeaders: keepHeaders, current: &responseMemory{lease: budget.pool.NewLease()}}
+	m := &fetchMemory{budget: budget, largeBatches: large, keepHeaders: keepHeaders, current: &responseMemory{lease: budget.large.NewLease()}}
+	m.turn = budget.turns.NewLease()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.expansion.Store(16 * initialExpansion)
 	return m
@@ -130,6 +149,14 @@ func (m *fetchMemory) close() {
 	m.cancel()
 	m.setWaiting(true)
 	m.beginResponse(0)
+	m.turn.Release()
+}
+
+// exceedsAllowance reports whether the latest response holds more memory than the client's share.
+func (m *fetchMemory) exceedsAllowance() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.current.hasHadTurn.Load() || m.current.isLeased.Load() || len(m.polled) > 0
 }
 
 // fetchBytes returns the size of response to ask for, up to limit.
@@ -138,7 +165,9 @@ func (m *fetchMemory) fetchBytes(limit int32) int32 {
 	return int32(min(max(m.allowance()*usableSixteenths/m.expansion.Load(), minFetchBytes), int64(limit)))
 }
 
-func (m *fetchMemory) allowance() int64 { return min(m.budget.allowance(), m.large.limit) }
+func (m *fetchMemory) allowance() int64 {
+	return min(m.budget.allowance(m.isBusy.Load()), m.largeBatches.limit)
+}
 
 // setWaiting records whether the reader waits for records. If it does, its caller is done with all earlier ones.
 func (m *fetchMemory) setWaiting(waiting bool) {
@@ -148,6 +177,7 @@ func (m *fetchMemory) setWaiting(waiting bool) {
 	case !waiting && m.idle == nil:
 		m.idle = make(chan struct{})
 	case waiting && m.idle != nil:
+		m.turn.Release()
 		close(m.idle)
 		for _, lease := range m.polled {
 			lease.Release()
@@ -172,7 +202,13 @@ func (m *fetchMemory) beginResponse(size int64) {
 	} else {
 		m.current.lease.Release()
 	}
-	m.current = &responseMemory{allowance: m.allowance(), lease: m.budget.pool.NewLease(), size: size}
+	isBusy := m.ctx.Err() == nil && size*m.expansion.Load()/16 >= m.budget.allowance(false)/4
+	if wasBusy := m.isBusy.Swap(isBusy); isBusy && !wasBusy {
+		m.budget.busy.Add(1)
+	} else if wasBusy && !isBusy {
+		m.budget.busy.Add(-1)
+	}
+	m.current = &responseMemory{allowance: m.allowance(), lease: m.budget.large.NewLease()}
 }
 
 // response returns the response of the batch in progress.
@@ -185,18 +221,48 @@ func (m *fetchMemory) response() *responseMemory {
 	return m.batch.response
 }
 
-// tryReserve reports whether the response may take n more bytes at once.
-func (m *fetchMemory) tryReserve(n int64) bool {
-	r := m.response()
-	return r.used+n <= r.allowance || m.whileIdle() == nil && r.used+n <= r.free()
+// fits reports whether the response may take n more bytes without a reservation.
+func (r *responseMemory) fits(n int64) bool {
+	return r.used+n <= r.allowance || r.hasHadTurn.Load() && r.used+n <= r.free()
 }
 
 // reserve waits until the response may take n more bytes. It fails only if m is closed.
 func (m *fetchMemory) reserve(n int64) error {
-	r := m.response()
-	if r.used+n > r.allowance {
-		m.awaitReader()
+	if err := m.awaitTurn(n); err != nil {
+		return err
 	}
+	return m.growLease(n)
+}
+
+// awaitTurn waits for the reader and then for a turn, if n more bytes take the response beyond its allowance.
+func (m *fetchMemory) awaitTurn(n int64) error {
+	r := m.response()
+	if r.used+n <= r.allowance || r.hasHadTurn.Load() {
+		return nil
+	}
+	for {
+		if idle := m.idleSignal(); idle != nil {
+			<-idle // close closes it too
+		}
+		if err := m.turn.Grow(m.ctx, min(r.used+n, ordinaryBatchBytes)); err != nil {
+			return err
+		}
+		if m.idleSignal() == nil && m.ctx.Err() == nil {
+			break
+		}
+		if m.turn.Release(); m.ctx.Err() != nil { // the reader has stalled or closed in the meantime
+			return m.ctx.Err()
+		}
+	}
+	if r.hasHadTurn.Store(true); m.turnExpiry != nil {
+		m.turnExpiry.Stop()
+	}
+	m.turnExpiry = time.AfterFunc(turnTime, m.turn.Release)
+	return nil
+}
+
+func (m *fetchMemory) growLease(n int64) error {
+	r := m.response()
 	if r.used+n <= r.free() {
 		return nil
 	}
@@ -204,45 +270,39 @@ func (m *fetchMemory) reserve(n int64) error {
 	return r.lease.Grow(m.ctx, r.used+n-r.free())
 }
 
-func (m *fetchMemory) whileIdle() <-chan struct{} {
+func (m *fetchMemory) idleSignal() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.idle
-}
-
-// awaitReader blocks until the reader waits for records, or m is closed.
-func (m *fetchMemory) awaitReader() {
-	if idle := m.whileIdle(); idle != nil {
-		<-idle
-	}
 }
 
 // Decompress implements kgo.Decompressor. Only the first batch of a response can exceed the allowance, so that fetches progress.
 func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	r, d := m.response(), smallBatches
 	first := r.used == 0
-	if first && int64(len(src))*m.expansion.Load()/16 > r.allowance {
-		m.awaitReader() // or the batch would probably be decompressed twice
+	// Waiting before the size is known avoids decompressing most large batches twice.
+	if first && m.awaitTurn(int64(len(src))*m.expansion.Load()/16) != nil {
+		return nil, errFetchFull
 	}
 	out, n, err := m.budget.decompress(d, src, codec)
 	var reserved int64
 	if err != nil { // probably too large
-		if first && m.reserve(m.large.limit) == nil {
-			reserved = m.large.limit
+		if first && m.reserve(m.largeBatches.limit) == nil {
+			reserved = m.largeBatches.limit
 		} else if r.used+d.limit >= r.allowance {
 			return nil, errFetchFull
 		}
-		d = m.large
+		d = m.largeBatches
 		out, n, err = m.budget.decompress(d, src, codec)
 	}
 	switch {
 	case err != nil:
 		return nil, err
-	case n > max(m.large.limit, m.budget.shared): // a large process can afford a batch of very many records
+	case n > max(m.largeBatches.limit, m.budget.shared): // a large process can afford a batch of very many records
 		return nil, kgo.ErrMaxDecompress
 	case !first && r.used+n > r.allowance:
 		return nil, errFetchFull
-	case n > reserved && !m.tryReserve(n):
+	case n > reserved && !r.fits(n):
 		// Drop the output while waiting, because it is the memory that is waited for.
 		if m.reserve(n) != nil {
 			return nil, errFetchFull
@@ -255,16 +315,15 @@ func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]
 
 // GetRecords implements kgo.PoolRecords, which is the client's only call before it parses an uncompressed batch.
 func (m *fetchMemory) GetRecords(n int) []kgo.Record {
-	if r := m.response(); !m.batch.isCompressed {
-		// The number of headers is known only after they have been allocated. Those that stay need a
-		// reservation for the worst case. The others are garbage before the slot is released.
-		encoded := min(max(r.size-r.consumed, 0), brokerBatchBytes)
-		bytes := int64(n) * recordBytes
+	if !m.batch.isCompressed {
+		_ = m.reserve(int64(n) * recordBytes) // a closed client discards the records at once
+		// The number of headers is known only after they have been allocated, so they are dropped or leased
+		// before the slot is released.
+		key := plainSlots
 		if m.keepHeaders {
-			bytes += encoded * maxParseExpansion / 2 // the reader's copy follows later
+			key = headerSlots
 		}
-		_ = m.reserve(bytes) // a closed client discards the records at once
-		m.batch.releaseSlot = m.budget.acquireSlot()
+		m.batch.releaseSlot = m.budget.acquireSlot(key)
 	}
 	m.batch.records = make([]kgo.Record, n)
 	return m.batch.records
@@ -280,15 +339,19 @@ func (m *fetchMemory) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, 
 	if read.NumRecords > 0 {
 		bytes = int64(read.UncompressedBytes) + int64(read.NumRecords)*recordBytes
 	}
+	var headers int64
 	for i := range b.records {
 		if !m.keepHeaders {
 			b.records[i].Headers = nil
 		}
-		bytes += int64(len(b.records[i].Headers)) * headerBytes
+		headers += int64(len(b.records[i].Headers)) * headerBytes
 	}
-	if b.releaseSlot != nil {
+	if bytes += headers; b.releaseSlot != nil {
+		if headers <= ordinaryBatchBytes {
+			b.releaseSlot()
+		}
+		_ = m.growLease(bytes)
 		b.releaseSlot()
-		_ = m.reserve(bytes)
 	}
 	if r.consumed += int64(read.CompressedBytes); bytes > 0 {
 		r.used += bytes

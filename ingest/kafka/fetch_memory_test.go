@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"slices"
+	"fmt"
 	"testing"
 	"time"
 
@@ -94,25 +94,31 @@ func TestReadersOfABacklogDivideTheBudget(t *testing.T) {
 		for range readers {
 			all = append(all, fx.reader(0))
 		}
-		for _, r := range slices.Backward(all) {
-			for read, fetches := int64(0), 0; read < batches*perBatch; fetches++ {
-				batch, err := r.Fetch(fx.ctx)
-				if err != nil {
-					t.Fatal(err)
-				}
-				// The first response may have been requested before the other readers were opened.
-				n := int64(len(batch.Records))
-				if size := n * (80 + recordBytes); fetches > 1 && size > budget/readers/4 {
-					t.Errorf("fetch %d takes %d bytes", fetches, size)
-				}
-				read += n
-				expect(t, "next offset", fx.offset(batch.Next), read)
+		testutil.Eventually(t, func() error {
+			if busy := fx.src.budget.busy.Load(); busy < readers {
+				return fmt.Errorf("%d clients are busy", busy)
 			}
+			return nil
+		})
+		r := all[0]
+		for read, fetches := int64(0), 0; read < batches*perBatch; fetches++ {
+			batch, err := r.Fetch(fx.ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			// The first response may have been requested before the other readers were opened.
+			n := int64(len(batch.Records))
+			if size := n * (80 + recordBytes); fetches > 1 && size > budget/readers/4 {
+				t.Errorf("fetch %d takes %d bytes", fetches, size)
+			}
+			read += n
+			expect(t, "next offset", fx.offset(batch.Next), read)
 		}
 		for _, r := range all {
 			r.Close()
 		}
 		expect(t, "clients", fx.src.budget.clients.Load(), 0)
+		expect(t, "busy clients", fx.src.budget.busy.Load(), 0)
 		expect(t, "retries", fx.events.retryCount(), 0)
 	})
 }
@@ -124,7 +130,7 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 		fx := newFixture(t, 1, nil)
 		fx.src.budget = newFetchBudget(0) // only one lease at a time
 		fx.produceBatches(codec, 2, 20_000, kgo.Record{Value: []byte("x")})
-		fx.produce(0, 1)
+		fx.produceBatches(codec, 1, 1, kgo.Record{Value: make([]byte, 500_000)})
 
 		stalled := fx.reader(0)
 		testutil.Eventually(t, func() error {
@@ -136,11 +142,54 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 		first, second := fx.reader(0), fx.reader(0)
 		expect(t, "a large batch beside a stalled reader", fx.fetchesWithin(first, long), true)
 		expect(t, "a second large batch", fx.fetchesWithin(second, short), false)
-		expect(t, "a small batch", fx.fetchesWithin(fx.reader(40_000), long), true)
+		expect(t, "the first reader exceeds its share", first.(ingest.MemorySharer).ExceedsShare(), true)
+		expect(t, "the stalled reader exceeds its share", stalled.(ingest.MemorySharer).ExceedsShare(), false)
+		fx.src.metadata = true
+		expect(t, "an ordinary batch", fx.fetchesWithin(fx.reader(40_000), long), true)
 		stalled.Close()
 		first.Close()
 		_, next := fx.read(second, 40_001)
 		expect(t, "next offset", next, 40_001)
+	})
+}
+
+func TestQuietPartitionsDoNotSlowABusyOne(t *testing.T) {
+	const budget = 64 << 20
+	b, large := newFetchBudget(budget), newLimitedDecompressor(minDecompressedBytes)
+	var m *fetchMemory
+	for range 100 {
+		m = newFetchMemory(b, large, false)
+		defer m.close()
+		m.beginResponse(1000)
+	}
+	quiet := m.fetchBytes(defaultFetchBytes)
+	if m.beginResponse(int64(quiet)); m.fetchBytes(defaultFetchBytes) < 50*quiet {
+		t.Errorf("the fetch size grows from %d to %d bytes", quiet, m.fetchBytes(defaultFetchBytes))
+	}
+}
+
+// Without turns, every partition with a backlog would hold a parsed batch while it waits for the CPU.
+func TestOrdinaryBatchesTakeTurnsThatExpire(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		b, large := newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes)
+		// parse returns a client whose reader has received a batch, and how long it has waited.
+		parse := func(records int) (*fetchMemory, time.Duration) {
+			m, start := newFetchMemory(b, large, false), time.Now()
+			t.Cleanup(m.close)
+			m.beginResponse(1 << 20)
+			m.GetRecords(records)
+			m.OnFetchBatchRead(kgo.BrokerMetadata{}, topic, 0, kgo.FetchBatchMetrics{NumRecords: records})
+			m.setWaiting(false)
+			return m, time.Since(start)
+		}
+		first, _ := parse(5000)
+		_, waited := parse(10)
+		expect(t, "wait of a small batch", waited, time.Duration(0))
+		time.AfterFunc(turnTime/10, func() { first.setWaiting(true) })
+		_, waited = parse(5000)
+		expect(t, "wait for a reader that returns", waited, turnTime/10)
+		_, waited = parse(5000)
+		expect(t, "wait for a stalled reader", waited, turnTime)
 	})
 }
 
@@ -150,11 +199,11 @@ func TestHeadersAreKeptOnlyIfTheyAreRead(t *testing.T) {
 		fx := newFixture(t, 1, nil)
 		fx.produceBatches(codec, 1, 1, kgo.Record{Value: []byte("x"), Headers: make([]kgo.RecordHeader, headers)})
 		for metadata, want := range map[bool]int{false: 0, true: headers} {
-			fx.src.metadata, fx.src.budget = metadata, newFetchBudget(8<<20)
+			fx.src.metadata, fx.src.budget = metadata, newFetchBudget(24<<20)
 			r := fx.reader(0)
 			fx.read(r, 1)
 			expect(t, "headers", len(r.(*reader).polled[0].Headers), want)
-			expect(t, "the whole pool is free", fx.src.budget.pool.NewLease().TryGrow(4<<20), !metadata)
+			expect(t, "the whole pool is free", fx.src.budget.large.NewLease().TryGrow(6<<20), !metadata)
 		}
 	})
 }

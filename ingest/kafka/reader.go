@@ -152,6 +152,9 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 	}
 }
 
+// ExceedsShare implements ingest.MemorySharer.
+func (r *reader) ExceedsShare() bool { return r.memory.exceedsAllowance() }
+
 // LastResponse implements ingest.Reader.
 func (r *reader) LastResponse() time.Time {
 	if at := r.lastResponse.Load(); at != nil {

@@ -128,7 +128,7 @@ func (r *reader) decodeWatched() (_ kgo.FetchPartition, all bool) {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
 	// Nothing is leased for these records. The library ignores a batch that is cut short.
-	room, prefix := max(r.src.budget.allowance(), ordinaryBatchBytes), *raw
+	room, prefix := max(r.src.budget.allowance(false), ordinaryBatchBytes), *raw
 	prefix.RecordBatches = raw.RecordBatches[:min(int64(len(raw.RecordBatches)), room/maxParseExpansion)]
 	p, next := kgo.ProcessFetchPartition(opts, &prefix, &boundedDecompressor{r.src.budget, min(room, smallBatchBytes)}, nil)
 	all = p.Err == nil && len(p.Records) <= maxRecords && (len(raw.RecordBatches) == 0 || next >= r.src.endOf(&p))

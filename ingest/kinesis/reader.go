@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
-// Open begins to read a shard at a position. The reader holds two responses (see backlogLimit), and shares
+// Open begins to read a shard at a position. The reader holds two responses, of about 2 MiB each in a backlog, and shares
 // the buffer of a subscription. An empty batch signals that it is caught up.
 func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position) (ingest.Reader, error) {
 	at, err := decodeOffset(from.Offset)

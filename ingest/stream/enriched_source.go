@@ -94,6 +94,12 @@ type enrichedReader struct {
 	pending *ingest.RawBatch
 }
 
+// ExceedsShare implements ingest.MemorySharer.
+func (r *enrichedReader) ExceedsShare() bool {
+	sharer, ok := r.Reader.(ingest.MemorySharer)
+	return ok && sharer.ExceedsShare()
+}
+
 // resolveTimeout limits one attempt to resolve a batch's schemas.
 const resolveTimeout = 15 * time.Second
 

@@ -154,6 +154,9 @@ func (r *Reader) throttle(ctx context.Context) bool {
 	if wait <= 0 || r.sink.RateLimit() <= 0 {
 		return false
 	}
+	if wait > time.Second {
+		r.ReleaseMemory()
+	}
 	r.progress.SetWaiting(true)
 	defer r.progress.SetWaiting(false)
 	r.Sleep(ctx, min(wait, 100*time.Millisecond))
@@ -277,9 +280,12 @@ func isIdle(ctx context.Context, err error) bool { return err != nil && errors.I
 // Unread makes b the result of the next Fetch. It must be the last batch or a suffix of it.
 func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 
-// ReleaseMemory gives up the memory that the reader shares with other readers. If an unread batch holds it, the
-// reader closes, and fetches the batch again later.
+// ReleaseMemory gives up the memory that the reader shares with other readers. If unprocessed records hold it, the
+// reader closes, and fetches them again later.
 func (r *Reader) ReleaseMemory() {
+	if sharer, ok := r.open.(ingest.MemorySharer); ok && sharer.ExceedsShare() {
+		r.Close()
+	}
 	holder, ok := r.open.(batchHolder)
 	switch {
 	case !ok:

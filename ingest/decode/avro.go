@@ -94,6 +94,7 @@ func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 }
 
 func (r *avroRows) read(b []byte) (reason string) {
+	r.in.growth = &r.d.growth
 	if r.in.Reset(b); r.addsDefaults {
 		if r.resolved = r.in.appendWithDefaults(r.resolved[:0], r.root.typ, 0); r.in.Err == nil {
 			b = append(r.resolved, r.in.b...) // surplus bytes are rejected below

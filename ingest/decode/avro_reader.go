@@ -23,6 +23,10 @@ type AvroReader struct {
 	json  JSONWriter // receives the values that writeJSON converts
 	// invalid describes a value that writeJSON consumed but could not convert.
 	invalid string
+	// growth, which may be nil, is charged for the text that a record expands to. charged is the part
+	// of the current buffer that it has paid for.
+	growth  *growth
+	charged int
 }
 
 // baseAvroSteps is how many values any Avro record may contain. Reset allows more in proportion to
@@ -30,7 +34,9 @@ type AvroReader struct {
 const baseAvroSteps = 1 << 12
 
 // Reset starts reading b.
-func (a *AvroReader) Reset(b []byte) { a.b, a.steps, a.Err = b, 16*len(b)+baseAvroSteps, nil }
+func (a *AvroReader) Reset(b []byte) {
+	a.b, a.steps, a.Err, a.charged = b, 16*len(b)+baseAvroSteps, nil, 0
+}
 
 func (a *AvroReader) fail(err error) { a.b, a.steps, a.Err = nil, 0, cmp.Or(a.Err, err) }
 
@@ -155,6 +161,8 @@ const maxResolvedBytes = 64 << 20
 func (a *AvroReader) appendWithDefaults(dst []byte, t *avroschema.Type, depth int) []byte {
 	if len(dst) > maxResolvedBytes {
 		a.fail(errors.New("the record would exceed the limit of 64 MB with the defaults of the reader schema"))
+	} else if !a.growth.chargeBuffer(&a.charged, len(dst)) {
+		a.fail(errCanceled)
 	}
 	from := a.b
 	t = a.begin(t, depth)
@@ -219,6 +227,9 @@ func (a *AvroReader) list(t *avroschema.Type, f *Filler, depth int) (reason stri
 		if f.Bytes() > limit {
 			a.fail(errLongList)
 		}
+		if reason == "" && !f.e.addElement() {
+			reason = reasonManyValues
+		}
 		if reason == "" {
 			reason = a.fill(t.Items, f, depth+1)
 		} else {
@@ -241,6 +252,9 @@ func (a *AvroReader) scalar(t *avroschema.Type, f Scalars) (reason string) {
 		return f.Float(math.Float64frombits(binary.LittleEndian.Uint64(a.Take(8))), 64)
 	case avroschema.Enum:
 		if i := a.index(len(t.Symbols), "enum"); i >= 0 {
+			if !a.growth.charge(len(t.Symbols[i])) {
+				return reasonCanceled
+			}
 			return f.Text([]byte(t.Symbols[i]))
 		}
 		return a.Err.Error()
@@ -302,7 +316,7 @@ func fillAvroBytes(t *avroschema.Type, f Scalars, b []byte) string {
 
 // toJSON reads a value and returns it as JSON, which is valid until the next call, or the reason why it cannot.
 func (a *AvroReader) toJSON(t *avroschema.Type, typed bool, depth int) (text []byte, reason string) {
-	a.json, a.invalid = JSONWriter{Buf: a.json.Buf[:0], Typed: typed}, ""
+	a.json, a.invalid, a.charged = JSONWriter{Buf: a.json.Buf[:0], Typed: typed}, "", 0
 	if a.writeJSON(t, depth); a.Err != nil {
 		return nil, a.Err.Error()
 	}
@@ -314,6 +328,8 @@ func (a *AvroReader) writeJSON(t *avroschema.Type, depth int) {
 	switch t = a.begin(t, depth); {
 	case len(w.Buf) > maxTextBytes:
 		a.fail(errLongText)
+	case !a.growth.chargeBuffer(&a.charged, len(w.Buf)):
+		a.fail(errCanceled)
 	case t.Kind == avroschema.Null:
 		w.Buf = append(w.Buf, "null"...)
 	case t.Kind == avroschema.Array, t.Kind == avroschema.Map:

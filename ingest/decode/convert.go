@@ -170,6 +170,9 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 		}
 	}
 	for len(s) > 0 && reason == "" {
+		if !t.addElement() {
+			return reasonManyValues
+		}
 		var element []byte
 		element, s, _ = bytes.Cut(s, []byte{delimiter})
 		reason = t.fromCell(element)
@@ -178,6 +181,9 @@ func (t *target) elementsFromCell(s []byte, delimiter byte) (reason string) {
 }
 
 func (t *target) putElements(texts *column.Vector) string {
+	if !t.growth.addValues(texts.N * t.width) {
+		return reasonManyValues
+	}
 	for i := range texts.N {
 		if texts.IsNull(i) {
 			t.vec.AppendNull()

@@ -507,7 +507,12 @@ func (dbz *debezium) fill(f *Filler, b []byte, typ *connectType) string {
 		return f.Document(b)
 	case b[0] == '[' && f.List() && !f.inList:
 		f.BeginList()
-		return f.EndList(dbz.d.EachElement(b, func(element []byte) string { return dbz.fill(f, element, typ.Items) }))
+		return f.EndList(dbz.d.EachElement(b, func(element []byte) string {
+			if !f.e.addElement() {
+				return reasonManyValues
+			}
+			return dbz.fill(f, element, typ.Items)
+		}))
 	case b[0] == '[' && f != dbz.text:
 		return dbz.fillArrayAsJSON(f, b, typ.Items)
 	}

@@ -30,7 +30,7 @@ const DefaultMaxDepth = 256
 
 // Options configure a decoder. The zero value is useful.
 type Options struct {
-	// Reserve, if not nil, is called before NULLs, defaults, padding or copies of values take more memory.
+	// Reserve, if not nil, is called as a batch takes more memory, with the bytes since the last call.
 	// If it returns false, the caller must discard the output of Decode.
 	Reserve func(bytes int) bool
 	// Scope, if not nil, returns the context whose memory scope pays for parsing long values (see resource.Pool.WithScope).
@@ -116,7 +116,7 @@ func New(kind string, s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return payload.NewDecoder(d, opt.Format, limit), nil
+	return payload.NewDecoder(d, opt.Format, limit, opt.Reserve), nil
 }
 
 // Kinds lists the supported record formats.

@@ -81,7 +81,7 @@ func (f *Filler) Document(b []byte) string {
 	if d.list(b, i, f.t, 0) < 0 {
 		f.Truncate(f.Len())
 	}
-	f.growth.record = 0
+	f.growth.beginRecord()
 	return d.ErrMsg
 }
 
@@ -108,7 +108,8 @@ func (f *Filler) BeginList() { f.inList = true }
 
 // EndList completes the current list, or discards it if there is a reason to reject an element. It returns reason.
 func (f *Filler) EndList(reason string) string {
-	f.inList, f.growth.record = false, 0
+	f.inList = false
+	f.growth.beginRecord()
 	if v := f.t.vec; reason == "" {
 		v.Offsets = append(v.Offsets, uint32(v.Elems.N))
 		v.N++
@@ -149,6 +150,9 @@ func (f *Filler) Null() string {
 	}
 	return f.t.replace(&f.t.null)
 }
+
+// AppendNull appends NULL even if the field has a default or requires a value.
+func (f *Filler) AppendNull() { f.t.vec.AppendNull() }
 
 // Omitted is like Null for a field that the input does not have, which can get the column's DEFAULT.
 func (f *Filler) Omitted() string { return f.t.replace(&f.t.omitted) }

@@ -5,12 +5,15 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // growth counts the bytes that a table's definition adds to decoded records: the padding of char(n),
 // defaults, expanded exponents, and the copies of a value that several columns read. No limit on the input bounds them.
 type growth struct {
 	record, batch int
+	// values is the fixed size of the current record's values and array elements, which one or two bytes can encode.
+	values int
 	// reserve is Options.Reserve, and unreserved is what has been added since its last call.
 	reserve    func(bytes int) bool
 	unreserved int
@@ -18,6 +21,11 @@ type growth struct {
 
 // valueBytes is the largest fixed size of a value, that of a numeric.
 const valueBytes = 24
+
+// maxValuesBytes limits growth.values. It is the same on all servers, and one with 1 GiB can afford it.
+const maxValuesBytes = 128 << 20
+
+var reasonManyValues = fmt.Sprintf("the record's values and array elements would take more than %d MB", maxValuesBytes>>20)
 
 var reasonGrowth = fmt.Sprintf("padding, defaults, exponents and columns that read the same field add more than %d MB to the record",
 	ingest.MaxRepeatedBytes>>20)
@@ -32,7 +40,28 @@ func (g *growth) add(n int) bool {
 	return g.record <= ingest.MaxRepeatedBytes && g.charge(n)
 }
 
-// charge is like add for bytes that another limit bounds, such as those of NULLs.
+// addValues is like add for the fixed size of values.
+func (g *growth) addValues(n int) bool {
+	if g == nil {
+		return true
+	}
+	g.values += n
+	return g.values <= maxValuesBytes && g.charge(n)
+}
+
+// beginRecord resets the limits of a record.
+func (g *growth) beginRecord() { g.record, g.values = 0, 0 }
+
+// chargeBuffer charges the growth of a scratch buffer to n bytes. *charged is its size that has been charged so far.
+func (g *growth) chargeBuffer(charged *int, n int) bool {
+	if n <= *charged {
+		return true
+	}
+	n, *charged = n-*charged, n
+	return g.charge(n)
+}
+
+// charge is like add for bytes that another limit bounds, such as those of the record itself.
 func (g *growth) charge(n int) bool {
 	const step = 64 << 10
 	if g == nil || g.reserve == nil {
@@ -47,6 +76,22 @@ func (g *growth) charge(n int) bool {
 	g.unreserved = 0
 	return true
 }
+
+// fixedBytes returns the memory that a value takes in a vector, without its text or its elements.
+func fixedBytes(t schema.Type) int {
+	switch t.Kind() {
+	case schema.KindBool:
+		return 1
+	case schema.KindInt32, schema.KindFloat32, schema.KindBytes, schema.KindList:
+		return 4
+	case schema.KindInt64, schema.KindFloat64:
+		return 8
+	}
+	return valueBytes
+}
+
+// addElement counts the next array element that t receives, and reports whether the record is within its limit.
+func (t *target) addElement() bool { return t.growth.addValues(t.width) }
 
 // copyBytes estimates the memory that a JSON value takes in the column.
 func (t *target) copyBytes(value []byte) int {

@@ -72,7 +72,7 @@ func TestCopiesCountInEveryFormat(t *testing.T) {
 		opt := Options{Reserve: func(n int) bool { grown += n; return true }}
 		opt.Format.Schema = `{"type":"record","name":"R","fields":[{"name":"a","type":"string"}]}`
 		d := decoderOf(t, format, opt, schema.Field{Name: "a", Type: schema.Text}, schema.Field{Name: "b", Type: schema.Text, Path: "a"})
-		if out := decodeAll(d, record); out.Rows.N != 1 || grown/len(text) != 1 {
+		if out := decodeAll(d, record); out.Rows.N != 1 || (grown-len(record)+1<<10)/len(text) != 1 {
 			t.Errorf("%s: got %d rows and a growth of %d bytes", format, out.Rows.N, grown)
 		}
 	}
@@ -90,6 +90,46 @@ func TestFillerLimitsEachList(t *testing.T) {
 		}
 		if reason := f.ListCell([]byte("1e999"), 0); reason != "" {
 			t.Errorf("%v: got %q for the next list", typ, reason)
+		}
+	}
+}
+
+// A caller bounds its memory by what a decoder reserves, so that must cover the vectors.
+func TestValuesAreReserved(t *testing.T) {
+	const n = 100_000
+	list, ones := schema.Field{Name: "a", Type: schema.Numeric.AsList()}, strings.Repeat("1,", n)
+	f := func(format string, field schema.Field, avroType, record string) {
+		t.Helper()
+		reserved := 0
+		opt := Options{Reserve: func(n int) bool { reserved += n; return true }}
+		opt.Format.Delimiter = '|'
+		opt.Format.Schema = `{"type":"record","name":"R","fields":[{"name":"a","type":` + avroType + `}]}`
+		out := decodeAll(decoderOf(t, format, opt, field), record)
+		if len(out.Rejected) > 0 || int64(reserved) < out.Rows.Cols[0].MemoryBytes()/2 {
+			t.Errorf("%s %.20q: %d bytes were reserved for %d; rejected: %v", format, record, reserved, out.Rows.Cols[0].MemoryBytes(), out.Rejected)
+		}
+	}
+	f("json", list, "", `{"a":[`+ones+`1]}`)
+	f("csv", list, "", "a\n{"+ones+"1}")
+	f("csv", list, "", "a\n"+strings.Repeat("1;", n))
+	f("json", schema.Field{Name: "a", Type: schema.Numeric}, "", strings.Repeat(`{"a":1}`, n))
+	f("json", schema.Field{Name: "a", Type: schema.Text}, "", `{"a":"`+ones+`"}`)
+	zeros := string(avro(n)) + strings.Repeat("\x00", n+1)
+	enums := `{"type":"array","items":{"type":"enum","name":"E","symbols":["` + strings.Repeat("x", 50) + `"]}}`
+	f("avro", list, `{"type":"array","items":"int"}`, zeros)
+	f("avro", schema.Field{Name: "a", Type: schema.Text.AsList()}, enums, zeros)
+	f("avro", schema.Field{Name: "a", Type: schema.JSON}, enums, zeros)
+}
+
+func TestValuesOfARecordAreLimited(t *testing.T) {
+	testutil.Slow(t)
+	d := newJSON(t, Options{}, schema.Field{Name: "a", Type: schema.Numeric.AsList()})
+	for _, record := range []string{
+		`{"a":[` + strings.Repeat("1,", maxValuesBytes/valueBytes) + `1]}`,
+		strings.Repeat(`{"a":[`+strings.Repeat("1,", 1023)+`1]}`, maxValuesBytes/valueBytes/1024+1),
+	} {
+		if out := decodeAll(d, record, `{"a":[1]}`); out.Rows.N != 1 || len(out.Rejected) != 1 || !strings.Contains(out.Rejected[0].Reason, reasonManyValues) {
+			t.Errorf("got %d rows and the rejections %v", out.Rows.N, out.Rejected)
 		}
 	}
 }

@@ -142,6 +142,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	}
 	t.at = n.at
 	t.at.targets = append(t.at.targets, t)
+	t.at.width += fixedBytes(t.typ)
 	return nil
 }
 
@@ -171,7 +172,7 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 		t.reset()
 	}
 	out.Rejected = out.Rejected[:0]
-	d.rowsPer, d.growth.batch = d.rowsPer[:0], 0
+	d.rowsPer, d.growth.batch, d.growth.unreserved = d.rowsPer[:0], 0, 0
 	for _, l := range d.levels {
 		l.reset()
 	}
@@ -194,11 +195,8 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 			return
 		}
 	}
-	if out.TooLarge = len(records) > 1 && d.repeatedBytes(false) > ingest.MaxRepeatedBytes; out.TooLarge {
-		return
-	}
-	if d.growth.reserve != nil && !d.growth.charge(d.repeatedBytes(false)) {
-		out.TooLarge = true
+	repeated := d.repeatedBytes(false)
+	if out.TooLarge = len(records) > 1 && repeated > ingest.MaxRepeatedBytes || !d.growth.charge(repeated); out.TooLarge {
 		return
 	}
 	d.filled = d.filled[:0]
@@ -272,7 +270,10 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.failed, d.parser, d.growth.record = r, nil, d.scope.newParser(len(b)), 0
+	if d.growth.beginRecord(); !d.growth.charge(len(b)) {
+		return reasonCanceled
+	}
+	d.record, d.failed, d.parser = r, nil, d.scope.newParser(len(b))
 	if d.parser.Memory != nil {
 		defer d.parser.Memory.Close()
 	}
@@ -576,7 +577,12 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	case b[i] != '[':
 		i = d.scalar(b, i, t.elem, depth)
 	default:
-		i = d.Elements(b, i+1, depth+1, func(i int) int { return d.scalar(b, i, t.elem, depth+1) })
+		i = d.Elements(b, i+1, depth+1, func(i int) int {
+			if !t.elem.addElement() {
+				return d.reject(t, reasonManyValues)
+			}
+			return d.scalar(b, i, t.elem, depth+1)
+		})
 	}
 	if i < 0 {
 		return -1

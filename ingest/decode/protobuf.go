@@ -36,6 +36,7 @@ type protobufRows struct {
 	values   []protoValue // stack of the fields of the messages being read
 	json     JSONWriter
 	copied   int // bytes that merged has copied for the current record
+	charged  int // see chargeBuffers
 	// err is the first fault of the current record. From then on, all messages are empty.
 	err error
 	// last caches the latest record's message type, and lastIndex its encoded message index.
@@ -220,7 +221,7 @@ func (r *protobufRows) read(b []byte) (reason string) {
 func (r *protobufRows) fail(err error) { r.err = cmp.Or(r.err, err) }
 
 func (r *protobufRows) record(m *protoMessage, b []byte) (reason string) {
-	r.json.Buf, r.values, r.copied = r.json.Buf[:0], r.values[:0], 0
+	r.json.Buf, r.values, r.copied, r.charged = r.json.Buf[:0], r.values[:0], 0, 0
 	root := &r.d.root
 	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct || r.d.keepsUnknown(root) {
 		// A column needs the whole record, so convert the message to JSON and decode that.
@@ -384,13 +385,19 @@ func (v *protoValue) consume(b []byte) (n int) {
 // maxProtoValues limits r.values, in which a field of 2 bytes takes 40. A packed list is one field.
 const maxProtoValues = 1 << 21
 
+// chargeBuffers charges the growth of the record's fields and JSON form, and reports whether decoding may continue.
+func (r *protobufRows) chargeBuffers() bool {
+	const protoValueBytes = 40
+	return r.d.growth.chargeBuffer(&r.charged, len(r.json.Buf)+protoValueBytes*len(r.values))
+}
+
 // split pushes a message's fields onto r.values and returns them sorted by field number.
 func (r *protobufRows) split(m *protoMessage, b []byte, depth int) []protoValue {
 	if depth > r.d.MaxDepth {
 		r.fail(errors.New("a message is nested too deeply"))
 	}
 	if r.d.scope.canceled(len(b) + len(m.fields)) {
-		r.fail(errors.New(reasonCanceled))
+		r.fail(errCanceled)
 	}
 	from, sorted := len(r.values), true
 	for len(b) > 0 && r.err == nil {
@@ -407,6 +414,9 @@ func (r *protobufRows) split(m *protoMessage, b []byte, depth int) []protoValue 
 		if len(r.values) == maxProtoValues {
 			r.fail(fmt.Errorf("a message and its parents have more than %d fields", maxProtoValues))
 			return nil
+		}
+		if len(r.values)%1024 == 1023 && !r.chargeBuffers() {
+			r.fail(errCanceled)
 		}
 		sorted = sorted && (len(r.values) == from || r.values[len(r.values)-1].number <= v.number)
 		r.values, b = append(r.values, v), b[n:]
@@ -580,6 +590,8 @@ func (r *protobufRows) value(f *protoField, v protoValue, n *node, depth int) {
 	case r.err != nil:
 	case len(r.json.Buf) > maxTextBytes:
 		r.fail(errLongText)
+	case !r.chargeBuffers():
+		r.fail(errCanceled)
 	case v.wire != f.wire:
 		r.fail(fmt.Errorf("the wire type of field %s does not match its declared type %v", f.name, f.kind))
 	case f.message != nil:

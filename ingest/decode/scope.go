@@ -1,6 +1,9 @@
 package decode
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
 // scope interrupts decoding when the context of Options.Scope ends. The columns of a decoder share one scope,
 // because a record can spread its work over columns, rows and duplicate keys.
@@ -14,6 +17,8 @@ const stepsPerCheck = 16 << 10
 
 // reasonCanceled is never recorded, because the caller then discards the output (see Options.Scope).
 const reasonCanceled = "decoding was canceled"
+
+var errCanceled = errors.New(reasonCanceled)
 
 func newScope(opt *Options) *scope {
 	if opt.Scope == nil {

@@ -40,6 +40,8 @@ type target struct {
 	typ  schema.Type
 	op   op
 	vec  *column.Vector
+	// width is fixedBytes(typ). It is not set for a list.
+	width int
 	// at is the array nesting level that the column belongs to, and column is its index in the
 	// schema. If the column is outside the innermost unnested array, wide holds its values repeated
 	// once per output row.
@@ -98,7 +100,9 @@ type replacement struct {
 func (r *replacement) resolve(g *growth) *replacement {
 	var before growth
 	if g != nil {
-		before = *g
+		// The elements must not count, or the record's limit would depend on whether an earlier record has resolved r.
+		before, g.values = *g, 0
+		defer func() { g.values = before.values }()
 	}
 	out := r.convert(g)
 	if out.reason != "" {
@@ -188,8 +192,6 @@ func (t *target) replace(r *replacement) string {
 	switch {
 	case r.reason != "":
 		return r.reason
-	case !t.growth.charge(valueBytes):
-		return reasonGrowth
 	case r.value != nil:
 		if !t.growth.add(len(r.value.Data) + VectorBytes(r.value.Elems)) {
 			return reasonGrowth
@@ -215,7 +217,7 @@ func (t *target) tolerate() bool {
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
 	lenient := opt.ContinueOnErrorFor(f)
 	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, scope: newScope(&opt)}
-	t.sampled = opt.SampledTypes
+	t.sampled, t.width = opt.SampledTypes, fixedBytes(typ)
 	t.maxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	t.vec = column.New(typ, 0)
 	t.keepsTags = typ.ID == schema.TypeNested || opt.TypedJSON != nil && opt.TypedJSON(f)

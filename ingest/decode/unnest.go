@@ -16,6 +16,7 @@ import (
 // For example, the paths id and items[*].price give two levels and one row per item.
 type level struct {
 	targets []*target
+	width   int    // the fixed size of one value of each target
 	next    *level // the nested level, or nil
 	array   *node  // the array whose elements the level reads; nil for the first level
 
@@ -128,6 +129,9 @@ func (d *jsonDecoder) end(l *level) bool {
 	if (l.row-l.mark)*len(l.targets) > maxRecordValues {
 		d.reject(l.targets[0], fmt.Sprintf("the record has more than %d values", maxRecordValues))
 		return false
+	}
+	if !d.growth.addValues(l.width) {
+		return d.reject(wholeRecord, reasonManyValues) >= 0
 	}
 	if len(l.unknown) > 0 && !d.storeUnknown(l) {
 		return false

@@ -44,13 +44,14 @@ type eventOrigin struct{ record, number int }
 // NewLogDecoder is like NewDecoder for the records of a CloudWatch Logs subscription. inner receives
 // each log event as a JSON record. Events are accepted or rejected individually, so a record can have
 // both rows and several entries in Decoded.Rejected.
-func NewLogDecoder(inner ingest.Decoder, format schema.RecordFormat, maxBytes int) ingest.Decoder {
-	return &logDecoder{decoder{inner: inner, format: format, maxBytes: cmp.Or(maxBytes, defaultMaxRecordBytes)}}
+func NewLogDecoder(inner ingest.Decoder, format schema.RecordFormat, maxBytes int, reserve func(bytes int) bool) ingest.Decoder {
+	return &logDecoder{decoder{inner: inner, format: format, maxBytes: cmp.Or(maxBytes, defaultMaxRecordBytes), reserve: reserve}}
 }
 
 // Decode implements ingest.Decoder.
 func (d *logDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	var events logEvents
+	d.window = 0
 	for i, r := range records {
 		d.split(&events, i, r)
 		if out.TooLarge = len(records) > 1 && (events.bytes > maxBatchBytes || len(events.records) > maxLogEvents); out.TooLarge {
@@ -86,7 +87,7 @@ func (d *logDecoder) split(events *logEvents, i int, r ingest.Record) {
 	if r.Value != nil && r.RejectReason == "" {
 		text, err := d.unwrap(&r)
 		if err == nil {
-			values, err = flattenLogEvents(text, maxLogExpansion*d.maxBytes)
+			values, err = d.flattenLogEvents(text, maxLogExpansion*d.maxBytes)
 		}
 		if err != nil {
 			r.RejectReason = err.Error()
@@ -110,7 +111,7 @@ func (e *logEvents) add(r ingest.Record, origin eventOrigin) {
 
 // flattenLogEvents converts subscription messages to one JSON object per log event, or nil for an
 // event without fields. Each object has the event's fields and those that identify its source.
-func flattenLogEvents(b []byte, maxBytes int) (out [][]byte, _ error) {
+func (d *decoder) flattenLogEvents(b []byte, maxBytes int) (out [][]byte, _ error) {
 	size := 0
 	for i := jsontext.SkipSpace(b, 0); ; {
 		end, err := skipLogMessage(b, i)
@@ -122,6 +123,8 @@ func flattenLogEvents(b []byte, maxBytes int) (out [][]byte, _ error) {
 			switch size += len(source) + len(event); {
 			case size > maxBytes || len(out) == maxLogEvents:
 				err = fmt.Errorf("the record's log events exceed the limit of %d bytes or %d events", maxBytes, maxLogEvents)
+			case d.charge(len(source)+len(event)) != nil:
+				err = errRefused
 			case event[0] != '{' || event[jsontext.SkipSpace(event, 1)] == '}':
 				out = append(out, nil)
 			default:

@@ -8,6 +8,7 @@ package payload
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 
@@ -42,6 +43,8 @@ type decoder struct {
 	inner    ingest.Decoder
 	format   schema.RecordFormat
 	maxBytes int
+	reserve  func(bytes int) bool // may be nil
+	window   uint64               // the largest zstd window that has been reserved for the current batch
 
 	source  bytes.Reader
 	checked io.Reader // if set, reads source and can be interrupted
@@ -52,14 +55,26 @@ type decoder struct {
 }
 
 // NewDecoder returns a decoder that unwraps each record and passes it to inner. It rejects records
-// that are larger than maxBytes before or after decompression; 0 means 8 MiB.
-func NewDecoder(inner ingest.Decoder, format schema.RecordFormat, maxBytes int) ingest.Decoder {
-	return &decoder{inner: inner, format: format, maxBytes: cmp.Or(maxBytes, defaultMaxRecordBytes)}
+// that are larger than maxBytes before or after decompression; 0 means 8 MiB. reserve, which may be nil,
+// is called as a batch takes more memory. If it returns false, the caller must discard the output of Decode.
+func NewDecoder(inner ingest.Decoder, format schema.RecordFormat, maxBytes int, reserve func(bytes int) bool) ingest.Decoder {
+	return &decoder{inner: inner, format: format, maxBytes: cmp.Or(maxBytes, defaultMaxRecordBytes), reserve: reserve}
+}
+
+var errRefused = errors.New("the memory for the record was refused")
+
+// charge fails if the batch may not take n more bytes.
+func (d *decoder) charge(n int) error {
+	if d.reserve != nil && !d.reserve(n) {
+		return errRefused
+	}
+	return nil
 }
 
 // Decode implements ingest.Decoder.
 func (d *decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	unwrapped, size := make([]ingest.Record, len(records)), 0
+	d.window = 0
 	for i, r := range records {
 		if r.Value != nil && r.RejectReason == "" {
 			var err error
@@ -115,8 +130,11 @@ func (d *decoder) decompress(codec string, value []byte) ([]byte, error) {
 	d.source.Reset(value)
 	d.scratch.Reset()
 	r, err := d.openSource(codec)
+	if err == nil && codec == "zstd" {
+		err = d.chargeWindow(value)
+	}
 	if err == nil {
-		_, err = d.scratch.ReadFrom(io.LimitReader(r, int64(d.maxBytes)+1))
+		err = d.readToScratch(r)
 	}
 	switch {
 	case err != nil:
@@ -126,6 +144,28 @@ func (d *decoder) decompress(codec string, value []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the decompressed record exceeds the limit of %d bytes", d.maxBytes)
 	}
 	return append([]byte{}, d.scratch.Bytes()...), nil // never nil, which would be a tombstone
+}
+
+// chargeWindow charges the window that a zstd frame declares, which its reader allocates even for a short record.
+func (d *decoder) chargeWindow(frame []byte) error {
+	var h zstd.Header
+	if h.Decode(frame) != nil {
+		return nil //nolint:nilerr // the reader reports a malformed header
+	}
+	before := d.window
+	d.window = max(before, min(h.WindowSize, uint64(max(d.maxBytes, minZstdWindow))))
+	return d.charge(int(d.window - before))
+}
+
+// readToScratch reads r to its end, or until d.scratch exceeds the limit of a record.
+func (d *decoder) readToScratch(r io.Reader) error {
+	for {
+		step := int64(min(64<<10, d.maxBytes+1-d.scratch.Len()))
+		n, err := d.scratch.ReadFrom(io.LimitReader(r, step))
+		if err = cmp.Or(err, d.charge(int(n))); err != nil || n < step || d.scratch.Len() > d.maxBytes {
+			return err
+		}
+	}
 }
 
 // openSource returns a reused decompressor that reads d.source.

@@ -29,9 +29,9 @@ func gzipped(s string) string {
 // with "!", the record must be rejected with a reason that contains the rest of want.
 func checker(t *testing.T, format schema.RecordFormat) func(value, want string) {
 	var got recorder
-	d := NewDecoder(&got, format, 4096)
+	d := NewDecoder(&got, format, 4096, nil)
 	if format.CloudWatchLogs {
-		d = NewLogDecoder(&got, format, 4096)
+		d = NewLogDecoder(&got, format, 4096, nil)
 	}
 	return func(value, want string) {
 		t.Helper()
@@ -64,7 +64,7 @@ func TestCompression(t *testing.T) {
 func TestLargeBatchIsSplit(t *testing.T) {
 	var out ingest.Decoded
 	records := slices.Repeat([]ingest.Record{{Value: []byte(gzipped(strings.Repeat(" ", 1<<20)))}}, 10_000)
-	if NewDecoder(&recorder{}, schema.RecordFormat{Compression: "auto"}, 0).Decode(records, &out); !out.TooLarge {
+	if NewDecoder(&recorder{}, schema.RecordFormat{Compression: "auto"}, 0, nil).Decode(records, &out); !out.TooLarge {
 		t.Error("the batch was accepted")
 	}
 }

@@ -39,7 +39,7 @@ func (u *Unwrapper) Unwrap(value []byte) (_ []byte, err error) {
 	if !bytes.Contains(value, []byte(`"logEvents"`)) || jsontext.Field(value, "logEvents") == nil || jsontext.Field(value, "messageType") == nil {
 		return value, nil
 	}
-	events, err := flattenLogEvents(value, maxLogExpansion*u.maxBytes)
+	events, err := u.flattenLogEvents(value, maxLogExpansion*u.maxBytes)
 	if err != nil {
 		u.Produced += u.maxBytes
 		return nil, err

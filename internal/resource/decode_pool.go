@@ -88,6 +88,14 @@ func (l *Lease) Grow(ctx context.Context, n int64) error {
 	}
 }
 
+// GrowNow is like Grow, but returns false instead of waiting.
+func (l *Lease) GrowNow(n int64) bool {
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.grant(l, n, p.overdrafts == 0)
+}
+
 // TryGrow raises the lease to at least n bytes if they fit in the pool and no reader waits. It is
 // for memory that the reader can do without.
 func (l *Lease) TryGrow(n int64) bool {

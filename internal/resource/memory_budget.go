@@ -29,6 +29,11 @@ type Budget struct {
 	// Fetching is for the responses of Kafka brokers, apart from one ordinary batch for each partition. It comes out
 	// of the headroom.
 	Fetching int64
+	// StreamRows is for the rows of the stream batches that are being decoded and appended. It is a pool of its own
+	// because their readers may already hold leases of Decoding for the records.
+	StreamRows int64
+	// StreamBuffers is for the buffers that the decoders of streams keep between batches.
+	StreamBuffers int64
 	// Feeding is for the decoded stream records of all tables that wait for their commits.
 	Feeding int64
 	// Uploading is for the written rows that wait for their upload, once in a broker and once in a server.
@@ -45,8 +50,10 @@ func Divide(total int64) Budget {
 	b := Budget{
 		Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8),
 		Fetching: part(16), Feeding: part(32), Uploading: min(part(64), 64<<20), Inline: min(part(256), 64<<20),
+		StreamRows: part(64), StreamBuffers: part(128),
 	}
-	b.Decoding = part(8) - b.Feeding - 2*b.Uploading // rows on their way into a table share an eighth
+	// Rows on their way into a table share an eighth.
+	b.Decoding = part(8) - b.StreamRows - b.StreamBuffers - b.Feeding - 2*b.Uploading
 	return b
 }
 

@@ -8,7 +8,7 @@ func TestUnreclaimableBudgetsFitInTheHeap(t *testing.T) {
 	b := Divide(GoLimit(1 << 30))
 	// Consumers pause at five quarters of their budget. Open segments take half of Caches, and so do the other caches
 	// together at their smallest.
-	server := b.Consuming/4*5 + b.Decoding + b.Feeding + b.Uploading + b.Caches
+	server := b.Consuming/4*5 + b.Decoding + b.StreamRows + b.StreamBuffers + b.Feeding + b.Uploading + b.Caches
 	standalone, separate := b.State(true), b.State(false)
 	controller := func(s StateBudget) int64 {
 		return s.Definitions + s.History + s.Records + s.Commits + s.RecentKeys + s.Audit + b.Inline

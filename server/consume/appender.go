@@ -80,12 +80,14 @@ var errSplit = errors.New("the batch was split")
 
 // appendPrefix appends as much of a batch as can be decoded and merged at once, and returns that part. The
 // rest is queued as separate batches, so the segment can end between them. It can fail with errSplit.
-func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
+// admit is passed to Reader.Decode. The caller must call Reader.ReleaseRows once it is done with a.out.
+func (a *appender) appendPrefix(ctx context.Context, b *ingest.RawBatch, admit func() error) (*ingest.RawBatch, error) {
 	start := time.Now()
-	b, err := a.reader.Decode(ctx, a.dec, b, &a.out)
+	b, err := a.reader.Decode(ctx, a.dec, b, &a.out, admit)
 	if err != nil {
-		return nil, err
+		return b, err
 	}
+	start = start.Add(a.reader.MemoryWait())
 	size, splitAt := len(b.Records), (*ingest.RawBatch).SplitAt
 	if blocks, ok := a.dec.(*writelog.Decoder); ok && size > 0 {
 		blocks.Trim(b, &a.out)

@@ -38,10 +38,9 @@ func (c *Consumer) heldBytes() int64 {
 }
 
 // mustWaitForMemory reports whether consuming segments exceed the hard memory limit. The consumer of an empty
-// segment does not wait unless a segment build is pending, because waiting would free nothing.
+// segment waits only if a seal or a build can free memory.
 func (c *Consumer) mustWaitForMemory() bool {
-	m := &c.svc.segments.Memory
-	return m.MustPause(c.owner) && (!c.isEmpty() || m.Pending.Load() > 0)
+	return c.svc.segments.Memory.MustPause(c.owner) && (!c.isEmpty() && !c.completion.catchingUp() || c.canWaitForMemory())
 }
 
 // waitForMemory pauses the consumer briefly if it must wait, and reports whether it did.
@@ -78,6 +77,7 @@ func (c *Consumer) waitToRefetch(ctx context.Context) bool {
 // appendWithinLimit calls appendPrefix and accounts for the rows. It fails with errMemory if the batch must wait.
 // waitForMemory is not enough: any number of idle consumers can have passed it before each of them gets a batch.
 func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*ingest.RawBatch, error) {
+	var admit func() error
 	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
 		if writelog.MayBeLarge(b) || c.merger != nil { // merged rows can inherit values of any size
 			slots := c.svc.blockSlots
@@ -93,11 +93,21 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 		if c.blockRefused = !c.admitBlock(b); c.blockRefused {
 			return b, errMemory
 		}
-	} else if len(b.Records) > 0 && !c.completion.catchingUp() && c.mustWaitForMemory() {
-		return b, errMemory
+	} else if len(b.Records) > 0 {
+		admit = c.admitRecords
 	}
 	defer func() { c.h.Account(c.heldBytes()) }()
-	return c.appendPrefix(ctx, b)
+	return c.appendPrefix(ctx, b, admit)
+}
+
+// admitRecords fails with errMemory if a batch of a stream must wait. The reader calls it with the memory for the
+// rows in hand, and keeps that memory until the rows are accounted for. All partitions together can therefore
+// exceed the limit only by what they may decode at once.
+func (c *Consumer) admitRecords() error {
+	if c.blockRefused = c.mustWaitForMemory(); c.blockRefused {
+		return errMemory
+	}
+	return nil
 }
 
 // tableOverdraft is the size of the SQL writes that an administrator's table can take during a pause. All such tables
@@ -168,6 +178,7 @@ func (s *Service) checkFits(seg *pb.Segment, live *mutable.Segment) error {
 
 // pauseForMemory sleeps without a lease of the decoding budget, because the consumer that can free memory may need one.
 func (c *Consumer) pauseForMemory(ctx context.Context) {
+	c.reader.ReleaseRows()
 	c.reader.ReleaseMemory()
 	c.progress.SetState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()

@@ -51,17 +51,13 @@ type Consumer struct {
 	watermark    *watermark
 	pendingSkip  *offsetSkip // offsets to skip before the next segment, or nil
 	stopped      bool        // consumption has stopped because the stream lacks the next offset
-	blockRefused bool        // the next block has been fetched before, but had to wait for memory
+	blockRefused bool        // the next batch has been fetched before, but had to wait for memory
 	overdrawn    int         // bytes appended during the current pause; see tableOverdraft
 	stops        stopReporter
 	failedResume int64 // timestamp of an operator's resume request that could not be applied
 
 	checkedEnd    ingest.Offset // see keysAreInPlace
 	commitRequest commitRequest // progress of a forced commit; see hasRowsBeforeRequest
-
-	// unmatched counts the record fields without a matching column that have already been reported
-	// to rt.Fields.
-	unmatched int
 
 	// switchTimer delays the switch when the source reports the ID of a previously consumed stream,
 	// which may be stale metadata; see streams.SwitchDelay.

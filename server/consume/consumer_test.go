@@ -235,3 +235,41 @@ func TestRenameDeletesTheOldMetrics(t *testing.T) {
 		}
 	})
 }
+
+// Any number of partitions can wait for the memory to decode, so they must check the limit afterwards. An empty
+// segment is no exception while sealing another one can free memory.
+func TestLimitIsCheckedAfterWaitingToDecode(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		full, c := startReplica(t, "a", "", 10), startReplica(t, "b", "", 0)
+		c.svc.mu.Lock()
+		c.svc.consumers["full"] = full
+		c.svc.mu.Unlock()
+		defer func() {
+			c.svc.mu.Lock()
+			defer c.svc.mu.Unlock()
+			delete(c.svc.consumers, "full")
+		}()
+		c.env.StreamRows = resource.NewDecodePool(1)
+		other := c.env.StreamRows.NewLease()
+		other.GrowNow(2)
+		stream := c.src.(*streams.Conn).Source.(*servertest.Stream)
+		stream.Add(0, `{"n":1,"padding":"`+strings.Repeat("x", 1<<20)+`"}`)
+		synctest.Wait()
+
+		m := &c.svc.segments.Memory
+		held := c.svc.segments.NewHandle(c.env.View.State().Tables[c.seg.TableId], c.seg, segstore.StateConsuming)
+		held.AccountTo(c.owner, 2*m.Limit.Load())
+		other.Release()
+		if time.Sleep(time.Second); c.live.Rows() != 0 {
+			t.Fatal("a row was appended above the limit")
+		}
+		if !other.TryGrow(1) || !other.GrowNow(2) {
+			t.Error("the paused consumer holds memory for decoding")
+		}
+		other.Release()
+		held.Drop()
+		if time.Sleep(time.Second); c.live.Rows() != 1 {
+			t.Errorf("got %d rows after the pause", c.live.Rows())
+		}
+	})
+}

@@ -109,6 +109,7 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 	}
 	r.reader = rt.stream.NewReader(r.seg.Partition)
 	defer r.reader.Release()
+	defer r.reader.ReleaseRows() // after a panic
 	if _, err := r.reader.Connect(ctx); err != nil {
 		return err
 	}
@@ -129,7 +130,8 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 		if err != nil {
 			return r.replayError(err)
 		}
-		if _, err := r.appendPrefix(ctx, truncateBatch(b, end)); err != nil && !errors.Is(err, errSplit) {
+		_, err = r.appendPrefix(ctx, truncateBatch(b, end), nil)
+		if r.reader.ReleaseRows(); err != nil && !errors.Is(err, errSplit) {
 			return err
 		}
 	}

@@ -111,6 +111,7 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		c.reader.Unread(b)
 		return 0, err
 	}
+	defer c.reader.ReleaseRows()
 	err = c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendWithinLimit(ctx, b); return err })
 	if errors.Is(err, errSplit) {
 		return 0, nil
@@ -139,11 +140,12 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 	}
 	summary := c.reader.Summarize(b, c.out.Rows.N, c.rejections)
 	c.progress.Record(&summary)
-	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, time.Now())
+	c.reader.ObserveFields(c.table.Schema, &c.out)
 	c.rt.AddUnknownColumns(c.table.Schema, &c.out)
 	if schema.IsWritePartition(c.seg.Partition) {
 		c.out.Runs = nil // a block's values are not reused, and an idle consumer must not keep them
 	}
+	c.reader.ReleaseRows()
 	c.markHealthy(ctx)
 	return len(b.Records), nil
 }

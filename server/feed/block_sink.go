@@ -33,9 +33,6 @@ type blockSink struct {
 	flushed     atomic.Bool // the reader has stopped, and its parts are committed or discarded
 	lane        *lane       // queues the partition's change events; nil for other records
 	deletedKey  uint64      // see pb.StreamPosition
-	// unmatched counts the record fields without a matching column that have already been reported
-	// to FieldUsage.
-	unmatched int
 }
 
 // feedPart holds the rows decoded from consecutive records of one partition, or from consecutive change
@@ -157,6 +154,7 @@ const decodeBytes = 2 << 20
 
 // Append implements streams.Sink.
 func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int, err error) {
+	defer r.reader.ReleaseRows()
 	r.switchTimer.Reset()
 	p := &feedPart{}
 	var events []changeEvent
@@ -168,9 +166,10 @@ func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int
 	} else {
 		err = r.reader.WithCPUSlot(b, func() (err error) {
 			begun, t := time.Now(), r.f.table
-			if b, err = r.reader.Decode(ctx, r.dec, b, &r.out); err != nil {
+			if b, err = r.reader.Decode(ctx, r.dec, b, &r.out, r.f.admitBatch); err != nil {
 				return err
 			}
+			begun = begun.Add(r.reader.MemoryWait())
 			events, err = r.takeRows(b, p)
 			p.rejected = r.reader.Rejections(t, b, r.out.Rejected...)
 			r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
@@ -180,9 +179,23 @@ func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int
 			return err
 		})
 	}
+	if errors.Is(err, errPartsWait) {
+		r.reader.Unread(b)
+		r.reader.ReleaseRows()
+		r.progress.SetWaiting(true)
+		defer r.progress.SetWaiting(false)
+		r.reader.Sleep(ctx, pollInterval)
+		return 0, nil
+	}
 	if err != nil {
 		return 0, fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
 	}
+	if r.lane == nil { // a lane has a limit of its own, and the sequencer needs the next event of every lane
+		size := p.size()
+		r.f.addWaiting(size)
+		defer r.f.addWaiting(-size)
+	}
+	r.reader.ReleaseRows() // sending can wait for a commit or for other partitions
 	summary := r.reader.Summarize(b, p.n, p.rejected)
 	to := r.position(b.Next, cmp.Or(b.Mark, r.at.Mark))
 	to.AfterMarker = p.marker != nil
@@ -194,7 +207,7 @@ func (r *blockSink) takeRows(b *ingest.RawBatch, p *feedPart) (events []changeEv
 	if t := r.f.table; r.f.isTransactionTopic(r.part.ID) {
 		events = r.endRecords(b)
 	} else {
-		r.unmatched = r.f.feed.Fields.Observe(t.Schema, &r.out, r.unmatched, time.Now())
+		r.reader.ObserveFields(t.Schema, &r.out)
 		if r.lane == nil {
 			return nil, p.setRows(t, r.out.Runs, r.out.Rows.N)
 		}

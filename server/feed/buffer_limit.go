@@ -1,6 +1,10 @@
 package feed
 
-import "github.com/alluviumdb/alluvium/internal/resource"
+import (
+	"errors"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
 
 const (
 	// minBufferedBytes and maxBufferedBytes bound the limit on the memory of a micro-batch.
@@ -25,6 +29,23 @@ func (f *feeder) leaveBuffer() {
 	if f.sharesBuffer.Swap(false) {
 		f.svc.sharers.Add(-1)
 	}
+}
+
+// addWaiting changes the size of the decoded parts that the readers of f hold until the next stage takes them.
+func (f *feeder) addWaiting(bytes int64) {
+	f.waitingBytes.Add(bytes)
+	f.svc.waitingBytes.Add(bytes)
+}
+
+var errPartsWait = errors.New("too many decoded records wait for a commit")
+
+// admitBatch fails with errPartsWait if no reader of f may decode now. Otherwise every partition could hold a part
+// while commits are slow. A feeder without a waiting part continues, so that no table depends on the commits of another.
+func (f *feeder) admitBatch() error {
+	if f.waitingBytes.Load() > 0 && f.svc.waitingBytes.Load() > resource.Process().Feeding/batchesPerFeeder {
+		return errPartsWait
+	}
+	return nil
 }
 
 // loan is memory that a feeder needs rarely and briefly, and that must not shrink with the number of feeders. The

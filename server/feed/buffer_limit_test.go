@@ -26,3 +26,14 @@ func TestOnlyBusyFeedersShareTheBuffer(t *testing.T) {
 		t.Error("the share has not grown back")
 	}
 }
+
+func TestWaitingPartsHoldBackOnlyTheirTable(t *testing.T) {
+	s := &session{svc: &Service{}}
+	slow, other := &feeder{session: s}, &feeder{session: s}
+	if slow.addWaiting(1000); slow.admitBatch() != nil {
+		t.Error("a small part holds back its table")
+	}
+	if slow.addWaiting(resource.Process().Feeding); slow.admitBatch() == nil || other.admitBatch() != nil {
+		t.Errorf("got %v for the table with a large part, and %v for another", slow.admitBatch(), other.admitBatch())
+	}
+}

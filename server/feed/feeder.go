@@ -110,6 +110,7 @@ type feeder struct {
 	partitionCount atomic.Int32  // number of partitions being read, across all servers
 	uncommitted    atomic.Int32  // number of pending commits with records of the table
 	sharesBuffer   atomic.Bool   // see fillsBuffer
+	waitingBytes   atomic.Int64  // see addWaiting
 	markCommits    uint64        // number of commits with change marks; owned by runCommits
 }
 

@@ -62,6 +62,8 @@ type Service struct {
 	uploader *blockstore.Uploader
 	inline   blockstore.InlineBudget
 	sharers  atomic.Int32 // the number of feeders that share the memory for buffers; see feeder.fillsBuffer
+	// waitingBytes is the sum of feeder.waitingBytes.
+	waitingBytes atomic.Int64
 }
 
 // New returns a service without feeds. keys is nil if the cluster does not encrypt. The caller must close

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 // transactionLog matches change events with Debezium's transaction topic. That topic has an END record for
@@ -243,7 +244,7 @@ func newEndDecoder(cfg *schema.StreamConfig, partition uint32) (ingest.Decoder, 
 	if partition != transactionPartition {
 		return nil, fmt.Errorf("transaction topic %s must have one partition, so that its records are in commit order", cfg.Commits.TransactionTopic)
 	}
-	return decode.New(cfg.Decoder, &schema.Schema{Name: "transaction", Fields: []schema.Field{
+	return transform.NewPlainDecoder(cfg.Decoder, &schema.Schema{Name: "transaction", Fields: []schema.Field{
 		{Name: "status", Type: schema.Text, NotNull: true},
 		{Name: "id", Type: schema.Text, NotNull: true},
 		{Name: "ts_ms", Type: schema.Int64},

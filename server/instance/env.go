@@ -52,6 +52,8 @@ type Env struct {
 	Unsettled *Unsettled
 	// QueriedPaths is written by queries and read by consumers.
 	QueriedPaths QueriedPaths
+	// StreamRows and StreamBuffers are the parts of resource.Budget that all stream readers share.
+	StreamRows, StreamBuffers *resource.DecodePool
 
 	// Ctx is canceled when the server closes, which then waits for the goroutines in WG.
 	Ctx context.Context
@@ -79,6 +81,8 @@ func NewEnv(ctx context.Context, cfg Config, m *metrics.Metrics) *Env {
 	e := &Env{
 		Config: cfg, Metrics: m, Tasks: newTaskSet(), Unsettled: newUnsettled(cfg.View), Ctx: ctx, WaitForSegments: defaultWait,
 		ReconcileRequests: make(chan struct{}, 1), HeartbeatRequests: make(chan struct{}, 1),
+		StreamRows:    resource.NewDecodePool(resource.Process().StreamRows),
+		StreamBuffers: resource.NewDecodePool(resource.Process().StreamBuffers),
 	}
 	e.Starting.Store(true)
 	return e

@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -77,7 +76,7 @@ func Decode(ctx context.Context, memory *resource.Account, t *schema.Table, inpu
 	if b.decoder, err = acquireDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
 	}
-	b.decoder.reserve, b.held.Account = b.reserve, memory
+	b.held.Account = memory
 	defer func() { memory.Release(b.held.Held()) }()
 	if err = split(); err == nil {
 		err = b.flush()
@@ -195,18 +194,6 @@ func (b *batcher) reserve(bytes int) bool {
 	return b.refused == nil
 }
 
-// decodedBytes estimates the memory of the values that records contain.
-func (b *batcher) decodedBytes(records []ingest.Record) (n int) {
-	const elementBytes = 24 // a numeric
-	hasArrays := slices.ContainsFunc(b.decoder.input.Fields, func(f schema.Field) bool { return f.Type.List || strings.Contains(f.Path, "[*]") })
-	for i := range records {
-		if n += len(records[i].Value); hasArrays {
-			n += elementBytes * bytes.Count(records[i].Value, []byte(","))
-		}
-	}
-	return n
-}
-
 // addCSV adds the records of a text that starts on the given line. An empty line is a record with a
 // NULL if there is one column, and is skipped otherwise.
 func (b *batcher) addCSV(text []byte, line int32, recordLength func([]byte) int, oneColumn bool) error {
@@ -266,12 +253,10 @@ func (b *batcher) runDecoder(records []ingest.Record) (err error) {
 }
 
 func (b *batcher) decodeBatch(records []ingest.Record) error {
-	if b.needed = 0; !b.reserve(b.decodedBytes(records)) {
-		return b.refused
-	}
-	err := transform.Decode(b.ctx, b.decoder.Decoder, records, &b.out)
+	b.needed = 0
+	err := transform.Decode(b.ctx, b.decoder.Decoder, records, &b.out, b.reserve)
 	if err == nil && !b.out.TooLarge {
-		b.reserve(transform.ComputedBytes(b.decoder.Decoder))
+		b.reserve(transform.KeptBytes(b.decoder.Decoder))
 		// The estimates miss some growth, such as that of a jsonb number with a large exponent.
 		decoded := 0
 		for _, v := range b.out.Rows.Cols {

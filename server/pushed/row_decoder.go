@@ -33,8 +33,6 @@ type rowDecoder struct {
 	probes []int
 	// storesRecords is true if a column takes each whole record.
 	storesRecords bool
-	// reserve implements decode.Options.Reserve for the request that is using the decoder.
-	reserve func(bytes int) bool
 }
 
 // maxPooledBody is the largest request whose decoder, with its buffers, is reused.
@@ -57,7 +55,6 @@ func acquireDecoder(spec decoderSpec) (*rowDecoder, error) {
 }
 
 func (d *rowDecoder) release() {
-	d.reserve = nil
 	d.pool().Put(d)
 }
 
@@ -96,7 +93,6 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	opt := transform.Options(t)
 	// Do not require a time in each record, because the time column can have a default.
 	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes)
-	opt.Reserve = func(bytes int) bool { return d.reserve(bytes) }
 	opt.Exported = spec.format == "exported"
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err

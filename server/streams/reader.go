@@ -61,6 +61,8 @@ type Reader struct {
 	src       *Conn              // nil until the first Connect
 	open      ingest.Reader      // nil if closed
 	unread    []*ingest.RawBatch // batches pushed back by Unread; the last is returned first
+	memory    rowMemory
+	worker    *resource.Worker // set while WithCPUSlot holds a slot
 
 	sink      Sink
 	progress  *Progress
@@ -97,6 +99,7 @@ func (r *Reader) Run(ctx context.Context, sink Sink, progress *Progress) {
 
 // step opens the partition if necessary, and passes at most one batch to the sink.
 func (r *Reader) step(ctx context.Context) error {
+	r.memory.expireBuffers()
 	if r.open == nil || !r.src.isCurrent() {
 		r.Close()
 		at, ready, err := r.sink.Start(ctx)
@@ -251,6 +254,7 @@ func (r *Reader) Close() {
 		}
 	}
 	r.open, r.unread = nil, nil
+	r.memory.dropBuffers()
 }
 
 // Release closes the reader and gives up its connection.
@@ -302,25 +306,6 @@ func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffse
 // Source returns the result of the last Connect.
 func (r *Reader) Source() ingest.Source { return r.src }
 
-// maxDecodedValues limits records times columns in one call of a decoder. The size of a fetch does not bound that,
-// because even an empty record has a value in every column.
-const maxDecodedValues = 1 << 20
-
-// Decode decodes as much of b as dec can decode at once, and returns that part. The rest is returned by
-// the next fetches. If a transform is canceled or too slow, Decode fails, and the reader must be reopened.
-func (r *Reader) Decode(ctx context.Context, dec ingest.Decoder, b *ingest.RawBatch, out *ingest.Decoded) (*ingest.RawBatch, error) {
-	for columns := len(r.stream.table.Def().Schema.Fields); ; {
-		if len(b.Records)*columns <= max(maxDecodedValues, columns) {
-			if err := r.decodeWithinBudget(ctx, dec, b.Records, out); err != nil || !out.TooLarge {
-				return b, err
-			}
-		}
-		var rest *ingest.RawBatch
-		b, rest = b.SplitAt(len(b.Records) / 2)
-		r.Unread(rest)
-	}
-}
-
 // WithCPUSlot calls f to process b. A partition with a backlog first acquires a slot from the CPU
 // scheduler, which it shares with long queries. Other partitions never wait.
 func (r *Reader) WithCPUSlot(b *ingest.RawBatch, f func() error) error {
@@ -331,10 +316,12 @@ func (r *Reader) WithCPUSlot(b *ingest.RawBatch, f func() error) error {
 	if !was {
 		usage.Reset()
 	}
-	w := resource.Worker{Usage: usage}
+	w := &resource.Worker{Usage: usage}
 	w.Begin()
 	defer w.Leave()
 	defer w.End()
+	r.worker = w
+	defer func() { r.worker = nil }()
 	return f()
 }
 

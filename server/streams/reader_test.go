@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/servertest"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -100,11 +99,12 @@ func TestReplayChargesJSONB(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := &instance.Env{Config: instance.Config{Memory: resource.NewPool(1 << 20)}}
+	env := newEnv(1<<30, 1<<30)
+	env.Memory = resource.NewPool(1 << 20)
 	r := streams.NewTable(t.Context(), env, def, streams.Config{}).NewStream("stream", nil).NewReader(0)
 	defer r.Release()
 	b := &ingest.RawBatch{Records: []ingest.Record{{Value: append(record, "}}"...)}}}
-	if _, err := r.Decode(t.Context(), dec, b, new(ingest.Decoded)); !errors.Is(err, resource.ErrScopeEvicted) {
+	if _, err := r.Decode(t.Context(), dec, b, new(ingest.Decoded), nil); !errors.Is(err, resource.ErrScopeEvicted) {
 		t.Errorf("got %v, want a shortage of memory", err)
 	}
 }

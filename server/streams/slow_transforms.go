@@ -26,6 +26,7 @@ var errSlowTransforms = errors.New("ingestion is suspended because the table's t
 func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
 	ctx, cancel := r.stream.table.env.Memory.WithScope(ctx, "")
 	defer cancel()
+	r.memory.cancel = cancel
 	err := r.decodeInTime(ctx, dec, records, out)
 	if errors.Is(err, resource.ErrScopeEvicted) && len(records) > 1 {
 		out.TooLarge = true
@@ -36,7 +37,7 @@ func (r *Reader) decodeWithinBudget(ctx context.Context, dec ingest.Decoder, rec
 
 // decodeInTime applies the time budget of decodeWithinBudget, and the crash guard.
 func (r *Reader) decodeInTime(ctx context.Context, dec ingest.Decoder, records []ingest.Record, out *ingest.Decoded) error {
-	decode := func(ctx context.Context) error { return transform.Decode(ctx, dec, records, out) }
+	decode := func(ctx context.Context) error { return transform.Decode(ctx, dec, records, out, r.memory.reserve) }
 	if !transform.HasExpressions(dec) {
 		return decode(ctx)
 	}

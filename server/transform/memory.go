@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -25,11 +26,22 @@ const maxKeptBytes = 32 << 20
 
 var errTooMuchComputed = fmt.Errorf("the computed values of the record exceed %d MB", maxComputedBytes>>20)
 
+// The memory that a pipeline takes for each row: its record's index in two buffers, and a typical result of a step.
+const originBytes, resultBytes = 8, 8
+
+// reserve reports n more bytes of rows to decode.Options.Reserve. Once it has returned false, the batch is discarded.
+func (p *pipeline) reserve(n int) bool {
+	if reserve := p.readOptions.Reserve; reserve != nil && !p.refused {
+		p.refused = !reserve(n)
+	}
+	return !p.refused
+}
+
 // openAccounts gives the steps their accounts for one batch. They stay open until closeAccounts, because a step
 // keeps its buffers while later steps run.
 func (p *pipeline) openAccounts() {
 	ctx := cmp.Or(p.ctx, context.Background())
-	p.computed, p.results = 0, resource.OpenScoped(ctx, 0)
+	p.computed, p.refused, p.results = 0, false, resource.OpenScoped(ctx, 0)
 	for _, s := range p.steps {
 		if s.ctx.Context, s.computed = ctx, 0; s.program != nil {
 			s.ctx.Memory = fn.Background(ctx, s.ctx.Dialect).Memory
@@ -41,11 +53,26 @@ func (p *pipeline) openAccounts() {
 func (p *pipeline) countResult(s *step, v *column.Vector, rows int) error {
 	const copies = 3 // a column is copied as it grows, and again when rows are dropped or repeated
 	n := fn.TextBytes(v, 0, rows)
-	if p.computed += n; p.computed > maxComputedBytes {
+	if to := s.to.typ; to.ID == schema.TypeChar && !to.List { // the column pads the result
+		n = max(n, rows*int(to.Length))
+	}
+	if p.computed += n; p.computed > maxComputedBytes || !p.reserve(n) {
 		return errTooMuchComputed
 	}
 	s.computed += n
 	return p.results.Reserve(copies * int64(n))
+}
+
+// countDefaults accounts for the defaults that will replace NULLs, and reports whether the batch has room for them.
+func (p *pipeline) countDefaults() bool {
+	n := 0
+	for _, c := range p.columns {
+		if v := c.defaultValue; v != nil {
+			n += c.vec.Nulls.Count() * (len(v.Data) + decode.VectorBytes(v.Elems))
+		}
+	}
+	p.computed += n
+	return n == 0 || p.computed <= maxComputedBytes && p.reserve(n)
 }
 
 // closeAccounts ends a batch. The output stays valid.
@@ -75,12 +102,11 @@ func (s *step) dropBuffers() {
 	s.text, s.to.copies, s.mostComputed = nil, nil, 0
 }
 
-// ComputedBytes estimates the memory that the expressions of dec hold after a call of Decode, including
-// their results.
-func ComputedBytes(dec ingest.Decoder) (n int) {
+// KeptBytes estimates the buffers that the expressions of dec keep after a call of Decode.
+func KeptBytes(dec ingest.Decoder) (n int) {
 	if d, ok := dec.(*cancelableDecoder); ok {
 		for _, p := range d.pipelines {
-			n += max(p.keptBytes, min(p.computed, maxComputedBytes))
+			n += p.keptBytes
 		}
 	}
 	return n

@@ -42,7 +42,8 @@ type pipeline struct {
 	keptBytes int
 
 	// Per-batch state.
-	computed      int               // bytes in the results of the steps
+	computed      int               // bytes in the results of the steps, the record parts and the defaults
+	refused       bool              // see reserve
 	results       *resource.Account // the memory of these results
 	origin, spare []uint32          // origin maps each row to its record; spare is its scratch buffer
 	rowErrors     []rowError
@@ -98,14 +99,14 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 		part.read(p, records)
 	}
 	for i, l := range p.levels {
-		if i > 0 && !p.unnest(i, count > 1) {
+		if i > 0 && !p.unnest(i, count > 1) || !p.reserve(len(p.origin)*(originBytes+resultBytes*len(l.steps))) {
 			out.TooLarge = true
 			return
 		}
 		for _, s := range l.steps {
 			s.run(p)
 		}
-		if p.computed > maxComputedBytes && count > 1 {
+		if p.computed > maxComputedBytes && count > 1 || p.refused {
 			out.TooLarge = true
 			return
 		}
@@ -120,8 +121,16 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 	}
 	unwanted := p.applyPrivacyRules()
 	p.cols = p.cols[:0]
-	for i := range p.columns {
-		p.complete(i)
+	switch {
+	case p.countDefaults():
+		for i := range p.columns {
+			p.complete(i)
+		}
+	case count > 1 || p.refused:
+		out.TooLarge = true
+		return
+	default:
+		p.reject(0, errTooMuchComputed.Error())
 	}
 	if p.changes != nil {
 		p.changes.finishMarkers(p)

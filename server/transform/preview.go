@@ -62,7 +62,7 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 			return nil, "", err
 		}
 		var out ingest.Decoded
-		if err := Decode(ctx, dec, []ingest.Record{{Key: []byte(key), Value: record, Timestamp: at.UnixMicro()}}, &out); err != nil {
+		if err := Decode(ctx, dec, []ingest.Record{{Key: []byte(key), Value: record, Timestamp: at.UnixMicro()}}, &out, nil); err != nil {
 			return nil, "", fmt.Errorf("the transforms took more than %v: %w", maxPreviewTime, err)
 		}
 		if len(out.Rejected) > 0 {

@@ -87,13 +87,44 @@ func putBytes(f *decode.Filler, b []byte) string {
 	return f.Cell(b)
 }
 
+// read fills the part's column. Each row of a record gets a copy of the value, and the copies count as computed values.
 func (r *recordPart) read(p *pipeline, records []ingest.Record) {
 	r.fill.Reset()
-	for i, record := range p.origin {
-		if reason := r.fill.Tolerate(r.put(&records[record], r.fill)); reason != "" {
-			r.fill.Null()
-			p.fail(i, r.to, reason)
+	for from, to := 0, 0; from < len(p.origin); from = to {
+		record := p.origin[from]
+		for to < len(p.origin) && p.origin[to] == record {
+			to++
+		}
+		if !r.fillRows(p, &records[record], from, to) {
+			// A batch of several records is split instead, so this rejects only a record that is too large by itself.
+			p.reject(record, r.to.name+": "+reasonRepeatedPart)
+			for r.fill.Truncate(from); r.fill.Len() < to; {
+				r.fill.AppendNull()
+			}
 		}
 	}
 	r.to.vec = r.fill.Finish()
+}
+
+var reasonRepeatedPart = fmt.Sprintf("the record's key and metadata exceed %d MB when they are copied into each of its rows", maxComputedBytes>>20)
+
+// fillRows appends the value of a record for its rows [from, to). It returns false if the batch has become too large.
+func (r *recordPart) fillRows(p *pipeline, record *ingest.Record, from, to int) bool {
+	if p.computed > maxComputedBytes || p.refused {
+		return false
+	}
+	before := r.fill.Bytes()
+	for row := from; row < to; row++ {
+		if reason := r.fill.Tolerate(r.put(record, r.fill)); reason != "" {
+			r.fill.Null()
+			p.fail(row, r.to, reason)
+		}
+		if row == from {
+			size := (to - from) * (r.fill.Bytes() - before)
+			if p.computed += size; p.computed > maxComputedBytes || !p.reserve(size) {
+				return false
+			}
+		}
+	}
+	return true
 }

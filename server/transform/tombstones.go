@@ -137,7 +137,9 @@ func (d *tombstoneDecoder) decodeKey(r *ingest.Record) string {
 	}
 	key, reason := d.keys.asValue(r)
 	if reason == "" {
-		d.keyDecoder.Decode([]ingest.Record{key}, &d.keyRow)
+		if d.keyDecoder.Decode([]ingest.Record{key}, &d.keyRow); d.keyRow.TooLarge {
+			return "the memory for the key was refused" // the caller discards the batch
+		}
 		if len(d.keyRow.Rejected) == 0 {
 			return ""
 		}

@@ -7,7 +7,6 @@
 package transform
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -122,9 +121,21 @@ func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (
 // NewValidatingDecoder is like NewDecoder. validate adds a last stage that can reject more records.
 // Like the other stages, it sees each CloudWatch Logs event as a separate record.
 func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, validate func(ingest.Decoder) ingest.Decoder) (ingest.Decoder, error) {
-	opt = withRules(cfg, s, opt)
-	cancelable := &cancelableDecoder{ctx: context.Background()}
-	opt.Scope = func() context.Context { return cancelable.ctx }
+	return newCancelable(withRules(cfg, s, opt), func(opt decode.Options) (ingest.Decoder, []*pipeline, error) {
+		return newStages(cfg, s, opt, validate)
+	})
+}
+
+// NewPlainDecoder is like decode.New, but its result supports Decode's limits and DropBuffers.
+func NewPlainDecoder(kind string, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {
+	return newCancelable(opt, func(opt decode.Options) (ingest.Decoder, []*pipeline, error) {
+		d, err := decode.New(kind, s, opt)
+		return d, nil, err
+	})
+}
+
+// newStages chains the stages of a stream decoder, and also returns their pipelines.
+func newStages(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, validate func(ingest.Decoder) ingest.Decoder) (ingest.Decoder, []*pipeline, error) {
 	format, limit := opt.Format, opt.MaxRecordBytes
 	if format.CloudWatchLogs {
 		// payload.NewLogDecoder applies the format and the size limit. The inner decoder receives
@@ -136,14 +147,13 @@ func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.
 		d, err = newTombstoneDecoder(d, cfg, s, opt)
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	cancelable.pipelines = pipelinesOf(d)
+	pipelines := pipelinesOf(d)
 	if d = validate(d); format.CloudWatchLogs {
-		d = payload.NewLogDecoder(d, format, limit)
+		d = payload.NewLogDecoder(d, format, limit, opt.Reserve)
 	}
-	cancelable.Decoder = d
-	return cancelable, nil
+	return d, pipelines, nil
 }
 
 func newRecordDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {

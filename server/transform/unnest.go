@@ -184,7 +184,7 @@ func (p *pipeline) unnest(at int, several bool) (done bool) {
 		p.rejectFailedRows(nil)
 	}
 	if l.decode(l.array.vec); l.out.TooLarge {
-		if several {
+		if several || !p.reserve(0) {
 			return false
 		}
 		p.reject(0, l.name+": the record's nested arrays are too large to unnest")
@@ -202,7 +202,7 @@ func (p *pipeline) unnest(at int, several bool) (done bool) {
 	}
 	times := l.out.RecordRows
 	some, size := p.rejectOversized(at, times)
-	if several && size > ingest.MaxRepeatedBytes {
+	if several && size > ingest.MaxRepeatedBytes || !p.reserve(size) {
 		return false
 	}
 	if some {

@@ -52,7 +52,7 @@ type rowMemory struct {
 	dec       ingest.Decoder // nil if no decoder has buffers
 	out       *ingest.Decoded
 	inUse     bool      // the sink may be reading out
-	kept      int       // the size of the buffers of dec
+	kept      int       // the size of the buffers of dec, or of the dropped ones if dec is nil
 	keptSince time.Time // when the buffers first needed a lease, or zero
 	unmatched int       // the entries of out.Unmatched that FieldUsage has seen
 }
@@ -103,8 +103,10 @@ func (r *Reader) decodeLeased(ctx context.Context, dec ingest.Decoder, records [
 				return err
 			}
 		}
-		if charged {
-			m.dec, m.out = dec, out
+		if charged && m.dec == nil {
+			if m.dec, m.out = dec, out; m.kept > rowCopies*m.leased || !transform.RecoverBuffers(dec) {
+				m.kept = 0
+			}
 		}
 		m.used, m.canSplit, m.refused = 0, len(records) > 1, false
 		err := r.decodeWithinBudget(ctx, dec, records, out)
@@ -221,7 +223,7 @@ func (m *rowMemory) dropBuffers() {
 	}
 	transform.DropBuffers(m.dec)
 	*m.out = ingest.Decoded{}
-	m.dec, m.out, m.kept, m.keptSince, m.unmatched = nil, nil, 0, time.Time{}, 0
+	m.dec, m.out, m.keptSince, m.unmatched = nil, nil, time.Time{}, 0
 	m.buffers.Release()
 }
 

@@ -2,6 +2,7 @@ package transform
 
 import (
 	"context"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
@@ -9,14 +10,19 @@ import (
 
 // cancelableDecoder is a decoder whose stages take their memory and their deadline from a context.
 type cancelableDecoder struct {
-	ingest.Decoder
-	pipelines []*pipeline
-	// build replaces the two fields above with new stages.
-	build func() error
+	*stages
+	build   func() error         // replaces stages with new ones
+	dropped weak.Pointer[stages] // see RecoverBuffers
 
 	// The arguments of the current call of Decode.
 	ctx     context.Context
 	reserve func(bytes int) bool
+}
+
+// stages is the part of a cancelableDecoder that keeps buffers.
+type stages struct {
+	ingest.Decoder
+	pipelines []*pipeline
 }
 
 // newCancelable returns a decoder with the stages that newStages creates from opt, in which it sets Scope and Reserve.
@@ -25,9 +31,9 @@ func newCancelable(opt decode.Options, newStages func(decode.Options) (ingest.De
 	opt.Scope = func() context.Context { return d.ctx }
 	opt.Reserve = func(bytes int) bool { return d.reserve == nil || d.reserve(bytes) }
 	d.build = func() error {
-		stages, pipelines, err := newStages(opt)
+		first, pipelines, err := newStages(opt)
 		if err == nil {
-			d.Decoder, d.pipelines = stages, pipelines
+			d.stages = &stages{first, pipelines}
 		}
 		return err
 	}
@@ -46,8 +52,23 @@ func ReservesMemory(dec ingest.Decoder) bool {
 // DropBuffers frees all that a decoder of this package keeps from earlier batches, including Decoded.Unmatched.
 func DropBuffers(dec ingest.Decoder) {
 	if d, ok := dec.(*cancelableDecoder); ok {
+		d.dropped = weak.Make(d.stages)
 		_ = d.build() // the same call has succeeded before
 	}
+}
+
+// RecoverBuffers undoes the last DropBuffers, unless the garbage collector has reclaimed the buffers, and reports
+// whether it did. That is much faster than growing new ones.
+func RecoverBuffers(dec ingest.Decoder) bool {
+	d, ok := dec.(*cancelableDecoder)
+	if !ok {
+		return false
+	}
+	old := d.dropped.Value()
+	if old != nil {
+		d.stages, d.dropped = old, weak.Pointer[stages]{}
+	}
+	return old != nil
 }
 
 // pipelinesOf returns the pipelines of a record decoder or a tombstone decoder.

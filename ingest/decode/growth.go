@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // growth counts the bytes that a table's definition adds to decoded records: the padding of char(n),
@@ -75,19 +74,6 @@ func (g *growth) charge(n int) bool {
 	}
 	g.unreserved = 0
 	return true
-}
-
-// fixedBytes returns the memory that a value takes in a vector, without its text or its elements.
-func fixedBytes(t schema.Type) int {
-	switch t.Kind() {
-	case schema.KindBool:
-		return 1
-	case schema.KindInt32, schema.KindFloat32, schema.KindBytes, schema.KindList:
-		return 4
-	case schema.KindInt64, schema.KindFloat64:
-		return 8
-	}
-	return valueBytes
 }
 
 // addElement counts the next array element that t receives, and reports whether the record is within its limit.

@@ -142,7 +142,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	}
 	t.at = n.at
 	t.at.targets = append(t.at.targets, t)
-	t.at.width += fixedBytes(t.typ)
+	t.at.width += int(column.RowWidth(t.typ))
 	return nil
 }
 

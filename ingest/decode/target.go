@@ -40,7 +40,7 @@ type target struct {
 	typ  schema.Type
 	op   op
 	vec  *column.Vector
-	// width is fixedBytes(typ). It is not set for a list.
+	// width is column.RowWidth(typ). It is not set for a list.
 	width int
 	// at is the array nesting level that the column belongs to, and column is its index in the
 	// schema. If the column is outside the innermost unnested array, wide holds its values repeated
@@ -217,7 +217,7 @@ func (t *target) tolerate() bool {
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
 	lenient := opt.ContinueOnErrorFor(f)
 	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, scope: newScope(&opt)}
-	t.sampled, t.width = opt.SampledTypes, fixedBytes(typ)
+	t.sampled, t.width = opt.SampledTypes, int(column.RowWidth(typ))
 	t.maxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	t.vec = column.New(typ, 0)
 	t.keepsTags = typ.ID == schema.TypeNested || opt.TypedJSON != nil && opt.TypedJSON(f)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -129,5 +130,26 @@ func TestOmittedValuesExceedTheMemoryOfAQuery(t *testing.T) {
 		}
 		awaitResult(t, f.conn, fmt.Sprint("SELECT count(*) FROM fed WHERE n > ", keys), fmt.Sprintln(keys))
 		awaitResult(t, f.conn, "SELECT count(*) FROM fed WHERE id % 100 = 0 AND body = repeat('x', 32768)", fmt.Sprintln(keys/100))
+	})
+}
+
+// The sequencer holds the next event of every partition, so large ones need memory beyond the feeder's buffer.
+func TestLargeChangeEventWaitsForMemory(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const poolBytes, bodyBytes = 256 << 20, 5 << 20
+		var others []*resource.Account
+		f := newDocumentFeed(t, "WITH (mode = upsert, deleted_by = gone", func(s *Server) {
+			s.env.Memory = resource.NewPool(poolBytes)
+			other := s.env.Memory.Open(nil, 0, func(error) {})
+			if others = append(others, other); !other.TryReserve(poolBytes - bodyBytes) {
+				t.Fatal("could not fill the pool")
+			}
+		})
+		f.emit("c", 1, strings.Repeat("x", bodyBytes))
+		awaitResult(t, f.conn, "SELECT count(*) FROM system.consumers WHERE error LIKE '%out of memory: change events%'", "1\n")
+		for _, other := range others {
+			other.Close()
+		}
+		awaitResult(t, f.conn, "SELECT length(body) FROM fed", fmt.Sprintln(bodyBytes))
 	})
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/writelog"
@@ -33,6 +35,7 @@ type blockSink struct {
 	flushed     atomic.Bool // the reader has stopped, and its parts are committed or discarded
 	lane        *lane       // queues the partition's change events; nil for other records
 	deletedKey  uint64      // see pb.StreamPosition
+	loan        loan        // for a large part in the lane
 }
 
 // feedPart holds the rows decoded from consecutive records of one partition, or from consecutive change
@@ -83,7 +86,7 @@ func (p *feedPart) size() (n int64) {
 }
 
 func (f *feeder) newBlockSink(p ingest.Partition, at *pb.StreamPosition) (r *blockSink, err error) {
-	r = &blockSink{f: f, part: p, at: at, reader: f.feed.Stream.NewReader(p.ID), progress: f.feed.progressOf(at)}
+	r = &blockSink{f: f, loan: loan{f: f}, part: p, at: at, reader: f.feed.Stream.NewReader(p.ID), progress: f.feed.progressOf(at)}
 	r.reader.Tracker = f.feed.Track(p.ID, time.Time{})
 	r.progress.SetState(streams.ConsumerCatchingUp, nil)
 	r.progress.SetWaiting(false) // the time between sessions is no silence of the stream
@@ -155,6 +158,7 @@ const decodeBytes = 2 << 20
 // Append implements streams.Sink.
 func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int, err error) {
 	defer r.reader.ReleaseRows()
+	defer r.loan.repay()
 	r.switchTimer.Reset()
 	p := &feedPart{}
 	var events []changeEvent
@@ -199,7 +203,7 @@ func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int
 	summary := r.reader.Summarize(b, p.n, p.rejected)
 	to := r.position(b.Next, cmp.Or(b.Mark, r.at.Mark))
 	to.AfterMarker = p.marker != nil
-	return len(b.Records), r.send(p, &advance{to: to, summary: &summary}, events...)
+	return len(b.Records), r.reader.Await(func() error { return r.send(p, &advance{to: to, summary: &summary}, events...) })
 }
 
 // takeRows copies the decoded rows of b to p. If the table has a sequencer, it returns the events for it.
@@ -212,6 +216,11 @@ func (r *blockSink) takeRows(b *ingest.RawBatch, p *feedPart) (events []changeEv
 			return nil, p.setRows(t, r.out.Runs, r.out.Rows.N)
 		}
 		p.rows, p.n = flatten(r.out.Runs, r.out.Rows.N), r.out.Rows.N
+		// Every lane must be able to hold one part, however full the buffer is. Its reader then waits until the
+		// sequencer has taken the part.
+		if size := p.size(); size > 2*decodeBytes && !r.loan.open().TryReserve(size) {
+			return nil, sqlerr.New(sqlerr.OutOfMemory, "out of memory: change events of %s do not fit beside those of the other partitions", resource.Bytes(size))
+		}
 		events = r.changeEvents(b, p.rows)
 	}
 	for _, x := range r.out.Rejected {

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -157,7 +158,7 @@ func (r *Reader) throttle(ctx context.Context) bool {
 	if wait <= 0 || r.sink.RateLimit() <= 0 {
 		return false
 	}
-	if wait > time.Second {
+	if wait > maxSharedWait {
 		r.ReleaseMemory()
 	}
 	r.progress.SetWaiting(true)
@@ -287,7 +288,7 @@ func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 // ReleaseMemory gives up the memory that the reader shares with other readers. If unprocessed records hold it, the
 // reader closes, and fetches them again later.
 func (r *Reader) ReleaseMemory() {
-	if sharer, ok := r.open.(ingest.MemorySharer); ok && sharer.ExceedsShare() {
+	if r.exceedsShare() {
 		r.Close()
 	}
 	holder, ok := r.open.(batchHolder)
@@ -297,6 +298,31 @@ func (r *Reader) ReleaseMemory() {
 		r.Close()
 	default:
 		holder.ReleaseBatch()
+	}
+}
+
+func (r *Reader) exceedsShare() bool {
+	sharer, ok := r.open.(ingest.MemorySharer)
+	return ok && sharer.ExceedsShare()
+}
+
+// maxSharedWait is how long a sink may wait while its reader holds memory that other partitions may need.
+const maxSharedWait = 500 * time.Millisecond
+
+// Await calls wait, which may block until other partitions have made progress, and must not use the reader or its
+// batches. If that takes long, Await gives up the shared memory that those partitions could be waiting for.
+func (r *Reader) Await(wait func() error) error {
+	if !r.exceedsShare() {
+		return wait()
+	}
+	result := make(chan error, 1)
+	safego.Go(nil, wait, func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(maxSharedWait):
+		r.ReleaseMemory()
+		return <-result
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -107,4 +108,53 @@ func TestReplayChargesJSONB(t *testing.T) {
 	if _, err := r.Decode(t.Context(), dec, b, new(ingest.Decoded), nil); !errors.Is(err, resource.ErrScopeEvicted) {
 		t.Errorf("got %v, want a shortage of memory", err)
 	}
+}
+
+// sharingSource opens readers that hold more than their share of memory.
+type sharingSource struct {
+	ingest.Source
+	closed *atomic.Bool
+}
+
+func (s sharingSource) Open(context.Context, uint32, ingest.Position) (ingest.Reader, error) {
+	return sharingReader{closed: s.closed}, nil
+}
+
+type sharingReader struct {
+	ingest.Reader
+	closed *atomic.Bool
+}
+
+func (sharingReader) ExceedsShare() bool { return true }
+
+func (r sharingReader) Close() error {
+	r.closed.Store(true)
+	return nil
+}
+
+// A partition that waits for others must not keep the memory that they need for their next records.
+func TestLongWaitReleasesSharedMemory(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		src := sharingSource{servertest.NewStream(1), new(atomic.Bool)}
+		table := streams.NewTable(t.Context(), nil, nil, streams.Config{})
+		r := table.NewStream("stream", func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) { return src, nil }).NewReader(0)
+		defer r.Release()
+		if _, err := r.Connect(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.Open(t.Context(), ingest.Position{}); err != nil {
+			t.Fatal(err)
+		}
+		for _, wait := range []time.Duration{100 * time.Millisecond, time.Second} {
+			err := r.Await(func() error {
+				if time.Sleep(wait); src.closed.Load() != (wait == time.Second) {
+					t.Errorf("after %v, closed = %t", wait, src.closed.Load())
+				}
+				return io.EOF
+			})
+			if !errors.Is(err, io.EOF) {
+				t.Errorf("got %v", err)
+			}
+		}
+	})
 }

@@ -282,6 +282,9 @@ type MemorySharer interface {
 	// ExceedsShare reports whether the reader holds more than its share. A caller that will not fetch for a while
 	// should then close the reader.
 	ExceedsShare() bool
+	// DelaysRecords reports whether the records of the latest response have needed more than that share. They may
+	// still be waiting for memory, so a Fetch that times out does not show that the partition is idle.
+	DelaysRecords() bool
 }
 
 // Reuse returns an empty slice with room for the n elements of a reader's next batch. It reuses buf unless buf is

@@ -115,6 +115,7 @@ type responseMemory struct {
 	allowance  int64
 	lease      *resource.Lease
 	isLeased   atomic.Bool // whether lease has ever grown
+	needsTurn  atomic.Bool
 	hasHadTurn atomic.Bool
 	// The batches that have been processed took consumed bytes of the response, and take used bytes of memory.
 	consumed, used int64
@@ -157,6 +158,13 @@ func (m *fetchMemory) exceedsAllowance() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.current.hasHadTurn.Load() || m.current.isLeased.Load() || len(m.polled) > 0
+}
+
+// delaysRecords reports whether the latest response has asked for a turn or a lease.
+func (m *fetchMemory) delaysRecords() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.current.needsTurn.Load() || m.current.isLeased.Load()
 }
 
 // fetchBytes returns the size of response to ask for, up to limit.
@@ -240,6 +248,7 @@ func (m *fetchMemory) awaitTurn(n int64) error {
 	if r.used+n <= r.allowance || r.hasHadTurn.Load() {
 		return nil
 	}
+	r.needsTurn.Store(true)
 	for {
 		if idle := m.idleSignal(); idle != nil {
 			<-idle // close closes it too

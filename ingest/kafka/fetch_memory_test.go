@@ -142,6 +142,12 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 		first, second := fx.reader(0), fx.reader(0)
 		expect(t, "a large batch beside a stalled reader", fx.fetchesWithin(first, long), true)
 		expect(t, "a second large batch", fx.fetchesWithin(second, short), false)
+		testutil.Eventually(t, func() error {
+			if fx.fetchesWithin(second, short) || !second.(ingest.MemorySharer).DelaysRecords() {
+				return errors.New("the second reader does not report that its records wait")
+			}
+			return nil
+		})
 		expect(t, "the first reader exceeds its share", first.(ingest.MemorySharer).ExceedsShare(), true)
 		expect(t, "the stalled reader exceeds its share", stalled.(ingest.MemorySharer).ExceedsShare(), false)
 		fx.src.metadata = true

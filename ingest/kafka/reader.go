@@ -155,6 +155,9 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 // ExceedsShare implements ingest.MemorySharer.
 func (r *reader) ExceedsShare() bool { return r.memory.exceedsAllowance() }
 
+// DelaysRecords implements ingest.MemorySharer.
+func (r *reader) DelaysRecords() bool { return r.memory.delaysRecords() }
+
 // LastResponse implements ingest.Reader.
 func (r *reader) LastResponse() time.Time {
 	if at := r.lastResponse.Load(); at != nil {

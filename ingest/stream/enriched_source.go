@@ -100,6 +100,12 @@ func (r *enrichedReader) ExceedsShare() bool {
 	return ok && sharer.ExceedsShare()
 }
 
+// DelaysRecords implements ingest.MemorySharer.
+func (r *enrichedReader) DelaysRecords() bool {
+	sharer, ok := r.Reader.(ingest.MemorySharer)
+	return ok && sharer.DelaysRecords()
+}
+
 // resolveTimeout limits one attempt to resolve a batch's schemas.
 const resolveTimeout = 15 * time.Second
 

@@ -72,7 +72,9 @@ type Reader struct {
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the current fetch or sleep
 	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
 	// buffered since.
-	fetchedAt  time.Time
+	fetchedAt time.Time
+	// behindAt is when the stream last responded before a batch that did not reach its end was returned.
+	behindAt   time.Time
 	wasIdle    bool // the latest fetch returned no batch
 	backlogged bool // the latest batch was far from the end of the stream
 }
@@ -180,7 +182,7 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration) (*ingest.RawBa
 	start, heard := time.Now(), r.open.LastResponse()
 	b, err := r.Fetch(ctx)
 	if r.wasIdle = isIdle(ctx, err); r.wasIdle {
-		r.progress.recordIdleFetch(heard, r.sink.CaughtUp)
+		r.recordTimeout(heard)
 		return nil, nil
 	}
 	if err != nil {
@@ -189,8 +191,21 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration) (*ingest.RawBa
 	if r.fetchedAt = heard; heard.IsZero() {
 		r.fetchedAt = start
 	}
+	if b.Lag > 0 {
+		r.behindAt = r.open.LastResponse()
+	}
 	r.stream.env.Metrics.Steps.WithLabelValues(metrics.StepFetch).Observe(time.Since(start).Seconds())
 	return b, nil
+}
+
+// recordTimeout records a fetch without a batch, before which the stream had last responded at heard. The sink is caught
+// up only if that response left no records behind. Otherwise change events of other partitions would overtake them.
+func (r *Reader) recordTimeout(heard time.Time) {
+	if sharer, ok := r.open.(ingest.MemorySharer); ok && sharer.DelaysRecords() {
+		r.progress.SetWaiting(false) // a wait for memory is no silence of the stream
+	} else if heard.After(r.behindAt) {
+		r.progress.recordIdleFetch(heard, r.sink.CaughtUp)
+	}
 }
 
 // PollTimeout returns the timeout for a fetch that should return about once per period.

@@ -188,7 +188,9 @@ func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int
 		r.reader.ReleaseRows()
 		r.progress.SetWaiting(true)
 		defer r.progress.SetWaiting(false)
-		r.reader.Sleep(ctx, pollInterval)
+		for ctx.Err() == nil && r.f.admitBatch() != nil { // Sleep may close the reader, which would fetch the batch again
+			r.reader.Sleep(ctx, pollInterval)
+		}
 		return 0, nil
 	}
 	if err != nil {

@@ -75,8 +75,9 @@ type Reader struct {
 	fetchedAt time.Time
 	// behindAt is when the stream last responded before a batch that did not reach its end was returned.
 	behindAt   time.Time
-	wasIdle    bool // the latest fetch returned no batch
-	backlogged bool // the latest batch was far from the end of the stream
+	usedAt     time.Time // when a batch was last fetched from the stream, or the sink last took records
+	wasIdle    bool      // the latest fetch returned no batch
+	backlogged bool      // the latest batch was far from the end of the stream
 }
 
 // NewReader returns a closed reader of a partition. The caller must release it.
@@ -115,7 +116,7 @@ func (r *Reader) step(ctx context.Context) error {
 		r.progress.recordStart(at.Offset)
 	}
 	timeout, err := r.sink.Prepare(ctx)
-	if err != nil || timeout == 0 || r.throttle(ctx) {
+	if err != nil || timeout == 0 || r.open == nil || r.throttle(ctx) { // Prepare may have closed the reader
 		return err
 	}
 	b, err := r.poll(ctx, timeout)
@@ -125,6 +126,9 @@ func (r *Reader) step(ctx context.Context) error {
 	records, err := r.sink.Append(ctx, b)
 	if holder, ok := r.open.(batchHolder); ok && len(r.unread) == 0 {
 		holder.ReleaseBatch()
+	}
+	if records > 0 {
+		r.usedAt = time.Now()
 	}
 	if err == nil {
 		r.backoff.Reset()
@@ -160,9 +164,6 @@ func (r *Reader) throttle(ctx context.Context) bool {
 	if wait <= 0 || r.sink.RateLimit() <= 0 {
 		return false
 	}
-	if wait > maxSharedWait {
-		r.ReleaseMemory()
-	}
 	r.progress.SetWaiting(true)
 	defer r.progress.SetWaiting(false)
 	r.Sleep(ctx, min(wait, 100*time.Millisecond))
@@ -191,7 +192,7 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration) (*ingest.RawBa
 	if r.fetchedAt = heard; heard.IsZero() {
 		r.fetchedAt = start
 	}
-	if b.Lag > 0 {
+	if r.usedAt = time.Now(); b.Lag > 0 {
 		r.behindAt = r.open.LastResponse()
 	}
 	r.stream.env.Metrics.Steps.WithLabelValues(metrics.StepFetch).Observe(time.Since(start).Seconds())
@@ -222,8 +223,12 @@ func (r *Reader) interruptible(ctx context.Context, d time.Duration) (context.Co
 	return ctx, cancel
 }
 
-// Sleep waits for d, or until the reader is woken. Only the sink of a running reader may call it.
+// Sleep waits for d, or until the reader is woken. Only the sink of a running reader may call it. If the sink has taken no
+// records for a while, Sleep closes a reader that holds more than its share of memory.
 func (r *Reader) Sleep(ctx context.Context, d time.Duration) {
+	if time.Since(r.usedAt) > maxSharedWait && r.exceedsShare() {
+		r.Close()
+	}
 	ctx, cancel := r.interruptible(ctx, d)
 	defer cancel()
 	if !r.sink.Interrupted() {
@@ -300,12 +305,9 @@ func isIdle(ctx context.Context, err error) bool { return err != nil && errors.I
 // Unread makes b the result of the next Fetch. It must be the last batch or a suffix of it.
 func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 
-// ReleaseMemory gives up the memory that the reader shares with other readers. If unprocessed records hold it, the
-// reader closes, and fetches them again later.
+// ReleaseMemory gives up the memory that the reader shares with other readers. If an unread batch holds it, the
+// reader closes, and fetches the batch again later.
 func (r *Reader) ReleaseMemory() {
-	if r.exceedsShare() {
-		r.Close()
-	}
 	holder, ok := r.open.(batchHolder)
 	switch {
 	case !ok:
@@ -325,7 +327,7 @@ func (r *Reader) exceedsShare() bool {
 const maxSharedWait = 500 * time.Millisecond
 
 // Await calls wait, which may block until other partitions have made progress, and must not use the reader or its
-// batches. If that takes long, Await gives up the shared memory that those partitions could be waiting for.
+// batches. If that takes long, Await closes a reader that holds memory that those partitions could be waiting for.
 func (r *Reader) Await(wait func() error) error {
 	if !r.exceedsShare() {
 		return wait()
@@ -336,7 +338,7 @@ func (r *Reader) Await(wait func() error) error {
 	case err := <-result:
 		return err
 	case <-time.After(maxSharedWait):
-		r.ReleaseMemory()
+		r.Close()
 		return <-result
 	}
 }

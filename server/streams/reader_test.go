@@ -125,7 +125,8 @@ type sharingReader struct {
 	closed *atomic.Bool
 }
 
-func (sharingReader) ExceedsShare() bool { return true }
+func (sharingReader) ExceedsShare() bool  { return true }
+func (sharingReader) DelaysRecords() bool { return false }
 
 func (r sharingReader) Close() error {
 	r.closed.Store(true)

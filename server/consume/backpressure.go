@@ -38,7 +38,7 @@ func (c *Consumer) heldBytes() int64 {
 }
 
 // mustWaitForMemory reports whether consuming segments exceed the hard memory limit. The consumer of an empty
-// segment waits only if a seal or a build can free memory.
+// segment, or one that is catching up to its segment's end, waits only if canWaitForMemory allows it.
 func (c *Consumer) mustWaitForMemory() bool {
 	return c.svc.segments.Memory.MustPause(c.owner) && (!c.isEmpty() && !c.completion.catchingUp() || c.canWaitForMemory())
 }

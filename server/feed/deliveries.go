@@ -14,8 +14,8 @@ import (
 
 // deliveryAssembler turns the records of all partitions into one unit per delivery. It aligns markers like the
 // barriers in Carbone et al., "Lightweight Asynchronous Snapshots for Distributed Dataflows", 2015: a reader
-// stops at its marker until the other partitions have reached theirs. The other readers never wait for memory,
-// because the assembler spills their rows.
+// stops at its marker until the other partitions have reached theirs. The other readers never wait for memory
+// that only a commit would free, because the assembler spills their rows.
 //
 // If the markers differ, some partition has lost or repeated one. The partitions at the oldest marker then read
 // on, and the unit grows until all partitions agree again.

@@ -49,7 +49,8 @@ func ReservesMemory(dec ingest.Decoder) bool {
 	return ok
 }
 
-// DropBuffers frees all that a decoder of this package keeps from earlier batches, including Decoded.Unmatched.
+// DropBuffers leaves to the garbage collector all that a decoder of this package keeps from earlier batches, including
+// Decoded.Unmatched.
 func DropBuffers(dec ingest.Decoder) {
 	if d, ok := dec.(*cancelableDecoder); ok {
 		d.dropped = weak.Make(d.stages)

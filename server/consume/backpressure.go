@@ -148,11 +148,26 @@ func (c *Consumer) canWaitForMemory() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.consumers[s.finishing] == nil {
-		s.finishing = c.Name()
+	holder := s.consumers[s.finishing.segment]
+	if holder != nil && int64(holder.live.Rows()) != s.finishing.rows {
+		s.finishing.rows, s.finishing.grew = int64(holder.live.Rows()), time.Now()
 	}
-	return s.finishing != c.Name()
+	if holder == nil || holder != c && time.Since(s.finishing.grew) > maxFinisherStall {
+		s.finishing = finisher{c.Name(), int64(c.live.Rows()), time.Now()}
+	}
+	return s.finishing.segment != c.Name()
 }
+
+// finisher is the segment that may exceed the memory limit; see canWaitForMemory.
+type finisher struct {
+	segment string
+	rows    int64
+	grew    time.Time // when rows was last seen to change
+}
+
+// maxFinisherStall is how long a finisher may get no rows before another segment takes its place. Its stream
+// may be unreachable, which must not stop other tables.
+const maxFinisherStall = 30 * time.Second
 
 var errTooLarge = errors.New("the segment is too large for this server")
 

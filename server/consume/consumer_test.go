@@ -273,3 +273,23 @@ func TestLimitIsCheckedAfterWaitingToDecode(t *testing.T) {
 		}
 	})
 }
+
+func TestStalledFinisherIsReplaced(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		running := startReplica(t, "a", "", 10)
+		svc := &Service{segments: running.svc.segments, consumers: map[string]*Consumer{}}
+		catchUp := func(name string) *Consumer {
+			c := &Consumer{svc: svc}
+			c.seg, c.live, c.completion.goal = &pb.Segment{Name: name}, running.live, new(pb.Segment)
+			svc.consumers[name] = c
+			return c
+		}
+		stalled, other := catchUp("stalled"), catchUp("other")
+		if stalled.canWaitForMemory() || !other.canWaitForMemory() {
+			t.Fatal("exactly the first consumer must continue")
+		}
+		if time.Sleep(maxFinisherStall + time.Second); stalled.canWaitForMemory() || other.canWaitForMemory() || !stalled.canWaitForMemory() {
+			t.Error("the other consumer has not taken over")
+		}
+	})
+}

@@ -68,7 +68,7 @@ type Service struct {
 	tables    map[uint32]*tableRuntime
 	consumers map[string]*Consumer
 	byTable   map[uint32][]*Consumer // the same consumers, by table ID
-	finishing string                 // the segment that may exceed the memory limit; see canWaitForMemory
+	finishing finisher
 }
 
 // New returns a service without tables.

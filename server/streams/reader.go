@@ -164,6 +164,9 @@ func (r *Reader) throttle(ctx context.Context) bool {
 	if wait <= 0 || r.sink.RateLimit() <= 0 {
 		return false
 	}
+	if wait > maxSharedWait && r.exceedsShare() { // Sleep would notice only after that time
+		r.Close()
+	}
 	r.progress.SetWaiting(true)
 	defer r.progress.SetWaiting(false)
 	r.Sleep(ctx, min(wait, 100*time.Millisecond))

@@ -102,13 +102,13 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 		cancel(why)
 		time.AfterFunc(executor.AbandonDelay, func() { f.Abandon(why) })
 	}
-	out.track = func(bytes int64) *resource.Account { return g.s.cfg.Memory.Track(f.User, ctx.Done(), bytes, evict) }
+	out.track = func(bytes int64) *resource.Account { return g.s.cfg.Memory.Track(ctx, f.User, bytes, evict) }
 	size := proto.Size(r)
 	if len(r.Fragment) >= api.MinChargedMessageBytes/maxConstantExpansion {
 		size += max(f.ConstantBytes()-len(r.Fragment), 0)
 	}
 	if size >= api.MinChargedMessageBytes {
-		memory := g.s.cfg.Memory.OpenFor(f.User, ctx.Done(), 0, evict)
+		memory := g.s.cfg.Memory.OpenFor(ctx, f.User, 0, evict)
 		defer memory.Close()
 		if err := memory.Reserve(int64(size)); err != nil {
 			return out.Send(&pb.QueryChunk{Error: queryError(err)})

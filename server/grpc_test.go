@@ -293,7 +293,7 @@ func testLargeMessagesReserveMemory(t *testing.T) {
 	var tracked int64
 	rows := &resultStream{ServerStreamingServer: &chunkCounter{}, track: func(bytes int64) *resource.Account {
 		tracked = bytes
-		return c.memory.Track("", nil, bytes, nil)
+		return c.memory.Track(context.Background(), "", bytes, nil)
 	}}
 	// Sending must not fail, because an aggregation sends its groups when it has run out of memory.
 	if err := rows.put(&column.Batch{N: 1, Cols: []*column.Vector{column.NewConst(value, 1)}}); err != nil || tracked < int64(2*len(value.B)) {

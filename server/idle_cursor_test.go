@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -47,7 +48,7 @@ func testIdleCursorYieldsServerMemory(t *testing.T, remote bool) {
 	}
 	// Fill the pool with statements that each hold less than the cursor, and have no user who could overdraw it.
 	for range c.memory.Size() / (held / 4) {
-		other := c.memory.Open(nil, 0, func(error) {})
+		other := c.memory.Open(context.Background(), 0, func(error) {})
 		defer other.Close()
 		if err := other.Reserve(held / 4); err != nil {
 			t.Fatal(err)

@@ -140,7 +140,7 @@ func TestLargeChangeEventWaitsForMemory(t *testing.T) {
 		var others []*resource.Account
 		f := newDocumentFeed(t, "WITH (mode = upsert, deleted_by = gone", func(s *Server) {
 			s.env.Memory = resource.NewPool(poolBytes)
-			other := s.env.Memory.Open(nil, 0, func(error) {})
+			other := s.env.Memory.Open(context.Background(), 0, func(error) {})
 			if others = append(others, other); !other.TryReserve(poolBytes - bodyBytes) {
 				t.Fatal("could not fill the pool")
 			}

@@ -132,7 +132,7 @@ type tableColumn struct{ table, column string }
 func (c *pathCollector) Rows(ctx context.Context, pool *resource.Pool, st *clusterview.State, segments *segstore.Set, names []string) (*column.Batch, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	memory := pool.Open(ctx.Done(), pool.Size()/2, cancel)
+	memory := pool.Open(ctx, pool.Size()/2, cancel)
 	defer memory.Close()
 	bySegment, err := inspectSegments(ctx, segments, names, func(ctx context.Context, h *segstore.Handle) (map[tableColumn][]pathCount, error) {
 		return c.countSegment(ctx, memory, st.Tables[h.TableID], segments, h)

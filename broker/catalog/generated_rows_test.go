@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"context"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -22,7 +23,7 @@ func (longStatementSession) Statements() []fn.PreparedStatement {
 func TestGeneratedRowsAreCharged(t *testing.T) {
 	c := New(newFakeSource())
 	ctx := &fn.Context{Context: t.Context(), User: "admin", Session: longStatementSession{fakeSession{c: c}}}
-	ctx.Memory = resource.NewPool(1<<30).Open(nil, 1<<20, func(error) {})
+	ctx.Memory = resource.NewPool(1<<30).Open(context.Background(), 1<<20, func(error) {})
 	if _, err := c.builtin(defsBySchema()["pg_catalog"]["pg_prepared_statements"]).Scan(ctx, nil); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("got %v, want an out-of-memory error", err)
 	}
@@ -33,7 +34,7 @@ func TestFewStatementsGenerateRowsAtOnce(t *testing.T) {
 		var running atomic.Int64
 		pool := resource.NewPool(1 << 30)
 		for range 2 * resource.Cores() {
-			ctx := &fn.Context{Context: t.Context(), Memory: pool.Open(nil, 0, func(error) {})}
+			ctx := &fn.Context{Context: t.Context(), Memory: pool.Open(context.Background(), 0, func(error) {})}
 			go generate(ctx, &relationDef{}, func() (*column.Batch, error) {
 				running.Add(1)
 				<-ctx.Done()

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"context"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -37,7 +38,7 @@ func TestRowsetFillsRemainingColumns(t *testing.T) {
 func TestRowsetObservesMemoryLimit(t *testing.T) {
 	for _, width := range []int{8, 100 << 10} {
 		r := newRowset(parseDef("system t 1 v body:text unset:text", nil), "body")
-		memory := resource.NewPool(4<<20).Open(nil, 1<<10, nil)
+		memory := resource.NewPool(4<<20).Open(context.Background(), 1<<10, nil)
 		defer memory.Close()
 		err := plan.Interruptible(&fn.Context{Context: t.Context(), Memory: memory}, func() error {
 			for range 8 << 20 / width {

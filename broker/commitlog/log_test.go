@@ -93,7 +93,7 @@ func TestUsersTakeTurnsToLoadArchives(t *testing.T) {
 		log.Cache.SetCapacity(1) // keeps only the latest archive
 		began := time.Now()
 		read := func(user string, number uint64) {
-			ctx := userContext{t.Context(), (*resource.Pool)(nil).OpenFor(user, nil, 0, nil)}
+			ctx := userContext{t.Context(), (*resource.Pool)(nil).OpenFor(context.Background(), user, 0, nil)}
 			if c, err := log.Record(ctx, number); err != nil || c.Number != number {
 				t.Errorf("got %v, %v, want commit %d", c, err, number)
 			}

@@ -140,7 +140,7 @@ func (h *Handler) chargeStored(sr *storedResponse, bytes int64) error {
 	if sr.result == nil {
 		return errResultExpired
 	}
-	sr.memory = h.cfg.Memory.OpenFor(sr.account, nil, 0, func(error) {
+	sr.memory = h.cfg.Memory.OpenFor(context.Background(), sr.account, 0, func(error) {
 		safego.Daemon(nil, func() { h.store.drop(sr.resp.RequestID) }) // drop waits for a page read, which may wait for the pool
 	})
 	return sr.memory.Reserve(bytes)

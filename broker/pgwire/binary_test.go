@@ -179,7 +179,7 @@ func TestBitParametersAreCharged(t *testing.T) {
 func TestEncodingOfWideNumericsIsCanceled(t *testing.T) {
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	ctx := &fn.Context{Context: canceled, Memory: resource.NewPool(1<<20).Open(canceled.Done(), 0, nil)}
+	ctx := &fn.Context{Context: canceled, Memory: resource.NewPool(1<<20).Open(canceled, 0, nil)}
 	wide := column.NumericValue(schema.Numeric, column.Numeric{Coef: column.Pow10(6000)})
 	for _, format := range []int16{formatText, formatBinary} {
 		e := encoder{w: newWriter(io.Discard), ctx: ctx, formats: []int16{format}}

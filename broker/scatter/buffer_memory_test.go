@@ -44,7 +44,7 @@ func TestBufferedResponsesAreCharged(t *testing.T) {
 // The request that has lost a hedge race can outlive its statement.
 func TestClosedBufferMemoryLeavesThePoolAlone(t *testing.T) {
 	pool := resource.NewPool(1 << 20)
-	m := &bufferMemory{account: pool.OpenFor("u", nil, 0, func(error) {})}
+	m := &bufferMemory{account: pool.OpenFor(context.Background(), "u", 0, func(error) {})}
 	b := &column.Batch{Cols: []*column.Vector{column.New(schema.Int64, 100)}}
 	entry, _ := m.reserve(b, false)
 	m.close()

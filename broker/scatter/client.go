@@ -224,7 +224,7 @@ func (r *remote) emitChunk(ctx context.Context, chunk *pb.QueryChunk, received i
 	chunk.Batch = nil // frees the encoded batch while emit blocks
 	const expectedGrowth = 4
 	if buffered, last := min(expectedGrowth*received, api.StreamWindowBytes), chunk.Stats != nil; buffered >= api.MinChargedMessageBytes && !last {
-		defer r.memory.Pool().Track(r.memory.User(), ctx.Done(), int64(buffered), r.memory.Evict).Close()
+		defer r.memory.Pool().Track(ctx, r.memory.User(), int64(buffered), r.memory.Evict).Close()
 	}
 	return emit(b)
 }

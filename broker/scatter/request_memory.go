@@ -29,7 +29,7 @@ func (r *remote) withMemory(ctx context.Context, n int, encode func() error) (er
 		return encode()
 	}
 	canceled := requestSlots.Run(ctx, r.memory.User(), func() {
-		memory := r.memory.Pool().OpenFor(r.memory.User(), ctx.Done(), 0, func(error) {}) // encode cannot be interrupted
+		memory := r.memory.Pool().OpenFor(ctx, r.memory.User(), 0, func(error) {}) // encode cannot be interrupted
 		defer memory.Close()
 		if err = memory.Reserve(int64(n)); err == nil {
 			err = encode()

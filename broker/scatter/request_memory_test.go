@@ -32,7 +32,7 @@ func (c dialingConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grp
 
 func TestLargeRequestsReserveMemory(t *testing.T) {
 	pool := resource.NewPool(8 << 20)
-	r := &remote{memory: pool.OpenFor("u", nil, 1<<20, func(error) {})}
+	r := &remote{memory: pool.OpenFor(context.Background(), "u", 1<<20, func(error) {})}
 	defer r.memory.Close()
 	encode := func(bytes int) error {
 		constant := &plan.Const{Value: column.TextValue(strings.Repeat("x", bytes))}
@@ -60,7 +60,7 @@ func TestBlockedStreamYieldsItsWindow(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		pool := resource.NewPool(api.StreamWindowBytes / 2)
 		ctx, evict := context.WithCancelCause(t.Context())
-		r := &remote{memory: pool.OpenFor("idle", ctx.Done(), 0, evict)}
+		r := &remote{memory: pool.OpenFor(ctx, "idle", 0, evict)}
 		defer r.memory.Close()
 		raw, err := batchcodec.Encode(&column.Batch{N: 1})
 		if err != nil {
@@ -73,7 +73,7 @@ func TestBlockedStreamYieldsItsWindow(t *testing.T) {
 		if time.Sleep(time.Second); pool.Used() != api.StreamWindowBytes || ctx.Err() != nil {
 			t.Fatalf("the stream holds %d bytes, and its statement has the error %v", pool.Used(), context.Cause(ctx))
 		}
-		if err := pool.OpenFor("other", nil, 0, nil).Reserve(pool.Size()); err != nil || sqlerr.Code(context.Cause(ctx)) != sqlerr.OutOfMemory {
+		if err := pool.OpenFor(context.Background(), "other", 0, nil).Reserve(pool.Size()); err != nil || sqlerr.Code(context.Cause(ctx)) != sqlerr.OutOfMemory {
 			t.Errorf("another user got the error %v, and the blocked statement got %v", err, context.Cause(ctx))
 		}
 	})

@@ -119,7 +119,7 @@ func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 func (s *Session) beginFetch() (_ *fn.Context, done func()) {
 	ctx, _, stop := s.interruptible(context.Background())
 	fetch := s.FnContext(ctx)
-	fetch.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), 0, s.abort)
+	fetch.Memory = s.eng.cfg.Memory.OpenFor(ctx, s.opt.User, 0, s.abort)
 	return fetch, func() {
 		fetch.Memory.Close()
 		stop()

@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -107,7 +108,7 @@ func (h *definitionHolder) charge(bytes int64) {
 	h.account.Close()
 	h.account, h.bytes = nil, bytes
 	if s := h.session; bytes > 0 {
-		h.account = s.eng.definitions.pool.Track(s.opt.User, nil, bytes, s.abort)
+		h.account = s.eng.definitions.pool.Track(context.Background(), s.opt.User, bytes, s.abort)
 	}
 }
 

@@ -203,7 +203,7 @@ func (s *Session) beginStatement(ctx context.Context, ex *stmt.Execution, text s
 	ex.Ctx, ex.Stop = dctx, stop
 	ex.Charge = s.openQuotaCharge()
 	q, paused := ex.Running, ex.Paused
-	ex.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, dctx.Done(), ex.Charge.Memory(ex.MemoryLimit(p.MemoryLimit)), func(why error) { s.evict(q, paused, why) })
+	ex.Memory = s.eng.cfg.Memory.OpenFor(dctx, s.opt.User, ex.Charge.Memory(ex.MemoryLimit(p.MemoryLimit)), func(why error) { s.evict(q, paused, why) })
 	ex.FnCtx = s.FnContext(dctx)
 	ex.FnCtx.Memory = ex.Memory
 }

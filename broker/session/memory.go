@@ -47,7 +47,7 @@ const (
 // openMemory opens the session's account. Its limit equals the default memory_limit.
 func (s *Session) openMemory() {
 	pool := s.eng.cfg.Memory
-	s.memory.reservation.Account = pool.OpenFor(s.opt.User, nil, pool.Size()/2, s.abort)
+	s.memory.reservation.Account = pool.OpenFor(context.Background(), s.opt.User, pool.Size()/2, s.abort)
 	s.definitions = &definitionHolder{session: s, statements: map[*stmt.Prepared][]*schema.Table{}}
 	s.inbox.memory = s.memory.reservation.Account
 }

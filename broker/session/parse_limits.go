@@ -37,7 +37,7 @@ func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err err
 	ctx, done := s.beginPlanning(context.Background(), text)
 	defer done()
 	// The syntax tree has its own account, because minPlanningBytes does not apply to it.
-	memory := s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.MemoryLimit(), *s.cancelUnlisted.Load())
+	memory := s.eng.cfg.Memory.OpenFor(ctx, s.opt.User, s.MemoryLimit(), *s.cancelUnlisted.Load())
 	defer memory.Close()
 	canceled := s.eng.parsers.Run(ctx.Context, s.opt.User, func() {
 		if err = memory.Reserve(sql.ParseBytes(text)); err == nil {
@@ -53,7 +53,7 @@ func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err err
 func (s *Session) beginPlanning(ctx context.Context, text string) (_ *fn.Context, done func()) {
 	ctx, cancel, stop := s.interruptible(ctx)
 	planning := s.FnContext(ctx)
-	planning.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.planningLimit(), cancel)
+	planning.Memory = s.eng.cfg.Memory.OpenFor(ctx, s.opt.User, s.planningLimit(), cancel)
 	var q *stmt.Running
 	if len(text) >= longText && s.running.Load() == nil {
 		q = &stmt.Running{ID: s.newID(), Text: text, Start: s.eng.now(), Cancel: cancel}

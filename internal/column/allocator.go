@@ -1,7 +1,6 @@
 package column
 
 import (
-	"context"
 	"math"
 	"slices"
 	"unsafe"
@@ -76,8 +75,8 @@ func (v *Vector) Inherit(src *Vector) {
 // AbortIfCanceled calls sqlerr.Abort if the statement of v has been canceled. It is for kernels that have
 // no context, and that can spend milliseconds on one value.
 func (v *Vector) AbortIfCanceled() {
-	if v.mem.account.Canceled() {
-		sqlerr.Abort(sqlerr.New(sqlerr.QueryCanceled, "canceling statement: %w", context.Canceled))
+	if account := v.mem.account; account.Canceled() {
+		sqlerr.Abort(sqlerr.Canceled(account.Context()))
 	}
 }
 

@@ -1,6 +1,7 @@
 package column
 
 import (
+	"context"
 	"runtime/debug"
 	"testing"
 
@@ -34,14 +35,15 @@ func TestVectorWithoutAccountMustFitInTheHeap(t *testing.T) {
 func TestAppendAllIsInterrupted(t *testing.T) {
 	const rows = 100_000
 	for _, x := range []Value{IntValue(schema.Int64, 1), TextValue("")} {
-		canceled, src := make(chan struct{}), NewConst(x, rows).Flatten()
-		v := NewCharged(resource.NewPool(1<<30).Open(canceled, 0, func(error) {}), x.Type, 2*rows)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		src := NewConst(x, rows).Flatten()
+		v := NewCharged(resource.NewPool(1<<30).Open(ctx, 0, func(error) {}), x.Type, 2*rows)
 		if v.AppendAll(src); v.N != rows || v.Value(rows-1).I != x.I {
 			t.Errorf("%v: got %d rows that end with %v", x.Type, v.N, v.Value(v.N-1))
 		}
-		close(canceled)
-		if err := resource.Abortable(func() error { v.AppendAll(src); return nil }); sqlerr.Code(err) != sqlerr.QueryCanceled {
-			t.Errorf("%v: got %v, want SQLSTATE 57014", x.Type, err)
+		cancel(sqlerr.New(sqlerr.OutOfMemory, "evicted"))
+		if err := resource.Abortable(func() error { v.AppendAll(src); return nil }); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("%v: got %v, want the cause of the cancellation", x.Type, err)
 		}
 	}
 }

@@ -36,7 +36,7 @@ const (
 func Serve(pool *resource.Pool, user string, w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	m := &Request{cancel: cancel, control: http.NewResponseController(w)}
-	m.account = pool.OpenFor(user, ctx.Done(), 0, m.Abort)
+	m.account = pool.OpenFor(ctx, user, 0, m.Abort)
 	defer m.close()
 	if n := headerBytes(r); n > freeHeaderBytes {
 		if err := m.account.Reserve(n); err != nil {

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"log/slog"
 	"runtime"
 	"runtime/debug"
@@ -85,7 +86,7 @@ func TestStatementTakesTheMemoryOfCaches(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	pool := NewPool(256 << 20)
 	cache := newFullCache(pool, 400)
-	if err := pool.OpenFor("user", nil, 0, nil).Reserve(200 << 20); err != nil {
+	if err := pool.OpenFor(context.Background(), "user", 0, nil).Reserve(200 << 20); err != nil {
 		t.Error(err)
 	}
 	if share := pool.CacheShare(); share != 0.25 {
@@ -100,7 +101,7 @@ func TestStatementDoesNotWaitForeverForACache(t *testing.T) {
 	pool := NewPool(256 << 20)
 	locked := newFullCache(pool, 400)
 	locked.mu.Lock()
-	if pool.OpenFor("user", nil, 0, nil).Reserve(200<<20) == nil {
+	if pool.OpenFor(context.Background(), "user", 0, nil).Reserve(200<<20) == nil {
 		t.Error("the cache and the reservation together exceed the limit")
 	}
 	locked.mu.Unlock()

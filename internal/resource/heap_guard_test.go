@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"testing"
@@ -15,21 +16,20 @@ func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 	var canceled []string
 	var computing []*Account
 	accounts := map[string][]*Account{}
-	open := func(user string, done <-chan struct{}, age time.Duration) {
-		a := pool.OpenFor(user, done, 0, func(error) { canceled = append(canceled, user) })
+	open := func(ctx context.Context, user string, age time.Duration) {
+		a := pool.OpenFor(ctx, user, 0, func(error) { canceled = append(canceled, user) })
 		accounts[user] = append(accounts[user], a)
 		if a.opened -= age; user != "waiting" {
 			computing = append(computing, a)
 		}
 	}
-	running := make(chan struct{})
-	open("many", running, 2*time.Hour)
-	open("many", running, 2*time.Hour)
-	open("long", running, 3*time.Hour)
-	open("waiting", running, 8*time.Hour)
-	open("brief", running, -time.Hour)
-	open("session", nil, 9*time.Hour)
-	open("", running, 9*time.Hour)
+	open(t.Context(), "many", 2*time.Hour)
+	open(t.Context(), "many", 2*time.Hour)
+	open(t.Context(), "long", 3*time.Hour)
+	open(t.Context(), "waiting", 8*time.Hour)
+	open(t.Context(), "brief", -time.Hour)
+	open(context.Background(), "session", 9*time.Hour)
+	open(t.Context(), "", 9*time.Hour)
 
 	guard := heapGuard{pool: pool, log: slog.New(slog.DiscardHandler)}
 	for range minActivity {
@@ -70,7 +70,7 @@ func TestHeapGuardMovesOnFromOverdueStatements(t *testing.T) {
 		pool := NewPool(1 << 20)
 		var canceled []string
 		for i, user := range []string{"newer", "stuck"} {
-			a := pool.OpenFor(user, make(chan struct{}), 0, func(error) { canceled = append(canceled, user) })
+			a := pool.OpenFor(t.Context(), user, 0, func(error) { canceled = append(canceled, user) })
 			a.opened -= time.Duration(i+1) * time.Hour
 		}
 		guard := heapGuard{pool: pool, log: slog.New(slog.DiscardHandler)}
@@ -93,7 +93,7 @@ func TestHeapGuardEndsSessionsIfTheHeapKeepsGrowing(t *testing.T) {
 		pool := NewPool(1 << 30)
 		var ended []string
 		for _, user := range []string{"one", "many", "many", "large", ""} {
-			a := pool.OpenFor(user, nil, 0, func(error) { ended = append(ended, user) })
+			a := pool.OpenFor(context.Background(), user, 0, func(error) { ended = append(ended, user) })
 			if user == "large" {
 				a.TryReserve(2 * unchargedSessionBytes)
 			}
@@ -116,7 +116,7 @@ func TestHeapGuardEndsSessionsIfTheHeapKeepsGrowing(t *testing.T) {
 		f(sessionGrace/2, 945)
 		f(sessionGrace/2, 960)
 		f(sessionGrace/2, 960, "large")
-		pool.OpenFor("large", nil, 0, func(error) { ended = append(ended, "large") }).TryReserve(2 * unchargedSessionBytes)
+		pool.OpenFor(context.Background(), "large", 0, func(error) { ended = append(ended, "large") }).TryReserve(2 * unchargedSessionBytes)
 		f(sessionGrace, 980, "many", "many") // although the first user has connected again
 		f(sessionGrace, 1000, "one")
 		f(sessionGrace, 1020, "large")

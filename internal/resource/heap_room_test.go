@@ -1,6 +1,8 @@
 package resource
 
 import (
+	"cmp"
+	"context"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -12,7 +14,7 @@ func TestLargeReservationWaitsForGarbage(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	runtime.GC()
 	garbage := weak.Make(new([256 << 20]byte))
-	account := NewPool(256<<20).Open(nil, 0, nil)
+	account := NewPool(256<<20).Open(context.Background(), 0, nil)
 	defer account.Close()
 	if err := account.Reserve(2 << 20); err != nil || garbage.Value() == nil {
 		t.Fatalf("a reservation that fits forced a collection (error: %v)", err)
@@ -25,7 +27,7 @@ func TestLargeReservationWaitsForGarbage(t *testing.T) {
 func TestFullHeapRejectsHeavyUsers(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	uncharged, pool := new([460 << 20]byte), NewPool(256<<20)
-	heavy, light := pool.OpenFor("heavy", nil, 0, nil), pool.OpenFor("light", nil, 0, nil)
+	heavy, light := pool.OpenFor(context.Background(), "heavy", 0, nil), pool.OpenFor(context.Background(), "light", 0, nil)
 	if err := heavy.Reserve(20 << 20); err == nil || pool.Used() != 0 {
 		t.Errorf("got %v and %d reserved bytes, want an error and none", err, pool.Used())
 	}
@@ -40,7 +42,7 @@ func TestFullHeapRejectsHeavyUsers(t *testing.T) {
 
 func TestReservationMustFitBesideLiveObjects(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
-	uncharged, account := new([400 << 20]byte), NewPool(256<<20).OpenFor("user", nil, 0, nil)
+	uncharged, account := new([400 << 20]byte), NewPool(256<<20).OpenFor(context.Background(), "user", 0, nil)
 	if account.Reserve(200<<20) == nil {
 		t.Error("the live objects and the reservation together exceed the limit")
 	}
@@ -62,7 +64,7 @@ func TestSmallAllocationsWaitBeyondTheLimit(t *testing.T) {
 	defer overLimitNow.Store(false)
 	pool := NewPool(256 << 20)
 	for name, allocate := range map[string]func(){
-		"charged":   func() { _ = pool.Open(nil, 0, nil).Reserve(1000) },
+		"charged":   func() { _ = pool.Open(context.Background(), 0, nil).Reserve(1000) },
 		"uncharged": func() { CheckUncharged(100_000) },
 	} {
 		live := new([256 << 20]byte)
@@ -104,24 +106,24 @@ func TestFullHeapEndsLargeIdleHolder(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	for name, c := range map[string]struct {
 		charged    int64
-		done       <-chan struct{}
+		ctx        context.Context
 		idleChecks int
 		wantEnded  bool
 	}{
 		"small session":     {charged: 30 << 20},
 		"large session":     {charged: 100 << 20, wantEnded: true},
-		"running statement": {charged: 100 << 20, done: t.Context().Done(), idleChecks: 5},
-		"idle cursor":       {charged: 100 << 20, done: t.Context().Done(), idleChecks: 100, wantEnded: true},
+		"running statement": {charged: 100 << 20, ctx: t.Context(), idleChecks: 5},
+		"idle cursor":       {charged: 100 << 20, ctx: t.Context(), idleChecks: 100, wantEnded: true},
 	} {
 		pool, ended := NewPool(256<<20), false
-		if err := pool.OpenFor("holder", c.done, 0, func(error) { ended = true }).Reserve(c.charged); err != nil {
+		if err := pool.OpenFor(cmp.Or(c.ctx, context.Background()), "holder", 0, func(error) { ended = true }).Reserve(c.charged); err != nil {
 			t.Fatal(err)
 		}
 		for range c.idleChecks {
 			pool.sampleActivity()
 		}
 		held := new([460 << 20]byte)
-		if err := pool.OpenFor("other", nil, 0, nil).Reserve(20 << 20); err == nil || ended != c.wantEnded {
+		if err := pool.OpenFor(context.Background(), "other", 0, nil).Reserve(20 << 20); err == nil || ended != c.wantEnded {
 			t.Errorf("%s: ended is %v, and the other user got the error %v", name, ended, err)
 		}
 		runtime.KeepAlive(held)

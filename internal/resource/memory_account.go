@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +24,8 @@ type Account struct {
 	taken atomic.Int64 // the sum of all reservations and charges, released or not
 	// end cancels the statement when the pool is exhausted and picks this statement to free memory.
 	end     func(error)
-	done    <-chan struct{}           // closed when the statement ends
+	ctx     context.Context           // ends with the statement; nil without a pool
+	done    <-chan struct{}           // ctx.Done(), which is nil for a session
 	evicted atomic.Pointer[time.Time] // when Evict was first called, or nil
 	closing atomic.Bool
 	opened  time.Duration // as returned by uptime
@@ -45,7 +47,7 @@ func (a *Account) OpenScratch() *Account {
 	if a == nil {
 		return nil
 	}
-	return a.pool.open(&Account{user: a.user, done: a.done, limit: a.limit, end: a.end, scoped: a.scoped})
+	return a.pool.open(&Account{user: a.user, ctx: a.ctx, done: a.done, limit: a.limit, end: a.end, scoped: a.scoped})
 }
 
 // Evict cancels the statement as if the pool needed its memory. a may be nil.
@@ -169,6 +171,9 @@ func (a *Account) Canceled() bool {
 		return false
 	}
 }
+
+// Context returns the context of the account's statement. Its cause says why Canceled is true.
+func (a *Account) Context() context.Context { return a.ctx }
 
 // Release releases n bytes.
 func (a *Account) Release(n int64) {

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"errors"
 	"runtime"
 	"sync"
@@ -42,7 +43,7 @@ func TestChargeLastsWhileReachable(t *testing.T) {
 	}
 	f(NewAccount(chargeSize))
 	p := NewPool(chargeSize)
-	f(p.Open(nil, 0, func(err error) { t.Errorf("canceled: %v", err) }))
+	f(p.Open(context.Background(), 0, func(err error) { t.Errorf("canceled: %v", err) }))
 	if p.Used() != 0 || p.charged.Load() != 0 {
 		t.Errorf("the pool keeps %d bytes, %d of them charged", p.Used(), p.charged.Load())
 	}
@@ -54,7 +55,7 @@ func TestConcurrentGarbageIsNotCharged(t *testing.T) {
 	const workers, size = 4, garbageAllowance / 8
 	// A worker holds at most the charge that it has just received and the one that it is requesting.
 	const limit = 2 * workers * size
-	for _, a := range []*Account{NewAccount(limit), NewPool(limit).Open(nil, 0, func(error) {})} {
+	for _, a := range []*Account{NewAccount(limit), NewPool(limit).Open(context.Background(), 0, func(error) {})} {
 		var wg sync.WaitGroup
 		for range workers {
 			wg.Go(func() {
@@ -82,7 +83,7 @@ func TestReserveEndsProvisionalCharges(t *testing.T) {
 
 func TestClosedAccountChargesNothing(t *testing.T) {
 	p := NewPool(100)
-	a := p.Open(nil, 0, func(error) {})
+	a := p.Open(context.Background(), 0, func(error) {})
 	a.Close()
 	if _, err := a.Charge(nil, Growth{Added: 1000}); err != nil || p.Used() != 0 {
 		t.Errorf("%d bytes used, %v", p.Used(), err)
@@ -92,8 +93,8 @@ func TestClosedAccountChargesNothing(t *testing.T) {
 func TestLightUserDoesNotWaitForAnExhaustedPool(t *testing.T) {
 	pool, canceled := NewPool(128<<20), false
 	var heavy *Account
-	heavy = pool.OpenFor("heavy", nil, 0, func(error) { canceled = true; heavy.Close() })
-	light := pool.OpenFor("light", nil, 0, nil)
+	heavy = pool.OpenFor(context.Background(), "heavy", 0, func(error) { canceled = true; heavy.Close() })
+	light := pool.OpenFor(context.Background(), "light", 0, nil)
 	if err := errors.Join(heavy.Reserve(128<<20), light.Reserve(1<<20)); err != nil || canceled {
 		t.Fatalf("a small reservation: got %v, canceled %t", err, canceled)
 	}
@@ -105,7 +106,7 @@ func TestLightUserDoesNotWaitForAnExhaustedPool(t *testing.T) {
 func TestLightUserDoesNotWaitForASearchForGarbage(t *testing.T) {
 	const size = 128 << 20
 	pool := NewPool(size)
-	heavy, light := pool.OpenFor("heavy", nil, 0, func(error) {}), pool.OpenFor("light", nil, 0, nil)
+	heavy, light := pool.OpenFor(context.Background(), "heavy", 0, func(error) {}), pool.OpenFor(context.Background(), "light", 0, nil)
 	charge, err := heavy.Charge(nil, Growth{Added: size})
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,24 +48,25 @@ func NewPool(size int64) *Pool {
 
 // Open returns the memory account for a new statement. If limit is 0, only the pool's size limits
 // it. end must cancel the statement; the pool calls it, from any goroutine, to reclaim the
-// statement's memory. Closing done aborts a wait for memory.
-func (p *Pool) Open(done <-chan struct{}, limit int64, end func(error)) *Account {
-	return p.OpenFor("", done, limit, end)
+// statement's memory. The end of ctx aborts a wait for memory.
+func (p *Pool) Open(ctx context.Context, limit int64, end func(error)) *Account {
+	return p.OpenFor(ctx, "", limit, end)
 }
 
-// OpenFor is like Open, for memory that a user is responsible for.
-func (p *Pool) OpenFor(user string, done <-chan struct{}, limit int64, end func(error)) *Account {
-	return p.open(&Account{user: user, limit: limit, end: end, done: done})
+// OpenFor is like Open, for memory that a user is responsible for. With a context that never ends, the account
+// counts as a session, which holds memory without doing work.
+func (p *Pool) OpenFor(ctx context.Context, user string, limit int64, end func(error)) *Account {
+	return p.open(&Account{user: user, limit: limit, end: end, ctx: ctx, done: ctx.Done()})
 }
 
 // Track returns an account that holds n bytes which a user's statement cannot avoid, such as the buffers of a network
 // stream. The caller must close it. Track overdraws the pool instead of waiting or evicting, because the statement may be
 // sending rows in order to free memory. Later reservations make room, and may call end.
-func (p *Pool) Track(user string, done <-chan struct{}, n int64, end func(error)) *Account {
+func (p *Pool) Track(ctx context.Context, user string, n int64, end func(error)) *Account {
 	if p == nil {
 		return nil
 	}
-	a := p.OpenFor(user, done, 0, end)
+	a := p.OpenFor(ctx, user, 0, end)
 	a.MarkActive()
 	a.count(n)
 	if !p.tryTake(a, n) {

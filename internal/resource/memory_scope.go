@@ -38,5 +38,5 @@ func OpenScoped(ctx context.Context, limit int64) *Account {
 	if !ok {
 		return NewAccount(limit)
 	}
-	return s.pool.open(&Account{user: s.user, done: ctx.Done(), limit: limit, end: func(error) { s.cancel(ErrScopeEvicted) }, scoped: true})
+	return s.pool.open(&Account{user: s.user, ctx: ctx, done: ctx.Done(), limit: limit, end: func(error) { s.cancel(ErrScopeEvicted) }, scoped: true})
 }

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -71,7 +72,7 @@ func TestHoldTakesMemoryFromStatements(t *testing.T) {
 	p := NewPool(1000)
 	first := p.Hold(nil, 600)
 	var statement *Account
-	statement = p.Open(nil, 0, func(error) { statement.Close() })
+	statement = p.Open(context.Background(), 0, func(error) { statement.Close() })
 	if err := statement.Reserve(500); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("a statement took held memory: %v", err)
 	}
@@ -95,7 +96,7 @@ func TestPoolCancelsLargestStatement(t *testing.T) {
 		p := NewPool(1000)
 		var large *Account
 		var cause error
-		large = p.Open(nil, 0, func(err error) {
+		large = p.Open(context.Background(), 0, func(err error) {
 			cause = err
 			go func() { // simulate a statement that takes a moment to stop
 				time.Sleep(time.Millisecond)
@@ -105,7 +106,7 @@ func TestPoolCancelsLargestStatement(t *testing.T) {
 		if err := large.Reserve(900); err != nil {
 			t.Fatal(err)
 		}
-		small := p.Open(nil, 0, func(err error) { t.Errorf("the small statement was canceled: %v", err) })
+		small := p.Open(context.Background(), 0, func(err error) { t.Errorf("the small statement was canceled: %v", err) })
 		if err := small.Reserve(200); err != nil {
 			t.Errorf("the small statement failed: %v", err)
 		}
@@ -128,20 +129,20 @@ func TestPoolCancelsLargestStatement(t *testing.T) {
 func TestPoolDoesNotWaitForEver(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)
-		large := p.Open(nil, 0, func(error) {})
+		large := p.Open(context.Background(), 0, func(error) {})
 		if err := large.Reserve(900); err != nil {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		if err := p.Open(nil, 0, func(error) {}).Reserve(200); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		if err := p.Open(context.Background(), 0, func(error) {}).Reserve(200); sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("%v", err)
 		}
 		if d := time.Since(start); d != p.reclaimTimeout {
 			t.Errorf("waited %v", d)
 		}
-		done := make(chan struct{})
-		close(done)
-		if err := p.Open(done, 0, func(error) {}).Reserve(200); sqlerr.Code(err) != sqlerr.OutOfMemory || time.Since(start) != p.reclaimTimeout {
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := p.Open(ended, 0, func(error) {}).Reserve(200); sqlerr.Code(err) != sqlerr.OutOfMemory || time.Since(start) != p.reclaimTimeout {
 			t.Errorf("a statement that is over still waits: %v", err)
 		}
 	})
@@ -151,13 +152,13 @@ func TestStuckStatementDoesNotShieldItsUser(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)
 		var idle *Account
-		idle = p.OpenFor("eve", nil, 0, func(error) { idle.Close() })
-		stuck := p.OpenFor("eve", nil, 0, func(error) {})
-		small := p.OpenFor("eve", nil, 0, func(error) { t.Error("a small account was evicted") })
+		idle = p.OpenFor(context.Background(), "eve", 0, func(error) { idle.Close() })
+		stuck := p.OpenFor(context.Background(), "eve", 0, func(error) {})
+		small := p.OpenFor(context.Background(), "eve", 0, func(error) { t.Error("a small account was evicted") })
 		if err := errors.Join(stuck.Reserve(600), idle.Reserve(390), small.Reserve(1)); err != nil {
 			t.Fatal(err)
 		}
-		other := p.OpenFor("ann", nil, 0, nil)
+		other := p.OpenFor(context.Background(), "ann", 0, nil)
 		if err := other.Reserve(200); err != nil {
 			t.Error(err)
 		}

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -104,7 +105,7 @@ func TestUnderPressure(t *testing.T) {
 		t.Error("a nil account reports memory pressure")
 	}
 	p := NewPool(100 << 20)
-	big, small := p.Open(nil, 0, nil), p.Open(nil, 0, nil)
+	big, small := p.Open(context.Background(), 0, nil), p.Open(context.Background(), 0, nil)
 	if err := big.Reserve(40 << 20); err != nil {
 		t.Fatal(err)
 	}

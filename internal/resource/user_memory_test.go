@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
@@ -9,17 +10,17 @@ import (
 
 func TestLightUserOverdrawsBesideAForcedHold(t *testing.T) {
 	p := NewPool(100_000)
-	stuck := p.OpenFor("heavy", nil, 0, func(error) {})
+	stuck := p.OpenFor(context.Background(), "heavy", 0, func(error) {})
 	if err := stuck.Reserve(100_000); err != nil {
 		t.Fatal(err)
 	}
-	done := make(chan struct{})
-	close(done)
-	release := p.Hold(done, 50_000)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	release := p.Hold(ended.Done(), 50_000)
 
 	// The light user needs no lock that the heavy user's statements contend for.
 	stuck.owner.each(func(*Account) {
-		light := p.OpenFor("light", done, 0, nil)
+		light := p.OpenFor(ended, "light", 0, nil)
 		defer light.Close()
 		if err := light.Reserve(500); err != nil {
 			t.Error(err)
@@ -34,14 +35,14 @@ func TestLightUserOverdrawsBesideAForcedHold(t *testing.T) {
 func TestClaimCancelsNoStatement(t *testing.T) {
 	p := NewPool(1000)
 	p.claimed.Add(900)
-	if err := p.Open(nil, 0, nil).Reserve(500); err != nil {
+	if err := p.Open(context.Background(), 0, nil).Reserve(500); err != nil {
 		t.Errorf("a reservation that fits: %v", err)
 	}
 }
 
 func TestUserBecomesLightAgain(t *testing.T) {
 	p := NewPool(100_000)
-	session, statement := p.OpenFor("user", nil, 0, nil), p.OpenFor("user", nil, 0, nil)
+	session, statement := p.OpenFor(context.Background(), "user", 0, nil), p.OpenFor(context.Background(), "user", 0, nil)
 	if err := statement.Reserve(5000); err != nil || p.isLight(session) {
 		t.Errorf("the user is light beside a large statement (error: %v)", err)
 	}
@@ -55,8 +56,8 @@ func TestUserBecomesLightAgain(t *testing.T) {
 
 func TestTrackedBuffersDoNotDelayLightUsers(t *testing.T) {
 	pool := NewPool(256 << 20)
-	buffers := pool.Track("heavy", nil, 2*pool.Size(), func(error) { t.Error("a light user has waited for an eviction") })
-	if err := pool.OpenFor("light", nil, 0, nil).Reserve(1 << 10); err != nil {
+	buffers := pool.Track(context.Background(), "heavy", 2*pool.Size(), func(error) { t.Error("a light user has waited for an eviction") })
+	if err := pool.OpenFor(context.Background(), "light", 0, nil).Reserve(1 << 10); err != nil {
 		t.Error(err)
 	}
 	if buffers.Close(); pool.forced.Load() != 0 {
@@ -67,13 +68,13 @@ func TestTrackedBuffersDoNotDelayLightUsers(t *testing.T) {
 func TestStatementsLeaveRoomForWaitingSessions(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(100_000)
-		open := func(user string) *Account { return p.OpenFor(user, t.Context().Done(), 0, func(error) {}) }
+		open := func(user string) *Account { return p.OpenFor(t.Context(), user, 0, func(error) {}) }
 		largest := open("guest")
 		if err := largest.Reserve(80_000); err != nil {
 			t.Fatal(err)
 		}
 		charged := make(chan error)
-		go func() { charged <- p.OpenFor("guest", nil, 0, nil).Reserve(30_000) }()
+		go func() { charged <- p.OpenFor(context.Background(), "guest", 0, nil).Reserve(30_000) }()
 		synctest.Wait()
 		if open("guest").TryReserve(10_000) {
 			t.Error("a statement has taken the memory that its user's session waits for")

@@ -44,7 +44,7 @@ func TestUsersPlanFewFiltersAtOnce(t *testing.T) {
 				}
 				return nil
 			}
-			account := memory.OpenFor(user, ctx.Done(), 0, func(error) {})
+			account := memory.OpenFor(ctx, user, 0, func(error) {})
 			defer account.Close()
 			leaf := &plan.Leaf{Cols: twoCols[:1], Limit: -1, Output: []plan.Expr{refA}, Filter: call(never, refA)}
 			_, err := e.RunLeaf(&fn.Context{Context: ctx, Memory: account}, leaf, segs, Options{}, func(*column.Batch) error { return nil })

@@ -2,7 +2,6 @@ package fn
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -111,15 +110,7 @@ func (ctx *Context) Canceled() error {
 	if !ctx.IsDone() {
 		return nil
 	}
-	err := ctx.Err()
-	var cause *sqlerr.Error
-	switch {
-	case errors.As(context.Cause(ctx.Context), &cause):
-		return cause
-	case errors.Is(err, context.DeadlineExceeded):
-		return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout: %w", err)
-	}
-	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
+	return sqlerr.Canceled(ctx.Context)
 }
 
 // ZoneIf returns the session's time zone if zoned is true (timestamptz), and UTC otherwise.

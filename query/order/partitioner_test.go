@@ -2,6 +2,7 @@ package order
 
 import (
 	"bytes"
+	"context"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -80,7 +81,7 @@ func TestRanksWithoutMemoryForKeys(t *testing.T) {
 		v.Append(column.Value{Type: v.Type, List: elements})
 	}
 	for limit, fits := range map[int64]bool{512 << 10: false, 16 << 20: true} {
-		account := resource.NewPool(32<<20).Open(nil, limit, nil)
+		account := resource.NewPool(32<<20).Open(context.Background(), limit, nil)
 		v.SetAccount(account)
 		ranks := make([]uint64, rows)
 		table, release := intern(ranks, v)

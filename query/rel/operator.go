@@ -1,12 +1,8 @@
 package rel
 
 import (
-	"context"
-	"errors"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -74,17 +70,8 @@ func (rt *queryRuntime) CloseFiles() {
 // Check returns an error if the query was canceled or timed out. It is also a preemption point, at
 // which a long query may pause for short ones.
 func (rt *queryRuntime) Check() error {
-	rt.Ctx.Memory.MarkActive()
 	rt.pacer.Yield()
-	rt.Ctx.Throttle.Yield(rt.Ctx.Context)
-	err := rt.Ctx.Err()
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, context.DeadlineExceeded):
-		return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout: %w", err)
-	}
-	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
+	return rt.Ctx.Canceled()
 }
 
 // drain passes all batches of an open operator to emit. If owned is false, emit must copy a batch

@@ -1,6 +1,7 @@
 package upsert
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -212,8 +213,9 @@ func textOf(v column.Value) string {
 func TestUnionOfUncommittedRowsObeysLimits(t *testing.T) {
 	typ, elements := schema.Int64, column.NewConst(column.IntValue(schema.Int64, 1), 100_000).Flatten()
 	typ.List = true
-	rows, canceled := column.NewConst(column.Value{Type: typ, List: elements}, 2), make(chan struct{})
-	close(canceled)
+	rows := column.NewConst(column.Value{Type: typ, List: elements}, 2)
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
 	for want, memory := range map[string]*resource.Account{
 		sqlerr.OutOfMemory:   resource.NewAccount(4 << 20),
 		sqlerr.QueryCanceled: resource.NewPool(1<<30).Open(canceled, 0, func(error) {}),

@@ -34,7 +34,7 @@ func (s *Service) senderFactory(ctx *fn.Context) exchange.Dialer {
 func (s *Service) runStage(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	fctx := f.Context()
 	fctx.Context = ctx
-	fctx.Memory = s.cfg.Memory.OpenFor(f.User, ctx.Done(), f.MemoryLimit, end)
+	fctx.Memory = s.cfg.Memory.OpenFor(ctx, f.User, f.MemoryLimit, end)
 	defer fctx.Memory.Close()
 	return s.Stages.Run(fctx, f, s.cfg.Spill.For(f.User), s.senderFactory(fctx), emit)
 }

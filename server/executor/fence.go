@@ -6,7 +6,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // fence waits until this server's view has the table definition and the deletes that a fragment was
@@ -33,7 +32,7 @@ func (s *Service) fence(ctx context.Context, f *plan.Fragment) error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return instance.CancellationError(ctx)
+		return sqlerr.Canceled(ctx)
 	}
 	return sqlerr.New(sqlerr.IOError, "%w: server %s has applied the cluster state only up to log index %d, but table %q was changed at log index %d",
 		plan.ErrFenced, s.env.Instance.Id, st.Index, f.Leaf.Table.Name, f.Fence.Index)

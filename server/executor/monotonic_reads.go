@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -80,7 +80,7 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 			}
 			return nil, nil, s.laggingError(f, f.ReadWatermarks[short].Partition)
 		case <-ctx.Done():
-			return nil, nil, instance.CancellationError(ctx)
+			return nil, nil, sqlerr.Canceled(ctx)
 		}
 	}
 }

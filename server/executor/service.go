@@ -117,7 +117,7 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	memory := s.cfg.Memory.OpenFor(f.User, ctx.Done(), f.MemoryLimit, end)
+	memory := s.cfg.Memory.OpenFor(ctx, f.User, f.MemoryLimit, end)
 	defer memory.Close()
 	reportStart(f, positions, watermarks)
 	if len(f.UncommittedBlocks) > 0 {
@@ -178,7 +178,7 @@ func (s *Service) openFailure(ctx context.Context, f *plan.Fragment, err error) 
 	var known *sqlerr.Error
 	switch {
 	case ctx.Err() != nil:
-		return instance.CancellationError(ctx)
+		return sqlerr.Canceled(ctx)
 	case errors.As(err, &known):
 		return err
 	}
@@ -284,7 +284,7 @@ func (s *Service) acquire(ctx context.Context, f *plan.Fragment, names, open []s
 				return nil, err
 			}
 		case <-ctx.Done():
-			return nil, instance.CancellationError(ctx)
+			return nil, sqlerr.Canceled(ctx)
 		}
 		if expected {
 			deadline.Reset(s.env.WaitForSegments)

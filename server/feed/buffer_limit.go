@@ -70,7 +70,7 @@ func (l *loan) isFull(bytes int64) bool {
 
 func (l *loan) open() *resource.Account {
 	if f := l.f; l.account == nil {
-		l.account = f.env.Memory.OpenFor(f.env.OwnerOf(f.table.ID), f.ctx.Done(), 0, f.cancel)
+		l.account = f.env.Memory.OpenFor(f.ctx, f.env.OwnerOf(f.table.ID), 0, f.cancel)
 	}
 	return l.account
 }

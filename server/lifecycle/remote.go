@@ -168,7 +168,7 @@ func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) 
 	case err == nil:
 		return nil
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		return instance.CancellationError(ctx)
+		return sqlerr.Canceled(ctx)
 	case !errors.As(err, &failed):
 		return nil
 	case failed.Object.Local && errors.Is(err, segment.ErrCorrupt):

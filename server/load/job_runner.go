@@ -50,7 +50,7 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 	defer slots.Release(1)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	held := resource.Reservation{Account: r.memory.Open(ctx.Done(), 0, func(error) { cancel(errJobMemory) })}
+	held := resource.Reservation{Account: r.memory.Open(ctx, 0, func(error) { cancel(errJobMemory) })}
 	defer held.Account.Close()
 	// The table's transforms and star-trees have accounts of their own.
 	ctx, endScope := r.memory.WithScope(ctx, "")

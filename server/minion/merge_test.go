@@ -1,6 +1,7 @@
 package minion
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -117,7 +118,7 @@ func TestMergeWaitsForStatements(t *testing.T) {
 		testutil.Bubble(t, func(t *testing.T) {
 			pool, canceled := resource.NewPool(1000), false
 			var statement *resource.Account
-			statement = pool.Open(nil, 0, func(error) {
+			statement = pool.Open(context.Background(), 0, func(error) {
 				canceled = true
 				statement.Close()
 			})

@@ -94,7 +94,7 @@ func testRoundingPreservesMaxTime(t *testing.T) {
 		}
 		a.Table, a.Prefix = offline, fmt.Sprintf("loads/t/%d/", a.Load)
 		var statement *resource.Account // fills the pool until the task stops waiting for memory
-		statement = m.cfg.Memory.Open(nil, 0, func(error) { statement.Close() })
+		statement = m.cfg.Memory.Open(context.Background(), 0, func(error) { statement.Close() })
 		if err := statement.Reserve(1000); err != nil {
 			t.Fatal(err)
 		}

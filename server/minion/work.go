@@ -131,7 +131,7 @@ func (w *Work) execute(ctx context.Context) error {
 // openAccount returns an account in the process's pool, which may fail the subtask to reclaim the memory. A limit of 0
 // means the pool's size. The caller must close the account.
 func (w *Work) openAccount(ctx context.Context, limit int64) *resource.Account {
-	return w.m.cfg.Memory.Open(ctx.Done(), limit, w.evict)
+	return w.m.cfg.Memory.Open(ctx, limit, w.evict)
 }
 
 func (w *Work) report(ctx context.Context, status pb.SubtaskStatus, note string) (*pb.ReportSubtaskResponse, error) {

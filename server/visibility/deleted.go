@@ -143,7 +143,7 @@ func (df *deletedFilter) union(ctx context.Context, user string, sets []*pb.Dele
 		return clusterstate.UnionDeleteBitmaps(sets)
 	}
 	if df.decoding.Run(ctx, user, func() { rows, err = clusterstate.UnionDeleteBitmaps(sets) }) != nil {
-		return nil, instance.CancellationError(ctx)
+		return nil, sqlerr.Canceled(ctx)
 	}
 	return rows, err
 }

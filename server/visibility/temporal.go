@@ -383,7 +383,7 @@ func (f *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf, layo
 		var err error
 		if st, err = f.env.View.WaitFor(wait, ready); err != nil {
 			if ctx.Err() != nil {
-				return nil, instance.CancellationError(ctx)
+				return nil, sqlerr.Canceled(ctx)
 			}
 			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d",
 				plan.ErrFenced, f.env.Instance.Id, st.Head(), leaf.Table.Name, want)

@@ -78,7 +78,7 @@ func (u *Uncommitted) acquire(first string, reader *uncommittedReader) *uncommit
 	r := u.m[first]
 	if r == nil {
 		r = &uncommittedRows{readers: map[*uncommittedReader]struct{}{}}
-		r.memory.Account = u.env.Memory.OpenFor(reader.user, nil, 0, func(why error) { u.evict(first, r, why) })
+		r.memory.Account = u.env.Memory.OpenFor(context.Background(), reader.user, 0, func(why error) { u.evict(first, r, why) })
 		r.expiry = time.AfterFunc(uncommittedTTL, func() { u.evict(first, r, nil) })
 		u.m[first] = r
 	}

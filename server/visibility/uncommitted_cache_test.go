@@ -1,6 +1,7 @@
 package visibility
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ func TestUncommittedRowsReturnTheirMemory(t *testing.T) {
 		}
 		u.release(read("idle", 10))
 		read("in use", 80)
-		other := pool.OpenFor("other", nil, 0, nil)
+		other := pool.OpenFor(context.Background(), "other", 0, nil)
 		if err := other.Reserve(30); err != nil || pool.Used() != 40 {
 			t.Errorf("after an eviction: got %v, and %d bytes are in use", err, pool.Used())
 		}

@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -282,7 +283,7 @@ func TestNullsDoesNotDecodeStrings(t *testing.T) {
 }
 
 func TestIDBuffersOfAWideScanAreCharged(t *testing.T) {
-	memory := resource.NewPool(8<<20).OpenFor("", nil, 0, func(error) {})
+	memory := resource.NewPool(8<<20).OpenFor(context.Background(), "", 0, func(error) {})
 	r := &Reader{Ctx: &fn.Context{Memory: memory}, width: 1600}
 	r.makeCols()
 	err := resource.Abortable(func() error {

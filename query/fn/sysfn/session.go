@@ -133,7 +133,7 @@ func registerBackend(r *fn.Registry) {
 		case <-t.C:
 			return c.PutStr("")
 		case <-c.Ctx.Done():
-			return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", c.Ctx.Err())
+			return sqlerr.Canceled(c.Ctx.Context)
 		}
 	})
 	r.Row("pg_notify(text,text) void volatile null", func(c *fn.Call, i int) error {

@@ -57,25 +57,15 @@ func wrapServerError(ctx context.Context, instance string, err error) error {
 	return sqlerr.New(sqlerr.ConnectionFailure, "server %s: %w", instance, err)
 }
 
-// explainOutOfMemory wraps, in a fragment's out-of-memory error, a likely cause that another plan avoids.
+// explainOutOfMemory wraps rel.ErrTooManyGroups in the out-of-memory error of a fragment that finalizes groups.
 // It returns other errors unchanged.
 func explainOutOfMemory(f *plan.Fragment, err error) error {
-	if err == nil {
-		return nil
-	}
-	var told *sqlerr.Error
-	if !errors.As(err, &told) || told.Code != sqlerr.OutOfMemory {
+	told, ok := errors.AsType[*sqlerr.Error](err)
+	if !ok || told.Code != sqlerr.OutOfMemory || f.Pushdown == nil || len(f.Leaf.GroupBy) == 0 {
 		return err
 	}
 	explained := *told
-	switch {
-	case f.Pushdown != nil && len(f.Leaf.GroupBy) > 0:
-		explained.Err = errors.Join(told.Err, rel.ErrTooManyGroups)
-	case f.Inputs != nil: // the broker has not seen the size of these build sides
-		explained.Err = errors.Join(told.Err, plan.ErrSideTooLarge)
-	default:
-		return err
-	}
+	explained.Err = errors.Join(told.Err, rel.ErrTooManyGroups)
 	return &explained
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -55,7 +56,7 @@ func (r *replanner) nextPlan(cause error) (plan.Node, error) {
 		return r.env.BindPlan(r.ex, &r.prepared, r.params)
 	case errors.Is(cause, rel.ErrTooManyGroups) && r.prepared.Query.Restartable && !r.hoisted:
 		return r.env.BindPlan(r.ex, &r.prepared, r.params) // the groups were the build side of a leaf
-	case errors.Is(cause, plan.ErrSideTooLarge) && !r.hoisted && !r.sideEffects.Load():
+	case mayNeedHoisting(cause) && !r.hoisted && !r.sideEffects.Load():
 		r.hoisted = true
 		root, err := r.prepared.Query.Bind(r.ex.FnCtx, r.params)
 		if err == nil {
@@ -67,6 +68,12 @@ func (r *replanner) nextPlan(cause error) (plan.Node, error) {
 		return r.env.addExchanges(r.ex, root)
 	}
 	return nil, cause
+}
+
+// mayNeedHoisting reports whether a plan without joins in its leaves may avoid err. Their build sides cannot spill, and
+// one that barely fits leaves too little memory for any other operator, so it does not matter which operator has failed.
+func mayNeedHoisting(err error) bool {
+	return errors.Is(err, plan.ErrSideTooLarge) || sqlerr.Code(err) == sqlerr.OutOfMemory
 }
 
 // replan plans the statement with the corrected size of the build side of j. If that fails, or if the

@@ -114,7 +114,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 			`'{` + numbered(50_000, `"k#": 1`) + "}')",
 		"submatches":     "SELECT regexp_match('b', '(?:()' || repeat('a?', 15000) || '(b))')",
 		"padded minimum": "SELECT min(('0' || repeat(' ', (i = 1)::int * 3000000))::bpchar) IS NULL FROM generate_series(1, 100000) i",
-		"sparse sketches": pinot + "SELECT frequentStringsSketch(hexToBytes('04010a1212000000' || repeat('0100000000000000', 2) || " +
+		"sparse sketches": pinot + "SELECT frequentStringsSketch(hexToBytes('04010a0e0e000000' || repeat('0100000000000000', 2) || " +
 			"'000000000000000001000000000000000100000061')) FROM generate_series(1, 100000)",
 		"cast elements":      "SELECT string_to_array(repeat('5e-324,', 1000000) || '1', ',')::float8[]",
 		"extracted elements": pinot + "SELECT jsonExtractScalar('[' || repeat('5e-324,', 1000000) || '1]', '$', 'DOUBLE_ARRAY')",

@@ -104,6 +104,14 @@ type coverage struct {
 // exact reports whether one partial result covers all sealed segments.
 func (c *coverage) exact() bool { return len(c.parts) == 1 && len(c.rest) == 0 }
 
+// bytes returns the size of the partial results.
+func (c *coverage) bytes() (n int64) {
+	for _, e := range c.parts {
+		n += e.part.bytes()
+	}
+	return n
+}
+
 // segmentSet is a set of segment identities. sum is an order-independent hash of the set.
 type segmentSet struct {
 	ids []*segment.Identity

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -46,6 +47,9 @@ func (r *cachedRun) runParts(emit func(*column.Batch) error) (stats.Leaf, leafCo
 	cache := r.e.results
 	seen, again := cache.lastRun(r.hash)
 	cover := cache.cover(r)
+	if !r.canAfford(cover.bytes()) { // a statement with a higher limit has built them
+		return r.runUncached(emit)
+	}
 	if r.leaf.Aggregate && !cover.exact() && r.shouldBuildPartial(&seen, again, &cover) {
 		return r.runBuilding(&cover, shouldCachePerSegment(cache, &seen, &cover), emit)
 	}
@@ -54,6 +58,15 @@ func (r *cachedRun) runParts(emit func(*column.Batch) error) (stats.Leaf, leafCo
 	}
 	return r.runUncached(emit)
 }
+
+// canAfford reports whether the statement has the memory to use partial results of n bytes. They cannot be flushed like
+// the groups of a scan, so the cache could otherwise make a query fail that has succeeded on its first run.
+func (r *cachedRun) canAfford(n int64) bool {
+	const copies = 4 // the batches, their concatenation, the dictionaries of its keys, and the merged groups
+	return n == 0 || !r.ctx.Memory.UnderPressure(copies*n)
+}
+
+var errCannotAfford = errors.New("the partial result takes too much of the statement's memory")
 
 // shouldBuildPartial reports whether to build and cache one partial result for all sealed segments.
 // That is worthwhile if cached partial results already cover some of them, or if the leaf recurs
@@ -97,6 +110,10 @@ func shouldCachePerSegment(cache *resultCache, seen *runHistory, c *coverage) bo
 func (r *cachedRun) runBuilding(c *coverage, each bool, emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	b := partialBuilder{run: r, each: each}
 	e, err := b.build(c.parts, c.rest)
+	if errors.Is(err, errCannotAfford) {
+		r.e.results.rejectPartial(r.hash, &cacheEntry{})
+		return r.runUncached(emit)
+	}
 	if err != nil {
 		return b.stats, leafCost{}, err
 	}
@@ -197,6 +214,7 @@ type partialBuilder struct {
 	run   *cachedRun
 	each  bool       // also cache a separate partial result for each scanned segment
 	stats stats.Leaf // statistics of the scanned segments
+	bytes int64      // of all batches so far
 }
 
 // build scans the uncached segments in rest and merges them with the cached partial results in
@@ -223,6 +241,9 @@ func (b *partialBuilder) part(parts []*cacheEntry, segs []segment.Segment) (*cac
 	opt.Pushdown = nil
 	var batches []*column.Batch
 	st, cost, err := r.e.runLeaf(r.ctx, r.partLeaf, segs, parts, opt, func(x *column.Batch) error {
+		if b.bytes += column.MemoryBytes(x.Cols); !r.canAfford(b.bytes) {
+			return errCannotAfford
+		}
 		batches = append(batches, x)
 		return nil
 	})

@@ -515,13 +515,15 @@ func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error 
 	return op.emitRows(scan.NewReader(q.Task, q.Exprs), all, emit)
 }
 
-// emitRows materializes rows and emits them in order.
+// emitRows materializes rows and emits them in order. The width of each batch sets the size of the next.
 func (op *topN) emitRows(r *scan.Reader, rows []topRow, emit func(*column.Batch) error) error {
-	for batch := range slices.Chunk(rows, batchRows) {
-		b, err := op.fetch(r, batch)
+	const firstRows = 1024 // an ordinary LIMIT still reads each segment once
+	for n := firstRows; len(rows) > 0; {
+		b, err := op.fetch(r, rows[:min(n, len(rows))])
 		if err != nil {
 			return err
 		}
+		rows, n = rows[b.N:], min(1+int(stepBytes*int64(b.N)/max(column.MemoryBytes(b.Cols), 1)), batchRows)
 		if err := emit(b); err != nil {
 			return err
 		}

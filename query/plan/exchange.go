@@ -253,13 +253,11 @@ func (l *Leaf) scannedColumn(e Expr) int {
 	return -1
 }
 
-// CollectingLeaves counts the leaves below n with an aggregate that collects its values, such as a
+// HasCollectingLeaf reports whether a leaf below n has an aggregate that collects its values, such as a
 // percentile. A leaf cannot spill them, so the plan must be able to start over in another form.
-func CollectingLeaves(n Node) (count int) {
+func HasCollectingLeaf(n Node) (found bool) {
 	EachLeaf(n, map[*CTE]bool{}, func(l *Leaf) {
-		if slices.ContainsFunc(l.Aggs, func(c AggCall) bool { return c.Params == nil && c.Spec.CollectsValues() }) {
-			count++
-		}
+		found = found || slices.ContainsFunc(l.Aggs, func(c AggCall) bool { return c.Params == nil && c.Spec.CollectsValues() })
 	})
-	return count
+	return found
 }

@@ -157,8 +157,8 @@ type AggCall struct {
 	// OrderBy orders the input within the aggregate (array_agg, string_agg). Such an aggregate has no
 	// partial states.
 	OrderBy []SortKey
-	// Merges is true if Args are the columns of partial states instead of arguments. Only package
-	// distribute sets it, in an Aggregate.
+	// Merges is true if Args are the columns of partial states instead of arguments. Only
+	// MergingCalls sets it, for an Aggregate.
 	Merges bool
 }
 

@@ -421,6 +421,25 @@ func ColumnRef(n Node, i int) *ColRef {
 	return &ColRef{Index: i, Name: c.Name, Typ: c.Type}
 }
 
+// MergingCalls returns calls that merge the partial states of aggs, which are at the start of states.
+func MergingCalls(aggs []AggCall, states []Expr) []AggCall {
+	out := make([]AggCall, len(aggs))
+	for i := range aggs {
+		n := len(aggs[i].Spec.StateTypes())
+		out[i], states = AggCall{Spec: aggs[i].Spec, Args: states[:n:n], Merges: true}, states[n:]
+	}
+	return out
+}
+
+// AsAggregate returns an Aggregate that computes m from the partial groups of input. Unlike m, it can spill grouping sets.
+func (m *MergeAgg) AsAggregate(input Node) *Aggregate {
+	refs := ColumnRefs(input)
+	return &Aggregate{
+		Input: input, GroupBy: refs[:m.Groups], Aggs: MergingCalls(m.Aggs, refs[m.Groups:]),
+		GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out,
+	}
+}
+
 // StateColumns returns the columns that hold the partial states of aggs.
 func StateColumns(aggs []AggCall) (out []OutCol) {
 	for i := range aggs {

@@ -102,6 +102,9 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 		}
 		a.calls = append(a.calls, c)
 	}
+	if needsClusteredInput(n) {
+		return b.withFallback(n, a), nil
+	}
 	return a, nil
 }
 

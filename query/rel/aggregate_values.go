@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -179,16 +180,20 @@ func (rt *queryRuntime) aggregateRows(spec *agg.Spec, rows operator, n int, dst 
 	return spec.Final(acc, 0, n, dst, rt.aggLimits())
 }
 
-func collectsValues(c plan.AggCall) bool { return c.Spec.CollectsValues() }
+// hasGrowingResult reports whether the result of c is about as large as its input.
+func hasGrowingResult(c plan.AggCall) bool { return c.Spec.OrderSensitive() }
 
-func hasGrowingState(c plan.AggCall) bool { return c.Spec.CollectsValues() || c.Spec.OrderSensitive() }
+func hasGrowingState(c plan.AggCall) bool { return c.Spec.CollectsValues() || hasGrowingResult(c) }
 
 // aggregateRows returns a plan that is equivalent to n, but whose leaves return rows instead of
-// states. A leaf cannot spill the values that an aggregate collects. The result is nil if there is no
+// states. A leaf can pass on its groups early, but it cannot spill states that grow. The result is nil if there is no
 // such plan, or if it would not need less memory.
 func aggregateRows(n *plan.MergeAgg) *plan.Aggregate {
 	leaves := leavesOf(n.Input)
-	if leaves == nil || !slices.ContainsFunc(leaves[0].Aggs, collectsValues) {
+	mayBeLarge := func(c plan.AggCall) bool {
+		return hasGrowingState(c) || n.Groups > 0 && slices.ContainsFunc(c.Spec.StateTypes(), kernel.IsVariable)
+	}
+	if leaves == nil || !slices.ContainsFunc(leaves[0].Aggs, mayBeLarge) {
 		return nil
 	}
 	var outputs [][]plan.Expr // for each column of the rows, its expression in each leaf

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -33,6 +35,11 @@ func (b *builder) gather(n *plan.Gather) (operator, error) {
 	}
 	for l := range g.senders.leaves {
 		if l.Aggregate {
+			return b.withFallback(n, g), nil
+		}
+	}
+	for stage := range g.senders.stages {
+		if slices.ContainsFunc(plan.Operators(stage), func(op plan.Node) bool { return operatorFallback(op) != nil }) {
 			return b.withFallback(n, g), nil
 		}
 	}

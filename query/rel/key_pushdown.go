@@ -58,6 +58,12 @@ func (f *filter) limit(col int, keys *column.Vector) bool {
 	return ok && l.limit(col, keys)
 }
 
+func (r *restartable) weight() int { return weightOf(r.operator) }
+func (r *restartable) limit(col int, keys *column.Vector) bool {
+	l, ok := r.operator.(keyFilterable)
+	return ok && l.limit(col, keys)
+}
+
 func (j *joiner) weight() int {
 	if j.flipped {
 		return 0

@@ -26,6 +26,9 @@ func (b *builder) limit(n *plan.Limit) (operator, error) {
 		return nil, err
 	}
 	l.count, err = b.Compile(n.Count)
+	if operatorFallback(n) != nil { // the sort cannot start over by itself, because it would forget to skip rows
+		return b.withFallback(n, l), err
+	}
 	return l, err
 }
 

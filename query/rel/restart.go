@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -27,7 +27,7 @@ type restartable struct {
 
 func (r *restartable) Open() error {
 	r.started = false
-	err := r.operator.Open()
+	err := resource.Abortable(r.operator.Open)
 	if err != nil {
 		_, err = r.restart(err)
 	}
@@ -36,7 +36,8 @@ func (r *restartable) Open() error {
 
 func (r *restartable) Next() (*column.Batch, error) {
 	for !r.started {
-		b, err := r.operator.Next()
+		var b *column.Batch // a vector that cannot grow aborts, which is a cause like any other error
+		err := resource.Abortable(func() (err error) { b, err = r.operator.Next(); return err })
 		if restarted, err := r.restart(err); !restarted || err != nil {
 			r.started = true
 			return b, err
@@ -70,100 +71,4 @@ func (r *restartable) restart(cause error) (bool, error) {
 	}
 	r.operator = op
 	return true, r.Open()
-}
-
-// withFallback lets op, the operator of n, start over if it runs out of memory. Unlike a restart of the
-// whole plan, that is possible after other operators have returned rows or called volatile functions.
-func (b *builder) withFallback(n plan.Node, op operator) operator {
-	if len(b.q.env.Ports) > 0 {
-		return op // a stage receives its input only once, so the Gather above it must start over instead
-	}
-	return &restartable{operator: op, builder: b, next: func(cause error) (plan.Node, error) {
-		if cause == nil || n == nil || sqlerr.Code(cause) != sqlerr.OutOfMemory {
-			return nil, cause
-		}
-		fallback := b.fallback(n, cause)
-		if fallback == nil {
-			return nil, cause
-		}
-		n = nil // the operators of the fallback have their own
-		return fallback, nil
-	}}
-}
-
-// fallback returns an equivalent of n that will need less memory, or nil.
-func (b *builder) fallback(n plan.Node, cause error) plan.Node {
-	w := walker{}
-	if w.node(n, 1); w.sideEffects { // the subplan must be safe to run twice
-		return nil
-	}
-	if errors.Is(cause, ErrTooManyGroups) {
-		return plan.CopyWithHints(n)
-	}
-	if !b.q.CanSpill() {
-		return nil
-	}
-	switch n := n.(type) {
-	case *plan.Gather:
-		if out := withRowsFromLeaves(n, map[*plan.CTE]*plan.CTE{}); plan.CollectingLeaves(out) < plan.CollectingLeaves(n) {
-			return out
-		}
-	case *plan.MergeAgg:
-		if out := aggregateRows(n); out != nil {
-			return out
-		}
-	}
-	return nil
-}
-
-// withRowsFromLeaves returns a copy of a stage and those below it, in which the leaves that collect values
-// send rows instead. ctes has the copies of the shared stages.
-func withRowsFromLeaves(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
-	if _, onBroker := n.(*plan.Scatter); onBroker {
-		return n
-	}
-	out := plan.CopyWithHints(n)
-	plan.EachInput(out, func(in *plan.Node) error {
-		// Skip a leaf's join inputs that are not stages: the broker runs and restarts those separately.
-		_, isLeaf := out.(*plan.Leaf)
-		if _, isStage := (*in).(*plan.Redistribute); isStage || !isLeaf {
-			*in = withRowsFromLeaves(*in, ctes)
-		}
-		return nil
-	})
-	if _, isLeaf := out.(*plan.Leaf); !isLeaf {
-		plan.ReplaceSubplans(out, func(sub plan.Node) plan.Node { return withRowsFromLeaves(sub, ctes) })
-	}
-	switch out := out.(type) {
-	case *plan.Redistribute:
-		out.FinalPort = 0 // only a MergeAgg reads such a port, and their numbers must have no gaps
-	case *plan.CTEScan:
-		if ctes[out.CTE] == nil {
-			ctes[out.CTE] = &plan.CTE{Name: out.CTE.Name, Plan: statesFromRows(withRowsFromLeaves(out.CTE.Plan, ctes), 0), Out: out.CTE.Out}
-		}
-		out.CTE = ctes[out.CTE]
-	case *plan.DivideStates:
-		out.Input = statesFromRows(out.Input, out.Groups())
-	case *plan.MergeAgg:
-		if rows := aggregateRows(out); rows != nil {
-			return rows
-		}
-	case *plan.Aggregate: // merges the states of grouping sets, if its leaves aggregate
-		if rows := aggregateRows(&plan.MergeAgg{Input: out.Input, Groups: len(out.GroupBy)}); rows != nil {
-			out.Input, out.GroupBy, out.Aggs = rows.Input, rows.GroupBy, rows.Aggs
-		}
-	}
-	return out
-}
-
-// statesFromRows returns n, unless n receives the states of leaves that collect values, and have the given number of
-// keys. It then returns a partial aggregation of their rows, which can spill its states.
-func statesFromRows(n plan.Node, groups int) plan.Node {
-	if leaves := leavesOf(n); leaves != nil && len(leaves[0].GroupBy) == groups {
-		if rows := aggregateRows(&plan.MergeAgg{Input: n, Groups: groups, Out: n.Columns()}); rows != nil {
-			rows.Partial = true
-			return rows
-		}
-	}
-	return n
 }

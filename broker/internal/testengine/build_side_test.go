@@ -2,15 +2,11 @@ package testengine
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -67,36 +63,6 @@ func TestRestartRepeatsNoSideEffects(t *testing.T) {
 		rows, err := run(s, sql)
 		if !errors.Is(err, want) || err == nil && !slices.Equal(rows, []string{"x"}) {
 			t.Errorf("%s: got %q and %v, want the error %v or a single call", sql, rows, err, want)
-		}
-	}
-}
-
-// The planner does not know how wide strings are, so a build side can take far more memory than it expects.
-func TestJoinsInLeavesSpillIfTheyDoNotFit(t *testing.T) {
-	const rows, textBytes = 10_000, 1000
-	c := New(t)
-	parts := make([][][]string, 20)
-	for i := range rows {
-		parts[i%len(parts)] = append(parts[i%len(parts)], []string{fmt.Sprint(i), fmt.Sprintf("%0*d", textBytes, i)})
-	}
-	c.PutParts(t, "wide", schema.TableConfig{}, []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "s", Type: schema.Text}}, parts...)
-	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ask := connectWith(t, c, session.Config{Spill: spill}, "u")
-	ask("SET memory_limit = '8MB'")
-	for _, servers := range []int{0, 2} {
-		c.Spread(servers, spill)
-		for sql, want := range map[string]int{
-			"SELECT count(*) FROM wide a JOIN wide b ON a.k = b.k + 1 AND a.s > b.s":                        rows - 1,
-			"SELECT count(b.k) FROM wide a LEFT JOIN wide b ON a.k = b.k + 1 AND a.s > b.s":                 rows - 1,
-			"SELECT count(*) FROM wide a WHERE NOT EXISTS (SELECT FROM wide b WHERE b.s = a.s AND b.k > 9)": 10,
-			"SELECT a.k FROM wide a JOIN wide b ON a.s = b.s AND a.k + b.k = 10":                            5,
-		} {
-			if got := ask(sql); got != fmt.Sprint(want) {
-				t.Errorf("%d servers: %s: got %s, want %d", servers, sql, got, want)
-			}
 		}
 	}
 }

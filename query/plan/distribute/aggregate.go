@@ -111,8 +111,7 @@ func spillingMerge(m *plan.MergeAgg, partial plan.Node) plan.Node {
 	if m.GroupingSets == nil {
 		return m
 	}
-	refs := plan.ColumnRefs(partial)
-	return &plan.Aggregate{GroupBy: refs[:m.Groups], Aggs: merging(m.Aggs, refs[m.Groups:]), GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
+	return m.AsAggregate(partial)
 }
 
 // mergeBySet places a final aggregation whose grouping sets have no common key. Each server computes the
@@ -126,7 +125,7 @@ func (d *distributor) mergeBySet(m *plan.MergeAgg, rows float64, partial *placem
 	if sets == nil {
 		sets = [][]int{{}}
 	}
-	bySet := regroup(partial.node, refs[:n], sets, merging(m.Aggs, refs[n:]))
+	bySet := regroup(partial.node, refs[:n], sets, plan.MergingCalls(m.Aggs, refs[n:]))
 	p := d.place(bySet, min(rows*d.servers, partial.rows*float64(len(sets))), partial)
 	keyed := numberAsKey(bySet)
 	p = d.place(keyed, p.rows, p)
@@ -176,16 +175,6 @@ func (d *distributor) mergeFinished(m *plan.MergeAgg, leaf placement) (out []*pl
 		p := d.place(m, leaf.rows, in)
 		p.cost = in.cost + d.spanningCost(in)*in.share
 		out = append(out, p)
-	}
-	return out
-}
-
-// merging returns calls that merge the partial states of aggs, which are at the start of states.
-func merging(aggs []plan.AggCall, states []plan.Expr) []plan.AggCall {
-	out := make([]plan.AggCall, len(aggs))
-	for i := range aggs {
-		n := len(aggs[i].Spec.StateTypes())
-		out[i], states = plan.AggCall{Spec: aggs[i].Spec, Args: states[:n:n], Merges: true}, states[n:]
 	}
 	return out
 }

@@ -25,7 +25,7 @@ func (d *distributor) buildSide(probe *plan.Leaf, n plan.Node) *placement {
 // sendToLeaf broadcasts the output of a stage as the build side of a leaf. It returns nil if that is impossible.
 func (d *distributor) sendToLeaf(p *placement) *placement {
 	// Only a Gather or the broker can start over if collected values do not fit in a leaf's memory.
-	if isLeaf(p.node) || isUnionAll(p.node) || plan.CollectingLeaves(p.node) > 0 {
+	if isLeaf(p.node) || isUnionAll(p.node) || plan.HasCollectingLeaf(p.node) {
 		return nil
 	}
 	return d.replicate(p)

@@ -85,7 +85,7 @@ func (s *distinctSplit) placements(fine *placement) (out []*placement) {
 		groups += costmodel.GroupCount(in, pick(refs, set))
 		pairs += costmodel.GroupCount(in, pick(refs, sets[i]))
 	}
-	step2 := regroup(fine.node, refs[:n+1], sets, merging(s.plain, refs[n+1:]))
+	step2 := regroup(fine.node, refs[:n+1], sets, plan.MergingCalls(s.plain, refs[n+1:]))
 	for _, p := range d.partitioned([]*placement{fine}, pick(refs, commonKeys(n+1, sets))) {
 		// A partial Aggregate returns each group once, unless its states collect values.
 		if p != fine || sets != nil {
@@ -103,7 +103,7 @@ func (s *distinctSplit) finish(p *placement, groups float64) (out []*placement) 
 	if final.GroupingSets != nil {
 		keys = append(keys, refs[len(refs)-1])
 	}
-	calls := merging(s.plain, refs[final.Groups+1:])
+	calls := plan.MergingCalls(s.plain, refs[final.Groups+1:])
 	for i, c := range final.Aggs {
 		if c.Spec.Distinct {
 			calls = slices.Insert(calls, i, plan.AggCall{Spec: c.Spec.WithoutDistinct(), Args: []plan.Expr{refs[final.Groups]}})
@@ -134,7 +134,7 @@ func (s *distinctSplit) finish(p *placement, groups float64) (out []*placement) 
 func (s *distinctSplit) emptyGroups(step3 *plan.Aggregate) plan.Node {
 	n, none := s.final.Groups, &plan.Values{Out: step3.Out}
 	refs := plan.ColumnRefs(none)
-	return numberAsKey(regroup(none, refs[:n], s.final.GroupingSets, merging(step3.Aggs, refs[n+1:])))
+	return numberAsKey(regroup(none, refs[:n], s.final.GroupingSets, plan.MergingCalls(step3.Aggs, refs[n+1:])))
 }
 
 // restoreColumns returns the projection from the columns of m, whose keys may end with the number of

@@ -118,7 +118,7 @@ func (d *distributor) splitGroupingSets(m *plan.MergeAgg, states *placement) []*
 	}
 	in, setNumber := plan.ColumnRefs(received.node)[1:], plan.OutCol{Name: "grouping set", Type: schema.Int32}
 	merge := &plan.Aggregate{
-		GroupBy: in[:n], Aggs: merging(m.Aggs, in[n:]), GroupingSets: m.GroupingSets, NumberSets: true,
+		GroupBy: in[:n], Aggs: plan.MergingCalls(m.Aggs, in[n:]), GroupingSets: m.GroupingSets, NumberSets: true,
 		Out: append(slices.Clone(m.Out[:n+len(m.Aggs)]), setNumber),
 	}
 	refs := plan.ColumnRefs(merge)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -196,6 +197,31 @@ func TestOrdinaryBatchesTakeTurnsThatExpire(t *testing.T) {
 		expect(t, "wait for a reader that returns", waited, turnTime/10)
 		_, waited = parse(5000)
 		expect(t, "wait for a stalled reader", waited, turnTime)
+	})
+}
+
+// The readers of a table close together, so one can pass its turn to another that has just stopped waiting.
+func TestClosedClientsKeepNoTurn(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		b, large := newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes)
+		for round := range 100 {
+			holder, waiter := newFetchMemory(b, large, false), newFetchMemory(b, large, false)
+			for _, m := range []*fetchMemory{holder, waiter} {
+				go func() {
+					m.GetRecords(5000)
+					m.OnFetchBatchRead(kgo.BrokerMetadata{}, topic, 0, kgo.FetchBatchMetrics{NumRecords: 5000})
+				}()
+				synctest.Wait()
+			}
+			waiter.close()
+			holder.close()
+			synctest.Wait()
+			turn := b.turns.NewLease()
+			if !turn.GrowNow(1) {
+				t.Fatalf("round %d: a closed client holds the only turn", round)
+			}
+			turn.Release()
+		}
 	})
 }
 

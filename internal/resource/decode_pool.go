@@ -56,7 +56,8 @@ type Lease struct {
 // NewLease returns an empty lease.
 func (p *DecodePool) NewLease() *Lease { return &Lease{pool: p} }
 
-// Grow raises the lease to at least n bytes. It waits for memory, and fails only if ctx ends.
+// Grow raises the lease to at least n bytes. It waits for memory, and fails only if ctx ends. The lease has then
+// not grown.
 func (l *Lease) Grow(ctx context.Context, n int64) error {
 	p := l.pool
 	p.mu.Lock()
@@ -80,12 +81,23 @@ func (l *Lease) Grow(ctx context.Context, n int64) error {
 		case <-ticker.C:
 			p.admitIfStalled()
 		case <-ctx.Done():
-			p.mu.Lock()
-			p.waiters = slices.DeleteFunc(p.waiters, func(other *leaseWaiter) bool { return other == w })
-			p.mu.Unlock()
+			if !p.withdraw(w) {
+				return nil
+			}
 			return ctx.Err()
 		}
 	}
+}
+
+// withdraw removes a waiting request. It returns false if the request has been granted in the meantime.
+func (p *DecodePool) withdraw(w *leaseWaiter) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.Index(p.waiters, w)
+	if i >= 0 {
+		p.waiters = slices.Delete(p.waiters, i, i+1)
+	}
+	return i >= 0
 }
 
 // GrowNow is like Grow, but returns false instead of waiting.

@@ -158,7 +158,7 @@ func (r *Reader) waitForLease(ctx context.Context, n int) error {
 	defer func() { m.waited += time.Since(start) }()
 	grow := func() error {
 		err := m.rows.Grow(ctx, rowCopies*int64(n))
-		if m.inUse = true; err == nil { // even a wait that fails may have been granted
+		if err == nil {
 			m.leased = n
 		}
 		return err

@@ -282,8 +282,8 @@ type MemorySharer interface {
 	// ExceedsShare reports whether the reader holds more than its share. A caller that will not fetch for a while
 	// should then close the reader.
 	ExceedsShare() bool
-	// DelaysRecords reports whether the records of the latest response have needed more than that share. They may
-	// still be waiting for memory, so a Fetch that times out does not show that the partition is idle.
+	// DelaysRecords reports whether records were being parsed, or were waiting for that, during the last Fetch. If
+	// that Fetch has timed out, it does not show that the partition is idle.
 	DelaysRecords() bool
 }
 

@@ -101,6 +101,8 @@ type fetchMemory struct {
 	// the records of earlier responses, so their leases are collected in polled instead of being released.
 	idle   chan struct{}
 	polled []*resource.Lease
+	// isParsing is true while a batch is in progress, and hasParsed if one has ended since the reader last began to wait.
+	isParsing, hasParsed bool
 }
 
 var (
@@ -115,7 +117,6 @@ type responseMemory struct {
 	allowance  int64
 	lease      *resource.Lease
 	isLeased   atomic.Bool // whether lease has ever grown
-	needsTurn  atomic.Bool
 	hasHadTurn atomic.Bool
 	// The batches that have been processed took consumed bytes of the response, and take used bytes of memory.
 	consumed, used int64
@@ -160,11 +161,12 @@ func (m *fetchMemory) exceedsAllowance() bool {
 	return m.current.hasHadTurn.Load() || m.current.isLeased.Load() || len(m.polled) > 0
 }
 
-// delaysRecords reports whether the latest response has asked for a turn or a lease.
+// delaysRecords reports whether the client has worked on records since the reader last began to wait. The reader
+// gets none of a response's records until all its batches have had their turn, their lease and their slot.
 func (m *fetchMemory) delaysRecords() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.current.needsTurn.Load() || m.current.isLeased.Load()
+	return m.isParsing || m.hasParsed
 }
 
 // fetchBytes returns the size of response to ask for, up to limit.
@@ -190,7 +192,7 @@ func (m *fetchMemory) setWaiting(waiting bool) {
 		for _, lease := range m.polled {
 			lease.Release()
 		}
-		m.idle, m.polled = nil, m.polled[:0]
+		m.idle, m.polled, m.hasParsed = nil, m.polled[:0], false
 	}
 }
 
@@ -224,7 +226,7 @@ func (m *fetchMemory) response() *responseMemory {
 	if m.batch.response == nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.batch.response = m.current
+		m.batch.response, m.isParsing = m.current, true
 	}
 	return m.batch.response
 }
@@ -248,7 +250,6 @@ func (m *fetchMemory) awaitTurn(n int64) error {
 	if r.used+n <= r.allowance || r.hasHadTurn.Load() {
 		return nil
 	}
-	r.needsTurn.Store(true)
 	for {
 		if idle := m.idleSignal(); idle != nil {
 			<-idle // close closes it too
@@ -369,6 +370,7 @@ func (m *fetchMemory) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, 
 	m.batch = batchInProgress{}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.isParsing, m.hasParsed = false, m.hasParsed || read.NumRecords > 0
 	if r.lease.Shrink(max(r.used-r.free(), 0)); r != m.current || m.ctx.Err() != nil {
 		r.lease.Release() // the client has abandoned the response
 	}

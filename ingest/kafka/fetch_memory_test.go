@@ -225,6 +225,28 @@ func TestClosedClientsKeepNoTurn(t *testing.T) {
 	})
 }
 
+// With many partitions in a backlog, a response can wait for a slot for longer than a fetch waits.
+func TestResponseThatWaitsForASlotDelaysRecords(t *testing.T) {
+	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
+		fx := newFixture(t, 1, nil)
+		fx.src.budget = newFetchBudget(64 << 20)
+		fx.src.budget.parsing.PerKey = 1
+		fx.produceBatches(codec, 1, 10, kgo.Record{Value: make([]byte, 100)})
+		release := fx.src.budget.acquireSlot(plainSlots)
+		defer release()
+		r := fx.reader(0)
+		for r.LastResponse().IsZero() {
+			expect(t, "a batch without a slot", fx.fetchesWithin(r, 50*time.Millisecond), false)
+		}
+		expect(t, "a batch without a slot", fx.fetchesWithin(r, 300*time.Millisecond), false)
+		expect(t, "records are delayed", r.(ingest.MemorySharer).DelaysRecords(), true)
+		release()
+		fx.read(r, 10)
+		expect(t, "another batch", fx.fetchesWithin(r, time.Millisecond), false)
+		expect(t, "records are delayed after they were read", r.(ingest.MemorySharer).DelaysRecords(), false)
+	})
+}
+
 func TestHeadersAreKeptOnlyIfTheyAreRead(t *testing.T) {
 	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
 		const headers = 100_000

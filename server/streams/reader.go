@@ -332,17 +332,17 @@ const maxSharedWait = 500 * time.Millisecond
 // Await calls wait, which may block until other partitions have made progress, and must not use the reader or its
 // batches. If that takes long, Await closes a reader that holds memory that those partitions could be waiting for.
 func (r *Reader) Await(wait func() error) error {
-	if !r.exceedsShare() {
-		return wait()
-	}
 	result := make(chan error, 1)
 	safego.Go(nil, wait, func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-time.After(maxSharedWait):
-		r.Close()
-		return <-result
+	for {
+		select {
+		case err := <-result:
+			return err
+		case <-time.After(maxSharedWait):
+			if r.exceedsShare() { // a prefetch can take memory at any time
+				r.Close()
+			}
+		}
 	}
 }
 

@@ -110,23 +110,23 @@ func TestReplayChargesJSONB(t *testing.T) {
 	}
 }
 
-// sharingSource opens readers that hold more than their share of memory.
+// sharingSource opens readers that can hold more than their share of memory.
 type sharingSource struct {
 	ingest.Source
-	closed *atomic.Bool
+	exceeds, closed *atomic.Bool
 }
 
 func (s sharingSource) Open(context.Context, uint32, ingest.Position) (ingest.Reader, error) {
-	return sharingReader{closed: s.closed}, nil
+	return sharingReader{exceeds: s.exceeds, closed: s.closed}, nil
 }
 
 type sharingReader struct {
 	ingest.Reader
-	closed *atomic.Bool
+	exceeds, closed *atomic.Bool
 }
 
-func (sharingReader) ExceedsShare() bool  { return true }
-func (sharingReader) DelaysRecords() bool { return false }
+func (r sharingReader) ExceedsShare() bool { return r.exceeds.Load() }
+func (sharingReader) DelaysRecords() bool  { return false }
 
 func (r sharingReader) Close() error {
 	r.closed.Store(true)
@@ -136,26 +136,37 @@ func (r sharingReader) Close() error {
 // A partition that waits for others must not keep the memory that they need for their next records.
 func TestLongWaitReleasesSharedMemory(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		src := sharingSource{servertest.NewStream(1), new(atomic.Bool)}
+		src := sharingSource{servertest.NewStream(1), new(atomic.Bool), new(atomic.Bool)}
 		table := streams.NewTable(t.Context(), nil, nil, streams.Config{})
 		r := table.NewStream("stream", func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) { return src, nil }).NewReader(0)
 		defer r.Release()
-		if _, err := r.Connect(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if err := r.Open(t.Context(), ingest.Position{}); err != nil {
-			t.Fatal(err)
-		}
-		for _, wait := range []time.Duration{100 * time.Millisecond, time.Second} {
+		f := func(when string, exceeds, wantClosed bool, wait func()) {
+			t.Helper()
+			if _, err := r.Connect(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if err := r.Open(t.Context(), ingest.Position{}); err != nil {
+				t.Fatal(err)
+			}
+			src.exceeds.Store(exceeds)
+			src.closed.Store(false)
 			err := r.Await(func() error {
-				if time.Sleep(wait); src.closed.Load() != (wait == time.Second) {
-					t.Errorf("after %v, closed = %t", wait, src.closed.Load())
+				if wait(); src.closed.Load() != wantClosed {
+					t.Errorf("%s: closed = %t", when, !wantClosed)
 				}
 				return io.EOF
 			})
 			if !errors.Is(err, io.EOF) {
-				t.Errorf("got %v", err)
+				t.Errorf("%s: got %v", when, err)
 			}
 		}
+		f("a short wait", true, false, func() { time.Sleep(100 * time.Millisecond) })
+		f("a long wait", true, true, func() { time.Sleep(time.Second) })
+		f("a long wait within the share", false, false, func() { time.Sleep(time.Minute) })
+		f("a large prefetch during the wait", false, true, func() {
+			time.Sleep(time.Minute)
+			src.exceeds.Store(true)
+			time.Sleep(time.Second)
+		})
 	})
 }

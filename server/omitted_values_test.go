@@ -2,7 +2,11 @@ package server
 
 import (
 	"context"
+	"crypto/md5"
 	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,6 +96,76 @@ func TestOmittedValuesExceedTheBuffer(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Two columns are omitted independently, so a row can combine values from the table, staged blocks and buffered rows.
+func TestRandomOmittedValues(t *testing.T) {
+	testutil.Slow(t)
+	for name, options := range map[string]string{
+		"upsert":   "WITH (mode = upsert, deleted_by = gone",
+		"temporal": "WITH SYSTEM VERSIONING WITH (stream.commit_rows = 50",
+	} {
+		for seed := range uint64(3) {
+			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
+				testutil.VirtualTime(t, func(t *testing.T) { testRandomOmittedValues(t, options, rand.New(rand.NewPCG(seed, 0))) })
+			})
+		}
+	}
+}
+
+func testRandomOmittedValues(t *testing.T, options string, r *rand.Rand) {
+	const keys = 30
+	bufferBytes := int64(4<<10) << r.IntN(6)
+	f := startFeedCluster(t, 1, func(s *Server) { s.feeds.MaxBufferedBytes = bufferBytes })
+	f.exec("CREATE TABLE fed (id int PRIMARY KEY, n int, a text, b text, gone boolean) " + options +
+		", replication = 1, buckets = 3, stream = kafka, stream.brokers = 'none:1', stream.topic = 'fed', stream.start = smallest, stream.decoder = debezium)")
+	type row struct {
+		n      int
+		values [2]string
+	}
+	rows, transaction, n := map[int]row{}, 1, 0
+	emit := func(op string, id int, sent [2]string) {
+		f.first.stream.Add(0, fmt.Sprintf(`{"op":%q,"before":{"id":%d},"after":{"id":%[2]d,"n":%d,"a":%q,"b":%q},"source":{"ts_ms":1,"txId":%d}}`,
+			op, id, n, sent[0], sent[1], transaction))
+	}
+	put := func(op string, id int, previous row) {
+		next, sent := row{n, previous.values}, [2]string{omittedValue, omittedValue}
+		for i := range sent {
+			if previous.values[i] == "" || r.IntN(4) == 0 {
+				sent[i] = fmt.Sprintf("%d-%d:%s", n, i, strings.Repeat("x", r.IntN(4000)))
+				next.values[i] = sent[i]
+			}
+		}
+		rows[id] = next
+		emit(op, id, sent)
+	}
+	for range 4 {
+		for range 200 {
+			if n++; r.IntN(80) == 0 {
+				transaction++
+			}
+			id, other := r.IntN(keys), r.IntN(keys)
+			previous, exists := rows[id]
+			switch _, taken := rows[other]; {
+			case !exists:
+				put("c", id, row{})
+			case r.IntN(4) > 0:
+				put("u", id, previous)
+			default:
+				delete(rows, id)
+				if emit("d", id, [2]string{}); !taken {
+					put("c", other, previous) // a key change
+				}
+			}
+		}
+		transaction++
+		var want string
+		for _, id := range slices.Sorted(maps.Keys(rows)) {
+			x := rows[id]
+			want += fmt.Sprintf("%d %d %x\n", id, x.n, md5.Sum([]byte(x.values[0]+x.values[1])))
+		}
+		awaitResult(t, f.conn, "SELECT id, n, md5(a || b) FROM fed ORDER BY id", want)
 	}
 }
 

@@ -234,13 +234,16 @@ func (r *blockSink) takeRows(b *ingest.RawBatch, p *feedPart) (events []changeEv
 // nextPiece returns the commit marker with which b begins, or else the records before the first marker,
 // up to about decodeBytes. The next fetch returns the rest of b.
 func (r *blockSink) nextPiece(b *ingest.RawBatch) (piece *ingest.RawBatch, m *marker) {
-	n := 0
+	n, overhead := 0, 0
+	if r.lane != nil { // every lane can hold a piece, as events with their prepared rejections
+		overhead = 2 * eventBytes
+	}
 	for size := 0; n < len(b.Records) && size < decodeBytes && m == nil; n++ {
 		found := r.marker.match(&b.Records[n])
 		if found != nil && n > 0 {
 			break
 		}
-		m, size = found, size+len(b.Records[n].Value)
+		m, size = found, size+len(b.Records[n].Value)+overhead
 	}
 	if n < len(b.Records) {
 		var rest *ingest.RawBatch

@@ -93,3 +93,15 @@ func TestWaitingReaderGivesUpItsBatch(t *testing.T) {
 		}
 	})
 }
+
+// Every lane can hold one piece beyond its limit, and a small record takes far more memory as an event.
+func TestPieceOfSmallChangeEventsIsLimited(t *testing.T) {
+	b := &ingest.RawBatch{Records: make([]ingest.Record, 16384), Offset: func(int) ingest.Offset { return "" }}
+	for i := range b.Records {
+		b.Records[i].Value = make([]byte, 100)
+	}
+	r := &blockSink{reader: new(streams.Reader), lane: &lane{}}
+	if piece, _ := r.nextPiece(b); len(piece.Records)*eventBytes > decodeBytes {
+		t.Errorf("the piece has %d events", len(piece.Records))
+	}
+}

@@ -98,7 +98,7 @@ type fetchMemory struct {
 	mu      sync.Mutex
 	current *responseMemory
 	// idle is open while the reader does not wait for records, and nil otherwise. The reader's caller may then still use
-	// the records of earlier responses, so their leases are collected in polled instead of being released.
+	// the records of earlier responses, so the leases of those above their allowance stay in polled.
 	idle   chan struct{}
 	polled []*resource.Lease
 	// isParsing is true while a batch is in progress, and hasParsed if one has ended since the reader last began to wait.
@@ -121,6 +121,8 @@ type responseMemory struct {
 	// The batches that have been processed took consumed bytes of the response, and take used bytes of memory.
 	consumed, used int64
 }
+
+func (r *responseMemory) exceedsAllowance() bool { return r.hasHadTurn.Load() || r.isLeased.Load() }
 
 // free returns the memory that the response can use without a lease of fetchBudget.large.
 func (r *responseMemory) free() int64 { return max(r.allowance, ordinaryBatchBytes) }
@@ -154,11 +156,11 @@ func (m *fetchMemory) close() {
 	m.turn.Release()
 }
 
-// exceedsAllowance reports whether the latest response holds more memory than the client's share.
+// exceedsAllowance reports whether a response that may still be in use holds more memory than the client's share.
 func (m *fetchMemory) exceedsAllowance() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.current.hasHadTurn.Load() || m.current.isLeased.Load() || len(m.polled) > 0
+	return m.current.exceedsAllowance() || len(m.polled) > 0
 }
 
 // delaysRecords reports whether the client has worked on records since the reader last began to wait. The reader
@@ -207,7 +209,7 @@ func (m *fetchMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _
 func (m *fetchMemory) beginResponse(size int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.idle != nil && m.current.isLeased.Load() {
+	if m.idle != nil && m.current.exceedsAllowance() {
 		m.polled = append(m.polled, m.current.lease)
 	} else {
 		m.current.lease.Release()

@@ -160,6 +160,20 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 	})
 }
 
+// In a backlog, the next response arrives while the reader's caller still holds the batch.
+func TestPrefetchDoesNotHideABatchAboveTheShare(t *testing.T) {
+	m := newFetchMemory(newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes), false)
+	defer m.close()
+	m.beginResponse(1 << 20)
+	m.GetRecords(5000)
+	m.OnFetchBatchRead(kgo.BrokerMetadata{}, topic, 0, kgo.FetchBatchMetrics{NumRecords: 5000})
+	m.setWaiting(false)
+	m.beginResponse(1 << 20)
+	expect(t, "exceeds its share while the batch is in use", m.exceedsAllowance(), true)
+	m.setWaiting(true)
+	expect(t, "exceeds its share afterwards", m.exceedsAllowance(), false)
+}
+
 func TestQuietPartitionsDoNotSlowABusyOne(t *testing.T) {
 	const budget = 64 << 20
 	b, large := newFetchBudget(budget), newLimitedDecompressor(minDecompressedBytes)

@@ -179,9 +179,9 @@ func (r *reader) report(err error) (attempt int) {
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	clear(r.records) // they would keep the previous response in memory
 	clear(r.polled)
-	r.memory.setWaiting(true)
 	defer func() { r.memory.setWaiting(false) }()
 	for {
+		r.memory.setWaiting(true)
 		if !r.verified {
 			if err := r.awaitTopic(ctx); err != nil {
 				return nil, err

@@ -39,6 +39,9 @@ func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {
 	r.client.UpdateFetchMaxBytes(r.src.fetchBytes, r.memory.fetchBytes(r.src.fetchBytes))
 	start := time.Now()
 	fetches := r.client.PollRecords(ctx, maxRecords)
+	if fetches.NumRecords() > 0 {
+		r.memory.setWaiting(false) // at once, because the client is already fetching the next response
+	}
 	if !interrupted(ctx, fetches) {
 		r.stopWatch()
 		return fetches, nil

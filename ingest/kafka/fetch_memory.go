@@ -98,9 +98,11 @@ type fetchMemory struct {
 	mu      sync.Mutex
 	current *responseMemory
 	// idle is open while the reader does not wait for records, and nil otherwise. The reader's caller may then still use
-	// the records of earlier responses, so their leases are collected in polled instead of being released.
+	// the records of earlier responses, so the leases of those above their allowance stay in polled.
 	idle   chan struct{}
 	polled []*resource.Lease
+	// isParsing is true while a batch is in progress, and hasParsed if one has ended since the reader last began to wait.
+	isParsing, hasParsed bool
 }
 
 var (
@@ -115,11 +117,12 @@ type responseMemory struct {
 	allowance  int64
 	lease      *resource.Lease
 	isLeased   atomic.Bool // whether lease has ever grown
-	needsTurn  atomic.Bool
 	hasHadTurn atomic.Bool
 	// The batches that have been processed took consumed bytes of the response, and take used bytes of memory.
 	consumed, used int64
 }
+
+func (r *responseMemory) exceedsAllowance() bool { return r.hasHadTurn.Load() || r.isLeased.Load() }
 
 // free returns the memory that the response can use without a lease of fetchBudget.large.
 func (r *responseMemory) free() int64 { return max(r.allowance, ordinaryBatchBytes) }
@@ -153,18 +156,19 @@ func (m *fetchMemory) close() {
 	m.turn.Release()
 }
 
-// exceedsAllowance reports whether the latest response holds more memory than the client's share.
+// exceedsAllowance reports whether a response that may still be in use holds more memory than the client's share.
 func (m *fetchMemory) exceedsAllowance() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.current.hasHadTurn.Load() || m.current.isLeased.Load() || len(m.polled) > 0
+	return m.current.exceedsAllowance() || len(m.polled) > 0
 }
 
-// delaysRecords reports whether the latest response has asked for a turn or a lease.
+// delaysRecords reports whether the client has worked on records since the reader last began to wait. The reader
+// gets none of a response's records until all its batches have had their turn, their lease and their slot.
 func (m *fetchMemory) delaysRecords() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.current.needsTurn.Load() || m.current.isLeased.Load()
+	return m.isParsing || m.hasParsed
 }
 
 // fetchBytes returns the size of response to ask for, up to limit.
@@ -190,7 +194,7 @@ func (m *fetchMemory) setWaiting(waiting bool) {
 		for _, lease := range m.polled {
 			lease.Release()
 		}
-		m.idle, m.polled = nil, m.polled[:0]
+		m.idle, m.polled, m.hasParsed = nil, m.polled[:0], false
 	}
 }
 
@@ -205,7 +209,7 @@ func (m *fetchMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _
 func (m *fetchMemory) beginResponse(size int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.idle != nil && m.current.isLeased.Load() {
+	if m.idle != nil && m.current.exceedsAllowance() {
 		m.polled = append(m.polled, m.current.lease)
 	} else {
 		m.current.lease.Release()
@@ -224,7 +228,7 @@ func (m *fetchMemory) response() *responseMemory {
 	if m.batch.response == nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.batch.response = m.current
+		m.batch.response, m.isParsing = m.current, true
 	}
 	return m.batch.response
 }
@@ -248,7 +252,6 @@ func (m *fetchMemory) awaitTurn(n int64) error {
 	if r.used+n <= r.allowance || r.hasHadTurn.Load() {
 		return nil
 	}
-	r.needsTurn.Store(true)
 	for {
 		if idle := m.idleSignal(); idle != nil {
 			<-idle // close closes it too
@@ -369,6 +372,7 @@ func (m *fetchMemory) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, 
 	m.batch = batchInProgress{}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.isParsing, m.hasParsed = false, m.hasParsed || read.NumRecords > 0
 	if r.lease.Shrink(max(r.used-r.free(), 0)); r != m.current || m.ctx.Err() != nil {
 		r.lease.Release() // the client has abandoned the response
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -159,6 +160,20 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 	})
 }
 
+// In a backlog, the next response arrives while the reader's caller still holds the batch.
+func TestPrefetchDoesNotHideABatchAboveTheShare(t *testing.T) {
+	m := newFetchMemory(newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes), false)
+	defer m.close()
+	m.beginResponse(1 << 20)
+	m.GetRecords(5000)
+	m.OnFetchBatchRead(kgo.BrokerMetadata{}, topic, 0, kgo.FetchBatchMetrics{NumRecords: 5000})
+	m.setWaiting(false)
+	m.beginResponse(1 << 20)
+	expect(t, "exceeds its share while the batch is in use", m.exceedsAllowance(), true)
+	m.setWaiting(true)
+	expect(t, "exceeds its share afterwards", m.exceedsAllowance(), false)
+}
+
 func TestQuietPartitionsDoNotSlowABusyOne(t *testing.T) {
 	const budget = 64 << 20
 	b, large := newFetchBudget(budget), newLimitedDecompressor(minDecompressedBytes)
@@ -196,6 +211,53 @@ func TestOrdinaryBatchesTakeTurnsThatExpire(t *testing.T) {
 		expect(t, "wait for a reader that returns", waited, turnTime/10)
 		_, waited = parse(5000)
 		expect(t, "wait for a stalled reader", waited, turnTime)
+	})
+}
+
+// The readers of a table close together, so one can pass its turn to another that has just stopped waiting.
+func TestClosedClientsKeepNoTurn(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		b, large := newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes)
+		for round := range 100 {
+			holder, waiter := newFetchMemory(b, large, false), newFetchMemory(b, large, false)
+			for _, m := range []*fetchMemory{holder, waiter} {
+				go func() {
+					m.GetRecords(5000)
+					m.OnFetchBatchRead(kgo.BrokerMetadata{}, topic, 0, kgo.FetchBatchMetrics{NumRecords: 5000})
+				}()
+				synctest.Wait()
+			}
+			waiter.close()
+			holder.close()
+			synctest.Wait()
+			turn := b.turns.NewLease()
+			if !turn.GrowNow(1) {
+				t.Fatalf("round %d: a closed client holds the only turn", round)
+			}
+			turn.Release()
+		}
+	})
+}
+
+// With many partitions in a backlog, a response can wait for a slot for longer than a fetch waits.
+func TestResponseThatWaitsForASlotDelaysRecords(t *testing.T) {
+	eachCodec(t, func(t *testing.T, codec kgo.CompressionCodec) {
+		fx := newFixture(t, 1, nil)
+		fx.src.budget = newFetchBudget(64 << 20)
+		fx.src.budget.parsing.PerKey = 1
+		fx.produceBatches(codec, 1, 10, kgo.Record{Value: make([]byte, 100)})
+		release := fx.src.budget.acquireSlot(plainSlots)
+		defer release()
+		r := fx.reader(0)
+		for r.LastResponse().IsZero() {
+			expect(t, "a batch without a slot", fx.fetchesWithin(r, 50*time.Millisecond), false)
+		}
+		expect(t, "a batch without a slot", fx.fetchesWithin(r, 300*time.Millisecond), false)
+		expect(t, "records are delayed", r.(ingest.MemorySharer).DelaysRecords(), true)
+		release()
+		fx.read(r, 10)
+		expect(t, "another batch", fx.fetchesWithin(r, time.Millisecond), false)
+		expect(t, "records are delayed after they were read", r.(ingest.MemorySharer).DelaysRecords(), false)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/probe"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -44,7 +45,7 @@ type worker struct {
 	deferred []uint32
 	// joined counts join output rows since the last yield point.
 	joined int
-	// step is the number of rows per Consume call. It shrinks when computed strings are large, and is
+	// step is the number of rows per Consume call. It shrinks when strings or arrays are large, and is
 	// at most maxStep, which is small for very wide rows.
 	step, maxStep int
 	computes      bool
@@ -63,6 +64,8 @@ func newWorker(q *query) (*worker, error) {
 	w.step, w.computes = w.maxStep, w.reader.ComputesVariableWidth()
 	if w.computes {
 		w.step = firstStep
+	} else if slices.ContainsFunc(q.Leaf.Cols, func(c plan.LeafCol) bool { return kernel.IsVariable(c.Type) }) {
+		w.step = min(w.step, firstStoredStep)
 	}
 	if q.joins != nil {
 		w.joins = q.joins.NewRun(w.reader, w.takeJoined, w.checkpoint)
@@ -331,7 +334,7 @@ func (w *worker) takeJoined(c *scan.Chunk) error {
 }
 
 // consume passes w.chunk to the sink in pieces of at most w.step rows, which bounds the size of the
-// strings computed at once.
+// strings that are read or computed at once.
 func (w *worker) consume() error {
 	for rest := w.chunk; rest.N > 0; {
 		if w.sink.Done() {
@@ -343,10 +346,8 @@ func (w *worker) consume() error {
 		if err := w.sink.Consume(&w.chunk); err != nil {
 			return err
 		}
-		if w.computes {
-			if err := w.adapt(n); err != nil {
-				return err
-			}
+		if err := w.adapt(n); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -356,7 +357,9 @@ const (
 	// firstStep is the number of rows in the first Consume call, while the size of computed strings
 	// is still unknown.
 	firstStep = 8
-	// stepBytes is the target size of the strings that one Consume call computes.
+	// firstStoredStep is the same for a leaf that only reads strings or arrays, which are rarely as large.
+	firstStoredStep = 256
+	// stepBytes is the target size of the strings that one Consume call reads or computes.
 	stepBytes = 4 << 20
 )
 
@@ -370,8 +373,8 @@ func maxStep(q *query) int {
 	return int(min(max(2*stepBytes/width, firstStep), scan.ChunkRows))
 }
 
-// adapt adjusts the number of rows per Consume call, given the size of the strings computed for the
-// last n rows. If they were large, it also checks for cancellation and updates the memory
+// adapt adjusts the number of rows per Consume call, given the size of the strings of the
+// last n rows. If it has computed large ones, it also checks for cancellation and updates the memory
 // accounting.
 func (w *worker) adapt(n int) error {
 	width := w.reader.VariableBytes()
@@ -380,7 +383,7 @@ func (w *worker) adapt(n int) error {
 	} else if width > stepBytes {
 		w.step = max(int(int64(n)*stepBytes/int64(width)), 1)
 	}
-	if width < pool.MinReserve {
+	if !w.computes || width < pool.MinReserve {
 		return nil
 	}
 	w.cpu.MaybeYield()

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -28,6 +29,8 @@ type sorter struct {
 	codes *keyCodes
 	// minRunBytes is the size up to which buf does not spill.
 	minRunBytes int64
+	// rowBytes is the largest average size of the rows in buf when it was sorted.
+	rowBytes int64
 	// pruned is set while the first limit rows of buf are sorted. The last of those rows is then
 	// the top-N cutoff: new rows that do not sort before it are dropped.
 	pruned bool
@@ -125,22 +128,31 @@ func (s *sorter) nextRows() (*column.Batch, error) {
 	}
 	if s.merged != nil {
 		for s.skip > 0 {
-			b, err := s.nextMerged(min(s.skip, batchRows))
+			b, err := s.nextMerged(min(s.skip, s.batchRows()))
 			if b == nil {
 				return nil, err
 			}
 			s.skip -= int64(b.N)
 		}
-		return s.nextMerged(batchRows)
+		return s.nextMerged(s.batchRows())
 	}
 	s.at, s.skip = s.at+int(min(s.skip, int64(len(s.rows)))), 0
 	if s.at == len(s.rows) {
 		return nil, nil
 	}
-	end := min(s.at+batchRows, len(s.rows))
+	end := min(s.at+int(s.batchRows()), len(s.rows))
 	rows := s.rows[s.at:end]
 	s.at = end
 	return s.g.Take(s.rt, &column.Batch{N: s.buf.Batch.N, Cols: s.buf.Batch.Cols[:s.width]}, rows), nil
+}
+
+// batchRows returns the number of sorted rows to copy at a time, which is smaller for wide rows.
+func (s *sorter) batchRows() int64 { return min(1+fn.WideBytes/(1+s.rowBytes), batchRows) }
+
+// sortBuffer returns the sort permutation of buf.
+func (s *sorter) sortBuffer() ([]uint32, error) {
+	s.rowBytes = max(s.rowBytes, s.buf.Held/int64(max(s.buf.Batch.N, 1)))
+	return reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
 }
 
 // nextMerged returns up to n rows of the spilled runs.
@@ -194,7 +206,7 @@ func (s *sorter) finishInput() error {
 		return err
 	}
 	var err error
-	s.rows, err = reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
+	s.rows, err = s.sortBuffer()
 	return err
 }
 
@@ -233,7 +245,7 @@ func (s *sorter) prune() error {
 	if err := s.rt.Mem.Check(sortBytes(s.buf.Batch) + s.furtherKeyBytes()); err != nil {
 		return err
 	}
-	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
+	order, err := s.sortBuffer()
 	if err != nil {
 		return err
 	}
@@ -254,7 +266,7 @@ func (s *sorter) writeRun() error {
 	if err := s.rt.Mem.Check(s.furtherKeyBytes()); err != nil {
 		return err
 	}
-	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
+	order, err := s.sortBuffer()
 	if err != nil {
 		return err
 	}
@@ -349,7 +361,7 @@ func (s *sorter) combineRuns(from, to int) error {
 		return err
 	}
 	for {
-		b, err := s.merged.Next(batchRows)
+		b, err := s.merged.Next(int(s.batchRows()))
 		if err := cmp.Or(err, s.rt.Check()); err != nil {
 			return err
 		}

@@ -66,3 +66,32 @@ func TestFallbacksSpillAndPreserveResults(t *testing.T) {
 		}
 	}
 }
+
+// A full batch of these rows would exceed the memory limit.
+func TestWideStoredValuesAreReadInSmallBatches(t *testing.T) {
+	testutil.Slow(t)
+	const rows, valueBytes = 5000, 8000
+	c := New(t)
+	var values [][]string
+	for i := range rows {
+		values = append(values, []string{fmt.Sprint(i), fmt.Sprintf("%0*d", valueBytes, i), fmt.Sprintf("{%0*d}", valueBytes, i)})
+	}
+	fields := []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "s", Type: schema.Text}, {ID: 3, Name: "a", Type: schema.Text.AsList()}}
+	c.PutParts(t, "wide", schema.TableConfig{}, fields, values)
+	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ask := connectWith(t, c, session.Config{Spill: spill}, "u")
+	ask("SET memory_limit = '32MB'")
+	for _, sql := range []string{
+		"SELECT sum(length(s)) FROM (SELECT s FROM wide OFFSET 0) scanned",
+		"SELECT sum(length(a[1])) FROM (SELECT a FROM wide OFFSET 0) scanned",
+		"SELECT sum(length(s)) FROM (SELECT s FROM wide ORDER BY -k OFFSET 0) sorted",
+		"SELECT sum(length(s)) FROM (SELECT s FROM wide ORDER BY k DESC LIMIT 5000) top",
+	} {
+		if got := ask(sql); got != fmt.Sprint(rows*valueBytes) {
+			t.Errorf("%s: got %s", sql, got)
+		}
+	}
+}

@@ -114,7 +114,17 @@ func (r *ColumnReader) Read(ctx *fn.Context, c *Chunk) (*column.Vector, error) {
 		return nil, err
 	}
 	r.vec, r.vecGen = v, c.gen
+	r.reader.readBytes += variableBytes(v)
 	return v, nil
+}
+
+// variableBytes returns the size of the strings or array elements in the rows of v, whose arrays may hold more rows.
+func variableBytes(v *column.Vector) int {
+	if v.Kind() != schema.KindList || v.Const || v.N == 0 {
+		return v.DataBytes()
+	}
+	elements := v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[v.N]))
+	return elements.N*int(column.RowWidth(elements.Type)) + variableBytes(elements)
 }
 
 func (r *ColumnReader) readUncached(ctx *fn.Context, c *Chunk) (*column.Vector, error) {

@@ -29,6 +29,8 @@ type Reader struct {
 	exprs   []exprReader
 	in      column.Batch
 	gen     uint64
+	// readBytes is the size of the strings and arrays that have been read for the current chunk.
+	readBytes int
 	// buildRows caches, for each join, the matching build rows of the current chunk.
 	buildRows []buildRowReader
 	charge    resource.Buffers
@@ -139,12 +141,13 @@ func (r *Reader) OpenBare(seg *Segment) { r.Segment = seg }
 // Next makes c the current chunk, which invalidates the vectors cached for the previous chunk.
 func (r *Reader) Next(c *Chunk) {
 	r.gen++
+	r.readBytes = 0
 	c.gen, c.r = r.gen, r
 }
 
-// VariableBytes returns the bytes of variable-length values computed for the current chunk.
+// VariableBytes returns the bytes of variable-length values that were read or computed for the current chunk.
 func (r *Reader) VariableBytes() int {
-	n := 0
+	n := r.readBytes
 	for i := range r.exprs {
 		x := &r.exprs[i]
 		if x.gen != r.gen || x.vec == nil || !kernel.IsVariable(x.x.Expr.Type()) {

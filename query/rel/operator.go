@@ -60,8 +60,16 @@ func newQueryRuntime(ctx *fn.Context, spill *resource.Spill) *queryRuntime {
 // resource.Pacer, which pauses long queries in favor of short ones, so that a long query's workers
 // do not get the priority of a new query.
 func (rt *queryRuntime) Fork() *queryRuntime {
-	ctx := *rt.Ctx
-	return &queryRuntime{Ctx: &ctx, pacer: rt.pacer, Mem: budget{share: resource.Reservation{Account: ctx.Memory}}}
+	ctx := forkContext(rt.Ctx)
+	return &queryRuntime{Ctx: ctx, pacer: rt.pacer, Mem: budget{share: resource.Reservation{Account: ctx.Memory}}}
+}
+
+// forkContext returns a copy of ctx for another goroutine. Like the context of a server, the copy has no session,
+// because reading a session while its own goroutine changes it would end the process.
+func forkContext(ctx *fn.Context) *fn.Context {
+	own := *ctx
+	own.Session = nil
+	return &own
 }
 
 // CloseFiles removes the spill files that no operator has closed.

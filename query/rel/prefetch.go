@@ -84,8 +84,7 @@ func isBlocking(n plan.Node) bool {
 
 // fork returns a query with a separate memory budget, for use by another goroutine.
 func (q *query) fork() *query {
-	own := *q.Ctx
-	f := &query{queryRuntime: newQueryRuntime(&own, q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top, statesOnly: q.statesOnly}
+	f := &query{queryRuntime: newQueryRuntime(forkContext(q.Ctx), q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top, statesOnly: q.statesOnly}
 	q.forks, f.prefetchers = append(q.forks, f), q.prefetchers
 	return f
 }

@@ -137,3 +137,13 @@ func TestSessionIsReadByOneGoroutine(t *testing.T) {
 		}
 	}
 }
+
+// A function that reads the session without declaring it must not be able to end the process either.
+func TestForksHaveNoSession(t *testing.T) {
+	ctx := testContext()
+	ctx.Session = struct{ fn.Session }{}
+	q := &query{queryRuntime: newQueryRuntime(ctx, nil)}
+	if q.fork().Ctx.Session != nil || q.Fork().Ctx.Session != nil {
+		t.Error("another goroutine can reach the session")
+	}
+}

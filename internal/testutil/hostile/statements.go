@@ -170,6 +170,9 @@ var ExecutionShapes = []Shape{
 	sized("names during set_config", 200_000, "SELECT count(set_config('search_path', 'public,a' || i, false)) FROM generate_series(1, #) i"+
 		strings.Repeat(" UNION ALL SELECT count(r) FROM (TABLE numbers LIMIT 1) a, "+
 			`json_to_recordset(('[' || repeat('{"r":"numbers"},', #) || '{}]')::json) t(r regclass)`, 3)),
+	sized("definitions during set_config", 200_000, "SELECT count(set_config('search_path', 'public,a' || i, false)) FROM generate_series(1, #) i"+
+		strings.Repeat(" UNION ALL SELECT count(pg_get_expr('nextval(''a' || i + n || '''::regclass)', 0) || format_type((i + n)::oid, NULL)) "+
+			"FROM (SELECT max(n) n FROM numbers) a, generate_series(1, #) i", 3)),
 	sized("long setting", 20_000_000, "SELECT set_config('system_time', repeat('1 ', #), false) IS NULL"),
 	sized("long date", 20_000_000, "SELECT repeat('1 ', #)::date"),
 	sized("long interval", 20_000_000, "SELECT repeat('1 ', #)::interval"),

@@ -32,7 +32,7 @@ func registerCatalogInfo(r *fn.Registry) {
 	registerPrivileges(r)
 	registerSizes(r)
 	registerLookups(r)
-	r.Row("format_type(oid,int4) text stable null", func(c *fn.Call, i int) error {
+	r.Row("format_type(oid,int4) text session null", func(c *fn.Call, i int) error {
 		if c.IsNull(0, i) {
 			return c.PutNull()
 		}
@@ -109,8 +109,8 @@ func registerDefinitions(r *fn.Registry) {
 		}
 		return c.PutBytes(c.Bytes(0, i))
 	}
-	r.Row("pg_get_expr(text,oid) text stable", expr)
-	r.Row("pg_get_expr(text,oid,bool) text stable", expr)
+	r.Row("pg_get_expr(text,oid) text session", expr)
+	r.Row("pg_get_expr(text,oid,bool) text session", expr)
 	index := func(c *fn.Call, i int) error {
 		n := 0
 		if len(c.Args) > 1 {

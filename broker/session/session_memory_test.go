@@ -69,6 +69,28 @@ func TestRetainedRequestsAreCharged(t *testing.T) {
 	}
 }
 
+// The key of the shared cache of compiled constraints is a table's whole definition.
+func TestLargeDefinitionDoesNotOutliveItsSession(t *testing.T) {
+	e := testengine.NewWritable(t, session.Config{})
+	s := openSession(t, e, session.Options{})
+	mustAsk(t, s, "CREATE TEMP TABLE t (s text DEFAULT '"+strings.Repeat("x", 9<<20)+"' CHECK (s <> ''))")
+	stmts, err := s.Parse("INSERT INTO t VALUES ('a')")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := s.Prepare(t.Context(), &stmts[0], nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	alive := weak.Make(unsafe.StringData(p.Tables[0].Schema.Fields[0].Default))
+	mustAsk(t, s, "INSERT INTO t VALUES ('a'); DROP TABLE t")
+	s.Close()
+	if runtime.GC(); alive.Value() != nil {
+		t.Error("the default is still in memory")
+	}
+	runtime.KeepAlive(e)
+}
+
 // fill prepares statements in s until its budget is exhausted.
 func fill(t *testing.T, s *session.Session) {
 	t.Helper()

@@ -100,8 +100,8 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 		return nil, err
 	}
 	r.catalog, r.settings = version, current
-	const fieldBytes = 256 // the key keeps an old version of the table alive
-	env.Constraints.PutIfSmall(t, r, r.bytes+fieldBytes*int64(len(t.Schema.Fields)))
+	// The key keeps the definition alive, even after the table has been changed or dropped.
+	env.Constraints.PutIfSmall(t, r, r.bytes+t.Bytes()+int64(len(current.searchPath)))
 	return r, checkOwnerCalls(env, r, t)
 }
 

@@ -260,7 +260,7 @@ func (c *resultCache) onEvict(e *cacheEntry) {
 const entryOverhead, segmentOverhead = 512, 160
 
 func (e *cacheEntry) bytes() int64 {
-	n := int64(entryOverhead) + int64(len(e.segs.ids))*segmentOverhead
+	n := int64(entryOverhead + len(e.pushdownKey) + len(e.segs.ids)*segmentOverhead)
 	for _, b := range e.batches {
 		n += column.MemoryBytes(b.Cols)
 	}

@@ -234,6 +234,22 @@ func TestResultCacheIsBounded(t *testing.T) {
 	}
 }
 
+// A pushed-down HAVING is part of an entry, and can contain constants of any size.
+func TestResultCacheCountsPushdown(t *testing.T) {
+	segs := sealedSegments(newGen(3), 2, 250)
+	e := cachingEngine(256 << 10)
+	long := &plan.Const{Value: column.BytesValue(schema.Text, make([]byte, 1<<20))}
+	opt := Options{Pushdown: &plan.GroupPushdown{Having: &plan.IsNull{Arg: long}, Limit: -1}}
+	for range 3 {
+		runCached(t, e, countLeaf(t, 0), segs, opt)
+	}
+	for _, l := range e.results.leaves {
+		if slices.ContainsFunc(l.entries, func(x *cacheEntry) bool { return x.pushdownKey != "" }) {
+			t.Error("an entry that is larger than the cache was stored")
+		}
+	}
+}
+
 func TestCacheability(t *testing.T) {
 	f := func(where string, want bool) {
 		t.Helper()

@@ -12,6 +12,11 @@ func (seg *Segment) OpenCached(t *Task, src segment.Segment) error {
 	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil || t.SubColumns(src) != nil {
 		return seg.Open(t, src)
 	}
+	// The cache is covered by the estimate for an open segment, which counts only the columns that it stores.
+	// Even the key would keep all of the plan's columns alive.
+	if len(t.Leaf.Cols) > len(src.Metadata().Columns) {
+		return seg.Open(t, src)
+	}
 	key := &t.Leaf.Cols[0]
 	switch cols := s.Memo().Get(key).(type) {
 	case nil:
@@ -41,7 +46,7 @@ type seenOnce struct{}
 // have NULL bitmaps, which live in this execution's buffers, or casts, which depend on its session.
 // No memory account is charged for the cache, so it does not keep large defaults either.
 func reusable(cols []*Column) bool {
-	const maxConstantBytes = 4 << 10
+	const maxConstantBytes = 256
 	constantBytes := 0
 	for _, c := range cols {
 		if c.Cast || c.Source != nil && c.HasNulls() {

@@ -225,6 +225,21 @@ func TestOnlyColumnsWithoutNullsAreCached(t *testing.T) {
 	}
 }
 
+// Only the columns that a segment stores count toward the limit on open segments. A table can have many more.
+func TestAddedColumnsAreNotCached(t *testing.T) {
+	leaf := leafOf(schema.Int64)
+	for id := range uint32(100) {
+		leaf.Cols = append(leaf.Cols, plan.LeafCol{ID: id + 2, Type: schema.Bool})
+	}
+	seg := &memoSegment{Segment: testseg.New("s", 2, testseg.Col{ID: 1, Vec: ints(schema.Int64, 1, 2)})}
+	for range 3 {
+		openReader(t, leaf, seg, ref(0))
+		if seg.memo.Get(&leaf.Cols[0]) != nil {
+			t.Fatal("the segment keeps the plan's columns")
+		}
+	}
+}
+
 func TestCacheable(t *testing.T) {
 	text := &plan.ColRef{Typ: schema.Text}
 	for e, want := range map[plan.Expr]bool{

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/lru"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -37,18 +37,23 @@ const (
 	sampleMaxAge    = 10 * time.Minute
 	sampleMaxDrift  = 0.2
 	sampleRetention = 24 * time.Hour
+	// sampleCacheBytes limits the memory of all distributions, which take from 300 bytes to 20 kB each.
+	sampleCacheBytes = 16 << 20
 )
 
 // columnSampler caches the distributions of the columns that the planner has requested. It takes
-// one sample at a time, which bounds the load on servers. The zero value is ready to use, and it
-// is safe for concurrent use.
+// one sample at a time, which bounds the load on servers. It is safe for concurrent use.
 type columnSampler struct {
-	wg sync.WaitGroup
+	wg      sync.WaitGroup
+	samples *lru.Cache[sampledColumn, columnSample]
 
-	mu      sync.Mutex // guards the fields below
-	samples map[sampledColumn]columnSample
-	queue   []sampleRequest // pending samples; queue[0] is being taken
-	closed  bool
+	mu     sync.Mutex      // guards the fields below
+	queue  []sampleRequest // pending samples; queue[0] is being taken
+	closed bool
+}
+
+func newColumnSampler() *columnSampler {
+	return &columnSampler{samples: lru.New[sampledColumn, columnSample](math.MaxInt, sampleCacheBytes)}
 }
 
 type sampleRequest struct {
@@ -65,11 +70,19 @@ type columnSample struct {
 	taken        time.Time
 }
 
+// bytes estimates the memory of a cached sample.
+func (s *columnSample) bytes() int64 {
+	const entryBytes, frequencyBytes = 300, 40
+	n := entryBytes
+	if d := s.distribution; d != nil {
+		n += frequencyBytes*(len(d.Common)+len(d.Hashed)) + 8*cap(d.Bounds)
+	}
+	return int64(n)
+}
+
 // cached returns the latest distribution of a column, or nil.
 func (c *columnSampler) cached(key sampledColumn) *plan.Distribution {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if s := c.samples[key]; time.Since(s.taken) <= sampleRetention {
+	if s := c.samples.Get(key); time.Since(s.taken) <= sampleRetention {
 		return s.distribution
 	}
 	return nil
@@ -81,7 +94,8 @@ func (c *columnSampler) cached(key sampledColumn) *plan.Distribution {
 func (c *columnSampler) refresh(key sampledColumn, tableRows float64, take func(context.Context) *plan.Distribution) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old, known := c.samples[key]
+	old := c.samples.Get(key)
+	known := !old.taken.IsZero()
 	fresh := known && time.Since(old.taken) < sampleMaxAge && math.Abs(tableRows-old.tableRows) <= sampleMaxDrift*old.tableRows
 	queued := slices.ContainsFunc(c.queue, func(r sampleRequest) bool { return r.key == key })
 	if fresh || queued || c.closed || len(c.queue) == maxQueuedSamples {
@@ -112,12 +126,9 @@ func (c *columnSampler) refresh(key sampledColumn, tableRows float64, take func(
 func (c *columnSampler) store(sample *columnSample) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.samples == nil {
-		c.samples = map[sampledColumn]columnSample{}
-	}
-	maps.DeleteFunc(c.samples, func(_ sampledColumn, s columnSample) bool { return sample.taken.Sub(s.taken) > sampleRetention })
 	r := c.queue[0]
-	c.samples[r.key], c.queue = *sample, c.queue[1:]
+	c.samples.Put(r.key, *sample, sample.bytes())
+	c.queue = c.queue[1:]
 	r.cancel()
 	close(r.done)
 }

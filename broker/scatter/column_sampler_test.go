@@ -15,7 +15,7 @@ import (
 
 func TestColumnSampler(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		var c columnSampler
+		c := newColumnSampler()
 		defer c.close()
 		var taken atomic.Int64
 		request := func(column uint32, rows float64, wantFirst bool, wantTaken int64) {
@@ -53,6 +53,20 @@ func TestColumnSampler(t *testing.T) {
 		request(3, 200, true, 4) // this sample is still running when the test closes the sampler
 		request(4, 200, true, 4)
 	})
+}
+
+// A user can keep creating and dropping wide tables.
+func TestColumnSamplesAreBounded(t *testing.T) {
+	c := newColumnSampler()
+	defer c.close()
+	large := &plan.Distribution{Bounds: make([]float64, 1<<17)}
+	const tables = 100
+	for table := range uint32(tables) {
+		<-c.refresh(sampledColumn{table, 1}, 100, func(context.Context) *plan.Distribution { return large })
+	}
+	if c.cached(sampledColumn{0, 1}) != nil || c.cached(sampledColumn{tables - 1, 1}) == nil {
+		t.Error("the newest sample has not displaced the oldest")
+	}
 }
 
 func TestTieredTableIsNotSampled(t *testing.T) {

@@ -69,7 +69,7 @@ type Scatter struct {
 	fleet         *peers.Fleet
 	snapshots     snapshotCache
 	quotas        quotas
-	sampler       columnSampler
+	sampler       *columnSampler
 	meter         *metering.Meter
 	watermarks    readWatermarks
 	streamSizes   streamSizes
@@ -85,6 +85,7 @@ type Scatter struct {
 // New returns a Scatter that queries the servers in the given view of the cluster. reg may be nil.
 func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Scatter {
 	s := &Scatter{view: view, servers: servers, snapshots: newSnapshotCache(), fragmentSlots: resource.KeyedSlots{PerKey: maxFragmentsPerUser}}
+	s.sampler = newColumnSampler()
 	s.fleet = peers.New(s.ping, reg)
 	s.router = &routing.Router{Health: s.fleet.Health, Load: s.fleet.Load}
 	return s

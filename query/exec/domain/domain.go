@@ -112,6 +112,7 @@ func (c *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*D
 	d := c.domain(key)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	defer c.account(key, d)
 	defer func() {
 		if p := recover(); p != nil { // such as a refusal of memory, which can leave a value half added
 			d.clear()
@@ -129,7 +130,6 @@ func (c *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*D
 			if !stop() {
 				d.tooLarge, d.exceeded = total, limit
 			}
-			c.account(d)
 			return nil, nil
 		}
 	}
@@ -138,7 +138,6 @@ func (c *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*D
 		tables[i] = d.table(&dicts[i])
 	}
 	d.expire(len(dicts))
-	c.account(d)
 	return d.snapshot(), tables
 }
 
@@ -152,7 +151,8 @@ func estimatedBytes(dicts []Source) int64 {
 	return 2*values + codes
 }
 
-// domain returns the global dictionary of a column, creating it if needed.
+// domain returns the global dictionary of a column, creating it if needed. The caller must call account, or
+// a new entry is never evicted.
 func (c *Cache) domain(key Key) *domain {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,8 +167,9 @@ func (c *Cache) domain(key Key) *domain {
 
 // account updates the size of d in the shared cache. The caller holds d.mu. Eviction does not
 // invalidate snapshots in use.
-func (c *Cache) account(d *domain) {
-	held := d.bytes()
+func (c *Cache) account(key Key, d *domain) {
+	const entryBytes = 1 << 10
+	held := entryBytes + int64(len(key.Path)) + d.bytes()
 	if d.merged != nil {
 		held += d.merged.memoryBytes()
 	}

@@ -102,6 +102,7 @@ func (c *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() boo
 	d := c.domain(key)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	defer c.account(key, d)
 	if dict, tables := d.merged.view(dicts); dict != nil {
 		return dict, tables
 	}
@@ -113,7 +114,6 @@ func (c *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() boo
 		kept := *u
 		kept.vals = nil
 		d.merged = &kept
-		c.account(d)
 		_ = mem.Reserve(-u.memoryBytes())
 	}
 	return u.dict(dicts[0].Values), u.tables

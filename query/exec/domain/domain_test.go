@@ -241,3 +241,16 @@ func TestDomainAfterRefusedMemory(t *testing.T) {
 	dict, tables := c.Share(key, dicts, true, never)
 	checkCodes(t, dict, tables[0], dicts[0].Values)
 }
+
+// Even a lookup that builds nothing leaves an entry, and users can create any number of columns.
+func TestEmptyDomainsAreEvicted(t *testing.T) {
+	c := New(cache.New(64 << 10))
+	dicts := []Source{{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 10))}}
+	const columns = 1000
+	for id := range uint32(columns) {
+		c.Share(Key{Table: 1, Column: id, Type: schema.Text}, dicts, false, func() bool { return false })
+	}
+	if len(c.byKey) > columns/4 {
+		t.Errorf("%d entries are kept", len(c.byKey))
+	}
+}

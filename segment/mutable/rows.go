@@ -55,6 +55,8 @@ func (c *Column) readRepeatedStrings(from uint32, dst *column.Encoded) bool {
 	dst.Values.Reset(c.st.typ)
 	dst.IDs, dst.Nulls = all.IDs, column.NewBitmap(dst.N)
 	newIDs := map[uint32]uint32{}
+	var oldIDs []uint32 // by new ID
+	bytes := 0
 	for i, id := range all.IDs {
 		if s.part.isNull(s.from + i) {
 			dst.IDs[i] = 0
@@ -63,11 +65,16 @@ func (c *Column) readRepeatedStrings(from uint32, dst *column.Encoded) bool {
 		}
 		newID, ok := newIDs[id]
 		if !ok {
-			newID = uint32(dst.Values.N)
-			newIDs[id] = newID
-			dst.Values.AppendBytes(all.Values.Bytes(int(id)))
+			newID = uint32(len(oldIDs))
+			newIDs[id], oldIDs = newID, append(oldIDs, id)
+			bytes += len(all.Values.Bytes(int(id)))
 		}
 		dst.IDs[i] = newID
+	}
+	// Growing step by step would leave several times their size as garbage, which no account covers.
+	dst.Values.Grow(len(oldIDs), bytes)
+	for _, id := range oldIDs {
+		dst.Values.AppendBytes(all.Values.Bytes(int(id)))
 	}
 	if dst.Values.N == 0 || dst.Values.N == dst.N { // a frame could not tell these dictionaries from other vectors
 		dst.IDs, dst.Nulls = nil, nil

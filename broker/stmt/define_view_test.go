@@ -190,3 +190,11 @@ func TestStoredViewIsNotPopulatedDuringTimeTravel(t *testing.T) {
 		refresh materialized view stored
 	`)
 }
+
+func TestMisuseOfMaterializedViews(t *testing.T) {
+	testengine.RunScript(t, `
+		create materialized view m as select 1 a with no data
+		alter table m rename a to a => 42701
+		select * from history(m) => 42809
+	`)
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 
@@ -102,10 +101,10 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, re
 	next.Columns = slices.Clone(next.Columns)
 	for i, c := range next.Columns {
 		switch c.Name {
-		case n.Subname:
-			at = i
 		case n.Newname:
 			return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", n.Newname, n.Relation.Relname)
+		case n.Subname:
+			at = i
 		}
 	}
 	if at < 0 {
@@ -121,8 +120,11 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, re
 	}
 	next.Columns[at].Name = n.Newname
 	put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, rel.Object.Name), next)
-	if err != nil || rel.Store == nil || rel.Store.Schema.Index(n.Subname) < 0 { // frozen groups have only the keys
-		return errors.Join(err, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, put))
+	if err != nil {
+		return err
+	}
+	if rel.Store == nil || rel.Store.Schema.Index(n.Subname) < 0 { // frozen groups have only the keys
+		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, put)
 	}
 	store, err := object.EditCommand(env, ex, rel.Storage(), func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil {

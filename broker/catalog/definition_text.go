@@ -166,8 +166,8 @@ func (n *renamer) currentName(r *sql.Reference) (text string, ok bool) {
 	text = visibleName(e.namespace, name, path)
 	if list, needed := n.selectList(&refs[i], e.table); needed {
 		needsAlias = true
-		// A subquery cannot be sampled, and has no way to hide ctid from *.
-		if r.Sampled || use.All && namesSystemCtid(e.table, use) {
+		// A subquery cannot be sampled, has no history, and has no way to hide ctid from *.
+		if r.Sampled || r.Argument || use.All && namesSystemCtid(e.table, use) {
 			list = OmittedColumns
 		}
 		if !r.Qualifier {
@@ -187,7 +187,7 @@ func (n *renamer) currentName(r *sql.Reference) (text string, ok bool) {
 		return pgtype.QuoteIdent(alias), true
 	case r.Qualifier:
 		return pgtype.QuoteIdent(e.namespace) + "." + pgtype.QuoteIdent(name), true
-	case needsAlias && !r.Aliased:
+	case needsAlias && !r.Aliased && !r.Argument:
 		text += " " + pgtype.QuoteIdent(alias)
 	}
 	if r.Query { // TABLE accepts neither a subquery nor an alias

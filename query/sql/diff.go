@@ -34,6 +34,18 @@ func (s *source) excerpt(start, end int) Excerpt { return Excerpt{s.text[start:e
 // DiffOf returns the arguments of a DIFF call, or nil if it names only a table.
 func (s *Statement) DiffOf(f *pg.FuncCall) *Diff { return s.extensions[int(f.Location)].Diff }
 
+// HistoryCall returns "history" or "diff" and the name of the relation if f, a function in FROM, is one of these two.
+// Otherwise relation is nil. f may be nil.
+func HistoryCall(f *pg.FuncCall) (function string, relation *pg.ColumnRef) {
+	if len(f.GetFuncname()) != 1 || len(f.Args) == 0 {
+		return "", nil
+	}
+	if function = f.Funcname[0].GetString_().GetSval(); function != "history" && function != "diff" {
+		return "", nil
+	}
+	return function, f.Args[0].GetColumnRef()
+}
+
 // Shadowed reports whether a HISTORY call has WITH SHADOWED, which includes events
 // superseded within their own commit.
 func (s *Statement) Shadowed(f *pg.FuncCall) bool {

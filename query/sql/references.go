@@ -24,6 +24,8 @@ type Reference struct {
 	Query bool
 	// Sampled is true if the relation has a TABLESAMPLE clause.
 	Sampled bool
+	// Argument is true for the relation of HISTORY or DIFF, which can be neither a subquery nor have an alias.
+	Argument bool
 	// Qualifier is true if the name qualifies a column, as in table.column or schema.table.column.
 	Qualifier bool
 }
@@ -243,6 +245,12 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 			f.timeClause(t.Valid, with)
 		}
 		return
+	case *pg.RangeFunction:
+		call := x.Functions[0].GetList().GetItems()[0].GetFuncCall()
+		if function, relation := HistoryCall(call); relation != nil {
+			f.add(int(relation.Location), 0, Reference{Argument: true})
+			f.use.All = f.use.All || function == "diff" // it compares all columns
+		}
 	case *pg.FuncCall:
 		f.add(int(x.Location), len(x.Funcname), Reference{Function: true})
 	case *pg.SelectStmt:

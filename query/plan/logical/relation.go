@@ -225,6 +225,11 @@ func (r *Relation) Find(id sql.Ident) (int, MatchKind) {
 				return at, ExactMatch
 			}
 		}
+		if m == NoMatch && r.Table != nil && r.Table.Table != nil {
+			if at, ok := r.PseudoColumn(id.Name); ok {
+				return at, ExactMatch
+			}
+		}
 		return c, m
 	}
 	i, err := r.Table.Table.Schema.Lookup(id.Name, id.Quoted)

@@ -26,14 +26,14 @@ import (
 
 // historyOf returns the relation that HISTORY or DIFF in FROM stands for, nil for other functions.
 func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error) {
-	parts := sqltree.NameParts(f.GetFuncname())
-	if len(parts) != 1 || parts[0] != "history" && parts[0] != "diff" || len(f.Args) == 0 || f.Args[0].GetColumnRef() == nil {
+	function, relation := sql.HistoryCall(f)
+	if relation == nil {
 		return nil, nil
 	}
 	loc := int(f.Location)
-	table := sqltree.NameParts(f.Args[0].GetColumnRef().Fields)
+	table := sqltree.NameParts(relation.Fields)
 	if len(table) == 0 || len(table) > 2 {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", strings.ToUpper(parts[0])).At(loc)
+		return nil, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", strings.ToUpper(function)).At(loc)
 	}
 	space, name := "", table[len(table)-1]
 	if len(table) == 2 {
@@ -47,8 +47,8 @@ func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error)
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
 	case found.View != nil:
 		space, name = found.View.Schema, found.View.Name
-	case !found.Table.Model().KeepsHistory():
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.Qualifier()).At(loc)
+	case found.Table == nil || !found.Table.Model().KeepsHistory():
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", name).At(loc)
 	default:
 		space, _ = schema.SplitSchema(found.Table.Name)
 		name = found.Qualifier()
@@ -63,26 +63,26 @@ func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error)
 	var stmt *sql.Statement
 	switch {
 	case found.View != nil:
-		rel, err := b.viewHistory(parts[0], sql.Table(space, name, ""), f, sc)
+		rel, err := b.viewHistory(function, sql.Table(space, name, ""), f, sc)
 		return rel, typecheck.ErrorAt(err, loc)
-	case parts[0] == "diff":
-		stmt, err = b.diffQuery(found.Table, space, name, f, sc)
+	case function == "diff":
+		stmt, err = b.diffQuery(found, space, name, f, sc)
 	default:
-		stmt, err = b.historyQuery(found.Table, space, name, f)
+		stmt, err = b.historyQuery(found, space, name, f)
 	}
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
 	restricted := len(b.restricted)
-	q, err := b.bindGenerated(strings.ToUpper(parts[0]), stmt, sc, nil)
+	q, err := b.bindGenerated(strings.ToUpper(function), stmt, sc, nil)
 	if err != nil {
 		return nil, err
 	}
-	if parts[0] == "diff" && masksKey(b.restricted[restricted:], found) {
+	if function == "diff" && masksKey(b.restricted[restricted:], found) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for DIFF of table %s", name).
 			WithDetail("DIFF matches rows by their key, and a key column is masked.").At(loc)
 	}
-	return logical.NewQueryRelation(parts[0], q), nil
+	return logical.NewQueryRelation(function, q), nil
 }
 
 // masksKey reports whether one of the scans applies a mask to a key column of a temporal table.
@@ -154,15 +154,38 @@ func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall,
 	return view.History(b.Ctx)
 }
 
-func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
+// withKnownColumns returns a temporal table as a stored definition knows it: with only the given columns, under the
+// given names. It returns t if columns is nil. The result is suitable only for generating a query.
+func withKnownColumns(t *schema.Table, columns []plan.KnownColumn) *schema.Table {
+	if columns == nil {
+		return t
+	}
+	known, names := &schema.Schema{}, map[string]string{}
+	for _, c := range columns {
+		if i := t.Schema.IndexID(c.ID); i >= 0 {
+			f := t.Schema.Fields[i]
+			names[f.Name], f.Name = c.Name, c.Name
+			known.Fields = append(known.Fields, f)
+		}
+	}
+	now := t.Temporal()
+	x := &schema.Temporal{Forward: now.Forward, ValidFrom: cmp.Or(names[now.ValidFrom], now.ValidFrom), ValidTo: cmp.Or(names[now.ValidTo], now.ValidTo)}
+	for _, name := range now.Key {
+		x.Key = append(x.Key, names[name])
+	}
+	return &schema.Table{Schema: known, Config: &schema.TableConfig{Temporal: x}}
+}
+
+func (b *binder) historyQuery(r *plan.Relation, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
 	if len(f.Args) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
 	}
-	return desugarHistory(t, space, name, b.stmt.Shadowed(f)), nil
+	return desugarHistory(withKnownColumns(r.Table, r.Columns), space, name, b.stmt.Shadowed(f)), nil
 }
 
-func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, sc *scope) (*sql.Statement, error) {
-	d := b.stmt.DiffOf(f)
+func (b *binder) diffQuery(r *plan.Relation, space, name string, f *pg.FuncCall, sc *scope) (*sql.Statement, error) {
+	t, d := r.Table, b.stmt.DiffOf(f)
+	compared := withKnownColumns(storedexpr.WithoutComputedOnRead(t), r.Columns)
 	if d == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
 	}
@@ -173,7 +196,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "TAG and VERSION are not supported as VALID_TIME bounds when DIFF reads a table")
 	}
 	if d.Keys.Text != "" {
-		if err := b.checkKeysPredicate(d.Keys.Text, t.Temporal().Key, sql.Table(space, name, ""), sc); err != nil {
+		if err := b.checkKeysPredicate(d.Keys.Text, compared.Temporal().Key, sql.Table(space, name, ""), sc); err != nil {
 			return nil, err
 		}
 	}
@@ -183,7 +206,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 			return nil, err
 		}
 	}
-	return desugarDiff(storedexpr.WithoutComputedOnRead(t), space, name, d, b.hasExpiredHistory(t))
+	return desugarDiff(compared, space, name, d, b.hasExpiredHistory(t))
 }
 
 // withValidTimeOfTags restricts the DIFF of a table to the valid time of the tags that it compares. The

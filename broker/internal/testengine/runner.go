@@ -24,7 +24,9 @@ type runner struct {
 	stats leaf.Stats
 }
 
-func (c *Cluster) newRunner(o leaf.Options) leaf.Runner { return &runner{c: c, opt: o} }
+func (c *Cluster) newRunner(o leaf.Options) leaf.Runner {
+	return failingRunner{&runner{c: c, opt: o}, &c.shortages}
+}
 
 // Stats implements leaf.Runner.
 func (r *runner) Stats() leaf.Stats {

@@ -53,6 +53,7 @@ type Cluster struct {
 	servers       int // number of simulated servers (see Spread); 0 disables exchanges
 	spill         *resource.Spill
 	exchanged     atomic.Int64
+	shortages     shortages
 }
 
 var _ catalog.Source = (*Cluster)(nil)

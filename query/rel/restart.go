@@ -57,9 +57,7 @@ func (r *restartable) restart(cause error) (bool, error) {
 		q.statesOnly.Store(true)
 	}
 	if r.operator.Close(); r.isRoot {
-		q.closeAllFiles()
-		clear(q.ctes)
-		q.freeIndexes()
+		q.reset()
 	}
 	// Reserve returns the freed memory to the pool, which servers in this process share.
 	if err := q.Mem.Reserve(0); err != nil {

@@ -155,13 +155,6 @@ func (x *rowIndex) read(block int, r *keyRange) (_ *column.Batch, more bool, err
 	return rows.Slice(from, to), to == b.N, nil
 }
 
-// free releases the rows. The index must not be used afterward.
-func (x *rowIndex) free() {
-	x.rt.Mem.Release(x.held)
-	x.last.Free()
-	x.file.Close()
-}
-
 // withIndexKey appends the columns of the index key to the rows of an operator.
 type withIndexKey struct {
 	operator

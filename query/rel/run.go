@@ -40,16 +40,16 @@ func (q *query) closeAllFiles() {
 	}
 }
 
-// freeIndexes releases the materialized rows of the query and its forks, whose operators must have been closed.
-func (q *query) freeIndexes() {
-	for _, index := range q.indexes {
-		index.free()
-	}
-	clear(q.indexes)
+// reset discards what the query and its forks have kept for a plan, whose operators must have been closed. Results that
+// are cached for the next Open, such as those of CTEs and subqueries, are still reserved at that point.
+func (q *query) reset() {
+	q.CloseFiles()
 	for _, f := range q.forks {
-		f.freeIndexes()
-		_ = f.Mem.Reserve(0) // releasing cannot fail
+		f.reset()
 	}
+	clear(q.ctes)
+	q.indexes, q.forks = nil, nil
+	_ = q.Mem.Reserve(-q.Mem.Used()) // releasing cannot fail
 }
 
 // Run starts executing a plan and returns its result rows. The plan's parameters must already be

@@ -93,10 +93,10 @@ func (st *cteState) compute() error {
 
 // read opens, drains and closes an operator.
 func (st *cteState) read(op operator, add func(*column.Batch) error) error {
+	defer op.Close()
 	if err := op.Open(); err != nil {
 		return err
 	}
-	defer op.Close()
 	return drain(st.q.queryRuntime, op, func(b *column.Batch, _ bool) error { return add(b) })
 }
 

@@ -9,7 +9,8 @@ import (
 )
 
 // operator executes a plan node. Open may be called again to rescan, as subqueries do. Next returns
-// a batch that is valid until the next call, or nil at the end.
+// a batch that is valid until the next call, or nil at the end. Close must follow Open even after an error or an abort,
+// because the statement may go on with another plan.
 type operator interface {
 	Open() error
 	Next() (*column.Batch, error)

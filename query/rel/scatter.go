@@ -38,10 +38,7 @@ func (s *scatter) run() (err error) {
 	if s.done {
 		return s.err
 	}
-	if err = s.input.Open(); err == nil {
-		err = s.readInput()
-	}
-	if s.input.Close(); err != nil {
+	if err = s.readInput(); err != nil {
 		s.free()
 	}
 	s.done, s.err = true, err
@@ -49,6 +46,10 @@ func (s *scatter) run() (err error) {
 }
 
 func (s *scatter) readInput() error {
+	defer s.input.Close()
+	if err := s.input.Open(); err != nil {
+		return err
+	}
 	rows, partBytes := newBuffer(s.rt, typesOf(s.node.Columns())), blocksPerPart*s.rt.BlockBytes()
 	defer rows.Drop()
 	err := drain(s.rt, s.input, func(b *column.Batch, _ bool) error {

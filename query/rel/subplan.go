@@ -43,10 +43,10 @@ func (s *subplan) run(batch *column.Batch, row int, emit func(*column.Batch) (mo
 	s.batch, s.row = batch, row
 	defer func() { s.batch, s.row = oldBatch, oldRow }()
 	s.runs++
+	defer s.op.Close()
 	if err := s.op.Open(); err != nil {
 		return err
 	}
-	defer s.op.Close()
 	for {
 		if err := s.q.Check(); err != nil {
 			return err

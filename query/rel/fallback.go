@@ -11,8 +11,8 @@ import (
 // The fastest plan for an operator cannot always spill. If it runs out of memory, its subplan starts over with a slower
 // equivalent that can, called its fallback.
 
-// errFallbackFailed is wrapped by the error of a fallback that has run out of memory too. The operators above it hold no
-// rows yet, so their own fallbacks would only double the time to fail at each level.
+// errFallbackFailed is wrapped by the error of a fallback that has run out of memory although the operators above it
+// hold little. Their own fallbacks would only double the time to fail at each level.
 var errFallbackFailed = errors.New("the fallback has run out of memory")
 
 // withFallback lets op, the operator of n, start over if it runs out of memory. Unlike a restart of the
@@ -21,15 +21,14 @@ func (b *builder) withFallback(n plan.Node, op operator) operator {
 	if len(b.q.env.Ports) > 0 {
 		return op // a stage receives its input only once, so the Gather above it must start over instead
 	}
-	return &restartable{operator: op, builder: b, next: func(cause error) (plan.Node, error) {
+	r := &restartable{operator: op, builder: b}
+	r.next = func(cause error) (plan.Node, error) {
 		shortage, ok := errors.AsType[*sqlerr.Error](cause)
 		if !ok || shortage.Code != sqlerr.OutOfMemory || errors.Is(cause, errFallbackFailed) {
 			return nil, cause
 		}
 		if n == nil {
-			marked := *shortage
-			marked.Err = errors.Join(shortage.Err, errFallbackFailed)
-			return nil, &marked
+			return nil, r.giveUp(shortage)
 		}
 		fallback := b.fallback(n, cause)
 		if fallback == nil {
@@ -37,7 +36,20 @@ func (b *builder) withFallback(n plan.Node, op operator) operator {
 		}
 		n = nil // the operators of the fallback have their own
 		return fallback, nil
-	}}
+	}
+	return r
+}
+
+// giveUp closes a fallback that has run out of memory, and returns its error. An operator above may be what holds the
+// memory, as when it evaluates a subquery for each row. It must then get the chance to start over.
+func (r *restartable) giveUp(shortage *sqlerr.Error) error {
+	r.operator.Close()
+	if mem := &r.builder.q.Mem; mem.Reserve(0) != nil || mem.UnderPressure(0) {
+		return shortage
+	}
+	marked := *shortage
+	marked.Err = errors.Join(shortage.Err, errFallbackFailed)
+	return &marked
 }
 
 // fallback returns an equivalent of n that will need less memory, or nil.

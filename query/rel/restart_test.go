@@ -1,11 +1,15 @@
 package rel
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -74,6 +78,42 @@ func TestFailedInputsAreClosed(t *testing.T) {
 			if err := resource.Abortable(func() error { return read(in) }); err == nil || in.isOpen {
 				t.Errorf("%s: got error %v, and left its input as %+v", name, err, *in)
 			}
+		}
+	}
+}
+
+// failingLeaves runs out of memory in its first requests.
+type failingLeaves struct {
+	testLeaves
+	failures int
+}
+
+func (l *failingLeaves) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
+	if l.failures--; l.failures >= 0 {
+		return errNoMemory
+	}
+	return l.testLeaves.RunLeaf(ctx, leaf, emit)
+}
+
+func (l *failingLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	return l.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
+}
+
+// The second input of the UNION ALL and its fallback both fail. The fallback of the aggregation above them can only
+// help if that aggregation holds the memory.
+func TestOuterFallbackRunsIfItHoldsTheMemory(t *testing.T) {
+	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rows, want := range map[int]string{10: sqlerr.OutOfMemory, 100_000: "400"} {
+		ctx := testContext()
+		ctx.Memory = resource.NewAccount(64 << 20)
+		text := fmt.Sprintf(`select count(x) from (select k, string_agg(s, '') x from (
+			select i %% 400 k, lpad(i::text, 340) s from generate_series(1, %d) i
+			union all select k, count(distinct v)::text from events group by k) u group by k) g`, rows)
+		if got := result(ctx, text, Env{Leaves: &failingLeaves{failures: 2}, Spill: spill}); !strings.HasPrefix(got, want) {
+			t.Errorf("%d rows: got %s, want %s", rows, got, want)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func operatorFallback(n plan.Node) plan.Node {
 		}
 	case *plan.Aggregate:
 		out := n
-		// If the leaves below n aggregate, n merges the states of grouping sets.
+		// An Aggregate directly above leaves that aggregate always merges their states, with the same keys and calls.
 		if rows := aggregateRows(&plan.MergeAgg{Input: n.Input, Groups: len(n.GroupBy)}); rows != nil {
 			out = new(*n)
 			out.Input, out.GroupBy, out.Aggs = rows.Input, rows.GroupBy, rows.Aggs
@@ -114,8 +114,8 @@ func withInput(n, input plan.Node) plan.Node {
 	return out
 }
 
-// withoutLargeTopN returns a copy of the input of a sort in which the leaf returns all rows, because it cannot spill its
-// top rows. The result is nil unless the leaf keeps more than a batch of them.
+// withoutLargeTopN returns a copy of n, the input of a sort, whose leaf returns all rows. Unlike the sort, a leaf cannot
+// spill its top rows. The result is nil unless the leaf keeps more than a batch of them.
 func withoutLargeTopN(n plan.Node) plan.Node {
 	switch n := n.(type) {
 	case *plan.Redistribute:
@@ -205,7 +205,7 @@ func (f *stageFallbacks) apply(n plan.Node) plan.Node {
 	return out
 }
 
-// statesFromRows returns n, unless n receives the states of leaves that collect values, and have the given number of
+// statesFromRows returns n, unless n receives states that may be large from leaves with the given number of
 // keys. It then returns a partial aggregation of their rows, which can spill its states.
 func (f *stageFallbacks) statesFromRows(n plan.Node, groups int) plan.Node {
 	if leaves := leavesOf(n); leaves != nil && len(leaves[0].GroupBy) == groups {

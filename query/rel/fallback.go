@@ -11,8 +11,8 @@ import (
 // The fastest plan for an operator cannot always spill. If it runs out of memory, its subplan starts over with a slower
 // equivalent that can, called its fallback.
 
-// errFallbackFailed is wrapped by the error of a fallback that has run out of memory too. The operators above it hold no
-// rows yet, so their own fallbacks would only double the time to fail at each level.
+// errFallbackFailed is wrapped by the error of a fallback that has run out of memory although the operators above it
+// hold little. Their own fallbacks would only double the time to fail at each level.
 var errFallbackFailed = errors.New("the fallback has run out of memory")
 
 // withFallback lets op, the operator of n, start over if it runs out of memory. Unlike a restart of the
@@ -21,15 +21,14 @@ func (b *builder) withFallback(n plan.Node, op operator) operator {
 	if len(b.q.env.Ports) > 0 {
 		return op // a stage receives its input only once, so the Gather above it must start over instead
 	}
-	return &restartable{operator: op, builder: b, next: func(cause error) (plan.Node, error) {
+	r := &restartable{operator: op, builder: b}
+	r.next = func(cause error) (plan.Node, error) {
 		shortage, ok := errors.AsType[*sqlerr.Error](cause)
 		if !ok || shortage.Code != sqlerr.OutOfMemory || errors.Is(cause, errFallbackFailed) {
 			return nil, cause
 		}
 		if n == nil {
-			marked := *shortage
-			marked.Err = errors.Join(shortage.Err, errFallbackFailed)
-			return nil, &marked
+			return nil, r.giveUp(shortage)
 		}
 		fallback := b.fallback(n, cause)
 		if fallback == nil {
@@ -37,7 +36,20 @@ func (b *builder) withFallback(n plan.Node, op operator) operator {
 		}
 		n = nil // the operators of the fallback have their own
 		return fallback, nil
-	}}
+	}
+	return r
+}
+
+// giveUp closes a fallback that has run out of memory, and returns its error. An operator above may be what holds the
+// memory, as when it evaluates a subquery for each row. It must then get the chance to start over.
+func (r *restartable) giveUp(shortage *sqlerr.Error) error {
+	r.operator.Close()
+	if mem := &r.builder.q.Mem; mem.Reserve(0) != nil || mem.UnderPressure(0) {
+		return shortage
+	}
+	marked := *shortage
+	marked.Err = errors.Join(shortage.Err, errFallbackFailed)
+	return &marked
 }
 
 // fallback returns an equivalent of n that will need less memory, or nil.
@@ -80,7 +92,7 @@ func operatorFallback(n plan.Node) plan.Node {
 		}
 	case *plan.Aggregate:
 		out := n
-		// If the leaves below n aggregate, n merges the states of grouping sets.
+		// An Aggregate directly above leaves that aggregate always merges their states, with the same keys and calls.
 		if rows := aggregateRows(&plan.MergeAgg{Input: n.Input, Groups: len(n.GroupBy)}); rows != nil {
 			out = new(*n)
 			out.Input, out.GroupBy, out.Aggs = rows.Input, rows.GroupBy, rows.Aggs
@@ -102,8 +114,8 @@ func withInput(n, input plan.Node) plan.Node {
 	return out
 }
 
-// withoutLargeTopN returns a copy of the input of a sort in which the leaf returns all rows, because it cannot spill its
-// top rows. The result is nil unless the leaf keeps more than a batch of them.
+// withoutLargeTopN returns a copy of n, the input of a sort, whose leaf returns all rows. Unlike the sort, a leaf cannot
+// spill its top rows. The result is nil unless the leaf keeps more than a batch of them.
 func withoutLargeTopN(n plan.Node) plan.Node {
 	switch n := n.(type) {
 	case *plan.Redistribute:
@@ -193,7 +205,7 @@ func (f *stageFallbacks) apply(n plan.Node) plan.Node {
 	return out
 }
 
-// statesFromRows returns n, unless n receives the states of leaves that collect values, and have the given number of
+// statesFromRows returns n, unless n receives states that may be large from leaves with the given number of
 // keys. It then returns a partial aggregation of their rows, which can spill its states.
 func (f *stageFallbacks) statesFromRows(n plan.Node, groups int) plan.Node {
 	if leaves := leavesOf(n); leaves != nil && len(leaves[0].GroupBy) == groups {

@@ -134,18 +134,27 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 	return r, s.memoize(key, r)
 }
 
-// memoize caches a result. It empties the cache first if the cache is full or memory is short.
+// memoize caches a result. It empties the cache first if the result does not fit.
 func (s *subquery) memoize(key string, r *subResult) error {
 	size := int64(len(key)) + r.bytes()
-	if s.held+size > maxMemoBytes || s.q.Mem.UnderPressure(size) {
+	if !s.memoFits(size) {
 		s.q.Mem.Release(s.held)
 		s.memo, s.held = map[string]*subResult{}, 0
-		if size > maxMemoBytes || s.q.Mem.UnderPressure(size) {
+		if !s.memoFits(size) {
 			return s.q.Mem.Reserve(0) // returns the freed memory to the statement's account
 		}
 	}
 	s.memo[key], s.held = r, s.held+size
 	return s.q.Mem.Reserve(size)
+}
+
+// memoFits reports whether the cache may grow by size bytes. A small cache survives memory pressure, which can
+// last for the rest of the statement: without it, a subquery over a few distinct values would run for every row.
+func (s *subquery) memoFits(size int64) bool {
+	if !s.q.Mem.UnderPressure(size) {
+		return s.held+size <= maxMemoBytes
+	}
+	return s.held+size <= s.q.BlockBytes() && s.q.Mem.Check(size) == nil
 }
 
 // appendMemoKey appends row i of v to a cache key. Values that are equal but that a subquery can tell

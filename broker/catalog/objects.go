@@ -356,15 +356,24 @@ func (s *snapshot) namespaceName(oid uint32) (string, bool) {
 }
 
 // view returns the planner's relation for a view or materialized view.
-func (c *Catalog) view(e *entry) (*plan.Relation, error) {
-	if e.view.Empty || e.view.Store != 0 && e.store == nil {
-		return &plan.Relation{OID: e.oid, ReadErr: sqlerr.New(sqlerr.ObjectNotInState, "materialized view %q has not been populated", e.name).
-			WithHint("Use the REFRESH MATERIALIZED VIEW command.")}, nil
+func (c *Catalog) view(e *entry) (rel *plan.Relation, err error) {
+	switch {
+	case e.view.Store != 0 && e.store == nil:
+		return &plan.Relation{OID: e.oid, ReadErr: unpopulatedError(e.name)}, nil
+	case e.store != nil && e.view.Rollup == 0:
+		rel = &plan.Relation{Table: e.store, OID: e.oid, RowType: e.rowTypeOID(), Name: e.name}
+	default:
+		rel, err = c.queryOf(e)
 	}
-	if e.store != nil && e.view.Rollup == 0 {
-		return &plan.Relation{Table: e.store, OID: e.oid, RowType: e.rowTypeOID(), Name: e.name}, nil
+	if err == nil && e.view.Empty {
+		rel.ReadErr, rel.Unpopulated = unpopulatedError(e.name), true
 	}
-	return c.queryOf(e)
+	return rel, err
+}
+
+func unpopulatedError(view string) error {
+	return sqlerr.New(sqlerr.ObjectNotInState, "materialized view %q has not been populated", view).
+		WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 }
 
 // queryOf returns the query of a view as a relation.

@@ -191,6 +191,37 @@ func TestStoredViewIsNotPopulatedDuringTimeTravel(t *testing.T) {
 	`)
 }
 
+// pg_dump creates all materialized views WITH NO DATA, and refreshes them after every other definition.
+func TestDefinitionsOverUnpopulatedViews(t *testing.T) {
+	for _, query := range []string{"table t", "select k, sum(n) n from t group by k"} { // stored and live
+		testengine.RunScript(t, `
+			create table t (k int, n bigint)
+			insert into t values (1, 5)
+			create materialized view m as `+query+` with no data
+			create view v as select k, n from m where k > '0'
+			create materialized view totals as select sum(n) total from v with no data
+			create function f() returns bigint language sql as $$select count(*) from m where k > '0'$$
+			create table other (k int)
+			create policy p on other using (k in (select k from m))
+			select null::m is null => t
+			refresh materialized view totals with no data
+			table v => 55000
+			select f() => 55000
+			copy m to stdout => 55000
+			insert into other select k from m => 55000
+			create materialized view filled as table m => 55000
+			refresh materialized view totals => 55000
+
+			-- A view over an unpopulated one is not broken, so neither statement drops it.
+			alter table t add extra int
+			alter table t drop extra cascade
+			refresh materialized view m
+			refresh materialized view totals
+			select total, f(), (select k from v) from totals => 5|1|1
+		`)
+	}
+}
+
 func TestMisuseOfMaterializedViews(t *testing.T) {
 	testengine.RunScript(t, `
 		create materialized view m as select 1 a with no data

@@ -100,10 +100,10 @@ func (env *Env) KeepTables(tables ...*schema.Table) {
 }
 
 // CompileRule plans a row-level security predicate or a mask; see compiler.PrepareRule.
-func (env *Env) CompileRule(ctx context.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (*compiler.Query, error) {
+func (env *Env) CompileRule(ctx context.Context, table *plan.Relation, x *plan.Restriction, masked uint32, opt plan.Options) (*compiler.Query, error) {
 	planning, done := env.BeginPlanning(ctx, "")
 	defer done()
-	return compiler.PrepareRule(planning, table, x, masked, guard)
+	return compiler.PrepareRule(planning, table, x, masked, opt)
 }
 
 // Replan plans a query again if the catalog, the role, settings.Resolution or the table sizes have changed.
@@ -159,9 +159,9 @@ func (env *Env) PlanCatalog() plan.Catalog {
 }
 
 // AnalyzeQuery plans a query in catalog c to learn its columns or dependencies. It checks no
-// privileges.
+// privileges, and the plan must not run.
 func (env *Env) AnalyzeQuery(ctx context.Context, parsed *sql.Statement, c plan.Catalog) (*compiler.Query, error) {
-	return env.Compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres})
+	return env.Compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres, DefinitionOnly: true})
 }
 
 // constantTypes returns the parameter types for the literals of an auto-parameterized query. Only

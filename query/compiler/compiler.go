@@ -254,9 +254,9 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 }
 
 // PrepareRule plans a query that evaluates a row-level security predicate on a table. If masked is
-// a column ID, the query evaluates that column's masking expression instead.
-func PrepareRule(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (*Query, error) {
+// a column ID, the query evaluates that column's masking expression instead. Only the binder uses opt.
+func PrepareRule(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, opt plan.Options) (*Query, error) {
 	return compile(*ctx, plan.Options{Dialect: fn.Postgres}, func(ctx *fn.Context) (*sqlbind.Result, error) {
-		return sqlbind.Policy(ctx, table, x, masked, guard)
+		return sqlbind.Policy(ctx, table, x, masked, opt)
 	})
 }

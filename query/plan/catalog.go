@@ -108,6 +108,9 @@ type Relation struct {
 	Of *schema.Table
 	// ReadErr, if set, is the error that any read of the relation currently fails with.
 	ReadErr error
+	// Unpopulated is true for a materialized view WITH NO DATA. It has a ReadErr, but is otherwise
+	// complete, so that definitions can refer to it (Options.DefinitionOnly).
+	Unpopulated bool
 }
 
 // KnownColumn is a table column under the name that a stored definition, such as a view, uses for

@@ -140,7 +140,7 @@ func RulesWithPolicies(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *
 	if shared != nil {
 		own = *shared
 	}
-	own.policy, err = env.CompileRule(ctx, &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, env.Authz.Guard(ctx, p.Parsed))
+	own.policy, err = env.CompileRule(ctx, &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, plan.Options{Guard: env.Authz.Guard(ctx, p.Parsed)})
 	return &own, err
 }
 

@@ -119,7 +119,8 @@ func rewriteDefaultLiterals(ctx context.Context, env *stmt.Env, text string, t s
 	}
 	q := sql.Select{Columns: []*pg.Node{syntax.CastNode(value, t)}}
 	literals := constraint.NewLiteralRewriter(env)
-	if _, err := env.Compile(ctx, b.Statement(q.Node()), plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe}); err != nil {
+	opt := plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe, DefinitionOnly: true}
+	if _, err := env.Compile(ctx, b.Statement(q.Node()), opt); err != nil {
 		return "", err
 	}
 	e, err := plan.ParseStoredExpression(text, false) // assigns the same locations as the builder

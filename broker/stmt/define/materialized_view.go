@@ -44,7 +44,7 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 	if taken || err != nil {
 		return tag, err
 	}
-	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), syntax.StringValues(c.Into.ColNames), plan.ViewSettingsOf(ex.FnCtx))
+	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), syntax.StringValues(c.Into.ColNames), plan.ViewSettingsOf(ex.FnCtx), !c.Into.SkipData)
 	if err == nil {
 		err = v.reads.CheckPermanent()
 	}
@@ -203,7 +203,7 @@ func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at obj
 		return "", err
 	}
 	err = withStorage(ctx, env, ex, v, t, func(store *schema.Table) error {
-		source, err := viewSource(ctx, env, v.parsed, v.reads, v.def.ViewSettings, 0)
+		source, err := viewSource(ctx, env, v.parsed, v.reads, v.def.ViewSettings, 0, v.def.Empty)
 		if err != nil {
 			return err
 		}
@@ -365,7 +365,7 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 			return err
 		}
 		defer env.Authz.LimitToOwner(d.ID)()
-		source, err := viewSource(ctx, env, d.Stmt, d.Catalog, d.ViewSettings, catalog.OID(d.ID))
+		source, err := viewSource(ctx, env, d.Stmt, d.Catalog, d.ViewSettings, catalog.OID(d.ID), none)
 		if err != nil {
 			return err
 		}

@@ -48,7 +48,7 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 		return tag, sqlerr.Unsupported("CREATE RECURSIVE VIEW").WithHint("Use WITH RECURSIVE in the query of the view.")
 	}
 	inner := p.Parsed.Inner(v.Query, "as")
-	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], syntax.StringValues(v.Aliases), plan.ViewSettings{})
+	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], syntax.StringValues(v.Aliases), plan.ViewSettings{}, false)
 	if err != nil {
 		return tag, err
 	}
@@ -100,9 +100,13 @@ type viewDefinition struct {
 
 // viewSource prepares the query that fills a materialized view. The query runs with the privileges
 // of the view's owner. view is the view's OID, or 0 for a new view, in which case the session's
-// privileges apply.
-func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, pinned plan.ViewSettings, view uint32) (*stmt.Prepared, error) {
-	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, View: pinned, Guard: env.Authz.ViewGuard(ctx, parsed, view)})
+// privileges apply. none is true for WITH NO DATA, in which case the query must not run.
+func viewSource(
+	ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, pinned plan.ViewSettings, view uint32, none bool,
+) (*stmt.Prepared, error) {
+	q, err := env.Compile(ctx, parsed, plan.Options{
+		Catalog: names, Dialect: fn.Postgres, View: pinned, Guard: env.Authz.ViewGuard(ctx, parsed, view), DefinitionOnly: none,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -110,8 +114,8 @@ func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names
 }
 
 // defineView parses and analyzes the query of a view, and records its dependencies. pinned is set
-// only for a materialized view.
-func defineView(ctx context.Context, env *stmt.Env, text string, names []string, pinned plan.ViewSettings) (*viewDefinition, error) {
+// only for a materialized view, and populate only for one WITH DATA.
+func defineView(ctx context.Context, env *stmt.Env, text string, names []string, pinned plan.ViewSettings, populate bool) (*viewDefinition, error) {
 	text = strings.TrimSpace(text)
 	parsed, err := readSelect(env, text)
 	if err != nil {
@@ -126,7 +130,7 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string,
 		return nil, err
 	}
 	rec := object.NewRecorder(env)
-	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: rec, View: pinned})
+	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: rec, View: pinned, DefinitionOnly: !populate})
 	switch {
 	case err != nil:
 		return nil, err
@@ -147,7 +151,7 @@ func literalEdits(ctx context.Context, env *stmt.Env, parsed *sql.Statement) ([]
 		return nil, nil
 	}
 	literals := constraint.NewLiteralRewriter(env)
-	_, err := env.Compile(ctx, parsed, plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe})
+	_, err := env.Compile(ctx, parsed, plan.Options{Catalog: object.NewRecorder(env), Literals: literals.Observe, DefinitionOnly: true})
 	return literals.Edits(), err
 }
 

@@ -179,7 +179,7 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 		}
 		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
 	}
-	if _, err = env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, nil); err != nil {
+	if _, err = env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, plan.Options{DefinitionOnly: true}); err != nil {
 		return err
 	}
 	space, name := schema.SplitSchema(t.Name)

@@ -105,7 +105,7 @@ func (b *binder) catalogItem(
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
-	if found.ReadErr != nil {
+	if found.ReadErr != nil && (!found.Unpopulated || !b.opt.DefinitionOnly) {
 		return nil, nil, typecheck.ErrorAt(found.ReadErr, loc)
 	}
 	switch {

@@ -423,8 +423,8 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 
 // Policy binds a query over table that returns, for each row, the result of the row policies in x.
 // If masked is not zero, the query instead returns the masked value of the column with that ID.
-func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (_ *Result, err error) {
-	b := newBinder(ctx, &sql.Statement{}, plan.Options{Guard: guard})
+func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, opt plan.Options) (_ *Result, err error) {
+	b := newBinder(ctx, &sql.Statement{}, opt)
 	item := &logical.RelItem{Rel: logical.NewTableRelation(table, table.Qualifier())}
 	var e plan.Expr
 	if masked != 0 {

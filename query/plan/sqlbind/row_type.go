@@ -43,7 +43,7 @@ func (b *binder) rowTypeNamed(tn *pg.TypeName) (*rowType, error) {
 		schemaName = parts[len(parts)-2]
 	}
 	found, err := b.opt.Catalog.Relation(b.Ctx, schemaName, parts[len(parts)-1], true)
-	if err != nil || found == nil || found.ReadErr != nil {
+	if err != nil || found == nil || found.ReadErr != nil && !found.Unpopulated {
 		return nil, err
 	}
 	rel, err := b.relationAt(found, &pg.RangeVar{Location: -1}, true)

@@ -1,6 +1,7 @@
 package stmt_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
@@ -220,6 +221,43 @@ func TestDefinitionsOverUnpopulatedViews(t *testing.T) {
 			select total, f(), (select k from v) from totals => 5|1|1
 		`)
 	}
+}
+
+func TestStatementsCheckTheKindOfRelation(t *testing.T) {
+	kinds := []string{"table", "view", "materialized view", "sequence"}
+	for i, definition := range []string{"(a int)", "as select 1 a", "as select 1 a", ""} {
+		script := "create schema s\ncreate " + kinds[i] + " r " + definition + "\n"
+		for _, other := range slices.Delete(slices.Clone(kinds), i, i+1) {
+			script += "comment on " + other + " r is 'x' => 42809\ndrop " + other + " r => 42809\n"
+			for _, action := range []string{"rename to q", "set schema s", "owner to admin"} {
+				if other != "table" {
+					script += "alter " + other + " r " + action + " => 42809\n"
+				}
+			}
+		}
+		testengine.RunScript(t, script+`
+			alter index r set (retention = '1 day') => 42809
+			alter table r rename to q
+			alter `+kinds[i]+` q set schema s
+			comment on `+kinds[i]+` s.q is 'x'
+		`)
+	}
+	testengine.RunScript(t, `
+		create sequence r
+		alter table r rename last_value to v => 42809
+	`)
+}
+
+func TestCommentOnQualifiedIndex(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema s
+		create table t (a int)
+		create table s.t (a int)
+		create index i on t (a)
+		create index i on s.t (a)
+		comment on index s.i is 'x'
+		select obj_description('i'::regclass) is null, obj_description('s.i'::regclass) => t|x
+	`)
 }
 
 func TestMisuseOfMaterializedViews(t *testing.T) {

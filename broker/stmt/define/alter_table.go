@@ -35,7 +35,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	if rel == nil || err != nil {
 		return err
 	}
-	if err := env.Authz.CheckAlter(rel, authz.OnlyChangesAccess(a)); err != nil {
+	if err := cmp.Or(env.Authz.CheckAlter(rel, authz.OnlyChangesAccess(a)), object.CheckAlteredKind(rel, a.Objtype)); err != nil {
 		return err
 	}
 	switch {

@@ -77,6 +77,9 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 		if err != nil || rel.ID >= catalog.FirstTempID {
 			return 0, 0, err
 		}
+		if err := object.CheckKind(rel, c.Objtype); err != nil {
+			return 0, 0, err
+		}
 		return rel.ID, 0, nil
 	case pg.ObjectType_OBJECT_COLUMN:
 		if len(parts) < 2 {
@@ -106,9 +109,10 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 		o, err := object.FindFunction(env, c.Object.GetObjectWithArgs())
 		return o.GetId(), 0, err
 	case pg.ObjectType_OBJECT_INDEX:
-		o := indexNamed(env, "", parts[len(parts)-1])
+		v := syntax.RangeVarOf(parts)
+		o := indexNamed(env, v.Schemaname, v.Relname)
 		if o == nil {
-			return 0, 0, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", parts[len(parts)-1])
+			return 0, 0, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", v.Relname)
 		}
 		return o.Id, 0, nil
 	}

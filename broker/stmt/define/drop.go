@@ -40,7 +40,7 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 	what := syntax.ObjectTypeName(d.RemoveType)
 	tag := "DROP " + what
 	dp := dropPlan{env: env, ex: ex, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
-	if relationKinds[d.RemoveType] != "" {
+	if slices.Contains(relationKinds, d.RemoveType) {
 		for _, n := range d.Objects {
 			if err := ctx.Err(); err != nil {
 				return tag, err
@@ -117,15 +117,10 @@ type dropPlan struct {
 	rollups            []*catalog.ViewDefinition // dropped materialized views whose star-tree indexes must be removed
 }
 
-var relationKinds = map[pg.ObjectType]string{
-	pg.ObjectType_OBJECT_SEQUENCE: "sequence",
-	pg.ObjectType_OBJECT_TABLE:    "table",
-	pg.ObjectType_OBJECT_VIEW:     "view",
-	pg.ObjectType_OBJECT_MATVIEW:  "materialized view",
-}
+var relationKinds = []pg.ObjectType{pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_SEQUENCE}
 
 func (dp *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectType) error {
-	v, want := syntax.RangeVarOf(name), relationKinds[typ]
+	v, want := syntax.RangeVarOf(name), object.KindName(typ)
 	rel, err := object.FindRelation(ctx, dp.env, v)
 	switch {
 	case err != nil:
@@ -136,12 +131,9 @@ func (dp *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectTy
 	case rel == nil:
 		return sqlerr.New(sqlerr.UndefinedTable, "%s %q does not exist", want, v.Relname)
 	}
-	is := "table"
-	if rel.Object != nil {
-		is = rel.Object.Kind
-	}
-	if is != want {
-		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a %s", v.Relname, want).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
+	if err := object.CheckKind(rel, typ); err != nil {
+		is := object.KindOf(rel)
+		return err.WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
 	}
 	if rel.Temporary {
 		dp.temporary = append(dp.temporary, catalog.BaseName(rel.Raw))

@@ -39,8 +39,11 @@ func renameObject(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stm
 		return tag, sqlerr.Unsupported("renaming this kind of object")
 	}
 	rel, err := object.FindOrSkip(ctx, env, ex, n.Relation, n.MissingOk)
-	if rel == nil && err == nil {
-		return tag, nil
+	if rel == nil || err != nil {
+		return tag, err
+	}
+	if n.RenameType != pg.ObjectType_OBJECT_COLUMN { // PostgreSQL ignores the kind in RENAME COLUMN
+		err = object.CheckAlteredKind(rel, n.RenameType)
 	}
 	switch {
 	case err != nil:
@@ -50,6 +53,8 @@ func renameObject(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stm
 	case n.RenameType != pg.ObjectType_OBJECT_COLUMN:
 		space, _ := schema.SplitSchema(rel.Raw)
 		return tag, renameRelation(ctx, env, ex, rel, schema.JoinSchema(space, n.Newname), n.Newname)
+	case rel.Object.GetKind() == catalog.KindSequence:
+		return tag, sqlerr.New(sqlerr.WrongObjectType, "cannot rename the columns of sequence %q", n.Relation.Relname)
 	case rel.Object != nil:
 		return tag, renameViewColumn(ctx, env, ex, rel, n)
 	}
@@ -141,10 +146,10 @@ func moveToSchema(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stm
 		return tag, sqlerr.Unsupported("SET SCHEMA for this kind of object")
 	}
 	rel, err := object.FindOrSkip(ctx, env, ex, n.Relation, n.MissingOk)
-	if rel == nil && err == nil {
-		return tag, nil
+	if rel == nil || err != nil {
+		return tag, err
 	}
-	if err != nil {
+	if err := object.CheckAlteredKind(rel, n.ObjectType); err != nil {
 		return tag, err
 	}
 	if rel.ID >= catalog.FirstTempID {

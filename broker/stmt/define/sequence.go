@@ -66,8 +66,8 @@ func alterSequence(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *st
 		if err := env.Authz.CheckAlter(rel, false); err != nil {
 			return tag, err
 		}
-		if rel.Object == nil || rel.Object.Kind != catalog.KindSequence {
-			return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", a.Sequence.Relname)
+		if err := object.CheckKind(rel, pg.ObjectType_OBJECT_SEQUENCE); err != nil {
+			return tag, err
 		}
 		cmd, err := changedSequence(ctx, env, rel.Object, a.Options)
 		if err != nil {

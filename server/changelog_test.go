@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
@@ -528,5 +530,25 @@ func TestChangeEventsFollowSourcePositions(t *testing.T) {
 		sent = time.Now()
 		emit(0, "c", 2, 5)
 		awaitResult(t, conn, query, "2:8\n")
+	})
+}
+
+// Small events become large batches in a wide table. The sequencer needs a batch of every partition, but the pool
+// cannot hold them all.
+func TestBacklogOfWideChangeEventsExceedsThePool(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const partitions, events, columns = 4, 4000, 1000
+		f := startFeedCluster(t, partitions, func(s *Server) { s.env.Memory, s.feeds.MaxBufferedBytes = resource.NewPool(16<<20), 8<<20 })
+		f.first.stream.RandomizeBatches(math.MaxInt32) // each batch has all records
+		for id := range events {
+			f.first.stream.Add(uint32(id%partitions), fmt.Sprintf(`{"op":"c","after":{"id":%d},"source":{"ts_ms":1,"lsn":%[1]d}}`, id))
+		}
+		create := "CREATE TABLE fed (id int PRIMARY KEY, gone boolean"
+		for i := range columns {
+			create += fmt.Sprintf(", c%d bigint", i)
+		}
+		f.exec(create + ") WITH (mode = upsert, deleted_by = gone, replication = 1, stream.decoder = debezium, " + fedStream + ")")
+		awaitResult(t, f.conn, "SELECT count(*), sum(id)::int FROM fed", fmt.Sprintln(events, events*(events-1)/2))
 	})
 }

@@ -170,11 +170,17 @@ func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int
 	} else {
 		err = r.reader.WithCPUSlot(b, func() (err error) {
 			begun, t := time.Now(), r.f.table
-			if b, err = r.reader.Decode(ctx, r.dec, b, &r.out, r.f.admitBatch); err != nil {
-				return err
+			for {
+				if b, err = r.reader.Decode(ctx, r.dec, b, &r.out, r.f.admitBatch); err != nil {
+					return err
+				}
+				begun = begun.Add(r.reader.MemoryWait())
+				if events, err = r.takeRows(b, p); sqlerr.Code(err) != sqlerr.OutOfMemory || len(b.Records) <= 1 {
+					break
+				}
+				// Waiting would not help: the other lanes keep their loans until this one has an event.
+				b = r.unreadFrom(b, len(b.Records)/2)
 			}
-			begun = begun.Add(r.reader.MemoryWait())
-			events, err = r.takeRows(b, p)
 			p.rejected = r.reader.Rejections(t, b, r.out.Rejected...)
 			r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
 			// Record only the decoding time as usage. The rows are counted after the commit, when a
@@ -208,21 +214,23 @@ func (r *blockSink) Append(ctx context.Context, b *ingest.RawBatch) (records int
 	return len(b.Records), r.reader.Await(func() error { return r.send(p, &advance{to: to, summary: &summary}, events...) })
 }
 
-// takeRows copies the decoded rows of b to p. If the table has a sequencer, it returns the events for it.
+// takeRows copies the decoded rows of b to p. If the table has a sequencer, it returns the events for it,
+// or an out-of-memory error, after which the caller may decode the records again.
 func (r *blockSink) takeRows(b *ingest.RawBatch, p *feedPart) (events []changeEvent, err error) {
-	if t := r.f.table; r.f.isTransactionTopic(r.part.ID) {
+	switch t := r.f.table; {
+	case r.f.isTransactionTopic(r.part.ID):
 		events = r.endRecords(b)
-	} else {
+	case r.lane == nil:
 		r.reader.ObserveFields(t.Schema, &r.out)
-		if r.lane == nil {
-			return nil, p.setRows(t, r.out.Runs, r.out.Rows.N)
-		}
+		return nil, p.setRows(t, r.out.Runs, r.out.Rows.N)
+	default:
 		p.rows, p.n = flatten(r.out.Runs, r.out.Rows.N), r.out.Rows.N
 		// Every lane must be able to hold one part, however full the buffer is. Its reader then waits until the
 		// sequencer has taken the part.
 		if size := p.size(); size > 2*decodeBytes && !r.loan.open().TryReserve(size) {
 			return nil, sqlerr.New(sqlerr.OutOfMemory, "out of memory: change events of %s do not fit beside those of the other partitions", resource.Bytes(size))
 		}
+		r.reader.ObserveFields(t.Schema, &r.out)
 		events = r.changeEvents(b, p.rows)
 	}
 	for _, x := range r.out.Rejected {
@@ -246,11 +254,16 @@ func (r *blockSink) nextPiece(b *ingest.RawBatch) (piece *ingest.RawBatch, m *ma
 		m, size = found, size+len(b.Records[n].Value)+overhead
 	}
 	if n < len(b.Records) {
-		var rest *ingest.RawBatch
-		b, rest = b.SplitAt(n)
-		r.reader.Unread(rest)
+		b = r.unreadFrom(b, n)
 	}
 	return b, m
+}
+
+// unreadFrom returns the first n records of b, and leaves the others to the next fetch.
+func (r *blockSink) unreadFrom(b *ingest.RawBatch, n int) *ingest.RawBatch {
+	first, rest := b.SplitAt(n)
+	r.reader.Unread(rest)
+	return first
 }
 
 // send passes a part that ends with advance a to the stage that forms units, or the events if the

@@ -37,6 +37,25 @@ func TestRestoreAddsPrimaryKeyLast(t *testing.T) {
 	}
 }
 
+// The printed definition replaces a changed table with a subquery, which has neither system columns nor a history.
+func TestDumpOfViewOverChangedTemporalTable(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	run(t, conn, "CREATE TABLE changed (k int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING",
+		"PUT INTO changed VALUES (1, '2020-01-01', 'infinity')",
+		"CREATE VIEW changed_named AS SELECT k, _sys_from > 0 AS committed, c._valid_from, tableoid > 0 AS stored FROM changed c",
+		"CREATE VIEW changed_all AS SELECT *, _sys_from FROM changed",
+		"CREATE VIEW changed_system AS SELECT k FROM changed FOR SYSTEM_TIME ALL",
+		"CREATE VIEW changed_valid AS SELECT k FROM changed FOR VALID_TIME AS OF '2021-01-01'",
+		"ALTER TABLE changed RENAME k TO id",
+		"SET application_name = pg_dump")
+	mustAnswer(t, conn, one[string](t, conn, "SELECT pg_catalog.pg_get_viewdef('changed_named')"), answer(conn, "TABLE changed_named"))
+	scripted(t, conn, `
+		SELECT pg_catalog.pg_get_viewdef('changed_all') AS viewdef -- 0A000
+		SELECT pg_catalog.pg_get_viewdef('changed_system') AS viewdef -- 0A000
+		SELECT pg_catalog.pg_get_viewdef('changed_valid') AS viewdef -- 0A000
+		DROP TABLE changed CASCADE`)
+}
+
 func TestDumpFailsOnDefinitionThatCannotBePrinted(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	var columns, reads []string

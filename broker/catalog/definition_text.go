@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -97,12 +98,13 @@ func startsName(c byte) bool {
 
 // renamer brings the names in one stored definition up to date.
 type renamer struct {
-	s    *snapshot
-	refs []Ref
-	use  sql.ColumnUse
-	path []string
+	s     *snapshot
+	refs  []Ref
+	use   sql.ColumnUse
+	path  []string
+	names []string // use.SortedNames()
 
-	selectLists map[*Ref]*string // the results of formerColumns; nil for a table that needs none
+	selectLists map[*Ref]*string // the results of selectList; nil for a table that needs none
 	listBytes   int              // the length of the select lists that have been printed
 }
 
@@ -114,14 +116,18 @@ const maxSelectListBytes = 1 << 20
 const OmittedColumns = "<original columns omitted>"
 
 func (s *snapshot) newRenamer(o *object, stmt *sql.Statement, path []string) *renamer {
-	return &renamer{s: s, refs: o.Refs, use: stmt.ColumnUse(), path: path, selectLists: map[*Ref]*string{}}
+	use := stmt.ColumnUse()
+	return &renamer{s: s, refs: o.Refs, use: use, path: path, names: use.SortedNames(), selectLists: map[*Ref]*string{}}
 }
 
 // selectList returns the select list that restores the former columns of t, if the definition needs one.
 func (n *renamer) selectList(ref *Ref, t *schema.Table) (_ string, needed bool) {
 	list, known := n.selectLists[ref]
 	if !known && ref.affectedByChanges(t.Schema, n.use) {
-		list = new(strings.Join(ref.formerColumns(t, n.use), ", "))
+		list = new(OmittedColumns)
+		if system := ref.systemColumns(t, n.names); len(system) == 0 || !n.use.All { // a subquery cannot hide them from *
+			*list = strings.Join(append(ref.formerColumns(t), system...), ", ")
+		}
 	}
 	if n.selectLists[ref] = list; list == nil {
 		return "", false
@@ -166,8 +172,8 @@ func (n *renamer) currentName(r *sql.Reference) (text string, ok bool) {
 	text = visibleName(e.namespace, name, path)
 	if list, needed := n.selectList(&refs[i], e.table); needed {
 		needsAlias = true
-		// A subquery cannot be sampled, has no history, and has no way to hide ctid from *.
-		if r.Sampled || r.Argument || use.All && namesSystemCtid(e.table, use) {
+		// A subquery cannot be sampled, and has no history.
+		if r.Sampled || r.Timed || r.Argument {
 			list = OmittedColumns
 		}
 		if !r.Qualifier {
@@ -216,9 +222,8 @@ func (r *Ref) formerName(id uint32) string {
 	return ""
 }
 
-// formerColumns returns a select list that gives t the columns that it had when the definition was
-// written, and ctid if the definition names it.
-func (r *Ref) formerColumns(t *schema.Table, use sql.ColumnUse) (list []string) {
+// formerColumns returns a select list that gives t the columns that it had when the definition was written.
+func (r *Ref) formerColumns(t *schema.Table) (list []string) {
 	for _, c := range r.Columns {
 		switch f := fieldByID(t.Schema, c.ID); {
 		case f == nil:
@@ -228,14 +233,19 @@ func (r *Ref) formerColumns(t *schema.Table, use sql.ColumnUse) (list []string) 
 			list = append(list, pgtype.QuoteIdent(f.Name)+" AS "+pgtype.QuoteIdent(c.Name))
 		}
 	}
-	if namesSystemCtid(t, use) {
-		list = append(list, "ctid")
-	}
 	return list
 }
 
-func namesSystemCtid(t *schema.Table, use sql.ColumnUse) bool {
-	return use.Names("ctid") && t.Schema.Index("ctid") < 0
+// systemColumns returns the names that are system columns or pseudocolumns of t. It leaves out constants such as xmin,
+// because that name is more likely to mean a column of another table.
+func (r *Ref) systemColumns(t *schema.Table, names []string) (list []string) {
+	for _, name := range names {
+		if (name == "ctid" || name == "tableoid" || logical.IsPseudoColumn(t, name)) && t.Schema.Index(name) < 0 &&
+			!slices.ContainsFunc(r.Columns, func(c RefColumn) bool { return c.Name == name }) {
+			list = append(list, name)
+		}
+	}
+	return list
 }
 
 // MayUseColumn reports whether the object o, which depends on a table, may depend on the table's column

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,6 +25,8 @@ type Reference struct {
 	Query bool
 	// Sampled is true if the relation has a TABLESAMPLE clause.
 	Sampled bool
+	// Timed is true if the relation has a FOR SYSTEM_TIME or FOR VALID_TIME clause.
+	Timed bool
 	// Argument is true for the relation of HISTORY or DIFF, which can be neither a subquery nor have an alias.
 	Argument bool
 	// Qualifier is true if the name qualifies a column, as in table.column or schema.table.column.
@@ -67,6 +70,9 @@ func (u ColumnUse) addRelation(name string, as relationName) {
 
 // Names reports whether the statement contains name where a column can appear. It ignores case.
 func (u ColumnUse) Names(name string) bool { return u.names[strings.ToLower(name)] }
+
+// SortedNames returns, in lower case, the names for which Names is true.
+func (u ColumnUse) SortedNames() []string { return slices.Sorted(maps.Keys(u.names)) }
 
 // ColumnUse returns the columns that the statement may depend on.
 func (s *Statement) ColumnUse() ColumnUse {
@@ -238,7 +244,7 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 			f.use.addRelation(x.Relname, relationName{schema: x.Schemaname})
 		}
 		if x.Schemaname != "" || !slices.Contains(with, x.Relname) {
-			f.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil, Sampled: x == f.sampled})
+			f.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil, Sampled: x == f.sampled, Timed: f.s.TimesOf(x) != nil})
 		}
 		if t := f.s.TimesOf(x); t != nil {
 			f.timeClause(t.System, with)

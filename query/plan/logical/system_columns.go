@@ -65,6 +65,12 @@ func pseudoColumn(t *schema.Table, name string) (schema.Type, bool) {
 	return typ, ok
 }
 
+// IsPseudoColumn reports whether t has a pseudocolumn with the given name.
+func IsPseudoColumn(t *schema.Table, name string) bool {
+	_, ok := pseudoColumn(t, name)
+	return ok
+}
+
 // pseudoColumns exist on every stored table without being in its schema.
 var pseudoColumns = map[string]schema.Type{
 	"_segment":   schema.Text,

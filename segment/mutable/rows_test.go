@@ -1,12 +1,14 @@
 package mutable
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -80,5 +82,31 @@ func TestRepeatedLongStringsKeepTheirDictionary(t *testing.T) {
 		if err := s.Append(&column.Batch{N: unique.N, Cols: []*column.Vector{unique}}); err != nil || s.cols[0].raw == nil {
 			t.Errorf("%d repeats: the column keeps its dictionary although unique values outweigh the repeats (error: %v)", repeats, err)
 		}
+	}
+}
+
+// No account covers the garbage that a buffer leaves behind when it grows step by step.
+func TestStringsOfAFrameAreAllocatedOnce(t *testing.T) {
+	const distinct, width = 500, 4000
+	v := column.New(schema.Text, 0)
+	for i := range 4 * distinct {
+		v.AppendString(fmt.Sprintf("%0*d", width, i/4))
+	}
+	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}}, Config: &schema.TableConfig{}}
+	s, err := New(Config{Table: table})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustAppend(t, s, &column.Batch{N: v.N, Cols: []*column.Vector{v}})
+	mustCommit(t, s, Commit{NextOffset: "1", Records: uint64(v.N)})
+	view, rows := s.Snapshot(), new(Rows)
+	before := testutil.AllocatedBytes()
+	err = view.ReadRows(0, v.N, rows)
+	allocated := testutil.AllocatedBytes() - before
+	if err != nil || rows.Cols[0].Values.N != distinct {
+		t.Fatalf("got a dictionary of %d strings, and error %v", rows.Cols[0].Values.N, err)
+	}
+	if allocated > 2*distinct*width {
+		t.Errorf("allocated %d bytes for %d bytes of strings", allocated, distinct*width)
 	}
 }

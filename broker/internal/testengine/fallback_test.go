@@ -89,6 +89,8 @@ func TestWideStoredValuesAreReadInSmallBatches(t *testing.T) {
 		"SELECT sum(length(a[1])) FROM (SELECT a FROM wide OFFSET 0) scanned",
 		"SELECT sum(length(s)) FROM (SELECT s FROM wide ORDER BY -k OFFSET 0) sorted",
 		"SELECT sum(length(s)) FROM (SELECT s FROM wide ORDER BY k DESC LIMIT 5000) top",
+		"SELECT sum(length(s)) FROM wide WHERE s || k <> a[1]",
+		"SELECT 5 * sum(length(s)) / 2 FROM wide WHERE k % 5 < 2 AND s || k <> a[1]",
 	} {
 		if got := ask(sql); got != fmt.Sprint(rows*valueBytes) {
 			t.Errorf("%s: got %s", sql, got)

@@ -5,21 +5,37 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // chunkPredicate returns the matching rows of run.chunk. The result is valid until the next call.
 type chunkPredicate func(run *Run) (column.Bitmap, error)
 
+// chunkSize is the number of rows that a predicate reads at once, which is smaller for wide strings or arrays. It is a
+// multiple of 64, so that each chunk starts at a word of the selection.
+type chunkSize int
+
+// firstChunkSize is for a predicate whose values have an unknown size.
+const firstChunkSize chunkSize = 256
+
+// test applies a predicate to r.chunk, and adjusts size to the values that it has read.
+func (r *Run) test(passes chunkPredicate, size *chunkSize) (column.Bitmap, error) {
+	r.r.Next(&r.chunk)
+	hit, err := passes(r)
+	rows := fn.WideBytes / (1 + r.r.VariableBytes()/r.chunk.N)
+	*size = chunkSize(min(max(rows&^63, 64), scan.ChunkRows))
+	return hit, err
+}
+
 // filterSparse gathers the rows of sel and clears those that do not match.
-func (r *Run) filterSparse(b scan.Block, sel column.Bitmap, passes chunkPredicate) error {
+func (r *Run) filterSparse(b scan.Block, sel column.Bitmap, size *chunkSize, passes chunkPredicate) error {
 	r.pos, r.part = kernel.Positions(sel, b.From, r.pos[:0]), nil
-	for from := 0; from < len(r.pos); from += scan.ChunkRows {
-		r.chunk = scan.Chunk{Docs: r.pos[from:min(from+scan.ChunkRows, len(r.pos))]}
+	for from := 0; from < len(r.pos); from += r.chunk.N {
+		r.chunk = scan.Chunk{Docs: r.pos[from:min(from+int(*size), len(r.pos))]}
 		r.chunk.N = len(r.chunk.Docs)
 		r.chunk.Compact()
-		r.r.Next(&r.chunk)
-		hit, err := passes(r)
+		hit, err := r.test(passes, size)
 		if err != nil {
 			return err
 		}
@@ -38,15 +54,14 @@ func (r *Run) filterSparse(b scan.Block, sel column.Bitmap, passes chunkPredicat
 
 // filterDense is like filterSparse but reads n consecutive documents. Bit 0 of sel is document
 // first.
-func (r *Run) filterDense(first uint32, n int, sel column.Bitmap, passes chunkPredicate) error {
-	for from := 0; from < n; from += scan.ChunkRows {
-		r.chunk = scan.Chunk{From: first + uint32(from), N: min(n-from, scan.ChunkRows)}
-		r.r.Next(&r.chunk)
+func (r *Run) filterDense(first uint32, n int, sel column.Bitmap, size *chunkSize, passes chunkPredicate) error {
+	for from := 0; from < n; from += r.chunk.N {
+		r.chunk = scan.Chunk{From: first + uint32(from), N: min(n-from, int(*size))}
 		in := sel[from>>6:][:column.Words(r.chunk.N)]
 		if r.part = in; in.Count() == r.chunk.N {
 			r.part = nil
 		}
-		hit, err := passes(r)
+		hit, err := r.test(passes, size)
 		if err != nil {
 			return err
 		}

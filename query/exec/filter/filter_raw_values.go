@@ -140,6 +140,7 @@ type exprFilterRun struct {
 	node *exprNode
 	prog *eval.Program
 	hit  column.Bitmap
+	size chunkSize
 	memo idMemo // used by guardedExprNode
 }
 
@@ -158,9 +159,9 @@ func (x *exprNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	test := func(run *Run) (column.Bitmap, error) { return x.filter(run, e) }
 	// For a dense selection, a sequential read is faster than a gather.
 	if 2*sel.Count() > b.N {
-		return run.filterDense(b.From, b.N, sel, test)
+		return run.filterDense(b.From, b.N, sel, &e.size, test)
 	}
-	return run.filterSparse(b, sel, test)
+	return run.filterSparse(b, sel, &e.size, test)
 }
 
 // open returns this worker's compiled copy of the expression, and compiles it on first use. Workers
@@ -177,7 +178,7 @@ func (x *exprNode) open(run *Run) (*exprFilterRun, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.node, e.prog = x, p
+	e.node, e.prog, e.size = x, p, firstChunkSize
 	return e, nil
 }
 

@@ -41,12 +41,13 @@ func (x *keyBitmapNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 		return nil
 	}
 	kernel.AndNot(sel, nullsOf(c, b, run))
+	size := chunkSize(scan.ChunkRows) // the keys are integers
 	if isSparse(sel, gatherBelow) {
-		return run.filterSparse(b, sel, x.match)
+		return run.filterSparse(b, sel, &size, x.match)
 	}
 	for lo, hi := nextMiniblocks(sel, 0); lo < hi; lo, hi = nextMiniblocks(sel, hi) {
 		from, n := miniblockRows(b, lo, hi)
-		if err := run.filterDense(b.From+uint32(from), n, sel[lo:hi], x.match); err != nil {
+		if err := run.filterDense(b.From+uint32(from), n, sel[lo:hi], &size, x.match); err != nil {
 			return err
 		}
 	}

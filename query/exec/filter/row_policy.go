@@ -129,12 +129,12 @@ func (x *guardedExprNode) apply(run *Run, b scan.Block, sel column.Bitmap) error
 		return err
 	}
 	if !x.byID {
-		return run.filterSparse(b, sel, func(run *Run) (column.Bitmap, error) { return x.filter(run, e) })
+		return run.filterSparse(b, sel, &e.size, func(run *Run) (column.Bitmap, error) { return x.filter(run, e) })
 	}
 	if err := e.memo.open(x, run.r.Segment); err != nil {
 		return err
 	}
-	return run.filterSparse(b, sel, func(run *Run) (column.Bitmap, error) { return x.filterByID(run, e) })
+	return run.filterSparse(b, sel, &e.size, func(run *Run) (column.Bitmap, error) { return x.filterByID(run, e) })
 }
 
 // filterByID is like exprNode.filter, but evaluates the expression only for IDs that are new to the worker.

@@ -130,7 +130,10 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 			return err
 		}
 	}
-	if s.txn.Writes.HasDDL() {
+	if s.txn.Writes.HasDDL() && !syntax.EndsFailedBlock(p.Parsed.Node) {
+		if err := s.txn.RecheckDDL(ctx); err != nil {
+			return err
+		}
 		if err := s.env.GuardAltered(ctx, &r.exec, p.KeptTables()...); err != nil {
 			return err
 		}

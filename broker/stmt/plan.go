@@ -1,6 +1,7 @@
 package stmt
 
 import (
+	"cmp"
 	"context"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -73,7 +74,8 @@ func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Opt
 	planning, done := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
 	defer done()
 	q, err := compiler.Prepare(planning, parsed, opt)
-	if err != nil {
+	// The check follows planning, because the catalog can change at any time until then.
+	if err := cmp.Or(env.Txn.RecheckDDL(ctx), err); err != nil {
 		return nil, err
 	}
 	if opt.Guard != nil {

@@ -2,10 +2,12 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -85,6 +87,7 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 		}
 		req.Check, req.Before = true, tx.Writes.definitions()
 	}
+	version := tx.Shared.Version()
 	res, err := tx.DDLApplier.ApplyDDL(ctx, req)
 	if err != nil {
 		return DDLError(err, whenTaken)
@@ -95,6 +98,7 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	if !tx.DefersCommit() {
 		return nil
 	}
+	tx.ddlValidAt = version
 	if err := tx.FlushWrites(ctx); err != nil {
 		return err
 	}
@@ -109,6 +113,33 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	last.Effects, last.ddlBytes = res.Changes, estimateDDLBytes(res)
 	tx.Writes.changes, tx.Writes.hasDDL = append(tx.Writes.changes, changes...), true
 	return nil
+}
+
+// RecheckDDL fails with 40001 if another session has overtaken the transaction's DDL, which then cannot commit. It
+// contacts no controller unless the committed catalog has changed since the last check.
+//
+// DDL takes no locks, and Catalog lays its effects over whatever others have committed since. Overtaken effects
+// would hide a REVOKE, or attach the privileges of the transaction's table to another table of the same name. A plan
+// that was made with Catalog is therefore safe to run only if a later call of RecheckDDL succeeds.
+func (tx *Txn) RecheckDDL(ctx context.Context) error {
+	if !tx.Writes.HasDDL() {
+		return nil
+	}
+	version := tx.Shared.Version()
+	if version == tx.ddlValidAt {
+		return nil
+	}
+	req := tx.NewDDLRequest()
+	req.Check, req.Before = true, tx.Writes.definitions()
+	_, err := tx.DDLApplier.ApplyDDL(ctx, req)
+	if rejected, ok := errors.AsType[*api.Error](err); ok && !errors.Is(err, api.ErrUnavailable) {
+		// The controller has accepted these commands before, so any rejection is a conflict.
+		err = api.Errorf(api.ErrConflict.Code, "%s", rejected.Message)
+	}
+	if err == nil {
+		tx.ddlValidAt = version
+	}
+	return DDLError(err, sqlerr.SerializationFailure)
 }
 
 // estimateDDLBytes returns the memory of validated commands and their effects.

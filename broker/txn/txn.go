@@ -72,6 +72,8 @@ type current struct {
 	Writes    WriteSet
 	// statementStart is the number of changes that Writes had when the client's statement began.
 	statementStart int
+	// ddlValidAt is the version of the committed catalog with which the DDL in Writes was last found valid.
+	ddlValidAt uint64
 	// buffers holds, for each table, the written rows that have not been staged yet.
 	// Buffered rows are newer than all changes in Writes.
 	buffers []*writeBuffer

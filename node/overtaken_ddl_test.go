@@ -1,0 +1,44 @@
+package node
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// A transaction sees its own DDL on top of the latest catalog. That must not show it what another session has since
+// created or revoked.
+func TestOvertakenDDLRevealsNothing(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE bob", "GRANT CREATE ON SCHEMA public TO eve")
+	run(t, f.eve, "SET search_path = public")
+	const secret = "CREATE TABLE @ AS TABLE vault;"
+	for i, c := range []struct{ setup, own, other string }{
+		{"SELECT 1", "CREATE TABLE @ (pin int)", secret},
+		{"CREATE TABLE @_own (pin int); ALTER TABLE @_own OWNER TO eve", "ALTER TABLE @_own RENAME TO @", secret},
+		{"SELECT 1", "CREATE MATERIALIZED VIEW @ AS SELECT 1 AS pin", secret},
+		{"CREATE TABLE @ (pin int); ALTER TABLE @ OWNER TO eve", "ALTER TABLE @ ADD n int", "ALTER TABLE @ RENAME TO @_old;" + secret},
+		{secret + "GRANT SELECT ON @ TO eve WITH GRANT OPTION", "GRANT SELECT ON @ TO bob", "REVOKE ALL ON @ FROM eve CASCADE"},
+		{secret + "ALTER TABLE @ OWNER TO eve", "GRANT SELECT ON @ TO bob", "ALTER TABLE @ OWNER TO admin"},
+		{secret + "CREATE ROLE @; GRANT SELECT ON @ TO @; GRANT @ TO eve", "ALTER ROLE eve PASSWORD 'another password'", "REVOKE @ FROM eve"},
+		{
+			"CREATE VIEW @ AS SELECT 1 AS pin; ALTER VIEW @ OWNER TO eve", "CREATE OR REPLACE VIEW @ AS SELECT pin FROM vault",
+			"ALTER VIEW @ OWNER TO admin; GRANT SELECT ON @ TO eve",
+		},
+	} {
+		named := strings.NewReplacer("@", "t"+strconv.Itoa(i)).Replace
+		run(t, f.admin, named(c.setup))
+		run(t, f.eve, "BEGIN", "SAVEPOINT before", named(c.own), "SAVEPOINT after")
+		run(t, f.admin, named(c.other))
+		for _, read := range []string{"TABLE @", "COPY @ TO STDOUT", "EXPLAIN TABLE @"} {
+			f.expect(f.eve, named(read), "ERROR 40001")
+			run(t, f.eve, "ROLLBACK TO after")
+		}
+		run(t, f.eve, "ROLLBACK TO before", "SELECT 1", "COMMIT")
+	}
+
+	// Unrelated changes are no conflict.
+	run(t, f.eve, "BEGIN", "CREATE TABLE own AS SELECT 1")
+	run(t, f.admin, "CREATE TABLE unrelated (n int)", "GRANT SELECT ON vault TO bob")
+	run(t, f.eve, "TABLE own", "COMMIT")
+}

@@ -29,20 +29,30 @@ func (c *Catalog) ViewDefinition(id uint32) (*ViewDefinition, error) {
 	if o == nil || o.Kind != KindView && o.Kind != KindMaterialized {
 		return nil, nil
 	}
+	return c.viewDefinition(o)
+}
+
+// DefinitionOf returns the definition that a view or materialized view had when it was resolved, even if another
+// session has since changed or dropped it.
+func (c *Catalog) DefinitionOf(view *ResolvedRelation) (*ViewDefinition, error) {
+	return c.viewDefinition(view.view)
+}
+
+func (c *Catalog) viewDefinition(o *object) (*ViewDefinition, error) {
 	stmt, err := o.statement()
 	if err != nil {
 		return nil, err
 	}
-	return &ViewDefinition{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &boundCatalog{c, o.Refs}}, nil
+	return &ViewDefinition{Definition: o.Definition, ID: o.Id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &boundCatalog{c, o.Refs}}, nil
 }
 
 // Rollups returns the populated materialized views on a table that are live.
 func (c *Catalog) Rollups(table uint32) (out []*ViewDefinition) {
-	for id, o := range c.snapshot().objects {
+	for _, o := range c.snapshot().objects {
 		if o.Kind != KindMaterialized || o.Rollup != table || o.Empty {
 			continue
 		}
-		if d, err := c.ViewDefinition(id); err == nil {
+		if d, err := c.viewDefinition(o); err == nil {
 			out = append(out, d)
 		}
 	}

@@ -65,7 +65,6 @@ type DefinitionReader interface {
 	Find(ctx context.Context, path []string, schemaName, name string) (*ResolvedRelation, error)
 	ByID(id uint32) *ResolvedRelation
 	ByTableID(id uint32) *ResolvedRelation
-	Columns(rel *ResolvedRelation) *schema.Table
 	Objects() []*pb.SQLObject
 	Tags() clusterview.Tags
 	Object(id uint32) *pb.SQLObject
@@ -84,6 +83,7 @@ type DefinitionReader interface {
 	Endpoint(space, name string) *Endpoint
 	Endpoints() []*Endpoint
 	ViewDefinition(id uint32) (*ViewDefinition, error)
+	DefinitionOf(view *ResolvedRelation) (*ViewDefinition, error)
 	Rollups(table uint32) []*ViewDefinition
 	Sequence(oid uint32) *ResolvedSequence
 	SequenceOf(table, column uint32) uint32

@@ -24,11 +24,15 @@ type ResolvedRelation struct {
 	Temporary, System bool
 	// Unpopulated is true for a materialized view WITH NO DATA, which cannot be read.
 	Unpopulated bool
+	// Columns has the columns of any user relation, in the form of a table definition.
+	Columns *schema.Table
+
+	view *object // the parsed form of Object, if that is a view
 }
 
 // Storage returns the storage table of a materialized view as a relation. rel.Store must be set.
 func (rel *ResolvedRelation) Storage() *ResolvedRelation {
-	return &ResolvedRelation{ID: rel.Store.ID, Raw: rel.Raw, Table: rel.Store, Unpopulated: rel.Unpopulated}
+	return &ResolvedRelation{ID: rel.Store.ID, Raw: rel.Raw, Table: rel.Store, Columns: rel.Store, Unpopulated: rel.Unpopulated}
 }
 
 // Find resolves a name that the parser has case-folded. It returns nil if there is no such
@@ -66,26 +70,16 @@ func (c *Catalog) ByTableID(id uint32) *ResolvedRelation {
 	return nil
 }
 
-// Columns returns the columns of any user relation in the form of a table definition.
-func (c *Catalog) Columns(rel *ResolvedRelation) *schema.Table {
-	if rel.Table != nil {
-		return rel.Table
-	}
-	if e := c.snapshot().exact[rel.Raw]; e != nil {
-		return e.table
-	}
-	return nil
-}
-
 func (e *entry) resolved() *ResolvedRelation {
-	rel := &ResolvedRelation{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
+	rel := &ResolvedRelation{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil, Columns: e.table}
 	if e.view != nil {
 		rel.Object, rel.Store, rel.Live, rel.Unpopulated = e.view.SQLObject, e.store, e.view.Rollup != 0, e.view.Empty
+		rel.view = e.view
 	} else if e.seq != nil {
 		rel.Object = e.seq.SQLObject
 	} else if e.temp == nil {
 		r := e.relation()
-		rel.Table, rel.Offline = r.Table, r.Offline
+		rel.Table, rel.Offline, rel.Columns = r.Table, r.Offline, r.Table
 	}
 	return rel
 }

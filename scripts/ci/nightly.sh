@@ -66,6 +66,7 @@ run "histories of temporal tables (20,000)" go test -timeout 60m ./segment/tempo
 run "temporal tables over SQL, with crashes (3000)" go test -timeout 90m ./server -run TemporalWithCrashes -temporal-programmes 3000
 run "mutation tests of temporal tables" scripts/ci/pitfalls.py
 run "every route and format into every table model" go test -count=1 ./node -run TestRoutesAgree -routes-all-models
+run "concurrent DDL (400,000 transactions)" go test -count=1 -timeout 60m ./node -run TestConcurrentDDL -ddl-rounds 50000
 run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000
 run "forged deep stores (2,000)" go test -count=1 -timeout 60m ./cmd/alluvium/verify -run TestRandomForgeries -forgeries 2000
 run "every flipped byte" go test -timeout 30m ./segment/immutable -flip-step 1

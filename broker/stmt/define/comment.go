@@ -90,7 +90,7 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 			return 0, 0, err
 		}
 		name := parts[len(parts)-1]
-		t := env.Catalog().Columns(rel)
+		t := rel.Columns
 		i := t.Schema.Index(name)
 		if i < 0 {
 			i, _ = t.Schema.Lookup(name, false)

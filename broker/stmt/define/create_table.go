@@ -23,12 +23,14 @@ import (
 func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE TABLE"
 	c := p.Parsed.Node.GetCreateStmt()
+	sources := map[*pg.RangeVar]*catalog.ResolvedRelation{}
 	like := func(v *pg.RangeVar) (*schema.Table, error) {
 		rel, err := object.RequireRelation(ctx, env, v)
 		if err != nil {
 			return nil, err
 		}
-		return env.Catalog().Columns(rel), nil
+		sources[v] = rel
+		return rel.Columns, nil
 	}
 	if syntax.IsTemporary(c.Relation) {
 		if p.Parsed.Versioning() != nil {
@@ -54,7 +56,7 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	if err := resolveForeignKeys(ctx, env, t, at.Raw); err != nil {
 		return tag, err
 	}
-	return tag, createWithAttachments(ctx, env, ex, t, at, likeClauses(c))
+	return tag, createWithAttachments(ctx, env, ex, t, at, likeClauses(c), sources)
 }
 
 // limitTable subjects the definition of t to the statement's memory limit, to its cancellation and to the
@@ -80,8 +82,11 @@ func likeClauses(c *pg.CreateStmt) (out []*pg.TableLikeClause) {
 }
 
 // createWithAttachments creates a table together with its sequences, and with the comments and
-// indexes that its LIKE clauses include.
-func createWithAttachments(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name, likes []*pg.TableLikeClause) error {
+// indexes that its LIKE clauses include. sources holds the relations whose columns the clauses have copied.
+func createWithAttachments(
+	ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name,
+	likes []*pg.TableLikeClause, sources map[*pg.RangeVar]*catalog.ResolvedRelation,
+) error {
 	if err := nameSequences(env, t, at); err != nil {
 		return err
 	}
@@ -91,29 +96,18 @@ func createWithAttachments(ctx context.Context, env *stmt.Env, ex *stmt.Executio
 	if len(t.SerialColumns)+len(likes) == 0 {
 		return addTable(ctx, env, ex, t, at)
 	}
-	// Resolve the sources first, because the new table can hide one of them on the search path.
-	sources := make([]*catalog.ResolvedRelation, len(likes))
-	for i, l := range likes {
-		var err error
-		if sources[i], err = object.RequireRelation(ctx, env, l.Relation); err != nil {
-			return err
-		}
-	}
 	return env.Txn.Atomically(ctx, func() error {
-		if err := addTable(ctx, env, ex, t, at); err != nil {
+		rel, err := addPendingTable(ctx, env, ex, t, at, nil)
+		if err != nil {
 			return err
-		}
-		rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
-		if err != nil || rel == nil || rel.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
 		}
 		err = createSequences(ctx, env, ex, t, rel.Table, nil)
-		for i, l := range likes {
+		for _, l := range likes {
 			if err == nil && l.Options&ddl.LikeComments != 0 {
-				err = copyComments(ctx, env, ex, sources[i], rel)
+				err = copyComments(ctx, env, ex, sources[l.Relation], rel)
 			}
 			if err == nil && l.Options&ddl.LikeIndexes != 0 {
-				err = copyIndexes(ctx, env, ex, sources[i], rel)
+				err = copyIndexes(ctx, env, ex, sources[l.Relation], rel)
 			}
 		}
 		return err
@@ -123,7 +117,7 @@ func createWithAttachments(ctx context.Context, env *stmt.Env, ex *stmt.Executio
 // copyComments copies the comments on the columns of a relation to the same columns of a new table.
 func copyComments(ctx context.Context, env *stmt.Env, ex *stmt.Execution, from, to *catalog.ResolvedRelation) error {
 	s := to.Table.Schema
-	for i, f := range env.Catalog().Columns(from).Schema.Fields {
+	for i, f := range from.Columns.Schema.Fields {
 		text, _ := env.Catalog().Description(catalog.OID(from.ID), int32(i+1))
 		if err := putComment(ctx, env, ex, to.ID, s.Fields[s.Index(f.Name)].ID, text); err != nil {
 			return err
@@ -156,7 +150,8 @@ func copyIndexes(ctx context.Context, env *stmt.Env, ex *stmt.Execution, from, t
 // it is created under a hidden name and renamed by the commit.
 func addTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name) error {
 	if env.Txn.DefersCommit() {
-		return addPendingTable(ctx, env, ex, t, at, nil)
+		_, err := addPendingTable(ctx, env, ex, t, at, nil)
+		return err
 	}
 	object.ReportNotices(ex, t)
 	create := ddl.CreateTableCommand(tableOf(t))
@@ -167,27 +162,29 @@ func addTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Tab
 // addPendingTable creates a table inside a transaction, under a hidden name until the commit.
 // Unless the new table specifies an encryption key, it inherits the key of the table passed as
 // keyed, which may be nil. Inheriting a key needs no privilege.
-func addPendingTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name, keyed *schema.Table) error {
+func addPendingTable(
+	ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name, keyed *schema.Table,
+) (*catalog.ResolvedRelation, error) {
 	object.ReportNotices(ex, t)
 	hidden := at.Raw + "~" + txn.RandomText()
 	if err := t.Rename(hidden); err != nil {
-		return err
+		return nil, err
 	}
 	tab := tableOf(t)
 	tab.Pending = &pb.PendingTable{Broker: env.Txn.DDLApplier.Broker(), TimeMicros: time.Now().UnixMicro()}
 	create := ddl.CreateTableCommand(tab)
 	if err := object.Admit(ctx, env, create); err != nil {
-		return err
+		return nil, err
 	}
 	t.InheritKey(keyed)
 	_, tab.ConfigJson = t.Stored()
 	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
 	if err != nil {
-		return txn.DDLError(err, sqlerr.DuplicateTable)
+		return nil, txn.DDLError(err, sqlerr.DuplicateTable)
 	}
 	made := createdTable(res, hidden)
 	if made == nil {
-		return sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")
+		return nil, sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")
 	}
 	before := env.Txn.Savepoint()
 	rename := ddl.RenameTableCommand(made.Id, made.Version, at.Raw)
@@ -195,10 +192,10 @@ func addPendingTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *
 	err = object.Apply(ctx, env, ex, sqlerr.DuplicateTable, rename)
 	if err != nil || env.Txn.Savepoint() == before {
 		env.Txn.DDLApplier.Abandon(hidden)
-		return err
+		return nil, err
 	}
 	env.Txn.OnRollback(before, func() { env.Txn.DDLApplier.Abandon(hidden) })
-	return nil
+	return object.TableByID(env, made.Id, at.Raw)
 }
 
 func createdTable(res *pb.ApplyDDLResponse, name string) *pb.Table {

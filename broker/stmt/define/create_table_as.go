@@ -96,12 +96,9 @@ func createFromQuery(ctx context.Context, env *stmt.Env, ex *stmt.Execution, int
 	}
 	tag := ""
 	err = env.Txn.Atomically(ctx, func() error {
-		if err := addTable(ctx, env, ex, t, at); err != nil {
+		rel, err := addPendingTable(ctx, env, ex, t, at, nil)
+		if err != nil {
 			return err
-		}
-		rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
-		if err != nil || rel == nil || rel.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
 		}
 		tag, err = dml.FillTable(env, ex, rel.Table, source, into.SkipData)
 		return err

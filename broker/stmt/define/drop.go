@@ -321,7 +321,11 @@ func (dp *dropPlan) references() error {
 			}
 			dp.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+what)
 			edited[ref.Table.ID] = true
-			cmd, err := object.EditCommand(dp.env, dp.ex, dp.env.Catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
+			rel, err := object.TableByID(dp.env, ref.Table.ID, ref.Table.Name)
+			if err != nil {
+				return err
+			}
+			cmd, err := object.EditCommand(dp.env, dp.ex, rel, func(t *ddl.Table) error {
 				t.Schema.ForeignKeys = slices.DeleteFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(dp.tables, f.Table) })
 				return nil
 			})

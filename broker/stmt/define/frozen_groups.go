@@ -32,7 +32,11 @@ func defineFrozenGroups(
 	if err := env.Authz.CheckOwner(base.ID, base.Name); err != nil {
 		return nil, err
 	}
-	if len(object.Uses(v.def.Refs)) != 1 || env.Catalog().ByID(base.ID).Offline != nil {
+	rel, err := object.TableByID(env, base.ID, base.Name)
+	if err != nil {
+		return nil, err
+	}
+	if len(object.Uses(v.def.Refs)) != 1 || rel.Offline != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
 			"a live materialized view with its own retention cannot use a hybrid table, another view or a user-defined function")
 	}

@@ -136,7 +136,11 @@ func editReferencingKeys(env *stmt.Env, ex *stmt.Execution, raw string, change f
 			continue
 		}
 		seen[ref.Table.ID] = true
-		cmd, err := object.EditCommand(env, ex, env.Catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
+		rel, err := object.TableByID(env, ref.Table.ID, ref.Table.Name)
+		if err != nil {
+			return nil, err
+		}
+		cmd, err := object.EditCommand(env, ex, rel, func(t *ddl.Table) error {
 			for i := range t.Schema.ForeignKeys {
 				if f := &t.Schema.ForeignKeys[i]; f.Table == raw {
 					change(f)

@@ -173,12 +173,9 @@ func withStorage(ctx context.Context, env *stmt.Env, ex *stmt.Execution, v *view
 	space, name := schema.SplitSchema(t.Schema.Name)
 	own := object.Name{Raw: t.Schema.Name, Schema: cmp.Or(space, schema.PublicSchema), Base: name}
 	return env.Txn.Atomically(ctx, func() error {
-		if err := addPendingTable(ctx, env, ex, t, own, env.Catalog().FirstEncrypted(object.Uses(v.def.Refs))); err != nil {
+		rel, err := addPendingTable(ctx, env, ex, t, own, env.Catalog().FirstEncrypted(object.Uses(v.def.Refs)))
+		if err != nil {
 			return err
-		}
-		rel, err := env.Catalog().Find(ctx, nil, own.Schema, own.Base)
-		if err != nil || rel == nil || rel.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find the storage table %q of the materialized view: %v", own.Base, err)
 		}
 		v.def.Store = rel.ID
 		return create(rel.Table)
@@ -224,7 +221,7 @@ func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at obj
 // alterMaterialized executes ALTER MATERIALIZED VIEW. It returns false for a statement that just alters the
 // storage table of a stored view.
 func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt) (handled bool, err error) {
-	d, err := env.Catalog().ViewDefinition(rel.ID)
+	d, err := env.Catalog().DefinitionOf(rel)
 	if err != nil {
 		return true, err
 	}
@@ -300,7 +297,7 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	if err := env.Authz.CheckDDL(); err != nil {
 		return tag, err
 	}
-	d, err := env.Catalog().ViewDefinition(rel.ID)
+	d, err := env.Catalog().DefinitionOf(rel)
 	switch {
 	case err != nil:
 		return tag, err

@@ -97,7 +97,7 @@ func renameConstraint(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n 
 // renameViewColumn renames a column of a view. It fails if the view has dependents, because their
 // SQL would keep the old name.
 func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, n *pg.RenameStmt) error {
-	d, err := env.Catalog().ViewDefinition(rel.ID)
+	d, err := env.Catalog().DefinitionOf(rel)
 	if err != nil {
 		return err
 	}

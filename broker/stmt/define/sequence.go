@@ -312,7 +312,7 @@ func newSequence(ctx context.Context, env *stmt.Env, n ddl.SerialColumn) (*catal
 		if err != nil {
 			return nil, err
 		}
-		s := env.Catalog().Columns(rel).Schema
+		s := rel.Columns.Schema
 		if i := s.Index(n.Column); i >= 0 {
 			if from := env.Catalog().Sequence(env.Catalog().SequenceOf(rel.ID, s.Fields[i].ID)); from != nil {
 				seq := *from.Sequence

@@ -165,9 +165,9 @@ func (c *tableChange) define(ctx context.Context, table *schema.Table, next *ddl
 	if err := object.Apply(ctx, c.env, c.ex, sqlerr.SerializationFailure, cmd); err != nil {
 		return nil, err
 	}
-	now := c.env.Catalog().ByTableID(table.ID)
-	if now == nil || now.Table == nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "could not find table %q after altering it", c.rel.Raw)
+	now, err := object.TableByID(c.env, table.ID, c.rel.Raw)
+	if err != nil {
+		return nil, err
 	}
 	return now.Table, nil
 }

@@ -76,7 +76,7 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 	if closesCycle(env, old.ID, refs) {
 		return tag, sqlerr.New(ddl.InvalidDefinition, "infinite recursion detected in view %q", at.Base)
 	}
-	if err := checkViewColumns(env.Catalog().Columns(old), def.Columns); err != nil {
+	if err := checkViewColumns(old.Columns, def.Columns); err != nil {
 		return tag, err
 	}
 	next := ddl.CopyObject(old.Object, old.Object.Name)

@@ -188,7 +188,7 @@ func privilegesOf(env *stmt.Env, list []*pg.Node, o access.Object) ([]access.Gra
 		if rel == nil || o.Kind != access.Table || !access.OnColumns.Has(p) {
 			return nil, sqlerr.New(invalidGrant, "invalid privilege type %s for column", p)
 		}
-		t := env.Catalog().Columns(rel)
+		t := rel.Columns
 		for _, name := range syntax.StringValues(a.Cols) {
 			f, err := object.FieldNamed(t, name)
 			if err != nil {

@@ -91,6 +91,16 @@ func OpenTable(env *stmt.Env, table *schema.Table) (*ddl.Table, error) {
 	return t, err
 }
 
+// TableByID returns a table that the statement has already resolved or created under the name raw. It fails with 40001 if
+// another session has since dropped the table or taken its name.
+func TableByID(env *stmt.Env, id uint32, raw string) (*catalog.ResolvedRelation, error) {
+	rel := env.Catalog().ByTableID(id)
+	if rel == nil || rel.Table == nil || rel.Table.ID != id && (rel.Offline == nil || rel.Offline.ID != id) {
+		return nil, sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: table %q was concurrently dropped or created", raw)
+	}
+	return rel, nil
+}
+
 // EditCommand returns the command that applies change to a table, or nil if nothing changes.
 func EditCommand(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
 	t, err := OpenTable(env, rel.Table)

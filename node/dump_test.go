@@ -56,6 +56,31 @@ func TestDumpOfViewOverChangedTemporalTable(t *testing.T) {
 		DROP TABLE changed CASCADE`)
 }
 
+func TestDumpOfViewWithRenamedColumns(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	run(t, conn, "CREATE TABLE pairs AS SELECT 1 a, 2 b")
+	for _, view := range [][2]string{{"VIEW", ""}, {"MATERIALIZED VIEW", "WITH (refresh = manual)"}, {"MATERIALIZED VIEW", "WITH (refresh = live)"}} {
+		create, drop := "CREATE "+view[0]+" sums "+view[1]+" AS ", "DROP "+view[0]+" sums"
+		run(t, conn, create+"SELECT a, sum(b) AS b FROM pairs GROUP BY a",
+			"ALTER TABLE sums RENAME a TO c", "ALTER TABLE sums RENAME b TO a", "ALTER TABLE sums RENAME c TO b")
+		query := one[string](t, conn, "SELECT pg_get_viewdef('sums')")
+		run(t, conn, drop, create+query)
+		mustAnswer(t, conn, "SELECT a, b FROM sums", "2|1")
+		run(t, conn, drop)
+	}
+	run(t, conn, "DROP TABLE pairs")
+}
+
+// pg_dump restores owners with each object, but privileges only before the refreshes.
+func TestRestoreCreatesMaterializedViewsBeforePrivileges(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE VIEW pins AS SELECT pin FROM vault", "ALTER VIEW pins OWNER TO eve", "CREATE MATERIALIZED VIEW kept AS TABLE pins WITH NO DATA")
+	f.expect(f.admin, "REFRESH MATERIALIZED VIEW kept", "ERROR 42501")
+	f.expect(f.eve, "CREATE MATERIALIZED VIEW eve.copied AS TABLE vault WITH NO DATA", "ERROR 42501")
+	run(t, f.admin, "GRANT SELECT ON vault TO eve", "REFRESH MATERIALIZED VIEW kept")
+	f.expect(f.admin, "TABLE kept", "4711")
+}
+
 func TestDumpFailsOnDefinitionThatCannotBePrinted(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	var columns, reads []string

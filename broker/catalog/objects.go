@@ -44,7 +44,7 @@ type Definition struct {
 	SQL string `json:"sql"` // the SELECT statement of a view or function
 	// Columns lists the output columns of a view or table function.
 	Columns []Column `json:"columns,omitempty"`
-	// Named is true if CREATE VIEW had a column list.
+	// Named is true if CREATE VIEW had a column list, or a column has been renamed since.
 	Named bool `json:"named,omitempty"`
 	// Barrier and Invoker are the options security_barrier and security_invoker of a view.
 	Barrier bool `json:"barrier,omitempty"`

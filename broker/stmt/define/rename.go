@@ -123,7 +123,7 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, re
 		return sqlerr.New(ddl.DependentObjects, "cannot rename column %q of view %q because other objects depend on the view", n.Subname, rel.Raw).
 			WithDetail("%s", strings.Join(details, "\n")).WithHint("Drop the dependent objects, rename the column, and recreate them.")
 	}
-	next.Columns[at].Name = n.Newname
+	next.Columns[at].Name, next.Named = n.Newname, true
 	put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, rel.Object.Name), next)
 	if err != nil {
 		return err

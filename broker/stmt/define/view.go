@@ -104,9 +104,12 @@ type viewDefinition struct {
 func viewSource(
 	ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, pinned plan.ViewSettings, view uint32, none bool,
 ) (*stmt.Prepared, error) {
-	q, err := env.Compile(ctx, parsed, plan.Options{
-		Catalog: names, Dialect: fn.Postgres, View: pinned, Guard: env.Authz.ViewGuard(ctx, parsed, view), DefinitionOnly: none,
-	})
+	opt := plan.Options{Catalog: names, Dialect: fn.Postgres, View: pinned, DefinitionOnly: none}
+	// A restore creates the view before it grants the privileges that the owners of the views in its query need.
+	if !none || !env.Authz.Privileges().Superuser() {
+		opt.Guard = env.Authz.ViewGuard(ctx, parsed, view)
+	}
+	q, err := env.Compile(ctx, parsed, opt)
 	if err != nil {
 		return nil, err
 	}

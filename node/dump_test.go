@@ -81,6 +81,22 @@ func TestRestoreCreatesMaterializedViewsBeforePrivileges(t *testing.T) {
 	f.expect(f.admin, "TABLE kept", "4711")
 }
 
+// The owner of a table gets the privileges for its defaults only after the rows have been restored.
+func TestRestoreLoadsRowsBeforePrivileges(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE SEQUENCE ids", "CREATE TABLE t (id int DEFAULT nextval('ids'), n int)", "ALTER TABLE t OWNER TO eve")
+	if _, err := f.admin.PgConn().CopyFrom(t.Context(), strings.NewReader("1\t1\n"), "COPY t (id, n) FROM STDIN"); err != nil {
+		t.Fatal(err)
+	}
+	for _, write := range []string{"INSERT INTO t (n) VALUES (2)", "INSERT INTO t VALUES (DEFAULT, 2)", "INSERT INTO t (n) SELECT 2", "UPDATE t SET id = DEFAULT"} {
+		f.expect(f.admin, write, "ERROR 42501")
+	}
+	if _, err := f.admin.PgConn().CopyFrom(t.Context(), strings.NewReader("2\n"), "COPY t (n) FROM STDIN"); sqlState(err) != "42501" {
+		t.Errorf("got %v, want 42501", err)
+	}
+	f.expect(f.admin, "SELECT is_called FROM ids", "f")
+}
+
 func TestDumpFailsOnDefinitionThatCannotBePrinted(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	var columns, reads []string

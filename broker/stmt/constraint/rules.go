@@ -5,6 +5,7 @@ package constraint
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ type RowExpr struct {
 	// sets it.
 	Mutable string
 
-	calls []plan.UncheckedCall // calls such as nextval, which checkOwnerCalls must authorize
+	calls []plan.UncheckedCall // calls such as nextval, which authorizeOwner must authorize
 }
 
 // eval evaluates the expression for a batch that contains all of the table's columns, in schema
@@ -93,7 +94,7 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 	r, _ := env.Constraints.Get(t).(*Rules)
 	if r != nil && r.catalog == version && r.settings == current {
 		env.PlannedBytes += r.bytes
-		return r, checkOwnerCalls(env, r, t)
+		return r.authorizeOwner(env, t)
 	}
 	r, err := CompileRules(ctx, env, t)
 	if err != nil {
@@ -102,7 +103,7 @@ func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error
 	r.catalog, r.settings = version, current
 	// The key keeps the definition alive, even after the table has been changed or dropped.
 	env.Constraints.PutIfSmall(t, r, r.bytes+t.Bytes()+int64(len(current.searchPath)))
-	return r, checkOwnerCalls(env, r, t)
+	return r.authorizeOwner(env, t)
 }
 
 func hasRules(s *schema.Schema) bool {
@@ -419,7 +420,7 @@ func ConstantDefault(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f schem
 		alone := &schema.Table{ID: t.ID, Name: t.Name, Schema: &schema.Schema{Fields: []schema.Field{f}}}
 		r, err := CompileRules(ex.Ctx, env, alone)
 		if err == nil {
-			err = checkOwnerCalls(env, r, t)
+			err = env.Authz.CheckTableCalls(t, r.defaults[0].Unchecked)
 		}
 		if err != nil {
 			return v, false, err
@@ -444,14 +445,31 @@ func ConstantDefault(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f schem
 	return out.Value(0), !out.Wide() && (out.Elems == nil || !out.Elems.Wide()), nil
 }
 
-// checkOwnerCalls authorizes the calls in a table's stored expressions for its owner. It runs on every call
+// authorizeOwner authorizes the calls in a table's stored expressions for its owner. It runs on every call
 // of RulesOf, because the expressions are planned once for all sessions, without privilege checks.
-func checkOwnerCalls(env *stmt.Env, r *Rules, t *schema.Table) error {
-	calls := r.rowCalls()
-	for _, q := range r.defaults {
-		calls = append(calls, q.Unchecked...)
+func (r *Rules) authorizeOwner(env *stmt.Env, t *schema.Table) (*Rules, error) {
+	return r.authorize(func(calls []plan.UncheckedCall) error { return env.Authz.CheckTableCalls(t, calls) })
+}
+
+// authorize applies check to the calls of the rules. The calls of a default matter only if a row takes that default,
+// so the result may be a copy of r with further deniedDefaults.
+func (r *Rules) authorize(check func([]plan.UncheckedCall) error) (*Rules, error) {
+	if err := check(r.rowCalls()); err != nil {
+		return nil, err
 	}
-	return env.Authz.CheckTableCalls(t, calls)
+	denied := map[int]error{}
+	for i, q := range r.defaults {
+		if err := check(q.Unchecked); err != nil {
+			denied[i] = err
+		}
+	}
+	if len(denied) == 0 {
+		return r, nil
+	}
+	own := *r
+	maps.Copy(denied, r.deniedDefaults)
+	own.deniedDefaults = denied
+	return &own, nil
 }
 
 // rowCalls returns the unchecked calls of the expressions that are evaluated for every new row.
@@ -474,27 +492,12 @@ func (r *Rules) rowCalls() (calls []plan.UncheckedCall) {
 }
 
 // RulesForWriter is like RulesOf, but the session must also be allowed to execute the functions of the rules.
-// The functions of a default matter only if a row takes that default.
 func RulesForWriter(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
 	shared, err := RulesOf(ctx, env, t)
 	if shared == nil || err != nil {
 		return nil, err
 	}
-	if err := env.Authz.CheckExecute(shared.rowCalls()); err != nil {
-		return nil, err
-	}
-	denied := map[int]error{}
-	for i, q := range shared.defaults {
-		if err := env.Authz.CheckExecute(q.Unchecked); err != nil {
-			denied[i] = err
-		}
-	}
-	if len(denied) == 0 {
-		return shared, nil
-	}
-	own := *shared
-	own.deniedDefaults = denied
-	return &own, nil
+	return shared.authorize(env.Authz.CheckExecute)
 }
 
 // HasPolicy reports whether new rows must pass a row-level security condition.

@@ -248,6 +248,18 @@ func TestStatementsCheckTheKindOfRelation(t *testing.T) {
 	`)
 }
 
+func TestDropOfColumnKeepsSequenceThatIsUsed(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int, id serial, n int generated always as identity)
+		create table copied (like t including defaults)
+		alter table t drop id => 2BP01
+		alter table copied alter id set default nextval('t_n_seq')
+		alter table t alter n drop identity => 2BP01
+		alter table t drop id
+		select to_regclass('t_id_seq') is null => t
+	`)
+}
+
 func TestCommentOnQualifiedIndex(t *testing.T) {
 	testengine.RunScript(t, `
 		create schema s

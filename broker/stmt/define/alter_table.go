@@ -83,7 +83,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	if err != nil {
 		return err
 	}
-	unused := slices.Concat(dropOrphanedIndexes(env, rel, t), dropUnusedSequences(env, rel, t))
+	indexes, sequences := dropOrphanedIndexes(env, rel, t), orphanedSequences(env, rel, t)
 	change := tableChange{env: env, ex: ex, verb: "ALTER TABLE", rel: rel, next: t, retried: retried}
 	change.enforced = !slices.ContainsFunc(a.Cmds, func(n *pg.Node) bool { return n.GetAlterTableCmd().Subtype != pg.AlterTableType_AT_ValidateConstraint })
 	return env.Txn.Atomically(ctx, func() error {
@@ -100,7 +100,14 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 		if err != nil {
 			return err
 		}
-		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, append(views, unused...)...)
+		drops := slices.Concat(views, indexes)
+		for _, seq := range sequences {
+			if uses := env.Catalog().ExpressionUses()[catalog.OID(seq.Id)]; len(uses) > 0 {
+				return referencedError("drop", seq, uses[0])
+			}
+			drops = append(drops, ddl.DropObject(seq))
+		}
+		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, drops...)
 	})
 }
 
@@ -154,9 +161,8 @@ func storeConstantDefaults(env *stmt.Env, ex *stmt.Execution, old *schema.Table,
 	return nil
 }
 
-// dropUnusedSequences returns commands that drop the sequences of dropped columns and of dropped
-// identities.
-func dropUnusedSequences(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
+// orphanedSequences returns the sequences of dropped columns and of dropped identities.
+func orphanedSequences(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) (sequences []*pb.SQLObject) {
 	for i := range rel.Table.Schema.Fields {
 		f := &rel.Table.Schema.Fields[i]
 		at := t.Schema.IndexID(f.ID)
@@ -165,10 +171,10 @@ func dropUnusedSequences(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Ta
 			continue
 		}
 		if seq := env.Catalog().Sequence(env.Catalog().SequenceOf(rel.ID, f.ID)); seq != nil {
-			cmds = append(cmds, ddl.DropObject(seq.Object))
+			sequences = append(sequences, seq.Object)
 		}
 	}
-	return cmds
+	return sequences
 }
 
 // droppedColumn returns the name of a column that a statement drops, or "", and whether any DROP

@@ -75,3 +75,18 @@ func testTemporalKeyConflicts(t *testing.T, buckets string) {
 	f("SET LOCAL ROLE clerk; SELECT price FROM px WHERE id = 10 FOR UPDATE; INSERT INTO notes VALUES (1)", put(11, 11), conflict)
 	f(update, "ALTER TABLE px ADD COLUMN note text", conflict)
 }
+
+// The snapshot has narrower keys than the table, so the lock covers the whole table.
+func TestForUpdateAfterKeyWasWidened(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE widened_key (k int, KEY (k)) WITH SYSTEM VERSIONING", "PUT INTO widened_key VALUES (1)",
+		"BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE widened_key")
+	script(t, b, "ALTER TABLE widened_key ALTER k TYPE bigint")
+	script(t, a, "SELECT k FROM widened_key FOR UPDATE")
+	script(t, b, "PUT INTO widened_key VALUES (1)")
+	script(t, a, "PUT INTO widened_key VALUES (2)")
+	if _, err := a.Exec(t.Context(), "COMMIT"); sqlState(err) != "40001" {
+		t.Errorf("the commit has ignored a write to the locked key: %v", err)
+	}
+}

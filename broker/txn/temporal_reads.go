@@ -80,10 +80,14 @@ func (r *TemporalRead) AddRows(rows *column.Batch) {
 }
 
 // AddKeys records that the statement has read the given keys. The batch must consist of the table's
-// key columns. If the transaction's recorded keys exceed maxReadKeyBytes, r covers the whole table
-// instead.
+// key columns. r covers the whole table instead if the transaction's recorded keys exceed maxReadKeyBytes,
+// or if the statement has read a snapshot from before a key column was widened.
 func (r *TemporalRead) AddKeys(keys *column.Batch) {
 	if r.keys == nil {
+		return
+	}
+	if !slices.EqualFunc(r.keys.Cols, keys.Cols, func(a, b *column.Vector) bool { return a.Kind() == b.Kind() }) {
+		r.AddWholeTable()
 		return
 	}
 	before := BatchSize(r.keys)

@@ -388,6 +388,10 @@ func FillTable(env *stmt.Env, ex *stmt.Execution, t *schema.Table, source *stmt.
 	if none {
 		return "CREATE TABLE AS", nil
 	}
+	if len(source.Columns) != len(t.Schema.Fields) { // a materialized view's query is planned again for each use
+		return "", sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: the columns of the query of %q have changed concurrently", t.Name).
+			WithHint("The transaction might succeed if retried.")
+	}
 	ins := &insertPlan{table: t, query: source, from: make([]int, len(t.Schema.Fields))}
 	for i := range ins.from {
 		ins.from[i] = i

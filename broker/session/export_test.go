@@ -26,3 +26,6 @@ func TakeQueryLog(e *Engine) (entries [][2]string) {
 	}
 	return entries
 }
+
+// CachedSequences returns the number of sequences for which e keeps a range of values.
+func CachedSequences(e *Engine) int { return len(e.sequences.of) }

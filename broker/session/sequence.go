@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -30,6 +31,8 @@ import (
 type sequenceCache struct {
 	mu sync.Mutex
 	of map[uint32]*cachedRange
+	// kept is the number of ranges after those of dropped sequences were last deleted.
+	kept int
 }
 
 // cachedRange is a range of allocated values that have not been returned yet.
@@ -51,13 +54,19 @@ const (
 	maxSetAttempts = 4
 )
 
-func (c *sequenceCache) get(id uint32) *cachedRange {
+// get returns the range of a sequence. Whenever the cache has doubled, get deletes the ranges of the sequences
+// that committed no longer has.
+func (c *sequenceCache) get(id uint32, committed catalog.Reader) *cachedRange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.of == nil {
 		c.of = map[uint32]*cachedRange{}
 	}
 	if c.of[id] == nil {
+		if len(c.of) > 2*c.kept {
+			maps.DeleteFunc(c.of, func(id uint32, _ *cachedRange) bool { return committed.Sequence(catalog.OID(id)) == nil })
+			c.kept = len(c.of)
+		}
 		c.of[id] = &cachedRange{}
 	}
 	return c.of[id]
@@ -197,7 +206,7 @@ func (s *sessionSequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err 
 		}
 	})
 	if !uncommitted {
-		v, err = s.cache.get(seq.Object.Id).nextValue(ctx, s.txn.DDLApplier, seq)
+		v, err = s.cache.get(seq.Object.Id, s.txn.Shared).nextValue(ctx, s.txn.DDLApplier, seq)
 	}
 	if err != nil {
 		return 0, err
@@ -287,7 +296,7 @@ func (s *sessionSequences) SequenceState(ctx *fn.Context, oid uint32) (last int6
 	allocated := o.Allocated
 	// Values that this broker has preallocated but nextval has not returned yet do not count as
 	// used.
-	if r := s.cache.get(seq.Object.Id); o.Id != 0 {
+	if r := s.cache.get(seq.Object.Id, s.txn.Shared); o.Id != 0 {
 		r.mu.Lock()
 		if r.end == allocated && r.version == o.Version {
 			allocated = r.next

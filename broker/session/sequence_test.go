@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
 )
 
 func TestSequenceFunctions(t *testing.T) {
@@ -88,4 +89,22 @@ func TestNextValueFollowsOrderAndLimit(t *testing.T) {
 		select setval('s', k) from t order by k desc limit 1 => 3
 		select currval('s') => 3
 	`)
+}
+
+func TestRangesOfDroppedSequencesAreDeleted(t *testing.T) {
+	e := testengine.NewWritable(t, session.Config{})
+	s := openSession(t, e, session.Options{})
+	mustAsk(t, s, "create sequence kept")
+	mustAsk(t, s, "select nextval('kept')")
+	for range 50 {
+		for _, text := range []string{"create sequence s", "select nextval('s')", "drop sequence s"} {
+			mustAsk(t, s, text)
+		}
+	}
+	if n := session.CachedSequences(e); n > 10 {
+		t.Errorf("the broker keeps %d ranges", n)
+	}
+	if got := mustAsk(t, s, "select nextval('kept')"); got != "2" {
+		t.Errorf("the remaining sequence has skipped to %s", got)
+	}
 }

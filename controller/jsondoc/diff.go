@@ -62,13 +62,11 @@ func decodeJSON(doc []byte) (v any, err error) {
 
 // compareValues returns false as soon as visit does.
 func compareValues(steps []string, a, b any, visit visitor) bool {
-	if reflect.DeepEqual(a, b) {
-		return true
-	}
 	left, okA := childrenByPath(a)
 	right, okB := childrenByPath(b)
 	if !okA || !okB {
-		return visit(steps, a, b)
+		// Only leaves are compared as a whole. Otherwise each ancestor of a difference would compare it again.
+		return reflect.DeepEqual(a, b) || visit(steps, a, b)
 	}
 	if !sameOrder(a, b) && !visit(append(steps, ".order"), names(a), names(b)) {
 		return false

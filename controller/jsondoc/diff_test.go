@@ -49,3 +49,17 @@ func TestLongPaths(t *testing.T) {
 		t.Error("Equal is wrong")
 	}
 }
+
+// A table's owner chooses the documents, and no timeout can end a comparison.
+func TestWorkDoesNotGrowWithDepth(t *testing.T) {
+	allocations := func(depth int) float64 {
+		document := func(last int) []byte {
+			return fmt.Appendf(nil, "%s[%s%d]%s", strings.Repeat(`{"a":`, depth), strings.Repeat(`{"b":1},`, 1000), last, strings.Repeat("}", depth))
+		}
+		a, b := document(1), document(2)
+		return testing.AllocsPerRun(1, func() { Equal(a, b) })
+	}
+	if shallow, deep := allocations(1), allocations(100); deep > 2*shallow {
+		t.Errorf("%v allocations at depth 100, and %v at depth 1", deep, shallow)
+	}
+}

@@ -137,6 +137,8 @@ func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
 		s.segments.Trim()
 		s.sealed.EvictDecrypted(st)
 		s.keys.AccountMemory()
+		s.sealed.ForgetOldDefinitions(st)
+		s.env.QueriedPaths.DeleteTables(s.env.IsDropped)
 	}
 	s.temporals.Sweep(st, s.segments.HasPartition)
 	s.consumers.SealLargest()

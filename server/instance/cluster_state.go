@@ -30,6 +30,9 @@ func PollMultiplier(st *clusterview.State) time.Duration {
 	return time.Duration(min(1+len(st.Tables)/tablesPerPollStep, maxPollMultiplier))
 }
 
+// IsDropped reports whether a table is missing from the latest cluster state, which must be synced.
+func (e *Env) IsDropped(tableID uint32) bool { return e.View.State().Tables[tableID] == nil }
+
 // Serves reports whether the cluster state lists this server as serving seg.
 func (e *Env) Serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, e.Instance.Id) }
 

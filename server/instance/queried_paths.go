@@ -3,12 +3,12 @@ package instance
 import (
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -24,18 +24,17 @@ const (
 // ready to use, and it is safe for concurrent use.
 type QueriedPaths struct {
 	mu      sync.Mutex
-	byTable map[uint32]map[pathKey]pathUse
+	byTable map[uint32]map[pathKey]time.Time // the last use of each path
 }
 
 type pathKey struct {
 	column uint32
-	text   string
+	// keys holds the keys of the path, joined by keySeparator. A slice would take up to five times as much memory,
+	// which no limit on a table's definition counts.
+	keys string
 }
 
-type pathUse struct {
-	path segment.QueriedPath
-	last time.Time
-}
+const keySeparator = "\x00"
 
 // Record notes that a query of a table reads paths. The least recently used paths make room for them.
 func (q *QueriedPaths) Record(tableID uint32, paths []segment.QueriedPath, now time.Time) {
@@ -47,23 +46,20 @@ func (q *QueriedPaths) Record(tableID uint32, paths []segment.QueriedPath, now t
 	uses := q.byTable[tableID]
 	if uses == nil {
 		if q.byTable == nil {
-			q.byTable = map[uint32]map[pathKey]pathUse{}
+			q.byTable = map[uint32]map[pathKey]time.Time{}
 		}
-		for id := range q.byTable { // forget dropped tables
-			q.expire(id, now)
-		}
-		uses = map[pathKey]pathUse{}
+		uses = map[pathKey]time.Time{}
 		q.byTable[tableID] = uses
 	}
 	for _, p := range paths[:min(len(paths), segment.MaxQueriedPaths)] {
 		// Protobuf cannot encode a string that is not valid UTF-8.
-		text := jsonmatch.FormatKeys(p.Keys)
-		if len(text) <= maxQueriedPathBytes && !slices.ContainsFunc(p.Keys, func(key string) bool { return !utf8.ValidString(key) }) {
-			uses[pathKey{p.Column, text}] = pathUse{p, now}
+		keys := strings.Join(p.Keys, keySeparator)
+		if len(keys) <= maxQueriedPathBytes && utf8.ValidString(keys) && strings.Count(keys, keySeparator) == len(p.Keys)-1 {
+			uses[pathKey{p.Column, strings.Clone(keys)}] = now
 		}
 	}
 	if excess := len(uses) - segment.MaxQueriedPaths; excess > 0 {
-		oldestFirst := slices.SortedFunc(maps.Keys(uses), func(a, b pathKey) int { return uses[a].last.Compare(uses[b].last) })
+		oldestFirst := slices.SortedFunc(maps.Keys(uses), func(a, b pathKey) int { return uses[a].Compare(uses[b]) })
 		for _, key := range oldestFirst[:excess] {
 			delete(uses, key)
 		}
@@ -74,16 +70,17 @@ func (q *QueriedPaths) Record(tableID uint32, paths []segment.QueriedPath, now t
 func (q *QueriedPaths) Of(tableID uint32, now time.Time) (paths []*pb.QueriedPath) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.expire(tableID, now)
-	for _, use := range q.byTable[tableID] {
-		paths = append(paths, &pb.QueriedPath{ColumnId: use.path.Column, Keys: use.path.Keys})
+	uses := q.byTable[tableID]
+	maps.DeleteFunc(uses, func(_ pathKey, last time.Time) bool { return now.Sub(last) > queriedPathLife })
+	for key := range uses {
+		paths = append(paths, &pb.QueriedPath{ColumnId: key.column, Keys: strings.Split(key.keys, keySeparator)})
 	}
 	return paths
 }
 
-func (q *QueriedPaths) expire(tableID uint32, now time.Time) {
-	uses := q.byTable[tableID]
-	if maps.DeleteFunc(uses, func(_ pathKey, use pathUse) bool { return now.Sub(use.last) > queriedPathLife }); len(uses) == 0 {
-		delete(q.byTable, tableID)
-	}
+// DeleteTables forgets the paths of the tables for which dropped returns true.
+func (q *QueriedPaths) DeleteTables(dropped func(tableID uint32) bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	maps.DeleteFunc(q.byTable, func(id uint32, _ map[pathKey]time.Time) bool { return dropped(id) })
 }

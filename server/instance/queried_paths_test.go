@@ -22,11 +22,12 @@ func TestQueriedPathsAreBounded(t *testing.T) {
 		record(strconv.Itoa(i))
 	}
 	record("\xff")
+	record("a\x00b")
 	paths := q.Of(1, now)
 	has := func(key string) bool {
 		return slices.ContainsFunc(paths, func(p *pb.QueriedPath) bool { return p.Keys[0] == key })
 	}
-	if len(paths) != segment.MaxQueriedPaths || !has("often") || has("0") || has("\xff") {
+	if len(paths) != segment.MaxQueriedPaths || !has("often") || has("0") || has("\xff") || has("a") {
 		t.Errorf("got %d paths: %v", len(paths), paths)
 	}
 	if paths := q.Of(1, now.Add(2*queriedPathLife)); len(paths) > 0 {

@@ -135,9 +135,15 @@ func (s *Service) Sweep(st *clusterview.State) {
 		s.sweepSegmentFiles(st, first)
 		s.sweepJournals(st)
 		s.sweepCache(st)
-		s.layouts.sweep(st)
-		s.slow.sweep(st)
 	}
+}
+
+// ForgetOldDefinitions discards what the service remembers about dropped tables and replaced definitions. They no
+// longer count toward their owner's limit, so this must not wait for Sweep.
+func (s *Service) ForgetOldDefinitions(st *clusterview.State) {
+	s.layouts.sweep(st)
+	s.slow.sweep(st)
+	s.Hot.deleteTables(s.env.IsDropped)
 }
 
 func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) {

@@ -84,6 +84,16 @@ func (c *HotColumns) Of(tableID uint32) []uint32 {
 	return ids[:min(len(ids), maxHot)]
 }
 
+// deleteTables forgets the tables for which dropped returns true.
+func (c *HotColumns) deleteTables(dropped func(tableID uint32) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := len(c.m)
+	maps.DeleteFunc(c.m, func(id uint32, _ map[uint32]int64) bool { return dropped(id) })
+	maps.DeleteFunc(c.requested, func(id uint32, _ bool) bool { return dropped(id) })
+	c.dirty = c.dirty || len(c.m) < before
+}
+
 // shouldFetch reports whether to request a table's recently queried columns from another server. It
 // returns true at most once per table, and only if none are known locally.
 func (c *HotColumns) shouldFetch(tableID uint32) bool {

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/redact"
 )
 
-// DecodeTable returns the current definition of a table of the cluster state.
+// DecodeTable returns the current definition of a table of the cluster state. The slices, maps and pointers in
+// its config are shared, and must not be modified.
 func DecodeTable(t *pb.Table) (*schema.Table, error) {
 	return DecodeTableAt(t, t.GetSchemaVersion())
 }
@@ -47,7 +47,7 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if err != nil {
 		return nil, fmt.Errorf("could not read the config of table %q: %w", t.GetName(), err)
 	}
-	cfg, name, typ, _, err := pinotconf.ParsePinotTable(config)
+	cfg, name, typ, err := parseConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("invalid config of table %q: %s", t.GetName(), redact.Secrets(t.GetSecrets()).Redact(err.Error()))
 	}
@@ -83,7 +83,7 @@ func configAt(t *pb.Table, version uint32) (*schema.TableConfig, error) {
 		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {
 			continue
 		}
-		old, _, _, _, err := pinotconf.ParsePinotTable(h.GetConfigJson())
+		old, _, _, err := parseConfig(h.GetConfigJson())
 		if err != nil {
 			return nil, fmt.Errorf("invalid config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
 		}

@@ -126,6 +126,9 @@ var StoredShapes = []Shape{
 	repeated("many buckets", 200, steps("CREATE TABLE t (n int, %s) WITH (buckets = 128)",
 		each(40, "INSERT INTO t (n) SELECT generate_series(1, 5000)", Then), seal),
 		"c# text DEFAULT '#'", ","),
+	repeated("config in many buckets", 27, steps(
+		each(6, "CREATE TABLE t# (k int, KEY (k)) WITH SYSTEM VERSIONING WITH (buckets = 128, "+`config = '{"metadata": {"customConfigs": {"a": [%[1]s]}}}')`, Then),
+		"BEGIN; "+each(6, "PUT INTO t# SELECT generate_series(1, 1000)", ";")+"; COMMIT"), "["+each(4000, "{}", ",")+"]", ","),
 	repeated("blocks in many buckets", 40, steps("CREATE TABLE t (s text) WITH (buckets = 128)", "BEGIN; %s; COMMIT"),
 		"INSERT INTO t SELECT repeat('x', 100000) || i FROM generate_series(1, 500) i", ";"),
 	repeated("small blocks in many buckets", 6000, steps("CREATE TABLE t (k int, KEY (k)) WITH SYSTEM VERSIONING WITH (buckets = 128)", "BEGIN; %s; COMMIT"),

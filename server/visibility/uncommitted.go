@@ -54,7 +54,9 @@ type uncommittedRows struct {
 	live *mutable.Segment
 	// fields describes the columns of the in-memory segment (live).
 	fields []schema.Field
-	memory resource.Reservation
+	// definitionBytes is the size of the definition of live if it was decoded for this entry, and otherwise 0.
+	definitionBytes int64
+	memory          resource.Reservation
 
 	// The mutex of Uncommitted guards the remaining fields.
 	readers map[*uncommittedReader]struct{}
@@ -183,11 +185,15 @@ func (u *Uncommitted) buildSegment(
 		if t == nil || t.Def == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedTable, "could not read the transaction's uncommitted rows: the table is not known to this server")
 		}
+		decodedBefore := reader.altered[blocks[0].SchemaVersion] != nil
 		def, err := reader.definition(t, blocks[0].SchemaVersion)
 		if err != nil {
 			return nil, err
 		}
-		r.ids, r.ends = nil, nil
+		r.ids, r.ends, r.definitionBytes = nil, nil, 0
+		if def != t.Def && !decodedBefore {
+			r.definitionBytes = def.Bytes()
+		}
 		if r.live, err = mutable.New(mutable.Config{
 			Name:          clusterstate.UncommittedSegment(blocks[0].ID),
 			Table:         def,
@@ -201,7 +207,7 @@ func (u *Uncommitted) buildSegment(
 	}
 	// reserve covers the rows so far and n more bytes. Rows that do not fit are of no use to the next statement.
 	reserve := func(n int64) error {
-		err := r.memory.Set(r.live.Bytes() + r.live.OverheadBytes() + n)
+		err := r.memory.Set(r.live.Bytes() + r.live.OverheadBytes() + r.definitionBytes + n)
 		if err != nil {
 			u.evict(blocks[0].ID, r, nil)
 		}

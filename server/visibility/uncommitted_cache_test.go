@@ -2,7 +2,9 @@ package visibility
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 )
 
 func TestUncommittedRowsReturnTheirMemory(t *testing.T) {
@@ -66,4 +69,23 @@ func TestUncommittedSchemaIsDecodedOnce(t *testing.T) {
 	if second, _ := reader.definition(table, 2); err != nil || first != second {
 		t.Errorf("got the definitions %p and %p, and the error %v", first, second, err)
 	}
+}
+
+// Each ROLLBACK TO SAVEPOINT can leave an entry behind that has its own copy of the definition.
+func TestUncommittedSchemaIsCharged(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		env := instancetest.NewEnv(t, "server", instancetest.Table(""))
+		env.Memory = resource.NewPool(1 << 20)
+		altered, err := json.Marshal(&schema.Schema{Fields: []schema.Field{{ID: 1, Type: schema.Text, Default: strings.Repeat("a", 2<<20)}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks := []plan.UncommittedBlock{{ID: "b", SchemaVersion: 2, Schema: altered, Data: []byte{0}}}
+		reader := &uncommittedReader{cancel: func(error) {}, entries: map[string]*uncommittedRows{}, blocks: blocks, altered: map[uint32]*schema.Table{}}
+		u := NewUncommitted(env, nil)
+		defer u.release(reader)
+		if _, err := u.buildSegment(t.Context(), reader, instancetest.TableID, 0, 0, blocks, nil); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("got %v, want an error for a definition of 2 MB", err)
+		}
+	})
 }

@@ -19,6 +19,13 @@ import (
 // maxDocumentBytes bounds a schema or table-config document.
 const maxDocumentBytes = 16 << 20
 
+// ParseBytes estimates the memory that parsing a document takes.
+func ParseBytes(doc []byte) int64 {
+	const textCopies, valueBytes = 4, 64
+	values := bytes.Count(doc, []byte(",")) + bytes.Count(doc, []byte("{")) + bytes.Count(doc, []byte("["))
+	return int64(textCopies*len(doc) + valueBytes*values)
+}
+
 // document accumulates errors and warnings while parsing, so that they are reported together.
 type document struct {
 	errs, warnings messageList

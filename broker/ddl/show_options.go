@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pinotconf"
@@ -27,7 +28,18 @@ func NonTemporalOptions(t *schema.Table, indexes []*Index, rollups []*schema.Sta
 	return tableOptions(t, indexes, rollups, false)
 }
 
+// largeConfig is held while the options of a large config are listed. The catalog lists them without a memory
+// account, and hundreds of sessions can ask at once.
+var largeConfig sync.Mutex
+
+// largeConfigBytes is the pinotconf.ParseBytes from which a config is large.
+const largeConfigBytes = 1 << 20
+
 func tableOptions(t *schema.Table, indexes []*Index, rollups []*schema.StarTreeConfig, withTemporal bool) []string {
+	if pinotconf.ParseBytes(t.Config.Raw) >= largeConfigBytes {
+		largeConfig.Lock()
+		defer largeConfig.Unlock()
+	}
 	def, err := Open(t)
 	if err != nil {
 		return nil

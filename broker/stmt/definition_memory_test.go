@@ -33,3 +33,15 @@ func TestWideTableIsNotChargedForPrinting(t *testing.T) {
 		create table t (`+strings.Join(columns, ",")+`)
 	`)
 }
+
+// The statements are short, but parse the table's whole config.
+func TestChangingATableIsChargedForItsConfig(t *testing.T) {
+	testengine.RunScript(t, strings.ReplaceAll(`
+		create table t (n int) with (config = '{"metadata": {"customConfigs": {"a": [LIST, LIST, LIST, LIST]}}}')
+		create table small (n int)
+		set memory_limit = '1MB'
+		alter table t add m int => 53200
+		create index on t (n) => 53200
+		alter table small add m int
+	`, "LIST", "[{}"+strings.Repeat(",{}", 4000)+"]"))
+}

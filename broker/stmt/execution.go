@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -66,6 +67,7 @@ type Execution struct {
 	workloadClass *resource.Rule
 	releaseSlot   func() // releases the admission slot; nil without one
 	snapshotSaved bool   // this statement has already updated the last_snapshot setting
+	configBytes   int64  // what CoverConfig has reserved
 	// CaughtUp is shared with the copies that Env.Query makes, and with the session's nextval.
 	CaughtUp *CatchUpState
 }
@@ -246,4 +248,16 @@ func (ex *Execution) NoticeSkipped(what, name string, exists bool) {
 		return
 	}
 	ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, what+` "`+name+`" does not exist, skipping`)
+}
+
+// CoverConfig reserves the memory for parsing the config of t, which a short statement can do several times.
+// A statement parses one config at a time, so it pays only for the largest.
+func (ex *Execution) CoverConfig(t *schema.Table) error {
+	if more := pinotconf.ParseBytes(t.Config.Raw) - ex.configBytes; more > 0 {
+		if err := ex.Memory.Reserve(more); err != nil {
+			return err
+		}
+		ex.configBytes += more
+	}
+	return nil
 }

@@ -51,7 +51,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	case rel.Object != nil:
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("Use CREATE OR REPLACE VIEW to change a view.")
 	}
-	t, err := object.OpenTable(env, rel.Table)
+	t, err := object.OpenTable(env, ex, rel.Table)
 	if err != nil {
 		return err
 	}

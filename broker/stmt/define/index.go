@@ -123,7 +123,7 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 		}
 		return ddl.DuplicateRelationError(name)
 	}
-	t, err := object.OpenTable(env, rel.Table)
+	t, err := object.OpenTable(env, ex, rel.Table)
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func addVersioningOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c
 		return sqlerr.Unsupported("adding system versioning or a period to a table with materialized views").
 			WithHint("Drop them, and create them again afterwards.")
 	}
-	t, err := object.OpenTable(env, rel.Table)
+	t, err := object.OpenTable(env, ex, rel.Table)
 	if err != nil {
 		return err
 	}

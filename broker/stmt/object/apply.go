@@ -83,7 +83,10 @@ func ReportNotices(ex *stmt.Execution, t *ddl.Table) {
 }
 
 // OpenTable returns a copy of a table's definition for the session to change.
-func OpenTable(env *stmt.Env, table *schema.Table) (*ddl.Table, error) {
+func OpenTable(env *stmt.Env, ex *stmt.Execution, table *schema.Table) (*ddl.Table, error) {
+	if err := ex.CoverConfig(table); err != nil {
+		return nil, err
+	}
 	t, err := ddl.Open(table)
 	if err == nil {
 		t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
@@ -93,7 +96,7 @@ func OpenTable(env *stmt.Env, table *schema.Table) (*ddl.Table, error) {
 
 // EditCommand returns the command that applies change to a table, or nil if nothing changes.
 func EditCommand(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
-	t, err := OpenTable(env, rel.Table)
+	t, err := OpenTable(env, ex, rel.Table)
 	if err != nil {
 		return nil, err
 	}

@@ -147,6 +147,9 @@ func (o *object) readReplicaGroups(p *object, g *schema.GroupConfig) {
 	if !based && (g.Partitions > 1 || g.PerReplicaGroup > 0) {
 		p.fail("replicaGroupBased", "must be true when numPartitions or numInstancesPerReplicaGroup is set")
 	}
+	if g.Partitions > schema.MaxPartitions { // the cluster state lists the servers of each partition
+		p.fail("numPartitions", "must be at most %d", schema.MaxPartitions)
+	}
 	if g.PerReplicaGroup > 0 && g.PerPartition > g.PerReplicaGroup {
 		p.fail("numInstancesPerPartition", "%d exceeds numInstancesPerReplicaGroup (%d)", g.PerPartition, g.PerReplicaGroup)
 	}

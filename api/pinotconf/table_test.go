@@ -113,6 +113,10 @@ func TestTableErrors(t *testing.T) {
 		{`,"instanceAssignmentConfigMap":{"OFFLINE":{}}`, "does not apply to a table of type REALTIME"},
 		{`,"instanceAssignmentConfigMap":{"cold":{}}`, "must be CONSUMING, COMPLETED, OFFLINE or the name of a tier"},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"replicaGroupPartitionConfig":{"replicaGroupBased":true}}}`, "numReplicaGroups: is missing"},
+		{
+			`,"instanceAssignmentConfigMap":{"CONSUMING":{"replicaGroupPartitionConfig":{"replicaGroupBased":true,"numReplicaGroups":1,"numPartitions":2000000000}}}`,
+			"numPartitions: must be at most",
+		},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"constraintConfig":{"constraints":["a"]}}}`, "constraintConfig: is not supported yet"},
 		{`,"metadata":{"customConfigs":{"alluvium.rebalance":"maybe"}}`, "must be on or off"},
 		{`,"metadata":{"customConfigs":{"alluvium.snapshot.retention":"25h"}}`, "must be a duration of up to 24h"},

@@ -22,6 +22,10 @@ func TestOvertakenDDLRevealsNothing(t *testing.T) {
 		{secret + "ALTER TABLE @ OWNER TO eve", "GRANT SELECT ON @ TO bob", "ALTER TABLE @ OWNER TO admin"},
 		{secret + "CREATE ROLE @; GRANT SELECT ON @ TO @; GRANT @ TO eve", "ALTER ROLE eve PASSWORD 'another password'", "REVOKE @ FROM eve"},
 		{
+			secret + "CREATE ROLE @; GRANT SELECT ON @ TO @; GRANT @ TO eve; ALTER ROLE eve CREATEROLE; CREATE ROLE @_own; GRANT @_own TO eve WITH ADMIN OPTION",
+			"DROP ROLE @_own", "REVOKE @ FROM eve",
+		},
+		{
 			"CREATE VIEW @ AS SELECT 1 AS pin; ALTER VIEW @ OWNER TO eve", "CREATE OR REPLACE VIEW @ AS SELECT pin FROM vault",
 			"ALTER VIEW @ OWNER TO admin; GRANT SELECT ON @ TO eve",
 		},

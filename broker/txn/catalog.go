@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // localCatalog caches the committed catalog overlaid with the session's uncommitted DDL and
@@ -88,6 +89,13 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 		req.Check, req.Before = true, tx.Writes.definitions()
 	}
 	version := tx.Shared.Version()
+	if err := tx.checkFormerMembers(); err != nil {
+		return err
+	}
+	var roles *access.Model
+	if slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetPutUser().GetDeleted() }) {
+		roles = tx.Shared.Access() // before the request, so that it is no newer than the effects
+	}
 	res, err := tx.DDLApplier.ApplyDDL(ctx, req)
 	if err != nil {
 		return DDLError(err, whenTaken)
@@ -111,11 +119,19 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	}
 	last := &changes[len(changes)-1]
 	last.Effects, last.ddlBytes = res.Changes, estimateDDLBytes(res)
+	if roles != nil {
+		last.formerMembers = map[string]*pb.User{}
+		for _, c := range res.Changes {
+			if u := c.GetUser(); u != nil && !c.Deleted {
+				last.formerMembers[u.Name] = roles.Role(u.Name)
+			}
+		}
+	}
 	tx.Writes.changes, tx.Writes.hasDDL = append(tx.Writes.changes, changes...), true
 	return nil
 }
 
-// RecheckDDL fails with 40001 if another session has overtaken the transaction's DDL, which then cannot commit. It
+// RecheckDDL fails with 40001 if another session has overtaken the transaction's DDL. It
 // contacts no controller unless the committed catalog has changed since the last check.
 //
 // DDL takes no locks, and Catalog lays its effects over whatever others have committed since. Overtaken effects
@@ -129,6 +145,9 @@ func (tx *Txn) RecheckDDL(ctx context.Context) error {
 	if version == tx.ddlValidAt {
 		return nil
 	}
+	if err := tx.checkFormerMembers(); err != nil {
+		return err
+	}
 	req := tx.NewDDLRequest()
 	req.Check, req.Before = true, tx.Writes.definitions()
 	_, err := tx.DDLApplier.ApplyDDL(ctx, req)
@@ -140,6 +159,19 @@ func (tx *Txn) RecheckDDL(ctx context.Context) error {
 		tx.ddlValidAt = version
 	}
 	return DDLError(err, sqlerr.SerializationFailure)
+}
+
+// checkFormerMembers fails with 40001 if another session has changed a member of a role that the transaction has
+// dropped. The command remains valid, but its effects hold a copy of the member, which would hide that change.
+func (tx *Txn) checkFormerMembers() error {
+	for i := range tx.Writes.changes {
+		for name, member := range tx.Writes.changes[i].formerMembers {
+			if !proto.Equal(member, tx.Shared.Access().Role(name)) {
+				return sqlerr.New(sqlerr.SerializationFailure, "role %q was modified concurrently", name)
+			}
+		}
+	}
+	return nil
 }
 
 // estimateDDLBytes returns the memory of validated commands and their effects.

@@ -28,6 +28,8 @@ type Change struct {
 	ReferencedRows []*pb.SegmentRows
 	Block          *pb.WriteBlock
 	Merged         bool // servers merge the rows of Block with earlier ones; see schema.Table.MergesRows
+	// guard is true if Txn.Guard added the change.
+	guard bool
 	// Keys holds the hashes of the unique and foreign key values of the whole statement, for
 	// conflict detection at commit. It is set on the change with the statement's first Block, or on
 	// a separate change.
@@ -35,8 +37,6 @@ type Change struct {
 	// Read, if not nil, is the version of the table that the statement read. The commit fails if
 	// the table has changed since. Read is set only together with Keys.
 	Read *pb.TableRead
-	// guard is true if Txn.Guard added the change.
-	guard bool
 
 	// DependsOn, if not nil, records the keys that the statement read from a temporal table to
 	// compute this change. The commit fails if another transaction has written one of them since.
@@ -55,6 +55,8 @@ type Change struct {
 	Effects []*pb.Change
 	// ddlBytes estimates the memory of Effects and of their commands.
 	ddlBytes int64
+	// formerMembers holds, by name, the committed definitions that the members of a dropped role had, or nil for none.
+	formerMembers map[string]*pb.User
 	// position is set once a sequence that Command creates or alters has been used.
 	position *SequencePosition
 

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // A transaction sees its own DDL on top of the latest catalog. That must not show it what another session has since
@@ -45,4 +47,40 @@ func TestOvertakenDDLRevealsNothing(t *testing.T) {
 	run(t, f.eve, "BEGIN", "CREATE TABLE own AS SELECT 1")
 	run(t, f.admin, "CREATE TABLE unrelated (n int)", "GRANT SELECT ON vault TO bob")
 	run(t, f.eve, "TABLE own", "COMMIT")
+}
+
+func TestOvertakenDDLEndsSuspendedPortal(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE bob")
+	wire := f.eve.PgConn().Frontend()
+	fetch := func(portal string) (state string) {
+		wire.Send(&pgproto3.Execute{Portal: portal, MaxRows: 1})
+		wire.Send(&pgproto3.Sync{})
+		for err := wire.Flush(); ; {
+			var m pgproto3.BackendMessage
+			if err == nil {
+				m, err = wire.Receive()
+			}
+			switch m := m.(type) {
+			case nil:
+				t.Fatal(err)
+			case *pgproto3.ErrorResponse:
+				state = m.Code
+			case *pgproto3.ReadyForQuery:
+				return state
+			}
+		}
+	}
+	for _, portal := range []string{"named", ""} {
+		run(t, f.admin, "GRANT SELECT ON vault TO eve WITH GRANT OPTION")
+		run(t, f.eve, "BEGIN", "GRANT SELECT ON public.vault TO bob")
+		wire.Send(&pgproto3.Parse{Query: "SELECT pin FROM public.vault, generate_series(1, 3)"})
+		wire.Send(&pgproto3.Bind{DestinationPortal: portal})
+		before := fetch(portal)
+		run(t, f.admin, "REVOKE ALL ON vault FROM eve CASCADE")
+		if after := fetch(portal); before != "" || after != "40001" {
+			t.Errorf("portal %q: got %q before the REVOKE and %q after it, want only 40001 after it", portal, before, after)
+		}
+		run(t, f.eve, "ROLLBACK")
+	}
 }

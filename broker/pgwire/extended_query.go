@@ -138,7 +138,11 @@ func (c *conn) execute(m pgproto3.Execute) (string, error) {
 		scope = txn.StatementScope
 	}
 	c.session.BeginImplicit(po.prepared.Parsed, scope)
+	if po.name != "" || po.result != nil {
+		err = c.session.CheckFetch(c.ctx)
+	}
 	switch {
+	case err != nil:
 	case po.name != "":
 		po.close()
 		po.batch, po.done = nil, false

@@ -46,6 +46,15 @@ func (s *Session) Declared(name string) *stmt.Prepared {
 	return nil
 }
 
+// CheckFetch must precede each fetch from a portal that does not go through Execute. It fails if the transaction's
+// DDL has been overtaken, because that DDL could hide a REVOKE from the portal's authz.Watch.
+func (s *Session) CheckFetch(ctx context.Context) error {
+	if s.block.failed {
+		return inFailedBlock()
+	}
+	return s.txn.RecheckDDL(ctx)
+}
+
 // ReadPortal returns the remaining rows of a portal.
 func (s *Session) ReadPortal(name string) (*Result, error) {
 	c := s.cursors.Find(name)

@@ -145,7 +145,24 @@ func (s *sessionSource) Version() uint64 {
 }
 
 // Tables implements catalog.Source.
-func (s *sessionSource) Tables() []*schema.Table { return tablesOf(s.changes.Apply(s.b.view.State())) }
+func (s *sessionSource) Tables() []*schema.Table { return overlaidTables(s.b.view.State(), s.changes) }
+
+// overlaidTables lists the tables of committed with changes applied. It omits a table to which another session has
+// given a name that changes also assign, because the catalog would join the two into one relation with the privileges
+// of one and the rows of the other. Txn.RecheckDDL cannot prevent that: the name may be free again when it asks.
+func overlaidTables(committed *clusterview.State, changes clusterview.Overlay) []*schema.Table {
+	hadName := func(t *schema.Table) bool {
+		old := committed.Tables[t.ID]
+		return old != nil && old.Name == t.Name
+	}
+	tables, assigned := tablesOf(changes.Apply(committed)), map[string]bool{}
+	for _, t := range tables {
+		if !hadName(t) {
+			assigned[t.Name] = true
+		}
+	}
+	return slices.DeleteFunc(tables, func(t *schema.Table) bool { return assigned[t.Name] && hadName(t) })
+}
 
 // Objects implements catalog.Source.
 func (s *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {

@@ -3,12 +3,15 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -93,4 +96,32 @@ func TestWaitForDDLSlotCanBeRetried(t *testing.T) {
 			t.Errorf("got %v, want an exceeded quota", err)
 		}
 	})
+}
+
+func TestUncommittedTableHidesTableThatTookItsName(t *testing.T) {
+	table := func(id uint32, name string) *pb.Change {
+		return &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{
+			Id: id, Name: name, Type: "OFFLINE", Version: 1, SchemaVersion: 1,
+			ConfigJson: fmt.Appendf(nil, `{"tableName":%q,"tableType":"OFFLINE"}`, name),
+			Schema:     clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
+		}}}
+	}
+	committed := (&clusterview.State{Tables: map[uint32]*clusterview.Table{}}).With([]*pb.Change{table(1, "own"), table(2, "other")})
+	for name, c := range map[string]struct {
+		changes []*pb.Change
+		want    []uint32
+	}{
+		"renamed": {[]*pb.Change{table(1, "other")}, []uint32{1}},
+		"created": {[]*pb.Change{table(3, "other")}, []uint32{1, 3}},
+		"swapped": {[]*pb.Change{table(1, "other"), table(2, "own")}, []uint32{1, 2}},
+		"altered": {[]*pb.Change{table(1, "own")}, []uint32{1, 2}},
+	} {
+		var got []uint32
+		for _, tab := range overlaidTables(committed, clusterview.NewOverlay(c.changes, clusterview.Overlay{})) {
+			got = append(got, tab.ID)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got tables %v, want %v", name, got, c.want)
+		}
+	}
 }

@@ -75,7 +75,7 @@ func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 // send waits for one of the user's slots and calls the controllers. A request without commands only checks
 // a transaction's writes for conflicts, and needs no slot.
 func (d *ddlApplier) send(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
-	if len(r.Commands) > 0 {
+	if len(r.Commands)+len(r.Before) > 0 {
 		waiting, cancel := context.WithTimeoutCause(ctx, controllerTimeout,
 			sqlerr.QuotaExceeded("timed out waiting for the controllers to finish this user's other changes"))
 		defer cancel()

@@ -77,6 +77,11 @@ func TestDDLRequestsOfOneUserTakeTurns(t *testing.T) {
 		if sent("busy", 1, time.Second) {
 			t.Error("a request beyond the limit was sent")
 		}
+		recheck, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := d.ApplyDDL(recheck, &pb.ApplyDDLRequest{User: "busy", Check: true, Before: make([]*pb.Command, 1)}); errors.Is(err, api.ErrUnavailable) {
+			t.Error("a validation of earlier commands beyond the limit was sent")
+		}
 		if !sent("other", 1, time.Second) || !sent("busy", 0, time.Second) {
 			t.Error("another user's request or a conflict check had to wait")
 		}

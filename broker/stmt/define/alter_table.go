@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -101,8 +102,9 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 			return err
 		}
 		drops := slices.Concat(views, indexes)
+		allUses := sync.OnceValue(env.Catalog().ExpressionUses) // visits every table
 		for _, seq := range sequences {
-			if uses := env.Catalog().ExpressionUses()[catalog.OID(seq.Id)]; len(uses) > 0 {
+			if uses := allUses()[catalog.OID(seq.Id)]; len(uses) > 0 {
 				return referencedError("drop", seq, uses[0])
 			}
 			drops = append(drops, ddl.DropObject(seq))

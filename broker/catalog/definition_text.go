@@ -236,8 +236,8 @@ func (r *Ref) formerColumns(t *schema.Table) (list []string) {
 	return list
 }
 
-// systemColumns returns the names that are system columns or pseudocolumns of t. It leaves out constants such as xmin,
-// because that name is more likely to mean a column of another table.
+// systemColumns returns the names that are system columns or pseudocolumns of t. It leaves out the system columns
+// with a constant value, such as xmin. In a query, such a name more likely means an ordinary column of another table.
 func (r *Ref) systemColumns(t *schema.Table, names []string) (list []string) {
 	for _, name := range names {
 		if (name == "ctid" || name == "tableoid" || logical.IsPseudoColumn(t, name)) && t.Schema.Index(name) < 0 &&

@@ -32,7 +32,7 @@ func NonTemporalOptions(t *schema.Table, indexes []*Index, rollups []*schema.Sta
 // account, and hundreds of sessions can ask at once.
 var largeConfig sync.Mutex
 
-// largeConfigBytes is the pinotconf.ParseBytes from which a config is large.
+// A config is large if parsing it takes at least largeConfigBytes of memory, as estimated by pinotconf.ParseBytes.
 const largeConfigBytes = 1 << 20
 
 func tableOptions(t *schema.Table, indexes []*Index, rollups []*schema.StarTreeConfig, withTemporal bool) []string {

@@ -161,7 +161,7 @@ func (env *Env) PlanCatalog() plan.Catalog {
 }
 
 // AnalyzeQuery plans a query in catalog c to learn its columns or dependencies. It checks no
-// privileges, and the plan must not run.
+// privileges, so the caller may evaluate expressions of the plan, but must not read its tables.
 func (env *Env) AnalyzeQuery(ctx context.Context, parsed *sql.Statement, c plan.Catalog) (*compiler.Query, error) {
 	return env.Compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres, DefinitionOnly: true})
 }

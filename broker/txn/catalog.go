@@ -131,8 +131,9 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	return nil
 }
 
-// RecheckDDL fails with 40001 if another session has overtaken the transaction's DDL. It
-// contacts no controller unless the committed catalog has changed since the last check.
+// RecheckDDL fails with 40001 if the transaction's DDL has been overtaken, which means that another session has
+// since committed a conflicting change, such as a table of the same name. RecheckDDL contacts no controller unless
+// the committed catalog has changed since the last check.
 //
 // DDL takes no locks, and Catalog lays its effects over whatever others have committed since. Overtaken effects
 // would hide a REVOKE, or attach the privileges of the transaction's table to another table of the same name. A plan

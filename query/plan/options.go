@@ -71,7 +71,7 @@ type Options struct {
 	// Literals, if set, is called for the string literals of the statement itself, but not for those
 	// of the views, functions and policies that the statement uses.
 	Literals LiteralObserver
-	// DefinitionOnly is true if the plan serves to check or describe a definition, and must never run.
+	// DefinitionOnly is true if the plan serves to check or describe a definition, and never reads its tables.
 	// It may then refer to unpopulated materialized views.
 	DefinitionOnly bool
 }

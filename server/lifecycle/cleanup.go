@@ -138,8 +138,8 @@ func (s *Service) Sweep(st *clusterview.State) {
 	}
 }
 
-// ForgetOldDefinitions discards what the service remembers about dropped tables and replaced definitions. They no
-// longer count toward their owner's limit, so this must not wait for Sweep.
+// ForgetOldDefinitions discards what the service remembers about dropped tables and replaced definitions. No limit
+// covers that memory, so this runs about once a second instead of with the infrequent Sweep.
 func (s *Service) ForgetOldDefinitions(st *clusterview.State) {
 	s.layouts.sweep(st)
 	s.slow.sweep(st)

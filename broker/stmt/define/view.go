@@ -105,7 +105,8 @@ func viewSource(
 	ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, pinned plan.ViewSettings, view uint32, none bool,
 ) (*stmt.Prepared, error) {
 	opt := plan.Options{Catalog: names, Dialect: fn.Postgres, View: pinned, DefinitionOnly: none}
-	// A restore creates the view before it grants the privileges that the owners of the views in its query need.
+	// Skip the privilege checks if an administrator specifies WITH NO DATA, as the restore of a dump does. The query
+	// may read another user's view, and pg_dump restores that user's privileges only afterwards.
 	if !none || !env.Authz.Privileges().Superuser() {
 		opt.Guard = env.Authz.ViewGuard(ctx, parsed, view)
 	}

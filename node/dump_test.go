@@ -124,7 +124,7 @@ func TestDumpFailsOnDefinitionThatCannotBePrinted(t *testing.T) {
 		SELECT pg_catalog.pg_get_viewdef('printable') AS viewdef
 		SELECT * FROM ONLY public.unprintable_rows`
 	scripted(t, conn, strings.ReplaceAll(queries, " -- 0A000", ""))
-	mustAnswer(t, conn, "SELECT count(*) FROM pg_views WHERE definition LIKE '%<original columns omitted>%'", "3")
+	mustAnswer(t, conn, "SELECT count(*) FROM pg_views WHERE viewname LIKE '%printable%' AND definition LIKE '%<original columns omitted>%'", "3")
 	run(t, conn, "SET application_name = pg_dump")
 	scripted(t, conn, queries)
 	run(t, conn, "DROP TABLE unprintable_rows", "DROP FUNCTION unprintable", "DROP TABLE unprintable CASCADE")

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -21,6 +22,9 @@ const (
 	flightRows = 1 << 18
 	// flightBytes limits the size of a shared result.
 	flightBytes = 4 << 20
+	// otherUserWait limits how long a leaf waits for the leaders of other users. A leader competes with its
+	// user's other queries for slots and memory, so that user can delay it for any time.
+	otherUserWait = time.Second
 )
 
 // flightGroup tracks in-flight leaves by cache key. It is safe for concurrent use.
@@ -39,6 +43,7 @@ func (g *flightGroup) init() {
 // flight is an in-flight execution of a leaf.
 type flight struct {
 	segs segmentSet
+	user string // of the leader
 	// waiters is guarded by flightGroup.mu.
 	waiters int
 	// done is closed once the fields below are set.
@@ -62,11 +67,11 @@ const (
 
 // join joins the flight for key, or starts one with the caller as leader. It returns nil if the
 // existing flight reads different segments.
-func (g *flightGroup) join(key string, segs *segmentSet) (f *flight, leads bool) {
+func (g *flightGroup) join(key, user string, segs *segmentSet) (f *flight, leads bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if f = g.byKey[key]; f == nil {
-		f = &flight{segs: *segs, done: make(chan struct{})}
+		f = &flight{segs: *segs, user: user, done: make(chan struct{})}
 		g.byKey[key] = f
 		return f, true
 	}
@@ -123,16 +128,27 @@ func (r *cachedRun) runShared(emit func(*column.Batch) error) (stats.Leaf, error
 		// that may use the cache.
 		key += "\x00" + resultCacheOff
 	}
+	var user string
+	if r.ctx != nil {
+		user = r.ctx.Memory.User()
+	}
+	deadline := time.Now().Add(otherUserWait)
 	for {
-		f, leads := r.e.flights.join(key, &r.segs)
+		f, leads := r.e.flights.join(key, user, &r.segs)
 		switch {
 		case f == nil:
 			return r.compute(emit)
 		case leads:
 			return r.lead(key, f, emit)
 		}
-		if err := r.wait(f); err != nil {
+		var expired <-chan time.Time
+		if f.user != user {
+			expired = time.After(time.Until(deadline))
+		}
+		if completed, err := r.wait(f, expired); err != nil {
 			return stats.Leaf{}, err
+		} else if !completed {
+			return r.compute(emit)
 		}
 		switch f.end {
 		case flightSucceeded:
@@ -143,17 +159,19 @@ func (r *cachedRun) runShared(emit func(*column.Batch) error) (stats.Leaf, error
 	}
 }
 
-// wait blocks until the flight completes or this statement is canceled.
-func (r *cachedRun) wait(f *flight) error {
+// wait blocks until the flight completes, expired fires or this statement is canceled.
+func (r *cachedRun) wait(f *flight, expired <-chan time.Time) (completed bool, _ error) {
 	var done <-chan struct{}
 	if r.ctx != nil && r.ctx.Context != nil {
 		done = r.ctx.Done()
 	}
 	select {
 	case <-f.done:
-		return nil
+		return true, nil
+	case <-expired:
+		return false, nil
 	case <-done:
-		return r.ctx.Canceled()
+		return false, r.ctx.Canceled()
 	}
 }
 

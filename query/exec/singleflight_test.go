@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -134,6 +136,33 @@ func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 				t.Errorf("another: %v", err)
 			}
 		}
+	})
+}
+
+// A user can delay their own leaf at will, here by holding their planning slots.
+func TestLeafDoesNotWaitLongForAnotherUser(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		e, seg, leaf := sharedTable(t)
+		close(seg.gate)
+		memory := resource.NewPool(1 << 30)
+		run := func(user string) {
+			c := testContext()
+			c.Context, c.Memory = t.Context(), memory.OpenFor(t.Context(), user, 0, func(error) {})
+			defer c.Memory.Close()
+			if _, err := e.RunLeaf(c, leaf, []segment.Segment{seg}, Options{}, func(*column.Batch) error { return nil }); err != nil {
+				t.Errorf("%s: %v", user, err)
+			}
+		}
+		release, _ := e.planning.Acquire(t.Context(), "ann", planningSlots())
+		time.AfterFunc(time.Hour, release)
+		var leader sync.WaitGroup
+		leader.Go(func() { run("ann") })
+		synctest.Wait()
+		start := time.Now()
+		if run("bob"); time.Since(start) != time.Second {
+			t.Errorf("bob waited for %v", time.Since(start))
+		}
+		leader.Wait()
 	})
 }
 

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestBlockedHelperReleasesToken checks that a helper blocked on a client frees its token.
@@ -34,9 +37,33 @@ func TestBlockedHelperReleasesToken(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	if len(h.tokens) != 0 {
-		t.Errorf("leaked %d tokens", len(h.tokens))
+	if n := h.tokens.Load(); n != 0 {
+		t.Errorf("leaked %d tokens", n)
 	}
+}
+
+// TestHelperDoesNotWaitForAnotherQuery checks that a helper continues after it has emitted, although a long
+// query has taken its token.
+func TestHelperDoesNotWaitForAnotherQuery(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		h := NewHelpers(1)
+		var long sync.WaitGroup
+		start := time.Now()
+		err := h.Parallel(2, 2, func(worker, _ int) error {
+			if time.Sleep(time.Second); worker == 0 {
+				return nil
+			}
+			return h.WithoutToken(func() error {
+				long.Go(func() { _ = h.Parallel(2, 2, func(int, int) error { time.Sleep(time.Hour); return nil }) })
+				synctest.Wait()
+				return nil
+			})
+		})
+		if took := time.Since(start); err != nil || took != time.Second {
+			t.Errorf("the short query took %v: %v", took, err)
+		}
+		long.Wait()
+	})
 }
 
 // TestMemoryBelongsToTheStatement checks that usage is charged to the statement's account and does

@@ -21,15 +21,16 @@ const yieldAfter = 10 * time.Millisecond
 // Helpers limits the number of extra goroutines that all queries together use for parallel
 // execution. Goroutines are started on demand. It is safe for concurrent use.
 type Helpers struct {
-	// tokens is a semaphore with one element per running helper.
-	tokens chan struct{}
+	size int
+	// tokens is the number of running helpers. It can exceed size; see WithoutToken.
+	tokens atomic.Int64
 	// Inline is the estimated work, in nanoseconds, up to which no helper is started.
 	Inline float64
 }
 
-// NewHelpers returns a pool that runs at most n helpers at a time.
+// NewHelpers returns a pool that starts helpers while fewer than n are running.
 func NewHelpers(n int) *Helpers {
-	return &Helpers{tokens: make(chan struct{}, max(n, 0)), Inline: defaultInlineWork}
+	return &Helpers{size: max(n, 0), Inline: defaultInlineWork}
 }
 
 // Workers returns the maximum parallelism, including the caller, for the given nanoseconds of work.
@@ -37,7 +38,7 @@ func (h *Helpers) Workers(work float64) int {
 	if work <= h.Inline {
 		return 1
 	}
-	return cap(h.tokens) + 1
+	return h.size + 1
 }
 
 // Parallel calls work for tasks 0..n-1 on the calling goroutine (worker 0) and on up to
@@ -103,21 +104,21 @@ func runInline(n int, work func(worker, task int) error) error {
 }
 
 func (h *Helpers) acquire() bool {
-	select {
-	case h.tokens <- struct{}{}:
-		return true
-	default:
+	if h.tokens.Add(1) > int64(h.size) {
+		h.release()
 		return false
 	}
+	return true
 }
 
-func (h *Helpers) release() { <-h.tokens }
+func (h *Helpers) release() { h.tokens.Add(-1) }
 
 // WithoutToken releases the calling helper's token while it runs f, which may block on a client.
-// Only helpers may call it.
+// Only helpers may call it. The helper then continues even if no token is free, because the query that has taken
+// the token can keep it for its whole scan.
 func (h *Helpers) WithoutToken(f func() error) error {
 	h.release()
-	defer func() { h.tokens <- struct{}{} }()
+	defer h.tokens.Add(1)
 	return f()
 }
 

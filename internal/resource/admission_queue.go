@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,12 +13,12 @@ import (
 // wait in FIFO order. It is safe for concurrent use, and nil admits everything.
 //
 // A statement keeps its slot for as long as its client takes to read the rows, so one user could hold
-// all slots. A user with few statements therefore takes a spare slot instead of waiting.
+// all slots. A user with few running statements therefore takes a spare slot instead of waiting.
 type AdmissionQueue struct {
 	mu     sync.Mutex
 	all    queue
 	spare  int               // spare slots in use; there are as many as ordinary slots
-	byUser map[string]int    // running and waiting statements, apart from those that wait for a lane
+	byUser map[string]int    // statements that have an ordinary or a spare slot
 	lanes  map[string]*queue // only those with running or waiting statements
 }
 
@@ -25,14 +26,21 @@ type AdmissionQueue struct {
 type queue struct {
 	callers int // of a lane: the statements between Enter and leave
 	running int
-	waiting []chan struct{} // closed when it is the waiter's turn
+	waiting []*ticket
+}
+
+// ticket is a statement's request for a slot of a queue.
+type ticket struct {
+	user  string
+	turn  chan struct{} // closed when the statement gets a slot; nil if it has not waited
+	spare bool          // the slot is a spare one
 }
 
 const (
 	// slotsPerCore is the concurrency limit per core. It is high because statements mostly wait for
 	// servers or clients.
 	slotsPerCore = 64
-	// fewStatements is how many statements a user can have and still take a spare slot for the last.
+	// fewStatements is how many statements a user can run and still take a spare slot for the last.
 	fewStatements = 8
 	// maxWaiting limits the length of the global queue.
 	maxWaiting = 10_000
@@ -57,24 +65,15 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 			return nil, err
 		}
 	}
-	slots := slotsPerCore * Cores()
-	spare := aq.arrive(user, slots)
-	if !spare {
-		err = aq.enter(ctx, &aq.all, slots, maxWaiting, "")
-	}
-	ordinary := !spare && err == nil
-	release := func() {
-		aq.depart(user, spare)
-		if ordinary {
-			aq.leave(&aq.all)
-		}
+	t := &ticket{user: user}
+	if err := aq.enter(ctx, &aq.all, t, slotsPerCore*Cores(), maxWaiting, ""); err != nil {
 		leaveLane()
-	}
-	if err != nil {
-		release()
 		return nil, err
 	}
-	return release, nil
+	return func() {
+		aq.leave(&aq.all, t)
+		leaveLane()
+	}, nil
 }
 
 // EnterCustomer is Enter for one of the many customers of an application. A customer's short statements
@@ -113,38 +112,15 @@ func (aq *AdmissionQueue) turn(user string, slots int) time.Duration {
 
 // enterLane waits for a slot of the lane with the given key and limits.
 func (aq *AdmissionQueue) enterLane(ctx context.Context, key string, limits *Rule) (leave func(), err error) {
-	q := aq.countCallers(key, 1)
-	if err := aq.enter(ctx, q, limits.Slots, limits.Queue, limits.Name); err != nil {
+	q, t := aq.countCallers(key, 1), &ticket{}
+	if err := aq.enter(ctx, q, t, limits.Slots, limits.Queue, limits.Name); err != nil {
 		aq.countCallers(key, -1)
 		return nil, err
 	}
 	return func() {
-		aq.leave(q)
+		aq.leave(q, t)
 		aq.countCallers(key, -1)
 	}, nil
-}
-
-// arrive counts a statement of a user, and reports whether it has taken a spare slot.
-func (aq *AdmissionQueue) arrive(user string, slots int) (spare bool) {
-	aq.mu.Lock()
-	defer aq.mu.Unlock()
-	aq.byUser[user]++
-	if spare = aq.all.running >= slots && aq.byUser[user] <= fewStatements && aq.spare < slots; spare {
-		aq.spare++
-	}
-	return spare
-}
-
-// depart undoes arrive.
-func (aq *AdmissionQueue) depart(user string, spare bool) {
-	aq.mu.Lock()
-	defer aq.mu.Unlock()
-	if aq.byUser[user]--; aq.byUser[user] == 0 {
-		delete(aq.byUser, user)
-	}
-	if spare {
-		aq.spare--
-	}
 }
 
 // countCallers adds n callers to a lane, and returns the lane.
@@ -162,10 +138,11 @@ func (aq *AdmissionQueue) countCallers(name string, n int) *queue {
 	return q
 }
 
-func (aq *AdmissionQueue) enter(ctx context.Context, q *queue, slots, maxQueued int, name string) error {
+func (aq *AdmissionQueue) enter(ctx context.Context, q *queue, t *ticket, slots, maxQueued int, name string) error {
 	aq.mu.Lock()
-	if q.running < slots && len(q.waiting) == 0 {
-		q.running++
+	if free := q.running < slots && len(q.waiting) == 0; free || aq.hasSpareSlot(q, t.user) {
+		t.spare = !free
+		aq.count(q, t, 1)
 		aq.mu.Unlock()
 		return nil
 	}
@@ -174,37 +151,70 @@ func (aq *AdmissionQueue) enter(ctx context.Context, q *queue, slots, maxQueued 
 		aq.mu.Unlock()
 		return tooMany(name, running, waiting)
 	}
-	turn := make(chan struct{})
-	q.waiting = append(q.waiting, turn)
+	t.turn = make(chan struct{})
+	q.waiting = append(q.waiting, t)
 	aq.mu.Unlock()
 	select {
-	case <-turn:
+	case <-t.turn:
 		return nil
 	case <-ctx.Done():
 	}
 	aq.mu.Lock()
 	for i, w := range q.waiting {
-		if w == turn {
+		if w == t {
 			q.waiting = append(q.waiting[:i], q.waiting[i+1:]...)
 			aq.mu.Unlock()
 			return context.Cause(ctx)
 		}
 	}
 	aq.mu.Unlock()
-	aq.leave(q) // the slot was granted just as ctx ended, so pass it on
+	aq.leave(q, t) // the slot was granted just as ctx ended, so pass it on
 	return context.Cause(ctx)
 }
 
-// leave passes a slot to the first waiter, or frees it.
-func (aq *AdmissionQueue) leave(q *queue) {
+// leave frees the slot of t. An ordinary slot goes to the first waiter. If the user now runs few statements, the user's
+// first waiter gets a spare slot, because it would otherwise wait for all earlier statements of other users.
+func (aq *AdmissionQueue) leave(q *queue, t *ticket) {
 	aq.mu.Lock()
 	defer aq.mu.Unlock()
-	if len(q.waiting) == 0 {
-		q.running--
+	aq.count(q, t, -1)
+	if !t.spare && len(q.waiting) > 0 {
+		aq.wake(q, q.waiting[0])
+		q.waiting = q.waiting[1:]
+	}
+	if !aq.hasSpareSlot(q, t.user) {
 		return
 	}
-	close(q.waiting[0])
-	q.waiting = q.waiting[1:]
+	if i := slices.IndexFunc(q.waiting, func(w *ticket) bool { return w.user == t.user }); i >= 0 {
+		q.waiting[i].spare = true
+		aq.wake(q, q.waiting[i])
+		q.waiting = slices.Delete(q.waiting, i, i+1)
+	}
+}
+
+// hasSpareSlot reports whether a statement of the user may take a spare slot of q. The caller holds mu.
+func (aq *AdmissionQueue) hasSpareSlot(q *queue, user string) bool {
+	return q == &aq.all && aq.byUser[user] < fewStatements && aq.spare < slotsPerCore*Cores()
+}
+
+// wake gives a waiting statement its slot. The caller holds mu.
+func (aq *AdmissionQueue) wake(q *queue, t *ticket) {
+	aq.count(q, t, 1)
+	close(t.turn)
+}
+
+// count takes the slot of t if n is 1, and frees it if n is -1. The caller holds mu.
+func (aq *AdmissionQueue) count(q *queue, t *ticket, n int) {
+	if t.spare {
+		aq.spare += n
+	} else {
+		q.running += n
+	}
+	if q == &aq.all {
+		if aq.byUser[t.user] += n; aq.byUser[t.user] == 0 {
+			delete(aq.byUser, t.user)
+		}
+	}
 }
 
 func tooMany(lane string, running, waiting int) error {

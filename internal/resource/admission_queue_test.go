@@ -3,6 +3,7 @@ package resource
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -137,6 +138,36 @@ func TestOneUserCannotHoldAllSlots(t *testing.T) {
 	if aq.all.running+aq.spare+len(aq.byUser) != 0 {
 		t.Errorf("left over: %d slots, %d spare slots, users %v", aq.all.running, aq.spare, aq.byUser)
 	}
+}
+
+func TestWaitingStatementGetsItsUsersSpareSlot(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		aq := NewAdmissionQueue()
+		const statements = 3 * fewStatements
+		var done sync.WaitGroup
+		start := func(user string, n int, takes time.Duration) {
+			for range n {
+				done.Go(func() {
+					ctx, cancel := context.WithTimeout(t.Context(), takes*statements)
+					defer cancel()
+					leave, err := aq.Enter(ctx, user, nil)
+					if err != nil {
+						t.Errorf("%s: %v", user, err)
+						return
+					}
+					time.Sleep(takes)
+					leave()
+				})
+			}
+			synctest.Wait()
+		}
+		start("slow", 2*slotsPerCore*Cores(), time.Hour)
+		start("quick", statements, time.Second)
+		done.Wait()
+		if aq.all.running+aq.spare+len(aq.byUser) != 0 {
+			t.Errorf("left over: %d slots, %d spare slots, users %v", aq.all.running, aq.spare, aq.byUser)
+		}
+	})
 }
 
 func TestCustomerDelaysOnlyItself(t *testing.T) {

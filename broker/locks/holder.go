@@ -21,10 +21,10 @@ const (
 	// A waiting session repeats its request at intervals that grow from minPoll to maxPoll.
 	minPoll = 5 * time.Millisecond
 	maxPoll = 250 * time.Millisecond
-	// These constants limit the advisory locks of a session, and of a user's sessions on one broker. The
-	// controllers keep all locks in memory, and compare each request with them.
-	maxAdvisoryLocks        = 4096
-	maxAdvisoryLocksPerUser = 16384
+	// These constants limit the advisory locks of a session, and all locks of a user's sessions on one broker. The
+	// controllers keep all locks in memory, and all commits wait while they compare a request with them.
+	maxAdvisoryLocks = 4096
+	maxLocksPerUser  = 16384
 	// maxRowLockBytes limits the row locks that the sessions of one broker hold or wait for. The broker and the
 	// controllers keep several uncharged copies of them.
 	maxRowLockBytes = 16 << 20
@@ -147,9 +147,6 @@ func (h *Holder) LockAdvisory(ctx context.Context, a Advisory, transaction bool,
 	if h.session[a] == 0 && !inTransaction {
 		if len(h.session)+len(h.transaction) >= maxAdvisoryLocks {
 			return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "a session cannot hold more than %d advisory locks", maxAdvisoryLocks)
-		}
-		if h.m.heldBy(h.user) >= maxAdvisoryLocksPerUser {
-			return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "a user cannot hold more than %d advisory locks on one broker", maxAdvisoryLocksPerUser)
 		}
 		if granted, err := h.acquire(ctx, []*pb.Lock{a.message()}, wait); !granted {
 			return false, err
@@ -409,13 +406,19 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 	if err := h.Check(); err != nil {
 		return false, err
 	}
+	locksRows := slices.ContainsFunc(wanted, isRowLock)
+	if !h.m.beginRequest(h, len(wanted), locksRows) {
+		return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "a user cannot hold more than %d locks on one broker", maxLocksPerUser).
+			WithDetail("Advisory locks, table locks and each segment with locked rows count.")
+	}
+	defer h.m.endRequest(h.user, len(wanted))
 	if h.lease == nil {
 		h.lease, h.id = h.m.attach(h)
 	}
 	request := &pb.UpdateLocks{Session: &pb.SessionLocks{Session: h.id, Requested: wanted}, Wait: wait != nil}
 	var held []*pb.Lock
 	// A request for rows lists all locks, because the session merges the row locks of a segment.
-	if request.Incremental = !h.retrying && !slices.ContainsFunc(wanted, isRowLock); !request.Incremental {
+	if request.Incremental = !h.retrying && !locksRows; !request.Incremental {
 		held = h.held()
 		request.Session.Held = held
 	} else if list := h.listed.Load(); list != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -235,11 +236,42 @@ func TestLimitsOfAUser(t *testing.T) {
 			t.Error("the user has not waited")
 		}
 
-		a.listed.Store(&lockList{held: make([]*pb.Lock, maxAdvisoryLocksPerUser)})
+		a.listed.Store(&lockList{held: make([]*pb.Lock, maxLocksPerUser)})
 		if _, err := one.newSession().LockAdvisory(t.Context(), Advisory{Key: 3}, false, nil); sqlerr.Code(err) != sqlerr.ConfigLimitExceeded {
 			t.Errorf("got %v, want SQLSTATE 53400", err)
 		}
 		tryLock(t, other, 3, true)
+	})
+}
+
+func TestTableLocksOfAUserAreLimited(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		one := (&cluster{t: t, st: state.New()}).newBroker("one")
+		tables := make([]Table, maxLocksPerUser/2)
+		for i := range tables {
+			tables[i] = Table{ID: uint32(i + 1), Mode: clusterstate.AccessShare}
+		}
+		lock := func(h *Holder, tables []Table, wait *Wait, want string) {
+			t.Helper()
+			if _, err := h.LockTables(t.Context(), tables, wait); (err != nil || want != "") && sqlerr.Code(err) != want {
+				t.Errorf("got %v, want SQLSTATE %q", err, want)
+			}
+		}
+		other, last := one.NewHolder("customer", func() {}), tables[len(tables)-1].ID
+		lock(one.newSession(), tables, nil, "")
+		lock(other, []Table{{ID: last + 1, Mode: clusterstate.AccessExclusive}}, nil, "")
+
+		// A request counts while it waits, or many concurrent ones could all pass the check.
+		var waiter sync.WaitGroup
+		waiter.Go(func() {
+			lock(one.newSession(), append(tables[1:], Table{ID: last + 1, Mode: clusterstate.AccessShare}), &Wait{Timeout: time.Second}, NotAvailable)
+		})
+		synctest.Wait()
+		lock(one.newSession(), tables[:1], nil, sqlerr.ConfigLimitExceeded)
+		lock(other, tables[:1], nil, "")
+		waiter.Wait()
+		lock(one.newSession(), tables, nil, "")
+		lock(one.newSession(), tables[:1], nil, sqlerr.ConfigLimitExceeded)
 	})
 }
 
@@ -253,17 +285,43 @@ func TestRepeatedTableIsLockedOnce(t *testing.T) {
 	})
 }
 
+// grantAll makes the broker's requests succeed, for tests that lock rows without having segments.
+func (b *broker) grantAll() {
+	propose := b.cfg.Propose
+	b.cfg.Propose = func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+		if s := cmd.GetUpdateLocks().GetSession(); s != nil {
+			s.Requested = nil
+		}
+		return propose(ctx, cmd)
+	}
+}
+
+func TestOnlyOneSessionOfAUserLocksAnyNumberOfSegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		one := (&cluster{t: t, st: state.New()}).newBroker("one")
+		one.grantAll()
+		expect := func(h *Holder, segments int, fits bool) {
+			t.Helper()
+			rows := make([]Rows, segments)
+			for i := range rows {
+				rows[i] = Rows{Table: 1, Segment: strconv.Itoa(i), Numbers: roaring.BitmapOf(1)}
+			}
+			if granted, err := h.LockRows(t.Context(), rows, nil); granted != fits || !fits && sqlerr.Code(err) != sqlerr.ConfigLimitExceeded {
+				t.Errorf("%d segments: got %v and the error %v, want %v", segments, granted, err, fits)
+			}
+		}
+		expect(one.newSession(), maxLocksPerUser+1, true)
+		expect(one.newSession(), maxLocksPerUser/2, true)
+		expect(one.newSession(), maxLocksPerUser/2, true)
+		expect(one.newSession(), 1, false)
+		expect(one.NewHolder("customer", func() {}), 1, true)
+	})
+}
+
 func TestRowLocksOfAUserAreLimited(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		one := (&cluster{t: t, st: state.New()}).newBroker("one")
-		// Grant every request, because the test has no segments.
-		propose := one.cfg.Propose
-		one.cfg.Propose = func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-			if s := cmd.GetUpdateLocks().GetSession(); s != nil {
-				s.Requested = nil
-			}
-			return propose(ctx, cmd)
-		}
+		one.grantAll()
 		rows := roaring.New()
 		for i := range uint32(2_500_000) {
 			rows.Add(16 * i) // 5 MB

@@ -62,6 +62,8 @@ type Manager struct {
 	lease    *lease        // the lease that covers all sessions' locks; nil while no session uses locks
 	sequence uint64        // counter that numbers both lock commands and sessions
 	released chan struct{} // closed and replaced when a session of this broker releases locks
+	// requested counts, by user, the locks that have been requested but not yet granted or refused.
+	requested map[string]int
 }
 
 // lease is the broker's side of a pb.LockLease. Once its deadline has passed, it is never extended.
@@ -74,7 +76,7 @@ type lease struct {
 
 // NewManager returns a manager, which must be closed.
 func NewManager(cfg Config) *Manager {
-	m := &Manager{cfg: cfg, started: time.Now(), released: make(chan struct{})}
+	m := &Manager{cfg: cfg, started: time.Now(), released: make(chan struct{}), requested: map[string]int{}}
 	m.commandSlots.PerKey, m.rowBytes.Limit = slotsPerUser, maxRowLockBytes
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -156,19 +158,37 @@ func (m *Manager) newCommand(l *lease) *pb.UpdateLocks {
 	return &pb.UpdateLocks{Lease: l.id, Instance: m.cfg.Instance, StartedMicros: m.started.UnixMicro(), Create: !l.created, Sequence: m.sequence}
 }
 
-// heldBy returns the number of locks that the sessions of a user hold.
-func (m *Manager) heldBy(user string) (n int) {
+// beginRequest counts n locks that a session requests, unless its user would then hold or request more than
+// maxLocksPerUser. For a request for rows, the session with the most locks is exempt, because one statement can
+// lock rows in every segment of a table. If beginRequest returns true, the caller must call endRequest.
+func (m *Manager) beginRequest(requester *Holder, n int, locksRows bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.lease == nil {
-		return 0
-	}
-	for _, h := range m.lease.holders {
-		if h.user == user {
-			n += h.Count()
+	user := requester.user
+	total, most := m.requested[user]+n, requester.Count()+n
+	if m.lease != nil {
+		for _, h := range m.lease.holders {
+			if h.user == user {
+				total, most = total+h.Count(), max(most, h.Count())
+			}
 		}
 	}
-	return n
+	if locksRows {
+		total -= most
+	}
+	if total > maxLocksPerUser {
+		return false
+	}
+	m.requested[user] += n
+	return true
+}
+
+func (m *Manager) endRequest(user string, n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.requested[user] -= n; m.requested[user] == 0 {
+		delete(m.requested, user)
+	}
 }
 
 // logBytes estimates the size of the log entry for a change.

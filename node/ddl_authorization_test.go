@@ -178,3 +178,12 @@ func TestCursorEndsWithThePrivilegeOfAViewOwner(t *testing.T) {
 	run(t, f.admin, "REVOKE SELECT ON big FROM eve")
 	f.expect(ann, "FETCH open", "ERROR 42501")
 }
+
+func TestDefaultPrivilegesEndWithTheirSchema(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE bob", "CREATE SCHEMA reports", "ALTER DEFAULT PRIVILEGES IN SCHEMA reports GRANT SELECT ON TABLES TO eve, bob",
+		"DROP OWNED BY bob", "DROP ROLE bob")
+	f.expect(f.admin, "SELECT defaclnamespace::regnamespace, defaclacl FROM pg_default_acl", "reports|{eve=r/admin}")
+	run(t, f.admin, "DROP SCHEMA reports", "CREATE SCHEMA reports", "CREATE TABLE reports.t (n int)")
+	f.expect(f.admin, "SELECT has_table_privilege('eve', 'reports.t', 'SELECT'), (SELECT count(*) FROM pg_default_acl)", "f|0")
+}

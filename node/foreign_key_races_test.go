@@ -52,3 +52,17 @@ func TestCascadeStaysInsideTheSnapshot(t *testing.T) {
 	expectAnswer(t, conn, "SELECT parent FROM cascaded ORDER BY id", "1, 5, 5")
 	script(t, conn, "DROP TABLE cascaded, cascading")
 }
+
+func TestDeleteMeetsForeignKeyOfNewTable(t *testing.T) {
+	n := sharedNode(t)
+	conn, other := connect(t, n), connect(t, n)
+	script(t, conn, "CREATE TABLE pruned_parent (id int PRIMARY KEY)", "INSERT INTO pruned_parent VALUES (1), (2)",
+		"BEGIN", "DELETE FROM pruned_parent WHERE id = 1",
+		"CREATE TABLE pruned_parent_refs (id int REFERENCES pruned_parent)", "INSERT INTO pruned_parent_refs VALUES (2)")
+	script(t, other, "BEGIN", "DELETE FROM pruned_parent WHERE id = 2")
+	// The foreign key conflicts with the other session's delete, but not with that of its own transaction.
+	script(t, conn, "COMMIT")
+	expectAnswer(t, other, "COMMIT", "ERROR 40001")
+	expectAnswer(t, other, "SELECT id FROM pruned_parent", "2")
+	script(t, other, "DROP TABLE pruned_parent_refs, pruned_parent")
+}

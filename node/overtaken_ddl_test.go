@@ -71,16 +71,139 @@ func TestOvertakenDDLEndsSuspendedPortal(t *testing.T) {
 			}
 		}
 	}
-	for _, portal := range []string{"named", ""} {
-		run(t, f.admin, "GRANT SELECT ON vault TO eve WITH GRANT OPTION")
-		run(t, f.eve, "BEGIN", "GRANT SELECT ON public.vault TO bob")
-		wire.Send(&pgproto3.Parse{Query: "SELECT pin FROM public.vault, generate_series(1, 3)"})
-		wire.Send(&pgproto3.Bind{DestinationPortal: portal})
-		before := fetch(portal)
-		run(t, f.admin, "REVOKE ALL ON vault FROM eve CASCADE")
-		if after := fetch(portal); before != "" || after != "40001" {
-			t.Errorf("portal %q: got %q before the REVOKE and %q after it, want only 40001 after it", portal, before, after)
+	for own, want := range map[string]string{"GRANT SELECT ON public.vault TO bob": "40001", "SELECT 1": "42501"} {
+		for _, portal := range []string{"named", ""} {
+			run(t, f.admin, "GRANT SELECT ON vault TO eve WITH GRANT OPTION")
+			run(t, f.eve, "BEGIN", own)
+			wire.Send(&pgproto3.Parse{Query: "SELECT pin FROM public.vault, generate_series(1, 3)"})
+			wire.Send(&pgproto3.Bind{DestinationPortal: portal})
+			before := fetch(portal)
+			run(t, f.admin, "REVOKE ALL ON vault FROM eve CASCADE")
+			if after := fetch(portal); before != "" || after != want {
+				t.Errorf("%s: portal %q: got %q before the REVOKE and %q after it, want only %s after it", own, portal, before, after, want)
+			}
+			run(t, f.eve, "ROLLBACK")
+		}
+	}
+}
+
+func TestPreparedWriteLosesRolledBackPrivilege(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE writers", "GRANT ALL ON vault TO writers", "GRANT writers TO eve WITH ADMIN OPTION, INHERIT FALSE")
+	const update = "UPDATE vault SET pin = pin RETURNING pin"
+	for i, sql := range []string{update, "COPY (" + update + ") TO STDOUT", "EXPLAIN ANALYZE " + update, "WITH u AS (" + update + ") TABLE u"} {
+		name := "p" + strconv.Itoa(i)
+		run(t, f.eve, "BEGIN", "GRANT writers TO eve WITH INHERIT TRUE")
+		if _, err := f.eve.PgConn().Prepare(t.Context(), name, sql, nil); err != nil {
+			t.Fatal(err)
 		}
 		run(t, f.eve, "ROLLBACK")
+		if _, err := f.eve.PgConn().ExecPrepared(t.Context(), name, nil, nil, nil).Close(); err == nil || !strings.Contains(err.Error(), "42501") {
+			t.Errorf("%s: got %v, want 42501", sql, err)
+		}
 	}
+}
+
+// DDL refers to roles and schemas by name, and can commit long after it was authorized.
+func TestOvertakenDDLCannotCommit(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE bob", "ALTER ROLE eve CREATEROLE", "GRANT CREATE ON SCHEMA eve TO PUBLIC")
+	const (
+		own      = "CREATE ROLE @; GRANT @ TO eve WITH ADMIN OPTION;"
+		recreate = "DROP ROLE @; CREATE ROLE @"
+	)
+	for i, c := range []struct{ setup, own, other string }{
+		{own, "GRANT @ TO bob", recreate},
+		{own, "GRANT @ TO bob", "REVOKE ADMIN OPTION FOR @ FROM eve"},
+		{own + "CREATE VIEW eve.@ AS TABLE vault; ALTER VIEW eve.@ OWNER TO eve", "ALTER VIEW eve.@ OWNER TO @", recreate},
+		{own, "SET LOCAL ROLE @; CREATE VIEW eve.@ AS TABLE vault", recreate},
+		{"CREATE ROLE @", "GRANT USAGE ON SCHEMA eve TO @", recreate},
+		{"CREATE ROLE @; CREATE TABLE @ (n int); ALTER TABLE @ OWNER TO eve", "CREATE POLICY p ON @ TO @ USING (true)", recreate},
+		{own + "CREATE TABLE @ (n int); ALTER TABLE @ OWNER TO @", "GRANT SELECT ON @ TO eve", "REVOKE @ FROM eve"},
+		{"ALTER ROLE eve SUPERUSER", "CREATE ROLE @ SUPERUSER", "ALTER ROLE eve NOSUPERUSER"},
+		{own, "DROP ROLE @", "ALTER ROLE @ SUPERUSER"},
+		{own + "GRANT @ TO bob", "DROP ROLE @", "ALTER ROLE bob SET attribute.region = '@'"},
+		{"CREATE SCHEMA @ AUTHORIZATION eve", "CREATE FUNCTION @.f() RETURNS int LANGUAGE sql AS 'SELECT 1'", "DROP SCHEMA @; CREATE SCHEMA @"},
+		{"CREATE SCHEMA @ AUTHORIZATION eve", "CREATE TABLE @.t (n int)", "DROP SCHEMA @; CREATE SCHEMA @"},
+		{"CREATE TABLE @ (n int); ALTER TABLE @ OWNER TO eve", "ALTER TABLE @ ALTER n TYPE text", "CREATE MASK m ON @ (n) AS NULL"},
+		{"CREATE TABLE @ (n int); ALTER TABLE @ OWNER TO eve", "CREATE MASK m ON @ (n) AS NULL", "ALTER TABLE @ ALTER n TYPE text"},
+	} {
+		for j, next := range []string{"SELECT 1", "COMMIT"} {
+			named := strings.NewReplacer("@", "t"+strconv.Itoa(2*i+j)).Replace
+			run(t, f.admin, named(c.setup))
+			run(t, f.eve, "BEGIN", named(c.own))
+			run(t, f.admin, named(c.other))
+			if got := answer(f.eve, next); got != "ERROR 40001" {
+				t.Errorf("%s, overtaken by %s: %s: got %s, want 40001", c.own, c.other, next, got)
+			}
+			run(t, f.eve, "ROLLBACK")
+		}
+	}
+
+	// A new table exists before the commit, unlike the roles and the schema that it depends on.
+	run(t, f.admin, "BEGIN", "CREATE ROLE fresh", "GRANT fresh TO admin", "CREATE TABLE first (n int)", "CREATE SCHEMA fresh", "CREATE TABLE fresh.t (n int)", "COMMIT")
+
+	// Changes that take nothing away are no conflict.
+	run(t, f.eve, "BEGIN", "GRANT USAGE ON SCHEMA eve TO bob")
+	run(t, f.admin, "CREATE ROLE unrelated", "GRANT unrelated TO eve, bob", "ALTER ROLE eve PASSWORD 'another password'")
+	run(t, f.eve, "COMMIT")
+	run(t, f.admin, "CREATE ROLE a", "CREATE ROLE b IN ROLE a", "CREATE ROLE c IN ROLE a, b", "BEGIN", "DROP ROLE a, b", "COMMIT")
+}
+
+func TestAlterTableOutlivesUnrelatedRole(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE passing", "GRANT passing TO eve", "SELECT pg_advisory_lock(1)")
+	run(t, f.eve, "CREATE TABLE eve.own AS SELECT 1 AS n")
+	altered := answerBlocked(t, f.eve, f.admin, "ALTER TABLE eve.own ALTER n TYPE boolean USING pg_advisory_xact_lock(n) IS NULL")
+	run(t, f.admin, "DROP ROLE passing", "SELECT pg_advisory_unlock(1)")
+	if got := altered(); got != "ALTER TABLE" {
+		t.Errorf("got %s, want a successful retry", got)
+	}
+}
+
+func TestOvertakenDDLEndsRunningQuery(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE bob", "GRANT SELECT ON vault TO eve WITH GRANT OPTION", "SELECT pg_advisory_lock(4711)")
+	run(t, f.eve, "BEGIN", "DECLARE c CURSOR FOR SELECT pin, pg_advisory_xact_lock(pin) FROM vault, generate_series(1, 3)",
+		"SAVEPOINT s", "GRANT SELECT ON vault TO bob")
+	fetched := answerBlocked(t, f.eve, f.admin, "FETCH 1 FROM c")
+	run(t, f.admin, "REVOKE ALL ON vault FROM eve CASCADE", "SELECT pg_advisory_unlock(4711)")
+	if got := fetched(); got != "ERROR 40001" {
+		t.Errorf("got %s, want 40001", got)
+	}
+	run(t, f.eve, "ROLLBACK TO s")
+	f.expect(f.eve, "FETCH 1 FROM c", "ERROR 55000")
+}
+
+// An uncommitted TRUNCATE does not hold off writers, and its commit removes their rows too.
+func TestTruncateNeedsPrivilegeAtCommit(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "GRANT TRUNCATE ON vault TO eve")
+	run(t, f.eve, "BEGIN", "TRUNCATE vault")
+	run(t, f.admin, "REVOKE TRUNCATE ON vault FROM eve", "INSERT INTO vault VALUES (1)")
+	f.expect(f.eve, "COMMIT", permissionDenied)
+	f.expect(f.admin, "SELECT count(*) FROM vault", "2")
+
+	// The transaction's own GRANT of a role does not keep that role's privilege.
+	run(t, f.admin, "CREATE ROLE cleaners", "GRANT TRUNCATE ON vault TO cleaners", "GRANT cleaners TO eve WITH ADMIN OPTION, INHERIT FALSE")
+	run(t, f.eve, "BEGIN", "GRANT cleaners TO eve WITH INHERIT TRUE", "TRUNCATE vault")
+	run(t, f.admin, "REVOKE TRUNCATE ON vault FROM cleaners")
+	f.expect(f.eve, "COMMIT", permissionDenied)
+	run(t, f.admin, "GRANT TRUNCATE ON vault TO cleaners")
+	run(t, f.eve, "BEGIN", "GRANT cleaners TO eve WITH INHERIT TRUE", "TRUNCATE vault", "COMMIT")
+
+	// The transaction itself may give up the privilege.
+	run(t, f.eve, "CREATE TABLE eve.own (n int)", "BEGIN", "TRUNCATE eve.own", "REVOKE ALL ON eve.own FROM eve", "COMMIT")
+}
+
+func TestDDLNeedsOperateAtCommit(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	const grant, revoke = "GRANT OPERATE ON DATABASE alluvium TO eve", "REVOKE OPERATE ON DATABASE alluvium FROM eve"
+	run(t, f.admin, "CREATE TABLE rates (k int PRIMARY KEY) WITH SYSTEM VERSIONING", "CREATE HOLD audit ON rates REASON 'test'", grant)
+	run(t, f.eve, "BEGIN", "DROP HOLD audit")
+	run(t, f.admin, revoke)
+	f.expect(f.eve, "COMMIT", "ERROR 40001")
+
+	// The privilege can also come from the transaction itself.
+	run(t, f.admin, "BEGIN", grant, "SET LOCAL ROLE eve", "DROP HOLD audit", "COMMIT")
 }

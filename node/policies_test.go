@@ -534,3 +534,13 @@ var queryPaths = []struct {
 		return fmt.Sprint(slices.Concat(got.ResultTable.Rows...))
 	}},
 }
+
+func TestRowLocksObeyUpdatePolicies(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE TABLE jobs AS SELECT generate_series(1, 3) AS n", "GRANT SELECT, UPDATE ON jobs TO eve",
+		"ALTER TABLE jobs ENABLE ROW LEVEL SECURITY", "CREATE POLICY reads ON jobs FOR SELECT USING (true)",
+		"CREATE POLICY writes ON jobs FOR UPDATE USING (n = 2)")
+	f.expect(f.eve, "SELECT n FROM jobs FOR SHARE", "2")
+	f.expect(f.eve, "SELECT a.n, b.n FROM jobs a, jobs b WHERE b.n = 3 FOR UPDATE OF a", "2|3")
+	f.expect(f.eve, "UPDATE jobs SET n = n WHERE n IN (SELECT n FROM jobs ORDER BY n LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING n", "2")
+}

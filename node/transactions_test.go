@@ -143,6 +143,12 @@ func TestSerializable(t *testing.T) {
 	expectAnswer(t, a, "COMMIT AND CHAIN; SHOW transaction_isolation", "COMMIT, serializable")
 }
 
+func TestSerializableForgetsRolledBackTable(t *testing.T) {
+	script(t, connect(t, sharedNode(t)), "BEGIN ISOLATION LEVEL SERIALIZABLE", "SAVEPOINT s",
+		"CREATE TABLE tried (k int PRIMARY KEY)", "INSERT INTO tried VALUES (1)", "INSERT INTO tried VALUES (1) ON CONFLICT DO NOTHING",
+		"TABLE tried", "ROLLBACK TO s", "CREATE TABLE tried (k text)", "COMMIT", "DROP TABLE tried")
+}
+
 func TestReadCommittedAfterConflict(t *testing.T) {
 	n := sharedNode(t)
 	a, b := connect(t, n), connect(t, n)
@@ -420,4 +426,27 @@ func TestRefreshesTakeTurns(t *testing.T) {
 	expectAnswer(t, a, "REFRESH MATERIALIZED VIEW turns", "ERROR 40001")
 	script(t, a, "ROLLBACK", "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE turn_rows", "REFRESH MATERIALIZED VIEW turns", "COMMIT")
 	script(t, a, "DROP TABLE turn_rows CASCADE")
+}
+
+func TestSetvalAfterUncommittedRename(t *testing.T) {
+	n := sharedNode(t)
+	conn, other := connect(t, n), connect(t, n)
+	script(t, conn, "CREATE TABLE renumbered (id int GENERATED ALWAYS AS IDENTITY)", "INSERT INTO renumbered DEFAULT VALUES")
+	const insert, setval = "INSERT INTO renumbered DEFAULT VALUES RETURNING id", "SELECT setval(pg_get_serial_sequence('renumbered', 'id'), 500)"
+	for _, changes := range [][]string{
+		{"ALTER SEQUENCE renumbered_id_seq RENAME TO renumbered_a", setval},
+		{"ALTER TABLE renumbered ALTER id TYPE bigint", setval},
+		{"ALTER SEQUENCE renumbered_a RENAME TO renumbered_b", setval, "ALTER SEQUENCE renumbered_b RENAME TO renumbered_c"},
+	} {
+		script(t, conn, append([]string{"BEGIN"}, changes...)...)
+		expectAnswer(t, conn, insert, "501")
+		script(t, conn, "COMMIT")
+		expectAnswer(t, other, insert, "502")
+	}
+
+	// The sequence would repeat the values that the other session has taken since the setval.
+	script(t, conn, "BEGIN", "ALTER SEQUENCE renumbered_c RENAME TO renumbered_d", setval)
+	script(t, other, "SELECT nextval('renumbered_c') FROM generate_series(1, 1000)")
+	expectAnswer(t, conn, "COMMIT", "ERROR 40001")
+	script(t, conn, "DROP TABLE renumbered")
 }

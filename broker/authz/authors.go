@@ -101,16 +101,21 @@ var sequencePrivileges = map[string]access.Privileges{
 
 // SideEffect implements plan.Guard.
 func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
+	authors, owners := g.az.authorsOf(within), g.az.untrustedOwners(within)
+	// Both lists omit the owner of a dropped object. A failed commit would not undo the side effect.
+	if slices.ContainsFunc(within, g.isDropped) {
+		return concurrentlyDropped()
+	}
 	if sqltree.ReadsWithPrivileges(call.Fn) {
 		// At run time, the function applies the privileges of the statement's author, but of no other author.
-		if len(g.az.untrustedOwners(within)) == 0 {
+		if len(owners) == 0 {
 			return nil
 		}
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
 			WithDetail("An object that another user owns cannot call this function.")
 	}
 	need, ofSequence := sequencePrivileges[call.Fn.Name]
-	for _, author := range g.az.authorsOf(within) {
+	for _, author := range authors {
 		if !ofSequence || !g.az.mayUseSequence(author, call.Args[0], need) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
 				WithDetail("SQL written by another user cannot modify data, except to advance a sequence that its author is allowed to use.")

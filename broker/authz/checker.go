@@ -38,17 +38,20 @@ type Checker struct {
 	Explaining ExplainMode // set while planning for EXPLAIN
 
 	settings   *settings.Values
-	shared     catalog.Reader
-	catalog    func() catalog.Reader
+	shared     catalog.Reader // the committed catalog
+	txn        *txn.Txn
 	cached     atomic.Pointer[Identity] // last result of Identity; atomic because query workers also read it
 	authorRole string                   // role that wrote the running SQL; set by LimitToOwner
+	beforeDDL  *Identity                // set by BeginDDL
 }
 
-// NewChecker returns a Checker. shared is the committed catalog, and local returns the session's view,
-// which includes its uncommitted DDL.
-func NewChecker(login Login, values *settings.Values, shared catalog.Reader, local func() catalog.Reader) *Checker {
-	return &Checker{Login: login, settings: values, shared: shared, catalog: local}
+// NewChecker returns a Checker for the session that has the transaction state tx.
+func NewChecker(login Login, values *settings.Values, tx *txn.Txn) *Checker {
+	return &Checker{Login: login, settings: values, shared: tx.Shared, txn: tx}
 }
+
+// catalog returns the session's view of the catalog, which includes its uncommitted DDL.
+func (az *Checker) catalog() catalog.Reader { return az.txn.Catalog() }
 
 // Identity is the effective identity of a session, with the inputs that it was derived from. It is
 // immutable.

@@ -23,16 +23,17 @@ import (
 // new kind of statement or a CASCADE therefore cannot bypass the checks.
 
 // authorize checks that the session may execute the given cluster state commands. In each command
-// that creates an object, it also sets the object's owner.
+// that creates an object or renames a table, it also sets Owner.
 //
 // The commands may commit much later, so authorize records in the first one which tables they
-// drop and which owners it has relied on. The controllers reject the commands if either has changed.
+// drop and which owners, roles and schemas it has relied on. The controllers reject the commands if those have changed.
 func (az *Checker) authorize(cmds []*pb.Command) error {
 	first := &pb.Command{}
 	if len(cmds) > 0 {
 		first = cmds[0]
 	}
 	az.expectDroppedTables(first, cmds)
+	first.ExpectedRoles, first.ExpectedSchemas = az.expectedRoles(cmds), az.expectedSchemas(cmds)
 	privileges := az.Privileges()
 	if privileges.Can(access.Administer) {
 		return nil
@@ -52,7 +53,7 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 			t := c.CreateTable.Table
 			err = cmp.Or(az.checkCreate(cmd, t.Name), az.checkConfig(nil, t.ConfigJson))
 		case *pb.Command_ChangeTable:
-			err = az.checkChangeTable(owners, c.ChangeTable)
+			err = az.checkChangeTable(owners, cmd, c.ChangeTable)
 		case *pb.Command_DeleteTable:
 			err = az.checkOwner(owners, first.ExpectedTables[c.DeleteTable.Name], c.DeleteTable.Name)
 		case *pb.Command_DeleteSchema:
@@ -95,12 +96,12 @@ func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
 	return az.checkCreateIn(cmd, az.Privileges().Model().Schema(cmp.Or(space, schema.PublicSchema)))
 }
 
-// CheckUndrop authorizes UNDROP TABLE for the owner of the dropped table named raw.
-func (az *Checker) CheckUndrop(raw string) error {
+// CheckUndrop authorizes UNDROP TABLE for the owner of the dropped table named raw, and sets cmd.Owner.
+func (az *Checker) CheckUndrop(cmd *pb.Command, raw string) error {
 	if err := az.CheckDDL(); err != nil || az.Privileges().Can(access.Administer) {
 		return err
 	}
-	return az.checkCreate(&pb.Command{}, raw)
+	return az.checkCreate(cmd, raw)
 }
 
 func (az *Checker) checkCreateIn(cmd *pb.Command, in access.Object) error {
@@ -137,7 +138,7 @@ func (az *Checker) checkOwner(owners expectedOwners, id uint32, raw string) erro
 	return az.CheckNotReadOnly()
 }
 
-func (az *Checker) checkChangeTable(owners expectedOwners, c *pb.ChangeTable) error {
+func (az *Checker) checkChangeTable(owners expectedOwners, cmd *pb.Command, c *pb.ChangeTable) error {
 	id, before := c.TableId, json.RawMessage(nil)
 	if rel := az.catalog().ByTableID(id); rel != nil && rel.Table != nil { // The OFFLINE and REALTIME parts of a hybrid table have the same owner.
 		id, before = rel.ID, rel.Table.Config.Raw
@@ -149,7 +150,7 @@ func (az *Checker) checkChangeTable(owners expectedOwners, c *pb.ChangeTable) er
 		return err
 	}
 	if c.Name != "" {
-		return az.checkCreate(&pb.Command{}, c.Name)
+		return az.checkCreate(cmd, c.Name)
 	}
 	if len(c.ConfigJson) == 0 {
 		return nil
@@ -218,6 +219,9 @@ func privilegedOptions(config []byte) map[configOption]any {
 	return out
 }
 
+// kindsInSchemas are the kinds of objects that need CREATE on their schema.
+var kindsInSchemas = []string{catalog.KindView, catalog.KindMaterialized, catalog.KindFunction, catalog.KindSequence}
+
 // checkPutObject authorizes creating or replacing an object.
 func (az *Checker) checkPutObject(owners expectedOwners, cmd *pb.Command, o *pb.SQLObject) error {
 	old := az.catalog().Object(o.Id)
@@ -226,10 +230,10 @@ func (az *Checker) checkPutObject(owners expectedOwners, cmd *pb.Command, o *pb.
 			return err
 		}
 	}
-	switch o.Kind {
-	case catalog.KindSchema:
+	switch {
+	case o.Kind == catalog.KindSchema:
 		return az.checkCreateIn(cmd, access.Object{Kind: access.Database, Name: az.Database})
-	case catalog.KindView, catalog.KindMaterialized, catalog.KindFunction, catalog.KindSequence:
+	case slices.Contains(kindsInSchemas, o.Kind):
 		return az.checkCreate(cmd, o.Name)
 	}
 	return az.checkModify(owners, o)
@@ -241,6 +245,12 @@ func (az *Checker) checkModify(owners expectedOwners, o *pb.SQLObject) error {
 	case "":
 		return sqlerr.New(sqlerr.SerializationFailure, "the object to be modified was concurrently dropped")
 	case access.KindACL, catalog.KindSettings: // already authorized by the Go package "grant"
+		// Those checks can be older than the version of the ACL that the command expects.
+		for _, id := range o.Uses {
+			if owner := az.identityBeforeDDL().Model.Owner(id); owner != "" { // a new object had no owner yet
+				owners[id] = owner
+			}
+		}
 		return nil
 	case catalog.KindTag, catalog.KindHold:
 		return az.Require(access.Operate)

@@ -1,6 +1,7 @@
 package authz
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,8 +26,9 @@ type Watch struct {
 	ended               error
 }
 
-// Check fails if the privileges or policies on the watched relations have changed. w may be nil.
-func (w *Watch) Check() error {
+// Check fails if the privileges or policies on the watched relations have changed, or if the transaction's DDL
+// has been overtaken, because that DDL could hide such a change. w may be nil.
+func (w *Watch) Check(ctx context.Context) error {
 	if w == nil {
 		return nil
 	}
@@ -34,7 +36,6 @@ func (w *Watch) Check() error {
 	if w.ended != nil || version == w.version {
 		return w.ended
 	}
-	w.version = version
 	now := az.identityFor(az.catalog().Access(), w.authorization, w.role).Current
 	changed := w.privileges.Superuser() != now.Superuser()
 	for _, action := range []access.Action{access.Monitor, access.Operate, access.Keys, access.Audit, access.Erase} { // they open system tables
@@ -47,7 +48,11 @@ func (w *Watch) Check() error {
 			changed = changed || planned != az.planFingerprint(now, oid, o)
 		}
 	}
-	if changed || w.viewOwnerLostAccess(now.Model()) {
+	changed = changed || w.viewOwnerLostAccess(now.Model())
+	if err := az.txn.RecheckDDL(ctx); err != nil {
+		return err
+	}
+	if w.version = version; changed {
 		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Retry the statement.")
 	}
 	return w.ended
@@ -81,8 +86,63 @@ func (az *Checker) NewWatch(q *compiler.Query) *Watch {
 	return &Watch{az: az, privileges: a.Current, version: q.AccessVersion, reads: q.Reads, planned: q.Access, authorization: a.authorization, role: a.role}
 }
 
+// WatchPrivilege returns a function that fails if another session has since taken a privilege on a table from the
+// current role. It returns nil if there is nothing to watch.
+func (az *Checker) WatchPrivilege(table uint32, need access.Privileges) func() error {
+	o, ok := az.shared.Protected(catalog.OID(table))
+	if !ok {
+		return nil
+	}
+	lost := az.watchLoss(func(p *access.EffectivePrivileges) bool { return p.On(o, 0).Has(need) })
+	return func() error {
+		if _, exists := az.shared.Protected(catalog.OID(table)); exists && lost() { // the commit reports a dropped table
+			return Denied(o)
+		}
+		return nil
+	}
+}
+
+// WatchActions is like WatchPrivilege, for those administrative privileges of the current role that DDL can need.
+func (az *Checker) WatchActions() func() error {
+	var losses []func() bool
+	for _, action := range []access.Action{access.Operate, access.Keys, access.Erase} {
+		if own := az.Privileges(); own.Can(action) && !own.Superuser() { // the expectations of the commands cover SUPERUSER
+			losses = append(losses, az.watchLoss(func(p *access.EffectivePrivileges) bool { return p.Can(action) }))
+		}
+	}
+	return func() error {
+		if slices.ContainsFunc(losses, func(lost func() bool) bool { return lost() }) {
+			return sqlerr.New(sqlerr.SerializationFailure, "a privilege on the database was revoked concurrently")
+		}
+		return nil
+	}
+}
+
+// watchLoss returns a function that reports whether the current role has lost a right in the committed catalog. The
+// argument has checks for that right. The transaction's own DDL does not count as a loss.
+func (az *Checker) watchLoss(has func(*access.EffectivePrivileges) bool) (lost func() bool) {
+	authorization, role := az.settings.Roles()
+	holds := func(m *access.Model) bool { return has(az.identityFor(m, authorization, role).Current) }
+	if committed, own := az.shared.Access(), az.Privileges(); !holds(committed) && has(own) {
+		// The right comes from uncommitted DDL. The expectations of that DDL protect a grant or a membership,
+		// but not the privileges of a role that the user has joined.
+		holds = func(m *access.Model) bool {
+			return slices.ContainsFunc(own.Roles(), func(name string) bool { return has(m.OfRole(name)) })
+		}
+		if !holds(committed) {
+			return func() bool { return false }
+		}
+	}
+	return func() bool { return !holds(az.shared.Access()) }
+}
+
 // Checked implements plan.Guard.
-func (g *guard) Checked() (map[uint32]string, uint64) { return maps.Clone(g.checked), g.version }
+func (g *guard) Checked() (map[uint32]string, uint64, error) {
+	if slices.ContainsFunc(g.definitions, g.isDropped) {
+		return nil, 0, concurrentlyDropped()
+	}
+	return maps.Clone(g.checked), g.version, nil
+}
 
 // recordCheck must precede the guard's decisions about a relation, so that a Watch notices a concurrent change.
 func (g *guard) recordCheck(privileges *access.EffectivePrivileges, oid uint32, o access.Object) {

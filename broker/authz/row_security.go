@@ -17,8 +17,7 @@ import (
 )
 
 // guard implements plan.Guard: it supplies the planner with privileges, row-level security policies
-// and column masks. Client and internal queries both have one, unless sql.Statement.Unguarded is
-// set.
+// and column masks. Client and internal queries both have one.
 type guard struct {
 	az     *Checker
 	ctx    context.Context
@@ -27,6 +26,8 @@ type guard struct {
 	// version and checked become compiler.Query.AccessVersion and Access.
 	version uint64
 	checked map[uint32]string
+	// definitions are the OIDs of the views and functions that the statement uses.
+	definitions []uint32
 }
 
 // ExplainMode says whether a plan will be shown to the user. Such a plan must not contain secrets,
@@ -41,10 +42,10 @@ const (
 )
 
 // Guard returns the plan.Guard that enforces privileges and policies for a statement, or nil if the
-// statement is exempt from them. Administrators have a guard too, because their statements can use
+// session has no catalog. Administrators have a guard too, because their statements can use
 // the views and functions of other users.
 func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard {
-	if parsed.Unguarded || az.shared == nil {
+	if az.shared == nil {
 		return nil
 	}
 	return az.ViewGuard(ctx, parsed, 0)
@@ -52,6 +53,10 @@ func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard 
 
 // Function implements plan.Guard.
 func (g *guard) Function(f *plan.Function, within []uint32) error {
+	g.definitions = append(g.definitions, f.OID)
+	if g.parsed.Unguarded { // the call is in a stored expression; see CheckTableCalls
+		return nil
+	}
 	return g.az.checkCallers(f.OID, append(g.az.authorsOf(within), g.az.Privileges()))
 }
 
@@ -111,6 +116,16 @@ func (g *guard) Barrier(v *plan.View) (bool, error) {
 // the policies are always those of the current user. SQL that another user wrote is also limited to
 // what that user may read.
 func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
+	switch id := sql.TableID(use.Name); {
+	case id == 0:
+	case (r.Table == nil || r.Table.ID != id) && (r.Offline == nil || r.Offline.ID != id):
+		return nil, sqlerr.New(sqlerr.SerializationFailure, "table %q was renamed or replaced concurrently", use.Name.Relname)
+	case g.parsed.Unguarded:
+		return nil, nil
+	}
+	if r.View != nil {
+		g.definitions = append(g.definitions, r.OID)
+	}
 	c, authors := g.az.catalog(), g.az.authorsOf(use.Within)
 	// A query at a tag can run a dropped object, whose author is unknown. Its result must not be published.
 	if (g.az.ReadsOnly || g.view != 0) && slices.ContainsFunc(use.Within, g.isDropped) {
@@ -157,7 +172,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	}
 	var err error
 	if t := r.Definition(); t != nil {
-		err = g.addPolicies(x, o, t, target, r.Table == nil)
+		err = g.addPolicies(x, o, t, use, r.Table == nil)
 	}
 	// CREATE MASK rejects a sort column, but the table's config can change afterwards.
 	if slices.ContainsFunc(slices.Concat(r.Definition().SortColumns(), r.Offline.SortColumns()), func(id uint32) bool { return x.Masks[id] != nil }) {
@@ -186,10 +201,15 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	return x, nil
 }
 
-// isDropped reports whether oid belongs to a permanent view or function that is not in the current catalog.
+// isDropped reports whether oid belongs to a permanent table, view or function that is not in the current catalog.
 func (g *guard) isDropped(oid uint32) bool {
 	_, ok := g.az.catalog().Protected(oid)
-	return !ok && oid != 0 && oid < catalog.FirstTempOID
+	return !ok && oid > catalog.OID(0) && oid < catalog.FirstTempOID // temporary tables have the ID 0
+}
+
+// concurrentlyDropped has the SQLSTATE after which a session prepares the statement again.
+func concurrentlyDropped() error {
+	return sqlerr.New(sqlerr.UndefinedTable, "a table, view or function used by the statement was concurrently dropped")
 }
 
 // unprotected handles a relation for which the catalog has no ACL. System and temporary relations
@@ -267,7 +287,7 @@ func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool
 // addPolicies adds a table's row-level security predicates and column masks to x. written is true
 // if the statement reads the rows that it has just written, for a RETURNING clause. Only the masks
 // apply to such rows.
-func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
+func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Table, use plan.Use, written bool) error {
 	privileges := g.az.Privileges()
 	for id, p := range privileges.Masks(o) {
 		rule, err := g.az.catalog().Rule(p, MaskText(p, t, g.az.Explaining != notExplained), t)
@@ -283,8 +303,11 @@ func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Tabl
 		return nil
 	}
 	commands := access.Select
-	if target {
+	if use.Name == g.parsed.Target {
 		commands |= access.Privileges(g.parsed.TargetFor)
+	}
+	if g.parsed.Locked[use.Name] { // a row lock makes the writers of that row fail
+		commands |= access.Update
 	}
 	for _, command := range commands.Each() {
 		rows, err := g.az.RowRules(privileges.Rows(o, command), t, func(p *access.Policy) string { return p.Using })

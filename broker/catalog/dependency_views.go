@@ -209,7 +209,7 @@ func (*columnRecorder) Barrier(*plan.View) (bool, error) { return false, nil }
 func (*columnRecorder) MayRead([]uint32) bool { return true }
 
 // Checked implements plan.Guard.
-func (*columnRecorder) Checked() (map[uint32]string, uint64) { return nil, 0 }
+func (*columnRecorder) Checked() (map[uint32]string, uint64, error) { return nil, 0, nil }
 
 // AuthorsMayRead implements plan.Guard.
 func (*columnRecorder) AuthorsMayRead(*plan.View, []uint32, []uint32) bool { return true }

@@ -176,7 +176,7 @@ var serialTypes = map[string]string{"smallint": "smallserial", "integer": "seria
 
 // usesOwnSequence reports whether the default of f, a column of e, is just the next value of the sequence that f owns.
 func (s *snapshot) usesOwnSequence(e *entry, f *schema.Field) bool {
-	own := s.owned[columnKey{e.table.ID, f.ID}]
+	own := s.sequenceOf(e.table.ID, f)
 	_, rest, _ := pgname.CutNextval(f.Computed)
 	return own != nil && (rest == ")" || rest == "::regclass)") && slices.Contains(pgname.Sequences(f.Computed), own.SQLObject.Name)
 }

@@ -114,7 +114,7 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 				expression = f.Computed
 			}
 			var seq *Sequence
-			if o := s.owned[columnKey{e.id(), f.ID}]; o != nil && identityOf(f) != nil {
+			if o := s.sequenceOf(e.id(), f); o != nil && identityOf(f) != nil {
 				seq = o.Sequence
 			}
 			add(e.namespace, e.name, f, i+1, notNull(e, f), defaultOf(e, f), identityOf(f), e.isWritable(), expression, seq)

@@ -251,8 +251,8 @@ func (c *Catalog) distinctOf(d *relationDef) func(int) int {
 func (s *snapshot) only(entries []*entry, defs []*relationDef) *snapshot {
 	return &snapshot{
 		version: s.version, entries: entries, exact: s.exact, folded: s.folded, byOID: s.byOID, indexed: s.indexed,
-		namespaces: s.namespaces, objects: s.objects, functions: s.functions, comments: s.comments, refers: s.refers, defs: defs, names: s.names,
-		roleSet: s.roleSet, owned: s.owned, byPartID: s.byPartID, byStoreID: s.byStoreID,
+		namespaces: s.namespaces, namespaceAt: s.namespaceAt, objects: s.objects, functions: s.functions, comments: s.comments, refers: s.refers,
+		defs: defs, names: s.names, roleSet: s.roleSet, owned: s.owned, byPartID: s.byPartID, byStoreID: s.byStoreID,
 	}
 }
 

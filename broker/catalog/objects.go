@@ -269,8 +269,8 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual, ea
 			if o.Sequence == nil {
 				continue
 			}
-			if key := (columnKey{o.Sequence.Table, o.Sequence.Column}); key.table != 0 && s.owned[key] == nil {
-				s.owned[key] = o
+			if key := (columnKey{o.Sequence.Table, o.Sequence.Column}); key.table != 0 {
+				s.owned[key] = append(s.owned[key], o)
 			}
 			s.addEntry(o.SQLObject.Name, &entry{
 				namespace: o.namespace,
@@ -319,12 +319,13 @@ type namespace struct {
 }
 
 func (s *snapshot) addNamespace(x namespace) {
-	if i := slices.IndexFunc(s.namespaces, func(o namespace) bool { return o.name == x.name }); i >= 0 {
+	if i, ok := s.namespaceAt[x.name]; ok {
 		if x.id != 0 {
 			s.namespaces[i] = x
 		}
 		return
 	}
+	s.namespaceAt[x.name] = len(s.namespaces)
 	s.namespaces = append(s.namespaces, x)
 }
 
@@ -338,10 +339,8 @@ func impliedNamespace(name string) namespace {
 }
 
 func (s *snapshot) namespaceOID(name string) (uint32, bool) {
-	for _, x := range s.namespaces {
-		if x.name == name {
-			return x.oid, true
-		}
+	if i, ok := s.namespaceAt[name]; ok {
+		return s.namespaces[i].oid, true
 	}
 	return 0, false
 }

@@ -170,7 +170,7 @@ func classRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		}
 		acl := s.aclOf(e)
 		add(classRow{acl: acl, oid: e.oid, rowType: e.rowTypeOID(), namespace: namespace, am: am, name: e.name, kind: e.kind(),
-			columns: len(e.table.Schema.Fields), hasIndex: len(e.indexes) > 0, options: e.options(), empty: e.view != nil && e.view.Empty,
+			columns: len(e.table.Schema.Fields), hasIndex: len(e.indexes) > 0, options: e.options, empty: e.view != nil && e.view.Empty,
 			checks: len(e.table.Schema.Checks), rules: e.view != nil, triggers: s.hasForeignKeys(e)})
 		for _, x := range e.indexes {
 			add(classRow{

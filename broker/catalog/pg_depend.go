@@ -23,6 +23,7 @@ const (
 //
 //   - the index of a key depends on the key's constraint;
 //   - constraints and other indexes depend on their columns;
+//   - a foreign key also depends on the columns and the index that it references;
 //   - a row type depends on its table;
 //   - a default depends on the sequences that it uses;
 //   - a sequence depends on the column that owns it;
@@ -70,6 +71,16 @@ func dependRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 				r.Add(class, object, oidPgClass, e.oid, k, "a")
 			}
 		}
+		for _, con := range s.allKeyConstraints(e) {
+			if con.kind != "f" {
+				continue
+			}
+			r.Add(oidPgConstraint, con.oid, oidPgClass, con.index, 0, "n")
+			for i, k := range con.keys {
+				r.Add(oidPgConstraint, con.oid, oidPgClass, e.oid, con.columns[i], "a")
+				r.Add(oidPgConstraint, con.oid, oidPgClass, con.other, k, "n")
+			}
+		}
 		if e.view != nil {
 			r.Add(oidPgRewrite, e.ruleOID(), oidPgClass, e.oid, 0, "i")
 			s.addDependencies(r, oidPgRewrite, e.ruleOID(), e.view.Uses)
@@ -111,7 +122,7 @@ func (s *snapshot) addSequenceDependency(r *rowset, e *entry) {
 		return
 	}
 	at, kind := table.table.Schema.IndexID(seq.Column), "a"
-	if at >= 0 && table.table.Schema.Fields[at].Identity != "" {
+	if at >= 0 && (&ResolvedSequence{seq, e.seq.SQLObject}).IsIdentityOf(&table.table.Schema.Fields[at]) {
 		kind = "i"
 	}
 	r.Add(oidPgClass, e.oid, oidPgClass, table.oid, at+1, kind)

@@ -86,7 +86,8 @@ type DefinitionReader interface {
 	DefinitionOf(view *ResolvedRelation) (*ViewDefinition, error)
 	Rollups(table uint32) []*ViewDefinition
 	Sequence(oid uint32) *ResolvedSequence
-	SequenceOf(table, column uint32) uint32
+	SequenceOf(table uint32, f *schema.Field) *ResolvedSequence
+	SequencesOf(table, column uint32) []*ResolvedSequence
 	ExpressionUses() map[uint32][]ExpressionUse
 	Referring(table string) []Referrer
 	DroppedTables(ctx context.Context, names []string) ([]*pb.DroppedTableInfo, error)

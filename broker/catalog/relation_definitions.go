@@ -48,11 +48,12 @@ type relationDef struct {
 	withoutSource *relationDef
 }
 
-// sourceColumns names the columns that hold the SQL of views and functions. Printing that SQL parses it, which
-// a query that reads only other columns must not wait for.
+// sourceColumns names the columns that hold the SQL of views and functions, or the options of tables. Printing
+// them parses their definitions, which a query that reads only other columns must not wait for.
 var sourceColumns = map[string]string{
 	"pg_catalog.pg_proc": "prosrc", "pg_catalog.pg_views": "definition", "pg_catalog.pg_matviews": "definition",
 	"information_schema.views": "view_definition", "information_schema.routines": "routine_definition",
+	"pg_catalog.pg_class": "reloptions",
 }
 
 // variantFor returns the definition from which to build rows for a query that reads the columns in need. Unlike Only,

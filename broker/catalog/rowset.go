@@ -43,8 +43,8 @@ func newRowset(def *relationDef, names ...string) *rowset {
 // has a row for each combination of several kinds of objects, and one row of pg_views can take a megabyte.
 const rowsPerCheck, bytesPerCheck = 1 << 14, 1 << 20
 
-// Add appends a row: a value for each of the named columns. A costly value can be passed as a func() string,
-// which is called only if the query reads the column.
+// Add appends a row: a value for each of the named columns. A costly value can be passed as a func() string or
+// a func() any, which is called only if the query reads the column.
 func (r *rowset) Add(vals ...any) {
 	bytes := int64(0)
 	for i, v := range r.vary {
@@ -117,6 +117,8 @@ func valueOf(t schema.Type, x any) column.Value {
 		v.F = x
 	case string:
 		v.B = []byte(x)
+	case func() any:
+		return valueOf(t, x())
 	case func() string:
 		v.B = []byte(x())
 	case []byte:

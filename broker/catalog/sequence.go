@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -104,12 +107,35 @@ func (c *Catalog) Sequence(oid uint32) *ResolvedSequence {
 	return nil
 }
 
-// SequenceOf returns the OID of the sequence that a column owns, or 0.
-func (c *Catalog) SequenceOf(table, column uint32) uint32 {
-	if o := c.snapshot().owned[columnKey{table, column}]; o != nil {
-		return tableOID(o.Id)
+// SequencesOf returns the sequences that a column owns.
+func (c *Catalog) SequencesOf(table, column uint32) (all []*ResolvedSequence) {
+	for _, o := range c.snapshot().owned[columnKey{table, column}] {
+		all = append(all, &ResolvedSequence{o.Sequence, o.SQLObject})
 	}
-	return 0
+	return all
+}
+
+// SequenceOf returns a sequence that column f of a table owns, or nil. Of several, it prefers the one that supplies
+// the column's values.
+func (c *Catalog) SequenceOf(table uint32, f *schema.Field) *ResolvedSequence {
+	if o := c.snapshot().sequenceOf(table, f); o != nil {
+		return &ResolvedSequence{o.Sequence, o.SQLObject}
+	}
+	return nil
+}
+
+func (s *snapshot) sequenceOf(table uint32, f *schema.Field) *object {
+	owned := s.owned[columnKey{table, f.ID}]
+	if len(owned) == 0 {
+		return nil
+	}
+	used := pgname.Sequences(f.Computed)
+	return owned[max(0, slices.IndexFunc(owned, func(o *object) bool { return slices.Contains(used, o.SQLObject.Name) }))]
+}
+
+// IsIdentityOf reports whether the sequence supplies the values of f, and f is an identity column.
+func (seq *ResolvedSequence) IsIdentityOf(f *schema.Field) bool {
+	return ddl.IsIdentity(f) && slices.Contains(pgname.Sequences(f.Computed), seq.Object.Name)
 }
 
 var sequenceColumns = []plan.OutCol{{Name: "last_value", Type: schema.Int64}, {Name: "log_cnt", Type: schema.Int64}, {Name: "is_called", Type: schema.Bool}}

@@ -80,12 +80,13 @@ type snapshot struct {
 	// indexNames holds all indexes, including those of keys, by schema.JoinSchema of their names.
 	indexNames map[string]*index
 
-	namespaces []namespace
-	objects    map[uint32]*object
-	functions  map[string][]*object // overloads of each user-defined function, by lower-case name
-	comments   map[commentKey]string
-	owned      map[columnKey]*object // sequences by their owning columns
-	settings   map[string]*object    // session defaults, keyed by "role@database"
+	namespaces  []namespace
+	namespaceAt map[string]int // indexes into namespaces, by name
+	objects     map[uint32]*object
+	functions   map[string][]*object // overloads of each user-defined function, by lower-case name
+	comments    map[commentKey]string
+	owned       map[columnKey][]*object // sequences by their owning columns
+	settings    map[string]*object      // session defaults, keyed by "role@database"
 
 	roleSet func() *roleSet
 	defs    []*relationDef             // built-in relations
@@ -102,23 +103,26 @@ type snapshot struct {
 // newSnapshot returns a snapshot that shares the decoded definitions of unchanged objects with earlier, which may be nil.
 func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual, earlier *snapshot) *snapshot {
 	s := &snapshot{
-		objects:    map[uint32]*object{},
-		functions:  map[string][]*object{},
-		comments:   map[commentKey]string{},
-		owned:      map[columnKey]*object{},
-		settings:   map[string]*object{},
-		namespaces: slices.Clone(schemas),
-		version:    version,
-		tables:     tables,
-		exact:      map[string]*entry{},
-		folded:     map[string][]*entry{},
-		byOID:      map[uint32]*entry{},
-		byPartID:   map[uint32]*entry{},
-		byStoreID:  map[uint32]*entry{},
-		indexed:    map[uint32]*entry{},
-		rows:       map[*relationDef]*cachedRows{},
-		defs:       relationDefs(),
-		keys:       map[schema.Type]*column.Vector{},
+		objects:     map[uint32]*object{},
+		functions:   map[string][]*object{},
+		comments:    map[commentKey]string{},
+		owned:       map[columnKey][]*object{},
+		settings:    map[string]*object{},
+		namespaceAt: map[string]int{},
+		version:     version,
+		tables:      tables,
+		exact:       map[string]*entry{},
+		folded:      map[string][]*entry{},
+		byOID:       map[uint32]*entry{},
+		byPartID:    map[uint32]*entry{},
+		byStoreID:   map[uint32]*entry{},
+		indexed:     map[uint32]*entry{},
+		rows:        map[*relationDef]*cachedRows{},
+		defs:        relationDefs(),
+		keys:        map[schema.Type]*column.Vector{},
+	}
+	for _, x := range schemas {
+		s.addNamespace(x)
 	}
 	s.names = sync.OnceValue(s.byName)
 	for _, t := range tables {

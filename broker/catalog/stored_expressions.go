@@ -24,7 +24,7 @@ import (
 // default null values, which only substitute for NULL.
 func defaultOf(e *entry, f *schema.Field) any {
 	switch {
-	case f.Identity != "" && !ddl.Generated(f):
+	case ddl.IsIdentity(f):
 		return nil
 	case valueKeyword.MatchString(f.Computed):
 		return strings.ToUpper(f.Computed)

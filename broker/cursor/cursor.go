@@ -4,6 +4,7 @@
 package cursor
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -88,6 +89,9 @@ const (
 // Is reports whether the cursor was declared with an option.
 func (c *Cursor) Is(option int32) bool { return c.options&option != 0 }
 
+// Watch returns the watch on the privileges of the cursor's query, which may be nil.
+func (c *Cursor) Watch() *authz.Watch { return c.watch }
+
 func (c *Cursor) close() {
 	c.generation++
 	c.releaseFetch()
@@ -133,11 +137,11 @@ func (c *Cursor) spoolRest(spill *resource.Spill) error {
 
 // Begin prepares the cursor for a fetch: it rechecks privileges and starts or resumes the query.
 // The result of an earlier fetch can no longer be read afterward.
-func (c *Cursor) Begin() (err error) {
+func (c *Cursor) Begin(ctx context.Context) (err error) {
 	if c.broken {
 		return c.unusable()
 	}
-	if err := c.watch.Check(); err != nil {
+	if err := c.watch.Check(ctx); err != nil {
 		return err
 	}
 	c.generation++

@@ -1,6 +1,7 @@
 package cursor
 
 import (
+	"context"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
@@ -73,14 +74,14 @@ func (s *Set) Declare(spec Spec, options int32, inTransaction bool) error {
 
 // Bind opens a portal. It starts the query, which fixes the rows that it reads, unless the query also writes. Such
 // a query starts with the first fetch, because Bind must not write.
-func (s *Set) Bind(spec Spec, writes bool) error {
+func (s *Set) Bind(ctx context.Context, spec Spec, writes bool) error {
 	if s.byName[spec.Name] != nil {
 		return sqlerr.New(sqlerr.DuplicateCursor, "portal %q already exists", spec.Name)
 	}
 	c := s.newCursor(spec, optionNoScroll)
 	c.start = spec.Start
 	if !writes {
-		if err := c.Begin(); err != nil {
+		if err := c.Begin(ctx); err != nil {
 			return err
 		}
 		c.Suspend()

@@ -41,7 +41,9 @@ const (
 func (t *Table) Alter(cmds []*pg.Node) error {
 	for _, n := range cmds {
 		c := n.GetAlterTableCmd()
-		t.schedule(passOf(c), func() error { return t.alter(c) })
+		t.schedule(passOf(c), func() error {
+			return t.Cascade(c.Behavior == pg.DropBehavior_DROP_CASCADE, func() error { return t.alter(c) })
+		})
 	}
 	for p := range numPasses {
 		for _, step := range t.steps[p] { // a step can schedule others, but only in later passes
@@ -49,6 +51,9 @@ func (t *Table) Alter(cmds []*pg.Node) error {
 				return err
 			}
 		}
+	}
+	if len(t.Schema.Fields) == 0 {
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop all columns of table %q", t.Schema.Name)
 	}
 	return nil
 }
@@ -132,7 +137,7 @@ func (t *Table) alter(c *pg.AlterTableCmd) error {
 		})
 	case pg.AlterTableType_AT_DropNotNull:
 		return t.column(c, func(f *schema.Field) error {
-			if f.Identity != "" && !Generated(f) {
+			if IsIdentity(f) {
 				return sqlerr.New(sqlerr.SyntaxError, "column %q of relation %q is an identity column", f.Name, t.Schema.Name)
 			}
 			if t.UniqueKey() && slices.Contains(t.Schema.PrimaryKey, f.Name) {
@@ -297,9 +302,6 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 			return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is part of the system time of table %q", name, t.Schema.Name)
 		}
 	}
-	if len(t.Schema.Fields) == 1 {
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is the only column of table %q", name, t.Schema.Name)
-	}
 	if err := t.dropGenerated(name, c.Behavior == pg.DropBehavior_DROP_CASCADE); err != nil {
 		return err
 	}
@@ -348,7 +350,7 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of column %q twice", f.Name)
 		case Generated(f) && def.RawDefault != nil:
 			return sqlerr.New("42611", "cannot specify USING when altering type of generated column")
-		case f.Identity != "" && !Generated(f) && !next.Type.IsInteger():
+		case IsIdentity(f) && !next.Type.IsInteger():
 			return sqlerr.New(sqlerr.InvalidParameter, "identity column type must be smallint, integer, or bigint")
 		}
 		// This subcommand overrides an earlier one that kept the type and changed only the values. As in

@@ -17,6 +17,9 @@ const generated = schema.GeneratedStored
 // Generated reports whether f is a stored generated column.
 func Generated(f *schema.Field) bool { return f.Identity == generated }
 
+// IsIdentity reports whether f is an identity column.
+func IsIdentity(f *schema.Field) bool { return f.Identity != "" && !Generated(f) }
+
 // generate makes f a generated column.
 func (t *Table) generate(f *schema.Field, c *pg.Constraint) error {
 	loc := int(c.Location)
@@ -34,7 +37,7 @@ func (t *Table) generate(f *schema.Field, c *pg.Constraint) error {
 	return nil
 }
 
-// checkGenerated rejects generated columns that reference other generated columns, and
+// checkGenerated rejects generated columns that reference other generated columns or that a foreign key assigns to, and
 // unsupported uses of the columns that a temporal table computes on read.
 func (t *Table) checkGenerated() error {
 	for i := range t.Schema.Fields {
@@ -45,6 +48,11 @@ func (t *Table) checkGenerated() error {
 		for _, k := range storedexpr.ReferencedFields(t.Schema, f.Computed) {
 			if other := &t.Schema.Fields[k]; Generated(other) {
 				return sqlerr.New("42P17", "cannot use generated column %q in column generation expression", other.Name)
+			}
+		}
+		for k := range t.Schema.ForeignKeys {
+			if err := checkActions(&t.Schema.ForeignKeys[k], f.Name); err != nil {
+				return err
 			}
 		}
 	}

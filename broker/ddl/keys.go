@@ -240,6 +240,38 @@ func (t *Table) dropKeysOn(column string) {
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 
+// Cascade calls drop, which may remove unique keys. If yes is true, it adds those keys to CascadedKeys, and drops
+// the table's own foreign keys that reference them.
+func (t *Table) Cascade(yes bool, drop func() error) error {
+	before := t.Keys()
+	if err := drop(); err != nil || !yes {
+		return err
+	}
+	for _, u := range before {
+		if !t.HasKey(u.Columns) {
+			t.CascadedKeys = append(t.CascadedKeys, u.Columns)
+		}
+	}
+	t.Schema.ForeignKeys = slices.DeleteFunc(slices.Clone(t.Schema.ForeignKeys), func(f schema.ForeignKey) bool {
+		dropped := f.Table == "" && t.CascadesTo(&f)
+		if dropped {
+			t.notice("drop cascades to constraint " + f.Name + " on table " + t.Schema.Name)
+		}
+		return dropped
+	})
+	return nil
+}
+
+// HasKey reports whether a unique key has exactly these columns, in this order.
+func (t *Table) HasKey(columns []string) bool {
+	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) })
+}
+
+// CascadesTo reports whether f, which references this table, depends on one of CascadedKeys.
+func (t *Table) CascadesTo(f *schema.ForeignKey) bool {
+	return slices.ContainsFunc(t.CascadedKeys, func(key []string) bool { return slices.Equal(key, f.Keys) })
+}
+
 // Foreign returns the foreign key of that name, nil for none.
 func (t *Table) Foreign(name string) *schema.ForeignKey {
 	for i := range t.Schema.ForeignKeys {
@@ -285,6 +317,19 @@ func withAttributes(list []*pg.Node) (out []*pg.Constraint, _ error) {
 }
 
 var referentialActions = map[string]string{"": "", "a": "", "r": schema.Restrict, "c": "cascade", "n": "set null", "d": "set default"}
+
+// checkActions rejects a referential action that would assign to column, which is generated.
+func checkActions(k *schema.ForeignKey, column string) error {
+	const message = "invalid %s action for foreign key constraint containing generated column"
+	switch {
+	case !slices.Contains(k.Columns, column):
+	case k.OnUpdate != "" && k.OnUpdate != schema.Restrict:
+		return sqlerr.New(sqlerr.SyntaxError, message, "ON UPDATE")
+	case k.OnDelete == "set null" || k.OnDelete == "set default":
+		return sqlerr.New(sqlerr.SyntaxError, message, "ON DELETE")
+	}
+	return nil
+}
 
 // addForeignKey applies a FOREIGN KEY or REFERENCES constraint.
 func (t *Table) addForeignKey(c *pg.Constraint, f *schema.Field) error {

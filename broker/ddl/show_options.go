@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // TableOptions returns the WITH options that would recreate a table, as name=value sorted by name.
@@ -28,18 +28,8 @@ func NonTemporalOptions(t *schema.Table, indexes []*Index, rollups []*schema.Sta
 	return tableOptions(t, indexes, rollups, false)
 }
 
-// largeConfig is held while the options of a large config are listed. The catalog lists them without a memory
-// account, and hundreds of sessions can ask at once.
-var largeConfig sync.Mutex
-
-// A config is large if parsing it takes at least largeConfigBytes of memory, as estimated by pinotconf.ParseBytes.
-const largeConfigBytes = 1 << 20
-
 func tableOptions(t *schema.Table, indexes []*Index, rollups []*schema.StarTreeConfig, withTemporal bool) []string {
-	if pinotconf.ParseBytes(t.Config.Raw) >= largeConfigBytes {
-		largeConfig.Lock()
-		defer largeConfig.Unlock()
-	}
+	defer plan.AdmitParse(pinotconf.ParseBytes(t.Config.Raw))()
 	def, err := Open(t)
 	if err != nil {
 		return nil

@@ -59,6 +59,9 @@ type Table struct {
 	SerialColumns []SerialColumn
 	// SequenceChanges lists the changes that must still be applied to the sequences of identity columns.
 	SequenceChanges []SequenceChange
+	// CascadedKeys has the columns of each unique key that was dropped with CASCADE. The caller drops the
+	// foreign keys of other tables that reference them.
+	CascadedKeys [][]string
 	// References are the new foreign keys.
 	References []Reference
 	// ReferencedIDs has the ID of each table that the caller has resolved for References, by its stored name.
@@ -205,6 +208,7 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 	case c.Tablespacename != "":
 		t.notice("TABLESPACE has no effect: the tenant of a table determines its servers")
 	}
+	var constraints []*pg.Constraint // applied last, because they can precede their columns
 	for _, n := range c.TableElts {
 		var err error
 		switch e := n.Node.(type) {
@@ -213,11 +217,16 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 		case *pg.Node_TableLikeClause:
 			err = t.like(e.TableLikeClause, like)
 		case *pg.Node_Constraint:
-			err = t.constraint(e.Constraint, nil)
+			constraints = append(constraints, e.Constraint)
 		default:
 			err = sqlerr.Unsupported("this CREATE TABLE clause")
 		}
 		if err = cmp.Or(err, t.interrupted()); err != nil {
+			return err
+		}
+	}
+	for _, k := range constraints {
+		if err := cmp.Or(t.constraint(k, nil), t.interrupted()); err != nil {
 			return err
 		}
 	}

@@ -329,6 +329,9 @@ func (g guard) Function(f *plan.Function, within []uint32) error {
 	if len(within) == 0 {
 		g.r.functions = append(g.r.functions, f)
 	}
+	if g.dropped(f.OID) { // like a dropped view, it has no ACL
+		return nil
+	}
 	return g.Guard.Function(f, within)
 }
 

@@ -138,15 +138,11 @@ func (c *conn) execute(m pgproto3.Execute) (string, error) {
 		scope = txn.StatementScope
 	}
 	c.session.BeginImplicit(po.prepared.Parsed, scope)
-	if po.name != "" || po.result != nil {
-		err = c.session.CheckFetch(c.ctx)
-	}
 	switch {
-	case err != nil:
 	case po.name != "":
 		po.close()
 		po.batch, po.done = nil, false
-		po.result, err = c.session.ReadPortal(po.name)
+		po.result, err = c.session.ReadPortal(c.ctx, po.name)
 	case po.done && po.result == nil:
 		c.out.commandComplete(po.tag)
 		return "", nil
@@ -159,7 +155,7 @@ func (c *conn) execute(m pgproto3.Execute) (string, error) {
 		c.session.Release(c.followingBytes)
 		c.followingBytes = 0
 	default:
-		po.result.Resume()
+		err = po.result.Continue(c.ctx)
 	}
 	switch {
 	case err != nil:

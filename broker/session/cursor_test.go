@@ -224,7 +224,7 @@ func TestTimeoutCoversSpooledRows(t *testing.T) {
 		mustAsk(t, s, "SET statement_timeout = '1s'")
 		mustAsk(t, s, "FETCH c")
 		time.Sleep(time.Minute) // the time between fetches does not count
-		r, err := s.ReadPortal("c")
+		r, err := s.ReadPortal(t.Context(), "c")
 		if err != nil {
 			t.Fatal(err)
 		}

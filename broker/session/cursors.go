@@ -22,7 +22,7 @@ func (s *Session) Bind(ctx context.Context, name string, p *stmt.Prepared, param
 	if !p.IsWrite() {
 		s.BeginImplicit(p.Parsed, txn.PipelineScope)
 	}
-	return s.cursors.Bind(s.cursorSpec(ctx, name, p.Text(), p, params), p.IsWrite())
+	return s.cursors.Bind(ctx, s.cursorSpec(ctx, name, p.Text(), p, params), p.IsWrite())
 }
 
 func (s *Session) cursorSpec(ctx context.Context, name, text string, query *stmt.Prepared, params []column.Value) cursor.Spec {
@@ -46,17 +46,8 @@ func (s *Session) Declared(name string) *stmt.Prepared {
 	return nil
 }
 
-// CheckFetch must precede each fetch from a portal that does not go through Execute. It fails if the transaction's
-// DDL has been overtaken, because that DDL could hide a REVOKE from the portal's authz.Watch.
-func (s *Session) CheckFetch(ctx context.Context) error {
-	if s.block.failed {
-		return inFailedBlock()
-	}
-	return s.txn.RecheckDDL(ctx)
-}
-
 // ReadPortal returns the remaining rows of a portal.
-func (s *Session) ReadPortal(name string) (*Result, error) {
+func (s *Session) ReadPortal(ctx context.Context, name string) (*Result, error) {
 	c := s.cursors.Find(name)
 	switch {
 	case s.block.failed:
@@ -66,7 +57,7 @@ func (s *Session) ReadPortal(name string) (*Result, error) {
 	}
 	r := s.newResult(&stmt.Prepared{})
 	r.cursor = c
-	if err := c.Begin(); err != nil {
+	if err := c.Begin(ctx); err != nil {
 		return nil, err
 	}
 	c.FetchRest(&r.exec)
@@ -112,12 +103,12 @@ func ParameterBytes(params []column.Value) (n int64) {
 }
 
 // fetch executes FETCH and MOVE. The caller reads the fetched rows from r.
-func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
+func (s *Session) fetch(ctx context.Context, r *Result, f *pg.FetchStmt) error {
 	c, err := s.cursors.Get(f.Portalname)
 	if err != nil {
 		return err
 	}
-	if err := c.Begin(); err != nil {
+	if err := c.Begin(ctx); err != nil {
 		return err
 	}
 	r.cursor = c

@@ -166,7 +166,7 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	case *pg.Node_DeclareCursorStmt:
 		return s.declare(ctx, r, p, n.DeclareCursorStmt, params)
 	case *pg.Node_FetchStmt:
-		return s.fetch(r, n.FetchStmt)
+		return s.fetch(ctx, r, n.FetchStmt)
 	}
 	return s.command(ctx, r, p.Parsed.Node)
 }

@@ -102,11 +102,12 @@ func enterExplain(env *stmt.Env, ep *explainPlan) (done func()) {
 // planExplained plans the statement inside EXPLAIN. It bypasses the plan cache, because the cache
 // key would be the text of the whole EXPLAIN statement.
 func planExplained(ctx context.Context, env *stmt.Env, p *stmt.Prepared, inner *sql.Statement) error {
+	env.RecordVersions(p)
 	q, err := env.Plan(ctx, inner, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries)
 	if err != nil {
 		return err
 	}
-	p.Query, p.ParamTypes, p.CatalogVersion, p.Resolution = q, q.ParamTypes, env.Txn.CatalogVersion(), env.Settings.Resolution()
+	p.Query, p.ParamTypes = q, q.ParamTypes
 	return nil
 }
 
@@ -204,7 +205,7 @@ func addPlanDetails(env *stmt.Env, ex *stmt.Execution, ep *explainPlan, extra pl
 	}
 	learnt := extra.LeafLines
 	extra.LeafLines = func(l *plan.Leaf) []string {
-		lines := slices.Concat(subcolumn.Explain(ex.Ctx, l), define.RollupsOf(ex.Ctx, env, l), vectorIndexesOf(env, l), ex.Runner.Explain(l))
+		lines := slices.Concat(subcolumn.Explain(ex.FnCtx, l), define.RollupsOf(ex.Ctx, env, l), vectorIndexesOf(env, l), ex.Runner.Explain(l))
 		if learnt != nil {
 			lines = append(lines, learnt(l)...)
 		}

@@ -236,7 +236,7 @@ func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
 	if i < 0 {
 		return "", sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, table)
 	}
-	found := f.s.txn.Catalog().Sequence(f.s.txn.Catalog().SequenceOf(rel.ID, rel.Table.Schema.Fields[i].ID))
+	found := f.s.txn.Catalog().SequenceOf(rel.ID, &rel.Table.Schema.Fields[i])
 	if found == nil {
 		return "", nil
 	}

@@ -23,7 +23,7 @@ func (s *Session) assemble() {
 	}, s.settings)
 	s.authz = authz.NewChecker(authz.Login{
 		User: o.User, Database: o.Database, Principal: o.Principal, Author: o.Author, Reader: o.Reader, ReadsOnly: o.ReadsOnly,
-	}, s.settings, cfg.Catalog, s.txn.Catalog)
+	}, s.settings, s.txn)
 	s.env = &stmt.Env{
 		Services: s.eng.services, Host: host{s}, Settings: s.settings, Txn: s.txn, Authz: s.authz,
 		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit, Internal: o.internal,

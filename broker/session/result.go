@@ -81,6 +81,23 @@ func (r *Result) Suspend() {
 	}
 }
 
+// Continue is like Resume, for a client that fetches more rows from a portal. It first checks the transaction's
+// state and the user's privileges, because the caller may send rows that are left from the last batch without calling Next.
+func (r *Result) Continue(ctx context.Context) error {
+	if r.session.block.failed {
+		return inFailedBlock()
+	}
+	watch := r.exec.Watch
+	if r.cursor != nil {
+		watch = r.cursor.Watch()
+	}
+	if err := watch.Check(ctx); err != nil {
+		return err
+	}
+	r.Resume()
+	return nil
+}
+
 // Resume begins the next fetch from a suspended result. It can wait for admission.
 func (r *Result) Resume() {
 	if r.cursor != nil {

@@ -23,8 +23,8 @@ import (
 // This file implements nextval, currval and setval. A broker allocates ranges of values through the
 // replicated log and serves them from a cache, so values are unique but can have gaps.
 //
-// Lock order: the mutexes in this file are never nested. Only cachedRange.mu is held during a
-// request to the controller.
+// Lock order: the mutexes in this file are never nested. cachedRange.mu is held during a request to
+// the controller, and so is lastValues.mu in a setval that follows an uncommitted change of its sequence.
 
 // sequenceCache holds the values that a broker has allocated, by sequence ID. The zero value is
 // ready to use, and is safe for concurrent use.
@@ -260,6 +260,12 @@ func (s *sessionSequences) SetValue(ctx *fn.Context, oid uint32, value int64, ca
 		next.Last, next.Called, next.Set = value, called, next.Set+1
 		if called {
 			s.numbers.set(oid, value, false)
+		}
+		s.numbers.mu.Lock()
+		err = s.txn.RedefineSequence(ctx, seq)
+		s.numbers.mu.Unlock()
+		if err != nil {
+			return err
 		}
 		if s.withUncommitted(seq, func(at *txn.SequencePosition) { at.Last, at.Called = value, called }) {
 			return nil

@@ -43,7 +43,11 @@ func (insp inspection) columns() (out []plan.OutCol) {
 func (insp inspection) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
 	ex.Tag = "SHOW"
-	rows, err := inspections[insp.Name].rows(ex.Ctx, env, insp.Table)
+	var rows [][]string
+	err := plan.Interruptible(ex.FnCtx, func() (err error) {
+		rows, err = inspections[insp.Name].rows(ex.Ctx, env, insp.Table)
+		return err
+	})
 	if err != nil || len(rows) == 0 {
 		return err
 	}

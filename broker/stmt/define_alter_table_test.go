@@ -140,3 +140,13 @@ func TestOverriddenConversion(t *testing.T) {
 		select * from t => 7|6
 	`)
 }
+
+func TestDropLastColumn(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, twice int generated always as (a * 2) stored)
+		insert into t values (1), (2)
+		alter table t drop a cascade => 55000
+		alter table t drop a cascade, add b int default 7
+		select * from t => 7 7
+	`)
+}

@@ -22,6 +22,12 @@ func TestCreateTable(t *testing.T) {
 		insert into bare default values => 23502
 		create table copied (like t including defaults, c int)
 		insert into copied default values returning * => 3||
+		create temp table scratch (a int primary key default 3, b int check (b > 0))
+		create table kept (like scratch including all)
+		insert into kept default values returning * => 3|
+		insert into kept default values => 23505
+		insert into kept values (null, 1) => 23502
+		insert into kept values (4, 0) => 23514
 	`)
 }
 
@@ -50,6 +56,66 @@ func TestForeignKeyDefinitions(t *testing.T) {
 		drop table p => 2BP01
 		drop table p cascade
 		insert into c values (1) => INSERT 0 1
+	`)
+}
+
+func TestConstraintBeforeItsColumns(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (primary key (k), foreign key (up) references t, check (k > 0), k int, up int)
+		insert into t values (1, 1), (1, 1) => 23505
+		insert into t values (1, 2) => 23503
+		insert into t values (0, 0) => 23514
+	`)
+}
+
+func TestForeignKeyOnGeneratedColumn(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (k int primary key)
+		create table c (a int, k int generated always as (a + 1) stored references p on update cascade) => 42601
+		create table c (a int, k int references p on update cascade generated always as (a + 1) stored) => 42601
+		create table c (a int, k int generated always as (a + 1) stored, foreign key (k) references p on delete set null) => 42601
+		create table c (a int, k int generated always as (a + 1) stored references p on delete cascade on update restrict)
+		alter table c add foreign key (k) references p on delete set default => 42601
+	`)
+}
+
+// A parallel pg_restore adds a foreign key only after everything that it depends on.
+func TestForeignKeyDependencies(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (a int, k int primary key)
+		create table c (k int references p)
+		create view deps as select d.* from pg_depend d join pg_constraint k on k.oid = objid and k.tableoid = classid where contype = 'f'
+		select refobjid::regclass::text, refobjsubid, deptype from deps order by 1 => c|1|a p|2|n p_pkey|0|n
+	`)
+}
+
+func TestDropKeyCascade(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (k int primary key, u int unique, v int, up int references p)
+		create unique index by_v on p (v)
+		create table c (k int references p, again int references p, u int references p (u), v int references p (v))
+		alter table p drop constraint p_pkey => 2BP01
+		alter table p drop constraint p_pkey, drop u cascade => 2BP01
+		alter table p drop constraint p_pkey cascade, add primary key (k)
+		select conname from pg_constraint where contype = 'f' order by 1 => c_u_fkey c_v_fkey
+		alter table p drop u => 2BP01
+		alter table p drop u cascade
+		insert into c values (1, 1, 1, 1) => 23503
+		drop index by_v => 2BP01
+		drop index by_v cascade
+		insert into c values (1, 1, 1, 1) => INSERT 0 1
+	`)
+}
+
+func TestDropIndexIsAtomic(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b int)
+		create unique index by_a on t (a)
+		create index by_b on t (b)
+		drop index by_a, missing => 42704
+		insert into t values (1, 1), (1, 2) => 23505
+		drop index by_a, by_b
+		insert into t values (1, 1), (1, 2) => INSERT 0 2
 	`)
 }
 

@@ -61,3 +61,25 @@ func TestIndexAndRelationNamesConflict(t *testing.T) {
 		drop index other.i
 	`)
 }
+
+func TestTypeChangeKeepsIndexExpressionsValid(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b int, c int)
+		create index on t ((a + 1))
+		create index on t (c) where b > 1
+		alter table t rename a to x
+		alter table t alter x type text => 42883
+		alter table t alter b type text => 42883
+		alter table t alter x type bigint, alter c type text
+		alter table t alter b type text, drop c
+	`)
+}
+
+func TestIndexOfKey(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int primary key)
+		comment on index t_pkey is 'the key' => COMMENT
+		drop index t_pkey => 2BP01
+		drop index if exists t_pkey => 2BP01
+	`)
+}

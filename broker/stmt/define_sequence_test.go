@@ -28,6 +28,64 @@ func TestSequenceOptions(t *testing.T) {
 	`)
 }
 
+func TestSequenceTypeKeepsChosenLimits(t *testing.T) {
+	testengine.RunScript(t, `
+		create sequence chosen as int minvalue 5 maxvalue 99
+		create sequence down as smallint increment -1
+		create sequence up as smallint
+		alter sequence chosen as bigint
+		alter sequence down as int
+		alter sequence up as int
+		select min_value, max_value from pg_sequences order by sequencename => 5|99 -2147483648|-1 1|2147483647
+		alter sequence chosen maxvalue 40000
+		alter sequence chosen as smallint => 22023
+	`)
+}
+
+func TestIdentityKeepsItsSequence(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int generated always as identity, b int)
+		alter sequence t_a_seq owned by none => 0A000
+		alter sequence t_a_seq owned by t.b => 0A000
+	`)
+}
+
+func TestColumnOwnsSeveralSequences(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a serial)
+		alter table t alter a drop default, alter a add generated always as identity
+		select pg_get_serial_sequence('t', 'a') => public.t_a_seq1
+		select objid::regclass, deptype from pg_depend where refobjid = 't'::regclass and refobjsubid = 1 order by 2 => t_a_seq|a t_a_seq1|i
+		alter table t alter a restart with 50
+		insert into t default values returning a => 50
+		alter table t alter a type bigint
+		select data_type from pg_sequences order by sequencename => integer bigint
+		select nextval('t_a_seq') => 1
+		truncate t restart identity
+		select nextval('t_a_seq'), nextval('t_a_seq1') => 1|1
+		alter table t alter a drop identity
+		select sequencename from pg_sequences => t_a_seq
+		create sequence s owned by t.a
+		alter table t add b int, drop a
+		select count(*) from pg_sequences => 0
+	`)
+}
+
+func TestSequencesMoveWithTheirTable(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema old
+		create schema new
+		create table old.t (a serial, b int generated always as identity)
+		insert into old.t default values
+		create sequence new.t_b_seq
+		alter table old.t set schema new => 42P07
+		drop sequence new.t_b_seq
+		alter table old.t set schema new
+		select pg_get_serial_sequence('new.t', 'a'), pg_get_serial_sequence('new.t', 'b') => new.t_a_seq|new.t_b_seq
+		insert into new.t default values returning a > 1, b > 1 => t|t
+	`)
+}
+
 func TestSequenceDependencies(t *testing.T) {
 	testengine.RunScript(t, `
 		create sequence s

@@ -1,6 +1,7 @@
 package stmt_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -277,5 +278,89 @@ func TestMisuseOfMaterializedViews(t *testing.T) {
 		create materialized view m as select 1 a with no data
 		alter table m rename a to a => 42701
 		select * from history(m) => 42809
+	`)
+}
+
+// Without the column b.c, each of these definitions would still be valid, but would mean something else.
+func TestDroppedColumnTakesNoOtherMeaning(t *testing.T) {
+	for _, definition := range []string{
+		"view v as select k from a where exists (select from b where c = 5)",
+		"view v as select k from a where exists (select from b where not exists (select where c = 5))",
+		"view v as select k from a where exists (select from b join (select 1 d) s using (d) where c = 5)",
+		"view v as select k from a where exists (select from (b cross join (select 1) s) j where c = 5)",
+		"view v as select k from a natural join b",
+		"view v as select count(*) from (select distinct * from b) s",
+		"view v as select count(*) from b where row(b.*) is not null",
+		"view v as select count(*) from (select distinct (b).* from b) s",
+		"view v as select count(*) from (select distinct (r).* from (select b r from b) q) s",
+		"view v as select x from b t (x)",
+		"view v as select x from (b cross join (select 1) s) j (x)",
+		"view v as select 1 as c, count(*) from b group by c",
+		"function f(c int) returns bigint language sql as 'select count(*) from b where c = 5'",
+		"policy p on a using (exists (select from b where c = 5))",
+	} {
+		testengine.RunScript(t, `
+			create table a (k int, c int)
+			create table b (c int, d int)
+			create `+definition+`
+			alter table b drop c => 2BP01
+		`)
+	}
+}
+
+func TestDroppedColumnOfDiff(t *testing.T) {
+	const diff = "diff(t, version 0, version 1)"
+	for query, want := range map[string]string{
+		"select 1 from (select 1 old_b) o where exists (select from " + diff + " where old_b = 1)": "2BP01",
+		"select count(*) from (select distinct * from " + diff + ") s":                             "2BP01",
+		"select x from " + diff + " d (k, change, o, n, x)":                                        "2BP01",
+		"select n, new_c from " + diff + " d (k, change, o, n)":                                    "ALTER TABLE",
+	} {
+		testengine.RunScript(t, `
+			create table t (a int, k int, b int, c int, key (k)) with system versioning
+			create view v as `+query+`
+			alter table t drop b => `+want)
+	}
+}
+
+func TestDropUnusedColumnOfView(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t as select 1 a, 2 b, 3 c
+		create view v as select x, to_json(r) from t r (x) join t using (c)
+		alter table t drop b
+		select * from v => 1|{"x":1,"c":3}
+	`)
+}
+
+func TestDropColumnCascadesToPolicyOfOtherTable(t *testing.T) {
+	testengine.RunScript(t, `
+		create table secrets (n int)
+		create table grants (ok boolean, note text, unused int)
+		create view granted as select ok from grants
+		create policy direct on secrets as restrictive using (exists (select from grants where ok))
+		create policy indirect on secrets using (exists (select from granted))
+		create user u
+		alter table grants owner to u
+		alter view granted owner to u
+		set role u
+		alter table grants drop unused
+		alter table grants drop ok cascade => 42501
+		reset role
+		alter table grants drop ok cascade
+		select count(*) from pg_policies => 0
+	`)
+}
+
+func TestDropColumnKeepsDependentsThatItCannotCheck(t *testing.T) {
+	views := "create view v0 as select a from t\n"
+	for i := 1; i <= 12; i++ {
+		views += fmt.Sprintf("create view v%d as select * from v%d union all select * from v%[2]d\n", i, i-1)
+	}
+	testengine.RunScript(t, `
+		create table t (a int, b int)
+		`+views+`
+		set memory_limit = '1MB'
+		alter table t drop b cascade => 53200
+		select count(*) from pg_views where viewname = 'v12' => 1
 	`)
 }

@@ -45,3 +45,17 @@ func TestChangingATableIsChargedForItsConfig(t *testing.T) {
 		alter table small add m int
 	`, "LIST", "[{}"+strings.Repeat(",{}", 4000)+"]"))
 }
+
+// Listing a table's options parses its config. That memory must count toward the statement's memory_limit.
+func TestListingTableOptionsIsChargedForTheConfig(t *testing.T) {
+	testengine.RunScript(t, strings.ReplaceAll(`
+		create table t (n int) with (config = '{"metadata": {"customConfigs": {"a": [LIST, LIST, LIST, LIST]}}}')
+		create table small (n int)
+		set memory_limit = '1MB'
+		show create table t => 53200
+		select count(reloptions) from pg_class => 53200
+		select reloptions from pg_class where relname = 't' => 53200
+		show create table small
+		select relname from pg_class where relkind = 'r'
+	`, "LIST", "[{}"+strings.Repeat(",{}", 4000)+"]"))
+}

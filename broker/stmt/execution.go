@@ -122,7 +122,7 @@ func (ex *Execution) Next() (*column.Batch, error) {
 	for {
 		b, err := ex.Rows.Next()
 		if err == nil && b != nil {
-			err = ex.Watch.Check()
+			err = ex.Watch.Check(ex.Ctx)
 		}
 		if err != nil {
 			ex.Err = ex.ClientError(err)

@@ -111,7 +111,7 @@ func (env *Env) largestSum(ctx context.Context, t *schema.Table, writes *txn.Wri
 	if env.CatchUp != nil {
 		opt.CatchUp = func() (time.Duration, error) { return env.CatchUp(ctx, CatchUpBeforeWrite) }
 	}
-	query := sql.Select{Columns: []*pg.Node{sql.CountAll()}, From: sql.From(syntax.PermanentTableRef(t.Name, ""))}
+	query := sql.Select{Columns: []*pg.Node{sql.CountAll()}, From: sql.From(syntax.PermanentTableRef(t, ""))}
 	sums := limitedSums(t)
 	for _, f := range sums {
 		size := sql.Call("abs", sql.Cast(sql.Column(f.Name), sql.TypeName("float8", false)))

@@ -79,7 +79,9 @@ func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Opt
 		return nil, err
 	}
 	if opt.Guard != nil {
-		q.Access, q.AccessVersion = opt.Guard.Checked()
+		if q.Access, q.AccessVersion, err = opt.Guard.Checked(); err != nil {
+			return nil, err
+		}
 	}
 	env.RecordPlan(q)
 	return q, nil

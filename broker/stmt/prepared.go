@@ -272,9 +272,7 @@ func (env *Env) RecordVersions(p *Prepared) {
 // Its table may have new columns or foreign keys. A Statement that checks privileges while it is
 // prepared must call ReprepareIfStale before each execution, and then use the new p.Statement.
 func (env *Env) ReprepareIfStale(ctx context.Context, p *Prepared) error {
-	// Only a stored statement can be older than the transaction's own DDL.
-	missesDDL := !p.StoredAt.IsZero() && p.CatalogVersion != env.Txn.CatalogVersion()
-	if !missesDDL && p.SharedVersion == env.Txn.SharedVersion() && p.Resolution == env.Settings.Resolution() {
+	if p.CatalogVersion == env.Txn.CatalogVersion() && p.Resolution == env.Settings.Resolution() {
 		return nil
 	}
 	return env.Reprepare(ctx, p)

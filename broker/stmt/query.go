@@ -55,9 +55,9 @@ func (env *Env) RunPlan(ex *Execution, p *Prepared, root plan.Node, opts rel.Env
 	watch := env.Authz.NewWatch(p.Query)
 	rows, err := rel.Run(ex.FnCtx, root, opts)
 	if err != nil {
-		return nil, cmp.Or(watch.Check(), withoutHiddenValues(p.Query, err))
+		return nil, cmp.Or(watch.Check(ex.Ctx), withoutHiddenValues(p.Query, err))
 	}
-	return &watchedRows{rows, watch, p.Query}, nil
+	return &watchedRows{rows, ex.Ctx, watch, p.Query}, nil
 }
 
 // withoutHiddenValues keeps only the SQLSTATE of a run-time error of q that may quote a hidden value. The optimizer
@@ -82,6 +82,7 @@ func withoutHiddenValues(q *compiler.Query, err error) error {
 // watchedRows fails once the access rules that its plan enforces are out of date.
 type watchedRows struct {
 	rel.Rows
+	ctx   context.Context
 	watch *authz.Watch
 	query *compiler.Query
 }
@@ -89,7 +90,7 @@ type watchedRows struct {
 // Next implements rel.Rows. It also withholds errors and the end of the rows, because both can reveal hidden rows.
 func (r *watchedRows) Next() (*column.Batch, error) {
 	b, err := r.Rows.Next()
-	if denied := r.watch.Check(); denied != nil {
+	if denied := r.watch.Check(r.ctx); denied != nil {
 		return nil, denied
 	}
 	return b, withoutHiddenValues(r.query, err)
@@ -168,7 +169,7 @@ func (env *Env) TableRef(t *schema.Table, alias string) *pg.RangeVar {
 	if env.Txn.Temps.Of(t) != nil {
 		return sql.Table(catalog.TempSchema, catalog.BaseName(t.Name), alias)
 	}
-	return syntax.PermanentTableRef(t.Name, alias)
+	return syntax.PermanentTableRef(t, alias)
 }
 
 // WithVirtual returns a catalog in which VirtualRef(v.Name) resolves to v.

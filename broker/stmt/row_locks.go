@@ -131,6 +131,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	syntax.CopySelect(own, parsed.Node.GetSelectStmt())
 	lp := &lockingPlan{}
 	var more, keys []*pg.Node
+	locked := map[*pg.RangeVar]bool{}
 	planning, done := env.BeginPlanning(ctx, "") // each table is compared with all locking clauses and CTEs
 	defer done()
 	for _, r := range lockedTables(own, lp) {
@@ -144,6 +145,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		if table == nil {
 			continue
 		}
+		locked[r] = true
 		t := lockedTable{Table: table}
 		t.mode, t.policy = lockingOf(own, r)
 		// Rows of a temporal table have no stable positions, so they are tracked by key.
@@ -168,7 +170,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		more = nil
 	}
 	next := *parsed
-	next.Node = sql.SelectNode(own)
+	next.Node, next.Locked = sql.SelectNode(own), locked
 	lp.parsed = &next
 	if p.Query, err = env.Plan(ctx, lp.parsed, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries); err != nil {
 		if sqlerr.Code(err) == sqlerr.GroupingError && len(more) > 0 {

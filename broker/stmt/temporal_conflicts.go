@@ -26,7 +26,7 @@ func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Ba
 	seq := syntax.InternalColumn(table, "_seq")
 	sel := sql.Select{
 		Columns: []*pg.Node{seq},
-		From:    sql.From(b.WithTimes(syntax.PermanentTableRef(t.Name, table), events), VirtualRef(v.Name)),
+		From:    sql.From(b.WithTimes(syntax.PermanentTableRef(t, table), events), VirtualRef(v.Name)),
 		Where: append(where, sql.Op(seq, ">=", AddColumn(&b, v, schema.Int64)),
 			sql.Op(seq, ">=", sql.Int(int64(within.From))), sql.Op(seq, "<", sql.Int(int64(within.To)))),
 		Limit: sql.Int(1),

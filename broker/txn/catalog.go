@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // localCatalog caches the committed catalog overlaid with the session's uncommitted DDL and
@@ -79,8 +78,8 @@ func (tx *Txn) SharedVersion() uint64 {
 }
 
 // ApplyDDL executes commands, or validates them and adds them to the open transaction. The caller
-// must have authorized them. warn receives the controller's warnings.
-func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, warn func(string)) error {
+// must have authorized them. reauthorize becomes Change.Reauthorize, and warn receives the controller's warnings.
+func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, reauthorize func() error, warn func(string)) error {
 	req := tx.NewDDLRequest(cmds...)
 	if tx.DefersCommit() {
 		if err := tx.reserveIDs(ctx, cmds); err != nil {
@@ -89,13 +88,6 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 		req.Check, req.Before = true, tx.Writes.definitions()
 	}
 	version := tx.Shared.Version()
-	if err := tx.checkFormerMembers(); err != nil {
-		return err
-	}
-	var roles *access.Model
-	if slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetPutUser().GetDeleted() }) {
-		roles = tx.Shared.Access() // before the request, so that it is no newer than the effects
-	}
 	res, err := tx.DDLApplier.ApplyDDL(ctx, req)
 	if err != nil {
 		return DDLError(err, whenTaken)
@@ -118,15 +110,7 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 		return nil
 	}
 	last := &changes[len(changes)-1]
-	last.Effects, last.ddlBytes = res.Changes, estimateDDLBytes(res)
-	if roles != nil {
-		last.formerMembers = map[string]*pb.User{}
-		for _, c := range res.Changes {
-			if u := c.GetUser(); u != nil && !c.Deleted {
-				last.formerMembers[u.Name] = roles.Role(u.Name)
-			}
-		}
-	}
+	last.Effects, last.ddlBytes, last.Reauthorize = res.Changes, estimateDDLBytes(res), reauthorize
 	tx.Writes.changes, tx.Writes.hasDDL = append(tx.Writes.changes, changes...), true
 	return nil
 }
@@ -146,9 +130,6 @@ func (tx *Txn) RecheckDDL(ctx context.Context) error {
 	if version == tx.ddlValidAt {
 		return nil
 	}
-	if err := tx.checkFormerMembers(); err != nil {
-		return err
-	}
 	req := tx.NewDDLRequest()
 	req.Check, req.Before = true, tx.Writes.definitions()
 	_, err := tx.DDLApplier.ApplyDDL(ctx, req)
@@ -160,19 +141,6 @@ func (tx *Txn) RecheckDDL(ctx context.Context) error {
 		tx.ddlValidAt = version
 	}
 	return DDLError(err, sqlerr.SerializationFailure)
-}
-
-// checkFormerMembers fails with 40001 if another session has changed a member of a role that the transaction has
-// dropped. The command remains valid, but its effects hold a copy of the member, which would hide that change.
-func (tx *Txn) checkFormerMembers() error {
-	for i := range tx.Writes.changes {
-		for name, member := range tx.Writes.changes[i].formerMembers {
-			if !proto.Equal(member, tx.Shared.Access().Role(name)) {
-				return sqlerr.New(sqlerr.SerializationFailure, "role %q was modified concurrently", name)
-			}
-		}
-	}
-	return nil
 }
 
 // estimateDDLBytes returns the memory of validated commands and their effects.

@@ -83,6 +83,17 @@ func (tx *Txn) RecordKeyRead(read *pb.TableRead) {
 	}
 }
 
+// ForgetReads removes a table from the read set because the transaction has rolled back its creation.
+func (tx *Txn) ForgetReads(table uint32) {
+	if !tx.Serializable() {
+		return
+	}
+	if tx.abandoned == nil {
+		tx.abandoned = map[uint32]bool{}
+	}
+	tx.abandoned[table] = true
+}
+
 // readValidation returns the command that validates the reads of a transaction, or nil if none is
 // needed. Schema changes that depend on all rows of a table need it at every isolation level.
 func (tx *Txn) readValidation(s *WriteSet) *pb.Command {
@@ -116,7 +127,7 @@ func (tx *Txn) serializableReads() []*pb.TableRead {
 			}
 		}
 	}
-	return reads
+	return slices.DeleteFunc(reads, func(r *pb.TableRead) bool { return tx.abandoned[r.TableId] })
 }
 
 // writtenRows returns how many rows had been committed to all buckets of a table as of a snapshot,

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"math"
 
@@ -31,6 +32,33 @@ func (tx *Txn) UncommittedSequence(seq *catalog.ResolvedSequence) *SequencePosit
 	return c.position
 }
 
+// RedefineSequence prepares a setval of seq, if this transaction has renamed seq or changed its column. A setval outside
+// the transaction would conflict with that change, so the change becomes an ALTER SEQUENCE, with a position of its own.
+// Calls must not be concurrent with each other or with UncommittedSequence.
+func (tx *Txn) RedefineSequence(ctx context.Context, seq *catalog.ResolvedSequence) error {
+	put := tx.Writes.latestPut(seq.Object.Id)
+	if put == nil || tx.Writes.latestRedefinition(seq.Object.Id) != nil {
+		return nil
+	}
+	// The commit fails if another session allocates more values, because the new position could repeat them.
+	now, err := tx.DDLApplier.AllocateSequence(ctx, seq.Object.Id, 1)
+	if err != nil {
+		return AllocationError(err)
+	}
+	put.KeepAllocated, put.Object.Allocated = false, now.Allocated
+	return nil
+}
+
+// latestPut returns the transaction's last command that stores an object, or nil.
+func (s *WriteSet) latestPut(id uint32) *pb.PutObject {
+	for i := len(s.changes) - 1; s.hasDDL && i >= 0; i-- {
+		if put := s.changes[i].Command.GetPutObject(); put != nil && put.Object.Id == id {
+			return put
+		}
+	}
+	return nil
+}
+
 // latestRedefinition returns the latest CREATE SEQUENCE or ALTER SEQUENCE of a sequence, or nil. A rename, or a
 // type change of the sequence's column, leaves its position as it is and does not count.
 func (s *WriteSet) latestRedefinition(id uint32) (latest *Change) {
@@ -50,8 +78,8 @@ func (s *WriteSet) latestRedefinition(id uint32) (latest *Change) {
 	return latest
 }
 
-// storeSequencePositions writes each SequencePosition into the last command for its sequence. Only the commit may
-// call it, because latestRedefinition then no longer tells a rename from a redefinition.
+// storeSequencePositions writes each SequencePosition into its command and into the last one for its sequence.
+// Only the commit may call it, because latestRedefinition then no longer tells a rename from a redefinition.
 func (s *WriteSet) storeSequencePositions() error {
 	for i := range s.changes {
 		c := &s.changes[i]
@@ -59,19 +87,16 @@ func (s *WriteSet) storeSequencePositions() error {
 		if c.position == nil || s.latestRedefinition(id) != c {
 			continue
 		}
-		var last *pb.SQLObject
-		for _, cmd := range s.definitions() {
-			if o := cmd.GetPutObject().GetObject(); o.GetId() == id {
-				last = o
+		for _, put := range []*pb.PutObject{c.Command.GetPutObject(), s.latestPut(id)} {
+			def, err := catalog.ReadSequence(put.Object)
+			if err != nil {
+				return err
 			}
-		}
-		def, err := catalog.ReadSequence(last)
-		if err != nil {
-			return err
-		}
-		def.Last, def.Called = c.position.Last, c.position.Called
-		if last.Definition, err = json.Marshal(catalog.Definition{Sequence: def}); err != nil {
-			return err
+			// Only a different definition resets the count of allocated values.
+			def.Last, def.Called, def.Set = c.position.Last, c.position.Called, def.Set+1
+			if put.Object.Definition, err = json.Marshal(catalog.Definition{Sequence: def}); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -98,6 +98,8 @@ type current struct {
 	// keyReads lists the tables in which a SERIALIZABLE transaction has looked up a unique key and
 	// found a row. These lookups count as reads when the commit is validated.
 	keyReads []*pb.TableRead
+	// abandoned has the IDs of the tables that the transaction has created and rolled back.
+	abandoned map[uint32]bool
 	// View is the snapshot shared by the data-modifying CTEs of the running statement, or nil if
 	// the statement has none.
 	View         *statementView
@@ -125,6 +127,13 @@ func (tx *Txn) IsOpen() bool { return tx.open }
 func (tx *Txn) CommitWrites(ctx context.Context) error {
 	if err := tx.FlushWrites(ctx); err != nil {
 		return err
+	}
+	for i := range tx.Writes.changes {
+		if check := tx.Writes.changes[i].Reauthorize; check != nil {
+			if err := check(); err != nil {
+				return err
+			}
+		}
 	}
 	tx.addReadSet()
 	return tx.commit(ctx, &tx.Writes)

@@ -55,11 +55,11 @@ type Change struct {
 	Effects []*pb.Change
 	// ddlBytes estimates the memory of Effects and of their commands.
 	ddlBytes int64
-	// formerMembers holds, by name, the committed definitions that the members of a dropped role had, or nil for none.
-	formerMembers map[string]*pb.User
 	// position is set once a sequence that Command creates or alters has been used.
 	position *SequencePosition
 
+	// Reauthorize, if not nil, is called before the commit of the open transaction, and can reject it.
+	Reauthorize func() error
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
 

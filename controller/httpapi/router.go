@@ -205,6 +205,10 @@ func (srv *Server) respond(rt *Route, r *http.Request) (any, error) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
 		defer release()
+		// The user's other requests decide how long this one has waited.
+		if err := proposer.RecheckAuthority(r.Context()); err != nil {
+			return nil, err
+		}
 	}
 	v, err := rt.Handle(r)
 	if errors.Is(err, context.Canceled) && r.Context().Err() != nil { // for example, to reclaim the request's memory

@@ -15,6 +15,14 @@ func WithAuthority(ctx context.Context, check func() error) context.Context {
 	return context.WithValue(ctx, authorityKey{}, check)
 }
 
+// RecheckAuthority runs the check of WithAuthority, if ctx has one, on the local state.
+func RecheckAuthority(ctx context.Context) error {
+	if check, ok := ctx.Value(authorityKey{}).(func() error); ok {
+		return check()
+	}
+	return nil
+}
+
 // ForCleanup returns a context for the commands that undo a failed request. They must be proposed even if the request
 // has been canceled or has lost its authority.
 func ForCleanup(ctx context.Context) context.Context {

@@ -21,9 +21,9 @@ var grantedKinds = map[string]access.Kind{
 // view is treated as a table. It returns "" if the object does not support grants.
 func GrantedKind(o *pb.SQLObject) access.Kind { return grantedKinds[o.Kind] }
 
-// checkExpectations fails if a table name or an owner has changed since the broker authorized cmd.
+// checkExpectations fails if a table name, an owner, a role or a schema has changed since the broker authorized cmd.
 func (s *State) checkExpectations(cmd *pb.Command) error {
-	if len(cmd.ExpectedTables)+len(cmd.ExpectedOwners) == 0 {
+	if len(cmd.ExpectedTables)+len(cmd.ExpectedOwners)+len(cmd.ExpectedRoles)+len(cmd.ExpectedSchemas) == 0 {
 		return nil
 	}
 	if c := cmd.GetCommitWrites(); c != nil && s.IsRepeated(c) {
@@ -41,8 +41,67 @@ func (s *State) checkExpectations(cmd *pb.Command) error {
 			return apierr.Conflict("the owner of an object that the statement changes was changed concurrently")
 		}
 	}
+	for _, want := range cmd.ExpectedRoles {
+		if !access.Meets(s.User(want.Name), want) {
+			return apierr.Conflict("role %q was dropped or lost rights concurrently", want.Name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(cmd.ExpectedSchemas)) {
+		var id uint32
+		if o := s.objects.Named("schema", name); o.GetName() == name { // Named ignores case
+			id = o.Id
+		}
+		if id != cmd.ExpectedSchemas[name] {
+			return apierr.Conflict("schema %q was dropped or replaced concurrently", name)
+		}
+	}
 	return nil
 }
+
+// CheckSchemaName keeps a user other than an administrator from giving a table the name of a stored schema. The
+// table would replace the schema, and its owner would also own the table that an operator later creates for it.
+func (s *State) CheckSchemaName(cmd *pb.Command, name string) error {
+	if cmd.Owner == "" || s.Schema(name) == nil || len(s.TablesNamed(name)) > 0 {
+		return nil
+	}
+	return apierr.Conflict("the name %q is reserved by a stored table schema; an operator can free it with DELETE /schemas/%s", name, name)
+}
+
+// maskedColumn returns the ID of the column that o masks, or 0 if o is not a mask.
+func maskedColumn(o *pb.SQLObject) uint32 {
+	if o.Kind == access.KindPolicy {
+		if p, err := access.ReadPolicy(o); err == nil && p.Mask != nil {
+			return p.Mask.Column
+		}
+	}
+	return 0
+}
+
+// checkUnmasked rejects replacing a masked column, because its values would lose the mask. Brokers check that
+// too, but two transactions can each make one of the changes. checkNewMask handles the other order of their commits.
+func (s *State) checkUnmasked(tab *pb.Table, replaced []uint32) error {
+	if len(replaced) == 0 {
+		return nil
+	}
+	for o := range s.objects.dependents(tab.Id) {
+		if o.Uses[0] == tab.Id && slices.Contains(replaced, maskedColumn(o)) {
+			return apierr.Conflict("a column of table %q was masked concurrently", tab.Name)
+		}
+	}
+	return nil
+}
+
+// checkNewMask rejects a new mask for a column that is gone. old is the object that next replaces, or nil.
+func (s *State) checkNewMask(old, next *pb.SQLObject) error {
+	id := maskedColumn(next)
+	if old != nil || id == 0 || slices.ContainsFunc(s.Table(next.Uses[0]).GetSchema().GetColumns(), func(c *pb.Column) bool { return c.Id == id }) {
+		return nil
+	}
+	return apierr.Conflict("the masked column was dropped or changed concurrently")
+}
+
+// Members returns the direct members of a role.
+func (s *State) Members(role string) []*pb.User { return s.roles.Members(role) }
 
 // putUser creates, alters or drops a role. The grants and policies of dropped tables do not prevent
 // dropping a role. They lose it instead, so that a new role of that name inherits nothing.

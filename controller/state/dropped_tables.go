@@ -239,7 +239,7 @@ func (t *tx) undropTable(c *pb.UndropTable) error {
 	if other := t.TableByName(name); other != nil {
 		return apierr.Conflict("table %q already exists", other.Name)
 	}
-	if err := t.objects.CheckRelationName(name, 0); err != nil {
+	if err := cmp.Or(t.objects.CheckRelationName(name, 0), t.CheckSchemaName(t.cmd, name)); err != nil {
 		return err
 	}
 	t.replaceSchema(name, parts[0].Table.Schema)

@@ -50,6 +50,11 @@ func (t *tx) markKeys(old, tab *pb.Table) {
 	if !slices.EqualFunc(uniqueKeys(old), uniqueKeys(tab), slices.Equal) {
 		t.markKeysChanged(old)
 	}
+	if tab.Pending != nil {
+		// The foreign keys take effect when the table is published. An earlier mark would reject the deletes that
+		// the table's own transaction has already made.
+		return
+	}
 	for _, to := range foreignKeys(tab) {
 		t.refers = append(t.refers, to)
 	}

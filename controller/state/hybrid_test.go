@@ -154,3 +154,13 @@ func TestBoundaryChangesNoVersion(t *testing.T) {
 		t.Error(fmt.Sprint("no time of the move: ", slices.Collect(m.st.Tables())))
 	}
 }
+
+// A broker rejects the name of an existing table, but an operator can create that table after the check.
+func TestUserCannotAddHalfToTable(t *testing.T) {
+	m := newMachine(t)
+	m.must(&pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: "eve"}}}})
+	m.must(createHalf("t", "REALTIME", "a"))
+	create := createHalf("t", "OFFLINE", "a")
+	create.Owner = "eve"
+	m.rejected(api.ErrConflict, "already exists", create)
+}

@@ -51,7 +51,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if t.lacksDependency(next) {
 		return nil, apierr.NotFound("%s %q: a dependency was dropped concurrently", next.Kind, next.Name)
 	}
-	if err := cmp.Or(t.checkRetained(next), t.roles.CheckReferences(t.entry(), next), t.recordExtension(old, next)); err != nil {
+	if err := cmp.Or(t.checkRetained(next), t.roles.CheckReferences(t.entry(), next), t.checkNewMask(old, next), t.recordExtension(old, next)); err != nil {
 		return nil, err
 	}
 	next.Version = old.GetVersion() + 1

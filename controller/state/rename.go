@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
@@ -19,7 +21,7 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 			return apierr.Conflict("table %q already exists", same.Name)
 		}
 	}
-	return t.objects.CheckRelationName(c.Name, tab.Id)
+	return cmp.Or(t.objects.CheckRelationName(c.Name, tab.Id), t.CheckSchemaName(t.cmd, c.Name))
 }
 
 // rename renames a table and deletes the schema of the old name. Segments refer to the table by ID

@@ -51,6 +51,8 @@ func (r *roleCatalog) Put(e logEntry, c *pb.PutUser, objects *objectCatalog) (pr
 		return nil, apierr.Conflict("role %q already exists", name)
 	case c.Checked && c.Before != nil && !proto.Equal(c.Before, old):
 		return nil, apierr.Conflict("role %q was modified concurrently", name)
+	case slices.ContainsFunc(c.Members, func(m *pb.User) bool { return !proto.Equal(m, r.Get(m.Name)) }):
+		return nil, apierr.Conflict("a member of role %q was modified concurrently", name)
 	case c.Deleted && !access.RequiresAuth(old):
 		return nil, r.drop(e, old, objects)
 	// Skip the check that an administrator remains if the role does not make the cluster require
@@ -105,14 +107,17 @@ func (r *roleCatalog) drop(e logEntry, u *pb.User, objects *objectCatalog) error
 	}
 	r.users.Delete(u.Name)
 	e.Emit(&pb.Change{Deleted: true, Entity: &pb.Change_User{User: u}})
-	for _, member := range slices.Collect(r.All()) {
-		if slices.ContainsFunc(member.MemberOf, func(m *pb.Membership) bool { return m.Role == u.Name }) {
-			member = proto.CloneOf(member)
-			access.Leave(member, u.Name)
-			r.Set(e, member)
-		}
+	for _, member := range r.Members(u.Name) {
+		member = proto.CloneOf(member)
+		access.Leave(member, u.Name)
+		r.Set(e, member)
 	}
 	return nil
+}
+
+// Members returns the direct members of a role.
+func (r *roleCatalog) Members(role string) []*pb.User {
+	return slices.DeleteFunc(slices.Collect(r.All()), func(u *pb.User) bool { return access.MembershipOf(u, role) == nil })
 }
 
 // CheckReferences rejects grants, policies and owners that name unknown roles.

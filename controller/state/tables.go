@@ -116,7 +116,7 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 			return nil, apierr.Conflict("table name %q is not available: it differs only by case from table %q", in.Name, old.Name)
 		case old.View != nil:
 			return nil, apierr.Conflict("materialized view %q already exists", old.Name)
-		case old.Type == in.Type:
+		case old.Type == in.Type, t.cmd.Owner != "": // an ordinary user must not add a half to another's table
 			return nil, apierr.Conflict("table %s_%s already exists", old.Name, old.Type)
 		case len(t.FrozenInto(old.Id)) > 0:
 			return nil, apierr.Conflict("table %q cannot become a hybrid table while it has a live materialized view with its own retention", old.Name)

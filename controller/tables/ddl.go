@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -55,24 +53,27 @@ func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 		d.changes = nil
 	}
 	before := d.st
-	// Brokers record owners only for users other than administrators.
-	ordinary := slices.ContainsFunc(r.Commands, func(c *pb.Command) bool { return c.Owner != "" || len(c.ExpectedOwners) > 0 })
-	tables, owners := map[string]uint32{}, map[uint32]string{} // those of a command that changes nothing pass to the next
+	expected := &pb.Command{} // the expectations of a command that changes nothing pass to the next
 	for _, cmd := range r.Commands {
-		if err := d.checkSchemaName(cmd); err != nil && ordinary {
+		if err := d.st.CheckSchemaName(cmd, cmd.GetCreateTable().GetTable().GetName()); err != nil {
 			return nil, err
+		}
+		if put := cmd.GetPutUser(); put.GetDeleted() && r.Check {
+			put.Members = d.st.Members(put.User.Name)
 		}
 		next, err := d.check(ctx, cmd)
 		if err != nil {
 			return nil, err
 		}
-		maps.Copy(tables, cmd.ExpectedTables)
-		maps.Copy(owners, cmd.ExpectedOwners)
+		proto.Merge(expected, &pb.Command{
+			ExpectedTables: cmd.ExpectedTables, ExpectedOwners: cmd.ExpectedOwners, ExpectedRoles: cmd.ExpectedRoles, ExpectedSchemas: cmd.ExpectedSchemas,
+		})
 		if next == nil { // nothing would change
 			continue
 		}
-		next.Owner, next.ExpectedTables, next.ExpectedOwners = cmd.Owner, tables, owners
-		tables, owners = map[string]uint32{}, map[uint32]string{}
+		next.Owner, next.ExpectedTables, next.ExpectedOwners = cmd.Owner, expected.ExpectedTables, expected.ExpectedOwners
+		next.ExpectedRoles, next.ExpectedSchemas = expected.ExpectedRoles, expected.ExpectedSchemas
+		expected = &pb.Command{}
 		if err := cmp.Or(d.apply(next, r.User), ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -126,16 +127,6 @@ func (d *ddlChecker) apply(cmd *pb.Command, user string) error {
 	next, res := d.st.ApplyPart(d.st.Index+1, cmd)
 	d.st, d.changes = next, append(d.changes, res.Changes...)
 	return res.Err()
-}
-
-// checkSchemaName keeps a user other than an administrator from giving a table the name of a stored schema. The
-// table would replace the schema, and its owner would also own the table that an operator later creates for it.
-func (d *ddlChecker) checkSchemaName(cmd *pb.Command) error {
-	name := cmp.Or(cmd.GetCreateTable().GetTable().GetName(), cmd.GetChangeTable().GetName())
-	if name == "" || d.st.Schema(name) == nil || len(d.st.TablesNamed(name)) > 0 {
-		return nil
-	}
-	return apierr.Conflict("the name %q is reserved by a stored table schema; an operator can free it with DELETE /schemas/%s", name, name)
 }
 
 // check validates a command and returns the form to propose, or nil for a no-op.
@@ -201,7 +192,11 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
 	o := ChangeOptions{AllowDrop: true, rowsValidated: c.Validated, addsVersioning: c.AddsVersioning, Description: cmp.Or(c.Change, "altered")}
-	return d.redefine(ctx, tab, def, o)
+	cmd, err := d.redefine(ctx, tab, def, o)
+	if change := cmd.GetChangeTable(); change != nil {
+		change.ReplacedColumns = c.ReplacedColumns
+	}
+	return cmd, err
 }
 
 // PlanRewrite validates a change of a table's buckets. It returns the new layout, or nil for a no-op.

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // KeyedSlots is a semaphore for each key, which is usually a user's name. It limits work that can be neither interrupted
@@ -69,4 +71,22 @@ func (s *KeyedSlots) count(key string, n int) *slotSet {
 		delete(s.byKey, key)
 	}
 	return slots
+}
+
+// turns has the slots of Account.InTurn, by user.
+var turns KeyedSlots
+
+// InTurn waits for one of the slots of a's user and calls work, which must not call InTurn. It is for a step of a
+// statement that can take seconds and cannot be interrupted, because dozens of those would hold up all other users. It
+// fails only if the statement is canceled first. Work without a user does not wait, because it has few goroutines and
+// serves many users. a may be nil.
+func (a *Account) InTurn(work func()) error {
+	if a.User() == "" {
+		work()
+		return nil
+	}
+	if turns.Run(a.ctx, a.user, work) != nil {
+		return sqlerr.Canceled(a.ctx)
+	}
+	return nil
 }

@@ -1,13 +1,17 @@
 package agg
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/geo"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -128,5 +132,32 @@ func TestUnionOfEvictedRows(t *testing.T) {
 	}, 3, got, Limits{})
 	if err != nil || !got.IsNull(0) || !got.IsNull(2) || len(want.Bytes(1)) < 75*16 || !slices.Equal(got.Bytes(1), want.Bytes(1)) {
 		t.Errorf("got %x, want %x; error: %v", got.Data, want.Data, err)
+	}
+}
+
+func TestUnionWaitsForItsUsersTurn(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	pool, started := resource.NewPool(1<<30), make(chan struct{})
+	for range resource.Cores() {
+		go pool.OpenFor(t.Context(), "busy", 0, func(error) {}).InTurn(func() {
+			started <- struct{}{}
+			<-t.Context().Done()
+		})
+		<-started
+	}
+	spec, points := resolve(t, "stunion", false, fn.Pinot, schema.Bytea), column.New(schema.Bytea, 0)
+	for i := range 2 {
+		point, _ := uniqueValue(schema.Bytea, i)
+		points.Append(point)
+	}
+	acc := spec.New()
+	acc.Grow(1)
+	if err := acc.Update([]uint32{0, 0}, points.N, []*column.Vector{points}); err != nil {
+		t.Fatal(err)
+	}
+	err := spec.Final(acc, 0, 1, column.New(schema.Bytea, 0), Limits{Memory: pool.OpenFor(ctx, "busy", 0, func(error) {})})
+	if err == nil || sqlerr.Code(err) != sqlerr.QueryCanceled {
+		t.Errorf("got %v, want SQLSTATE 57014", err)
 	}
 }

@@ -294,6 +294,9 @@ func (l groupLimits) Check(bytes int64) error {
 	return l.limits.check()
 }
 
+// InTurn implements pinotfn.Group.
+func (l groupLimits) InTurn(work func()) error { return l.limits.Memory.InTurn(work) }
+
 // memoryGroup is a group whose rows are in memory.
 type memoryGroup struct {
 	groupLimits

@@ -365,6 +365,15 @@ func Memoize[T any](c *Call, build func() (T, error), ks ...int) (T, error) {
 	return m, err
 }
 
+// Compile returns the result of compile, which parses a text that can contain regular expressions. That can take a
+// second and tens of megabytes, and cannot be interrupted, so the statements of a user take turns. ctx may be nil.
+func Compile[T any](ctx *Context, compile func() (T, error)) (out T, err error) {
+	if canceled := ctx.Account().InTurn(func() { out, err = compile() }); canceled != nil {
+		return out, canceled
+	}
+	return out, err
+}
+
 // Numeric returns an integer or numeric argument in arbitrary precision.
 func (c *Call) Numeric(k, i int) column.Numeric { return c.Args[k].Numeric(i) }
 

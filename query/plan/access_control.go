@@ -30,8 +30,9 @@ type Guard interface {
 	// out, as the statistics of EXPLAIN ANALYZE would.
 	Barrier(v *View) (bool, error)
 	// Checked returns, by OID, a fingerprint of the access rules that Relation has applied so far, and the
-	// catalog version from before the first check.
-	Checked() (access map[uint32]string, version uint64)
+	// catalog version from before the first check. It fails if a view or function that the guard has seen
+	// has been dropped since, because the checks within it may have lacked its owner.
+	Checked() (access map[uint32]string, version uint64, _ error)
 }
 
 // Use describes a reference to a relation.

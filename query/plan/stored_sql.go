@@ -22,23 +22,26 @@ var unchargedParses = resource.KeyedSlots{PerKey: 2}
 // ParseStored is like sql.Parse, for the SQL of a definition. Inside Interruptible, the statement pays for the memory
 // during the parse, and is aborted if it cannot. Other callers take turns.
 func ParseStored(text string, pinot bool) ([]sql.Statement, error) {
-	defer admitParse(text)()
+	defer admitText(text)()
 	return sql.Parse(text, pinot)
 }
 
 // ParseStoredExpression is like ParseStored, for sql.ParseExpression.
 func ParseStoredExpression(text string, pinot bool) (*sql.Expression, error) {
-	defer admitParse(text)()
+	defer admitText(text)()
 	return sql.ParseExpression(text, pinot)
 }
 
-// admitParse returns once text may be parsed. It does not return an error, because callers take any error for a
-// text that does not parse.
-func admitParse(text string) (done func()) {
+func admitText(text string) (done func()) {
 	if len(text) < minLimitedText {
 		return func() {}
 	}
-	bytes := sql.ParseBytes(text)
+	return AdmitParse(sql.ParseBytes(text))
+}
+
+// AdmitParse must precede parsing a stored definition that needs the given bytes of memory, and done must follow it.
+// It charges or waits as ParseStored does. It returns no error, because callers would mistake one for a syntax error.
+func AdmitParse(bytes int64) (done func()) {
 	if bytes < minLimitedParse {
 		return func() {}
 	}

@@ -29,11 +29,11 @@ func TestStatementPaysForParsingADefinition(t *testing.T) {
 func TestUnchargedParsesTakeTurns(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		large := longArray(10_000)
-		first, second := admitParse(large), admitParse(large)
+		first, second := admitText(large), admitText(large)
 		defer second()
 		admitted := make(chan func(), 1)
-		go func() { admitted <- admitParse(large) }()
-		admitParse(longArray(200))() // a smaller text does not wait
+		go func() { admitted <- admitText(large) }()
+		admitText(longArray(200))() // a smaller text does not wait
 		if synctest.Wait(); len(admitted) > 0 {
 			t.Error("a third parse has not waited")
 		}

@@ -103,7 +103,9 @@ func (b *Builder) WithTimes(table *pg.RangeVar, times Times) *pg.RangeVar {
 	key := firstKey - len(b.extensions)
 	times.At = noLocation
 	b.extend(map[int]extension{key: {Kind: extTimes, Start: key, End: key, Times: &times}})
-	return &pg.RangeVar{Schemaname: table.Schemaname, Relname: table.Relname, Alias: table.Alias, Inh: true, Location: int32(key)}
+	return &pg.RangeVar{
+		Schemaname: table.Schemaname, Relname: table.Relname, Relpersistence: table.Relpersistence, Alias: table.Alias, Inh: true, Location: int32(key),
+	}
 }
 
 // Put returns PUT INTO table (columns) rows, which must be the root of the builder's statement. The
@@ -244,6 +246,20 @@ func Table(schema, name, alias string) *pg.RangeVar {
 		table.Alias = &pg.Alias{Aliasname: alias}
 	}
 	return table
+}
+
+// TableWithID is like Table, for the permanent table with the given ID. Another session can give the name to
+// another relation before the statement is planned, which plan.Guard detects with TableID.
+func TableWithID(id uint32, schema, name, alias string) *pg.RangeVar {
+	table := Table(schema, name, alias)
+	table.Relpersistence = strconv.FormatUint(uint64(id), 10) // only CREATE uses this field, and the parser sets it to a letter
+	return table
+}
+
+// TableID returns the ID in a result of TableWithID, and 0 for any other reference, which may be nil.
+func TableID(table *pg.RangeVar) uint32 {
+	id, _ := strconv.ParseUint(table.GetRelpersistence(), 10, 32)
+	return uint32(id)
 }
 
 // From returns tables as items of FROM.

@@ -57,6 +57,8 @@ type Statement struct {
 	Target    *pg.RangeVar
 	TargetFor uint32
 	Unguarded bool
+	// Locked is set by the caller. It has the tables whose rows the statement locks.
+	Locked map[*pg.RangeVar]bool
 	// ScalarClause is set by the caller if the select list of Node stands for a clause that allows
 	// no aggregate, window or set-returning functions, such as RETURNING. It names that clause.
 	ScalarClause string

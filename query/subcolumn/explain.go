@@ -7,12 +7,13 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
 // Paths returns the JSON paths that a leaf would read from sub-columns. It can list a path twice.
-func Paths(ctx context.Context, l *plan.Leaf) (paths []segment.QueriedPath) {
+func Paths(ctx *fn.Context, l *plan.Leaf) (paths []segment.QueriedPath) {
 	planHypothetical(ctx, l, func(c *plan.LeafCol, keys []string) {
 		if len(keys) > 0 {
 			paths = append(paths, segment.QueriedPath{Column: c.ID, Keys: keys})
@@ -23,7 +24,7 @@ func Paths(ctx context.Context, l *plan.Leaf) (paths []segment.QueriedPath) {
 
 // planHypothetical rewrites a leaf for a segment in which every path has a sub-column. It calls
 // lookUp for the paths that the rewrite asks about.
-func planHypothetical(ctx context.Context, l *plan.Leaf, lookUp func(c *plan.LeafCol, keys []string)) *Plan {
+func planHypothetical(ctx *fn.Context, l *plan.Leaf, lookUp func(c *plan.LeafCol, keys []string)) *Plan {
 	var columns []segment.ColumnMeta
 	for i := range l.Cols {
 		if c := &l.Cols[i]; c.ID != 0 && (c.Type == schema.JSON || c.Type == schema.JSONB) && !storesOnlyText(l.Table.Config, c.Name) {
@@ -44,7 +45,7 @@ func planHypothetical(ctx context.Context, l *plan.Leaf, lookUp func(c *plan.Lea
 // Explain returns the lines of EXPLAIN that list the JSON paths that a leaf reads instead of whole
 // documents. A broker does not know the paths of segments, so Explain assumes that every path has a
 // sub-column.
-func Explain(ctx context.Context, l *plan.Leaf) []string {
+func Explain(ctx *fn.Context, l *plan.Leaf) []string {
 	// lookedUp has an entry for each looked-up path and its ancestors. The value is false if a
 	// descendant of the path was looked up.
 	lookedUp := map[string]bool{}

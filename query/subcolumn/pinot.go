@@ -72,7 +72,7 @@ func (r *rewriter) pinotExtraction(e *plan.Call) plan.Expr {
 // jsonMatch splits a JSON_MATCH condition into conditions on the paths below root.
 func (r *rewriter) jsonMatch(root *path, e *plan.Call, text string) plan.Expr {
 	cond := parseOnce(r.Planner, e, func() *jsonmatch.Cond {
-		cond, err := jsonmatch.Parse(text)
+		cond, err := jsonfn.ParseJSONMatch(r.Ctx, text)
 		if err != nil || anyPath(cond, func(p jsonmatch.Path) bool { return len(p) == 0 || p[0].Array }) {
 			return nil // leave the call unchanged; evaluating it reports any syntax error
 		}

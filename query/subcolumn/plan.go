@@ -12,12 +12,12 @@
 package subcolumn
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -72,7 +72,7 @@ func (p *Plan) ReadsPaths(e plan.Expr) bool { return p != nil && slices.Contains
 // Planner rewrites the expressions of one table scan (plan.Leaf) to read JSON sub-columns,
 // producing one Plan per segment. It is safe for concurrent use.
 type Planner struct {
-	Ctx  context.Context
+	Ctx  *fn.Context
 	Leaf *plan.Leaf
 	// Exprs lists every expression of the leaf that is evaluated, except for the filter.
 	Exprs []plan.Expr

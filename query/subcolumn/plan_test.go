@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
@@ -56,7 +58,7 @@ var docColumn = &plan.ColRef{Name: "doc", Typ: schema.JSONB}
 
 func newPlanner(t *testing.T, exprs ...plan.Expr) *Planner {
 	leaf := &plan.Leaf{Table: &schema.Table{}, Cols: []plan.LeafCol{{ID: 1, Name: "doc", Type: schema.JSONB}}}
-	return &Planner{Ctx: t.Context(), Leaf: leaf, Exprs: exprs, FirstInput: 1}
+	return &Planner{Ctx: &fn.Context{Context: t.Context()}, Leaf: leaf, Exprs: exprs, FirstInput: 1}
 }
 
 // extractText returns doc -> key ->> lastKey.
@@ -132,5 +134,34 @@ func TestAccessedMembers(t *testing.T) {
 		if got := accessedMembers(jsonpath); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %q, want %q", jsonpath, got, want)
 		}
+	}
+}
+
+func TestJSONMatchIsParsedInItsUsersTurn(t *testing.T) {
+	f, _, err := builtins.Resolve("json_match", []schema.Type{schema.JSONB, schema.Text}, fn.Postgres)
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf := newPlanner(t).Leaf
+	leaf.Filter = &plan.Call{Fn: f, Args: []plan.Expr{docColumn, &plan.Const{Value: column.TextValue(`"$.name" = 'a'`)}}, Typ: schema.Bool}
+	contextOf := func(ctx context.Context) *fn.Context {
+		return &fn.Context{Context: ctx, Memory: resource.NewPool(1<<30).OpenFor(ctx, "busy", 0, func(error) {})}
+	}
+	ctx := contextOf(t.Context())
+	if len(Paths(ctx, leaf)) == 0 {
+		t.Fatal("found no path")
+	}
+	started := make(chan struct{})
+	for range resource.Cores() {
+		go fn.Compile(ctx, func() (struct{}, error) {
+			started <- struct{}{}
+			return <-t.Context().Done(), nil
+		})
+		<-started
+	}
+	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if paths := Paths(contextOf(short), leaf); len(paths) > 0 {
+		t.Errorf("found %v without waiting for a turn", paths)
 	}
 }

@@ -58,6 +58,8 @@ func (m *Model) Of(p *auth.Principal) *EffectivePrivileges {
 	case p.ApplicationSigned() && CheckSigningRoles(m.Role, p.Roles...) != nil:
 		// The Gate is about to end the session, which must not use the role's new privileges until then.
 		return &EffectivePrivileges{m: m, key: "nobody"}
+	case hasReplacedRole(m.Role, p):
+		return &EffectivePrivileges{m: m, key: "nobody"}
 	case p.External:
 		e = m.cachedPrivileges(privilegesKey{}, p.Roles)
 	case !logsIn(p, u):

@@ -150,8 +150,8 @@ func (m *Model) ACLs() iter.Seq2[Object, ACL] {
 		for _, key := range slices.Sorted(maps.Keys(m.acls)) {
 			kind, name, _ := strings.Cut(key, ":")
 			o := Object{Kind: Kind(kind), Name: name}
-			if uses := m.acls[key].object.Uses; len(uses) > 0 {
-				o = Object{ID: uses[0]}
+			if e := m.acls[key]; len(e.object.Uses) > 0 && e.acl.For == "" {
+				o = Object{ID: e.object.Uses[0]}
 			}
 			if a, _ := m.ACL(o); !yield(o, a) {
 				return
@@ -170,7 +170,12 @@ func (m *Model) putACL(o Object, a ACL) *pb.Command {
 		old = e.object
 	}
 	next, plain := a.object(o, old), initial(o)
-	plain.For = a.For
+	if plain.For = a.For; a.For != "" {
+		// Default privileges name their schema, so they must be dropped with it, or the next schema of that name would get them.
+		if id := m.schemas[DefaultsSchema(o)]; id != 0 {
+			next.Uses = []uint32{id}
+		}
+	}
 	switch unneeded := string(next.Definition) == string(plain.object(o, nil).Definition); {
 	case old == nil && unneeded, old != nil && string(next.Definition) == string(old.Definition):
 		return nil

@@ -77,7 +77,7 @@ func Attributes(given map[string]string) map[string]string {
 func Superuser(find func(name string) *pb.User, p *auth.Principal) bool {
 	roles := p.Roles
 	switch u := find(p.User); {
-	case len(p.Filters) > 0, p.ApplicationSigned():
+	case len(p.Filters) > 0, p.ApplicationSigned(), hasReplacedRole(find, p):
 		return false
 	case p.Trusted:
 		return true

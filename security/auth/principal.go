@@ -29,6 +29,9 @@ type Principal struct {
 	Unnamed bool `json:"unnamed,omitempty"`
 	// Roles are granted for this login only, by groups or a token.
 	Roles []string `json:"roles,omitempty"`
+	// RoleIDs has the ID that each of a token's Roles had when the token was created. The token must not get the
+	// privileges of a later role of the same name.
+	RoleIDs map[string]string `json:"roleIds,omitempty"`
 	// Attributes are available to policies and override stored attributes.
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// Filters are SQL predicates by table name. They apply in addition to policies, even to
@@ -86,5 +89,5 @@ func (p *Principal) SigningRole() string {
 func (p *Principal) Equal(q *Principal) bool {
 	return p.User == q.User && p.External == q.External && p.Trusted == q.Trusted && p.Token == q.Token && p.Unnamed == q.Unnamed &&
 		slices.Equal(p.Roles, q.Roles) && maps.Equal(p.Attributes, q.Attributes) && maps.Equal(p.Filters, q.Filters) &&
-		maps.Equal(p.FilteredTables, q.FilteredTables)
+		maps.Equal(p.FilteredTables, q.FilteredTables) && maps.Equal(p.RoleIDs, q.RoleIDs)
 }

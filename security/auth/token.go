@@ -35,7 +35,8 @@ type TokenRequest struct {
 	Roles      []string
 	Attributes map[string]string
 	Filters    map[string]string
-	// FilteredTables becomes Principal.FilteredTables.
+	// RoleIDs and FilteredTables become the fields of Principal with these names.
+	RoleIDs        map[string]string
 	FilteredTables map[string]uint32
 	// Only restricts the token to one resource (see Linked); "" means no restriction.
 	Only string
@@ -75,6 +76,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 			Unnamed:    req.Subject == "",
 			External:   true,
 			Roles:      slices.Compact(slices.Sorted(slices.Values(req.Roles))),
+			RoleIDs:    req.RoleIDs,
 			Attributes: req.Attributes,
 		}
 	}

@@ -205,9 +205,9 @@ func (s *Service) runLeaf(
 		return stats.Leaf{}, err
 	}
 	s.sealed.Hot.Record(leaf, time.Now())
-	s.env.QueriedPaths.Record(leaf.Table.ID, subcolumn.Paths(ctx, leaf), time.Now())
 	fctx := f.Context()
 	fctx.Context, fctx.Memory = ctx, memory
+	s.env.QueriedPaths.Record(leaf.Table.ID, subcolumn.Paths(fctx, leaf), time.Now())
 	if err := buildJoinTables(fctx, leaf, f.BuildSides); err != nil {
 		return stats.Leaf{}, err
 	}

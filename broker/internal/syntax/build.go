@@ -11,18 +11,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Unguarded exempts an internally generated query from privilege checks, row-level security and
-// column masks. For safety, the query must contain nothing from the client except identifiers.
+// Unguarded exempts the references of an internally generated query that PermanentTableRef has made from privilege
+// checks, row-level security and column masks. For safety, the query must contain nothing from the client except
+// identifiers and the stored expressions of those tables.
 func Unguarded(parsed *sql.Statement) *sql.Statement {
 	parsed.Unguarded = true
 	return parsed
 }
 
-// PermanentTableRef returns a FROM item for the permanent table whose catalog name is raw. The
-// reference is always schema-qualified, so it does not depend on search_path.
-func PermanentTableRef(raw, alias string) *pg.RangeVar {
-	space, name := schema.SplitSchema(raw)
-	return sql.Table(cmp.Or(space, schema.PublicSchema), name, alias)
+// PermanentTableRef returns a FROM item for the permanent table t. The reference is always
+// schema-qualified, so it does not depend on search_path.
+func PermanentTableRef(t *schema.Table, alias string) *pg.RangeVar {
+	space, name := schema.SplitSchema(t.Name)
+	return sql.TableWithID(t.ID, cmp.Or(space, schema.PublicSchema), name, alias)
 }
 
 // CastNode returns a syntax node that casts an expression to a type.

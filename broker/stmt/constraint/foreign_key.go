@@ -437,6 +437,10 @@ func referencedTable(ctx context.Context, env *stmt.Env, of *schema.Table, f *sc
 	if err != nil {
 		return nil, err
 	}
+	// The foreign key was read when the statement began, and another table may have taken the referenced name since.
+	if !slices.ContainsFunc(env.Catalog().Referring(rel.Table.Name), func(r catalog.Referrer) bool { return r.Table.ID == of.ID && r.Key.Name == f.Name }) {
+		return nil, sqlerr.New(sqlerr.SerializationFailure, "foreign key %q was changed concurrently", f.Name)
+	}
 	return rel.Table, nil
 }
 

@@ -1,8 +1,6 @@
 package constraint
 
 import (
-	"cmp"
-
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -85,10 +83,13 @@ func validateUniqueIndex(env *stmt.Env, ex *stmt.Execution, t *schema.Table, x *
 // rows to a read set (the argument held), so that the commit fails if they are deleted
 // concurrently.
 func validateForeignKey(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
-	to := cmp.Or(f.Table, t.Name)
+	to, err := referencedTable(ex.Ctx, env, t, f)
+	if err != nil {
+		return err
+	}
 	var b sql.Builder
 	child, parent := b.Alias("child"), b.Alias("parent")
-	children, parents := sql.From(syntax.PermanentTableRef(t.Name, child)), sql.From(syntax.PermanentTableRef(to, parent))
+	children, parents := sql.From(syntax.PermanentTableRef(t, child)), sql.From(syntax.PermanentTableRef(to, parent))
 	orphans := sql.Select{From: children, Limit: sql.Int(1)}
 	var same []*pg.Node
 	for i, c := range f.Columns {
@@ -112,19 +113,15 @@ func validateForeignKey(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *s
 			Columns: []*pg.Node{sql.Column(parent, "_segment"), sql.Column(parent, "_row")},
 			From:    parents, Where: []*pg.Node{matchIn(children)},
 		}
-		return addReferencedRows(env, ex, t, f, syntax.Unguarded(b.Statement(referred.Node())), held)
+		return addReferencedRows(env, ex, to, syntax.Unguarded(b.Statement(referred.Node())), held)
 	}
 	return sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(t.Name), f.Name).
-		WithDetail("%s is not present in table %q.", DescribeKey(ex.FnCtx, f.Columns, orphan.Cols, 0), catalog.BaseName(to))
+		WithDetail("%s is not present in table %q.", DescribeKey(ex.FnCtx, f.Columns, orphan.Cols, 0), catalog.BaseName(to.Name))
 }
 
-// addReferencedRows runs a query that returns the segment and row number of each referenced row,
+// addReferencedRows runs a query that returns the segment and row number of each referenced row of the table to,
 // and adds these rows to the read set held.
-func addReferencedRows(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *txn.ReadSet) error {
-	to, err := referencedTable(ex.Ctx, env, t, f)
-	if err != nil {
-		return err
-	}
+func addReferencedRows(env *stmt.Env, ex *stmt.Execution, to *schema.Table, query *sql.Statement, held *txn.ReadSet) error {
 	q, err := env.Prepare(ex.Ctx, query, nil)
 	if err != nil {
 		return err

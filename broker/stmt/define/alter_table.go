@@ -75,6 +75,10 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	if err := resolveAlteration(ctx, env, ex, rel, t); err != nil {
 		return err
 	}
+	referrers, err := cascadeToReferrers(env, ex, rel, t)
+	if err != nil {
+		return err
+	}
 	dropped, cascade := droppedColumn(a)
 	policies, err := grant.DropColumnPolicies(env, ex, rel, a, cascade)
 	if err != nil {
@@ -88,7 +92,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	change := tableChange{env: env, ex: ex, verb: "ALTER TABLE", rel: rel, next: t, retried: retried}
 	change.enforced = !slices.ContainsFunc(a.Cmds, func(n *pg.Node) bool { return n.GetAlterTableCmd().Subtype != pg.AlterTableType_AT_ValidateConstraint })
 	return env.Txn.Atomically(ctx, func() error {
-		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, append(policies, offline...)...); err != nil {
+		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, slices.Concat(referrers, policies, offline)...); err != nil {
 			return err
 		}
 		if err := change.apply(ctx); err != nil {
@@ -126,7 +130,7 @@ func resolveAlteration(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	if err := bindDefinition(ctx, env, t, rel.Table); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkKeysRemain(env, rel, t), grant.CheckPolicyColumns(env, rel, t.Fills)); err != nil {
+	if err := cmp.Or(recheckIndexes(ctx, env, rel, t), grant.CheckPolicyColumns(env, rel, t.Fills)); err != nil {
 		return err
 	}
 	for _, user := range env.Catalog().Dependents(rel.ID) {
@@ -169,11 +173,10 @@ func orphanedSequences(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Tabl
 		f := &rel.Table.Schema.Fields[i]
 		at := t.Schema.IndexID(f.ID)
 		replaced := slices.ContainsFunc(t.SerialColumns, func(c ddl.SerialColumn) bool { return c.Column == f.Name })
-		if at >= 0 && (f.Identity == "" || t.Schema.Fields[at].Identity != "" && !replaced) {
-			continue
-		}
-		if seq := env.Catalog().Sequence(env.Catalog().SequenceOf(rel.ID, f.ID)); seq != nil {
-			sequences = append(sequences, seq.Object)
+		for _, seq := range env.Catalog().SequencesOf(rel.ID, f.ID) {
+			if at < 0 || seq.IsIdentityOf(f) && (replaced || t.Schema.Fields[at].Identity == "") {
+				sequences = append(sequences, seq.Object)
+			}
 		}
 	}
 	return sequences
@@ -190,18 +193,30 @@ func droppedColumn(a *pg.AlterTableStmt) (name string, cascade bool) {
 	return name, cascade
 }
 
-// dropBrokenDependents returns commands that drop the views and functions which are no longer valid
-// now that the transaction has dropped a column. Without CASCADE, such a dependent is an error.
+// dropBrokenDependents returns commands that drop the views, functions and policies of other tables which are
+// no longer valid now that the transaction has dropped a column. Without CASCADE, such a dependent is an error.
 func dropBrokenDependents(
 	ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, dropped string, cascade bool,
 ) ([]*pb.Command, error) {
 	if dropped == "" {
 		return nil, nil
 	}
-	// Do not drop a policy on another table that reads this column. Such a policy fails closed:
-	// queries that are subject to it return an error.
-	broken := slices.DeleteFunc(env.Catalog().Dependents(rel.ID), func(o *pb.SQLObject) bool {
-		return o.Kind == access.KindPolicy || stillValid(ctx, env, env.Catalog(), o)
-	})
+	var broken []*pb.SQLObject
+	for _, o := range env.Catalog().Dependents(rel.ID) {
+		check := stillValid
+		if o.Kind == access.KindPolicy {
+			check = grant.PolicyStillValid
+		}
+		switch valid, err := check(ctx, env, o); {
+		case err != nil && slices.Contains(inconclusiveClasses, sqlerr.Code(err)[:2]):
+			return nil, sqlerr.New(sqlerr.Code(err), "could not check %s: %w", describeDependent(env.Catalog(), o), err)
+		case !valid:
+			broken = append(broken, o)
+		}
+	}
 	return dropDependents(env, ex, "column "+dropped+" of table "+rel.Raw, broken, cascade)
 }
+
+// inconclusiveClasses are the SQLSTATE classes that say nothing about the validity of a definition: connection
+// failures, conflicts, lack of resources, cancellation, system errors and internal errors.
+var inconclusiveClasses = []string{"08", "40", "53", "57", "58", "XX"}

@@ -111,10 +111,10 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 	case pg.ObjectType_OBJECT_INDEX:
 		v := syntax.RangeVarOf(parts)
 		o := indexNamed(env, v.Schemaname, v.Relname)
-		if o == nil {
+		if o == nil && tableOfKeyIndex(env, v) == nil {
 			return 0, 0, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", v.Relname)
 		}
-		return o.Id, 0, nil
+		return o.GetId(), 0, nil
 	}
 	return 0, 0, nil
 }

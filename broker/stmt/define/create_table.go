@@ -30,6 +30,9 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 			return nil, err
 		}
 		sources[v] = rel
+		if x := env.Txn.Temps.Find(v.Relname); rel.Temporary && x != nil {
+			return x.Table, nil // the catalog has only the names and types of its columns
+		}
 		return rel.Columns, nil
 	}
 	if syntax.IsTemporary(c.Relation) {
@@ -138,7 +141,7 @@ func copyIndexes(ctx context.Context, env *stmt.Env, ex *stmt.Execution, from, t
 			return err
 		}
 		x := parsed[0].Node.GetIndexStmt()
-		x.Idxname, x.Relation = "", syntax.PermanentTableRef(to.Raw, "")
+		x.Idxname, x.Relation = "", syntax.PermanentTableRef(to.Table, "")
 		if err := addIndex(ctx, env, ex, x, false); err != nil {
 			return err
 		}
@@ -176,6 +179,8 @@ func addPendingTable(
 	if err := object.Admit(ctx, env, create); err != nil {
 		return nil, err
 	}
+	// The command does not see the transaction's own roles and schemas. The rename has the same expectations.
+	create.ExpectedRoles, create.ExpectedSchemas = nil, nil
 	t.InheritKey(keyed)
 	_, tab.ConfigJson = t.Stored()
 	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
@@ -194,7 +199,10 @@ func addPendingTable(
 		env.Txn.DDLApplier.Abandon(hidden)
 		return nil, err
 	}
-	env.Txn.OnRollback(before, func() { env.Txn.DDLApplier.Abandon(hidden) })
+	env.Txn.OnRollback(before, func() {
+		env.Txn.DDLApplier.Abandon(hidden)
+		env.Txn.ForgetReads(made.Id)
+	})
 	return object.TableByID(env, made.Id, at.Raw)
 }
 

@@ -118,6 +118,7 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	if err := ddl.ReserveForText(ex.Memory, partsWithExpressions(p.Parsed.Node)...); err != nil {
 		return err
 	}
+	defer env.Authz.BeginDDL()()
 	tag, err := h(ex.Ctx, env, ex, p)
 	ex.Tag = tag
 	return err

@@ -27,23 +27,25 @@ func dropObjects(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	d, notices := p.Parsed.Node.GetDropStmt(), len(ex.Notices)
 	for attempt := 1; ; attempt++ {
 		version := env.Txn.SharedVersion()
-		tag, err := dropOnce(ctx, env, ex, d)
+		err := dropOnce(ctx, env, ex, d)
 		// An object that another session drops meanwhile has no owner any more, so authorization fails.
 		if !d.MissingOk || sqlerr.Code(err) != sqlerr.InsufficientPrivilege || env.Txn.SharedVersion() == version || attempt == stmt.MaxAttempts {
-			return tag, err
+			return "DROP " + syntax.ObjectTypeName(d.RemoveType), err
 		}
 		ex.Notices = ex.Notices[:notices]
 	}
 }
 
-func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.DropStmt) (string, error) {
+func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.DropStmt) error {
 	what := syntax.ObjectTypeName(d.RemoveType)
-	tag := "DROP " + what
 	dp := dropPlan{env: env, ex: ex, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
+	if d.RemoveType == pg.ObjectType_OBJECT_INDEX {
+		return dp.indexes(ctx, d.Objects)
+	}
 	if slices.Contains(relationKinds, d.RemoveType) {
 		for _, n := range d.Objects {
 			if err := ctx.Err(); err != nil {
-				return tag, err
+				return err
 			}
 			// The loop below reports lookup errors.
 			if rel, err := object.FindRelation(ctx, env, syntax.RangeVarOf(syntax.NameParts(n))); err == nil && rel != nil {
@@ -60,8 +62,6 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 			err = dp.schema(syntax.NameParts(n)[0])
 		case pg.ObjectType_OBJECT_FUNCTION:
 			err = dp.function(n.GetObjectWithArgs())
-		case pg.ObjectType_OBJECT_INDEX:
-			err = dp.index(ctx, syntax.NameParts(n))
 		case pg.ObjectType_OBJECT_POLICY:
 			parts := syntax.NameParts(n)
 			var cmd *pb.Command
@@ -70,20 +70,20 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 			}
 		default:
 			if !d.MissingOk {
-				return tag, sqlerr.New(sqlerr.UndefinedObject, "%s %q does not exist", strings.ToLower(what), strings.Join(syntax.NameParts(n), "."))
+				return sqlerr.New(sqlerr.UndefinedObject, "%s %q does not exist", strings.ToLower(what), strings.Join(syntax.NameParts(n), "."))
 			}
 			ex.NoticeSkipped(strings.ToLower(what), strings.Join(syntax.NameParts(n), "."), false)
 		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return tag, err
+			return err
 		}
 	}
 	if err := dp.references(); err != nil {
-		return tag, err
+		return err
 	}
 	callers, err := dp.checkUnreferenced()
 	if err != nil {
-		return tag, err
+		return err
 	}
 	if len(dp.temporary) > 0 {
 		env.Txn.SaveTemps()
@@ -93,13 +93,13 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 	}
 	trees, err := dp.starTreeCommands(ctx)
 	if err != nil {
-		return tag, err
+		return err
 	}
 	for _, cmd := range dp.cmds {
 		// Another session may drop the same objects before this one commits.
 		cmd.MissingOk = d.MissingOk && cmd.GetChangeTable() == nil
 	}
-	return tag, preserveCalls(ctx, env, callers, func() error {
+	return preserveCalls(ctx, env, callers, func() error {
 		return object.Apply(ctx, env, ex, ddl.DependentObjects, append(dp.cmds, trees...)...)
 	})
 }
@@ -176,18 +176,37 @@ func (dp *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 // describeDependents names the objects and the foreign keys of other tables that cannot outlive a table.
 func describeDependents(c catalog.Reader, id uint32, raw string) (names []string) {
 	for _, o := range c.Dependents(id) {
-		if p, err := access.ReadPolicy(o); o.Kind == access.KindPolicy && err == nil && c.ByID(p.Table) != nil {
-			names = append(names, catalog.PolicyTitle(p)+" on table "+c.ByID(p.Table).Raw)
-		} else {
-			names = append(names, o.Kind+" "+o.Name)
-		}
+		names = append(names, describeDependent(c, o))
 	}
 	for _, ref := range c.Referring(raw) {
 		if ref.Table.Name != raw {
-			names = append(names, "constraint "+ref.Key.Name+" on table "+ref.Table.Name)
+			names = append(names, describeReferrer(ref))
 		}
 	}
 	return names
+}
+
+func describeDependent(c catalog.Reader, o *pb.SQLObject) string {
+	if p, err := access.ReadPolicy(o); o.Kind == access.KindPolicy && err == nil {
+		if table := c.ByID(p.Table); table != nil {
+			return catalog.PolicyTitle(p) + " on table " + table.Raw
+		}
+	}
+	return o.Kind + " " + o.Name
+}
+
+func describeReferrer(ref catalog.Referrer) string {
+	return "constraint " + ref.Key.Name + " on table " + ref.Table.Name
+}
+
+// dependentError is the error for dropping something on which other objects depend, without CASCADE.
+func dependentError(what string, dependents ...string) error {
+	details := make([]string, len(dependents))
+	for i, d := range dependents {
+		details[i] = d + " depends on " + what
+	}
+	return sqlerr.New(ddl.DependentObjects, "cannot drop %s because other objects depend on it", what).
+		WithDetail("%s", strings.Join(details, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
 // starTreeCommands returns the commands that remove the star-tree indexes of the dropped
@@ -282,12 +301,25 @@ func (dp *dropPlan) function(f *pg.ObjectWithArgs) error {
 	return dp.table(o.Id, o.Name, o)
 }
 
+// indexes drops indexes one after another in one transaction. It does not collect commands, because each drop changes
+// the table definition that the next one edits.
+func (dp *dropPlan) indexes(ctx context.Context, names []*pg.Node) error {
+	return dp.env.Txn.Atomically(ctx, func() error {
+		for _, n := range names {
+			if err := cmp.Or(dp.index(ctx, syntax.NameParts(n)), ctx.Err()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 func (dp *dropPlan) index(ctx context.Context, name []string) error {
 	v := syntax.RangeVarOf(name)
 	if path := dp.env.Settings.SearchPath(); v.Schemaname == "" {
 		for _, space := range path[:max(slices.Index(path, catalog.TempSchema), 0)] {
 			if o := indexNamed(dp.env, space, v.Relname); o != nil {
-				return dropIndex(ctx, dp.env, dp.ex, o)
+				return dropIndex(ctx, dp.env, dp.ex, o, dp.cascade)
 			}
 		}
 	}
@@ -295,9 +327,13 @@ func (dp *dropPlan) index(ctx context.Context, name []string) error {
 		return nil
 	}
 	o := indexNamed(dp.env, v.Schemaname, v.Relname)
-	switch {
-	case o != nil:
-		return dropIndex(ctx, dp.env, dp.ex, o)
+	if o != nil {
+		return dropIndex(ctx, dp.env, dp.ex, o, dp.cascade)
+	}
+	switch rel := tableOfKeyIndex(dp.env, v); {
+	case rel != nil:
+		return sqlerr.New(ddl.DependentObjects, "cannot drop index %[1]s because constraint %[1]s on table %[2]s requires it", v.Relname, rel.Raw).
+			WithHint("Use ALTER TABLE … DROP CONSTRAINT instead.")
 	case dp.missingOk:
 		dp.ex.NoticeSkipped("index", v.Relname, false)
 		return nil
@@ -308,34 +344,22 @@ func (dp *dropPlan) index(ctx context.Context, name []string) error {
 
 // references drops the foreign keys that reference dropped tables, or fails without CASCADE.
 func (dp *dropPlan) references() error {
-	edited := map[uint32]bool{}
+	var refs []catalog.Referrer
+	c := dp.env.Catalog()
 	for _, raw := range dp.tables {
-		for _, ref := range dp.env.Catalog().Referring(raw) {
-			if slices.Contains(dp.tables, ref.Table.Name) || edited[ref.Table.ID] {
+		for _, ref := range c.Referring(raw) {
+			if slices.Contains(dp.tables, ref.Table.Name) {
 				continue
 			}
-			what := "constraint " + ref.Key.Name + " on table " + ref.Table.Name
 			if !dp.cascade {
-				return sqlerr.New(ddl.DependentObjects, "cannot drop table %s because other objects depend on it", raw).
-					WithDetail("%s depends on table %s", what, raw).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+				return dependentError("table "+raw, describeReferrer(ref))
 			}
-			dp.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+what)
-			edited[ref.Table.ID] = true
-			rel, err := object.TableByID(dp.env, ref.Table.ID, ref.Table.Name)
-			if err != nil {
-				return err
-			}
-			cmd, err := object.EditCommand(dp.env, dp.ex, rel, func(t *ddl.Table) error {
-				t.Schema.ForeignKeys = slices.DeleteFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(dp.tables, f.Table) })
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-			dp.cmds = append(dp.cmds, cmd)
+			refs = append(refs, ref)
 		}
 	}
-	return nil
+	cmds, err := dropForeignKeys(dp.env, dp.ex, refs)
+	dp.cmds = append(dp.cmds, cmds...)
+	return err
 }
 
 // dropOwned executes DROP OWNED. It requires an administrator, because a role could otherwise
@@ -401,19 +425,19 @@ func (dp *dropPlan) object(id uint32) error {
 // no CASCADE (the argument yes is false), any dependent object is an error.
 func dropDependents(env *stmt.Env, ex *stmt.Execution, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
 	var cmds []*pb.Command
-	var names string
+	var names []string
 	for _, o := range dependents {
 		cmds = append(cmds, dropView(env, o)...)
-		names += o.Kind + " " + o.Name + " depends on " + what + "\n"
+		name := describeDependent(env.Catalog(), o)
+		names = append(names, name)
 		if yes {
-			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+o.Kind+" "+o.Name)
+			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+name)
 		}
 	}
 	if len(dependents) == 0 || yes {
 		return cmds, nil
 	}
-	return nil, sqlerr.New(ddl.DependentObjects, "cannot drop %s because other objects depend on it", what).WithDetail("%s", names[:len(names)-1]).
-		WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+	return nil, dependentError(what, names...)
 }
 
 // dropView returns the commands that drop an object and, for a materialized view, its storage

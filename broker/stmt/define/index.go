@@ -70,6 +70,17 @@ func indexNamed(env *stmt.Env, schemaName, name string) *pb.SQLObject {
 	return nil
 }
 
+// tableOfKeyIndex returns the table whose primary key or unique constraint has the index v, or nil. The caller
+// must have tried indexNamed first.
+func tableOfKeyIndex(env *stmt.Env, v *pg.RangeVar) *catalog.ResolvedRelation {
+	for _, space := range searchedSchemas(env, v.Schemaname) {
+		if rel := env.Catalog().ByID(env.Catalog().TableOfIndex(space, v.Relname)); rel != nil && rel.Table != nil {
+			return rel
+		}
+	}
+	return nil
+}
+
 // isNameTaken reports whether a schema has an index, table, view or sequence with the given name. As in
 // PostgreSQL, they share one namespace.
 func isNameTaken(env *stmt.Env, space, name string) bool {
@@ -134,7 +145,7 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 	}
 	if x.Unique {
 		err = bindUniqueIndexes(ctx, env, t, rel.Table)
-	} else if err = checkIndexExpressions(ctx, env, rel, index); err == nil {
+	} else if err = checkIndexExpressions(ctx, env, rel.Table, index.Parts, index.Where); err == nil {
 		index.Parts, index.Where, err = rewriteIndexExpressions(ctx, env, rel.Table, index.Parts, index.Where)
 	}
 	if err != nil {
@@ -158,11 +169,30 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 	})
 }
 
+// recheckIndexes checks the expressions of the indexes in which the new definition t changes the type of a column.
+// An invalid one would keep a dump of the table from being restored.
+func recheckIndexes(ctx context.Context, env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) error {
+	old, next := rel.Table.Schema, &schema.Table{Name: t.Schema.Name, Schema: t.Schema, Config: rel.Table.Config}
+	retyped := func(id uint32) bool {
+		return old.Fields[old.IndexID(id)].Type != t.Schema.Fields[t.Schema.IndexID(id)].Type
+	}
+	for o, x := range indexesOf(env, rel.ID) {
+		if x.UsesDroppedColumn(t.Schema) || !slices.ContainsFunc(slices.Collect(maps.Values(x.Names)), retyped) {
+			continue
+		}
+		current := x.ExpressionIndex(t.Schema, o.Name)
+		if err := checkIndexExpressions(ctx, env, next, current.Parts, current.Where); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkIndexExpressions checks that the keys and the predicate of an index are expressions over one
 // row.
-func checkIndexExpressions(ctx context.Context, env *stmt.Env, rel *catalog.ResolvedRelation, x *ddl.Index) error {
-	for _, part := range x.Parts {
-		e, err := constraint.CompileRowExpr(ctx, env, rel.Table, part, "an index")
+func checkIndexExpressions(ctx context.Context, env *stmt.Env, table *schema.Table, parts []string, predicate string) error {
+	for _, part := range parts {
+		e, err := constraint.CompileRowExpr(ctx, env, table, part, "an index")
 		if err != nil {
 			return err
 		}
@@ -170,10 +200,10 @@ func checkIndexExpressions(ctx context.Context, env *stmt.Env, rel *catalog.Reso
 			return sqlerr.New("42P17", "index expression %s does not reference any column", part)
 		}
 	}
-	if x.Where == "" {
+	if predicate == "" {
 		return nil
 	}
-	where, err := constraint.CompileRowExpr(ctx, env, rel.Table, x.Where, "an index")
+	where, err := constraint.CompileRowExpr(ctx, env, table, predicate, "an index")
 	if err == nil && where.Expr.Type() != schema.Bool {
 		err = sqlerr.New(sqlerr.DatatypeMismatch, "argument of WHERE must be type boolean, not type %s", where.Expr.Type())
 	}
@@ -195,7 +225,7 @@ func indexName(env *stmt.Env, rel *catalog.ResolvedRelation, x *pg.IndexStmt) st
 }
 
 // dropIndex removes an index from its table's definition, and drops its catalog object.
-func dropIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o *pb.SQLObject) error {
+func dropIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o *pb.SQLObject, cascade bool) error {
 	var own ddl.Index
 	if err := json.Unmarshal(o.Definition, &own); err != nil {
 		return err
@@ -210,14 +240,17 @@ func dropIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o *pb.SQL
 	if rel == nil {
 		return sqlerr.New(sqlerr.UndefinedTable, "the table of index %q does not exist", o.Name)
 	}
-	if err := checkIndexUnreferenced(env, rel, catalog.BaseName(o.Name)); err != nil {
+	var referrers []*pb.Command
+	cmds, err := editHybrid(env, ex, rel, func(t *ddl.Table) (err error) {
+		if err = t.Cascade(cascade, func() error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil }); err == nil {
+			referrers, err = cascadeToReferrers(env, ex, rel, t)
+		}
 		return err
-	}
-	cmds, err := editHybrid(env, ex, rel, func(t *ddl.Table) error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil })
+	})
 	if err != nil {
 		return err
 	}
-	if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
+	if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, append(referrers, cmds...)...); err != nil {
 		return err
 	}
 	return object.Apply(ctx, env, ex, ddl.DependentObjects, ddl.DropObject(o))

@@ -28,9 +28,9 @@ func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw st
 		case rel != nil && rel.Raw == raw, rel == nil && ref.To.Relname == catalog.BaseName(raw):
 		case rel == nil:
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
-		case rel.Temporary || rel.Table == nil || rel.Offline != nil || rel.Table.Source().HasStream():
+		case rel.Temporary || rel.Table == nil || rel.Offline != nil || rel.Table.Source().HasStream() || rel.Table.Model().KeepsHistory():
 			return sqlerr.New(sqlerr.WrongObjectType, "a foreign key cannot reference relation %q because it is not a regular table", ref.To.Relname).At(loc).
-				WithDetail("Views, temporary tables and tables that ingest from a stream cannot be referenced.")
+				WithDetail("Views, temporary tables, temporal tables and tables that ingest from a stream cannot be referenced.")
 		default:
 			f.Table, keys, other = rel.Raw, rel.Table.Keys(), rel.Table.Schema
 			t.ReferencedIDs[rel.Raw] = rel.Table.ID
@@ -75,45 +75,44 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 	return sqlerr.New(ddl.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", catalog.BaseName(other.Name))
 }
 
-// checkKeysRemain rejects dropping or converting a unique key that a foreign key references. t is the
-// new definition of the table.
-func checkKeysRemain(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) error {
+// cascadeToReferrers returns the commands that drop the foreign keys of other tables which reference
+// t.CascadedKeys. It rejects dropping or converting any other key that a foreign key references. t is the new
+// definition of the table.
+func cascadeToReferrers(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, t *ddl.Table) ([]*pb.Command, error) {
 	old := rel.Table.Schema
+	var dropped []catalog.Referrer
 	for _, ref := range env.Catalog().Referring(rel.Raw) {
-		if ref.Key.Table == "" && t.Foreign(ref.Key.Name) == nil {
+		own := ref.Key.Table == ""
+		if own && t.Foreign(ref.Key.Name) == nil {
 			continue // the statement drops the foreign key too
 		}
-		remains := slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, ref.Key.Keys) })
+		if t.CascadesTo(&ref.Key) {
+			if !own { // otherwise the statement has added a new foreign key of the same name
+				dropped = append(dropped, ref)
+			}
+			continue
+		}
+		remains := t.HasKey(ref.Key.Keys)
 		for _, name := range ref.Key.Keys {
 			id := old.Fields[old.Index(name)].ID
 			if t.Converts(id) {
-				return ddl.ConvertedForeignKey()
+				return nil, ddl.ConvertedForeignKey()
 			}
 			remains = remains && t.Schema.IndexID(id) >= 0
 		}
 		if !remains {
-			return referencedKeyError(rel, ref)
+			return nil, dependentError("a key of table "+rel.Raw, describeReferrer(ref))
 		}
 	}
-	return nil
+	return dropForeignKeys(env, ex, dropped)
 }
 
-// checkIndexUnreferenced rejects dropping a unique index that a foreign key needs.
-func checkIndexUnreferenced(env *stmt.Env, rel *catalog.ResolvedRelation, index string) error {
-	for _, ref := range env.Catalog().Referring(rel.Raw) {
-		other := func(u schema.Unique) bool {
-			return slices.Equal(u.Columns, ref.Key.Keys) && (!u.Index || u.Name != index)
-		}
-		if !slices.ContainsFunc(rel.Table.Keys(), other) {
-			return referencedKeyError(rel, ref)
-		}
-	}
-	return nil
-}
-
-func referencedKeyError(rel *catalog.ResolvedRelation, ref catalog.Referrer) error {
-	return sqlerr.New(ddl.DependentObjects, "cannot drop a key of table %s because other objects depend on it", rel.Raw).
-		WithDetail("constraint %s on table %s depends on it", ref.Key.Name, ref.Table.Name).WithHint("Drop that constraint first.")
+// dropForeignKeys returns the commands that drop foreign keys as a result of CASCADE.
+func dropForeignKeys(env *stmt.Env, ex *stmt.Execution, refs []catalog.Referrer) ([]*pb.Command, error) {
+	return editForeignKeys(env, ex, refs, func(t *ddl.Table, name string) {
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to constraint "+name+" on table "+t.Schema.Name)
+		t.Schema.ForeignKeys = slices.DeleteFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == name })
+	})
 }
 
 // setTakenNames sets t.NameTaken and t.IsRelation for the table named raw. old is its definition before
@@ -129,22 +128,26 @@ func setTakenNames(env *stmt.Env, t *ddl.Table, raw string, old *schema.Table) {
 
 // editReferencingKeys returns the commands that apply change to every foreign key in another table
 // that references the table named raw.
-func editReferencingKeys(env *stmt.Env, ex *stmt.Execution, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
-	seen := map[uint32]bool{}
-	for _, ref := range env.Catalog().Referring(raw) {
-		if ref.Table.Name == raw || seen[ref.Table.ID] {
-			continue
+func editReferencingKeys(env *stmt.Env, ex *stmt.Execution, raw string, change func(*schema.ForeignKey)) ([]*pb.Command, error) {
+	refs := slices.DeleteFunc(slices.Clone(env.Catalog().Referring(raw)), func(ref catalog.Referrer) bool { return ref.Table.Name == raw })
+	return editForeignKeys(env, ex, refs, func(t *ddl.Table, name string) { change(t.Foreign(name)) })
+}
+
+// editForeignKeys calls change with the table and the name of each foreign key, and returns one command for each
+// table that has changed.
+func editForeignKeys(env *stmt.Env, ex *stmt.Execution, refs []catalog.Referrer, change func(t *ddl.Table, name string)) (cmds []*pb.Command, err error) {
+	names := map[uint32][]string{} // by table
+	for _, ref := range refs {
+		names[ref.Table.ID] = append(names[ref.Table.ID], ref.Key.Name)
+	}
+	for _, ref := range refs {
+		if names[ref.Table.ID][0] != ref.Key.Name {
+			continue // the table was edited for its first foreign key
 		}
-		seen[ref.Table.ID] = true
-		rel, err := object.TableByID(env, ref.Table.ID, ref.Table.Name)
-		if err != nil {
-			return nil, err
-		}
-		cmd, err := object.EditCommand(env, ex, rel, func(t *ddl.Table) error {
-			for i := range t.Schema.ForeignKeys {
-				if f := &t.Schema.ForeignKeys[i]; f.Table == raw {
-					change(f)
-				}
+		// If this definition is outdated, the command fails its version check.
+		cmd, err := object.EditCommand(env, ex, &catalog.ResolvedRelation{Table: ref.Table}, func(t *ddl.Table) error {
+			for _, name := range names[ref.Table.ID] {
+				change(t, name)
 			}
 			return nil
 		})

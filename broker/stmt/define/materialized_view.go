@@ -139,7 +139,16 @@ func createRollup(
 		v.def.Empty = false
 		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view is populated despite WITH NO DATA, because it must keep the rows that expire from now on")
 	}
-	return withStorage(ctx, env, ex, v, t, func(store *schema.Table) error { return create(store.ID) })
+	return withStorage(ctx, env, ex, v, t, func(store *schema.Table) error {
+		// A concurrent change of the table's owner does not see the view. A new version of the ACL makes the two conflict.
+		if acl := env.Catalog().Object(access.ACLID(base.ID)); acl != nil {
+			put := &pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: acl, ExpectedVersion: acl.Version}}}
+			if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, put); err != nil {
+				return err
+			}
+		}
+		return create(store.ID)
+	})
 }
 
 // editRollups returns the commands that apply change to the table whose segments store a

@@ -160,7 +160,25 @@ func moveToSchema(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stm
 	if err != nil {
 		return tag, err
 	}
-	return tag, renameRelation(ctx, env, ex, rel, at.Raw, name)
+	return tag, env.Txn.Atomically(ctx, func() error {
+		if err := renameRelation(ctx, env, ex, rel, at.Raw, name); err != nil || rel.Table == nil {
+			return err
+		}
+		return moveSequences(ctx, env, ex, rel.Table, at.Schema)
+	})
+}
+
+// moveSequences moves the sequences that a table owns to the table's new schema, as PostgreSQL does.
+func moveSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *schema.Table, space string) error {
+	for i := range t.Schema.Fields {
+		for _, seq := range env.Catalog().SequencesOf(t.ID, t.Schema.Fields[i].ID) {
+			rel, name := &catalog.ResolvedRelation{ID: seq.Object.Id, Raw: seq.Object.Name, Object: seq.Object}, catalog.BaseName(seq.Object.Name)
+			if err := renameRelation(ctx, env, ex, rel, schema.JoinSchema(space, name), name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // renameRelation renames a relation or moves it to another schema.
@@ -268,13 +286,11 @@ func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.R
 // which has the name of the constraint.
 func renameKeyIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.RenameStmt) error {
 	name := n.Relation.Relname
-	for _, space := range searchedSchemas(env, n.Relation.Schemaname) {
-		if rel := env.Catalog().ByID(env.Catalog().TableOfIndex(space, name)); rel != nil && rel.Table != nil {
-			if isNameTaken(env, space, n.Newname) {
-				return ddl.DuplicateRelationError(n.Newname)
-			}
-			return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error { _, err := t.RenameConstraint(name, n.Newname); return err })
+	if rel := tableOfKeyIndex(env, n.Relation); rel != nil {
+		if space, _ := schema.SplitSchema(rel.Raw); isNameTaken(env, cmp.Or(space, schema.PublicSchema), n.Newname) {
+			return ddl.DuplicateRelationError(n.Newname)
 		}
+		return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error { _, err := t.RenameConstraint(name, n.Newname); return err })
 	}
 	if n.MissingOk {
 		ex.NoticeSkipped("relation", name, false)

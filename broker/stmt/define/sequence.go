@@ -53,6 +53,16 @@ func ownerOf(seq *catalog.Sequence) []uint32 {
 	return []uint32{seq.Table}
 }
 
+// ownerColumn returns the OWNED BY column of a sequence, or nil.
+func ownerColumn(env *stmt.Env, seq *catalog.Sequence) *schema.Field {
+	if rel := env.Catalog().ByID(seq.Table); rel != nil {
+		if i := rel.Columns.Schema.IndexID(seq.Column); i >= 0 {
+			return &rel.Columns.Schema.Fields[i]
+		}
+	}
+	return nil
+}
+
 // alterSequence executes ALTER SEQUENCE. Values that brokers have preallocated are discarded, which
 // leaves a gap in the sequence.
 func alterSequence(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
@@ -86,7 +96,8 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 	if err != nil {
 		return nil, err
 	}
-	if at := env.Txn.UncommittedSequence(&catalog.ResolvedSequence{Sequence: def, Object: o}); at != nil {
+	seq := &catalog.ResolvedSequence{Sequence: def, Object: o}
+	if at := env.Txn.UncommittedSequence(seq); at != nil {
 		def.Last, def.Called = at.Last, at.Called
 	} else {
 		now, err := env.Txn.DDLApplier.AllocateSequence(ctx, o.Id, 1)
@@ -107,8 +118,12 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 			def.Last, def.Called = def.LastOf(now.Allocated - 1)
 		}
 	}
+	owner := ownerColumn(env, def)
 	if err := sequenceOptions(ctx, env, def, options, false); err != nil {
 		return nil, err
+	}
+	if owner != nil && seq.IsIdentityOf(owner) && slices.ContainsFunc(options, func(n *pg.Node) bool { return n.GetDefElem().Defname == "owned_by" }) {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot change ownership of identity sequence")
 	}
 	// The count of allocated values must be reset, which happens only when the stored definition
 	// changes. The options may have changed nothing, so force a difference.
@@ -137,7 +152,7 @@ func sequenceOptions(ctx context.Context, env *stmt.Env, seq *catalog.Sequence, 
 		if !typ.IsInteger() {
 			return sqlerr.New(sqlerr.InvalidParameter, "sequence type must be smallint, integer, or bigint")
 		}
-		seq.Type = typ.String()
+		setSequenceType(seq, typ)
 	} else if t, ok := pgtype.ParseTypeName(seq.Type); ok {
 		typ = t
 	}
@@ -161,10 +176,10 @@ func sequenceOptions(ctx context.Context, env *stmt.Env, seq *catalog.Sequence, 
 	}
 	hasMin, errMin := number("minvalue", &seq.Min)
 	hasMax, errMax := number("maxvalue", &seq.Max)
-	if !hasMin && (isNew || given["minvalue"] != nil || given["as"] != nil) {
+	if !hasMin && (isNew || given["minvalue"] != nil) {
 		seq.Min = least
 	}
-	if !hasMax && (isNew || given["maxvalue"] != nil || given["as"] != nil) {
+	if !hasMax && (isNew || given["maxvalue"] != nil) {
 		seq.Max = most
 	}
 	hasStart, errStart := number("start", &seq.Start)
@@ -288,7 +303,7 @@ func changeSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, tab
 		var seq *catalog.ResolvedSequence
 		if rel := names.ByTableID(table); rel != nil {
 			if i := rel.Table.Schema.Index(c.Column); i >= 0 {
-				seq = names.Sequence(names.SequenceOf(table, rel.Table.Schema.Fields[i].ID))
+				seq = names.SequenceOf(table, &rel.Table.Schema.Fields[i])
 			}
 		}
 		if seq == nil {
@@ -314,7 +329,7 @@ func newSequence(ctx context.Context, env *stmt.Env, n ddl.SerialColumn) (*catal
 		}
 		s := rel.Columns.Schema
 		if i := s.Index(n.Column); i >= 0 {
-			if from := env.Catalog().Sequence(env.Catalog().SequenceOf(rel.ID, s.Fields[i].ID)); from != nil {
+			if from := env.Catalog().SequenceOf(rel.ID, &s.Fields[i]); from != nil {
 				seq := *from.Sequence
 				seq.Last, seq.Called, seq.Set = seq.Start, false, 0
 				return &seq, nil
@@ -326,31 +341,37 @@ func newSequence(ctx context.Context, env *stmt.Env, n ddl.SerialColumn) (*catal
 }
 
 // followColumn returns the command that makes f, a column whose type has changed, the owner of its
-// sequence again. As in PostgreSQL, the sequence of an identity column takes the new type, and those
-// of its limits that were the limits of the old type change with it.
+// sequence again. As in PostgreSQL, the sequence of an identity column takes the new type.
 func followColumn(env *stmt.Env, seq *catalog.ResolvedSequence, f *schema.Field) (*pb.Command, error) {
 	def := *seq.Sequence
 	def.Column = f.ID
 	if at := env.Txn.UncommittedSequence(seq); at != nil {
 		def.Last, def.Called = at.Last, at.Called
 	}
-	if was, ok := pgtype.ParseTypeName(def.Type); ok && f.Identity != "" {
-		wasLeast, wasMost := boundsOf(was)
-		least, most := boundsOf(f.Type)
-		if def.Min == wasLeast {
-			def.Min = least
-		}
-		if def.Max == wasMost {
-			def.Max = most
-		}
-		if min(def.Min, def.Start, def.Last) < least || max(def.Max, def.Start, def.Last) > most {
+	if seq.IsIdentityOf(f) {
+		setSequenceType(&def, f.Type)
+		if least, most := boundsOf(f.Type); min(def.Min, def.Start, def.Last) < least || max(def.Max, def.Start, def.Last) > most {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "the values of sequence %q are out of range for data type %s", seq.Object.Name, f.Type)
 		}
-		def.Type = f.Type.String()
 	}
 	cmd, err := ddl.PutObjectCommand(ddl.CopyObject(seq.Object, seq.Object.Name), catalog.Definition{Sequence: &def})
 	cmd.GetPutObject().KeepAllocated = true
 	return cmd, err
+}
+
+// setSequenceType changes the type of a sequence. As in PostgreSQL, a limit changes with it only if it was the
+// limit of the old type.
+func setSequenceType(seq *catalog.Sequence, typ schema.Type) {
+	was, _ := pgtype.ParseTypeName(seq.Type)
+	wasLeast, wasMost := boundsOf(was)
+	least, most := boundsOf(typ)
+	if seq.Min == wasLeast {
+		seq.Min = least
+	}
+	if seq.Max == wasMost {
+		seq.Max = most
+	}
+	seq.Type = typ.String()
 }
 
 // boundsOf returns the range of an integer type.

@@ -47,6 +47,7 @@ func retryChange(ctx context.Context, env *stmt.Env, ex *stmt.Execution, once fu
 			return err
 		}
 		env.Txn.RollbackTo(savepoint)
+		env.Authz.BeginDDL() // a change of roles may have caused the conflict, and the retry repeats all privilege checks
 		ex.Notices, ex.Runner = ex.Notices[:notices], env.OpenRunner(ex, false)
 	}
 }
@@ -161,7 +162,13 @@ func (c *tableChange) define(ctx context.Context, table *schema.Table, next *ddl
 	if cmd == nil || err != nil {
 		return table, err
 	}
-	cmd.GetChangeTable().Validated = validated
+	change := cmd.GetChangeTable()
+	change.Validated = validated
+	for _, x := range next.Fills {
+		if x.Replaces != 0 {
+			change.ReplacedColumns = append(change.ReplacedColumns, x.Replaces)
+		}
+	}
 	if err := object.Apply(ctx, c.env, c.ex, sqlerr.SerializationFailure, cmd); err != nil {
 		return nil, err
 	}
@@ -209,7 +216,7 @@ func (c *tableChange) fill(ctx context.Context, s *ddl.Staging) error {
 	if s.Marker != "" {
 		set, where = append(set, sql.As(sql.True(), s.Marker)), sql.IsNull(sql.Column(s.Marker))
 	}
-	update := sql.Update(syntax.PermanentTableRef(c.rel.Raw, ""), set)
+	update := sql.Update(syntax.PermanentTableRef(c.rel.Table, ""), set)
 	update.GetUpdateStmt().WhereClause = where
 	_, err := c.env.RunNested(ctx, &b, update)
 	return err
@@ -263,7 +270,7 @@ func (c *tableChange) updateAttachments(ctx context.Context, table *schema.Table
 		if f.ID == was.ID && f.Type == was.Type {
 			continue
 		}
-		if seq := names.Sequence(names.SequenceOf(c.rel.ID, was.ID)); seq != nil {
+		for _, seq := range names.SequencesOf(c.rel.ID, was.ID) {
 			add(followColumn(c.env, seq, f))
 		}
 	}

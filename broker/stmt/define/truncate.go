@@ -78,6 +78,8 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 				WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
 		}
 		c := txn.Change{Table: tab.ID, Name: tab.Schema.Name, Truncate: true, CatalogIndex: t.catalogIndex}
+		// The commit also removes the rows that others add until then.
+		c.Reauthorize = env.Authz.WatchPrivilege(tab.ID, access.Truncate)
 		if tab.Model().KeepsHistory() { // the table becomes empty but keeps its history
 			c.Rollback = clusterstate.RollbackToEmpty
 		}
@@ -110,16 +112,14 @@ func restartSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, ta
 	restart := []*pg.Node{{Node: &pg.Node_DefElem{DefElem: &pg.DefElem{Defname: "restart", Location: -1}}}}
 	for _, t := range tables {
 		for i := range t.Schema.Fields {
-			seq := env.Catalog().Sequence(env.Catalog().SequenceOf(t.ID, t.Schema.Fields[i].ID))
-			if seq == nil {
-				continue
-			}
-			cmd, err := changedSequence(ctx, env, seq.Object, restart)
-			if err == nil {
-				err = object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
-			}
-			if err != nil {
-				return err
+			for _, seq := range env.Catalog().SequencesOf(t.ID, t.Schema.Fields[i].ID) {
+				cmd, err := changedSequence(ctx, env, seq.Object, restart)
+				if err == nil {
+					err = object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
+				}
+				if err != nil {
+					return err
+				}
 			}
 		}
 	}

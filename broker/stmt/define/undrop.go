@@ -36,7 +36,8 @@ func undropTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 		return tag, err
 	}
 	d := list[0]
-	if err := env.Authz.CheckUndrop(d.Name); err != nil {
+	cmds := []*pb.Command{{Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: d.Id}}}}
+	if err := env.Authz.CheckUndrop(cmds[0], d.Name); err != nil {
 		return tag, err
 	}
 	space, name := schema.SplitSchema(d.Name)
@@ -47,7 +48,6 @@ func undropTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	if err := object.LimitRate(ctx, env, proto.Size(d.Table)); err != nil { // every node receives the definition again
 		return tag, err
 	}
-	cmds := []*pb.Command{{Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: d.Id}}}}
 	change, notices, err := dropStaleReferences(ctx, env, ex, d)
 	if err != nil {
 		return tag, err
@@ -56,7 +56,7 @@ func undropTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 		cmds = append(cmds, change)
 	}
 	notify := func(text string) { ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, text) }
-	if err := env.Txn.ApplyDDL(ctx, sqlerr.DuplicateTable, cmds, notify); err != nil {
+	if err := env.Txn.ApplyDDL(ctx, sqlerr.DuplicateTable, cmds, nil, notify); err != nil {
 		return tag, err
 	}
 	for _, text := range notices {

@@ -71,7 +71,8 @@ func addVersioningOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c
 	}
 	cmd.GetChangeTable().AddsVersioning, cmd.GetChangeTable().Validated = true, true
 	change := tableChange{env: env, ex: ex, verb: c.Name, rel: rel}
-	if err := cmp.Or(env.Authz.CheckDDL(cmd), checkKeysRemain(env, rel, t), change.checkSeesAllRows()); err != nil {
+	_, keysErr := cascadeToReferrers(env, ex, rel, t) // only a check, because the statement has no CASCADE
+	if err := cmp.Or(env.Authz.CheckDDL(cmd), keysErr, change.checkSeesAllRows()); err != nil {
 		return err
 	}
 	if err := env.Txn.Atomically(ctx, func() error { return change.version(ctx, def, cmd) }); err != nil {

@@ -200,19 +200,24 @@ func checkViewColumns(old *schema.Table, next []catalog.Column) error {
 	return nil
 }
 
-// stillValid reports whether a view or function can still be planned in catalog c, with the same
-// number of columns.
-func stillValid(ctx context.Context, env *stmt.Env, c catalog.Reader, o *pb.SQLObject) bool {
+// stillValid reports whether a view or function can still be planned, with the same number of columns.
+// If planning fails, it also returns the error.
+func stillValid(ctx context.Context, env *stmt.Env, o *pb.SQLObject) (bool, error) {
+	c := env.Catalog()
 	if o.Kind == catalog.KindFunction {
 		f := c.FunctionByID(o.Id)
-		return f != nil && validateFunction(ctx, env, f) == nil
+		if f == nil {
+			return false, nil
+		}
+		err := validateFunction(ctx, env, f)
+		return err == nil, err
 	}
 	d, err := c.ViewDefinition(o.Id)
 	if d == nil || err != nil {
-		return false
+		return false, err
 	}
 	q, err := env.AnalyzeQuery(ctx, d.Stmt, d.Catalog)
-	return err == nil && len(q.Columns) == len(d.Columns)
+	return err == nil && len(q.Columns) == len(d.Columns), err
 }
 
 // viewOptions parses the WITH options of CREATE VIEW. They affect security, so unknown ones are

@@ -186,6 +186,34 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 	return rule.Stmt.CheckQualifiers(cmp.Or(space, schema.PublicSchema), name)
 }
 
+// PolicyStillValid reports whether the expressions of the policy o can be planned in the transaction's catalog.
+// If planning fails, it also returns the error.
+func PolicyStillValid(ctx context.Context, env *stmt.Env, o *pb.SQLObject) (bool, error) {
+	c := env.Catalog()
+	p, err := access.ReadPolicy(o)
+	if err != nil {
+		return false, err
+	}
+	rel := c.ByID(p.Table)
+	if rel == nil || rel.Table == nil {
+		return false, nil
+	}
+	for _, text := range []string{p.Using, p.Check} {
+		if text == "" {
+			continue
+		}
+		rule, err := c.Rule(p, text, rel.Table)
+		if err == nil {
+			x := &plan.Restriction{Rows: [][]*plan.RowRule{{rule}}}
+			_, err = env.CompileRule(ctx, &plan.Relation{Table: rel.Table}, x, 0, plan.Options{DefinitionOnly: true})
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // PolicyToDrop returns the command that drops a policy or a mask, or nil if IF EXISTS skips it.
 // what is "policy" or "mask".
 func PolicyToDrop(ctx context.Context, env *stmt.Env, ex *stmt.Execution, table *pg.RangeVar, what, name string, missingOk bool) (*pb.Command, error) {

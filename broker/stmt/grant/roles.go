@@ -329,6 +329,7 @@ func DropRole(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Pr
 	const tag = "DROP ROLE"
 	d, a := p.Parsed.Node.GetDropRoleStmt(), env.Authz.Identity()
 	var cmds []*pb.Command
+	dropped := map[string]bool{}
 	for _, n := range d.Roles {
 		name := n.GetRoleSpec().GetRolename()
 		u := a.Model.Role(name)
@@ -351,11 +352,10 @@ func DropRole(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Pr
 				cmds = append(cmds, ddl.DropObject(o))
 			}
 		}
-		drop := access.PutRole(u, nil)
-		// Disable the check for concurrent changes to the role. In DROP ROLE a, b, dropping a can
-		// change the memberships of b, which would fail that check.
-		drop.GetPutUser().Checked = false
-		cmds = append(cmds, drop)
+		// In DROP ROLE a, b, the role b is no longer a member of a when its turn comes.
+		u = proto.CloneOf(u)
+		u.MemberOf = slices.DeleteFunc(u.MemberOf, func(m *pb.Membership) bool { return dropped[m.Role] })
+		cmds, dropped[name] = append(cmds, access.PutRole(u, nil)), true
 	}
 	return tag, object.Apply(ctx, env, ex, ddl.DependentObjects, cmds...)
 }

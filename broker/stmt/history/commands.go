@@ -57,8 +57,10 @@ func Prepare(p *stmt.Prepared, c *sql.Command) {
 
 // Execute implements stmt.Statement.
 func (c command) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
-	if err := authorizeCommand(ctx, env, c.Command); err != nil {
-		return err
+	if need := requiredPrivileges[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
+		if err := env.Authz.Require(need); err != nil {
+			return err
+		}
 	}
 	if commandColumns[c.Name] == nil {
 		if err := env.Authz.CheckDDL(); err != nil {
@@ -84,42 +86,22 @@ var requiredPrivileges = map[string]access.Privileges{
 	"RECEIPT": access.Audit,
 }
 
-// authorizeCommand checks the privileges for a command. Commands on the rows of a table also
-// require unrestricted read access.
-func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error {
-	privileges := env.Authz.Privileges()
-	if privileges.Can(access.Administer) {
-		return nil
-	}
-	if need := requiredPrivileges[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
-		if err := env.Authz.Require(need); err != nil {
-			return err
-		}
-	}
-	if c.Table == nil || c.Name == "ALTER TABLE" || c.Name == "CREATE TAG" {
-		return nil
-	}
-	rel, err := object.RequireRelation(ctx, env, c.Table)
+// temporalTable resolves the temporal table that a command names. Commands on its rows require unrestricted
+// read access. That is checked here, because the name could resolve to another table a second time.
+func temporalTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) (*schema.Table, error) {
+	rel, err := object.RequireRelation(ex.Ctx, env, c.Table)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	o, ok := env.Catalog().Protected(catalog.OID(rel.ID))
-	switch {
-	case !ok, c.Name == "VERIFY" && privileges.Can(access.Audit):
-	case !privileges.ReadsAll(o), c.Name == "ROLLBACK TABLE" && !privileges.On(o, 0).Has(access.AllCommands):
-		return authz.Denied(o)
-	}
-	return nil
-}
-
-// temporalTable resolves the temporal table that a command names.
-func temporalTable(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar) (*schema.Table, error) {
-	rel, err := object.RequireRelation(ex.Ctx, env, v)
-	switch {
-	case err != nil:
-		return nil, err
+	switch privileges := env.Authz.Privileges(); {
 	case !rel.Table.Model().KeepsHistory():
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", v.Relname).At(int(v.Location))
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", c.Table.Relname).At(int(c.Table.Location))
+	case !ok:
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q was dropped concurrently", c.Table.Relname)
+	case c.Name == "CREATE TAG", c.Name == "VERIFY" && privileges.Can(access.Audit):
+	case !privileges.ReadsAll(o), c.Name == "ROLLBACK TABLE" && !privileges.On(o, 0).Has(access.AllCommands):
+		return nil, authz.Denied(o)
 	}
 	return rel.Table, nil
 }

@@ -71,7 +71,7 @@ func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ERASE cannot run inside a transaction block")
 	}
-	t, err := temporalTable(env, ex, c.Table)
+	t, err := temporalTable(env, ex, c)
 	if err != nil {
 		return err
 	}

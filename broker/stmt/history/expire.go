@@ -54,7 +54,7 @@ var expireColumns = []plan.OutCol{
 // expireTable executes EXPIRE, which drops the history outside the RETAIN period. The rows are
 // removed in the background.
 func expireTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
-	t, err := temporalTable(env, ex, c.Table)
+	t, err := temporalTable(env, ex, c)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 
 // createHold executes CREATE HOLD. A legal hold protects rows from EXPIRE, ERASE and DROP.
 func createHold(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
-	t, err := temporalTable(env, ex, c.Table)
+	t, err := temporalTable(env, ex, c)
 	if err != nil {
 		return err
 	}

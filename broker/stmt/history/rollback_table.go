@@ -18,7 +18,7 @@ func rollbackTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ROLLBACK TABLE cannot run inside a transaction block")
 	}
-	t, err := temporalTable(env, ex, c.Table)
+	t, err := temporalTable(env, ex, c)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func createTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	var err error
 	typ := schema.Unknown
 	if c.Table != nil {
-		t, err := temporalTable(env, ex, c.Table)
+		t, err := temporalTable(env, ex, c)
 		if err != nil {
 			return err
 		}

@@ -78,7 +78,7 @@ func combineResults(results []commitResult) *column.Batch {
 // verifyTable executes VERIFY. It recomputes the hashes of all commits, and compares the
 // table's rows with their digests.
 func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
-	t, err := temporalTable(env, ex, c.Table)
+	t, err := temporalTable(env, ex, c)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func Apply(ctx context.Context, env *stmt.Env, ex *stmt.Execution, whenTaken str
 	if err := Admit(ctx, env, cmds...); err != nil {
 		return err
 	}
-	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
+	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, env.Authz.WatchActions(), func(w string) { ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
 }
 
 // Admit authorizes DDL commands, and waits until the user may add them to the controllers' log.

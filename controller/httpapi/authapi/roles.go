@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
@@ -86,8 +85,7 @@ func (h *Handlers) dropRole(r *http.Request, name string) (any, error) {
 	if err := cmp.Or(h.Authz.CheckRoleChange(r.Context(), u, nil), s.ReplaceGrants(edits, name, nil)); err != nil {
 		return nil, err
 	}
-	drop := &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name}, Deleted: true}}}
-	if err := h.Cluster.ProposeAll(r.Context(), append(edits.Commands(), drop)); err != nil {
+	if err := h.Cluster.ProposeAll(r.Context(), append(edits.Commands(), access.PutRole(u, nil))); err != nil {
 		return nil, err
 	}
 	h.Log.Info("user deleted", "user", name, "by", auth.User(r.Context()))

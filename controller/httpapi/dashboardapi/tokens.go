@@ -57,6 +57,10 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 	if req.FilteredTables, err = h.tableIDs(doc.Filters); err != nil {
 		return nil, err
 	}
+	req.RoleIDs = map[string]string{}
+	for _, role := range doc.Roles {
+		req.RoleIDs[role] = access.ID(h.Cluster.State().User(role))
+	}
 	if doc.Dashboard != "" {
 		r.SetPathValue("dashboard", doc.Dashboard)
 		o, d, err := h.dashboardOf(r)

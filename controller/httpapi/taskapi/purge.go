@@ -83,9 +83,15 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 			return nil, apierr.Invalid("where: %v", err)
 		}
 	}
+	// The table may have been renamed while the body arrived.
+	st := h.Cluster.State()
+	parts := st.TablesNamed(st.Table(tab.Id).GetName())
+	if len(parts) == 0 {
+		return nil, apierr.NotFound("table %q was dropped concurrently", tab.Name)
+	}
 	// The number of rows that a predicate matches, and whether it fails, reveal the table's values.
 	// A purge of dropped columns alone has no predicate.
-	if err := h.Authz.RequireAllRows(r.Context(), h.Cluster.State().TablesNamed(tab.Name)); err != nil && (!keepsRows || req.DryRun) {
+	if err := h.Authz.RequireAllRows(r.Context(), parts); err != nil && (!keepsRows || req.DryRun) {
 		return nil, err
 	}
 	if req.DryRun {

@@ -38,7 +38,7 @@ func findJSONMatch(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexRe
 	if x == nil {
 		return nil, nil
 	}
-	cond, err := jsonfn.ParseJSONMatch(string(text.B))
+	cond, err := jsonfn.ParseJSONMatch(ctx, string(text.B))
 	if err != nil {
 		return nil, err
 	}

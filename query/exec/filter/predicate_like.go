@@ -24,7 +24,8 @@ type patternMatcher struct {
 
 // asPatternMatcher recognizes LIKE, ILIKE, ~, REGEXP_LIKE and their negations on column i with a
 // constant pattern.
-func asPatternMatcher(e plan.Expr, i int) (m patternMatcher, ok bool) {
+func asPatternMatcher(ctx *fn.Context, e plan.Expr, i int) (m patternMatcher, ok bool) {
+	regexpMatcher := func(pattern string) (patternMatcher, error) { return compileRegexp(ctx, pattern) }
 	for _, op := range []struct {
 		name    string
 		compile func(pattern string) (patternMatcher, error)
@@ -62,8 +63,8 @@ func compileLike(pattern string, fold bool) (m patternMatcher, err error) {
 	return m, nil
 }
 
-func regexpMatcher(pattern string) (m patternMatcher, err error) {
-	re, err := textfn.CompileRegexp(pattern, "")
+func compileRegexp(ctx *fn.Context, pattern string) (m patternMatcher, err error) {
+	re, err := textfn.CompileRegexp(ctx, pattern, "")
 	if err != nil {
 		return m, err
 	}
@@ -79,7 +80,7 @@ func (flt *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.E
 	if !c.CanLookup() || !c.Type.IsText() || !plainOrder(c.Type) {
 		return set, false, 0, false
 	}
-	m, ok := asPatternMatcher(e, i)
+	m, ok := asPatternMatcher(ctx, e, i)
 	if !ok {
 		return set, false, 0, false
 	}

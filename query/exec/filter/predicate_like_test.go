@@ -15,7 +15,7 @@ import (
 )
 
 func TestDictionaryRegexpIsCanceled(t *testing.T) {
-	test, err := regexpMatcher(strings.Repeat("[ab]{200}", 10) + "c")
+	test, err := compileRegexp(nil, strings.Repeat("[ab]{200}", 10)+"c")
 	if err != nil {
 		t.Fatal(err)
 	}

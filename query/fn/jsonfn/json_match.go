@@ -17,17 +17,19 @@ func registerJSONMatch(r *fn.Registry) {
 }
 
 // ParseJSONMatch parses the condition of json_match.
-func ParseJSONMatch(cond string) (*jsonmatch.Cond, error) {
-	c, err := jsonmatch.Parse(cond)
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid JSON_MATCH condition: %w", err)
-	}
-	return c, nil
+func ParseJSONMatch(ctx *fn.Context, cond string) (*jsonmatch.Cond, error) {
+	return fn.Compile(ctx, func() (*jsonmatch.Cond, error) {
+		c, err := jsonmatch.Parse(cond)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid JSON_MATCH condition: %w", err)
+		}
+		return c, nil
+	})
 }
 
 func jsonMatch(c *fn.Call, i int) error {
 	m, err := fn.Memoize(c, func() (*jsonmatch.Matcher, error) {
-		cond, err := ParseJSONMatch(c.Str(1, i))
+		cond, err := ParseJSONMatch(c.Ctx, c.Str(1, i))
 		if err != nil {
 			return nil, err
 		}

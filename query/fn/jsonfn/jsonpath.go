@@ -40,7 +40,7 @@ func registerJSONPath(r *fn.Registry) {
 // newEvaluator prepares the evaluation of row i. The arguments are the document, the path and,
 // optionally, the variables and the silent flag.
 func (o pathOptions) newEvaluator(c *fn.Call, i int) (*pathEvaluator, error) {
-	path, err := fn.Memoize(c, func() (*textio.JSONPath, error) { return textio.CompileJSONPath(c.Str(1, i)) }, 1)
+	path, err := fn.Memoize(c, func() (*textio.JSONPath, error) { return textio.CompileJSONPath(c.Ctx, c.Str(1, i)) }, 1)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package jsonfn
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math/big"
 	"slices"
@@ -113,8 +114,9 @@ type pathEvaluator struct {
 	inPredicate bool
 	// foreignObjects counts the objects outside the document to which .keyvalue() has given an id.
 	foreignObjects int
-	// descent is the number of levels that all running .** steps have entered together.
-	descent int
+	// depth is the number of running steps, plus the levels that those of type .** have entered. The statement
+	// has been charged for the stack of chargedDepth.
+	depth, chargedDepth int
 	// held is the size in bytes of the sequences and computed items in use. reserved is the part of its
 	// peak that has been charged to the statement.
 	held, reserved int
@@ -210,12 +212,35 @@ func (e *pathEvaluator) mismatch(code, format string, args ...any) error {
 	return sqlerr.New(code, format, args...)
 }
 
+const (
+	// maxDepth limits pathEvaluator.depth, because a stack overflow ends the process. Each nested filter can
+	// start again at $, so the depth of the document is not a limit.
+	maxDepth = 12_000
+	// stackBytesPerLevel estimates the stack of one level. It is charged for levelsPerCharge levels at a time.
+	stackBytesPerLevel, levelsPerCharge = 1 << 10, 256
+)
+
+// enter begins a level of recursion. The caller must call leave, even after an error.
+func (e *pathEvaluator) enter() error {
+	switch e.depth++; {
+	case e.depth > maxDepth:
+		return sqlerr.New(sqlerr.StatementTooComplex, "jsonpath descends more than %d levels deep", maxDepth)
+	case e.depth < e.chargedDepth+levelsPerCharge:
+		return nil
+	}
+	e.chargedDepth = e.depth
+	return e.call.Reserve(levelsPerCharge * stackBytesPerLevel)
+}
+
+func (e *pathEvaluator) leave() { e.depth-- }
+
 // eval applies s and its successors to an item.
 func (e *pathEvaluator) eval(s *textio.PathStep, it *item, emit emitFunc) error {
 	if s == nil {
 		return emit(it)
 	}
-	if err := e.call.CountSteps(1 + len(it.text)/16); err != nil {
+	defer e.leave()
+	if err := cmp.Or(e.enter(), e.call.CountSteps(1+len(it.text)/16)); err != nil {
 		return err
 	}
 	next := func(it *item) error { return e.eval(s.Next, it, emit) }
@@ -346,10 +371,6 @@ func (e *pathEvaluator) subscript(s *textio.PathStep, it *item, last int) (int, 
 	return int(index), nil
 }
 
-// maxDescent limits pathEvaluator.descent, because a stack overflow ends the process. Each nested filter can
-// start again at $, so the depth of the document is not a limit.
-const maxDescent = 20_000
-
 // descend evaluates .** in document order. The level {last} selects the scalars below the item.
 func (e *pathEvaluator) descend(s *textio.PathStep, it *item, level int, emit emitFunc) error {
 	isLeaf := level > 0 && it.kind() != "array" && it.kind() != "object"
@@ -367,11 +388,10 @@ func (e *pathEvaluator) descend(s *textio.PathStep, it *item, level int, emit em
 	if err := e.call.CountSteps(len(it.text) / 16); err != nil {
 		return err
 	}
-	if e.descent >= maxDescent {
-		return sqlerr.New(sqlerr.StatementTooComplex, "jsonpath descends more than %d levels deep", maxDescent)
+	defer e.leave()
+	if err := e.enter(); err != nil {
+		return err
 	}
-	e.descent++
-	defer func() { e.descent-- }()
 	return e.each(it.split(), func(child *item) error { return e.descend(s, child, level+1, emit) })
 }
 

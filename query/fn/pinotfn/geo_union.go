@@ -37,7 +37,7 @@ const (
 // Union is the finalizer of ST_UNION: the planar union of geometries. The rounding of intersection
 // points depends on their order, so sorted input also makes the result deterministic.
 func Union(group Group, out *column.Vector) error {
-	tree := unionTree{check: group.Check}
+	tree := unionTree{group: group}
 	var previous []byte
 	for args, i := group.Next(); args != nil; args, i = group.Next() {
 		if bytes.Equal(args[0].Bytes(i), previous) { // also skips empty values, which come first
@@ -77,7 +77,7 @@ func Union(group Group, out *column.Vector) error {
 
 // unionTree holds the geometries that have not been merged yet, at most unionFanIn on each level.
 type unionTree struct {
-	check  func(bytes int64) error
+	group  Group
 	levels [][]geo.Geometry
 }
 
@@ -96,8 +96,10 @@ func (t *unionTree) add(level int, g *geo.Geometry) error {
 
 // promote moves the union of a level to the next level.
 func (t *unionTree) promote(level int) error {
-	g, err := unite(t.check, t.levels[level])
-	if err != nil {
+	var g *geo.Geometry
+	var err error
+	canceled := t.group.InTurn(func() { g, err = unite(t.group.Check, t.levels[level]) })
+	if err := cmp.Or(canceled, err); err != nil {
 		return err
 	}
 	t.levels[level] = nil

@@ -11,6 +11,8 @@ type Group interface {
 	// Check returns an error if the statement was canceled, or if it cannot use that many bytes of
 	// working memory.
 	Check(bytes int64) error
+	// InTurn runs slow work that cannot be interrupted; see resource.Account.InTurn.
+	InTurn(work func()) error
 }
 
 // Finalizer appends the result of an aggregate for one group to out. It need not read all rows.

@@ -24,7 +24,7 @@ func pinotRegexp(c *fn.Call, i int) (*regex.Regexp, error) {
 		if len(c.Args) > 5 && c.Str(5, i) == "i" {
 			flags = "i"
 		}
-		return textfn.CompileRegexp(c.Str(1, i), flags)
+		return textfn.CompileRegexp(c.Ctx, c.Str(1, i), flags)
 	}, 1, 5)
 }
 

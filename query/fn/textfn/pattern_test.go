@@ -28,7 +28,7 @@ func TestLikeNeedle(t *testing.T) {
 func TestRegexpLiterals(t *testing.T) {
 	f := func(pattern, flags, prefix, needle string, only bool) {
 		t.Helper()
-		re, err := CompileRegexp(pattern, flags)
+		re, err := CompileRegexp(nil, pattern, flags)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func FuzzRegexp(f *testing.F) {
 	f.Add(`^(a|b)*[[:alpha:]]\d{2,3}$`, "i")
 	f.Add(`[]a-]\m\M(?:x)`, "")
 	f.Fuzz(func(t *testing.T, pattern, flags string) {
-		if re, err := CompileRegexp(pattern, flags); err == nil {
+		if re, err := CompileRegexp(nil, pattern, flags); err == nil {
 			re.MatchUntil([]byte("abc"), nil)
 		}
 	})

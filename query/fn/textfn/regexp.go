@@ -33,8 +33,8 @@ func cachedRegexpBytes() (n int) {
 }
 
 // CompileRegexp compiles a PostgreSQL advanced regular expression (ARE). flags holds the flag
-// letters of the regexp_ functions. The result may be shared through a cache.
-func CompileRegexp(pattern, flags string) (*regex.Regexp, error) {
+// letters of the regexp_ functions. The result may be shared through a cache. ctx may be nil.
+func CompileRegexp(ctx *fn.Context, pattern, flags string) (*regex.Regexp, error) {
 	key := flags + "\x00" + pattern
 	regexps.Lock()
 	re := regexps.m[key]
@@ -42,7 +42,7 @@ func CompileRegexp(pattern, flags string) (*regex.Regexp, error) {
 	if re != nil {
 		return re, nil
 	}
-	re, err := regex.Compile(pattern, flags)
+	re, err := fn.Compile(ctx, func() (*regex.Regexp, error) { return regex.Compile(pattern, flags) })
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func registerRegexp(r *fn.Registry) {
 		not         bool
 	}{{"~", "", false}, {"!~", "", true}, {"~*", "i", false}, {"!~*", "i", true}} {
 		f := func(c *fn.Call, i int) error {
-			re, err := fn.Memoize(c, func() (*regex.Regexp, error) { return CompileRegexp(c.Str(1, i), op.flags) }, 1)
+			re, err := fn.Memoize(c, func() (*regex.Regexp, error) { return CompileRegexp(c.Ctx, c.Str(1, i), op.flags) }, 1)
 			if err != nil {
 				return err
 			}
@@ -122,7 +122,7 @@ func compileRegexpArg(c *fn.Call, i, k int, name string) (f flaggedRegexp, err e
 		}
 		return f, err
 	}
-	f.Regexp, err = CompileRegexp(c.Str(1, i), flags)
+	f.Regexp, err = CompileRegexp(c.Ctx, c.Str(1, i), flags)
 	return f, err
 }
 
@@ -320,7 +320,7 @@ func similarSubstring(c *fn.Call, i int) error {
 	if err != nil {
 		return err
 	}
-	re, err := CompileRegexp(text, "")
+	re, err := CompileRegexp(c.Ctx, text, "")
 	if err != nil {
 		return err
 	}
@@ -328,14 +328,14 @@ func similarSubstring(c *fn.Call, i int) error {
 }
 
 // setRegexp compiles the pattern and flags of a set-returning function.
-func setRegexp(args []column.Value) (re *regex.Regexp, global bool, err error) {
+func setRegexp(ctx *fn.Context, args []column.Value) (re *regex.Regexp, global bool, err error) {
 	flags := ""
 	if len(args) > 2 {
 		flags = string(args[2].B)
 		global = strings.Contains(flags, "g")
 		flags = strings.ReplaceAll(flags, "g", "")
 	}
-	re, err = CompileRegexp(string(args[1].B), flags)
+	re, err = CompileRegexp(ctx, string(args[1].B), flags)
 	return re, global, err
 }
 
@@ -344,7 +344,7 @@ func regexpMatches(ctx *fn.Context, args []column.Value) (*column.Batch, error) 
 	if fn.AnyNull(args) {
 		return &column.Batch{Cols: []*column.Vector{out}}, nil
 	}
-	re, global, err := setRegexp(args)
+	re, global, err := setRegexp(ctx, args)
 	if err != nil {
 		return nil, err
 	}
@@ -362,7 +362,7 @@ func regexpMatches(ctx *fn.Context, args []column.Value) (*column.Batch, error) 
 func regexpSplitToTable(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(schema.Text, 1)
 	if !fn.AnyNull(args) {
-		re, _, err := setRegexp(args)
+		re, _, err := setRegexp(ctx, args)
 		if err != nil {
 			return nil, err
 		}

@@ -17,11 +17,13 @@ func ParseTextMatch(c *fn.Call, query []byte) (*fulltext.Query, error) {
 	if err := c.Reserve(fn.MulSize(len(query), queryWorkFactor)); err != nil {
 		return nil, err
 	}
-	q, err := fulltext.Parse(string(query))
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid TEXT_MATCH query: %w", err)
-	}
-	return q, nil
+	return fn.Compile(c.Ctx, func() (*fulltext.Query, error) {
+		q, err := fulltext.Parse(string(query))
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid TEXT_MATCH query: %w", err)
+		}
+		return q, nil
+	})
 }
 
 // The bytes of memory for each byte of a query and of a text, if their words have one letter.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/regex"
 )
 
@@ -99,8 +100,8 @@ func (s *PathStep) isNumber() bool {
 }
 
 // parseJSONPath is the input function of jsonpath. It returns the canonical text.
-func parseJSONPath(s string) ([]byte, error) {
-	p, err := CompileJSONPath(s)
+func parseJSONPath(ctx *fn.Context, s string) ([]byte, error) {
+	p, err := CompileJSONPath(ctx, s)
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,9 @@ func ParseText(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) {
 	case schema.TypeJSONB:
 		b, err := parseJSONBInput(ctx, s)
 		return column.BytesValue(t, b), err
+	case schema.TypeJSONPath:
+		b, err := parseJSONPath(ctx, string(s))
+		return column.BytesValue(t, b), err
 	case schema.TypeTimeTZ:
 		b, err := parseTimeTZ(ctx, string(s))
 		return column.BytesValue(t, b), err
@@ -113,8 +116,6 @@ func parseBytes(s []byte, t schema.Type) ([]byte, error) {
 		return parseMAC(string(s), t)
 	case schema.TypeBit, schema.TypeVarbit:
 		return parseBits(s, t)
-	case schema.TypeJSONPath:
-		return parseJSONPath(string(s))
 	case schema.TypeRecord:
 		return nil, sqlerr.Unsupported("input of anonymous composite types")
 	}

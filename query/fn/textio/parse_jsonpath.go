@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/internal/ascii"
 	"github.com/alluviumdb/alluvium/query/regex"
 )
@@ -20,8 +21,12 @@ import (
 const MaxJSONPathBytes = 32 << 10
 
 // CompileJSONPath parses a jsonpath. It fails with 54001 if the path is too long and with 42601
-// if the path is malformed.
-func CompileJSONPath(s string) (*JSONPath, error) {
+// if the path is malformed. ctx may be nil.
+func CompileJSONPath(ctx *fn.Context, s string) (*JSONPath, error) {
+	return fn.Compile(ctx, func() (*JSONPath, error) { return compileJSONPath(s) })
+}
+
+func compileJSONPath(s string) (*JSONPath, error) {
 	p := pathParser{in: s, rest: s}
 	p.grow(len(s))
 	p.advance()

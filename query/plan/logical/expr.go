@@ -80,6 +80,8 @@ type RecordExpr struct {
 	// compared field by field, with the usual rules for NULL.
 	Constructor bool
 	Typ         schema.Type // the table's row type, or the zero Type
+	// StarErr is the error for expanding the row with .*, if its table has lost one of Relation.Dropped.
+	StarErr error
 }
 
 // Parts returns the expressions that determine the row's value: its fields, followed by Presence if it is Nullable.

@@ -29,8 +29,11 @@ type Relation struct {
 	// fields maps the field indexes of a stored table to columns. Columns are added on first
 	// reference, because a table can have thousands.
 	fields map[int]int
-	Sample *plan.Sample // TABLESAMPLE clause of a stored table
-	AsOf   string       // name of the snapshot to read, or ""
+	// Dropped lists the columns that the table has lost since the enclosing view, function or policy was defined.
+	// They keep their names and positions, so that no reference to one of them takes on another meaning.
+	Dropped []DroppedColumn
+	Sample  *plan.Sample // TABLESAMPLE clause of a stored table
+	AsOf    string       // name of the snapshot to read, or ""
 	// Temporal is set only for a temporal table.
 	Temporal *plan.Temporal
 	// ReadsTemporal is true if the relation reads a temporal table at more than one valid time.
@@ -50,6 +53,17 @@ type Relation struct {
 	// NotInValues marks the subquery of a NOT IN on several columns; see SemiJoinSpec.notInKeys. It is never merged into
 	// its parent, whose predicates must remain join keys.
 	NotInValues bool
+}
+
+// DroppedColumn is an element of Relation.Dropped.
+type DroppedColumn struct {
+	Name     string
+	Position int // among the visible and the dropped columns
+}
+
+// DroppedColumnError is the error for a use of one of Relation.Dropped. loc is the position of the use, or -1.
+func DroppedColumnError(name string, loc int) error {
+	return sqlerr.New(sqlerr.UndefinedColumn, "column %q has been dropped", name).At(loc)
 }
 
 // relationColumn is a column of a relation.
@@ -82,11 +96,12 @@ type recordInfo struct {
 	first    int
 	nullable bool
 	typ      schema.Type // the table's row type, or the zero Type
+	starErr  error
 }
 
 // row assembles the row from its hidden columns. column returns the expression for the column with an index.
 func (info *recordInfo) row(column func(int) plan.Expr) *RecordExpr {
-	r := &RecordExpr{Names: info.names, Nullable: info.nullable, Typ: info.typ}
+	r := &RecordExpr{Names: info.names, Nullable: info.nullable, Typ: info.typ, StarErr: info.starErr}
 	for i := range info.names {
 		r.Fields = append(r.Fields, column(info.first+i))
 	}
@@ -125,11 +140,13 @@ func (r *Relation) CloneTable() *Relation {
 	return &out
 }
 
-// restrictColumns limits a relation to the given columns and names. Dropped columns are skipped.
+// restrictColumns limits a relation to the given columns and names.
 func (r *Relation) restrictColumns(columns []plan.KnownColumn) {
-	for _, c := range columns {
+	for position, c := range columns {
 		if i := r.Table.Table.Schema.IndexID(c.ID); i >= 0 {
 			r.Cols[r.FieldColumn(i)].Name = c.Name
+		} else {
+			r.Dropped = append(r.Dropped, DroppedColumn{c.Name, position})
 		}
 	}
 	r.fields = nil
@@ -301,6 +318,9 @@ func (r *Relation) Names() []string {
 func (r *Relation) Rename(names []string) error {
 	if len(names) == 0 {
 		return nil
+	}
+	if len(r.Dropped) > 0 && r.Dropped[0].Position < len(names) {
+		return DroppedColumnError(r.Dropped[0].Name, -1)
 	}
 	vis := r.Visible()
 	if len(names) > len(vis) {

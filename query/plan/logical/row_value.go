@@ -109,7 +109,7 @@ func (q *Query) ExpandRecords(body *SelectBody) {
 		if !ok {
 			continue
 		}
-		q.Cols[i].Record = &recordInfo{names: r.Names, first: len(q.Cols), nullable: r.Nullable, typ: r.Typ}
+		q.Cols[i].Record = &recordInfo{names: r.Names, first: len(q.Cols), nullable: r.Nullable, typ: r.Typ, starErr: r.StarErr}
 		body.Targets[i].Expr = &plan.Const{Value: column.NullValue(schema.Text)}
 		names, parts := append(slices.Clip(r.Names), "present"), r.Parts()
 		if !r.Nullable { // an outer join can still NULL-extend the query's rows

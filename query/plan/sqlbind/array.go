@@ -149,6 +149,9 @@ func (x *exprBinder) row(r *pg.RowExpr) (plan.Expr, error) {
 			return nil, err
 		}
 		if row, ok := e.(*logical.RecordExpr); ok && sqltree.IsStar(n) {
+			if row.StarErr != nil {
+				return nil, row.StarErr
+			}
 			fields = append(fields, row.Fields...)
 			continue
 		}

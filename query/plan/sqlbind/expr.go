@@ -149,13 +149,10 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
 		return nil, err
 	}
 	e, m := it.Find(id, loc)
-	switch m {
-	case logical.NoMatch:
+	if m == logical.NoMatch {
 		return nil, undefinedIn(it, id, loc)
-	case logical.AmbiguousMatch:
-		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
 	}
-	return e, nil
+	return e, checkMatch(id, e, m, loc)
 }
 
 func (x *exprBinder) bareColumn(id sql.Ident, loc int) (plan.Expr, error) {
@@ -185,11 +182,13 @@ func (x *exprBinder) wholeRow(it *scopeItem, loc int) (plan.Expr, error) {
 	if err := it.CheckWhole(loc); err != nil {
 		return nil, err
 	}
-	cols := it.Columns(loc)
+	// As in PostgreSQL, a whole row follows the table when it loses a column.
+	all := it.Columns(loc)
+	cols := slices.DeleteFunc(slices.Clone(all), scopeColumn.isDropped)
 	if (it.SQLFunction || it.Rel != nil && it.Rel.Call != nil) && len(cols) == 1 {
 		return cols[0].Expr, nil
 	}
-	rec := &logical.RecordExpr{}
+	rec := &logical.RecordExpr{StarErr: checkNoneDropped(all, loc)}
 	if it.Rel != nil {
 		rec.Typ = it.Rel.RowType
 	}

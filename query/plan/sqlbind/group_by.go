@@ -224,14 +224,14 @@ func (sb *selectBinder) groupName(n *pg.Node) (plan.Expr, error) {
 			return e, nil
 		}
 	}
-	switch e, m := sb.sc.Column(id, int(c.Location)); m {
-	case logical.NoMatch:
+	e, m := sb.sc.Column(id, int(c.Location))
+	if m == logical.NoMatch {
 		return sb.targetNamed(id, int(c.Location), "GROUP BY")
-	case logical.AmbiguousMatch:
-		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(int(c.Location))
-	default:
-		return sb.exprs("GROUP BY").asGrouped(e), nil
 	}
+	if err := checkMatch(id, e, m, int(c.Location)); err != nil {
+		return nil, err
+	}
+	return sb.exprs("GROUP BY").asGrouped(e), nil
 }
 
 func (sb *selectBinder) checkGrouping() error {

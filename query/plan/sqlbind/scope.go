@@ -2,6 +2,7 @@ package sqlbind
 
 import (
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -89,17 +90,42 @@ func (it *scopeItem) CheckWhole(loc int) error {
 // scopeColumn is a column of a join.
 type scopeColumn struct {
 	Name string
-	Expr plan.Expr
+	Expr plan.Expr // nil for one of logical.Relation.Dropped
+}
+
+func (c scopeColumn) isDropped() bool { return c.Expr == nil }
+
+// checkNoneDropped fails if an expression that uses all of cols has lost one.
+func checkNoneDropped(cols []scopeColumn, loc int) error {
+	if i := slices.IndexFunc(cols, scopeColumn.isDropped); i >= 0 {
+		return logical.DroppedColumnError(cols[i].Name, loc)
+	}
+	return nil
+}
+
+// checkMatch returns the error, if any, for a name whose lookup has returned e and a match m other than NoMatch.
+func checkMatch(id sql.Ident, e plan.Expr, m logical.MatchKind, loc int) error {
+	switch {
+	case m == logical.AmbiguousMatch:
+		return sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
+	case e == nil:
+		return logical.DroppedColumnError(id.Name, loc)
+	}
+	return nil
 }
 
 // Find resolves a column of the item, including system columns. loc is the position of the
-// reference.
+// reference. A dropped column matches, but has no expression.
 func (it *scopeItem) Find(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
 	if e, m := it.findPeriodBound(id.Name, loc); m != logical.NoMatch {
 		return e, m
 	}
 	if it.Rel != nil {
 		c, m := it.Rel.Find(id)
+		dropped := it.Rel.Dropped
+		if _, dm := logical.FindName(len(dropped), func(i int) (string, bool) { return dropped[i].Name, true }, id); dm > m {
+			return nil, dm
+		}
 		if m == logical.NoMatch {
 			if e := it.Rel.SystemColumn(id.Name, loc); e != nil {
 				if _, constant := e.(*plan.Const); constant && it.nullableSide != nil {
@@ -117,7 +143,7 @@ func (it *scopeItem) Find(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) 
 		return it.Rel.Ref(c, loc), m
 	}
 	i, m := logical.FindName(len(it.Cols), func(i int) (string, bool) { return it.Cols[i].Name, true }, id)
-	if m == logical.NoMatch || m == logical.AmbiguousMatch {
+	if m == logical.NoMatch || m == logical.AmbiguousMatch || it.Cols[i].isDropped() {
 		return nil, m
 	}
 	return logical.AtLocation(it.Cols[i].Expr, loc), m
@@ -149,7 +175,7 @@ func (it *scopeItem) findPeriodBound(name string, loc int) (plan.Expr, logical.M
 	return nil, logical.NoMatch
 }
 
-// Columns lists all columns in the order of *.
+// Columns lists all columns in the order of *, including dropped ones.
 func (it *scopeItem) Columns(loc int) []scopeColumn {
 	if it.Rel == nil {
 		return it.Cols
@@ -157,6 +183,9 @@ func (it *scopeItem) Columns(loc int) []scopeColumn {
 	var out []scopeColumn
 	for _, c := range it.Rel.Visible() {
 		out = append(out, scopeColumn{Name: it.Rel.Cols[c].Name, Expr: it.Rel.Ref(c, loc)})
+	}
+	for _, c := range it.Rel.Dropped {
+		out = slices.Insert(out, c.Position, scopeColumn{Name: c.Name})
 	}
 	return out
 }
@@ -207,12 +236,8 @@ func (s *scope) Column(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
 // LookupColumn resolves a bare column name through all levels.
 func (s *scope) LookupColumn(id sql.Ident, loc int) (plan.Expr, error) {
 	for sc := s; sc != nil; sc = sc.Parent {
-		switch e, m := sc.Column(id, loc); m {
-		case logical.NoMatch:
-		case logical.AmbiguousMatch:
-			return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
-		default:
-			return e, nil
+		if e, m := sc.Column(id, loc); m != logical.NoMatch {
+			return e, checkMatch(id, e, m, loc)
 		}
 	}
 	return nil, nil

@@ -28,6 +28,9 @@ func aliasJoin(a *pg.Alias, items []*scopeItem) ([]*scopeItem, error) {
 		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "table %q has %d columns available but %d columns specified",
 			a.Aliasname, len(j.Cols), len(cols))
 	}
+	if err := checkNoneDropped(j.Cols[:len(cols)], -1); err != nil {
+		return nil, err
+	}
 	for i, n := range cols {
 		j.Cols[i].Name = n
 	}
@@ -68,6 +71,9 @@ func usingColumn(items []*scopeItem, id sql.Ident, side string) (plan.Expr, stri
 		return nil, "", sqlerr.New(sqlerr.UndefinedColumn, "column %q specified in USING clause does not exist in %s table", id.Name, side)
 	case logical.AmbiguousMatch:
 		return nil, "", sqlerr.New(sqlerr.AmbiguousColumn, "common column name %q appears more than once in %s table", id.Name, side)
+	}
+	if e == nil {
+		return nil, "", logical.DroppedColumnError(id.Name, -1)
 	}
 	cols := visibleColumns(items)
 	if i, m := logical.FindName(len(cols), func(i int) (string, bool) { return cols[i].Name, true }, id); m != logical.NoMatch {

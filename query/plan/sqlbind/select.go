@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"cmp"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -249,7 +250,8 @@ func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
 // expandStar returns the columns of *, t.* or (row).*; nil for anything else.
 func (sb *selectBinder) expandStar(n *pg.Node) ([]scopeColumn, error) {
 	if c := n.GetColumnRef(); c != nil && c.Fields[len(c.Fields)-1].GetAStar() != nil {
-		return sb.expandColumns(c)
+		cols, err := sb.expandColumns(c)
+		return cols, cmp.Or(err, checkNoneDropped(cols, int(c.Location)))
 	}
 	a := n.GetAIndirection()
 	if a == nil || a.Indirection[len(a.Indirection)-1].GetAStar() == nil {
@@ -273,7 +275,7 @@ func (sb *selectBinder) expandStar(n *pg.Node) ([]scopeColumn, error) {
 	for i := range out {
 		out[i] = scopeColumn{Name: r.Names[i], Expr: r.Fields[i]}
 	}
-	return out, nil
+	return out, r.StarErr
 }
 
 func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]scopeColumn, error) {

@@ -82,7 +82,35 @@ func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error)
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for DIFF of table %s", name).
 			WithDetail("DIFF matches rows by their key, and a key column is masked.").At(loc)
 	}
-	return logical.NewQueryRelation(function, q), nil
+	rel := logical.NewQueryRelation(function, q)
+	if function == "history" { // its columns start with those of the table
+		rel.Dropped = logical.NewTableRelation(found, name).Dropped
+	} else {
+		rel.Dropped = droppedFromDiff(found)
+	}
+	return rel, nil
+}
+
+// droppedFromDiff returns the columns that DIFF of a table has lost with the table's dropped columns, at the
+// positions that desugarDiff gave them.
+func droppedFromDiff(r *plan.Relation) (dropped []logical.DroppedColumn) {
+	compared := withKnownColumns(storedexpr.WithoutComputedOnRead(r.Table), r.Columns)
+	x := compared.Temporal()
+	position := len(x.Key) + 1 // the key and "change"
+	if !x.SystemOnly() {
+		position += 2
+	}
+	for _, c := range r.Columns {
+		switch {
+		case r.Table.Schema.IndexID(c.ID) < 0:
+			dropped = append(dropped, logical.DroppedColumn{Name: "old_" + c.Name, Position: position},
+				logical.DroppedColumn{Name: "new_" + c.Name, Position: position + 1})
+		case compared.Schema.IndexID(c.ID) < 0, x.InKey(c.Name), c.Name == x.ValidFrom, c.Name == x.ValidTo:
+			continue
+		}
+		position += 2
+	}
+	return dropped
 }
 
 // masksKey reports whether one of the scans applies a mask to a key column of a temporal table.

@@ -135,11 +135,12 @@ type batchInProgress struct {
 	releaseSlot  func() // nil unless the batch holds one of fetchBudget.parsing
 }
 
-// newFetchMemory returns the memory of a new client, whose reader waits for records. The caller must close it.
+// newFetchMemory returns the memory of a new client. The client starts to fetch at once, so its reader counts as
+// stalled until setWaiting says otherwise. The caller must close the result.
 func newFetchMemory(budget *fetchBudget, large limitedDecompressor, keepHeaders bool) *fetchMemory {
 	budget.clients.Add(1)
 	m := &fetchMemory{budget: budget, largeBatches: large, keepHeaders: keepHeaders, current: &responseMemory{lease: budget.large.NewLease()}}
-	m.turn = budget.turns.NewLease()
+	m.turn, m.idle = budget.turns.NewLease(), make(chan struct{})
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.expansion.Store(16 * initialExpansion)
 	return m

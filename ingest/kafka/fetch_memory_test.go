@@ -160,9 +160,31 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 	})
 }
 
+// newWaitingMemory returns the memory of a client whose reader waits for records.
+func newWaitingMemory(budget *fetchBudget, large limitedDecompressor) *fetchMemory {
+	m := newFetchMemory(budget, large, false)
+	m.setWaiting(true)
+	return m
+}
+
+// A client's first response can arrive before Open has returned.
+func TestNewClientTakesNoLeaseBeforeItsReaderWaits(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		m := newFetchMemory(newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes), false)
+		defer m.close()
+		m.beginResponse(1 << 20)
+		go m.GetRecords(100_000)
+		synctest.Wait()
+		expect(t, "exceeds its share before the reader waits", m.exceedsAllowance(), false)
+		m.setWaiting(true)
+		synctest.Wait()
+		expect(t, "exceeds its share afterwards", m.exceedsAllowance(), true)
+	})
+}
+
 // In a backlog, the next response arrives while the reader's caller still holds the batch.
 func TestPrefetchDoesNotHideABatchAboveTheShare(t *testing.T) {
-	m := newFetchMemory(newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes), false)
+	m := newWaitingMemory(newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes))
 	defer m.close()
 	m.beginResponse(1 << 20)
 	m.GetRecords(5000)
@@ -195,7 +217,7 @@ func TestOrdinaryBatchesTakeTurnsThatExpire(t *testing.T) {
 		b, large := newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes)
 		// parse returns a client whose reader has received a batch, and how long it has waited.
 		parse := func(records int) (*fetchMemory, time.Duration) {
-			m, start := newFetchMemory(b, large, false), time.Now()
+			m, start := newWaitingMemory(b, large), time.Now()
 			t.Cleanup(m.close)
 			m.beginResponse(1 << 20)
 			m.GetRecords(records)
@@ -219,7 +241,7 @@ func TestClosedClientsKeepNoTurn(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		b, large := newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes)
 		for round := range 100 {
-			holder, waiter := newFetchMemory(b, large, false), newFetchMemory(b, large, false)
+			holder, waiter := newWaitingMemory(b, large), newWaitingMemory(b, large)
 			for _, m := range []*fetchMemory{holder, waiter} {
 				go func() {
 					m.GetRecords(5000)
@@ -289,7 +311,7 @@ func TestOversizedBatchIsRejected(t *testing.T) {
 	}
 	f := func(what string, batch []byte, want error) {
 		t.Helper()
-		m := newFetchMemory(newFetchBudget(0), newLimitedDecompressor(limit), false)
+		m := newWaitingMemory(newFetchBudget(0), newLimitedDecompressor(limit))
 		defer m.close()
 		if _, err := m.Decompress(compressor.Compress(new(bytes.Buffer), batch)); !errors.Is(err, want) {
 			t.Errorf("%s: %v", what, err)

@@ -85,7 +85,6 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 	if err := r.connect(); err != nil {
 		return nil, err
 	}
-	r.memory.setWaiting(false)
 	r.batch.Offset = func(i int) ingest.Offset { return encodeOffset(r.polled[i].Offset) }
 	r.batch.MarkOf = func(i int) string { return markOf(r.polled[i]).String() }
 	return r, nil

@@ -194,6 +194,7 @@ func (s *Source) bounds(ctx context.Context, partition uint32) (first, end int64
 // recordAt reads the first record at or after offset.
 func (s *Source) recordAt(ctx context.Context, partition int32, offset int64) (*kgo.Record, error) {
 	memory := newFetchMemory(s.budget, s.largeBatches, false)
+	memory.setWaiting(true)
 	cl, err := s.newClient(partition, offset, memory, minFetchBytes)
 	if err == nil {
 		defer cl.Close()

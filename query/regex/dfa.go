@@ -49,9 +49,9 @@ const (
 )
 
 // useDFA records a search over n bytes and reports whether it should try the DFAs. A DFA scan
-// cannot be canceled, so searches that may take long do not use them.
+// cannot be canceled, so searches of a large text do not use them.
 func (re *Regexp) useDFA(n int) bool {
-	return re.cost <= maxDFACost && !re.slow(n) && (re.searches.Load() >= hotSearches || re.searches.Add(1) >= hotSearches)
+	return re.cost <= maxDFACost && n < largeText && (re.searches.Load() >= hotSearches || re.searches.Add(1) >= hotSearches)
 }
 
 // determinize returns the lazily built DFA of a, or nil if it exceeds the budget of re.

@@ -122,6 +122,21 @@ func TestStop(t *testing.T) {
 	}
 }
 
+// Each character can cost a large expression thousands of steps.
+func TestStopIsCalledOftenForALargeExpression(t *testing.T) {
+	re, err := Compile(strings.Repeat("[ab]{200}", 10)+"c", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	src, calls := []byte(strings.Repeat("a", 4000)), 0
+	if _, err := re.MatchUntil(src, func() error { calls++; return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if want := len(src) / 50; calls < want {
+		t.Errorf("got %d calls of stop, want at least %d", calls, want)
+	}
+}
+
 func TestStopBetweenMatches(t *testing.T) {
 	re, err := Compile("a", "")
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 // largeText is the input size in bytes at which a search must be cancelable.
 const largeText = 256 << 10
 
-// maxUncheckedSteps bounds the work of a search that cannot be stopped.
-const maxUncheckedSteps = 1 << 24
+// maxUncheckedSteps bounds the work of a search that cannot be stopped to a few dozen milliseconds. The delays of all
+// sessions that share a core add up.
+const maxUncheckedSteps = 1 << 21
 
 // stepsPerCancelCheck is the number of steps between calls to run.stop.
 const stepsPerCancelCheck = 1 << 16
@@ -81,7 +82,7 @@ type reader struct {
 }
 
 func (r *reader) ReadRune() (rune, int, error) {
-	if r.pos >= len(r.run.src) || !r.run.tick(1+r.run.re.cost/64) {
+	if r.pos >= len(r.run.src) || !r.run.tick(r.run.re.cost) {
 		return 0, 0, io.EOF
 	}
 	c, n := utf8.DecodeRune(r.run.src[r.pos:])

@@ -324,7 +324,8 @@ func (s *snapshot) cached(ctx *fn.Context, c *Catalog, d *relationDef) (*column.
 	if b := cache.rows.Load(); b != nil {
 		return b, nil
 	}
-	err := plan.Interruptible(ctx, func() error {
+	// Other users wait for these rows, so the build must not wait behind the rest of its own user's work.
+	err := plan.Interruptible(ctx.Unthrottled(), func() error {
 		cache.building.Lock()
 		defer cache.building.Unlock()
 		if cache.rows.Load() == nil {

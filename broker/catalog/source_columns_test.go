@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -96,6 +98,20 @@ func TestWaitForAnotherStatementsParseIsCanceled(t *testing.T) {
 	})
 	if sqlerr.Code(err) != sqlerr.QueryCanceled {
 		t.Errorf("got %v, want a cancellation", err)
+	}
+}
+
+func TestSharedRowsAreBuiltWithoutTheUsersThrottle(t *testing.T) {
+	d := &relationDef{Schema: "test", Name: "shared"}
+	var throttled bool
+	tableRelations["test.shared"] = func(*Catalog, *snapshot, *relationDef) *column.Batch {
+		throttled = plan.Current().Throttle != nil
+		return &column.Batch{}
+	}
+	defer delete(tableRelations, "test.shared")
+	c := New(newFakeSource())
+	if _, err := c.snapshot().cached(&fn.Context{Context: t.Context(), Throttle: &resource.Throttle{}}, c, d); err != nil || throttled {
+		t.Errorf("got error %v and throttled = %v", err, throttled)
 	}
 }
 

@@ -47,6 +47,16 @@ func (ctx *Context) Account() *resource.Account {
 	return ctx.Memory
 }
 
+// Unthrottled returns a copy of ctx whose Canceled method never waits, or nil if ctx is nil.
+func (ctx *Context) Unthrottled() *Context {
+	if ctx == nil {
+		return nil
+	}
+	own := *ctx
+	own.Throttle = nil
+	return &own
+}
+
 // NewConst is like column.NewConst, and charges the copy of x to the statement. ctx may be nil.
 func (ctx *Context) NewConst(x column.Value, n int) *column.Vector {
 	v := column.NewCharged(ctx.Account(), x.Type, 1)

@@ -130,7 +130,6 @@ type Engine struct {
 	nextID      atomic.Uint64
 	sequences   sequenceCache
 	notifier    notifier
-	parsers     resource.KeyedSlots
 	definitions *definitionLedger
 
 	mu       sync.Mutex // guards the fields below

@@ -27,7 +27,7 @@ func (s *Session) planningLimit() int64 {
 
 // parse parses SQL. As in PostgreSQL, a pass of the grammar over the text cannot be interrupted. Its time
 // is bounded, and a canceled statement waits for it, so that no work outlives the statement. A text that
-// may be slow first waits for one of its user's slots, and that wait can be interrupted.
+// may be slow first waits for its user's turn, and that wait can be interrupted.
 func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err error) {
 	if len(text) < longText {
 		if stmts, err := sql.ParseQuick(text, pinot, nil); !errors.Is(err, sql.ErrSlow) {
@@ -39,7 +39,7 @@ func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err err
 	// The syntax tree has its own account, because minPlanningBytes does not apply to it.
 	memory := s.eng.cfg.Memory.OpenFor(ctx, s.opt.User, s.MemoryLimit(), *s.cancelUnlisted.Load())
 	defer memory.Close()
-	canceled := s.eng.parsers.Run(ctx.Context, s.opt.User, func() {
+	canceled := memory.InTurn(func() {
 		if err = memory.Reserve(sql.ParseBytes(text)); err == nil {
 			stmts, err = sql.ParseUntil(text, pinot, ctx.Canceled)
 		}

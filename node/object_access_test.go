@@ -28,6 +28,15 @@ func TestUserCannotTakeNameOfStoredSchema(t *testing.T) {
 	run(t, f.admin, "UNDROP TABLE dropped")
 }
 
+func TestDeniedDropKeepsTemporaryObjects(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE TABLE public.theirs (n int)", "GRANT SELECT ON public.theirs TO eve")
+	run(t, f.eve, "CREATE TEMP TABLE scratch AS SELECT 1 AS n", "CREATE TEMP VIEW mine AS SELECT count(*) FROM public.theirs")
+	f.expect(f.eve, "DROP TABLE scratch, public.theirs CASCADE", "ERROR 42501")
+	f.expect(f.eve, "SELECT n FROM scratch", "1")
+	f.expect(f.eve, "SELECT * FROM mine", "0")
+}
+
 // A view with its own retention must not stay with a user who no longer owns its table, in either order of the commits.
 func TestKeepingViewConflictsWithChangeOfOwner(t *testing.T) {
 	f := newAccessFixture(t, nil)

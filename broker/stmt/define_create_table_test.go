@@ -119,6 +119,20 @@ func TestDropIndexIsAtomic(t *testing.T) {
 	`)
 }
 
+func TestFailedDDLKeepsTemporaryObjects(t *testing.T) {
+	testengine.RunScript(t, `
+		create temp table scratch (a int)
+		create index by_a on scratch (a)
+		insert into scratch values (1)
+		drop index by_a, missing => 42704
+		drop index by_a
+		alter table scratch add b int, add check (a > 1) => 23514
+		select * from scratch => 1
+		create temp table halves as select 1 / (a - 1) from scratch => 22012
+		select * from halves => 42P01
+	`)
+}
+
 func TestTransactionalDDL(t *testing.T) {
 	testengine.RunScript(t, `
 		create table t (a int)

@@ -27,6 +27,19 @@ func TestTempTables(t *testing.T) {
 	`)
 }
 
+func TestTempTableCannotHideTempView(t *testing.T) {
+	testengine.RunScript(t, `
+		create temp view v as select 1 as n
+		create temp table v (n int) => 42P07
+		create temp table v as select 2 as n => 42P07
+		create temp table if not exists v (n int)
+		create temp table t (n int)
+		alter table t rename to v => 42P07
+		alter view v rename to t => 42P07
+		select n from v => 1
+	`)
+}
+
 func TestViewsAndFunctions(t *testing.T) {
 	testengine.RunScript(t, `
 		create function twice(x bigint) returns bigint language sql as 'select x * 2'

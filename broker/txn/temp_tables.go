@@ -65,6 +65,11 @@ func (t *TempSpace) Find(name string) *TempTable {
 	return nil
 }
 
+// Has reports whether a table or a view has the name.
+func (t *TempSpace) Has(name string) bool {
+	return t.Find(name) != nil || slices.ContainsFunc(t.views, func(o *pb.SQLObject) bool { return catalog.BaseName(o.Name) == name })
+}
+
 // Of returns the temporary table with exactly this definition, or nil.
 func (t *TempSpace) Of(def *schema.Table) *TempTable {
 	for _, x := range t.tables {
@@ -344,19 +349,43 @@ func (tx *Txn) SaveTemps() {
 		tx.undoBytes = held
 		sqlerr.Abort(err)
 	}
-	before := make([]TempTable, len(tx.Temps.tables))
-	tables, views := slices.Clone(tx.Temps.tables), tx.Temps.views
+	tx.Writes.changes = append(tx.Writes.changes, Change{Undo: tx.Temps.save()})
+}
+
+// UndoTempsOnError calls run, and undoes its changes to temporary objects if it fails or aborts. In a transaction,
+// it leaves that to the rollback.
+func (tx *Txn) UndoTempsOnError(run func() error) error {
+	if tx.open {
+		return run()
+	}
+	restore, failed := tx.Temps.save(), true
+	defer func() {
+		if failed {
+			restore()
+		}
+	}()
+	err := run()
+	failed = err != nil
+	return err
+}
+
+// save returns a function that restores the current tables and views.
+func (t *TempSpace) save() (restore func()) {
+	before := make([]TempTable, len(t.tables))
+	tables, views, version := slices.Clone(t.tables), t.views, t.version
 	for i, x := range tables {
 		before[i] = *x
 	}
-	tx.Writes.changes = append(tx.Writes.changes, Change{Undo: func() {
+	return func() {
 		for i, x := range tables {
 			*x = before[i]
 		}
-		tx.Temps.tables, tx.Temps.views = tables, views
-		tx.Temps.version++
-		tx.Temps.recountMemory()
-	}})
+		t.tables, t.views = tables, views
+		if t.version != version { // otherwise the session's plans remain valid
+			t.version++
+		}
+		t.recountMemory()
+	}
 }
 
 // RunOnCommitActions applies ON COMMIT DROP and ON COMMIT DELETE ROWS.
@@ -407,13 +436,6 @@ func (tx *Txn) RedefineTemporary(x *TempTable, t *ddl.Table, blocks []TempBlock)
 	table.Name, table.Schema, table.Config = t.Schema.Name, t.Schema, &schema.TableConfig{UniqueKey: t.UniqueKey()}
 	tx.setDefinition(x, &table)
 	x.Blocks = blocks
-	tx.Temps.version++
-}
-
-// RestoreTemporary undoes RedefineTemporary for a statement that has failed. before is a copy of x
-// from before that call.
-func (tx *Txn) RestoreTemporary(x *TempTable, before TempTable) {
-	*x = before
 	tx.Temps.version++
 }
 

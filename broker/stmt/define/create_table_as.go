@@ -79,11 +79,7 @@ func createFromQuery(ctx context.Context, env *stmt.Env, ex *stmt.Execution, int
 		if err := makeTemporary(env, t, into.OnCommit); err != nil {
 			return "", err
 		}
-		n, err := dml.FillTable(env, ex, env.Txn.Temps.Find(into.Rel.Relname).Table, source, into.SkipData)
-		if err != nil && !env.Txn.IsOpen() {
-			env.Txn.Temps.Drop(into.Rel.Relname)
-		}
-		return n, err
+		return dml.FillTable(env, ex, env.Txn.Temps.Find(into.Rel.Relname).Table, source, into.SkipData)
 	}
 	at, taken, err := object.ResolveUnusedName(ctx, env, ex, into.Rel, ifNot)
 	if taken || err != nil {

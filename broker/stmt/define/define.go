@@ -119,9 +119,10 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 		return err
 	}
 	defer env.Authz.BeginDDL()()
-	tag, err := h(ex.Ctx, env, ex, p)
-	ex.Tag = tag
-	return err
+	return env.Txn.UndoTempsOnError(func() (err error) {
+		ex.Tag, err = h(ex.Ctx, env, ex, p)
+		return err
+	})
 }
 
 // partsWithExpressions returns the parts of a statement whose expressions are stored with ddl.ExpressionText.

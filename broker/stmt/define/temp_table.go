@@ -80,7 +80,7 @@ func tempNameTaken(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar, ifNot bool
 		return false, sqlerr.New("42P16", "cannot create temporary relation in non-temporary schema").At(int(v.Location))
 	}
 	switch {
-	case env.Txn.Temps.Find(v.Relname) == nil:
+	case !env.Txn.Temps.Has(v.Relname):
 		return false, nil
 	case ifNot:
 		ex.NoticeSkipped("relation", v.Relname, true)
@@ -115,7 +115,7 @@ func renameTemporary(env *stmt.Env, raw string, n *pg.RenameStmt) error {
 		return err
 	}
 	if n.RenameType != pg.ObjectType_OBJECT_COLUMN {
-		if env.Txn.Temps.Find(n.Newname) != nil {
+		if env.Txn.Temps.Has(n.Newname) {
 			return ddl.DuplicateRelationError(n.Newname)
 		}
 		t.Schema.Name = n.Newname
@@ -167,7 +167,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 			WithDetail("Constant defaults of more than 1 MiB in total are not supported either.")
 	}
 	object.ReportNotices(ex, t)
-	unverified, fields, before := t.Unverified(), t.Schema.Fields, *x
+	unverified, fields := t.Unverified(), t.Schema.Fields
 	blocks, err := reshape(env, ex, x, fields)
 	if err != nil {
 		return err
@@ -176,11 +176,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		fields[i].ID, fields[i].Missing = uint32(i+1), ""
 	}
 	env.Txn.RedefineTemporary(x, t, blocks)
-	if err := constraint.Validate(env, ex, x.Table, &unverified); err != nil {
-		env.Txn.RestoreTemporary(x, before)
-		return err
-	}
-	return nil
+	return constraint.Validate(env, ex, x.Table, &unverified)
 }
 
 // reshape converts the rows of a temporary table to a new list of columns. Existing columns are

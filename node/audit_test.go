@@ -134,6 +134,8 @@ func repeatedAnswers(t *testing.T, n *Node, auditor *pgx.Conn) {
 			t.Errorf("entry %d: %s, was %s\n%s", seq, got, answered[i], answer(auditor, fmt.Sprint("SELECT line FROM system.audit WHERE seq = ", seq)))
 		}
 	}
+	note(answer(conn, "SELECT pg_try_advisory_xact_lock(n) FROM plain"))
+	expectAnswer(t, auditor, fmt.Sprint("REPEAT AUDIT ", entries[len(entries)-1]), "ERROR 55000")
 	script(t, conn, "ERASE FROM rates WHERE k = 7")
 	for sql, want := range map[string]string{
 		fmt.Sprint("REPEAT AUDIT ", entries[0]): "ERROR 55000", "REPEAT AUDIT 1": "ERROR 55000", "REPEAT AUDIT 999999": "ERROR 42704",

@@ -89,13 +89,22 @@ func (az *Checker) NewWatch(q *compiler.Query) *Watch {
 // WatchPrivilege returns a function that fails if another session has since taken a privilege on a table from the
 // current role. It returns nil if there is nothing to watch.
 func (az *Checker) WatchPrivilege(table uint32, need access.Privileges) func() error {
-	o, ok := az.shared.Protected(catalog.OID(table))
+	return az.watchRight(table, func(p *access.EffectivePrivileges, o access.Object) bool { return p.On(o, 0).Has(need) })
+}
+
+// WatchOwnership is like WatchPrivilege, for the ownership of a relation.
+func (az *Checker) WatchOwnership(relation uint32) func() error {
+	return az.watchRight(relation, (*access.EffectivePrivileges).Owns)
+}
+
+func (az *Checker) watchRight(relation uint32, has func(*access.EffectivePrivileges, access.Object) bool) func() error {
+	o, ok := az.shared.Protected(catalog.OID(relation))
 	if !ok {
 		return nil
 	}
-	lost := az.watchLoss(func(p *access.EffectivePrivileges) bool { return p.On(o, 0).Has(need) })
+	lost := az.watchLoss(func(p *access.EffectivePrivileges) bool { return has(p, o) })
 	return func() error {
-		if _, exists := az.shared.Protected(catalog.OID(table)); exists && lost() { // the commit reports a dropped table
+		if _, exists := az.shared.Protected(catalog.OID(relation)); exists && lost() { // the commit reports a dropped relation
 			return Denied(o)
 		}
 		return nil
@@ -154,8 +163,8 @@ func (g *guard) recordCheck(privileges *access.EffectivePrivileges, oid uint32, 
 	}
 }
 
-// planFingerprint identifies the access rules of a relation. For a materialized view, they include the sources
-// that can hide its stored rows.
+// planFingerprint identifies the access rules of a relation, also those of the statement's author. For a materialized
+// view, they include the sources that can hide its stored rows.
 func (az *Checker) planFingerprint(privileges *access.EffectivePrivileges, oid uint32, o access.Object) string {
 	from, _, _ := az.catalog().MaterializedSources(oid) // returns the sources even with an error
 	var restricted []uint32
@@ -165,5 +174,9 @@ func (az *Checker) planFingerprint(privileges *access.EffectivePrivileges, oid u
 		}
 	}
 	slices.Sort(restricted)
-	return fmt.Sprint(privileges.PlanFingerprint(o), restricted)
+	rules := fmt.Sprint(privileges.PlanFingerprint(o), restricted)
+	if author := privileges.Author(); author != nil { // a refresh stores its rows for the author
+		rules += az.planFingerprint(author, oid, o)
+	}
+	return rules
 }

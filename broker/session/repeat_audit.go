@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/security/audit"
 )
@@ -103,6 +104,10 @@ func (ra repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepare
 	}
 	if len(stmts) != 1 || stmts[0].Node.GetSelectStmt() == nil || auditKind(&stmts[0]) != audit.Query {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the statement of audit log entry %d is not a query", ra.Seq)
+	}
+	// Another user wrote the query, which would end sessions or publish values as locks with the caller's privileges.
+	if !sqltree.StatementsReadOnly(stmts) {
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat audit log entry %d: the query calls a function with side effects", ra.Seq)
 	}
 	if err := then.set("transaction_read_only", "on"); err != nil {
 		return nil, err

@@ -121,8 +121,9 @@ func (env *Env) tableAsOf(r *plan.Relation, def *schema.Table, index uint64) (*s
 	}
 	then = then.Visible()
 	o, ok := env.Catalog().Protected(r.OID)
-	privileges := env.Authz.Privileges()
-	isOwner := privileges.Superuser() || ok && privileges.Owns(o) && privileges.ReadsAll(o)
+	isOwner := env.Authz.Privileges().WithAuthor(func(p *access.EffectivePrivileges) bool {
+		return p.Superuser() || ok && p.Owns(o) && p.ReadsAll(o)
+	})
 	if !isOwner && slices.ContainsFunc(then.Schema.Fields, func(f schema.Field) bool { return def.Schema.IndexID(f.ID) < 0 }) {
 		return def, nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -77,15 +78,16 @@ func maskedColumn(o *pb.SQLObject) uint32 {
 	return 0
 }
 
-// checkUnmasked rejects replacing a masked column, because its values would lose the mask. Brokers check that
+// CheckUnmasked rejects replacing a masked column, because its values would lose the mask. Brokers check that
 // too, but two transactions can each make one of the changes. checkNewMask handles the other order of their commits.
-func (s *State) checkUnmasked(tab *pb.Table, replaced []uint32) error {
+func (s *State) CheckUnmasked(tab *pb.Table, replaced []uint32) error {
 	if len(replaced) == 0 {
 		return nil
 	}
-	for o := range s.objects.dependents(tab.Id) {
-		if o.Uses[0] == tab.Id && slices.Contains(replaced, maskedColumn(o)) {
-			return apierr.Conflict("a column of table %q was masked concurrently", tab.Name)
+	holder := s.aclHolder(tab)
+	for o := range s.objects.dependents(holder) {
+		if id := maskedColumn(o); o.Uses[0] == holder && slices.Contains(replaced, id) {
+			return apierr.Conflict("cannot replace column %q of table %q, because it would lose its mask", clusterstate.ColumnOf(tab.Schema, id).GetName(), tab.Name)
 		}
 	}
 	return nil
@@ -136,25 +138,27 @@ func (t *tx) transferAccess(tab *pb.Table) {
 	}
 }
 
-// hasSecurityPolicies reports whether policies may hide rows or values of a table. That is always so for the storage
-// table of a materialized view, which is subject to the policies of the view's sources.
+// hasSecurityPolicies reports whether policies may hide rows or values of a table. That is always so for the rows
+// of a materialized view, which are subject to the policies of the view's sources.
 func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
 	if tab.View != nil {
 		return true
 	}
-	id := tab.Id
-	if other := s.Counterpart(tab); other != nil {
-		id = min(id, other.Id)
-	}
-	return access.New(s.Users(), s.Objects(), nil).HasRestrictions(id)
+	id, m := s.aclHolder(tab), access.New(s.Users(), s.Objects(), nil)
+	sources, lost := m.Sources(id) // only a refresh records sources, so they identify a Pinot materialized view
+	return len(sources) > 0 || lost || m.HasRestrictions(id)
 }
 
-// TableOwner returns the owner of a table or a dropped table, or "" if only administrators own it. The
-// table with the lower ID has the ACL of a hybrid table.
+// aclHolder returns the ID to which the grants, policies and masks of tab refer. That is the lower ID of a hybrid table.
+func (s *State) aclHolder(tab *pb.Table) uint32 {
+	return min(tab.Id, cmp.Or(s.Counterpart(tab), tab).Id)
+}
+
+// TableOwner returns the owner of a table or a dropped table, or "" if only administrators own it.
 func (s *State) TableOwner(tab *pb.Table) string {
 	parts := s.DroppedParts(tab.Id)
 	if parts == nil {
-		return s.Owner(min(tab.Id, cmp.Or(s.Counterpart(tab), tab).Id))
+		return s.Owner(s.aclHolder(tab))
 	}
 	d := slices.MinFunc(parts, func(a, b *pb.DroppedTable) int { return cmp.Compare(a.Table.Id, b.Table.Id) })
 	for _, o := range d.Objects {
@@ -169,10 +173,7 @@ func (s *State) TableOwner(tab *pb.Table) string {
 // enableRowSecurity enables row-level security without policies (default deny), so that a copy of a
 // protected table does not expose its rows.
 func (t *tx) enableRowSecurity(tab *pb.Table) {
-	o, edits := access.Object{Kind: access.Table, ID: tab.Id}, access.New(t.Users(), t.Objects(), nil).Edit()
-	if other := t.Counterpart(tab); other != nil {
-		o.ID = min(o.ID, other.Id)
-	}
+	o, edits := access.Object{Kind: access.Table, ID: t.aclHolder(tab)}, access.New(t.Users(), t.Objects(), nil).Edit()
 	edits.Of(o).RowSecurity = true
 	for _, cmd := range edits.Commands() {
 		acl := cmd.GetPutObject().Object

@@ -109,7 +109,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	case c.Schema != nil && len(c.Schema.Columns) == 0:
 		return nil, apierr.Invalid("the schema has no columns")
 	}
-	if err := cmp.Or(t.checkRename(old, c), t.checkUnmasked(old, c.ReplacedColumns)); err != nil {
+	if err := cmp.Or(t.checkRename(old, c), t.CheckUnmasked(old, c.ReplacedColumns)); err != nil {
 		return nil, err
 	}
 	if err := t.changeOther(old, c); err != nil {

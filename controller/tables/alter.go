@@ -328,6 +328,12 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated, UniqueKey: d.Config.UniqueKey,
 		AddsVersioning: o.addsVersioning, AddedBuckets: uint32(max(d.Config.Buckets, 1)) - uint32(def.Buckets()),
 	}
+	if o.Restore {
+		cmd.ReplacedColumns = replacedByRollback(old, d.Schema)
+		if err := mgr.Cluster.State().CheckUnmasked(tab, cmd.ReplacedColumns); err != nil { // also for a dry run
+			return nil, err
+		}
+	}
 	// The old schema version keeps the old config if its segments cannot be read or rebuilt under the new one.
 	cmd.NewIngestion = o.addsVersioning || changesIngestion(o.withNewColumns(def), d.Config)
 	if other := mgr.Cluster.State().Counterpart(tab); other != nil && o.Other != nil {
@@ -355,6 +361,20 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		return nil, nil
 	}
 	return &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_ChangeTable{ChangeTable: cmd}}, nil
+}
+
+// replacedByRollback returns the IDs of the columns whose values a rollback from old to next may bring back in
+// another column. Nothing records which column a change of type has replaced, and it may have been renamed since.
+func replacedByRollback(old, next *schema.Schema) (ids []uint32) {
+	if !slices.ContainsFunc(next.Fields, func(f schema.Field) bool { return old.IndexID(f.ID) < 0 }) {
+		return nil
+	}
+	for _, f := range old.Fields {
+		if at := next.IndexID(f.ID); at < 0 || next.Fields[at].Name != f.Name {
+			ids = append(ids, f.ID)
+		}
+	}
+	return ids
 }
 
 // sameDocument reports whether the REST API shows the same document for two schemas.

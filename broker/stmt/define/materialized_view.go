@@ -375,7 +375,7 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 		if err != nil {
 			return err
 		}
-		return replaceRows(ctx, env, ex, store, source, none)
+		return replaceRows(ctx, env, ex, d.ID, store, source, none)
 	})
 }
 
@@ -398,8 +398,9 @@ func scheduledTimeout(env *stmt.Env, view uint32) time.Duration {
 	return settings.StoredTimeout(c.SettingsOf(name), roles)
 }
 
-// replaceRows replaces the rows of store with those of source, or with none. The transaction must defer its commit.
-func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, source *stmt.Prepared, none bool) error {
+// replaceRows replaces the rows of a view, which are in store, with those of source, or with none. The transaction must
+// defer its commit.
+func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, view uint32, store *schema.Table, source *stmt.Prepared, none bool) error {
 	// The refresh lock cannot help a transaction whose snapshot is older than the previous refresh.
 	if then := env.Txn.Snapshot.Pinned(); then != nil && env.Txn.Repeatable() && wasRefreshed(then.Tables[store.ID], env.ClusterState().Tables[store.ID]) {
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: the materialized view was refreshed after the snapshot was taken").
@@ -408,7 +409,8 @@ func replaceRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *
 	if err := recordSources(ctx, env, ex, store, source); err != nil {
 		return err
 	}
-	if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
+	truncate := txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex(), Reauthorize: env.Authz.WatchOwnership(view)}
+	if err := env.Txn.Apply(ctx, truncate); err != nil {
 		return err
 	}
 	if env.Authz.User == auth.ClusterUser && source.Query.DependsOnlyOnRows() {

@@ -33,7 +33,7 @@ func refreshPinotView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, st
 	if err != nil {
 		return err
 	}
-	return env.Txn.Atomically(ctx, func() error { return replaceRows(ctx, env, ex, store, source, none) })
+	return env.Txn.Atomically(ctx, func() error { return replaceRows(ctx, env, ex, store.ID, store, source, none) })
 }
 
 // pinotViewSource prepares the query of a Pinot materialized view so that it returns the columns of store.

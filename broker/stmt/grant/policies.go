@@ -169,6 +169,7 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 	if p.Reads == nil {
 		p.Reads = map[uint32]string{}
 	}
+	used := maps.Clone(p.Reads)
 	maps.Copy(p.Reads, rule.Reads)
 	p.Qualifier = t.Name
 	rule.What, rule.Catalog, rule.Reads = catalog.PolicyTitle(p), names, p.Reads
@@ -179,8 +180,20 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 		}
 		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
 	}
-	if _, err = env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, plan.Options{DefinitionOnly: true}); err != nil {
+	x.Column = func(id uint32) bool { used[id] = p.Reads[id]; return true }
+	compile := func() error {
+		_, err := env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, plan.Options{DefinitionOnly: true})
 		return err
+	}
+	if err := compile(); err != nil {
+		return err
+	}
+	// A name in a subquery can belong to another table. The second plan finds names that must resolve
+	// although they are not evaluated, as in the select list of EXISTS.
+	if !simple && len(used) < len(p.Reads) {
+		if rule.Reads = used; compile() == nil {
+			p.Reads = used
+		}
 	}
 	space, name := schema.SplitSchema(t.Name)
 	return rule.Stmt.CheckQualifiers(cmp.Or(space, schema.PublicSchema), name)

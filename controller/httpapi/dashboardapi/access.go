@@ -91,7 +91,7 @@ func (h *handlers) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
 		next.Token = owner
 	}
 	if p.Trusted || p.External {
-		next.Author = &auth.Principal{User: p.User, Trusted: p.Trusted, External: p.External, Roles: p.Roles}
+		next.Author = &auth.Principal{User: p.User, Trusted: p.Trusted, External: p.External, Roles: p.Roles, RoleIDs: p.RoleIDs}
 	}
 	return next
 }

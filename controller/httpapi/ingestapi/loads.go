@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -19,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func (h *Handlers) loadRoutes() []httpapi.Route {
@@ -105,7 +108,9 @@ func (h *Handlers) tableDefinition(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := protojson.Marshal(clusterstate.WithoutSecrets(tab))
+	tab = proto.CloneOf(clusterstate.WithoutSecrets(tab))
+	tab.Refresh = nil // its error can quote a row of another table
+	raw, err := protojson.Marshal(tab)
 	return json.RawMessage(raw), err
 }
 
@@ -114,12 +119,25 @@ type loadList struct {
 	Loads []rest.LoadInfo `json:"loads"`
 }
 
-func (h *Handlers) listLoads(_ *http.Request, tab *pb.Table) (any, error) {
-	out := []rest.LoadInfo{}
+func (h *Handlers) listLoads(r *http.Request, tab *pb.Table) (any, error) {
+	out, seesReasons := []rest.LoadInfo{}, h.seesReasons(r, tab)
 	for l := range h.Cluster.State().TableLoads(tab.Id) {
-		out = append(out, loadInfoOf(tab, l))
+		info := loadInfoOf(tab, l)
+		if !seesReasons {
+			info.Reason = ""
+		}
+		out = append(out, info)
 	}
 	return loadList{tab.Name, out}, nil
+}
+
+// seesReasons reports whether the caller may see why the loads of tab were aborted. A reason can quote a row of a file.
+// Operators run the loads, so they get those errors anyway.
+func (h *Handlers) seesReasons(r *http.Request, tab *pb.Table) bool {
+	az, ctx := h.Resolve.Authz, r.Context()
+	parts := h.Cluster.State().TablesNamed(tab.Name)
+	sameTable := slices.ContainsFunc(parts, func(t *pb.Table) bool { return t.Id == tab.Id }) // false after a rename
+	return az.Require(ctx, access.Operate) == nil || sameTable && az.RequireAllRows(ctx, parts) == nil
 }
 
 // fileHashes parses file IDs of 32 hex digits: a hash of the location, then a hash of location and
@@ -271,6 +289,9 @@ func (h *Handlers) getLoad(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := h.withStaged(tab, l)
+	if !h.seesReasons(r, tab) {
+		out.Reason = ""
+	}
 	if l.Status == pb.LoadStatus_LOAD_OPEN {
 		out.Waiting = h.Loads.WaitingFor(r.Context(), l)
 	}

@@ -423,6 +423,7 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 
 // Policy binds a query over table that returns, for each row, the result of the row policies in x.
 // If masked is not zero, the query instead returns the masked value of the column with that ID.
+// x.Column, if set, is asked for each column of table that the rules read.
 func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, opt plan.Options) (_ *Result, err error) {
 	b := newBinder(ctx, &sql.Statement{}, opt)
 	item := &logical.RelItem{Rel: logical.NewTableRelation(table, table.Qualifier())}
@@ -440,6 +441,9 @@ func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked u
 	}
 	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{item}}, Targets: []logical.Target{{Name: sqltree.NoName, Expr: e}}}
 	bound := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: sqltree.NoName, Typ: e.Type()}}}
+	if err := (restrictedItem{item: item, Restriction: x}).checkColumns(logical.CountUses(bound)); err != nil {
+		return nil, err
+	}
 	if err := b.applyRestrictions(bound); err != nil {
 		return nil, err
 	}

@@ -64,24 +64,42 @@ func TestCopyOfPinotViewHidesItsRows(t *testing.T) {
 	f.expect(f.eve, "SELECT count(*) FROM cloned", "0")
 }
 
-// A change of type gives a column a new ID. A rollback would bring back the old ID, which has the values but no mask.
+// A rollback would bring back the old column, which has the values but no mask.
 func TestRollbackKeepsMasks(t *testing.T) {
 	f := newAccessFixture(t, nil)
-	const convert = "ALTER TABLE t ALTER mail TYPE text USING lower(mail)"
-	for _, replace := range []string{convert + "; ALTER TABLE t RENAME mail TO m", "ALTER TABLE t DROP mail; ALTER TABLE t ADD m text"} {
-		run(t, f.admin, "DROP TABLE IF EXISTS t", "CREATE TABLE t (id int, mail text)", "INSERT INTO t VALUES (1, 'First')", "GRANT SELECT ON t TO eve")
-		run(t, f.admin, strings.Split(replace, "; ")...)
-		run(t, f.admin, "CREATE MASK hidden ON t (m) AS NULL")
-		for _, query := range []string{"version=1&dryRun=true", "version=1"} {
-			f.expectHTTP("admin", "POST /v1/tables/t/rollback?"+query, "", "would lose its mask", true)
-		}
-		callAs(t, f.n, "controller-addr", "admin", "POST /v1/tables/t/rollback?version=2", "") // in the middle of the change
-		if got := answer(f.eve, "TABLE t"); !strings.HasPrefix(got, "1") || strings.Contains(got, "irst") {
-			t.Errorf("%s: got %s, want no mail", replace, got)
-		}
-		run(t, f.admin, "DROP MASK hidden ON t")
-		f.expectHTTP("admin", "POST /v1/tables/t/rollback?version=1", "", "updated", true)
+	run(t, f.admin, "CREATE TABLE t (id int, mail text)", "INSERT INTO t VALUES (1, 'First')",
+		"ALTER TABLE t ADD m text", "UPDATE t SET m = mail", "ALTER TABLE t DROP mail", "CREATE MASK hidden ON t (m) AS NULL")
+	for _, query := range []string{"version=1&dryRun=true", "version=1"} {
+		f.expectHTTP("admin", "POST /v1/tables/t/rollback?"+query, "", "would lose its mask", true)
 	}
+	run(t, f.admin, "DROP MASK hidden ON t")
+	f.expectHTTP("admin", "POST /v1/tables/t/rollback?version=1", "", "updated", true)
+}
+
+func TestRollbackSkipsIntermediateVersions(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE TABLE t (id int)", "INSERT INTO t VALUES (1)", "ALTER TABLE t ADD n serial")
+	f.expectHTTP("admin", "GET /v1/tables/t/versions", "", `"version":2`, false)
+	f.expectHTTP("admin", "GET /v1/tables/t/diff", "", "rewritten", false)
+	f.expectHTTP("admin", "POST /v1/tables/t/rollback?version=2", "", "does not exist", true)
+	f.expectHTTP("admin", "POST /v1/tables/t/rollback", "", "updated", true)
+	awaitAnswer(t, f.admin, "TABLE t", "1")
+
+	run(t, f.admin, "BEGIN", "CREATE TABLE shared AS TABLE vault", "ALTER TABLE shared DROP pin", "COMMIT")
+	for _, query := range []string{"", "&version=1", "&version=2"} {
+		f.expectHTTP("admin", "POST /v1/tables/shared/rollback?dryRun=true"+query, "", "pin", false)
+	}
+}
+
+func TestRollbackCannotUndoConversion(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE TABLE t (mail text)", "INSERT INTO t VALUES ('First')",
+		"ALTER TABLE t ALTER mail TYPE text USING lower(mail)", "INSERT INTO t VALUES ('second')")
+	f.expectHTTP("admin", "POST /v1/tables/t/rollback", "", "cannot convert them back", true)
+	run(t, f.admin, "ALTER TABLE t RENAME mail TO m")
+	f.expectHTTP("admin", "POST /v1/tables/t/rollback?version=1", "", "cannot convert them back", true)
+	f.expectHTTP("admin", "POST /v1/tables/t/rollback", "", "updated", true)
+	awaitAnswer(t, f.admin, "SELECT string_agg(mail, ' ' ORDER BY mail) FROM t", "first second")
 }
 
 // The commit of a refresh replaces the rows that the view has by then.

@@ -213,7 +213,7 @@ func TestRollbackKeepsForeignKeyToRenamedTable(t *testing.T) {
 	c.exec(`CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (a int REFERENCES parent)`)
 	c.exec(`ALTER TABLE child ADD z int`)
 	c.exec(`ALTER TABLE parent RENAME id TO k; ALTER TABLE parent RENAME TO renamed`)
-	c.post("/v1/tables/child/rollback?version=1", ``)
+	c.post("/v1/tables/child/rollback?version=2", ``) // version 1 was not committed
 	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
 	if _, err := c.conn.Exec(t.Context(), "INSERT INTO child VALUES (1)"); sqlState(err) != "23503" {
 		t.Errorf("got %v, want a violation of the foreign key", err)
@@ -250,7 +250,7 @@ func TestRollbackRestoresNoStaleName(t *testing.T) {
 	c.exec(`ALTER TABLE orders ADD z int`)
 	c.exec(`ALTER SEQUENCE orders_id_seq RENAME TO numbers`)
 	c.exec(`CREATE SEQUENCE orders_id_seq START 100`)
-	c.expectWarning("/v1/tables/orders/rollback?version=1", ``, `the default of column "id" is not restored`)
+	c.expectWarning("/v1/tables/orders/rollback?version=2", ``, `the default of column "id" is not restored`)
 	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
 	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id::bigint`, 1)
 }

@@ -2527,8 +2527,11 @@ type TableVersion struct {
 	Change        string                 `protobuf:"bytes,6,opt,name=change,proto3" json:"change,omitempty"` // human-readable description of the change
 	Schema        *Schema                `protobuf:"bytes,420,opt,name=schema,proto3" json:"schema,omitempty"`
 	ConfigJson    []byte                 `protobuf:"bytes,8,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // without secrets
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The statement or transaction that made this version has also replaced it, so no other session has seen it.
+	Intermediate     bool     `protobuf:"varint,421,opt,name=intermediate,proto3" json:"intermediate,omitempty"`
+	ConvertedColumns []uint32 `protobuf:"varint,422,rep,packed,name=converted_columns,json=convertedColumns,proto3" json:"converted_columns,omitempty"` // IDs of the columns whose values this change has converted into new columns
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *TableVersion) Reset() {
@@ -2613,6 +2616,20 @@ func (x *TableVersion) GetSchema() *Schema {
 func (x *TableVersion) GetConfigJson() []byte {
 	if x != nil {
 		return x.ConfigJson
+	}
+	return nil
+}
+
+func (x *TableVersion) GetIntermediate() bool {
+	if x != nil {
+		return x.Intermediate
+	}
+	return false
+}
+
+func (x *TableVersion) GetConvertedColumns() []uint32 {
+	if x != nil {
+		return x.ConvertedColumns
 	}
 	return nil
 }
@@ -20042,7 +20059,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06UNIQUE\x10\x02\x12\x10\n" +
 	"\fUNIQUE_INDEX\x10\x03\x12\t\n" +
 	"\x05CHECK\x10\x04\x12\x0f\n" +
-	"\vFOREIGN_KEY\x10\x05\"\x8e\x02\n" +
+	"\vFOREIGN_KEY\x10\x05\"\xe1\x02\n" +
 	"\fTableVersion\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12%\n" +
@@ -20053,7 +20070,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\tR\x06change\x124\n" +
 	"\x06schema\x18\xa4\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\xaa\x0f\n" +
+	"configJson\x12#\n" +
+	"\fintermediate\x18\xa5\x03 \x01(\bR\fintermediate\x12,\n" +
+	"\x11converted_columns\x18\xa6\x03 \x03(\rR\x10convertedColumns\"\xaa\x0f\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +

@@ -33,9 +33,15 @@ func (s *State) TableVersion(tableID, version uint32) *pb.TableVersion {
 	return v
 }
 
-// define stores a new version of a table's definition and adds it to the version history.
-func (t *tx) define(tab *pb.Table, change string) {
+// define stores a new version of a table's definition and adds it to the version history. converted has the IDs of the
+// columns whose values the change has moved to new columns.
+func (t *tx) define(tab *pb.Table, change string, converted ...uint32) {
 	old := t.Table(tab.Id)
+	if v := t.TableVersion(tab.Id, old.GetVersion()); v != nil && (old.Pending != nil || t.base.TableVersion(tab.Id, v.Version) == nil) {
+		v = clusterstate.ShallowCopy(v)
+		v.Intermediate = true
+		t.versions.Set(versionKey(v), v) // watchers do not need the flag
+	}
 	tab.Version = old.GetVersion() + 1
 	inheritSortColumns(tab, old)
 	t.setTable(tab)
@@ -48,7 +54,7 @@ func (t *tx) define(tab *pb.Table, change string) {
 			t.recordTableChange(tab, nil)
 		}
 	}
-	t.setVersion(&pb.TableVersion{Version: tab.Version, TimeMicros: t.cmd.TimeMicros, User: t.cmd.User, Change: change}, tab)
+	t.setVersion(&pb.TableVersion{Version: tab.Version, TimeMicros: t.cmd.TimeMicros, User: t.cmd.User, Change: change, ConvertedColumns: converted}, tab)
 	for v := t.firstVersion(tab.Id); v.Version+maxVersions <= tab.Version; v = t.firstVersion(tab.Id) {
 		t.dropVersion(v)
 	}
@@ -130,7 +136,9 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
+	var converted []uint32
 	if c.Validated {
+		converted = c.ReplacedColumns // a rollback also replaces columns, but rewrites no rows
 		if err := t.abortRowChangingLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
 			return nil, err
 		}
@@ -142,7 +150,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 			return nil, err
 		}
 	}
-	t.define(tab, c.Change)
+	t.define(tab, c.Change, converted...)
 	return tab, nil
 }
 

@@ -124,8 +124,7 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, old, next *schema.Schema, cfg
 	for _, f := range old.Fields {
 		at := next.IndexID(f.ID)
 		if at < 0 && o.Restore {
-			// Converting a column's type replaces it by one with another ID. A rollback cannot convert
-			// the values back, so it must not pass for dropping one column and restoring another.
+			// To its readers, a restored column of the same name is the same column, so its type must be compatible.
 			at = next.Index(f.Name)
 		}
 		if at < 0 {
@@ -364,7 +363,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 }
 
 // replacedByRollback returns the IDs of the columns whose values a rollback from old to next may bring back in
-// another column. Nothing records which column a change of type has replaced, and it may have been renamed since.
+// another column. A migration can have copied them from any column that it then dropped.
 func replacedByRollback(old, next *schema.Schema) (ids []uint32) {
 	if !slices.ContainsFunc(next.Fields, func(f schema.Field) bool { return old.IndexID(f.ID) < 0 }) {
 		return nil

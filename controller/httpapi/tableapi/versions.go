@@ -102,7 +102,9 @@ func (h *Handlers) tableVersions(_ *http.Request, tab *pb.Table) (any, error) {
 	out := versionList{Table: tab.Name, Current: tab.Version, Versions: []versionInfo{}}
 	out.DroppedColumns = slices.Sorted(maps.Keys(clusterstate.DroppedColumns(tab)))
 	for v := range h.Cluster.State().TableVersions(tab.Id) {
-		out.Versions = append(out.Versions, infoOfVersion(v))
+		if !v.Intermediate {
+			out.Versions = append(out.Versions, infoOfVersion(v))
+		}
 	}
 	return out, nil
 }
@@ -116,10 +118,21 @@ func (h *Handlers) definitionAt(tab *pb.Table, number string, def uint32) (*pb.T
 			return nil, apierr.Invalid("version must be a number, not %q", number)
 		}
 	}
-	if v := h.Cluster.State().TableVersion(tab.Id, uint32(n)); v != nil {
+	if v := h.Cluster.State().TableVersion(tab.Id, uint32(n)); v != nil && !v.Intermediate {
 		return v, nil
 	}
 	return nil, apierr.NotFound("version %d of table %q does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
+}
+
+// previousVersion returns the version of a table that users saw before the given one, or that one if there is none.
+func (h *Handlers) previousVersion(tab *pb.Table, version uint32) uint32 {
+	previous := version
+	for v := range h.Cluster.State().TableVersions(tab.Id) {
+		if v.Version < version && !v.Intermediate {
+			previous = v.Version
+		}
+	}
+	return previous
 }
 
 func (h *Handlers) tableVersion(r *http.Request, tab *pb.Table) (any, error) {
@@ -141,7 +154,7 @@ func (h *Handlers) diffVersions(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	from, err := h.definitionAt(tab, q.Get("from"), max(to.Version, 2)-1)
+	from, err := h.definitionAt(tab, q.Get("from"), h.previousVersion(tab, to.Version))
 	if err != nil {
 		return nil, err
 	}
@@ -213,8 +226,11 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 // rollback reapplies an older definition as a new version. It restores dropped columns with their
 // data, and drops columns added since. The table keeps its current name.
 func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
-	v, err := h.definitionAt(tab, r.URL.Query().Get("version"), max(tab.Version, 2)-1)
+	v, err := h.definitionAt(tab, r.URL.Query().Get("version"), h.previousVersion(tab, tab.Version))
 	if err != nil {
+		return nil, err
+	}
+	if err := h.checkNotConverted(tab, v); err != nil {
 		return nil, err
 	}
 	var d *tables.Definition
@@ -233,6 +249,20 @@ func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 		Restore:     true,
 		Description: fmt.Sprintf("rollback to version %d", v.Version),
 	})
+}
+
+// checkNotConverted rejects a rollback to a version with a column that has since been converted. The old column lacks
+// every value that was written after the conversion.
+func (h *Handlers) checkNotConverted(tab *pb.Table, target *pb.TableVersion) error {
+	for v := range h.Cluster.State().TableVersions(tab.Id) {
+		for _, id := range v.ConvertedColumns {
+			if c := clusterstate.ColumnOf(target.Schema, id); c != nil {
+				return apierr.Conflict("cannot roll table %q back to version %d: version %d converted the values of column %q, "+
+					"and a rollback cannot convert them back; use ALTER TABLE", tab.Name, target.Version, v.Version, c.Name)
+			}
+		}
+	}
+	return nil
 }
 
 func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {

@@ -28,6 +28,32 @@ func TestUserCannotTakeNameOfStoredSchema(t *testing.T) {
 	run(t, f.admin, "UNDROP TABLE dropped")
 }
 
+func TestReassignOwnedCoversDroppedTables(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	bob := f.newUser("bob", "")
+	run(t, f.admin, "GRANT CREATE ON SCHEMA public TO eve, bob")
+	run(t, f.eve, "CREATE TABLE public.t (n serial)", "INSERT INTO public.t DEFAULT VALUES", "DROP TABLE public.t")
+	run(t, f.admin, "BEGIN", "REASSIGN OWNED BY eve TO bob", "COMMIT")
+	f.expect(f.eve, "UNDROP TABLE public.t", permissionDenied)
+	f.expect(f.eve, "PURGE DROPPED TABLE public.t", permissionDenied)
+	f.expect(bob, "UNDROP TABLE t", "UNDROP TABLE")
+	f.expect(bob, "SELECT n, nextval('t_n_seq') > 1 FROM t", "1|t")
+	f.expect(f.eve, "TABLE public.t", permissionDenied)
+	f.expect(f.eve, "SELECT nextval('public.t_n_seq')", permissionDenied)
+}
+
+func TestDropOwnedCoversDroppedTables(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "GRANT CREATE ON SCHEMA public TO PUBLIC", "GRANT SELECT ON vault TO eve", "DROP TABLE vault")
+	run(t, f.eve, "CREATE TABLE public.early (n int)", "CREATE TABLE public.late (n int)", "DROP TABLE public.early")
+	run(t, f.admin, "DROP OWNED BY eve")
+	for _, table := range []string{"early", "late", "vault"} {
+		f.expect(f.eve, "UNDROP TABLE "+table, permissionDenied)
+		f.expect(f.admin, "UNDROP TABLE "+table, "UNDROP TABLE")
+		f.expect(f.eve, "TABLE "+table, permissionDenied)
+	}
+}
+
 func TestDeniedDropKeepsTemporaryObjects(t *testing.T) {
 	f := newAccessFixture(t, nil)
 	run(t, f.admin, "CREATE TABLE public.theirs (n int)", "GRANT SELECT ON public.theirs TO eve")

@@ -15724,7 +15724,12 @@ type PutUser struct {
 	Before  *User                  `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
 	// For a deletion: fail unless these members are unchanged. An open transaction sees copies of the members,
 	// which would hide a later REVOKE from it.
-	Members       []*User `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	Members []*User `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	// The role, of which only the name is set, stays as it is but gives up its dropped tables. With an heir, that
+	// role becomes their owner, as in REASSIGN OWNED. Otherwise the role also loses its grants and policies on dropped
+	// tables, as in DROP OWNED.
+	Disown        bool   `protobuf:"varint,6,opt,name=disown,proto3" json:"disown,omitempty"`
+	Heir          string `protobuf:"bytes,7,opt,name=heir,proto3" json:"heir,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15792,6 +15797,20 @@ func (x *PutUser) GetMembers() []*User {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *PutUser) GetDisown() bool {
+	if x != nil {
+		return x.Disown
+	}
+	return false
+}
+
+func (x *PutUser) GetHeir() string {
+	if x != nil {
+		return x.Heir
+	}
+	return ""
 }
 
 type PutSetting struct {
@@ -21307,13 +21326,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"2\n" +
 	"\x14PurgeSegmentsRequest\x12\x1a\n" +
-	"\bsegments\x18\x01 \x03(\tR\bsegments\"\xd4\x01\n" +
+	"\bsegments\x18\x01 \x03(\tR\bsegments\"\x80\x02\n" +
 	"\aPutUser\x12-\n" +
 	"\x04user\x18\x01 \x01(\v2\x19.alluvium.cluster.v1.UserR\x04user\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x18\n" +
 	"\achecked\x18\x03 \x01(\bR\achecked\x121\n" +
 	"\x06before\x18\x04 \x01(\v2\x19.alluvium.cluster.v1.UserR\x06before\x123\n" +
-	"\amembers\x18\x05 \x03(\v2\x19.alluvium.cluster.v1.UserR\amembers\"N\n" +
+	"\amembers\x18\x05 \x03(\v2\x19.alluvium.cluster.v1.UserR\amembers\x12\x16\n" +
+	"\x06disown\x18\x06 \x01(\bR\x06disown\x12\x12\n" +
+	"\x04heir\x18\a \x01(\tR\x04heir\"N\n" +
 	"\n" +
 	"PutSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

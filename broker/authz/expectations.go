@@ -51,7 +51,7 @@ func namedRoles(cmd *pb.Command) (names []string) {
 		names, _ = access.RolesOf(o) // the controller rejects an unreadable object
 	}
 	if put := cmd.GetPutUser(); put != nil {
-		names = append(names, put.User.Name)
+		names = append(names, put.User.Name, put.Heir)
 		for _, m := range slices.Concat(put.User.MemberOf, put.Before.GetMemberOf()) {
 			names = append(names, m.Role)
 		}

@@ -105,23 +105,31 @@ func (s *State) checkNewMask(old, next *pb.SQLObject) error {
 // Members returns the direct members of a role.
 func (s *State) Members(role string) []*pb.User { return s.roles.Members(role) }
 
-// putUser creates, alters or drops a role. The grants and policies of dropped tables do not prevent
-// dropping a role. They lose it instead, so that a new role of that name inherits nothing.
+// putUser creates, alters or drops a role, or makes it give up its dropped tables. The grants and policies of
+// dropped tables do not prevent dropping a role. They lose it instead, so that a new role of that name inherits nothing.
 func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
-	res, err := t.roles.Put(t.entry(), c, &t.objects)
-	if err != nil || !c.Deleted {
-		return res, err
+	if !c.Disown {
+		if res, err := t.roles.Put(t.entry(), c, &t.objects); err != nil || !c.Deleted {
+			return res, err
+		}
+	}
+	edit := func(o *pb.SQLObject) *pb.SQLObject { return access.WithoutRole(o, c.User.GetName()) }
+	if c.Heir != "" {
+		if !t.roles.Exists(c.Heir) {
+			return nil, apierr.NotFound("role %q does not exist", c.Heir)
+		}
+		edit = func(o *pb.SQLObject) *pb.SQLObject { return access.Reassigned(o, c.User.GetName(), c.Heir) }
 	}
 	for key, d := range entriesWithPrefix(t.dropped, "") { // the map is copy-on-write, so the loop may modify it
 		for i, o := range d.Objects {
-			if next := access.WithoutRole(o, c.User.Name); next != o {
+			if next := edit(o); next != o {
 				d = clone(d)
 				d.Objects[i] = next
 				t.dropped.Set(key, d)
 			}
 		}
 	}
-	return res, nil
+	return nil, nil
 }
 
 // transferAccess moves grants and policies to the remaining table when one table of a hybrid table

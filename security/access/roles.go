@@ -117,6 +117,14 @@ func PutRole(old, next *pb.User) *pb.Command {
 	return &pb.Command{Body: &pb.Command_PutUser{PutUser: put}}
 }
 
+// Disown returns the commands that apply REASSIGN OWNED to the dropped tables, or DROP OWNED if heir is "".
+func Disown(roles []string, heir string) (cmds []*pb.Command) {
+	for _, role := range roles {
+		cmds = append(cmds, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: role}, Disown: true, Heir: heir}}})
+	}
+	return cmds
+}
+
 // Join adds or updates a membership and reports whether u changed.
 func Join(u *pb.User, m *pb.Membership) bool {
 	i := slices.IndexFunc(u.MemberOf, func(x *pb.Membership) bool { return x.Role == m.Role })

@@ -152,6 +152,21 @@ func WithoutRole(o *pb.SQLObject, role string) *pb.SQLObject {
 	return out
 }
 
+// Reassigned returns a copy of o with heir as the owner if o is an ACL whose owner is role, and otherwise o itself.
+func Reassigned(o *pb.SQLObject, role, heir string) *pb.SQLObject {
+	if o.Kind != KindACL {
+		return o
+	}
+	a, err := ReadACL(o)
+	if err != nil || a.Owner != role {
+		return o
+	}
+	a.SetOwner(heir)
+	out := proto.CloneOf(o)
+	out.Definition, _ = json.Marshal(a) // an ACL has only plain fields
+	return out
+}
+
 // Denying returns a copy of a policy that depends on nothing but its table and allows nothing: its
 // predicates are false, and a mask shows NULL. It stands in for a policy that can no longer be evaluated.
 func Denying(o *pb.SQLObject) (*pb.SQLObject, error) {

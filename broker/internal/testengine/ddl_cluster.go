@@ -104,6 +104,9 @@ func (c *ddlCluster) changeOf(state entities, cmd *pb.Command) (*pb.Change, erro
 	case *pb.Command_DeleteObject:
 		return &pb.Change{Deleted: true, Entity: &pb.Change_Object{Object: &pb.SQLObject{Id: body.DeleteObject.Id}}}, nil
 	case *pb.Command_PutUser:
+		if body.PutUser.Disown { // there are no dropped tables
+			return nil, nil
+		}
 		return &pb.Change{Deleted: body.PutUser.Deleted, Entity: &pb.Change_User{User: body.PutUser.User}}, nil
 	case *pb.Command_CreateTable:
 		t := proto.CloneOf(body.CreateTable.Table)

@@ -402,7 +402,8 @@ func dropOwned(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.P
 	if err != nil {
 		return tag, err
 	}
-	return tag, edits.Apply(ctx, ex, slices.Concat(cmds, dp.cmds, trees)...)
+	// Disown comes last, so that it also covers the tables that this statement drops.
+	return tag, edits.Apply(ctx, ex, slices.Concat(cmds, dp.cmds, trees, access.Disown(roles, ""))...)
 }
 
 // object adds the commands that drop the object with the given ID. It skips a sequence that is

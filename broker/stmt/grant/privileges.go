@@ -393,5 +393,5 @@ func ReassignOwned(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *st
 		}
 		edits.Of(o).SetOwner(heir)
 	}
-	return tag, edits.Apply(ctx, ex)
+	return tag, edits.Apply(ctx, ex, access.Disown(roles[:len(roles)-1], heir)...)
 }

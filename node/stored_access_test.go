@@ -185,3 +185,14 @@ func TestPolicyIgnoresNamesakeOfOtherTablesColumn(t *testing.T) {
 	run(t, f.admin, "ALTER POLICY listed ON vault USING (pin = 1 AND EXISTS (WITH unused AS (SELECT vault.level) SELECT pg_typeof(vault.level)))")
 	f.expect(f.eve, "SELECT pin FROM vault", "1")
 }
+
+// The old name of the view's column would mean the column of the protected table, which matches every row.
+func TestUndroppedPolicyFollowsRenamedViewColumn(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE VIEW allowed AS SELECT 'b' AS tenant", "INSERT INTO vault VALUES (1, 'b')", "GRANT SELECT ON vault, allowed TO eve",
+		"ALTER TABLE vault ENABLE ROW LEVEL SECURITY", "CREATE POLICY listed ON vault USING (vault.tenant IN (SELECT tenant FROM allowed))",
+		"DROP TABLE vault", "ALTER VIEW allowed RENAME tenant TO customer", "UNDROP TABLE vault")
+	f.expect(f.eve, "SELECT sum(pin) FROM vault", "1")
+	run(t, f.admin, "ALTER POLICY listed ON vault WITH CHECK (false)") // resolves the USING clause again
+	f.expect(f.eve, "SELECT sum(pin) FROM vault", "1")
+}

@@ -525,8 +525,12 @@ func (c *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 			}
 		}
 		if err == nil && rel.View != nil && len(r.Columns) > 0 {
-			// Leave out the columns that CREATE OR REPLACE VIEW has appended since.
-			rel.View.Names = rel.View.Names[:min(len(r.Columns), len(rel.View.Names))]
+			// Leave out the columns that CREATE OR REPLACE VIEW has appended since. The others keep their names,
+			// because the policy of a dropped table does not prevent a rename.
+			rel.View.Names = make([]string, min(len(r.Columns), len(rel.View.Names)))
+			for i := range rel.View.Names {
+				rel.View.Names[i] = r.Columns[i].Name
+			}
 		}
 		return rel, err
 	}

@@ -196,3 +196,22 @@ func TestUndroppedPolicyFollowsRenamedViewColumn(t *testing.T) {
 	run(t, f.admin, "ALTER POLICY listed ON vault WITH CHECK (false)") // resolves the USING clause again
 	f.expect(f.eve, "SELECT sum(pin) FROM vault", "1")
 }
+
+func TestRestoredDefaultCallsNoNamesakeOfAnotherUser(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	const function = "CREATE FUNCTION %s() RETURNS text LANGUAGE sql AS $$SELECT '%s'$$"
+	run(t, f.admin, fmt.Sprintf(function, "grade", "guest"), "CREATE TABLE staff (g text DEFAULT grade())")
+	f.expectHTTP("admin", "POST /v1/tables/staff/backup", `{"name": "b"}`, "error", false)
+	run(t, f.admin, "ALTER TABLE staff ALTER g DROP DEFAULT", "DROP FUNCTION grade")
+	f.expectHTTP("admin", "POST /v1/tables/staff/rollback", "", "updated", true)
+	f.expectHTTP("admin", "POST /v1/backups/b/restore", `{"name": "restored"}`, "error", false)
+	run(t, f.eve, fmt.Sprintf(function, "eve.grade", "boss"))
+	for _, table := range []string{"staff", "restored"} {
+		f.expect(f.admin, "INSERT INTO "+table+" DEFAULT VALUES RETURNING g", permissionDenied)
+	}
+
+	run(t, f.admin, "ALTER TABLE staff ALTER g SET DEFAULT eve.grade()", "ALTER TABLE restored OWNER TO eve")
+	for _, table := range []string{"staff", "restored"} {
+		f.expect(f.admin, "INSERT INTO "+table+" DEFAULT VALUES RETURNING g", "boss")
+	}
+}

@@ -1,6 +1,7 @@
 package authz
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -165,11 +166,27 @@ func (az *Checker) CheckTableCalls(t *schema.Table, calls []plan.UncheckedCall) 
 		if o, ok := az.catalog().Protected(catalog.OID(t.ID)); !ok || az.Privileges().Owns(o) {
 			callers = append(callers, az.Privileges())
 		}
-		if err := az.checkCallers(c.Function, callers); err != nil {
+		if err := cmp.Or(az.checkCallers(c.Function, callers), az.checkOffPath(t, c)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkOffPath rejects a call that has found its function outside the table's search path, unless the function's owner
+// could alter the table anyway. A rollback or a restored backup can bring back a call whose function has been dropped,
+// and any user with a schema could then supply a function of that name.
+func (az *Checker) checkOffPath(t *schema.Table, c plan.UncheckedCall) error {
+	if !c.OffPath {
+		return nil
+	}
+	m := az.Privileges().Model()
+	f, _ := az.catalog().Protected(c.Function)
+	if table, ok := az.catalog().Protected(catalog.OID(t.ID)); !ok || m.OfRole(m.Owner(f.ID)).Owns(table) {
+		return nil
+	}
+	return Denied(f).WithDetail("An expression of table %s does not name the schema of the function, which belongs to %s.", t.Name, m.Owner(f.ID)).
+		WithHint("If this is the intended function, write its schema in the expression, or give the function and the table the same owner.")
 }
 
 // CheckExecute returns an error unless the session may execute the user-defined functions among the calls

@@ -411,6 +411,7 @@ func (c *Catalog) Functions(schemaName, name string) []*plan.Function {
 func (c *Catalog) functionsOnPath(path []string, schemaName, name string) (out []*plan.Function) {
 	for _, o := range c.overloadsOnPath(path, schemaName, name) {
 		if f := c.function(o); f != nil {
+			f.OffPath = schemaName == "" && !slices.ContainsFunc(path, func(space string) bool { return strings.EqualFold(space, o.namespace) })
 			out = append(out, f)
 		}
 	}

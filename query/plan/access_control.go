@@ -50,6 +50,7 @@ type Use struct {
 type UncheckedCall struct {
 	Call     *Call  // the argument of Guard.SideEffect, or nil
 	Function uint32 // if Call is nil, the OID of a user-defined function
+	OffPath  bool   // see Function.OffPath
 	Within   []uint32
 }
 

@@ -178,6 +178,8 @@ type Function struct {
 	Cols    []OutCol
 	Body    LazyStatement
 	Catalog Catalog
+	// OffPath is true if an unqualified name has found the function outside the search path.
+	OffPath bool
 }
 
 // LazyStatement parses stored SQL on demand. A name can have many overloads, and a call needs only one of them.

@@ -61,7 +61,7 @@ func observeExcerpts(outer plan.LiteralObserver, stmt *sql.Statement) plan.Liter
 // the function's owner also has.
 func (b *binder) withinFunction(f *plan.Function, parse plan.LazyStatement, bind func(sel *pg.SelectStmt) error) error {
 	if b.opt.Guard == nil {
-		b.unchecked = append(b.unchecked, plan.UncheckedCall{Function: f.OID, Within: slices.Clone(b.definitions)})
+		b.unchecked = append(b.unchecked, plan.UncheckedCall{Function: f.OID, OffPath: f.OffPath, Within: slices.Clone(b.definitions)})
 	} else if err := b.opt.Guard.Function(f, b.definitions); err != nil {
 		return err
 	}

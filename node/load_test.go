@@ -299,6 +299,32 @@ func TestReplaceRangeAndPruning(t *testing.T) {
 	}
 }
 
+// The segment that receives SQL writes must outlive a load that replaces its rows.
+func TestWritesAfterReplacingAllRows(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`INSERT INTO sales (city, n, ts) VALUES ('Bonn', 1, '2024-01-01')`)
+	load := c.begin(`{"key":"all","mode":"replace"}`)
+	c.stage(load, "all", 1, 10, day(2))
+	c.commit(load, 1)
+	c.exec(`INSERT INTO sales (city, n, ts) VALUES ('Rome', 100, '2024-01-03')`)
+	c.expectInt("SELECT sum(n)::bigint FROM sales", 110)
+}
+
+func TestReplaceRangeIncludesUnsealedRows(t *testing.T) {
+	c := newS3Cluster(t)
+	load := c.begin(`{"key":"all","mode":"append"}`)
+	c.stage(load, "day1", 1, 1, day(1))
+	c.stage(load, "day2", 1, 2, day(2))
+	c.commit(load, 2)
+	c.eventually("SELECT sum(n)::bigint FROM sales", 3)
+	c.exec(`UPDATE sales SET n = 10 WHERE n = 2`)
+	again := c.begin(`{"key":"day","mode":"replace-range","from":"2024-01-02","to":"2024-01-03"}`)
+	c.stage(again, "new2", 1, 100, day(2))
+	c.commit(again, 1)
+	c.exec(`INSERT INTO sales (city, n, ts) VALUES ('Rome', 1000, '2024-01-02')`)
+	c.expectInt("SELECT sum(n)::bigint FROM sales", 1101)
+}
+
 // Loaded and staged segments survive a restart. A corrupt file on the server's disk is downloaded
 // again.
 func TestLoadsSurviveRestarts(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -79,6 +81,9 @@ const Period = 10 * time.Second
 // commitPoll is the initial interval at which a commit polls the servers' reports.
 const commitPoll = 5 * time.Millisecond
 
+// sealPoll is the interval at which a commit checks whether its table's rows have been sealed.
+const sealPoll = 50 * time.Millisecond
+
 // checkAcceptsFiles returns an error if the table does not support file loads, for example because
 // it has key constraints. If the files are to be appended to a table that also consumes a stream,
 // it sets b.Backfill.
@@ -130,6 +135,9 @@ func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wai
 		if err := mgr.awaitStaged(ctx, l, wait); err != nil {
 			return nil, err
 		}
+		if err := mgr.sealForRange(ctx, l, wait); err != nil {
+			return nil, err
+		}
 	}
 	out, err := mgr.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: segments}}})
 	if err == nil {
@@ -139,6 +147,30 @@ func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wai
 		}
 	}
 	return out, err
+}
+
+// sealForRange seals the rows that SQL has written, if l replaces a time range, because only sealed segments
+// have a time range. It waits up to wait for the seal. The commit fails if the seal takes longer.
+func (mgr *Manager) sealForRange(ctx context.Context, l *pb.Load, wait time.Duration) error {
+	if l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE {
+		return nil
+	}
+	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{
+		SealTable: &pb.SealTable{TableId: l.TableId, SkipStream: true},
+	}})
+	if err != nil {
+		return err
+	}
+	seal := &pb.Seal{}
+	if err := proto.Unmarshal(res.Result, seal); err != nil {
+		return err
+	}
+	for deadline := mgr.Now().Add(wait); mgr.Cluster.State().Awaited(seal) != nil && mgr.Now().Before(deadline); {
+		if !mgr.Cluster.Sleep(ctx, sealPoll) {
+			return api.ErrUnavailable
+		}
+	}
+	return nil
 }
 
 // countRejected adds the rows that a load has skipped to the metric.

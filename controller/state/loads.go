@@ -294,8 +294,14 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err := t.checkReservedSeqs(l); err != nil {
 		return nil, err
 	}
+	if l.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
+		t.sealWrites(t.Table(l.TableId), "replace")
+	}
 	replaced, err := t.replacedBy(l)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.checkUnsealedRows(l, replaced); err != nil {
 		return nil, err
 	}
 	if err := t.markMissedSegments(l); err != nil {
@@ -340,7 +346,8 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 }
 
 // replacedBy returns the visible segments that a load replaces. A segment that is only partly in
-// the range is an error, because its other rows would be lost.
+// the range is an error, because its other rows would be lost. A segment that receives SQL
+// writes is never replaced, because later writes would be lost with it.
 func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	switch l.Mode {
 	case pb.LoadMode_LOAD_APPEND:
@@ -352,10 +359,13 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	}
 	var out []*pb.Segment
 	for seg := range s.TableSegments(l.TableId) {
-		if !clusterstate.Visible(seg) {
+		if !clusterstate.Visible(seg) || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && schema.IsWritePartition(seg.Partition) {
 			continue
 		}
 		if l.Mode == pb.LoadMode_LOAD_REPLACE_RANGE {
+			if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
+				continue // see checkUnsealedRows
+			}
 			if !seg.HasTime && seg.Rows > 0 {
 				return nil, apierr.Conflict("cannot replace a time range: segment %s has rows from before the table had a time column", seg.Name)
 			}
@@ -371,6 +381,29 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 		out = append(out, seg)
 	}
 	return out, nil
+}
+
+// checkUnsealedRows rejects the replacement of a time range that may miss rows written with SQL, whose times are
+// unknown until they are sealed. The proposer has just sealed the table, so the rows of consuming segments count
+// as written after the load. That does not hold for a row that an UPDATE has moved out of a replaced segment.
+func (s *State) checkUnsealedRows(l *pb.Load, replaced []*pb.Segment) error {
+	if l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE {
+		return nil
+	}
+	for seg := range s.PendingSegments(l.TableId) {
+		changedSince := func(old *pb.Segment) bool {
+			n := len(old.DeleteBitmaps)
+			return n > 0 && old.DeleteBitmaps[n-1].TimeMicros >= seg.CreatedMicros
+		}
+		switch {
+		case !clusterstate.Visible(seg):
+		case seg.Status == pb.SegmentStatus_SEGMENT_ENDED && seg.Rows > 0:
+			return apierr.Conflict("cannot replace a time range, because segment %s is not sealed yet: repeat the load", seg.Name)
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && s.hasWrites(seg) && slices.ContainsFunc(replaced, changedSince):
+			return apierr.Conflict("cannot replace a time range, because its rows were changed concurrently: repeat the load")
+		}
+	}
+	return nil
 }
 
 // supersede sets the Superseded flag of the batch loads that contributed rows to seg, which is

@@ -186,6 +186,32 @@ func TestReplaceRange(t *testing.T) {
 	m.sees(tab, "day1", "day3", "new2")
 }
 
+// The times of unsealed rows are unknown, so a load must not commit if they may belong to its range.
+func TestReplaceRangeWithUnsealedRows(t *testing.T) {
+	insert := func(id string) *pb.TableWrites {
+		return &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: id, Rows: 1, Bytes: 1, Data: []byte{1}}}}
+	}
+	start := func() (m *machine, tab uint32, commit *pb.Command) {
+		m, tab = writable(t)
+		l := m.load(begin(tab, "day", pb.LoadMode_LOAD_APPEND))
+		m.must(stage(l.Id, "day", 1, 10, 19))
+		m.must(commitOf(l.Id, 1))
+		return m, tab, commitOf(m.load(begin(tab, "r", pb.LoadMode_LOAD_REPLACE_RANGE, 10, 20)).Id, 0)
+	}
+
+	m, tab, commit := start()
+	m.must(m.writes(tab, insert("concurrent")))
+	m.must(commit)
+
+	m, tab, commit = start()
+	update := insert("moved")
+	update.Deletes = []*pb.SegmentRows{{Segment: "day", Rows: rowsOf(0)}}
+	m.must(m.writes(tab, update))
+	m.rejected(api.ErrConflict, "changed concurrently", commit)
+	m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab}}})
+	m.rejected(api.ErrConflict, "not sealed yet", commit)
+}
+
 func TestAbortLoad(t *testing.T) {
 	m, tab := offline(t)
 	l := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))

@@ -377,10 +377,15 @@ func (s *State) writeSegments(tab *pb.Table) (out []*pb.Segment) {
 // sealWrites ends the table's consuming segments that hold rows written by SQL.
 func (t *tx) sealWrites(tab *pb.Table, reason string) {
 	for _, seg := range t.writeSegments(tab) {
-		if seg.FirstSeq < t.Partition(tab.Id, seg.Partition).GetWritten() {
+		if t.hasWrites(seg) {
 			t.endWritten(tab, seg, reason)
 		}
 	}
+}
+
+// hasWrites reports whether a consuming segment holds rows written by SQL.
+func (s *State) hasWrites(seg *pb.Segment) bool {
+	return seg.FirstSeq < s.Partition(seg.TableId, seg.Partition).GetWritten()
 }
 
 // endWritten seals a segment that receives SQL writes at the last committed row, and opens its

@@ -72,6 +72,9 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 		if !clusterstate.Visible(seg) {
 			return nil, apierr.Conflict("segment %s has since been replaced: revert that replacement first", seg.Name)
 		}
+		if len(seg.DeleteBitmaps) > 0 { // the old segments would bring back a deleted row, and duplicate an updated one
+			return nil, apierr.Conflict("cannot revert the replacement because rows of segment %s have since been updated or deleted", seg.Name)
+		}
 		brought = append(brought, seg)
 	}
 	if uint64(len(brought)) != l.Segments {

@@ -68,6 +68,18 @@ func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
 	}
 }
 
+// The old segments would bring back a deleted row, and duplicate an updated one.
+func TestRevertAfterDeleteIsRejected(t *testing.T) {
+	m, id := offline(t)
+	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{
+		TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"new"},
+	}}})
+	m.must(stage(l.Id, "new", 1))
+	m.must(commitOf(l.Id, 1))
+	m.must(deleteRows(id, "new", 0, 0))
+	m.rejected(api.ErrConflict, "updated or deleted", &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id}}})
+}
+
 // TestReservedSegmentNames checks that a load cannot stage a segment whose name
 // another load has reserved.
 func TestReservedSegmentNames(t *testing.T) {

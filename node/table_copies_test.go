@@ -187,6 +187,40 @@ SELECT string_agg(conname, ', ' ORDER BY conname) FROM pg_constraint WHERE conre
 	c.expectRejected("/v1/tables/loose/clone", `{"name":"twin","tableConfig":`+enforced+`}`, http.StatusConflict, want)
 }
 
+// The controller cannot compute the values of existing rows either.
+func TestOnlySQLAddsGenerationExpressions(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE t (a int, dropped int GENERATED ALWAYS AS (a + 1) STORED, freed int GENERATED ALWAYS AS (a + 2) STORED,
+		kept int GENERATED ALWAYS AS (abs(a)) STORED)`)
+	var document json.RawMessage
+	c.do("GET", "/schemas/t", nil, &document)
+	edited := strings.Replace(string(document), "abs(a)", "-a", 1)
+	if status, body := c.try("PUT", "/schemas/t", []byte(edited)); status != http.StatusConflict || !strings.Contains(string(body), "generation expression") {
+		t.Errorf("changing an expression: %d %s", status, body)
+	}
+	c.exec(`ALTER TABLE t DROP dropped, ALTER freed DROP EXPRESSION`)
+	c.exec(`ALTER TABLE t RENAME a TO b`)
+	c.exec(`INSERT INTO t (b, freed) VALUES (1, 99)`)
+	c.expectWarning("/v1/tables/t/rollback?version=1", ``, `the generation expression of column "dropped" is not restored`)
+	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'dropped'", 1)
+	runScript(t, c.conn, `
+SELECT string_agg(attname, ', ') FROM pg_attribute WHERE attrelid = 't'::regclass AND attgenerated = 's'
+> kept
+`)
+}
+
+// The catalog would still list the index, and nothing would enforce it.
+func TestOnlySQLDropsUniqueIndexes(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE t (a int)`)
+	for _, key := range []string{"a", "abs(a)"} {
+		c.exec(`CREATE UNIQUE INDEX one ON t (` + key + `)`)
+		c.expectRejected("/v1/tables/t/rollback?version=1", ``, http.StatusConflict, "DROP INDEX")
+		c.exec(`DROP INDEX one`)
+		c.post("/v1/tables/t/rollback?version=1", ``)
+	}
+}
+
 func TestConfigWithoutUniqueKeyIsRejected(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE t (id int)`)

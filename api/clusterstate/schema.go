@@ -51,6 +51,9 @@ func EncodeSchema(s *schema.Schema) *pb.Schema {
 	return out
 }
 
+// IsUniqueIndex reports whether k is the key of a unique index, as opposed to a constraint.
+func IsUniqueIndex(k *pb.Constraint) bool { return k.Index || k.Kind == pb.Constraint_UNIQUE_INDEX }
+
 func encodeColumn(f *schema.Field) *pb.Column {
 	t := f.Type
 	c := &pb.Column{

@@ -26,6 +26,9 @@ func (s *State) Object(id uint32) *pb.SQLObject { return s.objects.Get(id) }
 // Sequence returns the sequence with that raw name, nil if there is none.
 func (s *State) Sequence(name string) *pb.SQLObject { return s.objects.Named("sequence", name) }
 
+// SQLIndex returns the index of CREATE INDEX with the given name, or nil.
+func (s *State) SQLIndex(name string) *pb.SQLObject { return s.objects.Named("index", name) }
+
 // HasRelation reports whether a table, view, sequence or index has that raw name, ignoring case.
 func (s *State) HasRelation(name string) bool {
 	return s.TableByName(name) != nil || s.objects.CheckRelationName(name, 0) != nil

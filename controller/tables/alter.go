@@ -317,7 +317,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		return nil, err
 	}
 	if !o.fromSQL {
-		if err := checkConstraintsHold(tab, def.Config, d); err != nil {
+		if err := cmp.Or(checkConstraintsHold(tab, def.Config, d), checkUniqueIndexesKept(mgr.Cluster.State(), tab, d)); err != nil {
 			return nil, err
 		}
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Only a broker can check a table's rows, so only SQL can add a constraint to an existing table.
+// Only a broker can check or compute a table's rows, so only SQL can add a constraint or a generation
+// expression to an existing table.
 
 // CheckUniqueKey rejects a definition that starts to enforce the primary key of rows that nothing has checked, or
 // that keeps the primary key and stops enforcing it. A config that merely omits uniqueKey would do the latter.
@@ -37,7 +38,28 @@ func checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition)
 			return apierr.Conflict("schema %q: constraint %q cannot be added or changed, because existing rows may violate it: use ALTER TABLE", d.Name, k.Name)
 		}
 	}
+	for _, c := range d.Stored.Columns {
+		if isUncomputed(tab, d.Stored, c) {
+			return apierr.Conflict("schema %q: the generation expression of column %q cannot be added or changed, "+
+				"because existing rows would not match it: add the column with ALTER TABLE", d.Name, c.Name)
+		}
+	}
 	return CheckUniqueKey(old, d)
+}
+
+// checkUniqueIndexesKept rejects a definition without the key of one of the table's unique indexes. The catalog would
+// still list the index, and nothing would enforce it.
+func checkUniqueIndexesKept(st *state.State, tab *pb.Table, d *Definition) error {
+	space, _ := schema.SplitSchema(tab.Name)
+	for _, k := range tab.Schema.GetConstraints() {
+		if !clusterstate.IsUniqueIndex(k) || !slices.Contains(st.SQLIndex(schema.JoinSchema(space, k.Name)).GetUses(), tab.Id) {
+			continue
+		}
+		if !slices.ContainsFunc(d.Stored.Constraints, func(next *pb.Constraint) bool { return next.Name == k.Name && clusterstate.IsUniqueIndex(next) }) {
+			return apierr.Conflict("schema %q: unique index %q cannot be removed or renamed in this way: use DROP INDEX first", d.Name, k.Name)
+		}
+	}
+	return nil
 }
 
 // RestorableSchema returns the schema of v, an earlier version of tab, as far as a rollback can restore it, and a warning
@@ -53,6 +75,11 @@ func RestorableSchema(st *state.State, tab *pb.Table, v *pb.TableVersion) (_ *pb
 		return true
 	})
 	for _, c := range out.Columns {
+		if isUncomputed(tab, v.Schema, c) {
+			c.Computed, c.Identity = "", ""
+			warnings = append(warnings, fmt.Sprintf("the generation expression of column %q is not restored, because existing rows may not match it: "+
+				"drop the column and add it with ALTER TABLE", c.Name))
+		}
 		names, now := pgname.Sequences(c.Computed), clusterstate.ColumnOf(tab.Schema, c.Id)
 		stale := slices.IndexFunc(names, func(name string) bool { return !clusterstate.HadName(st.Sequence(name), v.TimeMicros) })
 		if stale < 0 || c.Computed == now.GetComputed() {
@@ -93,15 +120,30 @@ func isUnverified(tab *pb.Table, next *pb.Schema, k *pb.Constraint) bool {
 	if k.NotValid || tab.Type == string(schema.Realtime) {
 		return false
 	}
-	renames := slices.ContainsFunc(next.Columns, func(c *pb.Column) bool { // which changes the text of expressions
-		old := clusterstate.ColumnOf(tab.Schema, c.Id)
-		return old != nil && old.Name != c.Name
-	})
+	renames := renamesColumns(tab, next)
 	return !slices.ContainsFunc(tab.Schema.GetConstraints(), func(old *pb.Constraint) bool {
 		same := old.Id == k.Id
 		if !renames {
 			same = old.Condition == k.Condition && slices.Equal(old.Parts, k.Parts) && slices.Equal(old.ReferencedColumns, k.ReferencedColumns)
 		}
 		return same && old.Kind == k.Kind && !old.NotValid && slices.Equal(old.Columns, k.Columns) && old.ReferencedTable == k.ReferencedTable
+	})
+}
+
+// isUncomputed reports whether c, a column of the schema next, has a generation expression that has not computed the
+// values of all rows of tab. As in SQL, an expression of a stream table applies only to the rows that follow.
+func isUncomputed(tab *pb.Table, next *pb.Schema, c *pb.Column) bool {
+	if c.Identity != schema.GeneratedStored || tab.Type == string(schema.Realtime) {
+		return false
+	}
+	old := clusterstate.ColumnOf(tab.Schema, c.Id)
+	return old.GetIdentity() != c.Identity || old.Computed != c.Computed && !renamesColumns(tab, next)
+}
+
+// renamesColumns reports whether the schema next renames a column of tab, which changes the text of expressions.
+func renamesColumns(tab *pb.Table, next *pb.Schema) bool {
+	return slices.ContainsFunc(next.Columns, func(c *pb.Column) bool {
+		old := clusterstate.ColumnOf(tab.Schema, c.Id)
+		return old != nil && old.Name != c.Name
 	})
 }

@@ -221,6 +221,24 @@ func TestOnlySQLDropsUniqueIndexes(t *testing.T) {
 	}
 }
 
+func TestCopiesListTheirUniqueIndexes(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE t (a int, b int); CREATE UNIQUE INDEX plain ON t (a); CREATE UNIQUE INDEX partial ON t (abs(b)) WHERE a > 0`)
+	c.post("/v1/tables/t/backup", `{"name":"b"}`)
+	c.post("/v1/tables/t/clone", `{"name":"twin"}`)
+	c.eventually("SELECT count(*) FROM twin", 0)
+	runScript(t, c.conn, `
+SELECT indexdef FROM pg_indexes WHERE tablename = 'twin' ORDER BY 1
+> CREATE UNIQUE INDEX twin_partial_idx ON public.twin USING btree (abs(b)) WHERE (a > 0)
+> CREATE UNIQUE INDEX twin_plain_idx ON public.twin USING btree (a)
+`)
+	c.exec(`DROP INDEX twin_plain_idx, twin_partial_idx`)
+	c.exec(`INSERT INTO twin VALUES (1, 1), (1, 1)`)
+	c.exec(`DROP TABLE t`)
+	c.post("/v1/backups/b/restore", ``)
+	c.eventually("SELECT count(*) FROM pg_indexes WHERE indexname IN ('plain', 'partial')", 2)
+}
+
 func TestConfigWithoutUniqueKeyIsRejected(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE t (id int)`)

@@ -31,6 +31,22 @@ func omitForeignKeys(s *pb.Schema) (warnings []string) {
 	return warnings
 }
 
+// renameUniqueIndexes gives the unique indexes in the schema of a copy unused names, unless their names are free.
+func renameUniqueIndexes(st *state.State, s *pb.Schema) {
+	space, table := schema.SplitSchema(s.Name)
+	taken := func(name string) bool {
+		raw := schema.JoinSchema(space, name)
+		return name == table || st.HasRelation(raw) || st.SQLIndex(raw) != nil
+	}
+	for _, k := range s.Constraints {
+		if clusterstate.IsUniqueIndex(k) && taken(k.Name) {
+			k.Name, s.Document = pgname.Unused(s.Name, k.Name, "idx", func(name string) bool {
+				return taken(name) || slices.ContainsFunc(s.Constraints, func(other *pb.Constraint) bool { return other.Name == name })
+			}), nil
+		}
+	}
+}
+
 // RebindSequences changes m for a copy under the given table name. The copy gets sequences of its own, because those of
 // the original table can be restarted or dropped regardless of the copied rows. A shared sequence stays shared under its
 // current name, and the warnings list those that may repeat the values of the copied rows.

@@ -369,6 +369,9 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 			return err
 		}
 		named += len(m.Segments)
+		if err := t.adoptUniqueIndexes(tab); err != nil {
+			return err
+		}
 		for _, seq := range m.OwnedSequences {
 			if err := t.adoptSequence(tab.Id, seq); err != nil {
 				return err
@@ -451,6 +454,38 @@ func (t *tx) adoptSequence(table uint32, seq *pb.SQLObject) error {
 		Kind: seq.Kind, Name: seq.Name, Definition: raw, Uses: []uint32{table}, Owner: t.cmd.User, Allocated: seq.Allocated,
 	}})
 	return err
+}
+
+// uniqueIndexDefinition holds the fields of an index's JSON definition that a unique index needs. ddl.Index documents them.
+type uniqueIndexDefinition struct {
+	Method  string   `json:"method"`
+	Columns []string `json:"columns"`
+	IDs     []uint32 `json:"ids,omitempty"`
+	Unique  bool     `json:"unique"`
+}
+
+// adoptUniqueIndexes creates an index for each unique index in the schema of a new table. Without one, the table
+// would enforce a key that the catalog and dumps omit, and that cannot be dropped.
+func (t *tx) adoptUniqueIndexes(tab *pb.Table) error {
+	space, _ := schema.SplitSchema(tab.Name)
+	for _, k := range tab.Schema.Constraints {
+		if !clusterstate.IsUniqueIndex(k) {
+			continue
+		}
+		def := uniqueIndexDefinition{Method: "btree", IDs: k.Columns, Unique: true}
+		for _, id := range k.Columns {
+			def.Columns = append(def.Columns, clusterstate.ColumnOf(tab.Schema, id).GetName())
+		}
+		raw, err := json.Marshal(def)
+		if err != nil {
+			return err
+		}
+		index := &pb.SQLObject{Kind: "index", Name: schema.JoinSchema(space, k.Name), Definition: raw, Uses: []uint32{tab.Id}, Owner: t.cmd.User}
+		if _, err := t.putObject(&pb.PutObject{Object: index}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // adoptSegments copies a manifest's segments and offset gaps to a new table. The new segment names

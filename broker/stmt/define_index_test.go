@@ -83,3 +83,14 @@ func TestIndexOfKey(t *testing.T) {
 		drop index if exists t_pkey => 2BP01
 	`)
 }
+
+func TestDropColumnDropsUniqueExpressionIndex(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, e text)
+		create unique index u on t (lower(e))
+		alter table t drop e
+		alter table t add e text
+		create unique index if not exists u on t (lower(e))
+		insert into t values (1, 'a'), (2, 'A') => 23505
+	`)
+}

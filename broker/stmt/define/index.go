@@ -41,6 +41,9 @@ func dropOrphanedIndexes(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Ta
 	for o, x := range all {
 		// Drop only the indexes that lose a column in this statement and had not lost one before.
 		orphaned := x.UsesDroppedColumn(t.Schema) && !x.UsesDroppedColumn(rel.Table.Schema)
+		// Only the schema has the expressions of a unique index, and it loses them with their columns.
+		named := func(u schema.UniqueIndex) bool { return u.Name == catalog.BaseName(o.Name) }
+		orphaned = orphaned || slices.ContainsFunc(rel.Table.Schema.UniqueIndexes, named) && !slices.ContainsFunc(t.Schema.UniqueIndexes, named)
 		if !orphaned && !slices.Contains(t.AdoptedIndexes, catalog.BaseName(o.Name)) {
 			continue
 		}

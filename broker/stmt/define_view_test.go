@@ -364,3 +364,18 @@ func TestDropColumnKeepsDependentsThatItCannotCheck(t *testing.T) {
 		select count(*) from pg_views where viewname = 'v12' => 1
 	`)
 }
+
+func TestRefreshNeverRoundsAWidenedColumn(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, r real, s smallint)
+		insert into t values (1, 0.5, 1)
+		create materialized view halves with (refresh = manual) as select a / 2 as half from t
+		create materialized view reals with (refresh = manual) as select r from t
+		create materialized view smalls with (refresh = manual) as select s from t
+		alter table t alter a type numeric, alter r type double precision, alter s type bigint
+		refresh materialized view halves => 42804
+		refresh materialized view reals => 42804
+		refresh materialized view smalls
+		select half from halves => 0
+	`)
+}

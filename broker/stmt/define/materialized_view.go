@@ -372,11 +372,29 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 		}
 		defer env.Authz.LimitToOwner(d.ID)()
 		source, err := viewSource(ctx, env, d.Stmt, d.Catalog, d.ViewSettings, catalog.OID(d.ID), none)
+		if err == nil && !none {
+			err = checkNoRounding(store, source.Columns)
+		}
 		if err != nil {
 			return err
 		}
 		return replaceRows(ctx, env, ex, d.ID, store, source, none)
 	})
+}
+
+// checkNoRounding rejects the result columns of a view's query if store would round their values. That happens
+// after a source column has been widened. A value that is merely too large or too long fails when it is stored.
+func checkNoRounding(store *schema.Table, columns []plan.OutCol) error {
+	for i, f := range store.Schema.Fields[:min(len(columns), len(store.Schema.Fields))] {
+		from, to := columns[i].Type.Elem(), f.Type.Elem()
+		fractional := from.ID == schema.TypeNumeric || from.ID == schema.TypeFloat32 || from.ID == schema.TypeFloat64
+		sameScale := from.ID == to.ID && (to.Precision == 0 || from.Precision != 0 && from.Scale == to.Scale)
+		if fractional && !sameScale {
+			return sqlerr.New(sqlerr.DatatypeMismatch, "column %q of materialized view %q is of type %s, but its query now returns type %s",
+				f.Name, catalog.BaseName(store.Name), f.Type, columns[i].Type).WithHint("Drop the view and create it again.")
+		}
+	}
+	return nil
 }
 
 // scheduledTimeout returns the statement_timeout of a view's owner if the session runs a scheduled refresh,

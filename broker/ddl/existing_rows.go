@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -171,6 +172,13 @@ func (t *Table) Stage() (*Staging, error) {
 	}
 	for i := len(t.old.Schema.Fields); i < len(staged.Schema.Fields); i++ {
 		if f := &staged.Schema.Fields[i]; Generated(f) { // computed from the new values of the other columns
+			for _, at := range storedexpr.ReferencedFields(t.Schema, f.Computed) {
+				// A widened column has its old type in the staged definition, because USING expressions must see that type.
+				if input := &t.Schema.Fields[at]; t.keepsValues(input) && t.oldField(input).Type != input.Type {
+					return nil, sqlerr.Unsupported("widening a column and adding a generated column that uses it in one statement").
+						WithHint("Use two ALTER TABLE statements.")
+				}
+			}
 			if f.Computed, err = storedexpr.RenameColumns(f.Computed, schema.ColumnExpression, s.Names); err != nil {
 				return nil, err
 			}

@@ -150,3 +150,14 @@ func TestDropLastColumn(t *testing.T) {
 		select * from t => 7 7
 	`)
 }
+
+// The new column would be computed with the old type, here with an integer division.
+func TestGeneratedColumnOnColumnThatIsBeingWidened(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b int)
+		insert into t values (3, 3)
+		alter table t alter a type numeric, add half numeric generated always as (a / 2) stored => 0A000
+		alter table t alter a type numeric, add twice int generated always as (b * 2) stored
+		select twice from t => 6
+	`)
+}

@@ -74,3 +74,15 @@ func TestTruncate(t *testing.T) {
 		insert into p default values returning k => 1
 	`)
 }
+
+func TestCascadeAppliesToOneDroppedColumn(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b int, c int, d int)
+		create view v as select a from t
+		create policy p on t using (b > 0)
+		alter table t drop a, drop c cascade => 2BP01
+		alter table t drop b, drop c cascade => 2BP01
+		alter table t drop a cascade, drop b cascade, drop c
+		select count(*) from pg_views where viewname = 'v' => 0
+	`)
+}

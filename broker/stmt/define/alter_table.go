@@ -79,8 +79,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	if err != nil {
 		return err
 	}
-	dropped, cascade := droppedColumn(a)
-	policies, err := grant.DropColumnPolicies(env, ex, rel, a, cascade)
+	policies, err := grant.DropColumnPolicies(env, ex, rel, a)
 	if err != nil {
 		return err
 	}
@@ -101,7 +100,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 		if err := changeSequences(ctx, env, ex, rel.Table.ID, t.SequenceChanges); err != nil {
 			return err
 		}
-		views, err := dropBrokenDependents(ctx, env, ex, rel, dropped, cascade)
+		views, err := dropBrokenDependents(ctx, env, ex, rel, a)
 		if err != nil {
 			return err
 		}
@@ -195,9 +194,8 @@ func droppedColumn(a *pg.AlterTableStmt) (name string, cascade bool) {
 
 // dropBrokenDependents returns commands that drop the views, functions and policies of other tables which are
 // no longer valid now that the transaction has dropped a column. Without CASCADE, such a dependent is an error.
-func dropBrokenDependents(
-	ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, dropped string, cascade bool,
-) ([]*pb.Command, error) {
+func dropBrokenDependents(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt) ([]*pb.Command, error) {
+	dropped, cascade := droppedColumn(a)
 	if dropped == "" {
 		return nil, nil
 	}
@@ -212,6 +210,16 @@ func dropBrokenDependents(
 			return nil, sqlerr.New(sqlerr.Code(err), "could not check %s: %w", describeDependent(env.Catalog(), o), err)
 		case !valid:
 			broken = append(broken, o)
+		}
+	}
+	for _, n := range a.Cmds { // the CASCADE of one column does not cover the dependents of another
+		c := n.GetAlterTableCmd()
+		f, err := object.FieldNamed(rel.Table, c.Name)
+		if !cascade || c.Subtype != pg.AlterTableType_AT_DropColumn || c.Behavior == pg.DropBehavior_DROP_CASCADE || err != nil {
+			continue
+		}
+		if i := slices.IndexFunc(broken, func(o *pb.SQLObject) bool { return env.Catalog().MayUseColumn(o, rel.ID, f.ID) }); i >= 0 {
+			return nil, dependentError("column "+f.Name+" of table "+rel.Raw, describeDependent(env.Catalog(), broken[i]))
 		}
 	}
 	return dropDependents(env, ex, "column "+dropped+" of table "+rel.Raw, broken, cascade)

@@ -301,7 +301,7 @@ func MoveColumnGrants(env *stmt.Env, table uint32, ids map[uint32]uint32) []*pb.
 // DropColumnPolicies returns commands that drop the policies which read a dropped column, or fails
 // without CASCADE. The column's own mask stays, because the table's history can still contain the
 // column.
-func DropColumnPolicies(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
+func DropColumnPolicies(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt) (out []*pb.Command, err error) {
 	policies := env.Authz.Privileges().Model().Policies(rel.ID)
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()
@@ -313,7 +313,7 @@ func DropColumnPolicies(env *stmt.Env, ex *stmt.Execution, rel *catalog.Resolved
 			if p == nil || p.Reads[f.ID] == "" || p.Mask != nil && p.Mask.Column == f.ID {
 				continue
 			}
-			if !cascade {
+			if c.Behavior != pg.DropBehavior_DROP_CASCADE {
 				return nil, sqlerr.New(ddl.DependentObjects, "cannot drop column %s of table %s because %s depends on it",
 					f.Name, rel.Raw, catalog.PolicyTitle(p)).
 					WithHint("Use DROP ... CASCADE to drop the dependent objects too.")

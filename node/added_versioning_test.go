@@ -37,3 +37,15 @@ CREATE TABLE grid_keys (a numeric[][], KEY (a)) WITH SYSTEM VERSIONING
 > ERROR 22023
 `)
 }
+
+// A NULL end becomes infinity, which the table's constraints may not allow.
+func TestAddPeriodChecksOpenEnds(t *testing.T) {
+	conn := connect(t, startSecuredNode(t, nil))
+	script(t, conn, "CREATE TABLE t (id int PRIMARY KEY, s date, e date CONSTRAINT bounded CHECK (e < '2100-01-01'))",
+		"INSERT INTO t VALUES (1, '2000-01-01', NULL)", "ALTER TABLE t ADD CHECK (e IS NOT NULL AND id > 1) NOT VALID")
+	const add = "ALTER TABLE t ADD PERIOD FOR p (s, e)"
+	if _, err := conn.Exec(t.Context(), add); sqlState(err) != "23514" {
+		t.Errorf("got %v, want a violation of the constraint", err)
+	}
+	script(t, conn, "ALTER TABLE t DROP CONSTRAINT bounded", add)
+}

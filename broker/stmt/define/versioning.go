@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -18,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -117,8 +119,15 @@ func (c *tableChange) stageEvents(ctx context.Context, def *schema.Table) (block
 	if err != nil {
 		return nil, err
 	}
+	rules, err := c.periodEndRules(ctx, def)
+	if err != nil {
+		return nil, err
+	}
 	flush := func() error {
 		if err := dml.NormalizePeriods(c.ex.FnCtx, def, rows); err != nil || rows.N == 0 {
+			return err
+		}
+		if err := rules.Check(c.ex.FnCtx, def, rows); err != nil {
 			return err
 		}
 		staged, err := c.env.Txn.Writer.Stage(ctx, def, rows, blockstore.Rejected{}, 0)
@@ -139,4 +148,18 @@ func (c *tableChange) stageEvents(ctx context.Context, def *schema.Table) (block
 		err = flush()
 	}
 	return blocks, err
+}
+
+// periodEndRules returns the valid CHECK constraints on the end of the period in def, or nil if there are none. The
+// rows must pass them again, because a NULL end becomes infinity.
+func (c *tableChange) periodEndRules(ctx context.Context, def *schema.Table) (*constraint.Rules, error) {
+	old, end := c.rel.Table, def.Temporal().ValidTo
+	s := old.Schema.Clone()
+	s.Checks = slices.DeleteFunc(s.Checks, func(k schema.Check) bool {
+		return end == "" || k.NotValid || !storedexpr.ReferencesColumn(end, k.Expression)
+	})
+	if len(s.Checks) == 0 {
+		return nil, nil
+	}
+	return constraint.RulesOf(ctx, c.env, schema.NewTable(old.ID, old.Version, old.Name, old.Type, s, old.Config))
 }

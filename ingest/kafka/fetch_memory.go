@@ -136,7 +136,7 @@ type batchInProgress struct {
 }
 
 // newFetchMemory returns the memory of a new client. The client starts to fetch at once, so its reader counts as
-// stalled until setWaiting says otherwise. The caller must close the result.
+// idle until it calls setWaiting. The caller must close the result.
 func newFetchMemory(budget *fetchBudget, large limitedDecompressor, keepHeaders bool) *fetchMemory {
 	budget.clients.Add(1)
 	m := &fetchMemory{budget: budget, largeBatches: large, keepHeaders: keepHeaders, current: &responseMemory{lease: budget.large.NewLease()}}

@@ -215,3 +215,18 @@ func TestRestoredDefaultCallsNoNamesakeOfAnotherUser(t *testing.T) {
 		f.expect(f.admin, "INSERT INTO "+table+" DEFAULT VALUES RETURNING g", "boss")
 	}
 }
+
+// A table without an owner would otherwise count as written by an administrator.
+func TestDefaultGainsNoRightsByLosingItsOwner(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "GRANT CREATE ON SCHEMA public TO eve")
+	run(t, f.eve, "CREATE TABLE public.bait (n serial, path text DEFAULT set_config('search_path', 'eve', false))")
+	f.expectHTTP("admin", "POST /v1/tables/bait/clone", `{"name": "cloned"}`, "error", false)
+	run(t, f.admin, "DROP OWNED BY eve", "UNDROP TABLE bait")
+	for _, table := range []string{"bait", "cloned"} {
+		f.expect(f.admin, "INSERT INTO "+table+" DEFAULT VALUES", permissionDenied)
+		f.expect(f.admin, "INSERT INTO "+table+" (path) VALUES ('') RETURNING n > 0", "t")
+	}
+	run(t, f.admin, "ALTER TABLE cloned OWNER TO eve")
+	f.expect(f.eve, "INSERT INTO public.cloned DEFAULT VALUES RETURNING path", "eve")
+}

@@ -156,7 +156,7 @@ func (az *Checker) CheckTableCalls(t *schema.Table, calls []plan.UncheckedCall) 
 	for _, c := range calls {
 		within := append([]uint32{catalog.OID(t.ID)}, c.Within...)
 		if c.Call != nil {
-			if err := g.SideEffect(c.Call, within); err != nil {
+			if err := cmp.Or(g.SideEffect(c.Call, within), az.checkWithoutOwner(t, c.Call)); err != nil {
 				return err
 			}
 			continue
@@ -171,6 +171,19 @@ func (az *Checker) CheckTableCalls(t *schema.Table, calls []plan.UncheckedCall) 
 		}
 	}
 	return nil
+}
+
+// checkWithoutOwner rejects a side effect, other than the use of a sequence, in a table that has no owner. Any user may
+// have written the expressions of such a table, because a clone, a restored backup and the dropped table of a dropped
+// role have no owner either.
+func (az *Checker) checkWithoutOwner(t *schema.Table, call *plan.Call) error {
+	_, ofSequence := sequencePrivileges[call.Fn.Name]
+	if o, ok := az.catalog().Protected(catalog.OID(t.ID)); !ok || ofSequence || az.Privileges().Model().Owner(o.ID) != "" {
+		return nil
+	}
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
+		WithDetail("An expression of table %s calls the function, and the table has no owner.", t.Name).
+		WithHint("Call the function in the statement instead, or give the table to the role that writes to it.")
 }
 
 // checkOffPath rejects a call that has found its function outside the table's search path, unless the function's owner

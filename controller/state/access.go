@@ -115,14 +115,14 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	}
 	edit := func(o *pb.SQLObject) *pb.SQLObject { return access.WithoutRole(o, c.User.GetName()) }
 	if c.Heir != "" {
-		if !t.roles.Exists(c.Heir) {
-			return nil, apierr.NotFound("role %q does not exist", c.Heir)
-		}
 		edit = func(o *pb.SQLObject) *pb.SQLObject { return access.Reassigned(o, c.User.GetName(), c.Heir) }
 	}
 	for key, d := range entriesWithPrefix(t.dropped, "") { // the map is copy-on-write, so the loop may modify it
 		for i, o := range d.Objects {
 			if next := edit(o); next != o {
+				if c.Heir != "" && !t.roles.Exists(c.Heir) {
+					return nil, apierr.NotFound("role %q does not exist", c.Heir)
+				}
 				d = clone(d)
 				d.Objects[i] = next
 				t.dropped.Set(key, d)

@@ -322,3 +322,22 @@ func TestExpressionsOfATemporaryTableAreCharged(t *testing.T) {
 		t.Errorf("the session is charged for %d bytes", held)
 	}
 }
+
+// The vectors of a block take memory even if it has only one row.
+func TestSmallBlocksOfAWideTemporaryTableAreCharged(t *testing.T) {
+	const columns, inserts = 1000, 20
+	pool := resource.NewPool(256 << 20)
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool}), session.Options{})
+	definitions := make([]string, columns)
+	for i := range definitions {
+		definitions[i] = fmt.Sprintf("c%d text[]", i)
+	}
+	mustAsk(t, s, "CREATE TEMP TABLE t ("+strings.Join(definitions, ", ")+")")
+	before := pool.Used()
+	for range inserts {
+		mustAsk(t, s, "INSERT INTO t DEFAULT VALUES")
+	}
+	if got, least := pool.Used()-before, int64(inserts*columns*2*unsafe.Sizeof(column.Vector{})); got < least {
+		t.Errorf("the rows count as %d bytes, but their vectors take %d", got, least)
+	}
+}

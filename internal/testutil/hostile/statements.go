@@ -331,6 +331,7 @@ var SessionShapes = []Shape{
 	sized("notifications", 1000, "BEGIN; SELECT count(pg_notify('c{run}', repeat('x', 7000) || i)) FROM generate_series(1, #) i"),
 	repeated("channels", 2000, "%s", "LISTEN c{run}_#", ";"),
 	repeated("temporary tables", 1000, "CREATE TEMP TABLE t{run} (%s)", "c# int", ","),
+	repeated("small temporary blocks", 1600, "CREATE TEMP TABLE IF NOT EXISTS blocks (%s); INSERT INTO blocks SELECT WHERE {run} >= 0", "c# text[]", ","),
 	repeated("local catalogs", 1000, "CREATE TEMP TABLE t{run} (%s); SELECT count(*) FROM information_schema.columns", "c# int", ","),
 	repeated("compiled constraints", 1000, "CREATE TEMP TABLE t{run} (c text, %s); INSERT INTO t{run} VALUES ('')", "CHECK (c <> repeat('#', 12000))", ","),
 	{"temporary views", 20_000, func(n int) string { return "CREATE TEMP VIEW v{run} AS SELECT '" + strings.Repeat("a", n) + "' a" }},

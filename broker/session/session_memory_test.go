@@ -56,6 +56,7 @@ func TestRetainedRequestsAreCharged(t *testing.T) {
 		"create temp table t as select n, 1 x from numbers limit 1", "create temp view v as select 1 x", "set a.b = c", "set work_mem = 100", "listen c",
 		"create temp table t as select x from (select 1 x) s", "select 1 x into temp t",
 		"begin; savepoint s", "create temp table t (x int); create index i on t (x)",
+		"begin; create schema s", "begin; create sequence s", "begin; create view v as select 1 x", "begin; create table t (x int)",
 	} {
 		pool := resource.NewPool(256 << 20)
 		s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool}), session.Options{})

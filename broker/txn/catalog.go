@@ -85,6 +85,9 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 		if err := tx.reserveIDs(ctx, cmds); err != nil {
 			return err
 		}
+		if err := copyStrings(req); err != nil {
+			return err
+		}
 		req.Check, req.Before = true, tx.Writes.definitions()
 	}
 	version := tx.Shared.Version()
@@ -113,6 +116,16 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	last.Effects, last.ddlBytes, last.Reauthorize = res.Changes, estimateDDLBytes(res), reauthorize
 	tx.Writes.changes, tx.Writes.hasDDL = append(tx.Writes.changes, changes...), true
 	return nil
+}
+
+// copyStrings replaces the commands of req with copies that, unlike those of proto.Clone, have their own strings. A controller in
+// the same process returns the names that it was given, and each of them would keep the whole text of its script alive.
+func copyStrings(req *pb.ApplyDDLRequest) error {
+	encoded, err := proto.Marshal(req)
+	if err != nil {
+		return err
+	}
+	return proto.Unmarshal(encoded, req)
 }
 
 // RecheckDDL fails with 40001 if the transaction's DDL has been overtaken, which means that another session has

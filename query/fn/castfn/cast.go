@@ -408,6 +408,8 @@ func castIntToChar(c *castArgs) error {
 		switch {
 		case x < math.MinInt8 || x > math.MaxInt8:
 			return sqlerr.New(sqlerr.NumericOutOfRange, `"char" out of range`)
+		case x < 0: // as text, the byte would not be valid UTF-8
+			return sqlerr.Unsupported(`a non-ASCII value of type "char"`)
 		case x == 0:
 			c.out.AppendBytes(nil)
 		default:

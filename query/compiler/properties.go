@@ -93,6 +93,9 @@ func largestTable(q *logical.Query, of plan.StatisticsOf) (rows float64) {
 // isDynamic reports whether a plan has parameters, or expressions that are
 // constant only within one execution.
 func isDynamic(n plan.Node, seen map[*plan.CTE]bool) bool {
+	if hasUnboundAggregate(n) {
+		return true
+	}
 	for _, e := range plan.NodeExprs(n) {
 		if plan.Contains(e, func(x plan.Expr) bool {
 			switch x := x.(type) {
@@ -118,6 +121,21 @@ func isDynamic(n plan.Node, seen map[*plan.CTE]bool) bool {
 	if s, ok := n.(*plan.CTEScan); ok && !seen[s.CTE] {
 		seen[s.CTE] = true
 		return isDynamic(s.CTE, seen)
+	}
+	return false
+}
+
+// hasUnboundAggregate reports whether an aggregate of n has a direct argument without a value, such as a constant that
+// is too large to fold. Unless the plan is bound, the aggregate runs with NULL in its place.
+func hasUnboundAggregate(n plan.Node) bool {
+	unbound := func(c plan.AggCall) bool { return c.Params != nil }
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return slices.ContainsFunc(n.Aggs, unbound)
+	case *plan.Aggregate:
+		return slices.ContainsFunc(n.Aggs, unbound)
+	case *plan.Window:
+		return slices.ContainsFunc(n.Calls, func(c plan.WindowCall) bool { return c.Agg != nil && unbound(*c.Agg) })
 	}
 	return false
 }

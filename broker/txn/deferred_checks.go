@@ -14,7 +14,8 @@ type DeferredChecks struct {
 	// Pending lists the key values to check again. Its elements are immutable. DDL may since have
 	// renamed or dropped the tables and constraints in it.
 	Pending []PendingKeys
-	// bytes is the size of all keys that have been added, because a savepoint may still hold those that were removed.
+	// bytes is the size of all keys that have been added and of all versions of modes, because a savepoint may still
+	// hold those that were removed.
 	bytes int64
 	// modes holds, by constraint name, what SET CONSTRAINTS has deferred or made immediate. The
 	// empty name stands for ALL. The map is replaced instead of modified.
@@ -30,10 +31,10 @@ type PendingKeys struct {
 // Add appends keys to Pending.
 func (d *DeferredChecks) Add(p PendingKeys) {
 	const overheadBytes = 512
-	d.Pending, d.bytes = append(d.Pending, p), d.bytes+overheadBytes+BatchSize(p.Keys)
+	d.Pending, d.bytes = append(d.Pending, p), d.bytes+overheadBytes+keptBytes(p.Keys)
 }
 
-// Bytes estimates the memory of the pending keys.
+// Bytes estimates the memory of the pending keys and the modes.
 func (d *DeferredChecks) Bytes() int64 { return d.bytes }
 
 // SetMode defers the named constraints or makes them immediate. An empty list means all of them.
@@ -47,7 +48,8 @@ func (d *DeferredChecks) SetMode(deferred bool, names []string) {
 	for _, name := range names {
 		modes[name] = deferred
 	}
-	d.modes = modes
+	const modeBytes = 64
+	d.modes, d.bytes = modes, d.bytes+modeBytes*int64(len(modes))
 }
 
 // Defers reports whether a violation of a foreign key is tolerated for now. The parts of a statement

@@ -249,7 +249,7 @@ func (tx *Txn) AddTempRows(x *TempTable, rows *column.Batch) error {
 	if err := tx.makeRoomForBlock(x); err != nil {
 		return err
 	}
-	t, size := &tx.Temps, blockBytes(rows)
+	t, size := &tx.Temps, keptBytes(rows)
 	b := TempBlock{rows: rows, n: rows.N, size: size}
 	if tx.Spill != nil && (max(t.memoryBytes, tx.undoBytes)+size > tempMemoryBytes || tx.Reserve(size) != nil) {
 		data, err := batchcodec.Encode(rows)
@@ -274,18 +274,6 @@ func (tx *Txn) AddTempRows(x *TempTable, rows *column.Batch) error {
 	}
 	x.Blocks = append(x.Blocks, b)
 	return nil
-}
-
-// blockBytes estimates the memory of a block that is not spilled. In a wide table with one row per INSERT, the
-// vectors themselves take far more than their values.
-func blockBytes(rows *column.Batch) int64 {
-	n := max(BatchSize(rows), column.MemoryBytes(rows.Cols))
-	for _, v := range rows.Cols {
-		for ; v != nil; v = v.Elems {
-			n += int64(unsafe.Sizeof(*v))
-		}
-	}
-	return n
 }
 
 // makeRoomForBlock ensures that an append to x.Blocks neither allocates nor changes another version of the table.

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"slices"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -125,6 +126,18 @@ func BatchSize(b *column.Batch) (n int64) {
 		n += int64(len(v.Data)) + 16*int64(v.N)
 		if v.Elems != nil {
 			n += int64(len(v.Elems.Data)) + 16*int64(v.Elems.N)
+		}
+	}
+	return n
+}
+
+// keptBytes estimates the memory of a batch that is kept as it is, instead of being appended to another. If it has
+// many columns and few rows, the vectors themselves take far more than their values.
+func keptBytes(b *column.Batch) int64 {
+	n := max(BatchSize(b), column.MemoryBytes(b.Cols))
+	for _, v := range b.Cols {
+		for ; v != nil; v = v.Elems {
+			n += int64(unsafe.Sizeof(*v))
 		}
 	}
 	return n

@@ -304,7 +304,7 @@ func (s *Session) rollbackTo(name string) error {
 	s.restore(sp.settings.Clone())
 	s.block.onCommit = sp.onCommit.Clone()
 	s.txn.RollbackTo(sp.writes)
-	s.txn.Deferred = sp.deferred
+	s.txn.Deferred.RollbackTo(sp.deferred)
 	for _, note := range s.block.notes[sp.notes:] {
 		delete(s.block.queued, note)
 	}

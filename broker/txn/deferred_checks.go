@@ -34,6 +34,12 @@ func (d *DeferredChecks) Add(p PendingKeys) {
 	d.Pending, d.bytes = append(d.Pending, p), d.bytes+overheadBytes+keptBytes(p.Keys)
 }
 
+// RollbackTo restores the state that a savepoint has copied. Later savepoints become invalid.
+func (d *DeferredChecks) RollbackTo(saved DeferredChecks) {
+	*d = saved
+	clear(d.Pending[len(d.Pending):cap(d.Pending)]) // the later keys are no longer charged
+}
+
 // Bytes estimates the memory of the pending keys and the modes.
 func (d *DeferredChecks) Bytes() int64 { return d.bytes }
 

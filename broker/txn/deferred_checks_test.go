@@ -1,9 +1,11 @@
 package txn
 
 import (
+	"runtime"
 	"strconv"
 	"testing"
 	"unsafe"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -18,6 +20,21 @@ func TestVectorsOfPendingKeysAreCharged(t *testing.T) {
 	d.Add(PendingKeys{Keys: keys})
 	if least := int64(schema.MaxKeyColumns * unsafe.Sizeof(column.Vector{})); d.Bytes() < least {
 		t.Errorf("a key counts as %d bytes, but its vectors take %d", d.Bytes(), least)
+	}
+}
+
+func TestRollbackFreesPendingKeys(t *testing.T) {
+	d := DeferredChecks{Pending: make([]PendingKeys, 0, 4)}
+	d.Add(PendingKeys{Keys: &column.Batch{N: 1}})
+	saved := d
+	d.Add(PendingKeys{Keys: &column.Batch{N: 2}})
+	later := weak.Make(d.Pending[1].Keys)
+	d.RollbackTo(saved)
+	if runtime.GC(); later.Value() != nil {
+		t.Error("the keys that were rolled back are still in memory")
+	}
+	if len(d.Pending) != 1 || d.Pending[0].Keys.N != 1 {
+		t.Errorf("got %v, want the keys from before the savepoint", d.Pending)
 	}
 }
 

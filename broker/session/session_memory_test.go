@@ -342,3 +342,28 @@ func TestSmallBlocksOfAWideTemporaryTableAreCharged(t *testing.T) {
 		t.Errorf("the rows count as %d bytes, but their vectors take %d", got, least)
 	}
 }
+
+// The versions of a temporary table share an array of blocks, whose spare capacity can keep rows that were rolled back.
+func TestRolledBackTemporaryRowsAreChargedOrFreed(t *testing.T) {
+	const tables, rowBytes = 8, 4 << 20
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heap()
+	for i := range tables {
+		insert := fmt.Sprintf("INSERT INTO t%d VALUES ", i)
+		for _, text := range []string{
+			fmt.Sprintf("CREATE TEMP TABLE t%d (s text)", i), insert + "('a')", insert + "('b')", insert + "('c')",
+			"BEGIN", insert + fmt.Sprintf("(repeat('x', %d))", rowBytes), "ROLLBACK",
+		} {
+			mustAsk(t, s, text)
+		}
+	}
+	if kept := heap() - before; kept-s.HeldBytes() > tables*rowBytes/2 {
+		t.Errorf("the session keeps %d bytes, but is charged for %d", kept, s.HeldBytes())
+	}
+}

@@ -322,7 +322,7 @@ func (t *TempSpace) Drop(name string) {
 func (t *TempSpace) recountMemory() {
 	t.memoryBytes = 0
 	for _, x := range t.tables {
-		for _, b := range x.Blocks {
+		for _, b := range x.Blocks[:cap(x.Blocks)] { // blocks that were rolled back stay in the array; see makeRoomForBlock
 			if b.rows != nil {
 				t.memoryBytes += b.size
 			}

@@ -332,6 +332,8 @@ var SessionShapes = []Shape{
 	repeated("channels", 2000, "%s", "LISTEN c{run}_#", ";"),
 	repeated("temporary tables", 1000, "CREATE TEMP TABLE t{run} (%s)", "c# int", ","),
 	repeated("small temporary blocks", 1600, "CREATE TEMP TABLE IF NOT EXISTS blocks (%s); INSERT INTO blocks SELECT WHERE {run} >= 0", "c# text[]", ","),
+	sized("rolled-back temporary rows", 10_000_000, "BEGIN; CREATE TEMP TABLE r{run} (s text); "+each(3, "INSERT INTO r{run} VALUES ('')", ";")+
+		"; COMMIT; BEGIN; INSERT INTO r{run} VALUES (repeat('x', #)); ROLLBACK"),
 	repeated("local catalogs", 1000, "CREATE TEMP TABLE t{run} (%s); SELECT count(*) FROM information_schema.columns", "c# int", ","),
 	repeated("compiled constraints", 1000, "CREATE TEMP TABLE t{run} (c text, %s); INSERT INTO t{run} VALUES ('')", "CHECK (c <> repeat('#', 12000))", ","),
 	{"temporary views", 20_000, func(n int) string { return "CREATE TEMP VIEW v{run} AS SELECT '" + strings.Repeat("a", n) + "' a" }},

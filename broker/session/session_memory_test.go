@@ -56,6 +56,7 @@ func TestRetainedRequestsAreCharged(t *testing.T) {
 		"create temp table t as select n, 1 x from numbers limit 1", "create temp view v as select 1 x", "set a.b = c", "set work_mem = 100", "listen c",
 		"create temp table t as select x from (select 1 x) s", "select 1 x into temp t",
 		"begin; savepoint s", "create temp table t (x int); create index i on t (x)",
+		"begin; create schema s", "begin; create sequence s", "begin; create view v as select 1 x", "begin; create table t (x int)",
 	} {
 		pool := resource.NewPool(256 << 20)
 		s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool}), session.Options{})
@@ -320,5 +321,49 @@ func TestExpressionsOfATemporaryTableAreCharged(t *testing.T) {
 	mustAsk(t, s, "SELECT 1")
 	if held := s.HeldBytes(); held < bytes/2 {
 		t.Errorf("the session is charged for %d bytes", held)
+	}
+}
+
+// The vectors of a block take memory even if it has only one row.
+func TestSmallBlocksOfAWideTemporaryTableAreCharged(t *testing.T) {
+	const columns, inserts = 1000, 20
+	pool := resource.NewPool(256 << 20)
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool}), session.Options{})
+	definitions := make([]string, columns)
+	for i := range definitions {
+		definitions[i] = fmt.Sprintf("c%d text[]", i)
+	}
+	mustAsk(t, s, "CREATE TEMP TABLE t ("+strings.Join(definitions, ", ")+")")
+	before := pool.Used()
+	for range inserts {
+		mustAsk(t, s, "INSERT INTO t DEFAULT VALUES")
+	}
+	if got, least := pool.Used()-before, int64(inserts*columns*2*unsafe.Sizeof(column.Vector{})); got < least {
+		t.Errorf("the rows count as %d bytes, but their vectors take %d", got, least)
+	}
+}
+
+// The versions of a temporary table share an array of blocks, whose spare capacity can keep rows that were rolled back.
+func TestRolledBackTemporaryRowsAreChargedOrFreed(t *testing.T) {
+	const tables, rowBytes = 8, 4 << 20
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heap()
+	for i := range tables {
+		insert := fmt.Sprintf("INSERT INTO t%d VALUES ", i)
+		for _, text := range []string{
+			fmt.Sprintf("CREATE TEMP TABLE t%d (s text)", i), insert + "('a')", insert + "('b')", insert + "('c')",
+			"BEGIN", insert + fmt.Sprintf("(repeat('x', %d))", rowBytes), "ROLLBACK",
+		} {
+			mustAsk(t, s, text)
+		}
+	}
+	if kept := heap() - before; kept-s.HeldBytes() > tables*rowBytes/2 {
+		t.Errorf("the session keeps %d bytes, but is charged for %d", kept, s.HeldBytes())
 	}
 }

@@ -254,7 +254,7 @@ func (tx *Txn) AddTempRows(x *TempTable, rows *column.Batch) error {
 	if err := tx.makeRoomForBlock(x); err != nil {
 		return err
 	}
-	t, size := &tx.Temps, BatchSize(rows)
+	t, size := &tx.Temps, keptBytes(rows)
 	b := TempBlock{rows: rows, n: rows.N, size: size}
 	if tx.Spill != nil && (max(t.memoryBytes, tx.undoBytes)+size > tempMemoryBytes || tx.Reserve(size) != nil) {
 		data, err := batchcodec.Encode(rows)
@@ -327,7 +327,7 @@ func (t *TempSpace) Drop(name string) {
 func (t *TempSpace) recountMemory() {
 	t.memoryBytes = 0
 	for _, x := range t.tables {
-		for _, b := range x.Blocks {
+		for _, b := range x.Blocks[:cap(x.Blocks)] { // blocks that were rolled back stay in the array; see makeRoomForBlock
 			if b.rows != nil {
 				t.memoryBytes += b.size
 			}

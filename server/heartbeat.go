@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -78,6 +79,9 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 // heartbeat returns the next heartbeat without its segment reports, which it brings up to date.
 func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	health, _ := s.Health()
+	for component, text := range health {
+		health[component] = validText(text)
+	}
 	r := &pb.HeartbeatRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, AppliedIndex: s.sealed.AppliedIndex(s.env.View.State().Index),
 		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.env.Draining.Load(), Wiped: s.wiped.Load(),
@@ -95,11 +99,18 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 		r.Consumers = append(r.Consumers, c.Describe())
 	}
 	r.Consumers = append(r.Consumers, s.consumers.FeedReports()...)
+	for _, c := range r.Consumers {
+		c.Error = validText(c.Error)
+	}
 	if samples := s.keySamples.Load(); samples != nil {
 		r.KeySamples = *samples
 	}
 	return r
 }
+
+// validText replaces invalid UTF-8 in an error message, which can quote any bytes. One invalid string would keep a
+// whole protobuf message from being sent.
+func validText(message string) string { return strings.ToValidUTF8(message, "\uFFFD") }
 
 // runKeyStatsLoop periodically samples the keys of upsert and dedup tables, and counts the rows of
 // each segment that queries no longer see. Heartbeats report both. The heartbeat goroutine must

@@ -154,7 +154,7 @@ func (s *Server) segmentReport(st *clusterview.State, name string, h *segstore.H
 		if failure == nil {
 			return nil
 		}
-		return &pb.SegmentReport{Name: name, State: segstore.StateError, Error: failure.Error()}
+		return &pb.SegmentReport{Name: name, State: segstore.StateError, Error: validText(failure.Error())}
 	}
 	info := h.Info()
 	r := &pb.SegmentReport{Name: name, State: h.ReportedState(info.State), Rows: uint64(info.Rows), Bytes: info.Bytes}
@@ -162,9 +162,9 @@ func (s *Server) segmentReport(st *clusterview.State, name string, h *segstore.H
 	failure = cmp.Or(failure, s.sealed.RefusedReindex(st.Tables[h.TableID], h))
 	switch {
 	case info.Err != nil:
-		r.Error = info.Err.Error()
+		r.Error = validText(info.Err.Error())
 	case failure != nil:
-		r.Error = failure.Error()
+		r.Error = validText(failure.Error())
 	case r.State != info.State && r.State == segstore.StateError:
 		r.Error = "could not write the rows to disk; this replica holds them only in memory"
 	}

@@ -1,8 +1,11 @@
 package server
 
 import (
+	"errors"
 	"strconv"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -52,5 +55,14 @@ func TestHeartbeatsAreBounded(t *testing.T) {
 	}
 	if len(sent) != maxReportsPerHeartbeat+1 {
 		t.Errorf("%d reports were sent", len(sent))
+	}
+}
+
+func TestErrorWithInvalidUTF8CanBeSent(t *testing.T) {
+	failure := errors.New("could not read \xff")
+	for _, m := range []proto.Message{new(Server).segmentReport(nil, "s", nil, failure), queryError(failure)} {
+		if _, err := proto.Marshal(m); err != nil {
+			t.Errorf("%T: %v", m, err)
+		}
 	}
 }

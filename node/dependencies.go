@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/security/crypt"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -138,5 +139,5 @@ func newS3Counter(r prometheus.Registerer) func(objstore.Request) {
 // checkTable runs the table validations that need the query engine or the decoders, which the
 // controller does not import.
 func (n *Node) checkTable(t *schema.Table) error {
-	return errors.Join(startree.Check(t, n.memory), transform.Check(t), n.references().CheckPrivacyKeys(t.Config))
+	return errors.Join(startree.Check(t, n.memory), transform.Check(t), storedexpr.CheckConfiguredRollups(t), n.references().CheckPrivacyKeys(t.Config))
 }

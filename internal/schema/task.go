@@ -88,3 +88,20 @@ func ParsePeriod(text string) (time.Duration, error) {
 
 // ViewQuery is the setting of TaskMaterializedView that has the query, in Pinot's dialect.
 const ViewQuery = "definedSQL"
+
+// Rollups reports whether ingestion or a configured task rolls up the table's rows, and whether a rollup rounds their times.
+func (c *TableConfig) Rollups() (rollsUp, rounds bool) {
+	rollsUp = c.Ingestion.RollsUp()
+	for _, task := range []TaskConfig{c.Tasks[TaskMerge], c.Tasks[TaskRealtimeToOffline]} {
+		for key, value := range task {
+			level, isType := strings.CutSuffix(key, "mergeType")
+			if key == "collectorType" && task["mergeType"] == "" { // the former name of mergeType
+				level, isType = "", true
+			}
+			if isType && strings.EqualFold(value, "rollup") {
+				rollsUp, rounds = true, rounds || task.Period(level+"roundBucketTimePeriod", 0) > 0
+			}
+		}
+	}
+	return rollsUp, rounds
+}

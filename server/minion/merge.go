@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -215,6 +216,10 @@ func (w *Work) rollUp(
 ) (build.Result, error) {
 	def, err := clusterstate.DecodeTable(w.Attempt.Table)
 	if err != nil {
+		return build.Result{}, err
+	}
+	// A request can override the settings of the config, and the table can change after planning.
+	if err := storedexpr.CheckRollup(def, len(round) > 0); err != nil {
 		return build.Result{}, err
 	}
 	how := build.Rollup{Metrics: map[string]build.Aggregate{}, Round: round}

@@ -338,3 +338,21 @@ INSERT INTO drawn (last) VALUES (1), (2) -- 0A000`)
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
+
+// Neither retention nor the deletion of a segment can check the referencing rows.
+func TestReferencedRowsOutliveSegmentDeletion(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE parent (id int PRIMARY KEY) WITH (retention = '1 day')`)
+	c.expectError(`CREATE TABLE child (id int REFERENCES parent)`, "retention period")
+	c.exec(`DROP TABLE IF EXISTS child`)
+	c.exec(`ALTER TABLE parent SET (retention = '')`)
+	c.exec(`CREATE TABLE child (id int REFERENCES parent) WITH (retention = '1 day')`)
+	c.expectError(`ALTER TABLE parent SET (retention = '1 day')`, "retention period")
+	c.exec(`INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1)`)
+	c.post("/tables/parent/forceCommit", ``)
+	c.eventually(`SELECT count(*) FROM system.segments WHERE table_name = 'parent_OFFLINE' AND uri <> ''`, 1)
+	segments := `["` + one[string](t, c.conn, `SELECT _segment FROM parent`) + `"]`
+	c.expectRejected("/segments/parent_OFFLINE/delete", segments, 409, "foreign key")
+	c.exec(`DROP TABLE child`)
+	c.post("/segments/parent_OFFLINE/delete", segments)
+}

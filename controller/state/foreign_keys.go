@@ -47,7 +47,7 @@ func foreignKeys(tab *pb.Table) iter.Seq2[*pb.Constraint, string] {
 // markKeys marks the tables that checkForeignKeys must check because the definition old, which is nil
 // for a new table, has become tab.
 func (t *tx) markKeys(old, tab *pb.Table) {
-	if !slices.EqualFunc(uniqueKeys(old), uniqueKeys(tab), slices.Equal) {
+	if !slices.EqualFunc(uniqueKeys(old), uniqueKeys(tab), slices.Equal) || expiresKeys(tab) {
 		t.markKeysChanged(old)
 	}
 	if tab.Pending != nil {
@@ -60,7 +60,7 @@ func (t *tx) markKeys(old, tab *pb.Table) {
 	}
 }
 
-// markKeysChanged records that the name or unique keys of tab have changed, so that
+// markKeysChanged records that the name, unique keys or retention of tab have changed, so that
 // checkForeignKeys revalidates the foreign keys that reference it.
 func (t *tx) markKeysChanged(tab *pb.Table) {
 	if len(uniqueKeys(tab)) > 0 {
@@ -68,7 +68,7 @@ func (t *tx) markKeysChanged(tab *pb.Table) {
 	}
 }
 
-// checkForeignKeys rejects a command that leaves a foreign key without its unique key. It skips
+// checkForeignKeys rejects a command that leaves a foreign key without its unique key, or with one that expires. It skips
 // uncommitted tables, which may reference tables that do not have their final names yet.
 func (t *tx) checkForeignKeys() error {
 	if len(t.lost)+len(t.refers) == 0 {
@@ -83,8 +83,37 @@ func (t *tx) checkForeignKeys() error {
 	for tab := range t.Tables() {
 		for f, to := range foreignKeys(tab) {
 			candidates, marked := keys[to]
-			if marked && tab.Pending == nil && !slices.ContainsFunc(candidates, func(key []string) bool { return slices.Equal(key, f.ReferencedColumns) }) {
+			switch {
+			case !marked || tab.Pending != nil:
+			case !slices.ContainsFunc(candidates, func(key []string) bool { return slices.Equal(key, f.ReferencedColumns) }):
 				return t.missingKeyError(tab, f, to)
+			case expiresKeys(t.TableByName(to)):
+				return apierr.Invalid("table %q cannot both have a retention period and be referenced by foreign key %q of table %q", to, f.Name, tab.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// expiresKeys reports whether retention deletes rows of tab that a foreign key could reference.
+func expiresKeys(tab *pb.Table) bool {
+	if len(uniqueKeys(tab)) == 0 {
+		return false
+	}
+	def, err := clusterstate.DecodeTable(tab)
+	return err == nil && def.Config.Retention > 0
+}
+
+// checkUnreferenced rejects the deletion of segments from a table that a foreign key references, as for TRUNCATE.
+// Only a broker can find the referencing rows.
+func (s *State) checkUnreferenced(referenced *pb.Table) error {
+	if len(uniqueKeys(referenced)) == 0 {
+		return nil
+	}
+	for tab := range s.Tables() {
+		for f, to := range foreignKeys(tab) {
+			if to == referenced.Name && tab.Pending == nil {
+				return apierr.Conflict("cannot delete segments of table %q, because foreign key %q of table %q references it: use DELETE", to, f.Name, tab.Name)
 			}
 		}
 	}

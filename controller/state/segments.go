@@ -84,6 +84,11 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			return nil, err
 		}
 	}
+	if !c.Lost && slices.ContainsFunc(c.Segments, func(name string) bool { seg := t.Segment(name); return seg != nil && clusterstate.Visible(seg) }) {
+		if err := t.checkUnreferenced(t.Table(c.TableId)); err != nil {
+			return nil, err
+		}
+	}
 	var gone []*pb.Segment
 	for _, name := range c.Segments {
 		seg := t.Segment(name)

@@ -95,13 +95,6 @@ func RenameInTable(cfg *schema.TableConfig, old, now string, rename schema.Expre
 	for i := range cfg.Indexing.StarTrees {
 		r.starTree(&cfg.Indexing.StarTrees[i])
 	}
-	if u := cfg.Upsert; u != nil {
-		u.Compare, u.Comparisons, u.Deleted = r.name(u.Compare), r.names(u.Comparisons), r.name(u.Deleted)
-		renameKey(u.Strategies, old, now)
-	}
-	if d := cfg.Dedup; d != nil {
-		d.Time = r.name(d.Time)
-	}
 	for _, task := range cfg.Tasks {
 		renameKey(task, old+".aggregationType", now+".aggregationType")
 	}

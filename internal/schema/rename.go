@@ -1,6 +1,9 @@
 package schema
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // ExpressionKind says which dialect a stored expression is written in and how its names resolve.
 type ExpressionKind uint8
@@ -24,24 +27,41 @@ const (
 type ExpressionRenamer func(text string, kind ExpressionKind, names map[string]string) (string, error)
 
 // Renamed returns a copy of the config with new column names in TimeColumn, ArrivalColumns,
-// BucketKey, Temporal and Ingestion. names maps new names to old ones.
+// BucketKey, Temporal, Upsert, Dedup and Ingestion. names maps new names to old ones.
 func (c *TableConfig) Renamed(names map[string]string) *TableConfig {
 	if len(names) == 0 {
 		return c
 	}
-	out := *c
-	out.ArrivalColumns, out.Temporal = slices.Clone(c.ArrivalColumns), c.Temporal.Renamed(names)
-	out.Ingestion, out.BucketKey = c.Ingestion.Renamed(names), slices.Clone(c.BucketKey)
+	current := map[string]string{}
 	for now, was := range names {
-		if i := slices.Index(c.BucketKey, was); i >= 0 {
-			out.BucketKey[i] = now
+		current[was] = now
+	}
+	rename := func(name string) string { return cmp.Or(current[name], name) }
+	renameAll := func(columns []string) []string {
+		columns = slices.Clone(columns)
+		for i, name := range columns {
+			columns[i] = rename(name)
 		}
-		if c.TimeColumn == was {
-			out.TimeColumn = now
+		return columns
+	}
+	out := *c
+	out.TimeColumn, out.ArrivalColumns, out.BucketKey = rename(c.TimeColumn), renameAll(c.ArrivalColumns), renameAll(c.BucketKey)
+	out.Temporal, out.Ingestion = c.Temporal.Renamed(names), c.Ingestion.Renamed(names)
+	if c.Upsert != nil {
+		u := *c.Upsert
+		u.Compare, u.Comparisons, u.Deleted = rename(u.Compare), renameAll(u.Comparisons), rename(u.Deleted)
+		if len(u.Strategies) > 0 {
+			u.Strategies = map[string]Strategy{}
+			for column, s := range c.Upsert.Strategies {
+				u.Strategies[rename(column)] = s
+			}
 		}
-		if i := slices.Index(c.ArrivalColumns, was); i >= 0 {
-			out.ArrivalColumns[i] = now
-		}
+		out.Upsert = &u
+	}
+	if c.Dedup != nil {
+		d := *c.Dedup
+		d.Time = rename(d.Time)
+		out.Dedup = &d
 	}
 	return &out
 }

@@ -326,6 +326,8 @@ func TestIngest(t *testing.T) {
 	in.run(in.ingest("--replace", "--yes", second), 0, "loaded 1,000 rows in \\d+ segments?, replacing \\d+")
 	in.count(1000)
 	in.run(in.ingest("--replace", "--yes", dir), 0, "loaded 3,000 rows") // the earlier load was replaced, so the files are loaded again
+	in.run(in.ingest(second, "--again"), 0, "loaded 1,000 rows")
+	in.run(in.ingest("--replace", "--yes", dir), 0, "loaded 3,000 rows") // the table has changed since the same replacement
 	in.count(3000)
 
 	table := func(args ...string) *exec.Cmd {

@@ -111,6 +111,14 @@ func (in *ingestion) attempt(ctx context.Context) error {
 	if in.load, err = in.begin(ctx); err != nil {
 		return err
 	}
+	// The table may have changed since the same files replaced its rows. The next key is derived from
+	// the committed load, so that an interrupted repetition can be resumed too.
+	for in.load.Status == "COMMITTED" && in.req.Mode != "append" && in.opt.key == "" {
+		in.req.Key = in.idempotencyKey([]string{fmt.Sprint(in.req.Key, " after load ", in.load.ID)})
+		if in.load, err = in.begin(ctx); err != nil {
+			return err
+		}
+	}
 	in.c.RetryTimeout = in.opt.retryTimeout
 	if in.load.Status == "COMMITTED" {
 		in.nothingToDo([]rest.LoadInfo{in.load})

@@ -318,3 +318,22 @@ func TestRollbackBindsNoOlderSequence(t *testing.T) {
 	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'z'", 0)
 	c.expectInt(`INSERT INTO orders DEFAULT VALUES RETURNING id + substr(code, 2)::bigint`, 3)
 }
+
+// The controller cannot evaluate expressions again with the new type of a column.
+func TestOnlySQLWidensConstrainedColumns(t *testing.T) {
+	c := newS3Cluster(t)
+	for _, sql := range []string{
+		`ALTER TABLE t ADD g bigint GENERATED ALWAYS AS (a / 2) STORED`, `ALTER TABLE t ADD CHECK (a / 2 = 1)`, `CREATE UNIQUE INDEX ON t ((a % 2 = 0), (a / 2))`,
+	} {
+		c.exec(`CREATE TABLE t (a int, free real)`)
+		c.exec(sql)
+		var document json.RawMessage
+		c.do("GET", "/schemas/t", nil, &document)
+		edited := strings.Replace(string(document), `"INT"`, `"BIG_DECIMAL"`, 1)
+		if status, body := c.try("PUT", "/schemas/t", []byte(edited)); status != http.StatusConflict || !strings.Contains(string(body), "existing rows may") {
+			t.Errorf("after %s: %d %s", sql, status, body)
+		}
+		c.do("PUT", "/schemas/t", []byte(strings.NewReplacer(`"INT"`, `"LONG"`, `"FLOAT"`, `"DOUBLE"`).Replace(string(document))), nil)
+		c.exec(`DROP TABLE t`)
+	}
+}

@@ -47,6 +47,47 @@ func checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition)
 	return CheckUniqueKey(old, d)
 }
 
+// checkWidening rejects a new type for a column if the existing rows may then violate a constraint or a generation
+// expression: a / 2 has another value once the integer a is a float. old is the table's current schema.
+func (mgr *Manager) checkWidening(old *schema.Schema, d *Definition) error {
+	if d.Type == schema.Realtime { // see isUnverified
+		return nil
+	}
+	for _, f := range d.Schema.Fields {
+		at := old.IndexID(f.ID)
+		if at < 0 {
+			continue
+		}
+		from, to := old.Fields[at].Type.Elem(), f.Type.Elem()
+		if from.IsInteger() && to.IsInteger() || from.ID == to.ID && from.Scale == to.Scale {
+			continue
+		}
+		reads := func(expression string) bool {
+			if expression == "" || mgr.RenameColumns == nil {
+				return expression != ""
+			}
+			renamed, err := mgr.RenameColumns(expression, schema.ColumnExpression, map[string]string{f.Name: f.Name + "_"})
+			return err != nil || renamed != expression
+		}
+		for _, g := range d.Schema.Fields {
+			if g.Identity == schema.GeneratedStored && (g.ID == f.ID || reads(g.Computed)) {
+				return apierr.Conflict("schema %q: the type of column %q cannot change, because existing rows may not match the expression of generated column %q",
+					d.Name, f.Name, g.Name)
+			}
+		}
+		for _, k := range d.Stored.Constraints {
+			if k.NotValid || k.Kind == pb.Constraint_PRIMARY_KEY && !d.Config.UniqueKey {
+				continue
+			}
+			if slices.Contains(k.Columns, f.ID) || reads(k.Condition) || slices.ContainsFunc(k.Parts, reads) {
+				return apierr.Conflict("schema %q: the type of column %q cannot change, because existing rows may violate constraint %q: use ALTER TABLE",
+					d.Name, f.Name, k.Name)
+			}
+		}
+	}
+	return nil
+}
+
 // checkUniqueIndexesKept rejects a definition without the key of one of the table's unique indexes. The catalog would
 // still list the index, and nothing would enforce it.
 func checkUniqueIndexesKept(st *state.State, tab *pb.Table, d *Definition) error {

@@ -387,3 +387,29 @@ func eventuallyEmpty(t *testing.T, dir string) {
 		return nil
 	})
 }
+
+// ALTER TABLE has checked only the rows that were visible.
+func TestRevertAfterNewConstraintIsRejected(t *testing.T) {
+	c := newS3Cluster(t)
+	load := c.begin(`{"key":"all","mode":"append"}`)
+	c.stage(load, "twins", 2, 1, day(1))
+	c.commit(load, 1)
+	c.eventually("SELECT count(*) FROM sales", 2)
+	c.post("/cluster/configs", `{"alluvium.snapshot.retention":"1h"}`)
+	replace := func() (revert string) {
+		var entry struct{ SegmentLineageEntryID string }
+		name := one[string](t, c.conn, "SELECT min(_segment) FROM sales")
+		c.do("POST", "/segments/sales/startReplaceSegments?type=OFFLINE", []byte(`{"segmentsFrom":["`+name+`"],"segmentsTo":[]}`), &entry)
+		query := "?type=OFFLINE&segmentLineageEntryId=" + entry.SegmentLineageEntryID
+		c.post("/segments/sales/endReplaceSegments"+query, ``)
+		c.eventually("SELECT count(*) FROM sales", 0)
+		return "/segments/sales/revertReplaceSegments" + query
+	}
+	revert := replace()
+	c.exec(`ALTER TABLE sales ADD note text`)
+	c.post(revert, ``)
+	c.eventually("SELECT count(*) FROM sales", 2)
+	revert = replace()
+	c.exec(`ALTER TABLE sales ADD UNIQUE (n)`)
+	c.expectRejected(revert, ``, 409, "have since changed")
+}

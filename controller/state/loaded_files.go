@@ -88,10 +88,16 @@ func (t *tx) noteMovedRows(seg *pb.Segment) {
 	}
 }
 
-// forgetMovedRows clears Load.RowsMoved for a table that has lost all of its rows.
+// forgetMovedRows clears Load.RowsMoved for a table that has lost all of its rows. It also supersedes the
+// replacements without new segments, which have no segment whose removal would prevent a revert.
 func (t *tx) forgetMovedRows(tableID uint32) {
 	for _, l := range slices.Collect(t.TableLoads(tableID)) {
 		t.setRowsMoved(l, false)
+		if l.Mode == pb.LoadMode_LOAD_REPLACE_SEGMENTS && l.Status == pb.LoadStatus_LOAD_COMMITTED && l.Segments == 0 && !l.Superseded {
+			l = clone(l)
+			l.Superseded = true
+			t.work.SetLoad(l)
+		}
 	}
 }
 

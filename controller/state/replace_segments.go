@@ -73,6 +73,9 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 		}
 		old = append(old, seg)
 	}
+	if l.Segments == 0 && l.Superseded || t.rangeReplacedSince(l, old) {
+		return nil, apierr.Conflict("cannot revert the replacement because the rows of the table have since been truncated or replaced")
+	}
 	for seg := range t.LoadSegments(l) {
 		if !clusterstate.Visible(seg) {
 			return nil, apierr.Conflict("segment %s has since been replaced: revert that replacement first", seg.Name)
@@ -101,6 +104,21 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	l.Status, l.Reason, l.TouchedMicros, l.FinishedMicros = pb.LoadStatus_LOAD_ABORTED, c.Reason, t.cmd.TimeMicros, t.cmd.TimeMicros
 	t.work.SetLoad(l)
 	return l, nil
+}
+
+// rangeReplacedSince reports whether a load that committed after l has replaced a time range in which the
+// segments that l retired (old) may have rows.
+func (s *State) rangeReplacedSince(l *pb.Load, old []*pb.Segment) bool {
+	for later := range s.TableLoads(l.TableId) {
+		overlaps := func(seg *pb.Segment) bool {
+			return !seg.HasTime || seg.MaxTime >= later.FromTime && seg.MinTime < later.ToTime
+		}
+		if later.Mode == pb.LoadMode_LOAD_REPLACE_RANGE && later.Status == pb.LoadStatus_LOAD_COMMITTED &&
+			later.FinishedMicros >= l.FinishedMicros && slices.ContainsFunc(old, overlaps) {
+			return true
+		}
+	}
+	return false
 }
 
 // unsupersede undoes supersede after the segments in back have become visible again. If all rows of

@@ -80,6 +80,39 @@ func TestRevertAfterDeleteIsRejected(t *testing.T) {
 	m.rejected(api.ErrConflict, "updated or deleted", &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id}}})
 }
 
+// A replacement without new segments leaves nothing visible that a later removal would retire.
+func TestRevertAfterRemovingRowsIsRejected(t *testing.T) {
+	for name, remove := range map[string]func(*machine, uint32){
+		"truncate": func(m *machine, id uint32) { m.must(m.writes(id, &pb.TableWrites{Truncate: true})) },
+		"replace all": func(m *machine, id uint32) {
+			m.must(commitOf(m.load(begin(id, "r", pb.LoadMode_LOAD_REPLACE_ALL)).Id, 0))
+		},
+		"replace range": func(m *machine, id uint32) {
+			m.must(commitOf(m.load(begin(id, "r", pb.LoadMode_LOAD_REPLACE_RANGE, 10, 20)).Id, 0))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, id := writable(t)
+			first := m.load(begin(id, "file", pb.LoadMode_LOAD_APPEND))
+			m.must(stage(first.Id, "old", 1, 10, 19))
+			m.must(commitOf(first.Id, 1))
+			replace := func(key string) (revert *pb.Command) {
+				l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{
+					TableId: id, Key: key, Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: []string{"old"},
+				}}})
+				m.must(commitOf(l.Id, 0))
+				return &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id}}}
+			}
+			revert := replace("1")
+			m.must(commitOf(m.load(begin(id, "other day", pb.LoadMode_LOAD_REPLACE_RANGE, 20, 30)).Id, 0))
+			m.must(revert)
+			revert = replace("2")
+			remove(m, id)
+			m.rejected(api.ErrConflict, "have since been truncated or replaced", revert)
+		})
+	}
+}
+
 // TestReservedSegmentNames checks that a load cannot stage a segment whose name
 // another load has reserved.
 func TestReservedSegmentNames(t *testing.T) {

@@ -9,7 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func createHalf(name, typ string, columns ...string) *pb.Command {
@@ -163,4 +165,34 @@ func TestUserCannotAddHalfToTable(t *testing.T) {
 	create := createHalf("t", "OFFLINE", "a")
 	create.Owner = "eve"
 	m.rejected(api.ErrConflict, "already exists", create)
+}
+
+// The planner has not seen the loaded rows, so the move would add them a second time.
+func TestMoveConflictsWithConcurrentLoad(t *testing.T) {
+	m := newMachine(t)
+	doc := []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`)
+	for typ, more := range map[string]string{
+		"OFFLINE":  "",
+		"REALTIME": `,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`,
+	} {
+		m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: &pb.Table{
+			Name: "t", Type: typ, Schema: clusterstate.MustParseSchema(doc),
+			ConfigJson: []byte(`{"tableName":"t","tableType":"` + typ + `","segmentsConfig":{"timeColumnName":"at"}` + more + `}`),
+		}}}})
+	}
+	offline, realtime := m.st.TableOfType("t", "OFFLINE").Id, m.st.TableOfType("t", "REALTIME").Id
+	moveDuringLoad := func(watermark, name string, at int64) (commit *pb.Command) {
+		move := beginSwap(m.job(beginJob(realtime)).Number, 0, "w", offline)
+		move.GetBeginSwap().Watermarks = []*pb.TaskWatermark{{TableId: realtime, Type: schema.TaskRealtimeToOffline, Value: watermark}}
+		swap := m.load(move)
+		m.must(stageSwap(swap.Id))
+		l := m.load(begin(offline, name, pb.LoadMode_LOAD_APPEND))
+		m.must(stage(l.Id, name, 1, at, at))
+		m.must(commitOf(l.Id, 1))
+		return commitOf(swap.Id, 0)
+	}
+	m.rejected(api.ErrConflict, "loaded concurrently", moveDuringLoad(`{"watermarkMs":10}`, "first", 5))
+	m.must(moveDuringLoad(`{"watermarkMs":10}`, "later", 50))
+	m.must(moveDuringLoad(`{"watermarkMs":20}`, "earlier", 9))
+	m.rejected(api.ErrConflict, "loaded concurrently", moveDuringLoad(`{"watermarkMs":30}`, "same", 20))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -62,6 +63,7 @@ func (s *State) startsBeforeWatermark(seg *pb.Segment) bool {
 }
 
 // markMissedSegments sets LateRows on the segments that were sealed while the move l was in progress.
+// It rejects the move if files were loaded for its time range meanwhile, because their rows would be duplicated.
 // The caller must not have set the watermarks of l yet.
 func (t *tx) markMissedSegments(l *pb.Load) error {
 	for _, w := range l.Watermarks {
@@ -75,6 +77,13 @@ func (t *tx) markMissedSegments(l *pb.Load) error {
 		}
 		to, _ := parseWatermark(w.Value)
 		from, moved := MovedUntil(tab)
+		for seg := range t.TableSegments(l.TableId) {
+			oldest, newest, ok := clusterstate.SegmentTimes(def, seg)
+			loadedSince := clusterstate.Visible(seg) && seg.VisibleIndex > l.Job && seg.EndReason != "task"
+			if ok && loadedSince && oldest < to && (!moved || newest >= from) {
+				return apierr.Conflict("cannot move the rows: segment %s was loaded concurrently for the same time", seg.Name)
+			}
+		}
 		if !moved {
 			from = t.FirstMoveStart(l.TableId, def, time.UnixMicro(t.cmd.TimeMicros))
 		}

@@ -72,7 +72,26 @@ func planOffline(s *Scope) ([]Subtask, error) {
 	if !ok || to > s.Now.Add(-s.Settings.Period("bufferTimePeriod", moveBuffer)).UnixMicro() || !m.complete(to) {
 		return nil, nil
 	}
+	if err := m.checkNotLoaded(offline, from, to); err != nil {
+		return nil, err
+	}
 	return m.subtask(offline, from, to)
+}
+
+// checkNotLoaded rejects moving a time range for which files have been loaded into the OFFLINE table, which would
+// then have the rows twice. Skipping the range could lose rows, because the files may cover only a part of it.
+// Like State.FirstMoveStart, it ignores segments more than a day in the future.
+func (m *mover) checkNotLoaded(offline *pb.Table, from, to int64) error {
+	latest := m.s.Now.Add(24 * time.Hour).UnixMicro()
+	for seg := range m.s.State.TableSegments(offline.Id) {
+		oldest, newest, ok := clusterstate.SegmentTimes(m.s.Def, seg)
+		if ok && clusterstate.Visible(seg) && oldest < to && newest >= from && newest <= latest {
+			start := m.field.TimeText(m.field.FromMicros(from))
+			return fmt.Errorf("cannot move the rows from %s on, because segment %s of the OFFLINE table already covers that time: "+
+				"remove the rows that were loaded for that time, or disable the task", start, seg.Name)
+		}
+	}
+	return nil
 }
 
 // hasOpenBackfill reports whether a batch load into the REALTIME table is in progress. If the task

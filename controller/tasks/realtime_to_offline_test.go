@@ -133,6 +133,22 @@ func TestMovesBucketAfterBucket(t *testing.T) {
 	f("no other half", 1000, all, "nothing "+errNoOffline.Error())
 }
 
+// The OFFLINE table would have the rows of the bucket twice.
+func TestMoveStopsAtLoadedRows(t *testing.T) {
+	h := newHybridFixture(t)
+	h.add(h.realtime, "a", 103, 127)
+	h.add(h.offline, "moved", 103, 109)
+	h.add(h.offline, "files", 120, 125)
+	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":396000000}`}
+	if got, want := h.plan(1000, nil), `a of 110 to 120, then {"watermarkMs":432000000}`; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":432000000}`}
+	if got := h.plan(1000, nil); !strings.Contains(got, "segment files of the OFFLINE table") {
+		t.Errorf("%s, want an error that names the loaded segment", got)
+	}
+}
+
 // TestMovesStrayRowsAtOnce checks that a row at time 0 costs only one run, even if the segment also
 // has a future row.
 func TestMovesStrayRowsAtOnce(t *testing.T) {

@@ -128,6 +128,6 @@ func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.
 		return m, move
 	}
 	m.Action, m.Records = moveRecommit, -1
-	m.Note = "the records will be committed again and become the latest versions"
+	m.Note = "the records will be committed again and become the latest versions; a partial upsert that increments or appends does so again"
 	return m, move
 }

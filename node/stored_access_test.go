@@ -216,6 +216,23 @@ func TestRestoredDefaultCallsNoNamesakeOfAnotherUser(t *testing.T) {
 	}
 }
 
+func TestStoredExpressionKeepsFunctionFromSearchPath(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	const function = "CREATE FUNCTION %s(n int) RETURNS int IMMUTABLE LANGUAGE sql AS $$SELECT %s$$"
+	run(t, f.admin, "CREATE SCHEMA older", fmt.Sprintf(function, "older.half", "-n"))
+	run(t, f.eve, fmt.Sprintf(function, "eve.half", "n / 2"))
+	run(t, f.admin, "SET search_path = eve, public",
+		"CREATE TABLE public.halves (a int DEFAULT half(8), b int GENERATED ALWAYS AS (half(abs(a))) STORED)",
+		"INSERT INTO halves VALUES (20)",
+		"ALTER TABLE halves ADD CHECK (half(a) > 0), ADD c int GENERATED ALWAYS AS (half(half(a))) STORED, ADD d int DEFAULT half(6)",
+		"CREATE UNIQUE INDEX ON halves (half(a)) WHERE half(a) > 0",
+		"SET search_path = older, public", "ALTER TABLE halves ADD e int", "INSERT INTO halves DEFAULT VALUES")
+	f.expect(f.admin, "SELECT string_agg(concat_ws(' ', a, b, c, d), ', ' ORDER BY a) FROM halves", "4 2 1 3, 20 10 5 3")
+	f.expect(f.admin, "INSERT INTO halves (a) VALUES (5)", "ERROR 23505")
+	run(t, f.admin, "SET search_path = eve, public", "ALTER TABLE halves ALTER d TYPE text USING half(d)")
+	f.expect(f.admin, "SELECT max(d) FROM halves", "1")
+}
+
 // A table without an owner would otherwise count as written by an administrator.
 func TestDefaultGainsNoRightsByLosingItsOwner(t *testing.T) {
 	f := newAccessFixture(t, nil)

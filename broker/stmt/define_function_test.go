@@ -126,13 +126,18 @@ func TestStoredExpressionsKeepTheirFunctionSchema(t *testing.T) {
 		create schema other
 		create function lib.f(int) returns boolean language sql as 'select $1 > 0'
 		create function other.f(int) returns boolean language sql as 'select true'
-		set search_path = public, lib
 		create table t (a int check (f(a)))
+		set search_path = public, lib
 		select specific_schema from information_schema.check_constraint_routine_usage => lib
 		drop schema lib cascade => 2BP01
 		create function public.f(int) returns boolean language sql as 'select true' => 2BP01
 		drop function other.f
 		insert into t values (0) => 23514
+
+		create table u (a int check (f(a)))
+		drop table t
+		create function public.f(int) returns boolean language sql as 'select true'
+		insert into u values (0) => 23514
 	`)
 }
 

@@ -39,6 +39,7 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 	if old != nil {
 		next.Config, before = old.Config, old.Schema.Fields
 	}
+	qualifyFunctions(env, t, old)
 	var added []int
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -74,6 +75,58 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 	return rewriteIndexLiterals(ctx, env, next, t.Schema.UniqueIndexes)
 }
 
+// qualifyFunctions adds the schema to each call that only the session's search path resolves, because writers use
+// catalog.ExpressionPath instead. It edits the expressions of t that old, which is nil for a new table, does not have.
+func qualifyFunctions(env *stmt.Env, t *ddl.Table, old *schema.Table) {
+	existing := map[string]bool{"": true}
+	if old != nil {
+		for _, text := range expressionsOf(old.Schema) {
+			existing[*text] = true
+		}
+	}
+	schemaOnPath := func(path []string, name string) string {
+		for _, space := range path {
+			if len(env.Catalog().Functions(space, name)) > 0 {
+				return space
+			}
+		}
+		return ""
+	}
+	tablePath := catalog.ExpressionPath(&schema.Table{Name: t.Schema.Name})
+	texts := expressionsOf(t.Schema)
+	for i := range t.Fills { // the existing rows must get their values from the same functions
+		texts = append(texts, &t.Fills[i].Field.Computed, &t.Fills[i].Using)
+	}
+	for _, text := range texts {
+		if existing[*text] {
+			continue
+		}
+		*text = storedexpr.QualifyFunctions(*text, func(name string) string {
+			if schemaOnPath(tablePath, name) != "" {
+				return ""
+			}
+			return schemaOnPath(env.Settings.SearchPath(), name)
+		})
+	}
+}
+
+// expressionsOf returns pointers to the stored expressions of s, some of which may be empty.
+func expressionsOf(s *schema.Schema) (texts []*string) {
+	for i := range s.Fields {
+		texts = append(texts, &s.Fields[i].Computed)
+	}
+	for i := range s.Checks {
+		texts = append(texts, &s.Checks[i].Expression)
+	}
+	for i, x := range s.UniqueIndexes {
+		texts = append(texts, &s.UniqueIndexes[i].Where)
+		for j := range x.Parts {
+			texts = append(texts, &x.Parts[j])
+		}
+	}
+	return texts
+}
+
 // qualifySequence resolves the name of a sequence and returns it with its schema, so that the
 // expression means the same sequence under every search path.
 func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name string) (string, error) {
@@ -105,6 +158,7 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 // expressions that depend on the time or on session settings, because such an index could not keep
 // rows unique.
 func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
+	qualifyFunctions(env, t, old)
 	for _, index := range t.Unverified().UniqueIndexes {
 		for _, text := range index.Expressions() {
 			x, err := constraint.CompileRowExpr(ctx, env, old, text, "a unique index")

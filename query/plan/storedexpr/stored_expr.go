@@ -215,6 +215,27 @@ func BindSequences(text string, resolve func(name string) (string, error)) (stri
 	return e.Apply(edits), nil
 }
 
+// QualifyFunctions adds the result of schemaOf to each unqualified function name in an expression, unless that result
+// is "". A text that does not parse is returned unchanged.
+func QualifyFunctions(text string, schemaOf func(name string) string) string {
+	e, err := plan.ParseStoredExpression(text, false)
+	if err != nil {
+		return text
+	}
+	var edits []sql.Edit
+	sql.Walk(e.Root(), func(n *pg.Node) {
+		call := n.GetFuncCall()
+		if len(call.GetFuncname()) != 1 {
+			return
+		}
+		name := sqltree.NameParts(call.Funcname)[0]
+		if space := schemaOf(name); space != "" {
+			edits = append(edits, sql.Edit{Location: call.Location, Tokens: 1, Text: pgtype.QuoteIdent(space) + "." + pgtype.QuoteIdent(name)})
+		}
+	})
+	return e.Apply(edits)
+}
+
 // MutableFunction returns the name of a function that is not immutable among those that compute the
 // output of a plan, or "" if there is none. The plan must not have been through Query.Bind, which
 // replaces stable calls by their values.

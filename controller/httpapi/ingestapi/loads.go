@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -108,7 +107,8 @@ func (h *Handlers) tableDefinition(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	tab = proto.CloneOf(clusterstate.WithoutSecrets(tab))
+	tab = clusterstate.ShallowCopy(tab)
+	tab.Secrets = nil
 	tab.Refresh = nil // its error can quote a row of another table
 	raw, err := protojson.Marshal(tab)
 	return json.RawMessage(raw), err

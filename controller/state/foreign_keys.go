@@ -68,8 +68,8 @@ func (t *tx) markKeysChanged(tab *pb.Table) {
 	}
 }
 
-// checkForeignKeys rejects a command that leaves a foreign key without its unique key, or with one that expires. It skips
-// uncommitted tables, which may reference tables that do not have their final names yet.
+// checkForeignKeys rejects a command that leaves a foreign key without its unique key, or with a referenced table that
+// has a retention period. It skips uncommitted tables, which may reference tables that do not have their final names yet.
 func (t *tx) checkForeignKeys() error {
 	if len(t.lost)+len(t.refers) == 0 {
 		return nil

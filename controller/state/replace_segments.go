@@ -59,7 +59,8 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS:
 		return nil, apierr.Conflict("load %d did not record the segments that it replaced and cannot be reverted", l.Id)
 	}
-	// ALTER TABLE checks and computes only the visible rows. The rule is the same as for write blocks.
+	// ALTER TABLE checks and computes only the visible rows, so the replaced rows fit the current schema only if
+	// it has merely gained columns since. WritableOldVersions counts such changes.
 	tab, then := t.Table(l.TableId), t.TableVersion(l.TableId, l.TableVersion)
 	if len(l.Replaces) > 0 && then.GetSchemaVersion()+tab.GetWritableOldVersions() < tab.GetSchemaVersion() {
 		return nil, apierr.Conflict("cannot revert the replacement because the columns or constraints of the table have since changed")

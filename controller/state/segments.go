@@ -84,7 +84,11 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			return nil, err
 		}
 	}
-	if !c.Lost && slices.ContainsFunc(c.Segments, func(name string) bool { seg := t.Segment(name); return seg != nil && clusterstate.Visible(seg) }) {
+	isVisible := func(name string) bool {
+		seg := t.Segment(name)
+		return seg != nil && seg.TableId == c.TableId && clusterstate.Visible(seg)
+	}
+	if !c.Lost && slices.ContainsFunc(c.Segments, isVisible) {
 		if err := t.checkUnreferenced(t.Table(c.TableId)); err != nil {
 			return nil, err
 		}

@@ -37,6 +37,7 @@ func (s *State) TableVersion(tableID, version uint32) *pb.TableVersion {
 // columns whose values the change has moved to new columns.
 func (t *tx) define(tab *pb.Table, change string, converted ...uint32) {
 	old := t.Table(tab.Id)
+	// No other session has seen the old version if the table is still uncommitted, or if this command created that version.
 	if v := t.TableVersion(tab.Id, old.GetVersion()); v != nil && (old.Pending != nil || t.base.TableVersion(tab.Id, v.Version) == nil) {
 		v = clusterstate.ShallowCopy(v)
 		v.Intermediate = true

@@ -62,6 +62,7 @@ func (mgr *Manager) checkWidening(old *schema.Schema, d *Definition) error {
 		if from.IsInteger() && to.IsInteger() || from.ID == to.ID && from.Scale == to.Scale {
 			continue
 		}
+		// The controller cannot parse SQL itself. An expression reads the column if a rename changes its text.
 		reads := func(expression string) bool {
 			if expression == "" || mgr.RenameColumns == nil {
 				return expression != ""

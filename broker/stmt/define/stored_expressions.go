@@ -78,6 +78,10 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 // qualifyFunctions adds the schema to each call that only the session's search path resolves, because writers use
 // catalog.ExpressionPath instead. It edits the expressions of t that old, which is nil for a new table, does not have.
 func qualifyFunctions(env *stmt.Env, t *ddl.Table, old *schema.Table) {
+	tablePath := catalog.ExpressionPath(&schema.Table{Name: t.Schema.Name})
+	if !slices.ContainsFunc(env.Settings.SearchPath(), func(space string) bool { return !slices.Contains(tablePath, space) }) {
+		return // without parsing any expression
+	}
 	existing := map[string]bool{"": true}
 	if old != nil {
 		for _, text := range expressionsOf(old.Schema) {
@@ -92,7 +96,6 @@ func qualifyFunctions(env *stmt.Env, t *ddl.Table, old *schema.Table) {
 		}
 		return ""
 	}
-	tablePath := catalog.ExpressionPath(&schema.Table{Name: t.Schema.Name})
 	texts := expressionsOf(t.Schema)
 	for i := range t.Fills { // the existing rows must get their values from the same functions
 		texts = append(texts, &t.Fills[i].Field.Computed, &t.Fills[i].Using)

@@ -209,7 +209,7 @@ SELECT string_agg(attname, ', ') FROM pg_attribute WHERE attrelid = 't'::regclas
 `)
 }
 
-// The catalog would still list the index, and nothing would enforce it.
+// If a rollback removed a unique index from the schema, the catalog would still list the index, but nothing would enforce it.
 func TestOnlySQLDropsUniqueIndexes(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE t (a int)`)

@@ -128,7 +128,7 @@ func (az *Checker) WatchActions() func() error {
 }
 
 // watchLoss returns a function that reports whether the current role has lost a right in the committed catalog. The
-// argument has checks for that right. The transaction's own DDL does not count as a loss.
+// predicate "has" defines that right. The transaction's own DDL does not count as a loss.
 func (az *Checker) watchLoss(has func(*access.EffectivePrivileges) bool) (lost func() bool) {
 	authorization, role := az.settings.Roles()
 	holds := func(m *access.Model) bool { return has(az.identityFor(m, authorization, role).Current) }

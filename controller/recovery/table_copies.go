@@ -31,7 +31,7 @@ func omitForeignKeys(s *pb.Schema) (warnings []string) {
 	return warnings
 }
 
-// renameUniqueIndexes gives the unique indexes in the schema of a copy unused names, unless their names are free.
+// renameUniqueIndexes renames each unique index whose name is already taken. s is the schema of a cloned or restored table.
 func renameUniqueIndexes(st *state.State, s *pb.Schema) {
 	space, table := schema.SplitSchema(s.Name)
 	taken := func(name string) bool {

@@ -59,8 +59,8 @@ func (s *State) checkExpectations(cmd *pb.Command) error {
 	return nil
 }
 
-// CheckSchemaName keeps a user other than an administrator from giving a table the name of a stored schema. The
-// table would replace the schema, and its owner would also own the table that an operator later creates for it.
+// CheckSchemaName keeps a user other than an administrator from giving a table the name of a Pinot table schema that
+// an operator has stored with POST /schemas. The user would overwrite it, and also own the operator's later table of that name.
 func (s *State) CheckSchemaName(cmd *pb.Command, name string) error {
 	if cmd.Owner == "" || s.Schema(name) == nil || len(s.TablesNamed(name)) > 0 {
 		return nil

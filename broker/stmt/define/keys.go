@@ -75,9 +75,9 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 	return sqlerr.New(ddl.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", catalog.BaseName(other.Name))
 }
 
-// cascadeToReferrers returns the commands that drop the foreign keys of other tables which reference
-// t.CascadedKeys. It rejects dropping or converting any other key that a foreign key references. t is the new
-// definition of the table.
+// cascadeToReferrers applies CASCADE to other tables: it returns the commands that drop their foreign keys to the unique
+// keys in t.CascadedKeys. It fails if a referenced key is dropped without CASCADE, or if its values are converted.
+// t is the new definition of the table rel.
 func cascadeToReferrers(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, t *ddl.Table) ([]*pb.Command, error) {
 	old := rel.Table.Schema
 	var dropped []catalog.Referrer

@@ -111,8 +111,8 @@ func (in *ingestion) attempt(ctx context.Context) error {
 	if in.load, err = in.begin(ctx); err != nil {
 		return err
 	}
-	// The table may have changed since the same files replaced its rows. The next key is derived from
-	// the committed load, so that an interrupted repetition can be resumed too.
+	// A repeated --replace must run again, because the table may have changed since the earlier load. Its new
+	// idempotency key is derived from that load, so that it too can be resumed after an interruption.
 	for in.load.Status == "COMMITTED" && in.req.Mode != "append" && in.opt.key == "" {
 		in.req.Key = in.idempotencyKey([]string{fmt.Sprint(in.req.Key, " after load ", in.load.ID)})
 		if in.load, err = in.begin(ctx); err != nil {

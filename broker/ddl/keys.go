@@ -243,8 +243,11 @@ func (t *Table) dropKeysOn(column string) {
 // Cascade calls drop, which may remove unique keys. If yes is true, it adds those keys to CascadedKeys, and drops
 // the table's own foreign keys that reference them.
 func (t *Table) Cascade(yes bool, drop func() error) error {
+	if !yes {
+		return drop()
+	}
 	before := t.Keys()
-	if err := drop(); err != nil || !yes {
+	if err := drop(); err != nil {
 		return err
 	}
 	for _, u := range before {

@@ -96,7 +96,7 @@ func (s *State) CheckUnmasked(tab *pb.Table, replaced []uint32) error {
 // checkNewMask rejects a new mask for a column that is gone. old is the object that next replaces, or nil.
 func (s *State) checkNewMask(old, next *pb.SQLObject) error {
 	id := maskedColumn(next)
-	if old != nil || id == 0 || slices.ContainsFunc(s.Table(next.Uses[0]).GetSchema().GetColumns(), func(c *pb.Column) bool { return c.Id == id }) {
+	if old != nil || id == 0 || clusterstate.ColumnOf(s.Table(next.Uses[0]).GetSchema(), id) != nil {
 		return nil
 	}
 	return apierr.Conflict("the masked column was dropped or changed concurrently")

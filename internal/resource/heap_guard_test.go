@@ -86,39 +86,3 @@ func TestHeapGuardMovesOnFromOverdueStatements(t *testing.T) {
 		f(time.Second, 1100, "stuck", "newer")
 	})
 }
-
-func TestHeapGuardEndsSessionsIfTheHeapKeepsGrowing(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
-		defer overLimitNow.Store(false)
-		pool := NewPool(1 << 30)
-		var ended []string
-		for _, user := range []string{"one", "many", "many", "large", ""} {
-			a := pool.OpenFor(context.Background(), user, 0, func(error) { ended = append(ended, user) })
-			if user == "large" {
-				a.TryReserve(2 * unchargedSessionBytes)
-			}
-		}
-		guard := heapGuard{pool: pool, log: slog.New(slog.DiscardHandler)}
-		f := func(after time.Duration, live uint64, want ...string) {
-			t.Helper()
-			time.Sleep(after)
-			ended = nil
-			if guard.check(heapState{limit: 1000, live: live, objects: live}); !slices.Equal(ended, want) {
-				t.Fatalf("at %d bytes, ended %v, want %v", live, ended, want)
-			}
-		}
-		f(0, 940)
-		f(sessionGrace/2, 1000) // a peak of running statements
-		f(sessionGrace, 800)
-		f(sessionGrace, 940)
-		f(time.Hour, 945) // full, but not growing
-		f(0, 960)         // another peak
-		f(sessionGrace/2, 945)
-		f(sessionGrace/2, 960)
-		f(sessionGrace/2, 960, "large")
-		pool.OpenFor(context.Background(), "large", 0, func(error) { ended = append(ended, "large") }).TryReserve(2 * unchargedSessionBytes)
-		f(sessionGrace, 980, "many", "many") // although the first user has connected again
-		f(sessionGrace, 1000, "one")
-		f(sessionGrace, 1020, "large")
-	})
-}

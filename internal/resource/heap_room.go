@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"context"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -97,30 +98,43 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	if heap.collectionIsDue(n) || mayFail && !heap.hasRoom(n) {
 		heap = p.caches.makeRoom(a.done, collect(), n)
 	}
+	if mayFail && !heap.hasRoom(0) {
+		heap = p.reclaimHeap(a, heap)
+	}
 	if mayFail && !heap.hasRoom(n) {
-		if !heap.hasRoom(0) {
-			p.evictIdleHolder(a)
-		}
+		p.heapRefused.Store(true)
 		return heapFullError()
 	}
 	releaseFreePages(n)
 	return nil
 }
 
-// A full heap ends a user's idle session only if the user holds more than 1/idleHolderShare of the pool.
-const idleHolderShare = 4
+// A full heap costs a user statements or sessions for the sake of others only if the user holds more than
+// 1/heavyUserShare of the pool.
+const heavyUserShare = 8
 
-// evictIdleHolder ends the largest session, cursor or stored result of the user who holds the most memory, unless
-// that user also owns the requesting account a. An idle holder may be undercharged, and makes no reservation that could
-// fail, so it could keep the heap full forever.
-func (p *Pool) evictIdleHolder(a *Account) {
-	largest := p.largest()
-	if largest == nil || !largest.isIdle() || largest.user == "" || largest.user == a.user {
-		return
+// reclaimHeap does for a full heap what reclaim does for an exhausted pool, and returns the state afterwards. It
+// evicts the accounts of another user who is heavy and holds the most. Those accounts may be idle or have all that they
+// need, and would then never meet the full heap themselves.
+func (p *Pool) reclaimHeap(a *Account, heap heapState) heapState {
+	ctx, cancel := context.WithTimeout(a.ctx, p.reclaimTimeout)
+	defer cancel()
+	for !heap.hasRoom(0) {
+		// One collection serves many small accounts.
+		var freed int64
+		for need := int64(heap.live-heap.full()) + heapCheckBytes; freed < need && ctx.Err() == nil; {
+			victim := p.victim(a)
+			if victim == nil || victim.user == "" || victim.user == a.user || victim.overdue() || victim.owner.used.Load() <= p.size/heavyUserShare {
+				break
+			}
+			freed += victim.evictAndWait(ctx, heapFullError())
+		}
+		if freed <= 0 {
+			break
+		}
+		heap = collect()
 	}
-	if largest.owner.used.Load() > p.size/idleHolderShare {
-		largest.Evict(heapFullError())
-	}
+	return heap
 }
 
 // releasing lets one caller of releaseFreePages do the work for those that wait.

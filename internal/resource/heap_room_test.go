@@ -5,6 +5,7 @@ import (
 	"context"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"weak"
 )
@@ -102,30 +103,33 @@ func TestManySmallArraysAreRefusedBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestFullHeapEndsLargeIdleHolder(t *testing.T) {
+func TestFullHeapEvictsHeavyUser(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	for name, c := range map[string]struct {
-		charged    int64
-		ctx        context.Context
-		idleChecks int
-		wantEnded  bool
+		accounts, charge int64
+		ctx              context.Context
+		wantEvicted      bool
 	}{
-		"small session":     {charged: 30 << 20},
-		"large session":     {charged: 100 << 20, wantEnded: true},
-		"running statement": {charged: 100 << 20, ctx: t.Context(), idleChecks: 5},
-		"idle cursor":       {charged: 100 << 20, ctx: t.Context(), idleChecks: 100, wantEnded: true},
+		"small session":     {accounts: 1, charge: 30 << 20},
+		"large session":     {accounts: 1, charge: 60 << 20, wantEvicted: true},
+		"running statement": {accounts: 1, charge: 60 << 20, ctx: t.Context(), wantEvicted: true},
+		"many statements":   {accounts: 20, charge: 5 << 20, ctx: t.Context(), wantEvicted: true},
 	} {
-		pool, ended := NewPool(256<<20), false
-		if err := pool.OpenFor(cmp.Or(c.ctx, context.Background()), "holder", 0, func(error) { ended = true }).Reserve(c.charged); err != nil {
-			t.Fatal(err)
+		pool, held := NewPool(256<<20), make([][]byte, c.accounts)
+		for i := range held {
+			var account *Account
+			account = pool.OpenFor(cmp.Or(c.ctx, context.Background()), "holder", 0, func(error) { held[i] = nil; account.Close() })
+			if !account.TryReserve(c.charge) {
+				t.Fatal("the pool is exhausted")
+			}
 		}
-		for range c.idleChecks {
-			pool.sampleActivity()
+		runtime.GC()
+		for i := range held {
+			held[i] = make([]byte, 460<<20/c.accounts)
 		}
-		held := new([460 << 20]byte)
-		if err := pool.OpenFor(context.Background(), "other", 0, nil).Reserve(20 << 20); err == nil || ended != c.wantEnded {
-			t.Errorf("%s: ended is %v, and the other user got the error %v", name, ended, err)
+		err := pool.OpenFor(context.Background(), "other", 0, nil).Reserve(20 << 20)
+		if evicted := slices.ContainsFunc(held, func(b []byte) bool { return b == nil }); evicted != c.wantEvicted || evicted != (err == nil) {
+			t.Errorf("%s: evicted is %v, and the other user got the error %v", name, evicted, err)
 		}
-		runtime.KeepAlive(held)
 	}
 }

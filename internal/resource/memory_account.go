@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -55,6 +56,16 @@ func (a *Account) Evict(why error) {
 	if a != nil && a.end != nil && a.evicted.CompareAndSwap(nil, new(time.Now())) {
 		a.end(why)
 	}
+}
+
+// evictAndWait evicts a, and waits until a has released half of its memory or is overdue, or until ctx is done. It
+// returns the bytes by which a has shrunk.
+func (a *Account) evictAndWait(ctx context.Context, why error) int64 {
+	held := a.Used()
+	a.Evict(why)
+	for retry.Sleep(ctx, guardInterval) && a.Used() > held/2 && !a.overdue() {
+	}
+	return held - a.Used()
 }
 
 // evictionGrace is how long an evicted account has to release its memory before the pool turns to another one.

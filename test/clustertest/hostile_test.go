@@ -34,12 +34,16 @@ const (
 	// stallTime is how long the process may compute on all cores before it answers another user's small
 	// query. It is CPU time, so that the verdict does not depend on what else the machine runs.
 	stallTime = 5 * time.Second
+	// starvationTime is how long the process may compute on all cores while it refuses another user's medium query
+	// for lack of memory.
+	starvationTime = 30 * time.Second
 	// hangTimeout detects a process that neither computes nor responds.
 	hangTimeout = 5 * time.Minute
 )
 
 // TestHostileUser lets a user without privileges attack a process from a few connections and in floods
-// of hundreds. A second attacker may create objects. Meanwhile, another user logs in and runs small queries.
+// of hundreds. A second attacker may create objects. Meanwhile, another user logs in and runs small queries,
+// and a third one runs queries of medium size.
 // It runs only with -hostile-time.
 func TestHostileUser(t *testing.T) {
 	if hostile.Duration() == 0 {
@@ -59,6 +63,7 @@ func TestHostileUser(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE TABLE numbers (n bigint)", "INSERT INTO numbers SELECT generate_series(1, 10000)", "GRANT SELECT ON numbers TO PUBLIC",
 		"CREATE USER guest PASSWORD '" + Password + "'", "CREATE USER customer PASSWORD '" + Password + "'",
+		"CREATE USER analyst PASSWORD '" + Password + "'",
 		"ALTER ROLE guest SET statement_timeout = '1s'", "GRANT DASHBOARD ON DATABASE alluvium TO guest",
 		"CREATE TABLE wide WITH (no_dictionary = s) AS SELECT repeat('x', 20000) || i s, array_fill(i::bigint, ARRAY[2500]) a, " +
 			"jsonb_build_object('a', repeat('y', 20000) || i) d FROM generate_series(1, 1500) i",
@@ -75,7 +80,7 @@ func TestHostileUser(t *testing.T) {
 	t.Logf("replay with -hostile-seed %d", seed)
 	a := &attack{standalone: s, cgroup: cgroup, running: map[int]string{}}
 	work := []func(context.Context){a.watchMemory, a.takeSnapshots, a.profileStalls, a.runSmallQueries, a.runRequests(rand.New(rand.NewPCG(seed, math.MaxUint64)))}
-	work = append(work, func(ctx context.Context) { a.runFloods(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-1))) })
+	work = append(work, a.runMediumQueries, func(ctx context.Context) { a.runFloods(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-1))) })
 	work = append(work, func(ctx context.Context) { a.runStoredShapes(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-2))) })
 	for i := range 4 {
 		work = append(work, func(ctx context.Context) { a.runShapes(ctx, i, rand.New(rand.NewPCG(seed, uint64(i)))) })
@@ -91,6 +96,7 @@ func TestHostileUser(t *testing.T) {
 	}
 	t.Logf("%d attacks, %d small queries, at most %d MiB", a.attacks, a.queries, a.peakBytes.Load()>>20)
 	t.Logf("the slowest small query took %v, and the most CPU time during one was %v", a.slowest, a.mostCPU)
+	t.Logf("%d medium queries succeeded, and %d were refused", a.mediumQueries, a.refused)
 	s.kill()
 	if t.Failed() {
 		a.logStall()
@@ -105,6 +111,8 @@ type attack struct {
 	cgroup memoryCgroup // "" if there is none
 	// Each of these fields is written by one goroutine.
 	queries          int
+	mediumQueries    int
+	refused          int
 	peakBytes        atomic.Int64
 	slowest, mostCPU time.Duration
 	last, highest    memorySnapshot
@@ -183,6 +191,28 @@ func (a *attack) runSmallQueries(ctx context.Context) {
 		}
 		if a.slowest, a.mostCPU = max(a.slowest, time.Since(start)), max(a.mostCPU, used); a.queries%100 == 99 {
 			conn.Close(ctx)
+		}
+	}
+}
+
+// runMediumQueries runs a query that needs too much memory for the exemptions of a light user. The process may
+// refuse it while an attack lasts, but must get the memory back.
+func (a *attack) runMediumQueries(ctx context.Context) {
+	for lastSuccess := a.cpuTime(); retry.Sleep(ctx, time.Second); {
+		conn, err := a.login(ctx, "analyst")
+		if err == nil {
+			err = execWithin(ctx, conn, "SELECT length(string_agg(repeat(n::text, 250), '' ORDER BY n)) FROM numbers")
+			conn.Close(ctx)
+		}
+		var rejected *pgconn.PgError
+		switch now := a.cpuTime(); {
+		case err == nil:
+			a.mediumQueries, lastSuccess = a.mediumQueries+1, now
+		case errors.As(err, &rejected) && rejected.Code == sqlerr.OutOfMemory && now-lastSuccess <= starvationTime*time.Duration(runtime.NumCPU()):
+			a.refused++
+		default:
+			a.fail(ctx, "another user's medium query failed %v of the process's CPU time after its last success: %v", now-lastSuccess, err)
+			return
 		}
 	}
 }

@@ -42,6 +42,11 @@ type aggregate struct {
 	set      int
 	rest     operator
 
+	// If rereads is set (see rereadsInput), the input is also copied to a spool. Under memory pressure, all groups are
+	// dropped, and rest aggregates that copy for one grouping set at a time.
+	rereads bool
+	copied  *spool
+
 	// A partial aggregation whose states grow spills differently: it writes the states of all groups
 	// to flushed and starts over, so it may return a group several times. It also does so before the states
 	// of one group become too large for a message.
@@ -102,7 +107,8 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 		}
 		a.calls = append(a.calls, c)
 	}
-	if needsClusteredInput(n) {
+	a.rereads = rereadsInput(n) && a.rt.CanSpill()
+	if hasGrowingGroups(n) {
 		return b.withFallback(n, a), nil
 	}
 	return a, nil
@@ -161,16 +167,29 @@ func (a *aggregate) Close() {
 }
 
 func (a *aggregate) release() {
-	a.dropGroups()
-	for _, g := range a.grouped {
-		g.free()
-	}
+	a.freeGroupings()
 	if a.rest != nil {
 		a.rest.Close()
 	}
 	a.flushed.Close()
+	a.dropCopy()
 	a.paused = false
-	a.grouped, a.rest, a.flushed, a.spilling, a.set = nil, nil, nil, false, 0
+	a.rest, a.flushed, a.spilling, a.set = nil, nil, false, 0
+}
+
+func (a *aggregate) freeGroupings() {
+	a.dropGroups()
+	for _, g := range a.grouped {
+		g.free()
+	}
+	a.grouped = nil
+}
+
+func (a *aggregate) dropCopy() {
+	if a.copied != nil {
+		a.copied.Free()
+		a.copied = nil
+	}
 }
 
 func (a *aggregate) dropGroups() {
@@ -213,11 +232,13 @@ func (a *aggregate) run() error {
 	if err := a.buffers.Cover(a.rt.Ctx.Memory, int64(len(a.sets)*(len(a.calls)+len(a.groupBy)))*callBytes); err != nil {
 		return err
 	}
-	a.newGroupings()
-	if err := a.readInput(); err != nil {
+	if a.newGroupings(); a.rereads {
+		a.copied = newSpool(a.rt, "aggregation", a.inTypes)
+	}
+	if err := a.readInput(); err != nil || a.rereads && a.spilling {
 		return err
 	}
-	if a.flushed == nil {
+	if a.dropCopy(); a.flushed == nil {
 		return a.finish()
 	}
 	if err := a.flush(); err != nil {

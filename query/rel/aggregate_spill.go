@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 func (m *mergeAgg) nextDone() (*column.Batch, error) {
@@ -88,6 +89,9 @@ func splitRows(ids []uint32) (known, others []uint32) {
 
 // openSpilledPartition opens the next spilled partition and reports whether there was one.
 func (a *aggregate) openSpilledPartition() (bool, error) {
+	if a.rereads {
+		return a.openNextSet()
+	}
 	for ; a.spilling && a.set < len(a.sets); a.set++ {
 		in := a.grouped[a.set].parts.Take()
 		if in == nil {
@@ -97,11 +101,36 @@ func (a *aggregate) openSpilledPartition() (bool, error) {
 		for _, g := range a.grouped {
 			g.table, g.accs = nil, nil
 		}
-		a.rest = &aggregate{rt: a.rt, sources: sources{input: in}, groupBy: a.groupBy, calls: a.calls, sets: a.sets[a.set : a.set+1],
-			number: a.number, first: a.first + a.set, partial: a.partial, types: a.types, inTypes: a.inTypes, level: a.level + 1}
-		return true, a.rest.Open()
+		return true, a.openRest(in)
 	}
 	return false, nil
+}
+
+// openNextSet starts to aggregate the copy of the input for the next grouping set, and reports whether there was one.
+// The rows are sorted by the set's keys, for the reason that withClusteredInput gives.
+func (a *aggregate) openNextSet() (bool, error) {
+	if !a.spilling || a.set == len(a.sets) {
+		return false, nil
+	}
+	var in operator = &spoolScan{spool: a.copied}
+	if set := a.sets[a.set]; len(set) > 0 {
+		sorted := &sorter{rt: a.rt, input: in, limit: -1, width: len(a.inTypes), types: slices.Clone(a.inTypes)}
+		for _, k := range set {
+			sorted.keys, sorted.order = append(sorted.keys, a.groupBy[k]), append(sorted.order, reduce.SortKey{Col: len(sorted.types)})
+			sorted.types = append(sorted.types, a.groupBy[k].Type())
+		}
+		in = sorted
+	}
+	err := a.openRest(in)
+	a.set++
+	return true, err
+}
+
+// openRest starts to aggregate spilled rows for the current grouping set.
+func (a *aggregate) openRest(in operator) error {
+	a.rest = &aggregate{rt: a.rt, sources: sources{input: in}, groupBy: a.groupBy, calls: a.calls, sets: a.sets[a.set : a.set+1],
+		number: a.number, first: a.first + a.set, partial: a.partial, types: a.types, inTypes: a.inTypes, level: a.level + 1}
+	return a.rest.Open()
 }
 
 // add aggregates a batch into every grouping set. It switches to spilling to disk if the hash
@@ -125,10 +154,20 @@ func (a *aggregate) add(b *column.Batch) error {
 		}
 		a.spilling = a.spilling || a.rt.Mem.UnderPressure(more)
 	}
-	if a.spilling {
+	if a.rereads {
+		if err := a.copied.Add(b); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !a.spilling:
+		return a.fold(b, a.grouped)
+	case a.rereads:
+		a.freeGroupings()
+		return nil
+	default:
 		return a.addOrSpill(b)
 	}
-	return a.fold(b, a.grouped)
 }
 
 // maxStateBytes keeps a batch of groups below the 64 MiB of a message between servers. A larger batch is

@@ -130,17 +130,23 @@ func withoutLargeTopN(n plan.Node) plan.Node {
 	return nil
 }
 
-// needsClusteredInput reports whether the groups of n may outgrow the memory after they have been created. An aggregation
+// hasGrowingGroups reports whether the groups of a may outgrow the memory after they have been created. An aggregation
 // spills only the rows of new groups, and can move collected values to disk, but not a result such as that of array_agg.
-func needsClusteredInput(n plan.Node) bool {
-	a, ok := n.(*plan.Aggregate)
-	return ok && !a.Partial && len(a.GroupBy) > 0 && slices.ContainsFunc(a.Aggs, hasGrowingResult)
+func hasGrowingGroups(a *plan.Aggregate) bool {
+	return !a.Partial && len(a.GroupBy) > 0 && slices.ContainsFunc(a.Aggs, hasGrowingResult)
+}
+
+// rereadsInput reports whether the operator of a sorts its input itself if its groups outgrow the memory. It does so for
+// several grouping sets, because each needs its own order, and evaluates the keys and arguments again for each.
+func rereadsInput(a *plan.Aggregate) bool {
+	return hasGrowingGroups(a) && len(a.GroupingSets) > 1 &&
+		!slices.ContainsFunc(plan.NodeExprs(a), func(e plan.Expr) bool { return plan.Contains(e, isEvaluatedOnce) })
 }
 
 // withClusteredInput returns a, or a copy that sorts its input by the grouping keys if it needs that. Each group in memory
 // is then complete before the next begins. The sort is stable, so the rows of a group keep their order.
 func withClusteredInput(a *plan.Aggregate) *plan.Aggregate {
-	if !needsClusteredInput(a) {
+	if !hasGrowingGroups(a) || rereadsInput(a) {
 		return a
 	}
 	sort := &plan.Sort{Input: a.Input, Limit: -1}

@@ -59,6 +59,7 @@ var spillQueries = []string{
 	"select g, 'text ' || g % 1000 from generate_series(1, 60000) g order by g % 1000 desc, g",
 	"select g % 20011 as k, count(*), sum(g), min('t' || g) from generate_series(1, 60000) g group by k",
 	"select g % 20011 as k, g % 3 as l, count(*), grouping(g % 3) from generate_series(1, 60000) g group by grouping sets ((1, 2), (1), ())",
+	"select g % 101, g % 103, array_agg(g), sum(g), string_agg(repeat('x', 50), '') filter (where g < 9) from generate_series(1, 30000) g group by cube (1, 2)",
 	"select g % 20011 as k, array_agg(g order by g desc) from generate_series(1, 60000) g group by k",
 	"select count(*) - count(distinct k) from (select (random() * 30000)::int k, count(*) c from generate_series(1, 60000) group by 1) s where c > 0",
 	"select distinct g % 40000, 'x' || g % 40000 from generate_series(1, 60000) g",

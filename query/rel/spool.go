@@ -78,6 +78,21 @@ func (s *spool) Reader() (*spoolReader, error) {
 	return &spoolReader{file: &rowReader{f: s.file}}, s.file.Flush()
 }
 
+// spoolScan is an operator that returns the rows of a spool. It does not own the spool.
+type spoolScan struct {
+	spool *spool
+	*spoolReader
+}
+
+// Open implements operator.
+func (s *spoolScan) Open() (err error) {
+	s.spoolReader, err = s.spool.Reader()
+	return err
+}
+
+// Close implements operator.
+func (s *spoolScan) Close() { s.spoolReader = nil }
+
 // spoolReader iterates over the rows of a spool.
 type spoolReader struct {
 	scan batchScan

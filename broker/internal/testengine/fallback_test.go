@@ -26,6 +26,9 @@ var statementsWithFallbacks = []string{
 	"SELECT g, length(string_agg(s, '')) FROM (SELECT g, s FROM wide UNION ALL SELECT g + 1, s FROM wide) both_ GROUP BY g ORDER BY g",
 	// Grouping sets over a leaf.
 	"SELECT count(*), sum(n), sum(length(s)) FROM (SELECT s, count(*) n FROM wide GROUP BY ROLLUP (g, s)) sets",
+	// Grouping sets whose groups grow, and which no single order clusters.
+	"SELECT g, k % 301, grouping(g), md5(array_agg(s ORDER BY k DESC) FILTER (WHERE g > 0)::text) FROM wide GROUP BY GROUPING SETS ((1), (2)) ORDER BY 1, 2, 3",
+	"SELECT g, k % 301, grouping(g), md5(string_agg(s, '')) FROM (SELECT * FROM wide ORDER BY k DESC) sorted GROUP BY GROUPING SETS ((1), (2)) ORDER BY 1, 2, 3",
 	// The top rows of a leaf.
 	"SELECT k FROM wide ORDER BY reverse(s) OFFSET 90000 LIMIT 3",
 	"SELECT sum(k), sum(length(s)) FROM (SELECT * FROM wide ORDER BY s LIMIT 90000) top",

@@ -2734,6 +2734,7 @@ type Segment struct {
 	// The segment may have rows from before the watermark of RealtimeToOfflineSegmentsTask that the task
 	// has not copied, and never will.
 	LateRows      bool `protobuf:"varint,602,opt,name=late_rows,json=lateRows,proto3" json:"late_rows,omitempty"`
+	Rounded       bool `protobuf:"varint,603,opt,name=rounded,proto3" json:"rounded,omitempty"` // a rollup has rounded the times of rows down, and max_time is from before that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3184,6 +3185,13 @@ func (x *Segment) GetQueriedPaths() []*QueriedPath {
 func (x *Segment) GetLateRows() bool {
 	if x != nil {
 		return x.LateRows
+	}
+	return false
+}
+
+func (x *Segment) GetRounded() bool {
+	if x != nil {
+		return x.Rounded
 	}
 	return false
 }
@@ -5036,6 +5044,8 @@ type Partition struct {
 	// Bucket 0 only: the committed offsets of transactional stream ingestion.
 	StreamPositions []*StreamPosition `protobuf:"bytes,51,rep,name=stream_positions,json=streamPositions,proto3" json:"stream_positions,omitempty"`
 	ChangeMarks     *ChangeMarks      `protobuf:"bytes,52,opt,name=change_marks,json=changeMarks,proto3" json:"change_marks,omitempty"` // as of stream_positions; cleared when an operator changes an offset
+	// Bucket 0 only: the last positions in streams that have since been replaced, oldest first.
+	FormerPositions []*StreamPosition `protobuf:"bytes,53,rep,name=former_positions,json=formerPositions,proto3" json:"former_positions,omitempty"`
 	// Log index of the last purge, or 0. Older primary-key indexes must be rebuilt.
 	PurgedIndex uint64 `protobuf:"varint,320,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`
 	// Bucket 0 only: the log index at which the latest wipe job after a purge of the table began. The
@@ -5201,6 +5211,13 @@ func (x *Partition) GetStreamPositions() []*StreamPosition {
 func (x *Partition) GetChangeMarks() *ChangeMarks {
 	if x != nil {
 		return x.ChangeMarks
+	}
+	return nil
+}
+
+func (x *Partition) GetFormerPositions() []*StreamPosition {
+	if x != nil {
+		return x.FormerPositions
 	}
 	return nil
 }
@@ -7567,6 +7584,7 @@ type PartitionResume struct {
 	TimeMicros int64                  `protobuf:"varint,3,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	// The offset to skip to; empty to resume a stopped partition.
 	SkipTo        []byte `protobuf:"bytes,4,opt,name=skip_to,json=skipTo,proto3" json:"skip_to,omitempty"`
+	Stream        string `protobuf:"bytes,5,opt,name=stream,proto3" json:"stream,omitempty"` // the stream of skip_to, if it has replaced the segment's stream
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7627,6 +7645,13 @@ func (x *PartitionResume) GetSkipTo() []byte {
 		return x.SkipTo
 	}
 	return nil
+}
+
+func (x *PartitionResume) GetStream() string {
+	if x != nil {
+		return x.Stream
+	}
+	return ""
 }
 
 // PartitionEnd is where a finished partition continues if its stream is re-created.
@@ -15092,6 +15117,7 @@ type OffsetMove struct {
 	OffsetText    string                 `protobuf:"bytes,4,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
 	Reread        bool                   `protobuf:"varint,5,opt,name=reread,proto3" json:"reread,omitempty"` // re-ingest, starting at from_sequence
 	FromSequence  uint64                 `protobuf:"varint,6,opt,name=from_sequence,json=fromSequence,proto3" json:"from_sequence,omitempty"`
+	Stream        string                 `protobuf:"bytes,7,opt,name=stream,proto3" json:"stream,omitempty"` // the stream of offset, if it has replaced the segment's stream
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15166,6 +15192,13 @@ func (x *OffsetMove) GetFromSequence() uint64 {
 		return x.FromSequence
 	}
 	return 0
+}
+
+func (x *OffsetMove) GetStream() string {
+	if x != nil {
+		return x.Stream
+	}
+	return ""
 }
 
 // Placement assigns the segments of a partition to servers.
@@ -20091,7 +20124,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
 	"configJson\x12#\n" +
 	"\fintermediate\x18\xa5\x03 \x01(\bR\fintermediate\x12,\n" +
-	"\x11converted_columns\x18\xa6\x03 \x03(\rR\x10convertedColumns\"\xaa\x0f\n" +
+	"\x11converted_columns\x18\xa6\x03 \x03(\rR\x10convertedColumns\"\xc5\x0f\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -20162,7 +20195,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\x12)\n" +
 	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\x12F\n" +
 	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\x12\x1c\n" +
-	"\tlate_rows\x18\xda\x04 \x01(\bR\blateRows\">\n" +
+	"\tlate_rows\x18\xda\x04 \x01(\bR\blateRows\x12\x19\n" +
+	"\arounded\x18\xdb\x04 \x01(\bR\arounded\">\n" +
 	"\vQueriedPath\x12\x1b\n" +
 	"\tcolumn_id\x18\x01 \x01(\rR\bcolumnId\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\"\xf8\x03\n" +
@@ -20332,7 +20366,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x03 \x01(\tR\x05value\"P\n" +
 	"\vRereadRange\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12#\n" +
-	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\"\xe9\x06\n" +
+	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\"\xb9\a\n" +
 	"\tPartition\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
@@ -20355,7 +20389,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vinline_from\x18, \x01(\x04R\n" +
 	"inlineFrom\x12N\n" +
 	"\x10stream_positions\x183 \x03(\v2#.alluvium.cluster.v1.StreamPositionR\x0fstreamPositions\x12C\n" +
-	"\fchange_marks\x184 \x01(\v2 .alluvium.cluster.v1.ChangeMarksR\vchangeMarks\x12\"\n" +
+	"\fchange_marks\x184 \x01(\v2 .alluvium.cluster.v1.ChangeMarksR\vchangeMarks\x12N\n" +
+	"\x10former_positions\x185 \x03(\v2#.alluvium.cluster.v1.StreamPositionR\x0fformerPositions\x12\"\n" +
 	"\fpurged_index\x18\xc0\x02 \x01(\x04R\vpurgedIndex\x12 \n" +
 	"\vwiped_index\x18\xc1\x02 \x01(\x04R\n" +
 	"wipedIndex\x12(\n" +
@@ -20577,13 +20612,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n" +
 	"\vtime_micros\x18\x03 \x01(\x03R\n" +
 	"timeMicros\x12\x1a\n" +
-	"\binstance\x18\x04 \x01(\tR\binstance\"y\n" +
+	"\binstance\x18\x04 \x01(\tR\binstance\"\x91\x01\n" +
 	"\x0fPartitionResume\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\tR\asegment\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x1f\n" +
 	"\vtime_micros\x18\x03 \x01(\x03R\n" +
 	"timeMicros\x12\x17\n" +
-	"\askip_to\x18\x04 \x01(\fR\x06skipTo\"\x87\x01\n" +
+	"\askip_to\x18\x04 \x01(\fR\x06skipTo\x12\x16\n" +
+	"\x06stream\x18\x05 \x01(\tR\x06stream\"\x87\x01\n" +
 	"\fPartitionEnd\x12#\n" +
 	"\rnext_sequence\x18\x01 \x01(\x04R\fnextSequence\x12\x19\n" +
 	"\bnext_seq\x18\x02 \x01(\x04R\anextSeq\x12\x16\n" +
@@ -21271,7 +21307,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"partitions\"_\n" +
 	"\vMoveOffsets\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x125\n" +
-	"\x05moves\x18\x02 \x03(\v2\x1f.alluvium.cluster.v1.OffsetMoveR\x05moves\"\xba\x01\n" +
+	"\x05moves\x18\x02 \x03(\v2\x1f.alluvium.cluster.v1.OffsetMoveR\x05moves\"\xd2\x01\n" +
 	"\n" +
 	"OffsetMove\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x18\n" +
@@ -21280,7 +21316,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\voffset_text\x18\x04 \x01(\tR\n" +
 	"offsetText\x12\x16\n" +
 	"\x06reread\x18\x05 \x01(\bR\x06reread\x12#\n" +
-	"\rfrom_sequence\x18\x06 \x01(\x04R\ffromSequence\"E\n" +
+	"\rfrom_sequence\x18\x06 \x01(\x04R\ffromSequence\x12\x16\n" +
+	"\x06stream\x18\a \x01(\tR\x06stream\"E\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\tR\breplicas\"\x9c\x01\n" +
@@ -22060,296 +22097,297 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	81,  // 59: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
 	53,  // 60: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
 	54,  // 61: alluvium.cluster.v1.Partition.change_marks:type_name -> alluvium.cluster.v1.ChangeMarks
-	55,  // 62: alluvium.cluster.v1.ChangeMarks.sources:type_name -> alluvium.cluster.v1.SourceMarks
-	56,  // 63: alluvium.cluster.v1.SourceMarks.latest:type_name -> alluvium.cluster.v1.ChangeMark
-	56,  // 64: alluvium.cluster.v1.SourceMarks.truncated:type_name -> alluvium.cluster.v1.ChangeMark
-	56,  // 65: alluvium.cluster.v1.SourceMarks.key_changes:type_name -> alluvium.cluster.v1.ChangeMark
-	56,  // 66: alluvium.cluster.v1.SourceMarks.forgotten:type_name -> alluvium.cluster.v1.ChangeMark
-	53,  // 67: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
-	53,  // 68: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
-	82,  // 69: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
-	58,  // 70: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
-	61,  // 71: alluvium.cluster.v1.RejectedRecords.records:type_name -> alluvium.cluster.v1.RejectedRecord
-	73,  // 72: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
-	63,  // 73: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
-	67,  // 74: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
-	69,  // 75: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
-	63,  // 76: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
-	66,  // 77: alluvium.cluster.v1.CommitRun.charges:type_name -> alluvium.cluster.v1.HistoryCharge
-	68,  // 78: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
-	72,  // 79: alluvium.cluster.v1.PackedCommits.pages:type_name -> alluvium.cluster.v1.CommitPage
-	75,  // 80: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
-	74,  // 81: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
-	74,  // 82: alluvium.cluster.v1.TableCommit.rewrite:type_name -> alluvium.cluster.v1.Removal
-	64,  // 83: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
-	77,  // 84: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	84,  // 85: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
-	223, // 86: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
-	9,   // 87: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
-	87,  // 88: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
-	9,   // 89: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
-	12,  // 90: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
-	29,  // 91: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
-	52,  // 92: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
-	82,  // 93: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
-	83,  // 94: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
-	25,  // 95: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
-	90,  // 96: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
-	89,  // 97: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
-	28,  // 98: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
-	59,  // 99: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
-	88,  // 100: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
-	46,  // 101: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
-	60,  // 102: alluvium.cluster.v1.Change.rejected:type_name -> alluvium.cluster.v1.RejectedRecords
-	62,  // 103: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
-	65,  // 104: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
-	4,   // 105: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
-	9,   // 106: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
-	93,  // 107: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
-	94,  // 108: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
-	224, // 109: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	97,  // 110: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
-	96,  // 111: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
-	225, // 112: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
-	52,  // 113: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
-	82,  // 114: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
-	30,  // 115: alluvium.cluster.v1.EndSegmentRequest.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
-	29,  // 116: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
-	29,  // 117: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
-	29,  // 118: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
-	110, // 119: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
-	226, // 120: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
-	95,  // 121: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
-	227, // 122: alluvium.cluster.v1.StatusResponse.superseded_rows:type_name -> alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
-	228, // 123: alluvium.cluster.v1.Command.expected_tables:type_name -> alluvium.cluster.v1.Command.ExpectedTablesEntry
-	229, // 124: alluvium.cluster.v1.Command.expected_owners:type_name -> alluvium.cluster.v1.Command.ExpectedOwnersEntry
-	83,  // 125: alluvium.cluster.v1.Command.expected_roles:type_name -> alluvium.cluster.v1.User
-	230, // 126: alluvium.cluster.v1.Command.expected_schemas:type_name -> alluvium.cluster.v1.Command.ExpectedSchemasEntry
-	216, // 127: alluvium.cluster.v1.Command.buffer_limits:type_name -> alluvium.cluster.v1.BufferLimits
-	139, // 128: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
-	140, // 129: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
-	141, // 130: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
-	142, // 131: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
-	143, // 132: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
-	144, // 133: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
-	152, // 134: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
-	160, // 135: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
-	161, // 136: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
-	102, // 137: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
-	103, // 138: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
-	163, // 139: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
-	165, // 140: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
-	167, // 141: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
-	168, // 142: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
-	169, // 143: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
-	170, // 144: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
-	171, // 145: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
-	173, // 146: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
-	174, // 147: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
-	176, // 148: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
-	145, // 149: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
-	172, // 150: alluvium.cluster.v1.Command.reserve_upload:type_name -> alluvium.cluster.v1.ReserveUpload
-	105, // 151: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
-	153, // 152: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
-	164, // 153: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
-	181, // 154: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
-	182, // 155: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
-	183, // 156: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
-	178, // 157: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
-	180, // 158: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
-	146, // 159: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
-	154, // 160: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
-	156, // 161: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
-	157, // 162: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
-	151, // 163: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
-	184, // 164: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
-	185, // 165: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
-	50,  // 166: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
-	166, // 167: alluvium.cluster.v1.Command.record_refresh:type_name -> alluvium.cluster.v1.RecordRefresh
-	186, // 168: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
-	150, // 169: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
-	155, // 170: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
-	175, // 171: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
-	114, // 172: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
-	126, // 173: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
-	125, // 174: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
-	117, // 175: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
-	123, // 176: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
-	127, // 177: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
-	128, // 178: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	60,  // 179: alluvium.cluster.v1.Command.log_rejected:type_name -> alluvium.cluster.v1.RejectedRecords
-	130, // 180: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
-	147, // 181: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
-	148, // 182: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
-	113, // 183: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
-	209, // 184: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
-	215, // 185: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
-	217, // 186: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
-	39,  // 187: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
-	41,  // 188: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
-	42,  // 189: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
-	43,  // 190: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
-	34,  // 191: alluvium.cluster.v1.Command.undrop_table:type_name -> alluvium.cluster.v1.UndropTable
-	35,  // 192: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
-	44,  // 193: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
-	45,  // 194: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
-	15,  // 195: alluvium.cluster.v1.Command.begin_rewrite_round:type_name -> alluvium.cluster.v1.BeginRewriteRound
-	16,  // 196: alluvium.cluster.v1.Command.switch_layout:type_name -> alluvium.cluster.v1.SwitchLayout
-	134, // 197: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
-	76,  // 198: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
-	120, // 199: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
-	116, // 200: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
-	115, // 201: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
-	135, // 202: alluvium.cluster.v1.CommitWrites.drift_limits:type_name -> alluvium.cluster.v1.DriftLimit
-	118, // 203: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
-	119, // 204: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
-	119, // 205: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
-	121, // 206: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
-	121, // 207: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
-	119, // 208: alluvium.cluster.v1.UpdateLocks.released:type_name -> alluvium.cluster.v1.Lock
-	5,   // 209: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
-	65,  // 210: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
-	59,  // 211: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	129, // 212: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
-	138, // 213: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
-	59,  // 214: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	136, // 215: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
-	138, // 216: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	138, // 217: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	57,  // 218: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
-	54,  // 219: alluvium.cluster.v1.TableWrites.change_marks:type_name -> alluvium.cluster.v1.ChangeMarks
-	20,  // 220: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
-	83,  // 221: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
-	9,   // 222: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
-	25,  // 223: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
-	12,  // 224: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
-	231, // 225: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
-	25,  // 226: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
-	232, // 227: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
-	149, // 228: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
-	88,  // 229: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	233, // 230: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	23,  // 231: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
-	23,  // 232: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
-	112, // 233: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
-	158, // 234: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
-	99,  // 235: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
-	159, // 236: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
-	100, // 237: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
-	159, // 238: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
-	162, // 239: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
-	83,  // 240: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
-	83,  // 241: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
-	83,  // 242: alluvium.cluster.v1.PutUser.members:type_name -> alluvium.cluster.v1.User
-	2,   // 243: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
-	29,  // 244: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
-	49,  // 245: alluvium.cluster.v1.ReserveUpload.upload:type_name -> alluvium.cluster.v1.SignedUpload
-	179, // 246: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
-	177, // 247: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
-	10,  // 248: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
-	89,  // 249: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
-	4,   // 250: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	4,   // 251: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
-	50,  // 252: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	29,  // 253: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
-	189, // 254: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
-	87,  // 255: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
-	169, // 256: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	187, // 257: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
-	29,  // 258: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
-	191, // 259: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
-	48,  // 260: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
-	190, // 261: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
-	78,  // 262: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
-	137, // 263: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
-	122, // 264: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
-	116, // 265: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
-	133, // 266: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
-	128, // 267: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	77,  // 268: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	208, // 269: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
-	210, // 270: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
-	213, // 271: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
-	210, // 272: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
-	214, // 273: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
-	32,  // 274: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
-	33,  // 275: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
-	29,  // 276: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
-	44,  // 277: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
-	129, // 278: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
-	131, // 279: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
-	132, // 280: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
-	198, // 281: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	201, // 282: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
-	12,  // 283: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
-	29,  // 284: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
-	29,  // 285: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
-	12,  // 286: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
-	6,   // 287: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
-	29,  // 288: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	112, // 289: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
-	112, // 290: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
-	134, // 291: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	112, // 292: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
-	87,  // 293: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
-	7,   // 294: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
-	207, // 295: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
-	208, // 296: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
-	208, // 297: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
-	234, // 298: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	213, // 299: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
-	213, // 300: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	204, // 301: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
-	91,  // 302: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
-	95,  // 303: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
-	85,  // 304: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
-	99,  // 305: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
-	100, // 306: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
-	102, // 307: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
-	103, // 308: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
-	107, // 309: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
-	107, // 310: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
-	109, // 311: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
-	194, // 312: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
-	196, // 313: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
-	167, // 314: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
-	105, // 315: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
-	192, // 316: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
-	106, // 317: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	199, // 318: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
-	202, // 319: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
-	206, // 320: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
-	36,  // 321: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
-	211, // 322: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
-	218, // 323: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	205, // 324: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
-	92,  // 325: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
-	98,  // 326: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
-	86,  // 327: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
-	108, // 328: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
-	101, // 329: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
-	104, // 330: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	104, // 331: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	108, // 332: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
-	108, // 333: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
-	111, // 334: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
-	195, // 335: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
-	197, // 336: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
-	108, // 337: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	108, // 338: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
-	193, // 339: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
-	108, // 340: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	200, // 341: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
-	203, // 342: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
-	70,  // 343: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
-	37,  // 344: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
-	212, // 345: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
-	219, // 346: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
-	324, // [324:347] is the sub-list for method output_type
-	301, // [301:324] is the sub-list for method input_type
-	301, // [301:301] is the sub-list for extension type_name
-	301, // [301:301] is the sub-list for extension extendee
-	0,   // [0:301] is the sub-list for field type_name
+	53,  // 62: alluvium.cluster.v1.Partition.former_positions:type_name -> alluvium.cluster.v1.StreamPosition
+	55,  // 63: alluvium.cluster.v1.ChangeMarks.sources:type_name -> alluvium.cluster.v1.SourceMarks
+	56,  // 64: alluvium.cluster.v1.SourceMarks.latest:type_name -> alluvium.cluster.v1.ChangeMark
+	56,  // 65: alluvium.cluster.v1.SourceMarks.truncated:type_name -> alluvium.cluster.v1.ChangeMark
+	56,  // 66: alluvium.cluster.v1.SourceMarks.key_changes:type_name -> alluvium.cluster.v1.ChangeMark
+	56,  // 67: alluvium.cluster.v1.SourceMarks.forgotten:type_name -> alluvium.cluster.v1.ChangeMark
+	53,  // 68: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
+	53,  // 69: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
+	82,  // 70: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
+	58,  // 71: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
+	61,  // 72: alluvium.cluster.v1.RejectedRecords.records:type_name -> alluvium.cluster.v1.RejectedRecord
+	73,  // 73: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
+	63,  // 74: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
+	67,  // 75: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
+	69,  // 76: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
+	63,  // 77: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
+	66,  // 78: alluvium.cluster.v1.CommitRun.charges:type_name -> alluvium.cluster.v1.HistoryCharge
+	68,  // 79: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
+	72,  // 80: alluvium.cluster.v1.PackedCommits.pages:type_name -> alluvium.cluster.v1.CommitPage
+	75,  // 81: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
+	74,  // 82: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
+	74,  // 83: alluvium.cluster.v1.TableCommit.rewrite:type_name -> alluvium.cluster.v1.Removal
+	64,  // 84: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
+	77,  // 85: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	84,  // 86: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
+	223, // 87: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
+	9,   // 88: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
+	87,  // 89: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
+	9,   // 90: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
+	12,  // 91: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
+	29,  // 92: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
+	52,  // 93: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
+	82,  // 94: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
+	83,  // 95: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
+	25,  // 96: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
+	90,  // 97: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
+	89,  // 98: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
+	28,  // 99: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
+	59,  // 100: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
+	88,  // 101: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
+	46,  // 102: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
+	60,  // 103: alluvium.cluster.v1.Change.rejected:type_name -> alluvium.cluster.v1.RejectedRecords
+	62,  // 104: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
+	65,  // 105: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
+	4,   // 106: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
+	9,   // 107: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
+	93,  // 108: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
+	94,  // 109: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
+	224, // 110: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	97,  // 111: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
+	96,  // 112: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
+	225, // 113: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
+	52,  // 114: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
+	82,  // 115: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
+	30,  // 116: alluvium.cluster.v1.EndSegmentRequest.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
+	29,  // 117: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
+	29,  // 118: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
+	29,  // 119: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
+	110, // 120: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
+	226, // 121: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
+	95,  // 122: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
+	227, // 123: alluvium.cluster.v1.StatusResponse.superseded_rows:type_name -> alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
+	228, // 124: alluvium.cluster.v1.Command.expected_tables:type_name -> alluvium.cluster.v1.Command.ExpectedTablesEntry
+	229, // 125: alluvium.cluster.v1.Command.expected_owners:type_name -> alluvium.cluster.v1.Command.ExpectedOwnersEntry
+	83,  // 126: alluvium.cluster.v1.Command.expected_roles:type_name -> alluvium.cluster.v1.User
+	230, // 127: alluvium.cluster.v1.Command.expected_schemas:type_name -> alluvium.cluster.v1.Command.ExpectedSchemasEntry
+	216, // 128: alluvium.cluster.v1.Command.buffer_limits:type_name -> alluvium.cluster.v1.BufferLimits
+	139, // 129: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
+	140, // 130: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
+	141, // 131: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
+	142, // 132: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
+	143, // 133: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
+	144, // 134: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
+	152, // 135: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
+	160, // 136: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
+	161, // 137: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
+	102, // 138: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
+	103, // 139: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
+	163, // 140: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
+	165, // 141: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
+	167, // 142: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
+	168, // 143: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
+	169, // 144: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
+	170, // 145: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
+	171, // 146: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
+	173, // 147: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
+	174, // 148: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
+	176, // 149: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
+	145, // 150: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
+	172, // 151: alluvium.cluster.v1.Command.reserve_upload:type_name -> alluvium.cluster.v1.ReserveUpload
+	105, // 152: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
+	153, // 153: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
+	164, // 154: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
+	181, // 155: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
+	182, // 156: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
+	183, // 157: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
+	178, // 158: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
+	180, // 159: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
+	146, // 160: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
+	154, // 161: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
+	156, // 162: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
+	157, // 163: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
+	151, // 164: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
+	184, // 165: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
+	185, // 166: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
+	50,  // 167: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
+	166, // 168: alluvium.cluster.v1.Command.record_refresh:type_name -> alluvium.cluster.v1.RecordRefresh
+	186, // 169: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
+	150, // 170: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
+	155, // 171: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
+	175, // 172: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
+	114, // 173: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
+	126, // 174: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
+	125, // 175: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
+	117, // 176: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
+	123, // 177: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
+	127, // 178: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
+	128, // 179: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	60,  // 180: alluvium.cluster.v1.Command.log_rejected:type_name -> alluvium.cluster.v1.RejectedRecords
+	130, // 181: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
+	147, // 182: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
+	148, // 183: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
+	113, // 184: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
+	209, // 185: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
+	215, // 186: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
+	217, // 187: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
+	39,  // 188: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
+	41,  // 189: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
+	42,  // 190: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
+	43,  // 191: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
+	34,  // 192: alluvium.cluster.v1.Command.undrop_table:type_name -> alluvium.cluster.v1.UndropTable
+	35,  // 193: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
+	44,  // 194: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
+	45,  // 195: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
+	15,  // 196: alluvium.cluster.v1.Command.begin_rewrite_round:type_name -> alluvium.cluster.v1.BeginRewriteRound
+	16,  // 197: alluvium.cluster.v1.Command.switch_layout:type_name -> alluvium.cluster.v1.SwitchLayout
+	134, // 198: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
+	76,  // 199: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
+	120, // 200: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
+	116, // 201: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
+	115, // 202: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
+	135, // 203: alluvium.cluster.v1.CommitWrites.drift_limits:type_name -> alluvium.cluster.v1.DriftLimit
+	118, // 204: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
+	119, // 205: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
+	119, // 206: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
+	121, // 207: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
+	121, // 208: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
+	119, // 209: alluvium.cluster.v1.UpdateLocks.released:type_name -> alluvium.cluster.v1.Lock
+	5,   // 210: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
+	65,  // 211: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
+	59,  // 212: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	129, // 213: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
+	138, // 214: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	59,  // 215: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	136, // 216: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
+	138, // 217: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	138, // 218: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	57,  // 219: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
+	54,  // 220: alluvium.cluster.v1.TableWrites.change_marks:type_name -> alluvium.cluster.v1.ChangeMarks
+	20,  // 221: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
+	83,  // 222: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	9,   // 223: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
+	25,  // 224: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
+	12,  // 225: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
+	231, // 226: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	25,  // 227: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
+	232, // 228: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	149, // 229: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
+	88,  // 230: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	233, // 231: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	23,  // 232: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	23,  // 233: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
+	112, // 234: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	158, // 235: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	99,  // 236: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	159, // 237: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	100, // 238: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	159, // 239: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	162, // 240: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	83,  // 241: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	83,  // 242: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	83,  // 243: alluvium.cluster.v1.PutUser.members:type_name -> alluvium.cluster.v1.User
+	2,   // 244: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
+	29,  // 245: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
+	49,  // 246: alluvium.cluster.v1.ReserveUpload.upload:type_name -> alluvium.cluster.v1.SignedUpload
+	179, // 247: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	177, // 248: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	10,  // 249: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	89,  // 250: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	4,   // 251: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	4,   // 252: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
+	50,  // 253: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	29,  // 254: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
+	189, // 255: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	87,  // 256: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	169, // 257: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	187, // 258: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
+	29,  // 259: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
+	191, // 260: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	48,  // 261: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
+	190, // 262: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	78,  // 263: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	137, // 264: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	122, // 265: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	116, // 266: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	133, // 267: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
+	128, // 268: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	77,  // 269: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	208, // 270: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	210, // 271: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	213, // 272: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	210, // 273: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	214, // 274: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	32,  // 275: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
+	33,  // 276: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
+	29,  // 277: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
+	44,  // 278: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
+	129, // 279: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
+	131, // 280: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
+	132, // 281: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
+	198, // 282: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	201, // 283: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	12,  // 284: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
+	29,  // 285: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
+	29,  // 286: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
+	12,  // 287: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 288: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
+	29,  // 289: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	112, // 290: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	112, // 291: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	134, // 292: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	112, // 293: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	87,  // 294: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
+	7,   // 295: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
+	207, // 296: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	208, // 297: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	208, // 298: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	234, // 299: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	213, // 300: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	213, // 301: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	204, // 302: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
+	91,  // 303: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	95,  // 304: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	85,  // 305: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	99,  // 306: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	100, // 307: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	102, // 308: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	103, // 309: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	107, // 310: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	107, // 311: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	109, // 312: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	194, // 313: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	196, // 314: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	167, // 315: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	105, // 316: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	192, // 317: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	106, // 318: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	199, // 319: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	202, // 320: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
+	206, // 321: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	36,  // 322: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
+	211, // 323: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	218, // 324: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	205, // 325: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
+	92,  // 326: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	98,  // 327: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	86,  // 328: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	108, // 329: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	101, // 330: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	104, // 331: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	104, // 332: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	108, // 333: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	108, // 334: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	111, // 335: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	195, // 336: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	197, // 337: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	108, // 338: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	108, // 339: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	193, // 340: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	108, // 341: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	200, // 342: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	203, // 343: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
+	70,  // 344: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
+	37,  // 345: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
+	212, // 346: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	219, // 347: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
+	325, // [325:348] is the sub-list for method output_type
+	302, // [302:325] is the sub-list for method input_type
+	302, // [302:302] is the sub-list for extension type_name
+	302, // [302:302] is the sub-list for extension extendee
+	0,   // [0:302] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }

@@ -1014,6 +1014,7 @@ type PartitionOffsets struct {
 	Latest        []byte                 `protobuf:"bytes,8,opt,name=latest,proto3" json:"latest,omitempty"`
 	LatestText    string                 `protobuf:"bytes,9,opt,name=latest_text,json=latestText,proto3" json:"latest_text,omitempty"`
 	Error         string                 `protobuf:"bytes,10,opt,name=error,proto3" json:"error,omitempty"`
+	Stream        string                 `protobuf:"bytes,11,opt,name=stream,proto3" json:"stream,omitempty"` // identity of the stream that the offsets belong to, if known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1114,6 +1115,13 @@ func (x *PartitionOffsets) GetLatestText() string {
 func (x *PartitionOffsets) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *PartitionOffsets) GetStream() string {
+	if x != nil {
+		return x.Stream
 	}
 	return ""
 }
@@ -1707,7 +1715,7 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x15StreamOffsetsResponse\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.alluvium.cluster.v1.PartitionOffsetsR\n" +
-	"partitions\"\x9b\x02\n" +
+	"partitions\"\xb3\x02\n" +
 	"\x10PartitionOffsets\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\fR\x02at\x12\x17\n" +
@@ -1720,7 +1728,8 @@ const file_pb_server_proto_rawDesc = "" +
 	"\vlatest_text\x18\t \x01(\tR\n" +
 	"latestText\x12\x14\n" +
 	"\x05error\x18\n" +
-	" \x01(\tR\x05error\"\xc1\x01\n" +
+	" \x01(\tR\x05error\x12\x16\n" +
+	"\x06stream\x18\v \x01(\tR\x06stream\"\xc1\x01\n" +
 	"\x12CopySegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x18\n" +

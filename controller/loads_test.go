@@ -318,6 +318,31 @@ func testStageErrors(t *testing.T) {
 	}
 }
 
+// ALTER TABLE has neither checked nor computed the rows of a file that was outside the table.
+func TestStageFileOfOldSchema(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		l := newLoader(t)
+		file := l.segmentFile("a", nil, 1)
+		stage := func(load uint64, status int) {
+			t.Helper()
+			l.request("PUT", fmt.Sprintf("/%d/segments/a", load), file, status, nil)
+			l.request("DELETE", fmt.Sprintf("/%d", load), nil, 200, nil)
+		}
+		alter := func(doc string) {
+			t.Helper()
+			if status, body := l.call(t, "PUT", "/schemas/events?force=true", doc); status != 200 {
+				t.Fatalf("changing the schema: %d %s", status, body)
+			}
+		}
+		early := l.begin("early", "append")
+		alter(strings.TrimSuffix(testSchema, "]}") + `,{"name":"added","dataType":"TIMESTAMP","format":"TIMESTAMP","granularity":"1:MILLISECONDS"}]}`)
+		stage(l.begin("after a new column", "append").ID, 200)
+		alter(testSchema)
+		stage(early.ID, 200)
+		stage(l.begin("late", "append").ID, 409)
+	})
+}
+
 func TestBeginLoadErrors(t *testing.T) { testutil.VirtualTime(t, testBeginLoadErrors) }
 
 func testBeginLoadErrors(t *testing.T) {

@@ -92,7 +92,7 @@ func (mgr *Manager) StageUploaded(ctx context.Context, tab *pb.Table, l *pb.Load
 	if mgr.DeepStore.ClusterKey() != "" || sse != "" && (info.SSE != sse || tab.Version != l.TableVersion) {
 		return nil, apierr.NotFound("segment %s has not been uploaded with the table's current encryption", name)
 	}
-	seg, err := mgr.describe(tab, name, object, info.Bytes, crc, nil)
+	seg, err := mgr.describe(tab, l, name, object, info.Bytes, crc, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, na
 	if err != nil {
 		return nil, err
 	}
-	seg, err := mgr.describe(tab, name, f.file, f.Size, f.CRC, mgr.partitionsOf(def, name, f))
+	seg, err := mgr.describe(tab, l, name, f.file, f.Size, f.CRC, mgr.partitionsOf(def, name, f))
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +189,9 @@ func (u *Upload) drop() {
 }
 
 // describe validates the footer against the table and returns the segment's metadata.
-func (mgr *Manager) describe(tab *pb.Table, name string, file io.ReaderAt, size int64, crc uint32, parts map[uint32]*segment.Partitions) (*pb.Segment, error) {
+func (mgr *Manager) describe(
+	tab *pb.Table, l *pb.Load, name string, file io.ReaderAt, size int64, crc uint32, parts map[uint32]*segment.Partitions,
+) (*pb.Segment, error) {
 	f, err := readFooter(file, size)
 	if unreadable, ok := errors.AsType[*api.Error](err); ok {
 		return nil, unreadable
@@ -201,12 +203,27 @@ func (mgr *Manager) describe(tab *pb.Table, name string, file io.ReaderAt, size 
 		return nil, err
 	}
 	m := f.Meta
+	if err := mgr.checkSchemaVersion(l, m); err != nil {
+		return nil, err
+	}
 	seg := &pb.Segment{
 		Name: name, Rows: uint64(m.NumDocs), Records: m.Records, Rejected: m.Rejected, SchemaVersion: m.SchemaVersion,
 		Crc: crc, Bytes: uint64(size), RowSum: m.RowSum, HasTime: m.HasTime, MinTime: m.MinTime, MaxTime: m.MaxTime,
 		ColumnStats: segment.EncodeStats(m, parts),
 	}
 	return seg, mgr.Boundaries.ExtendImportedRange(tab, seg)
+}
+
+// checkSchemaVersion rejects a file from before l began, unless its table has merely gained columns since. ALTER
+// TABLE has neither checked nor computed the rows of such a file. An ALTER TABLE during l aborts l if it must.
+func (mgr *Manager) checkSchemaVersion(l *pb.Load, m *segment.Metadata) error {
+	st := mgr.Cluster.State()
+	tab, begun := st.Table(l.TableId), st.TableVersion(l.TableId, l.TableVersion)
+	if m.SchemaVersion < begun.GetSchemaVersion() && m.SchemaVersion+tab.GetWritableOldVersions() < tab.GetSchemaVersion() {
+		return apierr.Conflict("segment %s: the columns or constraints of the table have changed since the file was built; "+
+			"export its rows with alluvium segment convert, and load them with alluvium ingest", m.Name)
+	}
+	return nil
 }
 
 // maxFooterBytes guards against a corrupt footer length.

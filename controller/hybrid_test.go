@@ -315,6 +315,15 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	// A pinned boundary cannot advance, so the segment stays unless it is behind the boundary.
+	for at, expiring := range map[int64]int{now - 5*day: 0, now - 3*day: 1} {
+		if _, err := l.boundaries.Pin(t.Context(), l.State().Table(offline.Id), &at); err != nil {
+			t.Fatal(err)
+		}
+		if names, err := l.boundaries.CoverExpired(t.Context(), realtime, []string{seg.Name}); err != nil || len(names) != expiring {
+			t.Errorf("pinned at %v, may go: %v, %v", time.UnixMicro(at).UTC(), names, err)
+		}
+	}
 	offline = l.State().Table(offline.Id)
 	if err := l.boundaries.Move(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
 		t.Fatal(err)
@@ -329,6 +338,46 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	if !slices.Contains(clusterstate.Serving(l.State().Segment("a")), loadServer) {
 		t.Error("the files are not served")
 	}
+}
+
+// A boundary within a segment whose times are rounded would count the rows after it twice.
+func TestBoundaryAvoidsRoundedSegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		l := newLoader(t)
+		const hour = 3_600_000_000
+		now := l.now.Load()
+		x := l.begin("a", "append")
+		l.stage(x.ID, "plain", now-200*hour, now-60*hour)
+		for name, hours := range map[string][2]int64{"first": {96, 73}, "second": {74, 70}} {
+			seg := &pb.Segment{
+				Name: name, Uri: l.deep.URI(name), Rows: 1, Replicas: []string{loadServer},
+				Rounded: true, HasTime: true, MinTime: now - hours[0]*hour, MaxTime: now - hours[1]*hour,
+			}
+			stage := &pb.StageSegment{Load: x.ID, Segment: seg}
+			if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_StageSegment{StageSegment: stage}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.serve("ONLINE", "plain", "first", "second")
+		l.commit(x.ID, 3, 200, nil)
+		offline, realtime := l.hybrid()
+		propose(t, l, realtime.Id, 0)
+		if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Consumers: []*pb.ConsumerReport{
+			{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, Rows: 5, HasTime: true, MinTime: now - 200*hour}}}); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.boundaries.ReconcileTable(t.Context(), offline.Id); err != nil {
+			t.Fatal(err)
+		}
+		if b := l.State().Table(offline.Id).Boundary; b.GetTime() != now-70*hour {
+			t.Errorf("the boundary is %d hours ago, want 70", (now-b.GetTime())/hour)
+		}
+		for hours, allowed := range map[int64]bool{97: true, 96: false, 73: false, 70: true} {
+			if _, err := l.boundaries.Pin(t.Context(), l.State().Table(offline.Id), new(now-hours*hour)); (err == nil) != allowed {
+				t.Errorf("pinning the boundary %d hours ago: %v", hours, err)
+			}
+		}
+	})
 }
 
 // Retention waits for RealtimeToOfflineSegmentsTask to move expired rows to the

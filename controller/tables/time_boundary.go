@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -116,6 +117,9 @@ func (b *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offlin
 		newest: newestRow(st, def, b.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
 	}
 	to, ok := boundaryOf(def, facts)
+	if ok {
+		to = min(afterRoundedRows(st, offline.Id, to), facts.newest.at)
+	}
 	if offline.Boundary != nil && isFuture(def, offline.Boundary.Time, b.Now()) {
 		// A wrong timestamp in a loaded file put the time boundary in the future, so queries skip
 		// all rows of the REALTIME table. Move the boundary back.
@@ -131,6 +135,24 @@ func (b *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offlin
 		return nil
 	}
 	return b.Move(ctx, offline, &pb.TimeBoundary{Time: to})
+}
+
+// afterRoundedRows returns the first time from at on that does not divide a segment with rounded times. Such a
+// segment holds rows from after the boundary at times before it, and the REALTIME table would return them again.
+func afterRoundedRows(st *state.State, offline uint32, at int64) int64 {
+	var rounded []*pb.Segment
+	for seg := range st.TableSegments(offline) {
+		if seg.Rounded && seg.HasTime && seg.MaxTime > at && clusterstate.Visible(seg) {
+			rounded = append(rounded, seg)
+		}
+	}
+	slices.SortFunc(rounded, func(a, b *pb.Segment) int { return cmp.Compare(a.MinTime, b.MinTime) })
+	for _, seg := range rounded {
+		if seg.MinTime <= at {
+			at = max(at, seg.MaxTime)
+		}
+	}
+	return at
 }
 
 // isFuture reports whether at, in the time column's unit, is more than a day after now.
@@ -228,6 +250,7 @@ func (b *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) err
 	period := def.Config.Tasks[schema.TaskRealtimeToOffline].Period("roundBucketTimePeriod", 0)
 	if width := field.FromMicros(period.Microseconds()); width > 0 && field.IsEpochBased() && seg.MaxTime%width == 0 {
 		seg.MaxTime = max(seg.MaxTime, min(seg.MaxTime+width, field.FromMicros(def.Config.ImportWatermark*1000))-1)
+		seg.Rounded = true
 	}
 	return nil
 }
@@ -358,7 +381,8 @@ func (b *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, er
 }
 
 // CoverExpired advances the boundary past expiring REALTIME segments, as far as the OFFLINE table
-// reaches, so that queries see no gap. It returns the segments that may be deleted.
+// reaches, so that queries see no gap. If the boundary is pinned, the segments that would advance it stay
+// instead. It returns the segments that may be deleted.
 func (b *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
 	st := b.Cluster.State()
 	offline := st.Counterpart(tab)
@@ -373,11 +397,21 @@ func (b *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []st
 	if err != nil {
 		return nil, err
 	}
-	if offline.Boundary == nil || offline.Boundary.Fixed {
+	if offline.Boundary == nil {
 		return names, nil
 	}
 	newest := newestRow(st, def, b.Now())
 	to := offline.Boundary.Time
+	if offline.Boundary.Fixed {
+		free := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			seg := st.Segment(name)
+			return seg.GetHasTime() && newest.known && min(seg.MaxTime, newest.at) > to
+		})
+		if kept := len(names) - len(free); kept > 0 {
+			b.Log.Warn("expired segments are retained because the pinned time boundary hides their rows in the OFFLINE table", "table", tab.Name, "segments", kept)
+		}
+		return free, nil
+	}
 	for _, name := range names {
 		if seg := st.Segment(name); seg.GetHasTime() && newest.known {
 			to = max(to, min(seg.MaxTime, newest.at))
@@ -415,6 +449,14 @@ func (b *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb
 	case at != nil && *at > to.Time:
 		return nil, apierr.Conflict("cannot set the time boundary: %s has no rows at or after the requested time", lookup.TypedName(offline))
 	case at != nil:
+		if end := afterRoundedRows(st, offline.Id, *at); end != *at {
+			def, err := clusterstate.DecodeTable(offline)
+			if err != nil {
+				return nil, err
+			}
+			return nil, apierr.Conflict("cannot set the time boundary: a rollup has rounded the times of the rows around it, "+
+				"so queries would count some rows twice; the next possible boundary is %s", clusterstate.BoundaryText(def, &pb.TimeBoundary{Time: end}))
+		}
 		to.Time = *at
 	}
 	return to, b.retryIfMoved(offline, func(offline *pb.Table) error { return b.Move(ctx, offline, to) })

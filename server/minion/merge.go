@@ -180,6 +180,7 @@ func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build
 	// Of two neighbors that did not fit together, one is full, so they are not tried again.
 	seg.MergeLevel, seg.Full = how.Level, sizes.Bytes() > mergeLimit()/2
 	if len(how.Round) > 0 {
+		seg.Rounded = true
 		extendMaxTime(seg, segs)
 	}
 	cfg, err := w.Config(how.schemaVersion(seg), meta)
@@ -361,7 +362,7 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 	meta := &segment.Metadata{CreatedMicros: first.CreatedMicros, SealedMicros: last.EndedMicros}
 	for i, s := range of {
 		m := pieces[i].Metadata()
-		seg.Purged, seg.RolledUp = seg.Purged+s.Purged, seg.RolledUp+s.RolledUp
+		seg.Purged, seg.RolledUp, seg.Rounded = seg.Purged+s.Purged, seg.RolledUp+s.RolledUp, seg.Rounded || s.Rounded
 		meta.Records, meta.Rejected = meta.Records+s.Records, meta.Rejected+s.Rejected
 		if m.HasTime && s.MaxTime > m.MaxTime { // an earlier task rounded this input's times down
 			extendMaxTime(seg, of[i:i+1])

@@ -151,7 +151,7 @@ func (m *mover) flush(ctx context.Context) error {
 	seg := &pb.Segment{RolledUp: uint64(m.rows) - uint64(res.Metadata.NumDocs)}
 	if len(m.how.Round) > 0 {
 		extendMaxTime(seg, w.Attempt.Reads)
-		seg.MaxTime = min(seg.MaxTime, m.how.Newest)
+		seg.MaxTime, seg.Rounded = min(seg.MaxTime, m.how.Newest), true
 	}
 	release(m.pieces)
 	m.pieces, m.rows, m.sizes, m.openBytes = nil, 0, build.Footprint{}, 0

@@ -106,7 +106,10 @@ func testRoundingPreservesMaxTime(t *testing.T) {
 			t.Fatalf("%s did not take its memory from the pool and return it: %d bytes are in use", what, used)
 		}
 		if len(w.outputs) != 1 || w.outputs[0].MinTime != from || w.outputs[0].MaxTime != to {
-			t.Errorf("%s: %v, want times from %d to %d", what, w.outputs, from, to)
+			t.Fatalf("%s: %v, want times from %d to %d", what, w.outputs, from, to)
+		}
+		if got, want := w.outputs[0].Rounded, from == 24; got != want {
+			t.Errorf("%s: Rounded is %v", what, got)
 		}
 		return w.outputs
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
@@ -208,4 +209,33 @@ func testOperatorRequestsReachAllReplicas(t *testing.T) {
 	b.awaitEvents(200)
 	awaitSameFiles(t, r)
 	a.checkAudit()
+}
+
+// A replica that lags must not end the segment for a skip, because queries have seen the rows of the other replica.
+func TestSkipKeepsRowsOfTheLeadingReplica(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		r := newReplicas(t, 2, 1, 1000, "")
+		leading, lagging := r[0], r[1]
+		leading.add(0, 0, 20)
+		lagging.awaitEvents(20)
+		lagging.replica.held.Store(true)
+		time.Sleep(5 * time.Second) // let the current fetch time out
+		leading.add(0, 20, 30)
+		leading.awaitEvents(50)
+		leading.replica.held.Store(true)
+		time.Sleep(5 * time.Second)
+		leading.add(0, 1000, 10)
+		slow := make(chan struct{})
+		leading.link.frozen.Store(&slow)
+		leading.callJSON("POST", "/v1/tables/events/offsets", `{"to":"largest"}`, new(any))
+		time.Sleep(3 * time.Second)
+		close(slow)
+		leading.add(0, 50, 5)
+		for _, c := range r {
+			c.replica.held.Store(false)
+		}
+		for _, c := range r {
+			c.awaitEvents(55)
+		}
+	})
 }

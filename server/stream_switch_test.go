@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
@@ -100,6 +101,130 @@ func testStreamRecreatedBeforeFirstSeal(t *testing.T) {
 	c.awaitEvents(320)
 	c.gaps(1)
 	c.checkLedger()
+}
+
+// A replica that lacks rows of a replaced stream must not end the segment before the replica that has them.
+func TestSwitchWaitsForRowsOfOldStream(t *testing.T) {
+	run := func(name string, finish func(away, other *cluster)) {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				r := newReplicas(t, 2, 1, 1000, "")
+				away, other := r[0], r[1]
+				away.add(0, 0, 20)
+				other.awaitEvents(20)
+				other.srv.Close()
+				away.add(0, 20, 30)
+				away.awaitEvents(50)
+				away.srv.Close()
+				away.disconnect()
+				away.stream.Recreate(1)
+				other.add(0, 50, 10)
+				other.start()
+				if why := other.awaitStopped(); !strings.Contains(why, away.id+" may still have rows") {
+					t.Fatalf("the partition stopped because %s", why)
+				}
+				finish(away, other)
+			})
+		})
+	}
+	run("server returns", func(away, other *cluster) {
+		away.start()
+		other.awaitEvents(60)
+		other.awaitResumed(60)
+	})
+	run("operator resumes", func(_, other *cluster) {
+		other.call("POST", "/tables/events/resumeConsumption", nil)
+		other.awaitResumed(30)
+	})
+}
+
+// The offset at which a paused table resumes belongs to the new stream, whichever way it compares with the old offset.
+func TestResumeInNewStream(t *testing.T) {
+	for from, skipped := range map[string]int{"smallest": 0, "offset:5": 5, "offset:10": 10, "largest": 30} {
+		t.Run(from, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newCluster(t, 1, 1000, "")
+				c.add(0, 0, 10)
+				c.awaitEvents(10)
+				c.call("POST", "/tables/events/pauseConsumption", nil)
+				c.awaitPaused()
+				c.stream.Recreate(1)
+				c.add(0, 10-skipped, 30)
+				c.call("POST", "/tables/events/resumeConsumption?consumeFrom="+from, nil)
+				c.add(0, 40-skipped, 5)
+				time.Sleep(time.Minute)
+				c.awaitEvents(45 - skipped)
+				if g := c.gaps(1)[0]; g.FromText != "10" || g.ToText != fmt.Sprint(skipped) {
+					t.Errorf("gap %v", g)
+				}
+				for l := range c.ctl.State().Loads() {
+					t.Errorf("the old segments are replayed from the new stream: %v", l)
+				}
+				c.checkLedger()
+			})
+		})
+	}
+}
+
+// A seek must not duplicate the records of a stream to which the table returns.
+func TestSeekInFormerStream(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.stream.SetIdentity("first")
+		c.add(0, 0, 10)
+		c.awaitEvents(10)
+		c.stream.Recreate(1)
+		c.add(0, 10, 5)
+		c.awaitEvents(15)
+		c.call("POST", "/tables/events/pauseConsumption", nil)
+		c.awaitPaused()
+		c.stream.Recreate(1)
+		c.stream.SetIdentity("first")
+		c.add(0, 0, 10)
+		var plan struct{ Moves []struct{ Problem string } }
+		c.callJSON("POST", "/v1/tables/events/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
+		if len(plan.Moves) != 1 || !strings.Contains(plan.Moves[0].Problem, "up to offset 10") {
+			t.Errorf("plan: %+v", plan)
+		}
+	})
+}
+
+// Transactional ingestion continues where it has left a stream, or where an operator says.
+func TestTransactionalStreamSwitches(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		c.serveController()
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		fill := func(identity string, ids ...int) {
+			c.stream.Recreate(1)
+			c.stream.SetIdentity(identity)
+			for _, id := range ids {
+				c.stream.Add(0, fmt.Sprintf(`{"id":%d,"quotes":[{"field":"f","px":1,"from":"2024-01-01"}]}`, id))
+			}
+		}
+		sees := func(want string) {
+			t.Helper()
+			time.Sleep(3 * streams.SwitchDelay)
+			awaitResult(t, conn, "SELECT string_agg(id::text, ' ' ORDER BY id) FROM fed", want+"\n")
+		}
+		fill("first", 1, 2)
+		c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, ""))
+		sees("1 2")
+		if _, err := conn.Exec(t.Context(), "DELETE FROM fed WHERE id = 1"); err != nil {
+			t.Fatal(err)
+		}
+		fill("second", 3)
+		sees("2 3")
+		fill("first", 1, 2, 4)
+		sees("2 3 4")
+
+		c.call("POST", "/tables/fed/pauseConsumption", nil)
+		time.Sleep(streams.SwitchDelay)
+		fill("third", 1, 5, 6, 7)
+		c.call("POST", "/tables/fed/resumeConsumption?consumeFrom=offset:3", nil)
+		sees("2 3 4 7")
+	})
 }
 
 // A deleted stream may come back later with different partitions.

@@ -22,7 +22,7 @@ func SealedPartitions(seal *pb.Seal) (out []*pb.Partition) {
 	for _, p := range append([]*pb.Partition{seal.Written}, seal.OtherWritten...) {
 		out = append(out, &pb.Partition{
 			Id: p.Id, Name: p.Name, StartOffset: p.StartOffset, StartOffsetText: p.StartOffsetText, Opened: p.Opened, Done: p.Done, Stream: p.Stream,
-			Written: p.Written, InlineFrom: p.Written, StreamPositions: p.StreamPositions, ChangeMarks: p.ChangeMarks,
+			Written: p.Written, InlineFrom: p.Written, StreamPositions: p.StreamPositions, FormerPositions: p.FormerPositions, ChangeMarks: p.ChangeMarks,
 		})
 	}
 	return out

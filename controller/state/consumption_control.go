@@ -147,7 +147,7 @@ func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
 			continue
 		}
 		p = clone(p)
-		p.Resume = &pb.PartitionResume{Segment: seg.Name, From: "offset:" + m.OffsetText, TimeMicros: t.cmd.TimeMicros, SkipTo: m.Offset}
+		p.Resume = &pb.PartitionResume{Segment: seg.Name, From: "offset:" + m.OffsetText, TimeMicros: t.cmd.TimeMicros, SkipTo: m.Offset, Stream: m.Stream}
 		t.setPartition(p)
 	}
 	if len(again) == 0 {
@@ -159,7 +159,7 @@ func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
 // carrySkip passes a pending offset skip to the next segment if the old one ended before the skip
 // took effect.
 func (t *tx) carrySkip(resume *pb.PartitionResume, ended, next *pb.Segment) {
-	if len(resume.GetSkipTo()) == 0 || next.Generation != ended.Generation || bytes.Compare(next.StartOffset, resume.SkipTo) >= 0 {
+	if len(resume.GetSkipTo()) == 0 || next.Generation != ended.Generation || resume.Stream == "" && bytes.Compare(next.StartOffset, resume.SkipTo) >= 0 {
 		return
 	}
 	p := clone(t.Partition(next.TableId, next.Partition))

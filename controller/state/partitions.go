@@ -156,8 +156,12 @@ func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 		if p.Stop == nil || len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Id) {
 			continue
 		}
+		resume := &pb.PartitionResume{Segment: p.Stop.Segment, From: c.From, TimeMicros: t.cmd.TimeMicros}
+		if p.Resume.GetStream() != "" { // the offset in a new stream has yet to take effect
+			resume.Stream, resume.SkipTo = p.Resume.Stream, p.Resume.SkipTo
+		}
 		p = clone(p)
-		p.Resume = &pb.PartitionResume{Segment: p.Stop.Segment, From: c.From, TimeMicros: t.cmd.TimeMicros}
+		p.Resume = resume
 		t.setPartition(p)
 	}
 	return nil, nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
@@ -41,6 +42,12 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, w *pb.TableWrites) e
 			if r.To.Moves != p.StreamPositions[at].Moves && p.ChangeMarks != nil { // the operator wants the events applied
 				p.ChangeMarks = &pb.ChangeMarks{Version: p.ChangeMarks.Version + 1}
 			}
+			// The range can have records of the old stream, so only its gap shows where that stream was left.
+			if i := slices.IndexFunc(r.Gaps, func(g *pb.Gap) bool { return g.Reason == clusterstate.GapNewStream }); i >= 0 && r.From.Stream != "" {
+				p.FormerPositions = withFormerPosition(p.FormerPositions, &pb.StreamPosition{
+					Partition: r.To.Partition, Stream: r.From.Stream, Offset: r.Gaps[i].FromOffset, OffsetText: r.Gaps[i].FromText,
+				})
+			}
 			p.StreamPositions[at] = r.To
 		}
 		for _, g := range r.Gaps {
@@ -57,6 +64,25 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, w *pb.TableWrites) e
 		p.ChangeMarks = w.ChangeMarks
 	}
 	return nil
+}
+
+// maxFormerStreams limits the replaced streams in which the position of one partition is remembered.
+const maxFormerStreams = 4
+
+// withFormerPosition returns a copy of list with last added, and without the positions that it makes obsolete.
+func withFormerPosition(list []*pb.StreamPosition, last *pb.StreamPosition) []*pb.StreamPosition {
+	out, kept := []*pb.StreamPosition{last}, 1
+	for _, old := range slices.Backward(list) {
+		if old.Partition == last.Partition {
+			if old.Stream == last.Stream || kept == maxFormerStreams {
+				continue
+			}
+			kept++
+		}
+		out = append(out, old)
+	}
+	slices.Reverse(out)
+	return out
 }
 
 func offsetText(list []*pb.StreamPosition, at int) string {

@@ -40,6 +40,9 @@ const (
 // does not filter the stream. The cluster state does not record which rows were removed by an erasure, which does.
 const purgedRowsWarning = "warning: the replay restores purged rows, unless `alluvium privacy erase` removed them; repeat the purge or ERASE afterwards"
 
+// newStreamNote is the note of a move to an offset in another stream.
+const newStreamNote = "the stream was replaced, and ingestion continues in the new stream"
+
 // WithPurgeWarning returns summary, which describes p, with a warning if p may restore purged rows.
 func WithPurgeWarning(summary string, p *rest.MovePlan) string {
 	if slices.ContainsFunc(p.Moves, func(m rest.PartitionMove) bool { return strings.Contains(m.Note, purgedRowsWarning) }) {
@@ -155,6 +158,8 @@ func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows ui
 	m.Problem = outOfRange(o)
 	switch ahead := bytes.Compare(o.At, o.Position); {
 	case m.Problem != "":
+	case isReplaced(open.Stream, o):
+		return planSwitch(st, open, o, m, move)
 	case ahead > 0:
 		m.Action, m.Records = moveSkip, o.Ahead
 		return m, move
@@ -162,6 +167,26 @@ func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows ui
 		return planReread(st, open, o, rows, m, move)
 	}
 	return m, nil
+}
+
+// isReplaced reports whether the offsets in o belong to another stream than the one that a partition has been
+// reading, because the topic was changed or recreated. They cannot be compared with the partition's position then.
+func isReplaced(stream string, o *pb.PartitionOffsets) bool {
+	return stream != "" && o.Stream != "" && o.Stream != stream
+}
+
+// planSwitch plans the move of a partition to an offset in the stream that has replaced its own.
+func planSwitch(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, m rest.PartitionMove, move *pb.OffsetMove) (rest.PartitionMove, *pb.OffsetMove) {
+	for seg := range st.PartitionSegments(open.TableId, open.Partition) {
+		if seg.Stream == o.Stream && bytes.Compare(o.At, seg.EndOffset) < 0 {
+			m.Problem = "the table has read this stream before, up to offset " + seg.EndOffsetText + ", and would duplicate those records"
+		}
+	}
+	if m.Problem != "" {
+		return m, nil
+	}
+	m.Action, m.Records, m.Note, move.Stream = moveSkip, -1, newStreamNote, o.Stream
+	return m, move
 }
 
 // outOfRange returns why an offset is not in the stream, or "".

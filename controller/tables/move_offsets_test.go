@@ -30,7 +30,7 @@ func TestPlanMove(t *testing.T) {
 			if got, want := m.Problem != "", tc.outOfRange; got != want {
 				t.Errorf("got %v, want %v", got, want)
 			}
-			m, commit := planTransactionalMove(&pb.StreamPosition{Offset: o.Position}, o)
+			m, commit := planTransactionalMove(&pb.StreamPosition{Offset: o.Position}, nil, o)
 			if got, want := m.Action, tc.transactional; got != want {
 				t.Errorf("got %v, want %v", got, want)
 			}

@@ -76,8 +76,9 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 	plan := &rest.MovePlan{Table: tab.Name, Moves: []rest.PartitionMove{}}
 	var ranges []*pb.OffsetRange
 	purged := slices.ContainsFunc(slices.Collect(om.Cluster.State().TablePartitions(tab.Id)), func(p *pb.Partition) bool { return p.PurgedIndex > 0 })
+	streamState := om.Cluster.State().Partition(tab.Id, clusterstate.WritePartition)
 	for _, o := range res.Partitions {
-		m, move := planTransactionalMove(positions[o.Partition], o)
+		m, move := planTransactionalMove(positions[o.Partition], clusterstate.FormerPosition(streamState, o.Partition, o.Stream), o)
 		if purged && m.Action == moveRecommit {
 			m.Note += "; " + purgedRowsWarning
 		}
@@ -89,7 +90,9 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 	return plan, ranges, nil
 }
 
-func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.PartitionMove, *pb.OffsetRange) {
+// planTransactionalMove plans one partition's move. former is the position at which the partition once left
+// the stream of o, or nil.
+func planTransactionalMove(at, former *pb.StreamPosition, o *pb.PartitionOffsets) (rest.PartitionMove, *pb.OffsetRange) {
 	m := rest.PartitionMove{
 		Partition: at.Partition,
 		Name:      fmt.Sprint(at.Partition),
@@ -103,8 +106,8 @@ func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.
 		return m, nil
 	}
 	m.Problem = outOfRange(o)
-	ahead := bytes.Compare(o.At, at.Offset)
-	if m.Problem != "" || ahead == 0 {
+	ahead, replaced := bytes.Compare(o.At, at.Offset), isReplaced(at.Stream, o)
+	if m.Problem != "" || ahead == 0 && !replaced {
 		return m, nil
 	}
 	move := &pb.OffsetRange{From: at, To: &pb.StreamPosition{
@@ -115,16 +118,16 @@ func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.
 		Moves:        at.Moves + 1,
 		ListedMillis: at.ListedMillis,
 	}}
-	if ahead > 0 {
-		m.Action, m.Records = moveSkip, o.Ahead
-		move.Gaps = []*pb.Gap{{
-			FromOffset: at.Offset,
-			FromText:   at.OffsetText,
-			ToOffset:   o.At,
-			ToText:     o.AtText,
-			Missing:    o.Ahead,
-			Reason:     "skipped by an operator",
-		}}
+	gap := &pb.Gap{FromOffset: at.Offset, FromText: at.OffsetText, ToOffset: o.At, ToText: o.AtText, Missing: o.Ahead, Reason: "skipped by an operator"}
+	if replaced {
+		gap.Missing, gap.Reason = -1, clusterstate.GapNewStream
+		move.To.Stream, move.Gaps = o.Stream, []*pb.Gap{gap}
+		if bytes.Compare(o.At, former.GetOffset()) >= 0 {
+			m.Action, m.Records, m.Note = moveSkip, -1, newStreamNote
+			return m, move
+		}
+	} else if ahead > 0 {
+		m.Action, m.Records, move.Gaps = moveSkip, o.Ahead, []*pb.Gap{gap}
 		return m, move
 	}
 	m.Action, m.Records = moveRecommit, -1

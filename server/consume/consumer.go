@@ -67,7 +67,7 @@ type Consumer struct {
 
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
-	sawGap    atomic.Bool // the stream has answered that the next records have expired
+	sawGap    atomic.Bool // the stream has answered that it no longer has the next records
 
 	progress *streams.Progress
 }

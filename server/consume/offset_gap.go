@@ -49,7 +49,7 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 		c.stop(ctx, def, c.reader.GapError(out))
 		return nil
 	}
-	if id := c.serverWithExpiredRows(ctx); id != "" {
+	if id := c.serverWithMoreRows(ctx); id != "" {
 		c.stop(ctx, def, fmt.Errorf("records from offset %s have expired from the stream, but server %s may still have their rows; "+
 			"ingestion resumes when that server returns or is removed from the cluster; "+
 			"use POST /tables/%s/resumeConsumption to resume now without the rows", c.src.FormatOffset(out.Wanted), id, c.table.Name))
@@ -58,10 +58,10 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 	return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: out.Reason})
 }
 
-// serverWithExpiredRows returns a current or former replica that may have read further than this consumer,
+// serverWithMoreRows returns a current or former replica that may have read further than this consumer,
 // or "" once all of them have shown that they have not. Skipping a gap ends the segment at this consumer's
 // offset, which would make such a server discard the only copy of its later rows.
-func (c *Consumer) serverWithExpiredRows(ctx context.Context) string {
+func (c *Consumer) serverWithMoreRows(ctx context.Context) string {
 	st := c.env.View.State()
 	seg := st.Segment(c.table.ID, c.Name())
 	var servers []*pb.Instance

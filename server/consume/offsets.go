@@ -26,11 +26,19 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not open the stream: %v", err)
 	}
 	defer src.Release()
+	parts, err := src.Partitions(ctx)
+	if err != nil {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not list the stream's partitions: %v", err)
+	}
+	identities := make(map[uint32]string, len(parts))
+	for _, p := range parts {
+		identities[p.ID] = p.Stream
+	}
 	res := &pb.StreamOffsetsResponse{}
 	var lookups safego.Group
 	lookups.SetLimit(maxLookups)
 	for _, spec := range r.Specs {
-		o := &pb.PartitionOffsets{Partition: spec.Partition}
+		o := &pb.PartitionOffsets{Partition: spec.Partition, Stream: identities[spec.Partition]}
 		res.Partitions = append(res.Partitions, o)
 		lookups.Start(func() error {
 			if err := locate(ctx, src, spec, o); err != nil {

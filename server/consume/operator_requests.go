@@ -3,12 +3,16 @@ package consume
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -64,9 +68,11 @@ func (c *Consumer) hasRowsBeforeRequest() bool {
 	return c.next >= c.commitRequest.written || time.Since(c.commitRequest.at) >= instance.ProposeTimeout
 }
 
-// skipTo returns the offset that an operator has requested to skip to, or "".
+// skipTo returns the offset that an operator has requested to skip to, or "". An offset in another stream
+// is left to switchStream.
 func (c *Consumer) skipTo() ingest.Offset {
-	if to := ingest.Offset(c.resumeRequest().GetSkipTo()); to > c.next {
+	request := c.resumeRequest()
+	if to := ingest.Offset(request.GetSkipTo()); to > c.next && request.GetStream() == "" {
 		return to
 	}
 	return ""
@@ -92,11 +98,28 @@ func (c *Consumer) waitPaused(ctx context.Context) {
 	c.reader.Sleep(ctx, pausedPollInterval)
 }
 
-// skip ends the segment so that the next one starts at offset to.
+// skip ends the segment so that the next one starts at offset to. It leaves that to a replica with more rows,
+// which would otherwise have to discard rows that queries have seen.
 func (c *Consumer) skip(ctx context.Context, to ingest.Offset) error {
+	if c.completion.shouldDeferProposal(c.replicaHasMoreRows(ctx), time.Now()) {
+		c.reader.Sleep(ctx, proposalInterval)
+		return nil
+	}
 	c.reader.Close()
 	s := &offsetSkip{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
 	c.env.Log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(s.from), "to", c.src.FormatOffset(s.to), "records", s.missing)
 	return c.endWithSkip(ctx, s, "skip")
+}
+
+// replicaHasMoreRows reports whether another replica responds, and has more rows of the segment.
+func (c *Consumer) replicaHasMoreRows(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
+	defer cancel()
+	st := c.env.View.State()
+	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: c.table.ID, Segment: c.Name(), Probe: true}
+	return slices.ContainsFunc(st.Segment(c.table.ID, c.Name()).GetReplicas(), func(id string) bool {
+		return id != c.env.Instance.Id && st.Instances[id].GetGrpcAddr() != "" &&
+			c.svc.peers.CopyFrom(ctx, st.Instances[id], probe, func(r *peer.CopyReader) error { return r.RequireRows(c.live.Rows() + 1) }) == nil
+	})
 }

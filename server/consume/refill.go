@@ -91,7 +91,7 @@ func (c *Consumer) confirmGap(ctx context.Context) error {
 		}
 		err := s.peers.CopyFrom(ctx, replica, probe, func(r *peer.CopyReader) error { return r.RequireRows(c.live.Rows() + 1) })
 		if !errors.Is(err, peer.ErrFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
-			return fmt.Errorf("the next records have expired from the stream; waiting to copy the missing rows from server %s", id)
+			return fmt.Errorf("the next records are no longer in the stream; waiting to copy the missing rows from server %s", id)
 		}
 	}
 	return nil
@@ -137,7 +137,7 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 		err = s.env.FS.Rename(tmp, dir)
 	}
 	if err != nil {
-		s.env.Log.Warn("records have expired from the stream, and their rows could not be copied from another replica",
+		s.env.Log.Warn("records are no longer in the stream, and their rows could not be copied from another replica",
 			"table", c.table.Name, "segment", c.seg.Name, "err", err)
 		s.env.FS.RemoveAll(tmp)
 		return false

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -47,19 +48,45 @@ func (c *Consumer) endWithSkip(ctx context.Context, s *offsetSkip, reason string
 	return ctx.Err()
 }
 
-// switchStream ends the segment because its stream was replaced. The next segment reads a new
-// stream from its start, and a previously consumed stream from where it left off.
+// switchStream ends the segment because its stream was replaced. Unless an operator has chosen an offset, the
+// next segment reads a new stream from its start, and a previously consumed stream from where it left off.
 func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) error {
-	start := e.Start
-	if last := c.lastSegmentOf(e.Is); last != nil {
+	start, request := e.Start, c.resumeRequest()
+	if e.Is != "" && request.GetStream() == e.Is {
+		start = ingest.Offset(request.SkipTo)
+	} else if last := c.lastSegmentOf(e.Is); last != nil {
 		if !c.switchTimer.Confirm(e.Is) {
 			return fmt.Errorf("%w; the table has consumed this stream before, and will resume from its previous position if the change persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
+	if request.GetFrom() != pinotconf.ResumeLast {
+		if id := c.serverWithMoreRows(ctx); id != "" {
+			return c.awaitRowsOf(ctx, id)
+		}
+	}
 	c.env.Log.Error("stream was replaced; switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
 		"was", e.Was, "is", e.Is, "read", c.src.FormatOffset(c.next), "start", c.src.FormatOffset(start))
 	return c.endWithSkip(ctx, &offsetSkip{from: c.next, to: start, missing: -1, reason: c.switchReason(e), newGeneration: true, stream: e.Is}, "new_stream")
+}
+
+// awaitRowsOf copies the rows of a replaced stream from a server that may have more of them, or else stops the
+// partition. Ending the segment here would make that server discard the only copy of those rows.
+func (c *Consumer) awaitRowsOf(ctx context.Context, server string) error {
+	def := c.rt.Def()
+	c.sawGap.Store(true)
+	if c.copyJournalFromPeer(ctx) {
+		return streams.ErrDone
+	}
+	if err := c.confirmGap(ctx); err != nil {
+		return err
+	}
+	c.stop(ctx, def, fmt.Errorf("the stream was replaced, but server %s may still have rows from offset %s of the old stream; "+
+		"ingestion resumes when that server returns or is removed from the cluster; "+
+		"use POST /tables/%s/resumeConsumption without consumeFrom to resume now without the rows",
+		server, c.src.FormatOffset(c.next), c.table.Name))
+	c.reader.Sleep(ctx, time.Second) // stop does not wait while a seek or a forced commit is pending
+	return nil
 }
 
 // switchReason describes the switch, including the unread records of the old stream if known.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -303,7 +304,11 @@ func (r *blockSink) Recover(ctx context.Context, err error) error {
 		r.CaughtUp(time.Now())
 		return err
 	case errors.As(err, &other) && r.switchTimer.Confirm(other.Is): // stale Kafka brokers may still report a deleted topic
-		return r.skipTo(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
+		start := other.Start
+		if last := clusterstate.FormerPosition(r.f.state().StreamState(), r.part.ID, other.Is); last != nil {
+			start = ingest.Offset(last.Offset)
+		}
+		return r.skipTo(start, other.Is, &pb.Gap{Missing: -1, Reason: clusterstate.GapNewStream})
 	case !errors.As(err, &out):
 		return err
 	case out.Earliest > out.Wanted && r.f.table.Config.OnGap == schema.GapResume:

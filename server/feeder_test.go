@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -374,6 +375,28 @@ func testOffsetsOfTransactionalIngestion(t *testing.T) {
 	}
 	c.callJSON("POST", "/v1/tables/fed/offsets", `{"to":"smallest"}`, &plan)
 	sees("0:2 1:5")
+}
+
+func TestReplayNeverRepeatsAnIncrement(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		c.serveController()
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		const create = `CREATE TABLE sums (id int PRIMARY KEY, n int) WITH (mode = partial_upsert, stream.writable = true,
+			config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}', ` + fedStream + ")"
+		if _, err := conn.Exec(t.Context(), create); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second) // the table finds the start of its stream
+		c.stream.Add(0, `{"id":1,"n":10}`)
+		awaitResult(t, conn, "SELECT n FROM sums", "10\n")
+		if status := c.status("POST", "/v1/tables/sums/offsets", []byte(`{"to":"smallest"}`)); status != http.StatusConflict {
+			t.Errorf("the replay has status %d", status)
+		}
+		c.stream.Add(0, `{"id":1,"n":1}`)
+		awaitResult(t, conn, "SELECT n FROM sums", "11\n")
+	})
 }
 
 // unreachableStream fails all requests while away is set.

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // A table with transactional stream ingestion commits stream records like SQL writes. Its stream
@@ -61,6 +62,10 @@ func (om *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wan
 // planTransactional plans the offset moves for a table that ingests its stream through
 // transactional commits.
 func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.OffsetRange, error) {
+	def, err := clusterstate.DecodeTable(tab)
+	if err != nil {
+		return nil, nil, err
+	}
 	positions := om.TransactionalPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {
@@ -78,6 +83,9 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 	purged := slices.ContainsFunc(slices.Collect(om.Cluster.State().TablePartitions(tab.Id)), func(p *pb.Partition) bool { return p.PurgedIndex > 0 })
 	for _, o := range res.Partitions {
 		m, move := planTransactionalMove(positions[o.Partition], o)
+		if m.Action == moveRecommit {
+			m.Problem = replayProblem(def)
+		}
 		if purged && m.Action == moveRecommit {
 			m.Note += "; " + purgedRowsWarning
 		}
@@ -87,6 +95,19 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 	}
 	slices.SortFunc(plan.Moves, func(a, b rest.PartitionMove) int { return int(a.Partition) - int(b.Partition) })
 	return plan, ranges, nil
+}
+
+// replayProblem returns why the records of a table must not be applied twice, or "".
+func replayProblem(def *schema.Table) string {
+	if !def.MergesRows() {
+		return ""
+	}
+	for i, s := range def.MergedBy() {
+		if s == schema.Increment || s == schema.Append {
+			return fmt.Sprintf("a replay would repeat the %s of column %q; create a new table to read the stream again", s, def.Schema.Fields[i].Name)
+		}
+	}
+	return ""
 }
 
 func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.PartitionMove, *pb.OffsetRange) {
@@ -128,6 +149,6 @@ func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.
 		return m, move
 	}
 	m.Action, m.Records = moveRecommit, -1
-	m.Note = "the records will be committed again and become the latest versions; a partial upsert that increments or appends does so again"
+	m.Note = "the records will be committed again and become the latest versions"
 	return m, move
 }

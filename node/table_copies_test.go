@@ -199,8 +199,8 @@ func TestOnlySQLAddsGenerationExpressions(t *testing.T) {
 		t.Errorf("changing an expression: %d %s", status, body)
 	}
 	c.exec(`ALTER TABLE t DROP dropped, ALTER freed DROP EXPRESSION`)
-	c.exec(`ALTER TABLE t RENAME a TO b`)
-	c.exec(`INSERT INTO t (b, freed) VALUES (1, 99)`)
+	c.exec(`ALTER TABLE t RENAME a TO "B"`)
+	c.exec(`INSERT INTO t ("B", freed) VALUES (1, 99)`)
 	c.expectWarning("/v1/tables/t/rollback?version=1", ``, `the generation expression of column "dropped" is not restored`)
 	c.eventually("SELECT count(*) FROM pg_attribute WHERE attname = 'dropped'", 1)
 	runScript(t, c.conn, `

@@ -316,7 +316,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		return nil, err
 	}
 	if !o.fromSQL {
-		if err := cmp.Or(checkConstraintsHold(tab, def.Config, d), checkUniqueIndexesKept(mgr.Cluster.State(), tab, d),
+		if err := cmp.Or(mgr.checkConstraintsHold(tab, def.Config, d), checkUniqueIndexesKept(mgr.Cluster.State(), tab, d),
 			mgr.checkWidening(old, d)); err != nil {
 			return nil, err
 		}

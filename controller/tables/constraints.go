@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/pgname"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // Only a broker can check or compute a table's rows, so only SQL can add a constraint or a generation
@@ -32,14 +33,14 @@ func CheckUniqueKey(old *schema.TableConfig, next *Definition) error {
 }
 
 // checkConstraintsHold rejects a definition with a constraint that the rows of tab may violate. old is the config of tab.
-func checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition) error {
+func (mgr *Manager) checkConstraintsHold(tab *pb.Table, old *schema.TableConfig, d *Definition) error {
 	for _, k := range d.Stored.Constraints {
-		if (k.Kind != pb.Constraint_PRIMARY_KEY || d.Config.UniqueKey) && isUnverified(tab, d.Stored, k) {
+		if (k.Kind != pb.Constraint_PRIMARY_KEY || d.Config.UniqueKey) && mgr.isUnverified(tab, d.Stored, k) {
 			return apierr.Conflict("schema %q: constraint %q cannot be added or changed, because existing rows may violate it: use ALTER TABLE", d.Name, k.Name)
 		}
 	}
 	for _, c := range d.Stored.Columns {
-		if isUncomputed(tab, d.Stored, c) {
+		if mgr.isUncomputed(tab, d.Stored, c) {
 			return apierr.Conflict("schema %q: the generation expression of column %q cannot be added or changed, "+
 				"because existing rows would not match it: add the column with ALTER TABLE", d.Name, c.Name)
 		}
@@ -107,17 +108,17 @@ func checkUniqueIndexesKept(st *state.State, tab *pb.Table, d *Definition) error
 // RestorableSchema returns the schema of v, an earlier version of tab, as far as a rollback can restore it, and a warning
 // for each part that it cannot. It omits the constraints that the rows may have violated since, but keeps the primary
 // key, on which the config depends. A name of another relation never comes back if it may now mean a different one.
-func RestorableSchema(st *state.State, tab *pb.Table, v *pb.TableVersion) (_ *pb.Schema, warnings []string) {
-	out := proto.CloneOf(v.Schema)
+func (mgr *Manager) RestorableSchema(tab *pb.Table, v *pb.TableVersion) (_ *pb.Schema, warnings []string) {
+	st, out := mgr.Cluster.State(), proto.CloneOf(v.Schema)
 	out.Constraints = slices.DeleteFunc(out.Constraints, func(k *pb.Constraint) bool {
-		if followReference(tab, k) && (k.Kind == pb.Constraint_PRIMARY_KEY || !isUnverified(tab, v.Schema, k)) {
+		if followReference(tab, k) && (k.Kind == pb.Constraint_PRIMARY_KEY || !mgr.isUnverified(tab, v.Schema, k)) {
 			return false
 		}
 		warnings = append(warnings, fmt.Sprintf("constraint %q is not restored, because existing rows may violate it: add it with ALTER TABLE", k.Name))
 		return true
 	})
 	for _, c := range out.Columns {
-		if isUncomputed(tab, v.Schema, c) {
+		if mgr.isUncomputed(tab, v.Schema, c) {
 			c.Computed, c.Identity = "", ""
 			warnings = append(warnings, fmt.Sprintf("the generation expression of column %q is not restored, because existing rows may not match it: "+
 				"drop the column and add it with ALTER TABLE", c.Name))
@@ -158,28 +159,50 @@ func followReference(tab *pb.Table, k *pb.Constraint) bool {
 
 // isUnverified reports whether k, a constraint of the schema next, makes a claim about the rows of tab that the table's
 // current constraints do not. As in SQL, the constraints of a stream table apply only to the rows that follow.
-func isUnverified(tab *pb.Table, next *pb.Schema, k *pb.Constraint) bool {
+func (mgr *Manager) isUnverified(tab *pb.Table, next *pb.Schema, k *pb.Constraint) bool {
 	if k.NotValid || tab.Type == string(schema.Realtime) {
 		return false
 	}
-	renames := renamesColumns(tab, next)
-	return !slices.ContainsFunc(tab.Schema.GetConstraints(), func(old *pb.Constraint) bool {
-		same := old.Id == k.Id
-		if !renames {
-			same = old.Condition == k.Condition && slices.Equal(old.Parts, k.Parts) && slices.Equal(old.ReferencedColumns, k.ReferencedColumns)
+	same := func(was, now string) bool { return mgr.sameExpression(tab, next, was, now) }
+	sameReference := func(was, now string) bool {
+		if k.ReferencedTable != "" {
+			return was == now
 		}
-		return same && old.Kind == k.Kind && !old.NotValid && slices.Equal(old.Columns, k.Columns) && old.ReferencedTable == k.ReferencedTable
+		return same(sqlquote.Ident(was), sqlquote.Ident(now))
+	}
+	return !slices.ContainsFunc(tab.Schema.GetConstraints(), func(old *pb.Constraint) bool {
+		return old.Kind == k.Kind && !old.NotValid && slices.Equal(old.Columns, k.Columns) && old.ReferencedTable == k.ReferencedTable &&
+			same(old.Condition, k.Condition) && slices.EqualFunc(old.Parts, k.Parts, same) &&
+			slices.EqualFunc(old.ReferencedColumns, k.ReferencedColumns, sameReference)
 	})
 }
 
 // isUncomputed reports whether c, a column of the schema next, has a generation expression that has not computed the
 // values of all rows of tab. As in SQL, an expression of a stream table applies only to the rows that follow.
-func isUncomputed(tab *pb.Table, next *pb.Schema, c *pb.Column) bool {
+func (mgr *Manager) isUncomputed(tab *pb.Table, next *pb.Schema, c *pb.Column) bool {
 	if c.Identity != schema.GeneratedStored || tab.Type == string(schema.Realtime) {
 		return false
 	}
 	old := clusterstate.ColumnOf(tab.Schema, c.Id)
-	return old.GetIdentity() != c.Identity || old.Computed != c.Computed && !renamesColumns(tab, next)
+	return old.GetIdentity() != c.Identity || !mgr.sameExpression(tab, next, old.Computed, c.Computed)
+}
+
+// sameExpression reports whether was, an expression of tab, and now, one of the schema next, differ at most in the
+// names that they use for the same columns.
+func (mgr *Manager) sameExpression(tab *pb.Table, next *pb.Schema, was, now string) bool {
+	if was == "" || now == "" || mgr.RenameColumns == nil || !renamesColumns(tab, next) {
+		return was == now
+	}
+	withIDs := func(expression string, s *pb.Schema) (string, error) {
+		ids := map[string]string{}
+		for _, c := range s.Columns {
+			ids[c.Name] = fmt.Sprint(c.Id) // always quoted, however the name was written
+		}
+		return mgr.RenameColumns(expression, schema.ColumnExpression, ids)
+	}
+	a, errA := withIDs(was, tab.Schema)
+	b, errB := withIDs(now, next)
+	return errA == nil && errB == nil && a == b
 }
 
 // renamesColumns reports whether the schema next renames a column of tab, which changes the text of expressions.

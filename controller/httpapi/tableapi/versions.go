@@ -234,7 +234,7 @@ func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 		return nil, err
 	}
 	var d *tables.Definition
-	s, warnings := tables.RestorableSchema(h.Cluster.State(), tab, v)
+	s, warnings := h.Tables.RestorableSchema(tab, v)
 	if s.GetName() == tab.Schema.GetName() {
 		d, err = h.Tables.Define(tab, v.ConfigJson, s)
 	} else {

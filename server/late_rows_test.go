@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -63,6 +65,33 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string, down bool) {
 	c.awaitTotal(1, 10)
 	c.stream.Add(0, record("a", 1000, 3))
 	c.awaitTotal(2, 1010)
+}
+
+// Replicas forget the keys of a deleted segment at different rows, so one can accept a row that another records as late.
+func TestRowThatAnotherReplicaRejectedIsHidden(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startKeyed(t, 1, 3, `"dedupConfig":{"dedupEnabled":true}`)[0]
+		propose := func(cmd *pb.Command) {
+			if _, err := c.ctl.Propose(t.Context(), cmd); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.stream.Add(0, `{"user":"a","n":1}`, `{"user":"b","n":1}`, `{"user":"c","n":1}`)
+		c.awaitDurable(1)
+		oldest := c.srv.View().State().TableByName("events").Sorted()[0]
+		propose(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: oldest.TableId, Segments: []string{oldest.Name}}}})
+		eventually(t, "the keys are forgotten", func() bool { return c.srv.keys.All()[0].Index().First() == 3 })
+		c.stream.Add(0, `{"user":"a","n":10}`, `{"user":"a","n":100}`)
+		c.awaitTotal(1, 10)
+
+		st := c.srv.View().State()
+		late := &pb.SegmentRows{Segment: st.TableByName("events").Sorted()[0].Name, Version: st.Index, Rows: clusterstate.EncodeDeleteBitmap(roaring.BitmapOf(0))}
+		writes := &pb.TableWrites{TableId: oldest.TableId, CatalogIndex: st.Index, Deletes: []*pb.SegmentRows{late}}
+		propose(&pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{writes}}}})
+		c.awaitTotal(1, 100)
+		c.restart()
+		c.awaitTotal(1, 100)
+	})
 }
 
 func TestLateRowsOfAWritableTableStayHidden(t *testing.T) {

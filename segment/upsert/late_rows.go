@@ -3,6 +3,8 @@ package upsert
 import (
 	"math/bits"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -78,6 +80,18 @@ func (x *Index) UntrackLate(rows []uint64) {
 			b.late = nil
 		}
 	}
+}
+
+// ShowsAny reports whether a row in rows is indexed and visible. rows holds offsets from the sequence number first.
+func (x *Index) ShowsAny(first uint64, rows *roaring.Bitmap) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for offset := range roaring.Values(rows) {
+		if row := first + uint64(offset); row >= x.begin && row < x.next && !x.dead.has(row) {
+			return true
+		}
+	}
+	return false
 }
 
 // Stored returns the subset of rows that seg still contains after merges and purges. rows must be

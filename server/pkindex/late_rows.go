@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -26,6 +27,9 @@ import (
 //
 // The controllers keep a deleted segment readable until a server reports that it has recorded the
 // rows, so a server that restarts before then still finds them.
+//
+// Replicas forget the keys of that segment when it is dropped, and each is then at another row. A row that one
+// records as late may have been accepted by another. The record decides, so the other rebuilds its index.
 
 const (
 	// lateRowsPerCommit limits the rows that one commit marks as deleted, which bounds the size of
@@ -82,6 +86,41 @@ func (part *Partition) reconcileLateRows(t *clusterview.Table, scan spanScan) {
 		}
 		return nil
 	})
+}
+
+// lateRowsCheck describes the recorded late rows that an index is known to hide.
+type lateRowsCheck struct {
+	x         *upsert.Index
+	index     uint64 // all that were recorded up to this log index
+	unchanged uint64 // all in the segments before this Sequence
+}
+
+// adoptLateRows resets the index if it shows a row that another replica has recorded as late. Hiding the row would
+// not suffice, because later rows of its key may have lost to it.
+func (part *Partition) adoptLateRows(st *clusterview.State) {
+	if !part.work.TryLock() { // the holder may be indexing rows with an older state
+		return // the next reconcile pass retries
+	}
+	defer part.work.Unlock()
+	x := part.Index()
+	if part.checked.x != x { // a checkpoint can predate the record too
+		part.checked = lateRowsCheck{}
+	}
+	for seg := range st.Tables[part.id.Table].From(part.id.Partition, part.checked.unchanged) {
+		isNew := slices.ContainsFunc(seg.DeleteBitmaps, func(b *pb.DeleteBitmap) bool { return b.Index > part.checked.index })
+		if !isNew || !clusterstate.Visible(seg) {
+			continue
+		}
+		// The replay reports an unreadable bitmap.
+		if late, err := clusterstate.UnionDeleteBitmaps(seg.DeleteBitmaps); err != nil || x.ShowsAny(seg.FirstSeq, late) {
+			part.env.Log.Info("rebuilding primary key index, because another replica has rejected one of its rows",
+				"table", part.def.Name, "partition", part.id.Partition)
+			part.dropCheckpoint()
+			part.reset()
+			break
+		}
+	}
+	part.checked = lateRowsCheck{x: part.Index(), index: st.Index, unchanged: math.MaxUint64}
 }
 
 // isBehind reports whether this replica lacks rows of a consuming segment that queries may have seen. It can

@@ -46,6 +46,8 @@ type Partition struct {
 	lateRowsDue atomic.Int64
 	// lateRowsRecorded becomes pb.KeySample.LateRowsRecorded.
 	lateRowsRecorded atomic.Uint64
+	// checked is the result of the last adoptLateRows. It is owned by the reconcile loop.
+	checked lateRowsCheck
 	// segmentsChanged makes the next Set.CountSuperseded visit the partition although its index has not
 	// advanced. counted is the index as of the last visit, and is owned by the goroutine that counts.
 	segmentsChanged atomic.Bool

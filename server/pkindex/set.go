@@ -181,6 +181,7 @@ func (s *Set) rescan(t *clusterview.Table, id instance.PartitionID, from uint64)
 		part.appendParts(t.From(id.Partition, resumed))
 	}
 	part.segmentsChanged.Store(true)
+	part.checked.unchanged = min(part.checked.unchanged, from)
 	return true
 }
 
@@ -188,6 +189,7 @@ func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID,
 	t, span := st.Tables[id.Table], scan.keySpan
 	part := s.ForPartition(t.Def, id.Partition)
 	part.setFirstRow(span.first)
+	part.adoptLateRows(st)
 	if part.Index().Next() < span.end { // the index may have been reset, so that settled segments cannot be served
 		for seg := range t.From(id.Partition, 0) {
 			if !part.Covers(seg) {

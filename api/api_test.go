@@ -95,6 +95,18 @@ func TestClientFailsOver(t *testing.T) {
 	}
 }
 
+func TestErrorWithInvalidUTF8CanBeSent(t *testing.T) {
+	const text = "could not read \xff"
+	c := client(t, serve(t, &fake{}))
+	heartbeat := &pb.HeartbeatRequest{Health: map[string]string{"disk": text}, Consumers: []*pb.ConsumerReport{{Error: text}}}
+	if _, err := c.Heartbeat(t.Context(), heartbeat); err != nil {
+		t.Error(err)
+	}
+	if _, err := c.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: text}); err == nil {
+		t.Error("a name was sent with other bytes")
+	}
+}
+
 func TestClientGivesUp(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -268,7 +267,7 @@ func (c *Client) ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequest) 
 
 // Propose implements Controller.
 func (c *Client) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	raw, err := proto.Marshal(cmd)
+	raw, err := Marshal(cmd)
 	if err != nil {
 		return nil, err
 	}

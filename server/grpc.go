@@ -207,7 +207,7 @@ func (s *resultStream) Send(chunk *pb.QueryChunk) error {
 }
 
 func queryError(err error) *pb.QueryError {
-	e := &pb.QueryError{Sqlstate: sqlerr.Code(err), Message: validText(err.Error()), Fenced: errors.Is(err, plan.ErrFenced)}
+	e := &pb.QueryError{Sqlstate: sqlerr.Code(err), Message: err.Error(), Fenced: errors.Is(err, plan.ErrFenced)}
 	var se *sqlerr.Error
 	if errors.As(err, &se) {
 		e.Hint, e.Position = se.Hint, int32(se.Position)

@@ -108,8 +108,8 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	return r
 }
 
-// validText replaces invalid UTF-8 in an error message, which can quote any bytes. One invalid string would keep a
-// whole protobuf message from being sent.
+// validText replaces invalid UTF-8 in an error message, which can quote any bytes. gRPC does that too, but the
+// heartbeats of a standalone process reach the system tables without it.
 func validText(message string) string { return strings.ToValidUTF8(message, "\uFFFD") }
 
 // runKeyStatsLoop periodically samples the keys of upsert and dedup tables, and counts the rows of

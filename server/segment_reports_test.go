@@ -59,10 +59,7 @@ func TestHeartbeatsAreBounded(t *testing.T) {
 }
 
 func TestErrorWithInvalidUTF8CanBeSent(t *testing.T) {
-	failure := errors.New("could not read \xff")
-	for _, m := range []proto.Message{new(Server).segmentReport(nil, "s", nil, failure), queryError(failure)} {
-		if _, err := proto.Marshal(m); err != nil {
-			t.Errorf("%T: %v", m, err)
-		}
+	if _, err := proto.Marshal(new(Server).segmentReport(nil, "s", nil, errors.New("could not read \xff"))); err != nil {
+		t.Error(err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -74,7 +73,7 @@ func (b *batchTable) suspendAfterLostBrokers(outcome error, now time.Time) error
 func (mgr *Manager) RecordRefresh(ctx context.Context, table uint32, failure error) {
 	record := &pb.RecordRefresh{TableId: table}
 	if failure != nil {
-		record.Error = strings.ToValidUTF8(fmt.Sprintf("%.1000s", failure), "")
+		record.Error = fmt.Sprintf("%.1000s", failure)
 	}
 	if _, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_RecordRefresh{RecordRefresh: record}}); err != nil && ctx.Err() == nil {
 		mgr.Log.Warn("could not record the refresh of a materialized view", "table", table, "err", err)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -54,7 +53,7 @@ func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*
 	if closed := p.closedTime.micros; closed > 0 {
 		cmd.TimeMicros = max(cmd.TimeMicros, closed+1)
 	}
-	raw, err := proto.Marshal(cmd)
+	raw, err := api.Marshal(cmd)
 	if err != nil {
 		p.closedTime.lock.Release(shared)
 		return nil, fmt.Errorf("could not encode command: %w", err)

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -36,7 +37,7 @@ func (p *Proposer) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
 		join.Secrets[reference] = secret
 		return reference
 	})
-	raw, err := proto.Marshal(cmd)
+	raw, err := api.Marshal(cmd)
 	if err != nil {
 		return err
 	}

@@ -206,7 +206,7 @@ func (p *Proposer) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	if err != nil {
 		return nil, err
 	}
-	raw, err := proto.Marshal(cmd)
+	raw, err := api.Marshal(cmd)
 	if err != nil {
 		return nil, fmt.Errorf("could not encode command: %w", err)
 	}

@@ -65,3 +65,11 @@ func TestCleanupNeedsNoAuthority(t *testing.T) {
 		t.Errorf("a cleanup: %v", err)
 	}
 }
+
+func TestFailureWithInvalidUTF8ReachesTheLog(t *testing.T) {
+	failed := &pb.AdvanceJob{Id: "unknown", Status: pb.JobStatus_JOB_FAILED, Error: "could not read \xff"}
+	_, err := proposertest.New(t).Propose(t.Context(), &pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: failed}})
+	if !errors.Is(err, api.ErrNotFound) {
+		t.Errorf("got %v, want the state machine's error for an unknown job", err)
+	}
+}

@@ -54,6 +54,14 @@ func TestDropOwnedCoversDroppedTables(t *testing.T) {
 	}
 }
 
+func TestPutRoleCoversDroppedTables(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE staff ROLE eve", "GRANT SELECT ON vault TO staff", "DROP TABLE vault")
+	f.expectHTTP("admin", "PUT /v1/roles/staff", `{}`, "has been applied", true)
+	f.expect(f.admin, "UNDROP TABLE vault", "UNDROP TABLE")
+	f.expect(f.eve, "TABLE vault", permissionDenied)
+}
+
 func TestDeniedDropKeepsTemporaryObjects(t *testing.T) {
 	f := newAccessFixture(t, nil)
 	run(t, f.admin, "CREATE TABLE public.theirs (n int)", "GRANT SELECT ON public.theirs TO eve")

@@ -1,10 +1,13 @@
 package server
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -52,5 +55,38 @@ func TestUndropOnNewServer(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		c.exec("UNDROP TABLE w")
 		awaitResult(t, c.conn, "SELECT count(*) FROM w", fmt.Sprintln(rows))
+	})
+}
+
+// beforeUndrop calls do when a broker has authorized UNDROP TABLE.
+type beforeUndrop struct {
+	api.Controller
+	do func()
+}
+
+func (b beforeUndrop) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	if len(r.Commands) > 0 && r.Commands[0].GetUndropTable() != nil {
+		b.do()
+	}
+	return b.Controller.ApplyDDL(ctx, r)
+}
+
+func TestUndropFailsAfterAConcurrentRevoke(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		revoke := func() { c.call("PUT", "/v1/roles/eve", []byte("{}")) }
+		conn := connectBroker(t, &writeSteps{Controller: beforeUndrop{c.ctl, revoke}, c: c})
+		for _, sql := range []string{
+			"CREATE ROLE staff", "CREATE ROLE eve IN ROLE staff", "GRANT CREATE ON SCHEMA public TO eve",
+			"CREATE TABLE t (n int)", "ALTER TABLE t OWNER TO staff", "DROP TABLE t", "SET ROLE eve",
+		} {
+			if _, err := conn.Exec(t.Context(), sql); err != nil {
+				t.Fatalf("%s: %v", sql, err)
+			}
+		}
+		if _, err := conn.Exec(t.Context(), "UNDROP TABLE t"); err == nil || !strings.Contains(err.Error(), "lost rights concurrently") {
+			t.Errorf("got error %v", err)
+		}
 	})
 }

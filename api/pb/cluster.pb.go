@@ -15730,6 +15730,7 @@ type PutUser struct {
 	// tables, as in DROP OWNED.
 	Disown        bool   `protobuf:"varint,6,opt,name=disown,proto3" json:"disown,omitempty"`
 	Heir          string `protobuf:"bytes,7,opt,name=heir,proto3" json:"heir,omitempty"`
+	OnlyGrants    bool   `protobuf:"varint,8,opt,name=only_grants,json=onlyGrants,proto3" json:"only_grants,omitempty"` // with disown: the role loses only the grants that owners have made on dropped tables
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15811,6 +15812,13 @@ func (x *PutUser) GetHeir() string {
 		return x.Heir
 	}
 	return ""
+}
+
+func (x *PutUser) GetOnlyGrants() bool {
+	if x != nil {
+		return x.OnlyGrants
+	}
+	return false
 }
 
 type PutSetting struct {
@@ -21326,7 +21334,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"2\n" +
 	"\x14PurgeSegmentsRequest\x12\x1a\n" +
-	"\bsegments\x18\x01 \x03(\tR\bsegments\"\x80\x02\n" +
+	"\bsegments\x18\x01 \x03(\tR\bsegments\"\xa1\x02\n" +
 	"\aPutUser\x12-\n" +
 	"\x04user\x18\x01 \x01(\v2\x19.alluvium.cluster.v1.UserR\x04user\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x18\n" +
@@ -21334,7 +21342,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06before\x18\x04 \x01(\v2\x19.alluvium.cluster.v1.UserR\x06before\x123\n" +
 	"\amembers\x18\x05 \x03(\v2\x19.alluvium.cluster.v1.UserR\amembers\x12\x16\n" +
 	"\x06disown\x18\x06 \x01(\bR\x06disown\x12\x12\n" +
-	"\x04heir\x18\a \x01(\tR\x04heir\"N\n" +
+	"\x04heir\x18\a \x01(\tR\x04heir\x12\x1f\n" +
+	"\vonly_grants\x18\b \x01(\bR\n" +
+	"onlyGrants\"N\n" +
 	"\n" +
 	"PutSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -96,8 +96,9 @@ func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
 	return az.checkCreateIn(cmd, az.Privileges().Model().Schema(cmp.Or(space, schema.PublicSchema)))
 }
 
-// CheckUndrop authorizes UNDROP TABLE for the owner of the dropped table named raw, and sets cmd.Owner.
+// CheckUndrop authorizes UNDROP TABLE for the owner of the dropped table named raw. It sets cmd.Owner and cmd.ExpectedRoles.
 func (az *Checker) CheckUndrop(cmd *pb.Command, raw string) error {
+	cmd.ExpectedRoles = az.expectedRoles(nil)
 	if err := az.CheckDDL(); err != nil || az.Privileges().Can(access.Administer) {
 		return err
 	}

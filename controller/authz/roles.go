@@ -210,6 +210,17 @@ func (s RoleState) ReplaceGrants(edits *access.Edits, role string, list []GrantD
 	return nil
 }
 
+// RevokeOnDroppedTables returns the commands that complete ReplaceGrants. A list cannot name a dropped table, so the role
+// loses those grants. Otherwise UNDROP TABLE would bring back a privilege that the list has taken away.
+func (s RoleState) RevokeOnDroppedTables(role string) []*pb.Command {
+	for d := range s.DroppedTables() {
+		if slices.ContainsFunc(d.Objects, func(o *pb.SQLObject) bool { return access.WithoutGrants(o, role) != o }) {
+			return []*pb.Command{{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: role}, Disown: true, OnlyGrants: true}}}}
+		}
+	}
+	return nil
+}
+
 // role converts the API document to its stored form. old is the existing role, or nil.
 func (d *RoleDoc) role(old *pb.User) (u *pb.User, err error) {
 	if err := access.CheckName(d.Name); err != nil && old == nil {
@@ -252,7 +263,7 @@ func verifierAfter(old *pb.User, password string) (string, error) {
 
 // Commands returns the commands that make roles match docs.
 func (s RoleState) Commands(docs ...*RoleDoc) ([]*pb.Command, error) {
-	var made, joined []*pb.Command // create all roles before adding memberships
+	var made, joined, revoked []*pb.Command // create all roles before adding memberships
 	edits := s.Model.Edit()
 	for _, d := range docs {
 		old := s.User(d.Name)
@@ -271,6 +282,7 @@ func (s RoleState) Commands(docs ...*RoleDoc) ([]*pb.Command, error) {
 		if !proto.Equal(old, u) {
 			joined = append(joined, access.PutRole(old, u))
 		}
+		revoked = append(revoked, s.RevokeOnDroppedTables(d.Name)...)
 	}
-	return slices.Concat(made, joined, edits.Commands()), nil
+	return slices.Concat(made, joined, revoked, edits.Commands()), nil
 }

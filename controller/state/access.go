@@ -117,6 +117,9 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	if c.Heir != "" {
 		edit = func(o *pb.SQLObject) *pb.SQLObject { return access.Reassigned(o, c.User.GetName(), c.Heir) }
 	}
+	if c.OnlyGrants {
+		edit = func(o *pb.SQLObject) *pb.SQLObject { return access.WithoutGrants(o, c.User.GetName()) }
+	}
 	for key, d := range entriesWithPrefix(t.dropped, "") { // the map is copy-on-write, so the loop may modify it
 		for i, o := range d.Objects {
 			if next := edit(o); next != o {

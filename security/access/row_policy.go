@@ -152,6 +152,21 @@ func WithoutRole(o *pb.SQLObject, role string) *pb.SQLObject {
 	return out
 }
 
+// WithoutGrants returns a copy of o without the owner's grants to role if o is an ACL that has any, and otherwise o itself.
+func WithoutGrants(o *pb.SQLObject, role string) *pb.SQLObject {
+	if o.Kind != KindACL {
+		return o
+	}
+	a, err := ReadACL(o)
+	if err != nil || !slices.ContainsFunc(a.Grants, func(g Grant) bool { return g.Role == role && g.By == "" }) {
+		return o
+	}
+	a.Replace(role, nil)
+	out := proto.CloneOf(o)
+	out.Definition, _ = json.Marshal(a) // an ACL has only plain fields
+	return out
+}
+
 // Reassigned returns a copy of o with heir as the owner if o is an ACL whose owner is role, and otherwise o itself.
 func Reassigned(o *pb.SQLObject, role, heir string) *pb.SQLObject {
 	if o.Kind != KindACL {

@@ -161,7 +161,7 @@ func (u *userDoc) restrictionCommands(s authz.RoleState, old, next *pb.User) ([]
 	if err := s.ReplaceGrants(edits, next.Name, grants); err != nil {
 		return nil, err
 	}
-	return append([]*pb.Command{access.PutRole(old, next)}, edits.Commands()...), nil
+	return slices.Concat([]*pb.Command{access.PutRole(old, next)}, s.RevokeOnDroppedTables(next.Name), edits.Commands()), nil
 }
 
 // userResponse is a user as the API shows it.

@@ -379,3 +379,17 @@ func TestRefreshNeverRoundsAWidenedColumn(t *testing.T) {
 		select half from halves => 0
 	`)
 }
+
+func TestRefreshStoresAWidenedSumThatFits(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int)
+		create materialized view sums with (refresh = manual) as select sum(a) as total from t
+		alter table t alter a type bigint
+		refresh materialized view sums
+		insert into t values (9223372036854775807)
+		refresh materialized view sums
+		select total from sums => 9223372036854775807
+		insert into t values (1)
+		refresh materialized view sums => 22003
+	`)
+}

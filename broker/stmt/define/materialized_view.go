@@ -384,12 +384,14 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 
 // checkNoRounding rejects the result columns of a view's query if store would round their values. That happens
 // after a source column has been widened. A value that is merely too large or too long fails when it is stored.
+// So does a numeric that an integer column would round: a sum of bigints is a numeric, but has no fraction.
 func checkNoRounding(store *schema.Table, columns []plan.OutCol) error {
 	for i, f := range store.Schema.Fields[:min(len(columns), len(store.Schema.Fields))] {
 		from, to := columns[i].Type.Elem(), f.Type.Elem()
 		fractional := from.ID == schema.TypeNumeric || from.ID == schema.TypeFloat32 || from.ID == schema.TypeFloat64
 		sameScale := from.ID == to.ID && (to.Precision == 0 || from.Precision != 0 && from.Scale == to.Scale)
-		if fractional && !sameScale {
+		checkedLater := columns[i].Type.ID == schema.TypeNumeric && f.Type.IsInteger()
+		if fractional && !sameScale && !checkedLater {
 			return sqlerr.New(sqlerr.DatatypeMismatch, "column %q of materialized view %q is of type %s, but its query now returns type %s",
 				f.Name, catalog.BaseName(store.Name), f.Type, columns[i].Type).WithHint("Drop the view and create it again.")
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -38,6 +39,8 @@ type insertPlan struct {
 	// exempt lists the columns whose jsonb values checkDocuments need not validate, because they
 	// are copied from stored rows or were validated during parsing.
 	exempt []int
+	// exact rejects a numeric that an integer column would round.
+	exact bool
 	// fixed overrides the defaults of some fields with constants.
 	fixed     map[int]column.Value
 	rules     *constraint.Rules // defaults and constraints; nil if the table has none
@@ -338,6 +341,21 @@ func (ins *insertPlan) checkDocuments(rows *column.Batch) error {
 	return nil
 }
 
+// checkNotRounded fails unless the integers stored in column f equal the numerics that they were cast from.
+func checkNotRounded(ctx *fn.Context, f *schema.Field, numerics, stored *column.Vector) error {
+	var back column.Vector
+	if err := castfn.Cast(ctx, stored, schema.Numeric, nil, &back); err != nil {
+		return err
+	}
+	for i := range numerics.N {
+		if !numerics.IsNull(i) && column.CompareNumerics(numerics.Value(i), back.Value(i)) != 0 {
+			return sqlerr.New(sqlerr.DatatypeMismatch, "column %q is of type %s, but the view's query now returns a value with a fraction", f.Name, f.Type).
+				WithHint("Drop the view and create it again.")
+		}
+	}
+	return nil
+}
+
 // buildRows converts source rows to rows of the table. It applies defaults, casts and generated
 // columns, and checks row constraints.
 func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
@@ -361,6 +379,11 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 		var err error
 		if out.Cols[i], err = constraint.Coerce(ctx, ins.table, f, v); err != nil {
 			return nil, err
+		}
+		if ins.exact && v.Type.ID == schema.TypeNumeric && f.Type.IsInteger() {
+			if err := checkNotRounded(ctx, f, v, out.Cols[i]); err != nil {
+				return nil, err
+			}
 		}
 		// A column that needs no conversion, or only a length check, shares the memory of the source.
 		if from >= 0 && (out.Cols[i] == v || v.Type.ID == schema.TypeText && f.Type.ID == schema.TypeVarchar) {
@@ -392,7 +415,7 @@ func FillTable(env *stmt.Env, ex *stmt.Execution, t *schema.Table, source *stmt.
 		return "", sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: the columns of the query of %q have changed concurrently", t.Name).
 			WithHint("The transaction might succeed if retried.")
 	}
-	ins := &insertPlan{table: t, query: source, from: make([]int, len(t.Schema.Fields))}
+	ins := &insertPlan{table: t, query: source, from: make([]int, len(t.Schema.Fields)), exact: true}
 	for i := range ins.from {
 		ins.from[i] = i
 	}

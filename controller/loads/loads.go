@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -155,14 +153,8 @@ func (mgr *Manager) sealForRange(ctx context.Context, l *pb.Load, wait time.Dura
 	if l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE {
 		return nil
 	}
-	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{
-		SealTable: &pb.SealTable{TableId: l.TableId, SkipStream: true},
-	}})
+	seal, err := mgr.Cluster.ProposeSeal(ctx, l.TableId, true)
 	if err != nil {
-		return err
-	}
-	seal := &pb.Seal{}
-	if err := proto.Unmarshal(res.Result, seal); err != nil {
 		return err
 	}
 	for deadline := mgr.Now().Add(wait); mgr.Cluster.State().Awaited(seal) != nil && mgr.Now().Before(deadline); {

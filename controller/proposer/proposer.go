@@ -306,6 +306,16 @@ func (p *Proposer) ProposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, 
 	return l, proto.Unmarshal(res.Result, l)
 }
 
+// ProposeSeal starts to seal the consuming segments of a table. See pb.SealTable.
+func (p *Proposer) ProposeSeal(ctx context.Context, table uint32, skipStream bool) (*pb.Seal, error) {
+	res, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: table, SkipStream: skipStream}}})
+	if err != nil {
+		return nil, err
+	}
+	seal := &pb.Seal{}
+	return seal, proto.Unmarshal(res.Result, seal)
+}
+
 // ProposeBatch proposes cmds atomically. Unlike ProposeAll, it wraps even a single command in a
 // Batch.
 func (p *Proposer) ProposeBatch(ctx context.Context, cmds []*pb.Command) error {

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
-	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
@@ -202,9 +201,7 @@ func (s *scrubber) sealDamaged(ctx context.Context) (err error) {
 			continue
 		}
 		if _, proposed := results[r.unsealed]; r.unsealed != 0 && !s.sealed[r] && !proposed {
-			_, results[r.unsealed] = s.arc.Cluster.Propose(ctx, &pb.Command{
-				Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: r.unsealed, SkipStream: true}},
-			})
+			_, results[r.unsealed] = s.arc.Cluster.ProposeSeal(ctx, r.unsealed, true)
 		}
 		sealed[r] = s.sealed[r] || results[r.unsealed] == nil
 	}

@@ -55,14 +55,8 @@ const (
 // store, and returns a manifest of the table's segments. sealedOnly leaves out the segments that
 // are still consuming from a stream.
 func (bk *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
-	res, err := bk.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{
-		SealTable: &pb.SealTable{TableId: tab.Id, SkipStream: sealedOnly},
-	}})
+	seal, err := bk.Cluster.ProposeSeal(ctx, tab.Id, sealedOnly)
 	if err != nil {
-		return nil, err
-	}
-	seal := &pb.Seal{}
-	if err := proto.Unmarshal(res.Result, seal); err != nil {
 		return nil, err
 	}
 	st, ok := bk.AwaitState(ctx, limit, func(st *state.State) bool { return st.Awaited(seal) == nil })

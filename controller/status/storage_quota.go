@@ -50,8 +50,7 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	full := a.overQuota(st, 0, 0)
 	for tab := range st.Tables() {
 		if a.Records.shouldSeal(st, tab) {
-			seal := &pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, SkipStream: true}}}
-			if _, err := a.Cluster.Propose(ctx, seal); err != nil {
+			if _, err := a.Cluster.ProposeSeal(ctx, tab.Id, true); err != nil {
 				return err
 			}
 		}

@@ -366,15 +366,17 @@ func (x *ProgressRequest) GetProtocolVersion() uint32 {
 	return 0
 }
 
-// ProgressResponse tells a broker how current a server is.
+// ProgressResponse tells a broker how current a server is, and which queries keep it busy.
 type ProgressResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	HasLeader     bool                   `protobuf:"varint,1,opt,name=has_leader,json=hasLeader,proto3" json:"has_leader,omitempty"`          // a leader answered the server's last heartbeat
-	AppliedIndex  uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // log index of the server's cluster state
-	Lagging       []*PartitionProgress   `protobuf:"bytes,3,rep,name=lagging,proto3" json:"lagging,omitempty"`                                // the replicas of stream partitions that have fallen behind
-	Fed           []*PartitionProgress   `protobuf:"bytes,4,rep,name=fed,proto3" json:"fed,omitempty"`                                        // all stream partitions that the server reads as a feeder
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	HasLeader    bool                   `protobuf:"varint,1,opt,name=has_leader,json=hasLeader,proto3" json:"has_leader,omitempty"`          // a leader answered the server's last heartbeat
+	AppliedIndex uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // log index of the server's cluster state
+	Lagging      []*PartitionProgress   `protobuf:"bytes,3,rep,name=lagging,proto3" json:"lagging,omitempty"`                                // the replicas of stream partitions that have fallen behind
+	Fed          []*PartitionProgress   `protobuf:"bytes,4,rep,name=fed,proto3" json:"fed,omitempty"`                                        // all stream partitions that the server reads as a feeder
+	// By query ID: a running fragment of the query has computed within this many milliseconds.
+	ActiveWithinMillis map[string]int64 `protobuf:"bytes,5,rep,name=active_within_millis,json=activeWithinMillis,proto3" json:"active_within_millis,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ProgressResponse) Reset() {
@@ -431,6 +433,13 @@ func (x *ProgressResponse) GetLagging() []*PartitionProgress {
 func (x *ProgressResponse) GetFed() []*PartitionProgress {
 	if x != nil {
 		return x.Fed
+	}
+	return nil
+}
+
+func (x *ProgressResponse) GetActiveWithinMillis() map[string]int64 {
+	if x != nil {
+		return x.ActiveWithinMillis
 	}
 	return nil
 }
@@ -1661,13 +1670,17 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x04rows\x18\x03 \x01(\x04R\x04rows\x12)\n" +
 	"\x10staleness_millis\x18\x04 \x01(\x03R\x0fstalenessMillis\"<\n" +
 	"\x0fProgressRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\"\xd2\x01\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\"\x8a\x03\n" +
 	"\x10ProgressResponse\x12\x1d\n" +
 	"\n" +
 	"has_leader\x18\x01 \x01(\bR\thasLeader\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12@\n" +
 	"\alagging\x18\x03 \x03(\v2&.alluvium.cluster.v1.PartitionProgressR\alagging\x128\n" +
-	"\x03fed\x18\x04 \x03(\v2&.alluvium.cluster.v1.PartitionProgressR\x03fed\"\xb5\x01\n" +
+	"\x03fed\x18\x04 \x03(\v2&.alluvium.cluster.v1.PartitionProgressR\x03fed\x12o\n" +
+	"\x14active_within_millis\x18\x05 \x03(\v2=.alluvium.cluster.v1.ProgressResponse.ActiveWithinMillisEntryR\x12activeWithinMillis\x1aE\n" +
+	"\x17ActiveWithinMillisEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb5\x01\n" +
 	"\n" +
 	"QueryError\x12\x1a\n" +
 	"\bsqlstate\x18\x01 \x01(\tR\bsqlstate\x12\x18\n" +
@@ -1792,7 +1805,7 @@ func file_pb_server_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_server_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_pb_server_proto_goTypes = []any{
 	(FeederHealth)(0),             // 0: alluvium.cluster.v1.FeederHealth
 	(*QueryRequest)(nil),          // 1: alluvium.cluster.v1.QueryRequest
@@ -1818,45 +1831,47 @@ var file_pb_server_proto_goTypes = []any{
 	(*ReadBucketRequest)(nil),     // 21: alluvium.cluster.v1.ReadBucketRequest
 	(*ExchangeChunk)(nil),         // 22: alluvium.cluster.v1.ExchangeChunk
 	(*ExchangeReply)(nil),         // 23: alluvium.cluster.v1.ExchangeReply
-	(*WriteBlock)(nil),            // 24: alluvium.cluster.v1.WriteBlock
-	(*SegmentRows)(nil),           // 25: alluvium.cluster.v1.SegmentRows
+	nil,                           // 24: alluvium.cluster.v1.ProgressResponse.ActiveWithinMillisEntry
+	(*WriteBlock)(nil),            // 25: alluvium.cluster.v1.WriteBlock
+	(*SegmentRows)(nil),           // 26: alluvium.cluster.v1.SegmentRows
 }
 var file_pb_server_proto_depIdxs = []int32{
-	24, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	25, // 1: alluvium.cluster.v1.QueryRequest.uncommitted_deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	25, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	26, // 1: alluvium.cluster.v1.QueryRequest.uncommitted_deletes:type_name -> alluvium.cluster.v1.SegmentRows
 	6,  // 2: alluvium.cluster.v1.QueryChunk.error:type_name -> alluvium.cluster.v1.QueryError
 	3,  // 3: alluvium.cluster.v1.QueryChunk.read_positions:type_name -> alluvium.cluster.v1.PartitionProgress
 	3,  // 4: alluvium.cluster.v1.ProgressResponse.lagging:type_name -> alluvium.cluster.v1.PartitionProgress
 	3,  // 5: alluvium.cluster.v1.ProgressResponse.fed:type_name -> alluvium.cluster.v1.PartitionProgress
-	14, // 6: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
-	16, // 7: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
-	0,  // 8: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
-	19, // 9: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
-	20, // 10: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
-	21, // 11: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
-	13, // 12: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
-	11, // 13: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
-	1,  // 14: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
-	22, // 15: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
-	7,  // 16: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
-	4,  // 17: alluvium.cluster.v1.Server.Progress:input_type -> alluvium.cluster.v1.ProgressRequest
-	9,  // 18: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
-	17, // 19: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
-	19, // 20: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
-	2,  // 21: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
-	15, // 22: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
-	12, // 23: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
-	2,  // 24: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
-	23, // 25: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
-	8,  // 26: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
-	5,  // 27: alluvium.cluster.v1.Server.Progress:output_type -> alluvium.cluster.v1.ProgressResponse
-	10, // 28: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
-	18, // 29: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
-	20, // [20:30] is the sub-list for method output_type
-	10, // [10:20] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	24, // 6: alluvium.cluster.v1.ProgressResponse.active_within_millis:type_name -> alluvium.cluster.v1.ProgressResponse.ActiveWithinMillisEntry
+	14, // 7: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
+	16, // 8: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
+	0,  // 9: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
+	19, // 10: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
+	20, // 11: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
+	21, // 12: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
+	13, // 13: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
+	11, // 14: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
+	1,  // 15: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
+	22, // 16: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
+	7,  // 17: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
+	4,  // 18: alluvium.cluster.v1.Server.Progress:input_type -> alluvium.cluster.v1.ProgressRequest
+	9,  // 19: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
+	17, // 20: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
+	19, // 21: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
+	2,  // 22: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
+	15, // 23: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
+	12, // 24: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
+	2,  // 25: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
+	23, // 26: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
+	8,  // 27: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
+	5,  // 28: alluvium.cluster.v1.Server.Progress:output_type -> alluvium.cluster.v1.ProgressResponse
+	10, // 29: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
+	18, // 30: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
+	21, // [21:31] is the sub-list for method output_type
+	11, // [11:21] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_pb_server_proto_init() }
@@ -1871,7 +1886,7 @@ func file_pb_server_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_server_proto_rawDesc), len(file_pb_server_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -70,6 +70,9 @@ type Runner interface {
 	// Stale returns the warnings, so far, that the result may lack recent rows. Each is known before
 	// the first row that it affects. The list only grows.
 	Stale() []string
+	// LastActive returns the latest time after which a server is known to have computed for a running leaf, or the
+	// zero time. It lags by about a second. Any goroutine may call it.
+	LastActive() time.Time
 	// SetRepeatedTables names the tables that several leaves read. These leaves must see the same rows.
 	SetRepeatedTables(tables []uint32)
 	// PinStreams fixes the positions up to which the leaves of root read their streams. Without it, the first scan

@@ -41,7 +41,7 @@ type progressReport struct {
 }
 
 // MonitorProgress polls the servers for their progress until ctx ends. Without it, routing ignores
-// stream positions.
+// stream positions, and LastActive knows nothing.
 func (s *Scatter) MonitorProgress(ctx context.Context) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
@@ -206,6 +206,20 @@ func (m *progressMonitor) feederStaleness(table uint32) (staleness time.Duration
 		staleness = max(staleness, now.Sub(at))
 	}
 	return staleness
+}
+
+// LastActive implements leaf.Runner.
+func (r *runner) LastActive() (last time.Time) {
+	m := &r.s.progress
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, report := range m.reports {
+		millis, ok := report.ActiveWithinMillis[r.opt.QueryID]
+		if at := report.asked.Add(-time.Duration(millis) * time.Millisecond); ok && at.After(last) {
+			last = at
+		}
+	}
+	return last
 }
 
 // ConfirmNoLeader reports whether the servers confirm that the controllers have no leader: a majority

@@ -25,7 +25,7 @@ import (
 // ExecuteOptions describe how the client reads a result.
 type ExecuteOptions struct {
 	// Paused is true if the client fetches rows incrementally, with Suspend and Resume in between.
-	// statement_timeout then applies to each fetch, and Config.MaxStatementTime to the total.
+	// statement_timeout then applies to each fetch and to the read-ahead after it, and Config.MaxStatementTime to the total.
 	Paused bool
 	// Pipeline, if not nil, lets the statement run together with its next executions.
 	Pipeline *stmt.Pipeline
@@ -198,6 +198,8 @@ func (s *Session) beginStatement(ctx context.Context, ex *stmt.Execution, text s
 	dctx, stop := context.WithTimeoutCause(cctx, limit, errTimeout)
 	if timeout > 0 && ex.Paused {
 		ex.FetchTimer, ex.FetchTimeout = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
+		ex.Activity = &resource.Activity{}
+		dctx = resource.WithActivity(dctx, ex.Activity)
 	}
 	s.block.queried = s.txn.IsOpen()
 	id := s.newID()

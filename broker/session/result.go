@@ -29,6 +29,8 @@ type Result struct {
 	closed  bool
 	// fromClient is false for a statement that runs as part of another.
 	fromClient bool
+	// stopReadAheadLimit ends limitReadAhead. It is nil unless the result is suspended and has a timeout.
+	stopReadAheadLimit context.CancelFunc
 }
 
 func (s *Session) newResult(p *stmt.Prepared) *Result {
@@ -65,16 +67,17 @@ func (r *Result) FnContext() *fn.Context {
 	return r.exec.FnCtx
 }
 
-// Suspend ends a fetch from a paused result. It stops the timeout and releases the admission slot.
-// Cancel requests for the session no longer affect the statement.
+// Suspend ends a fetch from a paused result. It releases the admission slot, and applies the timeout to read-ahead
+// only. Cancel requests for the session no longer affect the statement.
 func (r *Result) Suspend() {
 	if r.cursor != nil {
 		r.cursor.Suspend()
 		return
 	}
 	r.exec.LeaveAdmission()
-	if r.exec.FetchTimer != nil {
+	if r.exec.FetchTimer != nil && r.stopReadAheadLimit == nil {
 		r.exec.FetchTimer.Stop()
+		r.stopReadAheadLimit = limitReadAhead(&r.exec)
 	}
 	if r.exec.Running != nil {
 		r.session.running.CompareAndSwap(r.exec.Running, nil)
@@ -106,6 +109,10 @@ func (r *Result) Resume() {
 	}
 	if r.exec.Running == nil || r.closed {
 		return
+	}
+	if r.stopReadAheadLimit != nil {
+		r.stopReadAheadLimit()
+		r.stopReadAheadLimit = nil
 	}
 	if r.exec.FetchTimer != nil {
 		r.exec.FetchTimer.Reset(r.exec.FetchTimeout)

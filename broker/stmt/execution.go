@@ -44,6 +44,8 @@ type Execution struct {
 	// FetchTimer cancels a paused statement if one fetch exceeds FetchTimeout. It is nil without a timeout.
 	FetchTimer   *time.Timer
 	FetchTimeout time.Duration
+	// Activity observes the broker's work for a statement that has a FetchTimer.
+	Activity *resource.Activity
 
 	// The statement's Execute method sets the following output fields.
 	Columns []plan.OutCol

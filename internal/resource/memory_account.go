@@ -36,6 +36,8 @@ type Account struct {
 	active atomic.Bool // MarkActive was called since the heap guard's last check
 	// activity has one bit with the value of active for each of the last 64 checks. owner.mu guards it.
 	activity uint64
+	// observer is the Activity of ctx, or nil.
+	observer *Activity
 }
 
 // NewAccount returns an account without a pool. A limit of 0 means unlimited.
@@ -150,12 +152,16 @@ func (a *Account) refuse(err error) error {
 	return err
 }
 
-// MarkActive tells the heap guard that the statement is computing and not waiting. Reservations and checks for
-// cancellation call it.
+// MarkActive tells the heap guard and the statement's Activity that the statement is computing and not waiting.
+// Reservations and checks for cancellation call it.
 func (a *Account) MarkActive() {
-	if a != nil && !a.active.Load() { // an unconditional store would make the statement's workers contend
+	if a == nil {
+		return
+	}
+	if !a.active.Load() { // an unconditional store would make the statement's workers contend
 		a.active.Store(true)
 	}
+	a.observer.mark()
 }
 
 // Canceled reports whether the account's statement has been canceled but has not ended yet.

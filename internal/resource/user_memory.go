@@ -64,6 +64,9 @@ func (u *userMemory) share() int64 {
 
 // open adds a to the pool, which may be nil.
 func (p *Pool) open(a *Account) *Account {
+	if a.ctx != nil {
+		a.observer, _ = a.ctx.Value(activityKey{}).(*Activity)
+	}
 	if p == nil {
 		return a
 	}

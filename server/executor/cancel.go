@@ -2,9 +2,11 @@ package executor
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -16,8 +18,9 @@ type queryList struct {
 
 // runningFragment is an entry of a queryList.
 type runningFragment struct {
-	query string
-	end   context.CancelCauseFunc
+	query    string
+	end      context.CancelCauseFunc
+	activity resource.Activity
 }
 
 func newQueryList() *queryList { return &queryList{m: map[*runningFragment]struct{}{}} }
@@ -27,7 +30,7 @@ var errCancelled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to 
 // begin registers a fragment and returns its cancelable context. The caller must call done.
 func (q *queryList) begin(ctx context.Context, id string) (context.Context, *runningFragment) {
 	f := &runningFragment{query: id}
-	ctx, f.end = context.WithCancelCause(ctx)
+	ctx, f.end = context.WithCancelCause(resource.WithActivity(ctx, &f.activity))
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.m[f] = struct{}{}
@@ -60,6 +63,26 @@ func (s *Service) Running() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.m)
+}
+
+// ActiveWithinMillis returns pb.ProgressResponse.ActiveWithinMillis. It omits the fragments that have started since the
+// previous call.
+func (s *Service) ActiveWithinMillis() map[string]int64 {
+	s.queries.mu.Lock()
+	defer s.queries.mu.Unlock()
+	within := map[string]int64{}
+	for f := range s.queries.m {
+		active := f.activity.Sample()
+		if active.IsZero() {
+			continue
+		}
+		query, _, _ := strings.Cut(f.query, "/") // a fragment that is charged to a quota has a suffix
+		age := time.Since(active).Milliseconds() + 1
+		if other, ok := within[query]; !ok || age < other {
+			within[query] = age
+		}
+	}
+	return within
 }
 
 // AbandonDelay is how long an evicted fragment has to end by itself, which lets it report its cost.

@@ -3,6 +3,7 @@ package testengine
 import (
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
@@ -52,6 +53,9 @@ func (r *runner) SetRepeatedTables([]uint32) {}
 
 // PinStreams implements leaf.Runner. It does nothing, because the runner has no streams.
 func (r *runner) PinStreams(*fn.Context, plan.Node) error { return nil }
+
+// LastActive implements leaf.Runner. It returns the zero time, because the runner has no servers.
+func (r *runner) LastActive() time.Time { return time.Time{} }
 
 // Reading implements leaf.Runner.
 func (r *runner) Reading() *snapshot.Tracker { return nil }

@@ -93,6 +93,7 @@ func TestIdleCursorOutlivesTimeout(t *testing.T) {
 
 // This test uses real time, because virtual time stands still while a goroutine computes.
 func TestTimeoutLimitsReadAhead(t *testing.T) {
+	testutil.Slow(t)
 	const timeout = 2 * time.Second
 	const slow = "md5(repeat(i::text, 200000)) = ''" // takes minutes for the table, and yields no row
 	const onServer = "SELECT repeat(i::text, 100) FROM t WHERE CASE WHEN i <= 70000 THEN i <= 12000 ELSE " + slow + " END"

@@ -94,6 +94,8 @@ func (p *Pool) checkHeap(a *Account, n uint64) error {
 	if heap.objects+n <= heap.full() && !heap.overshoots(n) || p.isLight(a) {
 		return nil
 	}
+	p.unallocated.Add(int64(n))
+	defer p.unallocated.Add(-int64(n))
 	// Space the collections out, but never reject a statement because of an old one.
 	if heap.collectionIsDue(n) || mayFail && !heap.hasRoom(n) {
 		heap = p.caches.makeRoom(a.done, collect(), n)

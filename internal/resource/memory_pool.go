@@ -23,6 +23,8 @@ type Pool struct {
 	claimed atomic.Int64 // the bytes that running searches for garbage want to take; not part of used
 	// forced is the part of used that Hold and Track have taken although it did not fit.
 	forced atomic.Int64
+	// unallocated is the part of used whose reservations are waiting for room in the heap.
+	unallocated atomic.Int64
 	// heapRefused is true if a reservation has failed for lack of room in the heap since the heap guard's last check.
 	heapRefused atomic.Bool
 

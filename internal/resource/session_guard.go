@@ -37,9 +37,11 @@ type sessionGuard struct {
 	// while they are not critical. lastSteady is the last time that they were within a growthStep of criticalAt.
 	criticalAt uint64
 	lastSteady time.Time
-	// lastClogged is the last time that the heap was clogged. graceStart is the last time that it was not, or that
-	// sessions were ended.
-	lastClogged, graceStart time.Time
+	// cloggedFor is how long the heap has been clogged since it last had room or sessions were ended, minus the time
+	// for which charges explained its size. A brief charge that exceeds its memory thus cannot restart the wait.
+	cloggedFor time.Duration
+	// lastCheck is the time of the last check, and lastShort that of the last one at which the heap was clogged or critical.
+	lastCheck, lastShort time.Time
 	// endedInVain counts how often in a row each user's sessions were ended without freeing memory. The ending of
 	// lastEnded counts as in vain until uncharged has fallen clearly below endedAt.
 	endedInVain map[string]int
@@ -55,30 +57,37 @@ func (g *sessionGuard) check(pool *Pool, heap heapState) (user string, ended boo
 		return "", false
 	}
 	user, accounts := g.suspect(pool, heap, !growing) // checkStatements deals with the statements of a growing heap
-	if len(accounts) == 0 || !growing && time.Since(g.graceStart) < cloggedGrace<<min(g.endedInVain[user], maxGraceDoublings) {
+	if len(accounts) == 0 || !growing && g.cloggedFor < cloggedGrace<<min(g.endedInVain[user], maxGraceDoublings) {
 		return "", false
 	}
 	g.endedInVain[user]++
-	g.lastEnded, g.endedAt, g.graceStart = user, g.uncharged, time.Now()
+	g.lastEnded, g.endedAt, g.cloggedFor = user, g.uncharged, 0
 	g.layers.disown(user)
 	return user, evictAll(accounts)
 }
 
 func (g *sessionGuard) observe(pool *Pool, heap heapState) {
 	if heap.cycles != g.cycles { // the pool changes all the time, but heap.live only now
-		g.uncharged, g.cycles = heap.live-min(heap.live, uint64(max(pool.Used(), 0))), heap.cycles
+		g.uncharged, g.cycles = heap.live-min(heap.live, uint64(max(pool.Used()-pool.unallocated.Load(), 0))), heap.cycles
 		g.layers.resize(int(g.uncharged / max(heap.growthStep(), 1)))
 		if g.uncharged+heap.limit/16 < g.endedAt {
 			delete(g.endedInVain, g.lastEnded)
 		}
 	}
-	now := time.Now()
-	if g.uncharged+uint64(pool.size/cloggedShare) > heap.full() {
-		g.lastClogged = now
-	} else {
-		g.graceStart = now
+	now, needed := time.Now(), uint64(pool.size/cloggedShare)
+	elapsed, clogged := now.Sub(cmp.Or(g.lastCheck, now)), g.uncharged+needed > heap.full()
+	switch g.lastCheck = now; {
+	case clogged:
+		g.cloggedFor += elapsed
+	case heap.live+needed > heap.full():
+		g.cloggedFor = max(g.cloggedFor-elapsed, 0)
+	default:
+		g.cloggedFor = 0
 	}
-	if g.endedInVain == nil || len(g.endedInVain) > 0 && now.Sub(g.lastClogged) > acquittalTime {
+	if clogged || heap.live > heap.critical() {
+		g.lastShort = now
+	}
+	if g.endedInVain == nil || len(g.endedInVain) > 0 && now.Sub(g.lastShort) > acquittalTime {
 		g.endedInVain = map[string]int{}
 	}
 }

@@ -3,6 +3,7 @@ package resource
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"testing"
@@ -128,6 +129,64 @@ func TestSessionGuardBacksOffIfNoSessionHoldsTheMemory(t *testing.T) {
 			p.refuse(time.Second, 800, "many")
 			p.refuse(grace, 800, "one")
 		}
+	})
+}
+
+// Charges can be larger than the memory behind them, so they can hide uncharged memory.
+func TestSessionGuardIsNotResetByBriefCharges(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		p := newGuardedPool(t, "leaking")
+		p.collect(0, 850)
+		for range 2 {
+			p.refuse(2*time.Second, 850)
+			release := p.guard.pool.Hold(nil, 200<<20)
+			p.collect(time.Second/10, 850)
+			release()
+		}
+		p.refuse(2*time.Second, 850, "leaking")
+	})
+}
+
+func TestSessionGuardForgetsAClogWhileChargesFillTheHeap(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		p := newGuardedPool(t, "busy")
+		for range 10 {
+			release := p.guard.pool.Hold(nil, 300<<20)
+			p.refuse(2*time.Second, 880)
+			release() // between a collection and the guard's check
+			p.refuse(time.Second, 880)
+		}
+	})
+}
+
+func TestSessionGuardTakesTurnsWhileChargesFillTheHeap(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		p := newGuardedPool(t, "one", "many", "many")
+		defer p.guard.pool.Hold(nil, 300<<20)()
+		p.collect(0, 940)
+		p.collect(growthGrace, 960, "many")
+		p.collect(growthGrace, 980, "one")
+	})
+}
+
+// checkHeap forces a collection while the pool already includes the reservation.
+func TestWaitingReservationDoesNotHideALeak(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	defer overLimitNow.Store(false)
+	testutil.Bubble(t, func(t *testing.T) {
+		guard := heapGuard{pool: NewPool(256 << 20), log: slog.New(slog.DiscardHandler)}
+		leaked := make([]byte, 460<<20)
+		slow := guard.pool.OpenFor(context.Background(), "slow", 0, func(error) {})
+		slow.TryReserve(100 << 20)
+		a := guard.pool.OpenFor(t.Context(), "other", 0, nil)
+		go a.Reserve(90 << 20) // waits for the memory of slow
+		time.Sleep(time.Second)
+		guard.check(readHeapState())
+		if got := guard.sessions.uncharged; got < uint64(len(leaked)-100<<20) {
+			t.Errorf("%d bytes count as uncharged", got)
+		}
+		time.Sleep(time.Minute)
+		runtime.KeepAlive(leaked)
 	})
 }
 

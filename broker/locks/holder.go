@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -113,6 +114,7 @@ type Holder struct {
 	lease       *lease
 	id          uint64
 	session     map[Advisory]int  // number of times that each session-level lock was acquired
+	deletions   shrink.Deletions  // of session
 	transaction []transactionLock // in order of acquisition
 	rows        []Rows
 	rowBytes    int64 // the session's part of Manager.rowBytes
@@ -260,7 +262,7 @@ func (h *Holder) Unlock(a Advisory) (held bool) {
 		if h.session[a]--; h.session[a] > 0 {
 			return nil
 		}
-		delete(h.session, a)
+		shrink.Delete(&h.session, a, &h.deletions)
 		return []transactionLock{a}
 	})
 	return held

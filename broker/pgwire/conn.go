@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -48,8 +49,9 @@ type conn struct {
 
 	// portals by name; the unnamed one is "". Prepared statements live in the
 	// session, which shares them with PREPARE and EXECUTE.
-	portals  map[string]*portal
-	pipeline stmt.Pipeline
+	portals         map[string]*portal
+	portalDeletions shrink.Deletions
+	pipeline        stmt.Pipeline
 	// followingBytes is what the session is charged for the results of following, during an Execute.
 	followingBytes int64
 	// skipping is set after an error in the extended protocol: everything up

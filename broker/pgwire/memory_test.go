@@ -3,6 +3,7 @@ package pgwire
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -145,5 +146,30 @@ func TestIdleConnectionKeepsNothingUncharged(t *testing.T) {
 				t.Errorf("the connection keeps %d MiB without a charge", kept>>20)
 			}
 		})
+	}
+}
+
+func TestClosedPortalsAreFreed(t *testing.T) {
+	liveHeap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	nc := rawConn(t, newServer(t, trusting))
+	bind := func(portals int) {
+		data, _ := (&pgproto3.Parse{Query: "RESET ALL"}).Encode(nil)
+		for i := range portals {
+			data, _ = (&pgproto3.Bind{DestinationPortal: strconv.Itoa(i)}).Encode(data)
+		}
+		data, _ = (&pgproto3.Sync{}).Encode(data)
+		go nc.Write(data)
+		readUntil(t, nc, 'Z')
+	}
+	bind(1)
+	before := liveHeap()
+	bind(20_000)
+	if bind(1); liveHeap()-before > 400<<10 {
+		t.Errorf("the connection keeps %d bytes", liveHeap()-before)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -43,7 +44,7 @@ func (c *conn) closePortal(name string) {
 			c.session.ClosePortal(p.name)
 		}
 		c.session.Release(p.bytes)
-		delete(c.portals, name)
+		shrink.Delete(&c.portals, name, &c.portalDeletions)
 		if name == "" {
 			c.session.Pin(nil)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 )
 
 // ledgerInterval is how often definitionLedger updates its charges. The rate limit on DDL bounds what
@@ -44,6 +45,7 @@ type definitionHolder struct {
 
 	mu         sync.Mutex // guards the fields below
 	statements map[*stmt.Prepared][]*schema.Table
+	deletions  shrink.Deletions // of statements
 	snapshot   *clusterview.State
 	account    *resource.Account // holds bytes; nil if bytes is 0
 	bytes      int64
@@ -64,7 +66,7 @@ func (h *definitionHolder) hasStatement(p *stmt.Prepared) bool {
 }
 
 func (h *definitionHolder) dropStatement(p *stmt.Prepared) {
-	h.change(func() { delete(h.statements, p) })
+	h.change(func() { shrink.Delete(&h.statements, p, &h.deletions) })
 }
 
 // keepSnapshot records the cluster state that the session's transaction has pinned, which may be nil.

@@ -33,8 +33,10 @@ const (
 	// freeBytes is the size up to which neither a request nor the rest of a session is charged. A
 	// session whose budget is exhausted can therefore still run DEALLOCATE.
 	freeBytes = 32 << 10
-	// entryBytes is the estimated memory of a small entry in a list or a map, such as a savepoint.
+	// entryBytes is the estimated memory of a small entry in a list or a map, such as a lock.
 	entryBytes = 512
+	// emptySavepointBytes is the estimated memory of a savepoint, with two copies of unchanged settings.
+	emptySavepointBytes = 1536
 	// pausedQueryBytes is the estimated memory of a started query apart from its plan and rows: its contexts, timers,
 	// account and runner. Admission control bounds that of other statements, but a cursor or a portal holds no slot.
 	pausedQueryBytes = 10 << 10

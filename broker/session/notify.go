@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -37,8 +38,15 @@ func (n Notification) bytes() int64 { return int64(64 + len(n.Channel) + len(n.P
 
 // notifier delivers notifications among the sessions of one broker.
 type notifier struct {
-	mu       sync.Mutex // guards channels
-	channels map[string]map[*Session]struct{}
+	mu        sync.Mutex // guards the fields below
+	channels  map[string]*listenerSet
+	deletions shrink.Deletions
+}
+
+// listenerSet holds the sessions that listen to one channel.
+type listenerSet struct {
+	sessions  map[*Session]struct{}
+	deletions shrink.Deletions
 }
 
 // inbox queues the notifications of one session.
@@ -74,7 +82,7 @@ func (n *notifier) listen(s *Session, c listenChange) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.channels == nil {
-		n.channels = map[string]map[*Session]struct{}{}
+		n.channels = map[string]*listenerSet{}
 	}
 	names := []string{c.channel}
 	if c.channel == "" {
@@ -84,16 +92,16 @@ func (n *notifier) listen(s *Session, c listenChange) {
 		if c.listen {
 			s.channels[name] = struct{}{}
 		}
-		switch {
-		case !c.listen:
-			delete(s.channels, name)
-			if delete(n.channels[name], s); len(n.channels[name]) == 0 {
-				delete(n.channels, name)
+		switch set := n.channels[name]; {
+		case c.listen && set == nil:
+			n.channels[name] = &listenerSet{sessions: map[*Session]struct{}{s: {}}}
+		case c.listen:
+			set.sessions[s] = struct{}{}
+		case set != nil:
+			shrink.Delete(&s.channels, name, &s.channelDeletions)
+			if shrink.Delete(&set.sessions, s, &set.deletions); len(set.sessions) == 0 {
+				shrink.Delete(&n.channels, name, &n.deletions)
 			}
-		case n.channels[name] == nil:
-			n.channels[name] = map[*Session]struct{}{s: {}}
-		default:
-			n.channels[name][s] = struct{}{}
 		}
 	}
 }
@@ -102,7 +110,10 @@ func (n *notifier) listen(s *Session, c listenChange) {
 func (n *notifier) listeners(channel string) []*Session {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Collect(maps.Keys(n.channels[channel]))
+	if set := n.channels[channel]; set != nil {
+		return slices.Collect(maps.Keys(set.sessions))
+	}
+	return nil
 }
 
 // delivery is the state of one listener during a call of send.

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/broker/stmt/history"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -387,7 +388,7 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 func (s *Session) DropPrepared(name string) {
 	if p := s.stored[name]; p != nil {
 		s.uncharge(p)
-		delete(s.stored, name)
+		shrink.Delete(&s.stored, name, &s.storedDeletions)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -85,6 +86,8 @@ type Session struct {
 	cancelUnlisted atomic.Pointer[context.CancelCauseFunc]
 	onTerminate    atomic.Pointer[func(error)] // ends the client's connection
 	idle           idleState
+
+	storedDeletions, channelDeletions shrink.Deletions // of stored and channels
 
 	// partial is the last value of the status parameter alluvium.partial that was sent to the
 	// client. The parameter reports whether the latest query returned a partial result.

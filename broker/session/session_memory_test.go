@@ -347,13 +347,7 @@ func TestSmallBlocksOfAWideTemporaryTableAreCharged(t *testing.T) {
 func TestRolledBackTemporaryRowsAreChargedOrFreed(t *testing.T) {
 	const tables, rowBytes = 8, 4 << 20
 	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
-	heap := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
-	before := heap()
+	before := liveHeap()
 	for i := range tables {
 		insert := fmt.Sprintf("INSERT INTO t%d VALUES ", i)
 		for _, text := range []string{
@@ -363,7 +357,50 @@ func TestRolledBackTemporaryRowsAreChargedOrFreed(t *testing.T) {
 			mustAsk(t, s, text)
 		}
 	}
-	if kept := heap() - before; kept-s.HeldBytes() > tables*rowBytes/2 {
+	if kept := liveHeap() - before; kept-s.HeldBytes() > tables*rowBytes/2 {
 		t.Errorf("the session keeps %d bytes, but is charged for %d", kept, s.HeldBytes())
+	}
+}
+
+func liveHeap() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// The maps and slices of a session keep their capacity when they lose their elements, and so do copies of the maps.
+func TestSpareCapacityIsChargedOrFreed(t *testing.T) {
+	const n, tolerance = 8000, 100 << 10
+	each := func(text string) (list []string) {
+		for i := range n {
+			list = append(list, strings.ReplaceAll(text, "#", fmt.Sprint(i)))
+		}
+		return list
+	}
+	for name, texts := range map[string][]string{
+		"channels":            append(each("LISTEN c#"), "UNLISTEN *"),
+		"prepared statements": append(each("PREPARE p# AS SELECT"), "DEALLOCATE ALL"),
+		"settings":            slices.Concat(each("SET a.b# = c"), each("RESET a.b#")),
+		"copies of settings":  slices.Concat(each("SET a.b# = c"), each("RESET a.b#"), []string{"BEGIN"}, each("SAVEPOINT s#")[:20]),
+		"savepoints":          slices.Concat([]string{"BEGIN"}, each("SAVEPOINT s#")),
+		"released savepoints": slices.Concat([]string{"BEGIN"}, each("SAVEPOINT s#"), []string{"RELEASE s1"}),
+		"undone changes":      slices.Concat([]string{"CREATE TEMP TABLE t (n int); BEGIN; SAVEPOINT s"}, each("TRUNCATE t")[:3000], []string{"ROLLBACK TO s"}),
+		"undone savepoints":   slices.Concat([]string{"BEGIN"}, each("SAVEPOINT s#"), []string{"ROLLBACK TO s1"}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)})
+			fillsCaches, s := openSession(t, e, session.Options{}), openSession(t, e, session.Options{})
+			for _, text := range texts[max(len(texts)-500, 0):] {
+				ask(fillsCaches, text) // may fail without the earlier texts
+			}
+			before := liveHeap()
+			for _, text := range texts {
+				mustAsk(t, s, text)
+			}
+			if kept := liveHeap() - before; kept-s.HeldBytes() > tolerance {
+				t.Errorf("the session keeps %d bytes, but is charged for %d", kept, s.HeldBytes())
+			}
+		})
 	}
 }

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -262,7 +262,7 @@ func (s *Session) savepoint(ctx context.Context, name string) error {
 	if err := s.txn.FlushWrites(ctx); err != nil {
 		return err
 	}
-	size := entryBytes + s.settings.Bytes() + s.block.onCommit.Bytes()
+	size := emptySavepointBytes + s.settings.Bytes() + s.block.onCommit.Bytes()
 	if err := s.reserve(size); err != nil {
 		return err
 	}
@@ -288,7 +288,7 @@ func (s *Session) release(name string) error {
 	if err != nil {
 		return err
 	}
-	s.block.saves = slices.Delete(s.block.saves, i, len(s.block.saves))
+	s.block.saves = shrink.Truncate(s.block.saves, i)
 	s.cursors.ReleaseSavepoint(i)
 	return nil
 }
@@ -299,7 +299,7 @@ func (s *Session) rollbackTo(name string) error {
 		return err
 	}
 	sp := s.block.saves[i]
-	s.block.saves = slices.Delete(s.block.saves, i+1, len(s.block.saves))
+	s.block.saves = shrink.Truncate(s.block.saves, i+1)
 	s.cursors.RollbackTo(i)
 	s.restore(sp.settings.Clone())
 	s.block.onCommit = sp.onCommit.Clone()

@@ -3,11 +3,11 @@
 package settings
 
 import (
-	"maps"
 	"strconv"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -18,6 +18,8 @@ import (
 type Values struct {
 	values map[string]string
 	source map[string]string
+	// valueDeletions and sourceDeletions belong to values and source.
+	valueDeletions, sourceDeletions shrink.Deletions
 	// base holds what RESET returns to: the values given at login.
 	base map[string]string
 	// limits holds the highest values that limit settings may have; see LockLimits.
@@ -53,8 +55,8 @@ func (vals *Values) SearchPath() []string {
 // Clone returns a copy that shares only the login values.
 func (vals *Values) Clone() *Values {
 	return &Values{
-		values:       maps.Clone(vals.values),
-		source:       maps.Clone(vals.source),
+		values:       shrink.Clone(vals.values),
+		source:       shrink.Clone(vals.source),
 		base:         vals.base,
 		limits:       vals.limits,
 		size:         vals.size,
@@ -130,8 +132,8 @@ func (vals *Values) remove(name string) {
 	if _, ok := vals.source[name]; ok {
 		vals.size -= EntryBytes(name, vals.values[name])
 	}
-	delete(vals.values, name)
-	delete(vals.source, name)
+	shrink.Delete(&vals.values, name, &vals.valueDeletions)
+	shrink.Delete(&vals.source, name, &vals.sourceDeletions)
 }
 
 // EntryBytes estimates the memory of one setting that has been changed.

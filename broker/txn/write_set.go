@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 )
 
 // Change is one step of a transaction: a command (DDL), or what a statement wrote to a table.
@@ -268,8 +269,7 @@ func (s *WriteSet) rollbackTo(n int, w Writer) {
 		}
 	}
 	releaseBlocks(s.changes[n:], w)
-	clear(s.changes[n:])
-	s.changes, s.hasDDL = s.changes[:n], s.hasDDL && n > 0
+	s.changes, s.hasDDL = shrink.Truncate(s.changes, n), s.hasDDL && n > 0
 }
 
 func releaseBlocks(changes []Change, w Writer) {

@@ -84,6 +84,7 @@ var rules = []rule{
 	{"api/blockstore", []string{"api/pb", "api/clusterstate", "api/clusterview", "internal/objstore", "security/crypt", "security/keyring", "segment"}},
 	{"internal/treemap", nil},
 	{"internal/lru", nil},
+	{"internal/shrink", nil},
 	{"security/audit", []string{"api/pb", "security/auth", "security/redact", "internal/resource"}},
 	{"security/audit/sink", []string{"security/audit", "internal/objstore"}},
 	{"api/clusterview", []string{

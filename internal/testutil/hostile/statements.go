@@ -328,6 +328,8 @@ var SessionShapes = []Shape{
 		" UNION ALL "),
 	sized("settings", 1000, "SELECT count(set_config('s{run}.n' || i, repeat('x', 10000), false)) FROM generate_series(1, #) i"),
 	sized("savepoints", 1_000_000, "BEGIN; SELECT set_config('a.b', repeat('x', #), false) IS NULL; SAVEPOINT s"),
+	repeated("copies of reset settings", 16_000, "SELECT set_config('a.b' || i, 'c', false) FROM generate_series(1, 1000) i; "+
+		each(1000, "RESET a.b#", ";")+"; BEGIN; %s", "SAVEPOINT s", ";"),
 	sized("notifications", 1000, "BEGIN; SELECT count(pg_notify('c{run}', repeat('x', 7000) || i)) FROM generate_series(1, #) i"),
 	repeated("channels", 2000, "%s", "LISTEN c{run}_#", ";"),
 	repeated("temporary tables", 1000, "CREATE TEMP TABLE t{run} (%s)", "c# int", ","),

@@ -72,6 +72,8 @@ type conn struct {
 	// writing guards out. The connection's goroutine holds it while busy; otherwise notify may take
 	// it.
 	writing sync.Mutex
+	// peerCheck calls checkPeer. It is nil if raw is not a socket.
+	peerCheck *time.Timer
 }
 
 // begin marks the connection as busy and locks the output until the next ReadyForQuery.
@@ -79,6 +81,9 @@ func (c *conn) begin() {
 	if !c.busy.Load() {
 		c.writing.Lock()
 		c.busy.Store(true)
+		if c.peerCheck != nil {
+			c.peerCheck.Reset(peerCheckInterval)
+		}
 	}
 }
 
@@ -124,6 +129,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, raw: nc, preAuthSlot: s.preAuth.Acquire(nc), portals: map[string]*portal{}}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
 	c.attach(nc)
+	c.watchPeer()
 	return c
 }
 
@@ -174,6 +180,9 @@ func (c *conn) end(why error) {
 
 func (c *conn) close() {
 	c.cancel(nil)
+	if c.peerCheck != nil {
+		c.peerCheck.Stop()
+	}
 	c.closeAllPortals()
 	if c.session != nil {
 		c.session.Close()

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package pgwire
+
+import "syscall"
+
+// isClosedByPeer returns false, because POLLRDHUP is not portable.
+func isClosedByPeer(syscall.Conn) bool { return false }

@@ -404,3 +404,24 @@ func TestSpareCapacityIsChargedOrFreed(t *testing.T) {
 		})
 	}
 }
+
+// A statement keeps the values that some settings had when it was planned or started.
+func TestSettingsThatStatementsKeepAreCharged(t *testing.T) {
+	const statements, valueBytes = 100, 60_000
+	for name, value := range map[string]string{"search_path": "public,a%sb", "system_time": "version%s1", "application_name": "a%sb"} {
+		for _, keep := range []string{"PREPARE p%d AS SELECT 1", "DECLARE c%d NO SCROLL CURSOR FOR SELECT generate_series(1, 2)"} {
+			s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
+			mustAsk(t, s, "CREATE TEMP TABLE bypasses_the_plan_cache (n int); BEGIN")
+			before := liveHeap()
+			for i := range statements {
+				if err := s.SetSetting(name, fmt.Sprintf(value, strings.Repeat(" ", valueBytes+i))); err != nil {
+					t.Fatal(err)
+				}
+				mustAsk(t, s, fmt.Sprintf(keep, i))
+			}
+			if kept := liveHeap() - before; kept-s.HeldBytes() > statements*valueBytes/3 {
+				t.Errorf("%s, %s: the session keeps %d bytes, but is charged for %d", name, keep, kept, s.HeldBytes())
+			}
+		}
+	}
+}

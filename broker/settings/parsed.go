@@ -51,6 +51,9 @@ type Resolution struct {
 	RowSecurityOff, ExactFloatSums bool
 }
 
+// Bytes returns the memory that r keeps alive once the settings have changed.
+func (r Resolution) Bytes() int64 { return int64(len(r.SearchPath) + len(r.SystemTime)) }
+
 // Resolution returns the current Resolution.
 func (vals *Values) Resolution() Resolution {
 	p := vals.Parsed()

@@ -98,9 +98,9 @@ type Prepared struct {
 
 // Bytes estimates the memory of a stored statement.
 func (p *Prepared) Bytes() int64 {
-	n := p.TreeBytes + p.ColumnBytes + p.ParameterBytes()
+	n := p.TreeBytes + p.ColumnBytes + p.ParameterBytes() + p.Resolution.Bytes()
 	if p.Inner != nil { // the inner statement can be planned again on its own
-		return n + max(p.PlanBytes, p.Inner.PlanBytes)
+		return n + max(p.PlanBytes, p.Inner.PlanBytes) + p.Inner.Resolution.Bytes()
 	}
 	return n + p.PlanBytes
 }

@@ -250,6 +250,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		q.restart = newRestartState(opt.Statistics, q.sizes)
 	}
 	q.settings = bindSettings{strings.Join(opt.SearchPath, "\x00"), ctx.Zone, ctx.Styles, opt.Dialect, opt.DefaultLimit, opt.Pinot}
+	plan.Charge(ctx, len(q.settings.searchPath))
 	return q, nil
 }
 

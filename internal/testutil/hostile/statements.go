@@ -316,6 +316,7 @@ var ExecutionShapes = []Shape{
 var SessionShapes = []Shape{
 	{"prepared statements", 1_000_000, func(n int) string { return "PREPARE s{run} AS SELECT '" + strings.Repeat("a", n) + "'" }},
 	repeated("prepared plans", 100, "PREPARE s{run} AS SELECT %s", "repeat('#', 20000)", ","),
+	sized("search paths of plans", 65_000, "SELECT set_config('search_path', repeat('a', #) || {run}, false) IS NULL; PREPARE s{run} AS SELECT 1"),
 	repeated("cursors", 100, "DECLARE c{run} CURSOR WITH HOLD FOR SELECT %s", "repeat('#', 2000)", ","),
 	sized("open queries", 1000, "BEGIN; DECLARE c{run} CURSOR FOR SELECT repeat('x', 10000) || i FROM generate_series(1, #) i ORDER BY 1; MOVE c{run}"),
 	repeated("cursors over expressions", 1000,

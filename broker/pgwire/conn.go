@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -48,8 +49,9 @@ type conn struct {
 
 	// portals by name; the unnamed one is "". Prepared statements live in the
 	// session, which shares them with PREPARE and EXECUTE.
-	portals  map[string]*portal
-	pipeline stmt.Pipeline
+	portals         map[string]*portal
+	portalDeletions shrink.Deletions
+	pipeline        stmt.Pipeline
 	// followingBytes is what the session is charged for the results of following, during an Execute.
 	followingBytes int64
 	// skipping is set after an error in the extended protocol: everything up
@@ -70,6 +72,8 @@ type conn struct {
 	// writing guards out. The connection's goroutine holds it while busy; otherwise notify may take
 	// it.
 	writing sync.Mutex
+	// peerCheck calls checkPeer. It is nil if raw is not a socket.
+	peerCheck *time.Timer
 }
 
 // begin marks the connection as busy and locks the output until the next ReadyForQuery.
@@ -77,6 +81,9 @@ func (c *conn) begin() {
 	if !c.busy.Load() {
 		c.writing.Lock()
 		c.busy.Store(true)
+		if c.peerCheck != nil {
+			c.peerCheck.Reset(peerCheckInterval)
+		}
 	}
 }
 
@@ -122,6 +129,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, raw: nc, preAuthSlot: s.preAuth.Acquire(nc), portals: map[string]*portal{}}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
 	c.attach(nc)
+	c.watchPeer()
 	return c
 }
 
@@ -172,6 +180,9 @@ func (c *conn) end(why error) {
 
 func (c *conn) close() {
 	c.cancel(nil)
+	if c.peerCheck != nil {
+		c.peerCheck.Stop()
+	}
 	c.closeAllPortals()
 	if c.session != nil {
 		c.session.Close()

@@ -316,6 +316,7 @@ var ExecutionShapes = []Shape{
 var SessionShapes = []Shape{
 	{"prepared statements", 1_000_000, func(n int) string { return "PREPARE s{run} AS SELECT '" + strings.Repeat("a", n) + "'" }},
 	repeated("prepared plans", 100, "PREPARE s{run} AS SELECT %s", "repeat('#', 20000)", ","),
+	sized("search paths of plans", 65_000, "SELECT set_config('search_path', repeat('a', #) || {run}, false) IS NULL; PREPARE s{run} AS SELECT 1"),
 	repeated("cursors", 100, "DECLARE c{run} CURSOR WITH HOLD FOR SELECT %s", "repeat('#', 2000)", ","),
 	sized("open queries", 1000, "BEGIN; DECLARE c{run} CURSOR FOR SELECT repeat('x', 10000) || i FROM generate_series(1, #) i ORDER BY 1; MOVE c{run}"),
 	repeated("cursors over expressions", 1000,
@@ -328,6 +329,8 @@ var SessionShapes = []Shape{
 		" UNION ALL "),
 	sized("settings", 1000, "SELECT count(set_config('s{run}.n' || i, repeat('x', 10000), false)) FROM generate_series(1, #) i"),
 	sized("savepoints", 1_000_000, "BEGIN; SELECT set_config('a.b', repeat('x', #), false) IS NULL; SAVEPOINT s"),
+	repeated("copies of reset settings", 16_000, "SELECT set_config('a.b' || i, 'c', false) FROM generate_series(1, 1000) i; "+
+		each(1000, "RESET a.b#", ";")+"; BEGIN; %s", "SAVEPOINT s", ";"),
 	sized("notifications", 1000, "BEGIN; SELECT count(pg_notify('c{run}', repeat('x', 7000) || i)) FROM generate_series(1, #) i"),
 	repeated("channels", 2000, "%s", "LISTEN c{run}_#", ";"),
 	repeated("temporary tables", 1000, "CREATE TEMP TABLE t{run} (%s)", "c# int", ","),

@@ -422,17 +422,17 @@ func parseOffsets(start string) offsets {
 	return out
 }
 
-var streamedName = regexp.MustCompile(`^.+__(\d+)__\d+__[^_]+$`)
+var streamedName = regexp.MustCompile(`^.+__(\d+)__(\d+)__[^_]+$`)
 
-// partitionOf extracts the partition from the name of a segment that Pinot consumed from a stream.
-// It returns false for other names.
-func partitionOf(segment string) (int, bool) {
+// parseSegmentName extracts the partition, and the position in it, from the name of a segment that Pinot
+// consumed from a stream. It returns false for other names.
+func parseSegmentName(segment string) (partition, sequence int, ok bool) {
 	parts := streamedName.FindStringSubmatch(segment)
 	if parts == nil {
-		return 0, false
+		return 0, 0, false
 	}
-	n, err := strconv.Atoi(parts[1])
-	return n, err == nil
+	_, err := fmt.Sscanf(parts[1]+" "+parts[2], "%d %d", &partition, &sequence)
+	return partition, sequence, err == nil
 }
 
 // currentOffsets returns Pinot's consumer offset for each partition, taking the lowest among the
@@ -452,7 +452,7 @@ func (t *tableImport) currentOffsets(ctx context.Context) (offsets, error) {
 	}
 	lowest := offsets{}
 	for segment, replicas := range info.Segments {
-		partition, ok := partitionOf(segment)
+		partition, _, ok := parseSegmentName(segment)
 		for _, r := range replicas {
 			for _, text := range r.PartitionOffsetInfo.CurrentOffsetsMap {
 				n, err := strconv.ParseInt(text, 10, 64)

@@ -1,6 +1,7 @@
 package pinotcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -37,7 +38,7 @@ type pinotSegment struct {
 	// The remaining fields apply to segments consumed from a stream. A consuming segment has end ==
 	// start.
 	streamed, consuming bool
-	partition           int
+	partition, sequence int
 	start, end          int64
 }
 
@@ -77,7 +78,30 @@ func (t *tableImport) segmentsOf(ctx context.Context, typ string) ([]pinotSegmen
 	for i := range out {
 		group.Go(func() error { return t.describe(ctx, typ, &out[i]) })
 	}
-	return out, group.Wait()
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	ignoreOutdatedOffsets(out)
+	return out, nil
+}
+
+// ignoreOutdatedOffsets treats a segment like an uploaded one if its partition has since gone back to an earlier
+// offset, as after a change of the topic. Its offsets then cannot tell whether the stream has its rows.
+func ignoreOutdatedOffsets(segments []pinotSegment) {
+	var streamed []*pinotSegment
+	for i := range segments {
+		if segments[i].streamed {
+			streamed = append(streamed, &segments[i])
+		}
+	}
+	slices.SortFunc(streamed, func(a, b *pinotSegment) int { return cmp.Compare(a.sequence, b.sequence) })
+	successors := map[int]*pinotSegment{} // by partition
+	for _, s := range slices.Backward(streamed) {
+		if next := successors[s.partition]; next != nil && (!next.streamed || next.start < s.end) {
+			s.streamed = false
+		}
+		successors[s.partition] = s
+	}
 }
 
 func segmentPath(table, segment string) string {
@@ -94,7 +118,7 @@ func (t *tableImport) describe(ctx context.Context, typ string, s *pinotSegment)
 		s.meta[key] = fmt.Sprint(value)
 	}
 	start, ok := s.meta["segment.realtime.startOffset"]
-	if s.partition, s.streamed = partitionOf(s.name); typ == "OFFLINE" || !ok || !s.streamed {
+	if s.partition, s.sequence, s.streamed = parseSegmentName(s.name); typ == "OFFLINE" || !ok || !s.streamed {
 		s.streamed = false
 		return nil
 	}
@@ -167,7 +191,8 @@ func (t *tableImport) planCopy(ctx context.Context, typ string, started offsets)
 	for _, s := range segments {
 		if started != nil && !s.streamed {
 			return nil, fmt.Errorf("cannot copy Pinot segment %s: "+
-				"it was merged or uploaded, so it may contain rows that Alluvium already ingested; drop the table in Alluvium and import it again", s.name)
+				"it was merged, uploaded or consumed before the offsets went back, so it may contain rows that Alluvium already ingested; "+
+				"drop the table in Alluvium and import it again", s.name)
 		}
 		rows, bytes = rows+s.number("segment.total.docs"), bytes+s.number("segment.size.in.bytes")
 	}

@@ -3,6 +3,8 @@ package pinotcmd
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -32,6 +34,41 @@ func TestSealedBefore(t *testing.T) {
 	f("offset:0=4 0:0", sealed(0, 0, 4))                                            // a paused table has no consuming segment
 	f("offset:0=4 0:0", sealed(0, 0, 4), open(0, 4), sealed(0, 9, 12), open(0, 12)) // the segment at offset 4 is still being committed
 	f("offset:0=9 merged", pinotSegment{name: "merged"}, open(0, 9))
+}
+
+// After a change of the topic, the offsets of Pinot's earlier segments say nothing about the stream.
+func TestCopyAfterOffsetsWentBack(t *testing.T) {
+	f := func(want string, ranges ...string) {
+		t.Helper()
+		names, metadata := []string{}, map[string]any{}
+		for i, r := range ranges {
+			name, status := fmt.Sprintf("t__0__%d__x", 8+i), "DONE" // 10 sorts before 8 as text
+			start, end, _ := strings.Cut(r, "-")
+			if end == "" {
+				status = "IN_PROGRESS"
+			}
+			names, metadata[segmentPath("t_REALTIME", name)+"/metadata"] = append(names, name), map[string]string{
+				"segment.realtime.startOffset": start, "segment.realtime.endOffset": end, "segment.realtime.status": status,
+			}
+		}
+		metadata["/segments/t"] = []map[string][]string{{"REALTIME": names}}
+		pinot := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { json.NewEncoder(w).Encode(metadata[r.URL.Path]) }))
+		defer pinot.Close()
+		im := &tableImport{importer: &importer{}, name: "t"}
+		im.pinot.Address, im.pinot.External = pinot.URL, true
+		at, err := im.planCopy(t.Context(), "REALTIME", nil)
+		copied := 0
+		for _, c := range im.copies {
+			copied += len(c.segments)
+		}
+		if got := fmt.Sprint(at, " ", copied); got != want || err != nil {
+			t.Errorf("%v: the start and the number of copied segments are %s, %v; want %s", ranges, got, err, want)
+		}
+	}
+	f("offset:0=4 3", "500-600", "600-700", "0-4", "4-")
+	f("offset:0=4 3", "500-600", "600-700", "0-4") // the table is paused
+	f("offset:0=0 1", "0-600", "0-")
+	f("offset:0=4 1", "0-4", "4-", "9-12", "12-") // a segment that is being committed is no step back
 }
 
 func TestRolesOfPinotUsers(t *testing.T) {

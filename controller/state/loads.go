@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -291,7 +292,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err := t.checkSwapReady(l); err != nil {
 		return nil, err
 	}
-	if err := t.checkReservedSeqs(l); err != nil {
+	if err := cmp.Or(t.checkReservedSeqs(l), t.checkNoneExpired(l)); err != nil {
 		return nil, err
 	}
 	if l.Mode == pb.LoadMode_LOAD_REPLACE_ALL {

@@ -124,6 +124,26 @@ func (t *tx) checkReservedSeqs(l *pb.Load) error {
 	return nil
 }
 
+// checkNoneExpired rejects a re-ingestion from Kinesis that has found fewer records than the original segment had.
+// The first segment of a shard can start at the trim horizon, which moves on without a sign. Kafka reports
+// expired offsets, and its compaction removes records on purpose.
+func (t *tx) checkNoneExpired(l *pb.Load) error {
+	if l.Mode != pb.LoadMode_LOAD_REREAD {
+		return nil
+	}
+	def, err := clusterstate.DecodeTable(t.Table(l.TableId))
+	if err != nil || def.Config.Stream == nil || def.Config.Stream.Kind != "kinesis" {
+		return nil
+	}
+	for seg := range t.LoadSegments(l) {
+		if old := t.Segment(seg.Rereads); seg.Status != pb.SegmentStatus_SEGMENT_ENDED && seg.Records < old.GetRecords() {
+			return apierr.Conflict("%d records of segment %s have expired from the stream: seek to a time after the end of that segment",
+				old.Records-seg.Records, old.Name)
+		}
+	}
+	return nil
+}
+
 // maxRereadGap is the largest offset gap, in records, that is re-ingested as part of the preceding
 // segment. The limit exists because the whole segment must fit in memory.
 const maxRereadGap = 5_000_000

@@ -377,6 +377,39 @@ func testOffsetsOfTransactionalIngestion(t *testing.T) {
 	sees("0:2 1:5")
 }
 
+// A table that has started at the end of a resharded stream reads the closed shards when it seeks back.
+func TestReplayIncludesClosedShards(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		for id := range uint32(4) {
+			c.stream.AddPartition(id+1, id)
+			c.stream.ClosePartition(id)
+		}
+		c.stream.Add(0, `{"id":0,"n":0}`)
+		c.stream.Add(1, `{"id":1,"n":1}`)
+		for range 500 {
+			c.stream.Add(1, `{"id":2,"n":1}`)
+		}
+		c.stream.Add(4, `{"id":2,"n":4}`) // two empty shards separate the versions of this key
+		c.start()
+		c.serveController()
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		create := "CREATE TABLE latest (id int PRIMARY KEY, n int) WITH (mode = upsert, stream.writable = true, " + fedStream + ")"
+		if _, err := conn.Exec(t.Context(), strings.Replace(create, "smallest", "largest", 1)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute) // the table reaches the end of each closed shard
+		c.stream.ExpirePartition(0)
+		var plan struct{ Moves []struct{ Partition int } }
+		c.callJSON("POST", "/v1/tables/latest/offsets", `{"to":"smallest"}`, &plan)
+		if got, want := fmt.Sprint(plan.Moves), "[{1} {2} {3} {4}]"; got != want {
+			t.Errorf("the seek moves partitions %s, want %s", got, want)
+		}
+		time.Sleep(time.Minute)
+		awaitResult(t, conn, "SELECT id, n FROM latest ORDER BY id", "1 1\n2 4\n")
+	})
+}
+
 func TestReplayNeverRepeatsAnIncrement(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)

@@ -103,6 +103,35 @@ func testResumeAtTheEnd(t *testing.T) {
 	c.checkAudit()
 }
 
+// A table that consumes its stream directly can seek only in the shards that it is reading.
+func TestSeekNamesTheShardsThatItOmits(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		previewHasNote := func(to, want string) {
+			t.Helper()
+			var plan struct{ Moves []struct{ Note string } }
+			c.callJSON("POST", "/v1/tables/events/offsets?dryRun=true", `{"to":"`+to+`"}`, &plan)
+			if len(plan.Moves) != 1 || !strings.Contains(plan.Moves[0].Note, want) {
+				t.Errorf("the plan for %s is %+v, want a note with %q", to, plan, want)
+			}
+		}
+		c.add(0, 0, 10)
+		c.awaitEvents(10)
+		c.callJSON("POST", "/tables/events/pauseConsumption", "", &pauseStatus{})
+		c.awaitPaused()
+		c.add(0, 10, 10)
+		c.stream.AddPartition(1, 0)
+		c.stream.ClosePartition(0)
+		c.add(1, 20, 10)
+		time.Sleep(time.Minute) // the server discovers the child
+		previewHasNote("largest", "child shards")
+		c.callJSON("POST", "/tables/events/resumeConsumption", "", &pauseStatus{})
+		c.awaitEvents(30)
+		time.Sleep(time.Minute) // the consumer reports its position
+		previewHasNote("smallest", "parent shards")
+	})
+}
+
 func TestForceCommit(t *testing.T) { testutil.VirtualTime(t, testForceCommit) }
 
 func testForceCommit(t *testing.T) {

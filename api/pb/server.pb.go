@@ -911,6 +911,7 @@ type OffsetSpec struct {
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	At            string                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`             // position to resolve: smallest, largest, a time or offset:<position>
 	Position      string                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"` // the consumer's current offset; "" if unknown
+	Done          bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`        // the partition has been read to its end; the response omits it if it has expired
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -964,6 +965,13 @@ func (x *OffsetSpec) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *OffsetSpec) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
 }
 
 type StreamOffsetsResponse struct {
@@ -1719,12 +1727,13 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x14StreamOffsetsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x125\n" +
-	"\x05specs\x18\x03 \x03(\v2\x1f.alluvium.cluster.v1.OffsetSpecR\x05specs\"V\n" +
+	"\x05specs\x18\x03 \x03(\v2\x1f.alluvium.cluster.v1.OffsetSpecR\x05specs\"j\n" +
 	"\n" +
 	"OffsetSpec\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\tR\x02at\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"^\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\x12\x12\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\"^\n" +
 	"\x15StreamOffsetsResponse\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.alluvium.cluster.v1.PartitionOffsetsR\n" +

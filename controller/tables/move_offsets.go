@@ -162,6 +162,9 @@ func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows ui
 		return planSwitch(st, open, o, m, move)
 	case ahead > 0:
 		m.Action, m.Records = moveSkip, o.Ahead
+		if slices.ContainsFunc(st.Waiting(open.TableId), func(p *pb.Partition) bool { return slices.Contains(p.Parents, open.Partition) }) {
+			m.Note = "its child shards are not open yet, and will be read from their start"
+		}
 		return m, move
 	case ahead < 0:
 		return planReread(st, open, o, rows, m, move)
@@ -211,6 +214,9 @@ func planReread(
 			m.Action, m.To, move.OffsetText = moveReread, seg.StartOffsetText, seg.StartOffsetText
 			if bytes.Compare(seg.StartOffset, o.At) < 0 {
 				notes = append(notes, "only whole segments can be replaced, so the replay starts at offset "+seg.StartOffsetText)
+			}
+			if seg.Sequence == 0 && len(st.Partition(seg.TableId, seg.Partition).GetParents()) > 0 {
+				notes = append(notes, "its parent shards are closed and cannot be re-ingested, so their rows stay as they are")
 			}
 		}
 		if seg.Purged > 0 && !slices.Contains(notes, purgedRowsWarning) {

@@ -72,7 +72,7 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 		if positions[id] == nil {
 			return nil, nil, apierr.Conflict("partition %d of table %q has not been consumed yet", id, tab.Name)
 		}
-		r.Specs = append(r.Specs, &pb.OffsetSpec{Partition: id, At: at, Position: positions[id].OffsetText})
+		r.Specs = append(r.Specs, &pb.OffsetSpec{Partition: id, At: at, Position: positions[id].OffsetText, Done: positions[id].Done})
 	}
 	res, err := om.streamOffsets(ctx, r)
 	if err != nil {
@@ -128,7 +128,8 @@ func planTransactionalMove(at, former *pb.StreamPosition, o *pb.PartitionOffsets
 	}
 	m.Problem = outOfRange(o)
 	ahead, replaced := bytes.Compare(o.At, at.Offset), isReplaced(at.Stream, o)
-	if m.Problem != "" || ahead == 0 && !replaced {
+	// A closed shard is reopened even if its offset stays, so that its children wait for a replay of its parents.
+	if m.Problem != "" || ahead == 0 && !replaced && !at.Done {
 		return m, nil
 	}
 	move := &pb.OffsetRange{From: at, To: &pb.StreamPosition{
@@ -147,6 +148,9 @@ func planTransactionalMove(at, former *pb.StreamPosition, o *pb.PartitionOffsets
 			m.Action, m.Records, m.Note = moveSkip, -1, newStreamNote
 			return m, move
 		}
+	} else if at.Done && ahead >= 0 { // no record is skipped
+		m.Note = "the closed shard is read from this position to its end"
+		return m, move
 	} else if ahead > 0 {
 		m.Action, m.Records, move.Gaps = moveSkip, o.Ahead, []*pb.Gap{gap}
 		return m, move

@@ -248,8 +248,15 @@ func (s *Source) ParseOffset(text string) (ingest.Offset, error) {
 	return p.offset(), nil
 }
 
-// Distance returns -1, because sequence numbers are not consecutive.
-func (s *Source) Distance(_, _ ingest.Offset) int64 { return -1 }
+// Distance returns 0 if two offsets are at the same record, and otherwise -1, because sequence numbers are not consecutive.
+func (s *Source) Distance(from, to ingest.Offset) int64 {
+	a, errA := decodeOffset(from)
+	b, errB := decodeOffset(to)
+	if a.seen = b.seen; errA == nil && errB == nil && a.kind == atRecord && a.offset() == to {
+		return 0
+	}
+	return -1
+}
 
 // Kinesis error codes.
 const (

@@ -38,7 +38,11 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 	var lookups safego.Group
 	lookups.SetLimit(maxLookups)
 	for _, spec := range r.Specs {
-		o := &pb.PartitionOffsets{Partition: spec.Partition, Stream: identities[spec.Partition]}
+		stream, listed := identities[spec.Partition]
+		if spec.Done && !listed {
+			continue
+		}
+		o := &pb.PartitionOffsets{Partition: spec.Partition, Stream: stream}
 		res.Partitions = append(res.Partitions, o)
 		lookups.Start(func() error {
 			if err := locate(ctx, src, spec, o); err != nil {
@@ -72,6 +76,20 @@ func locate(ctx context.Context, src ingest.Source, spec *pb.OffsetSpec, o *pb.P
 			return err
 		}
 	}
+	if spec.Position != "" {
+		position, err := src.ParseOffset(spec.Position)
+		if err != nil {
+			return err
+		}
+		// A consumer's offset also records when it last read an idle shard. That must not turn the move into a replay.
+		if at < position && src.Distance(at, position) == 0 {
+			at = position
+		}
+		o.Position, o.Ahead = []byte(position), -1
+		if position <= at {
+			o.Ahead = src.Distance(position, at)
+		}
+	}
 	// The end that Bounds reports need not sort after the last record. Only an explicit offset can be past the real end.
 	if at > latest && start.Kind != ingest.StartExplicit {
 		latest = at
@@ -79,20 +97,12 @@ func locate(ctx context.Context, src ingest.Source, spec *pb.OffsetSpec, o *pb.P
 		if latest, err = src.Resolve(ctx, spec.Partition, ingest.Start{Kind: ingest.StartLatest, Ordered: true}); err != nil {
 			return err
 		}
+		if src.Distance(latest, at) == 0 {
+			latest = at
+		}
 	}
 	o.At, o.AtText = []byte(at), src.FormatOffset(at)
 	o.Earliest, o.EarliestText = []byte(earliest), src.FormatOffset(earliest)
 	o.Latest, o.LatestText = []byte(latest), src.FormatOffset(latest)
-	if spec.Position == "" {
-		return nil
-	}
-	position, err := src.ParseOffset(spec.Position)
-	if err != nil {
-		return err
-	}
-	o.Position, o.Ahead = []byte(position), -1
-	if position <= at {
-		o.Ahead = src.Distance(position, at)
-	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/kinesis"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // timedSource has the records "r1" to "r8". As in Kinesis, its offsets for a time sort before all records.
@@ -27,6 +29,8 @@ func (timedSource) Resolve(_ context.Context, _ uint32, start ingest.Start) (ing
 
 func (timedSource) FormatOffset(o ingest.Offset) string { return string(o) }
 
+func (timedSource) Distance(_, _ ingest.Offset) int64 { return -1 }
+
 func TestLocateReturnsComparableOffsets(t *testing.T) {
 	for to, want := range map[string][2]string{
 		"smallest":  {"horizon", "now"},
@@ -40,4 +44,38 @@ func TestLocateReturnsComparableOffsets(t *testing.T) {
 			t.Errorf("%s: the target and the end are %v, %v; want %v", to, got, err, want)
 		}
 	}
+}
+
+// The position in an idle Kinesis shard records when the shard was last read. The end of the shard must not
+// sort before it, or a seek to the end would replay the last segment.
+func TestLocateInIdleShard(t *testing.T) {
+	src, _, err := kinesis.NewHub().Open(t.Context(), &schema.StreamConfig{Kind: "kinesis", Topic: "s", Properties: map[string]string{
+		"region": "us-east-1", "accessKey": "k", "secretKey": "s",
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer src.Close()
+	const end = "17+@2024-01-01T00:00:00Z"
+	for position, want := range map[string]string{
+		"17+@2024-01-01T06:00:00Z": "17+@2024-01-01T06:00:00Z",
+		"17+@2023-12-31T00:00:00Z": end,
+		"18+@2024-01-01T06:00:00Z": end,
+	} {
+		o := &pb.PartitionOffsets{}
+		err := locate(t.Context(), endingSource{src, end}, &pb.OffsetSpec{At: "largest", Position: position}, o)
+		if err != nil || o.AtText != want || o.LatestText != want {
+			t.Errorf("at %s, the target and the end are %s and %s, %v; want %s", position, o.AtText, o.LatestText, err, want)
+		}
+	}
+}
+
+// endingSource resolves every start position to end.
+type endingSource struct {
+	ingest.Source
+	end string
+}
+
+func (s endingSource) Resolve(context.Context, uint32, ingest.Start) (ingest.Offset, error) {
+	return s.ParseOffset(s.end)
 }

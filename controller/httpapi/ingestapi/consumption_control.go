@@ -246,12 +246,12 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 }
 
 // activePartitions returns a map that assigns the stream position given by at to every active
-// partition.
+// partition. With transactional ingestion, it includes the closed shards if they can have records after at.
 func (h *Handlers) activePartitions(tab *pb.Table, at string) map[uint32]string {
 	out := map[uint32]string{}
 	if positions := h.Offsets.TransactionalPartitions(tab); len(positions) > 0 {
 		for id, p := range positions {
-			if !p.Done {
+			if !p.Done || at != "largest" && !strings.HasPrefix(at, "offset:") {
 				out[id] = at
 			}
 		}

@@ -43,7 +43,7 @@ type aggregate struct {
 	rest     operator
 
 	// If rereads is set (see rereadsInput), the input is also copied to a spool. Under memory pressure, all groups are
-	// dropped, and rest aggregates that copy for one grouping set at a time.
+	// dropped, and rest aggregates that copy for one grouping set at a time. copied is nil if the disk had no room for it.
 	rereads bool
 	copied  *spool
 
@@ -220,7 +220,7 @@ func (a *aggregate) Next() (*column.Batch, error) {
 			a.rest.Close()
 			a.rest = nil
 		}
-		if more, err := a.openSpilledPartition(); !more {
+		if more, err := a.openSpilledPartition(); !more || err != nil {
 			return nil, err
 		}
 	}
@@ -235,7 +235,7 @@ func (a *aggregate) run() error {
 	if a.newGroupings(); a.rereads {
 		a.copied = newSpool(a.rt, "aggregation", a.inTypes)
 	}
-	if err := a.readInput(); err != nil || a.rereads && a.spilling {
+	if err := a.readInput(); err != nil || a.copied != nil && a.spilling {
 		return err
 	}
 	if a.dropCopy(); a.flushed == nil {

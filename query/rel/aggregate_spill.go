@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -89,7 +90,7 @@ func splitRows(ids []uint32) (known, others []uint32) {
 
 // openSpilledPartition opens the next spilled partition and reports whether there was one.
 func (a *aggregate) openSpilledPartition() (bool, error) {
-	if a.rereads {
+	if a.copied != nil {
 		return a.openNextSet()
 	}
 	for ; a.spilling && a.set < len(a.sets); a.set++ {
@@ -109,7 +110,7 @@ func (a *aggregate) openSpilledPartition() (bool, error) {
 // openNextSet starts to aggregate the copy of the input for the next grouping set, and reports whether there was one.
 // The rows are sorted by the set's keys, for the reason that withClusteredInput gives.
 func (a *aggregate) openNextSet() (bool, error) {
-	if !a.spilling || a.set == len(a.sets) {
+	if a.set == len(a.sets) {
 		return false, nil
 	}
 	var in operator = &spoolScan{spool: a.copied}
@@ -154,15 +155,18 @@ func (a *aggregate) add(b *column.Batch) error {
 		}
 		a.spilling = a.spilling || a.rt.Mem.UnderPressure(more)
 	}
-	if a.rereads {
+	if a.copied != nil {
 		if err := a.copied.Add(b); err != nil {
-			return err
+			if a.spilling || sqlerr.Code(err) != sqlerr.DiskFull {
+				return err
+			}
+			a.dropCopy() // the groups may never need it
 		}
 	}
 	switch {
 	case !a.spilling:
 		return a.fold(b, a.grouped)
-	case a.rereads:
+	case a.copied != nil:
 		a.freeGroupings()
 		return nil
 	default:

@@ -187,6 +187,41 @@ func TestSpillErrors(t *testing.T) {
 		newSpill(t, 1<<30), sqlerr.OutOfMemory, `recursive query "r", which cannot spill all distinct rows of its UNION`)
 }
 
+// The input ends with a small batch, so the last write of its copy happens when the first grouping set starts.
+func TestGroupingSetsReportFullDisk(t *testing.T) {
+	firstBatch := func(spill *resource.Spill) (copyBytes int64, _ error) {
+		ctx := limited(3 << 20)
+		root, err := bind(ctx, fmt.Sprintf("select g, array_agg(g) filter (where g = 1), max(s) from "+
+			"(select g, repeat('x', 50) || g s from generate_series(1, %d) g offset 0) t group by grouping sets ((), (g))", 5*batchRows+3))
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows, err := Run(ctx, root, Env{Spill: spill})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer rows.Close()
+		_, err = rows.Next()
+		return spill.Used(), err
+	}
+	copyBytes, err := firstBatch(newSpill(t, 1<<30))
+	if err != nil || copyBytes == 0 {
+		t.Fatalf("spilled %d bytes, error %v", copyBytes, err)
+	}
+	if _, err := firstBatch(newSpill(t, copyBytes-1)); sqlerr.Code(err) != sqlerr.DiskFull {
+		t.Errorf("got error %v, want a full disk", err)
+	}
+}
+
+// Groups that stay small need no copy of the input, so the query must not fail if the copy has no room.
+func TestSmallGroupingSetsNeedNoDisk(t *testing.T) {
+	got, err := queryLines(limited(3<<20), "select a % 3, array_agg(b) filter (where a = b) "+
+		"from generate_series(1, 100) a, generate_series(1, 3000) b group by rollup (1)", Env{Spill: newSpill(t, 100_000)})
+	if err != nil || len(got) != 4 {
+		t.Errorf("got %d rows and error %v", len(got), err)
+	}
+}
+
 func TestSortSkipsOffset(t *testing.T) {
 	const sorted = "select g, 'text ' || g % 1000 from generate_series(1, 60000) g order by 2 desc, g"
 	all, err := queryLines(testContext(), sorted, Env{})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -132,9 +133,26 @@ func TestSwitchWaitsForRowsOfOldStream(t *testing.T) {
 		other.awaitEvents(60)
 		other.awaitResumed(60)
 	})
+	run("server returns after a seek", func(away, other *cluster) {
+		other.callJSON("POST", "/v1/tables/events/offsets", `{"offsets":{"0":"largest"}}`, new(any))
+		withdraw := &pb.StopPartitionRequest{
+			ProtocolVersion: api.ProtocolVersion, InstanceId: other.id, Segment: other.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0].Name,
+		}
+		if _, err := other.ctl.StopPartition(other.t.Context(), withdraw); err != nil { // as after copying the rows
+			other.t.Fatal(err)
+		}
+		away.start()
+		other.add(0, 50, 5)
+		time.Sleep(time.Minute)
+		other.awaitResumed(55)
+	})
 	run("operator resumes", func(_, other *cluster) {
 		other.call("POST", "/tables/events/resumeConsumption", nil)
 		other.awaitResumed(30)
+	})
+	run("operator resumes at an offset", func(_, other *cluster) {
+		other.call("POST", "/tables/events/resumeConsumption?consumeFrom=offset:7", nil)
+		other.awaitResumed(23)
 	})
 }
 

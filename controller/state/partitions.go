@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -134,7 +135,10 @@ func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 	}
 	p = clone(p)
 	if r.Reason == "" {
-		p.Stop, p.Resume = nil, nil
+		p.Stop = nil
+		if p.Resume.GetStream() == "" { // an offset in a new stream takes effect only when the segment ends
+			p.Resume = nil
+		}
 	} else {
 		since := t.cmd.TimeMicros
 		if p.Stop.GetSegment() == seg.Name {
@@ -157,7 +161,7 @@ func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 			continue
 		}
 		resume := &pb.PartitionResume{Segment: p.Stop.Segment, From: c.From, TimeMicros: t.cmd.TimeMicros}
-		if p.Resume.GetStream() != "" { // the offset in a new stream has yet to take effect
+		if p.Resume.GetStream() != "" && c.From == pinotconf.ResumeLast { // the offset in a new stream has yet to take effect
 			resume.Stream, resume.SkipTo = p.Resume.Stream, p.Resume.SkipTo
 		}
 		p = clone(p)

@@ -30,8 +30,7 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 	if request := c.resumeRequest(); request != nil {
 		s, err := c.resolveResume(ctx, request, out)
 		if err != nil {
-			c.failedResume = request.TimeMicros
-			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", request.From, err, c.reader.GapError(out)))
+			c.rejectResume(ctx, def, request, fmt.Errorf("%w; %w", err, c.reader.GapError(out)))
 			return nil
 		}
 		return c.resumeAfterGap(ctx, s)
@@ -132,12 +131,8 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 		s.newGeneration, s.stream = truncated, c.seg.Stream
 		return s, nil
 	}
-	start, err := streams.ParseStart(&schema.StreamConfig{Start: request.From})
-	if err != nil {
-		return nil, err
-	}
-	start.Ordered = true
-	if s.to, err = c.src.Resolve(ctx, c.seg.Partition, start); err != nil {
+	var err error
+	if s.to, err = c.resolvePosition(ctx, request.From); err != nil {
 		return nil, err
 	}
 	if s.to < out.Earliest {
@@ -149,6 +144,22 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 		s.missing = c.src.Distance(s.from, s.to)
 	}
 	return s, nil
+}
+
+// resolvePosition returns the offset that a value of consumeFrom names in the current stream.
+func (c *Consumer) resolvePosition(ctx context.Context, from string) (ingest.Offset, error) {
+	start, err := streams.ParseStart(&schema.StreamConfig{Start: from})
+	if err != nil {
+		return "", err
+	}
+	start.Ordered = true
+	return c.src.Resolve(ctx, c.seg.Partition, start)
+}
+
+// rejectResume gives up on a resume request, and stops the partition with the reason.
+func (c *Consumer) rejectResume(ctx context.Context, def *schema.Table, request *pb.PartitionResume, why error) {
+	c.failedResume = request.TimeMicros
+	c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w", request.From, why))
 }
 
 // stop reports why the partition has stopped. It then waits for GapRecheck, or until the segment

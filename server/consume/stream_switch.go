@@ -52,15 +52,27 @@ func (c *Consumer) endWithSkip(ctx context.Context, s *offsetSkip, reason string
 // next segment reads a new stream from its start, and a previously consumed stream from where it left off.
 func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) error {
 	start, request := e.Start, c.resumeRequest()
-	if e.Is != "" && request.GetStream() == e.Is {
+	// A request to resume a stopped partition accepts the loss of rows. A seek, which has SkipTo, does not.
+	resumed := request != nil && (request.From == pinotconf.ResumeLast || len(request.SkipTo) == 0)
+	switch last := c.lastSegmentOf(e.Is); {
+	case e.Is != "" && request.GetStream() == e.Is:
 		start = ingest.Offset(request.SkipTo)
-	} else if last := c.lastSegmentOf(e.Is); last != nil {
+	case resumed && request.From != pinotconf.ResumeLast:
+		var err error
+		if start, err = c.resolvePosition(ctx, request.From); err == nil && start < ingest.Offset(last.GetEndOffset()) {
+			err = fmt.Errorf("the table has read this stream before, up to offset %s, and would duplicate those records", last.EndOffsetText)
+		}
+		if err != nil {
+			c.rejectResume(ctx, c.rt.Def(), request, fmt.Errorf("%w; %w", err, e))
+			return nil
+		}
+	case last != nil:
 		if !c.switchTimer.Confirm(e.Is) {
 			return fmt.Errorf("%w; the table has consumed this stream before, and will resume from its previous position if the change persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
-	if request.GetFrom() != pinotconf.ResumeLast {
+	if !resumed {
 		if id := c.serverWithMoreRows(ctx); id != "" {
 			return c.awaitRowsOf(ctx, id)
 		}
@@ -83,7 +95,7 @@ func (c *Consumer) awaitRowsOf(ctx context.Context, server string) error {
 	}
 	c.stop(ctx, def, fmt.Errorf("the stream was replaced, but server %s may still have rows from offset %s of the old stream; "+
 		"ingestion resumes when that server returns or is removed from the cluster; "+
-		"use POST /tables/%s/resumeConsumption without consumeFrom to resume now without the rows",
+		"use POST /tables/%s/resumeConsumption to resume now without the rows",
 		server, c.src.FormatOffset(c.next), c.table.Name))
 	c.reader.Sleep(ctx, time.Second) // stop does not wait while a seek or a forced commit is pending
 	return nil

@@ -214,8 +214,9 @@ func (mgr *Manager) describe(
 	return seg, mgr.Boundaries.ExtendImportedRange(tab, seg)
 }
 
-// checkSchemaVersion rejects a file from before l began, unless its table has merely gained columns since. ALTER
-// TABLE has neither checked nor computed the rows of such a file. An ALTER TABLE during l aborts l if it must.
+// checkSchemaVersion rejects a file whose schema is older than the load l, unless the table has merely gained columns
+// since. ALTER TABLE has neither checked nor computed the rows of such a file. A change during the load needs no check
+// here, because an ALTER TABLE that checks or computes rows aborts the load.
 func (mgr *Manager) checkSchemaVersion(l *pb.Load, m *segment.Metadata) error {
 	st := mgr.Cluster.State()
 	tab, begun := st.Table(l.TableId), st.TableVersion(l.TableId, l.TableVersion)

@@ -76,7 +76,7 @@ func (s *Service) ActiveWithinMillis() map[string]int64 {
 		if active.IsZero() {
 			continue
 		}
-		query, _, _ := strings.Cut(f.query, "/") // a fragment that is charged to a quota has a suffix
+		query, _, _ := strings.Cut(f.query, "/") // stages and fragments that are charged to a quota have a suffix
 		age := time.Since(active).Milliseconds() + 1
 		if other, ok := within[query]; !ok || age < other {
 			within[query] = age

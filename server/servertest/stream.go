@@ -162,6 +162,13 @@ func (s *Stream) Resolve(_ context.Context, part uint32, start ingest.Start) (in
 	switch start.Kind {
 	case ingest.StartLatest:
 		return offset(len(s.parts[part].records)), s.err
+	case ingest.StartTimestamp:
+		p := s.parts[part]
+		n := p.first
+		for n < len(p.records) && p.records[n].Timestamp < start.Timestamp*1000 {
+			n++
+		}
+		return offset(n), s.err
 	case ingest.StartExplicit:
 		return s.ParseOffset(start.Offset)
 	}

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -17,6 +18,9 @@ type Listing struct {
 	Source     ingest.Source
 	Partitions []ingest.Partition
 	Time       time.Time // when the partitions were requested
+
+	definedAt  time.Time // when the table was created or last altered; zero if unknown
+	wasMissing bool      // the table has a single stream, which an earlier listing found not to exist
 }
 
 // Poll lists the stream's partitions periodically and on request, and passes them to register. It also
@@ -66,10 +70,15 @@ func (s *Stream) poll(register func(Listing) error) error {
 		s.setPurgeGoals(ctx, src)
 		listing.Source = src
 		listing.Partitions, err = src.Partitions(ctx)
+		if cfg := s.table.Def().Config.Stream; errors.Is(err, ingest.ErrNoStream) && cfg != nil && len(cfg.WithTransactionTopic().Others) == 0 {
+			src.wasMissing = true
+		}
+		listing.wasMissing = src.wasMissing
 	}
 	if s.recordContact(err); err != nil {
 		return err
 	}
+	listing.definedAt = s.table.definedAt()
 	if err := register(listing); err != nil {
 		return err
 	}
@@ -188,6 +197,9 @@ func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p i
 	if err != nil {
 		return "", err
 	}
+	if start.Kind == ingest.StartLatest {
+		start = l.latestStart()
+	}
 	if start = PartitionStart(p, start); !initial || start.Kind == ingest.StartEarliest {
 		start = ingest.Start{Kind: ingest.StartEarliest, Timestamp: createdAfter}
 	}
@@ -196,4 +208,19 @@ func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p i
 		return "", fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
 	}
 	return offset, nil
+}
+
+// maxDiscoveryDelay is for how long after a table's creation the current end of its stream stands for the end at that time.
+const maxDiscoveryDelay = time.Second
+
+// latestStart returns the start of a table that wants only the records that follow its creation. Record timestamps
+// are the last resort, because producers can set them.
+func (l Listing) latestStart() ingest.Start {
+	switch {
+	case l.wasMissing:
+		return ingest.Start{Kind: ingest.StartEarliest}
+	case !l.definedAt.IsZero() && time.Since(l.definedAt) > maxDiscoveryDelay:
+		return ingest.Start{Kind: ingest.StartTimestamp, Timestamp: l.definedAt.UnixMilli()}
+	}
+	return ingest.Start{Kind: ingest.StartLatest}
 }

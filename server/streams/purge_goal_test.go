@@ -54,7 +54,7 @@ func TestPurgeGoalNeedsNoListing(t *testing.T) {
 	connect := func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) {
 		return unlistable{}, nil
 	}
-	s := NewTable(t.Context(), nil, &schema.Table{}, Config{}).NewStream("stream", connect)
+	s := NewTable(t.Context(), nil, &schema.Table{Config: &schema.TableConfig{}}, Config{}).NewStream("stream", connect)
 	p := &Progress{Partition: 1, stream: s}
 	s.tracked = append(s.tracked, p)
 	s.SetPurge(job)

@@ -68,6 +68,8 @@ type Conn struct {
 	ingest.Source
 	stream *Stream
 	users  int // guarded by Stream.mu
+	// wasMissing becomes Listing.wasMissing, and is owned by Poll. It is here because another topic gets another connection.
+	wasMissing bool
 }
 
 // Acquire returns the shared connection, connecting if necessary. The caller must release it.

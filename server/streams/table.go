@@ -60,6 +60,15 @@ func (t *Table) Def() *schema.Table { return t.definition.Load() }
 // SetDef replaces the definition of the table.
 func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
 
+// definedAt returns when the table got its current definition, or zero if that is unknown.
+func (t *Table) definedAt() time.Time {
+	def := t.Def()
+	if table := t.env.View.State().Tables[def.ID]; table != nil && table.Versions[def.Version] != nil {
+		return time.UnixMicro(table.Versions[def.Version].TimeMicros)
+	}
+	return time.Time{}
+}
+
 // OpenSource opens the stream of a table.
 type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error)
 

@@ -1,0 +1,55 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// A table that starts at "largest" reads the records that follow its creation, however late it can list the stream.
+func TestLargestWithLateDiscovery(t *testing.T) {
+	const create = "CREATE TABLE t (n int PRIMARY KEY) WITH (mode = upsert, replication = 1, " +
+		"stream = kafka, stream.topic = 't', stream.brokers = 'none:1', stream.start = largest%s)"
+	f := func(name string, before, after func(c *cluster)) {
+		for kind, options := range map[string]string{"direct": "", "transactional": ", stream.writable = true"} {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				testutil.VirtualTime(t, func(t *testing.T) {
+					c := newController(t, 1)
+					c.start()
+					c.serveController()
+					conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+					c.add(0, 0, 1)
+					time.Sleep(time.Second)
+					before(c)
+					if _, err := conn.Exec(t.Context(), fmt.Sprintf(create, options)); err != nil {
+						t.Fatal(err)
+					}
+					after(c)
+					time.Sleep(time.Minute)
+					c.add(0, 2, 1)
+					awaitResult(t, conn, "SELECT string_agg(n::text, ' ' ORDER BY n) FROM t", "1 2\n")
+				})
+			})
+		}
+	}
+	f("missing", func(c *cluster) { c.stream.Delete() }, func(c *cluster) {
+		time.Sleep(time.Minute + time.Millisecond)
+		c.stream.Recreate(1)
+		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1}) // producers can set any timestamp
+	})
+	f("unreachable", func(c *cluster) {
+		c.stream.Delete() // CREATE TABLE would reject another error
+	}, func(c *cluster) {
+		c.stream.Fail(errors.New("connection refused"))
+		c.stream.Recreate(1)
+		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":0}`), Timestamp: 1})
+		c.restart() // forgets that the stream was missing
+		time.Sleep(time.Minute)
+		c.add(0, 1, 1)
+		c.stream.Fail(nil)
+	})
+}

@@ -386,3 +386,33 @@ func testLostSegmentBetween(t *testing.T) {
 	c.restart()
 	c.awaitTotal(left, left)
 }
+
+// The rows of an abandoned segment no longer hide other rows of their keys, with or without a restart.
+func TestLostSegmentReleasesKeys(t *testing.T) {
+	f := func(name, how string) {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := startKeyed(t, 1, 2, how)[0]
+				const record = `{"user":%q,"n":%d,"at":%d}`
+				for i, records := range [][]string{
+					{fmt.Sprintf(record, "a", 1, 1), fmt.Sprintf(record, "b", 2, 1)},
+					{fmt.Sprintf(record, "a", 4, 2), fmt.Sprintf(record, "k", 8, 2)},
+					{fmt.Sprintf(record, "c", 16, 1), fmt.Sprintf(record, "k", 32, 1)},
+				} {
+					c.stream.Add(0, records...)
+					c.awaitDurable(i + 1)
+				}
+				seg := c.srv.View().State().TableByName("events").Sorted()[1]
+				lost := &pb.DeleteSegments{TableId: seg.TableId, Segments: []string{seg.Name}, Lost: true}
+				if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: lost}}); err != nil {
+					t.Fatal(err)
+				}
+				c.awaitTotal(4, 1+2+16+32)
+				c.restart()
+				c.awaitTotal(4, 1+2+16+32)
+			})
+		})
+	}
+	f("upsert", keyedFull)
+	f("dedup", `"dedupConfig":{"dedupEnabled":true}`)
+}

@@ -10,7 +10,7 @@ import (
 )
 
 // notePurged records the current log index in each partition whose segments were rewritten to purge
-// rows. Primary-key indexes built before that log index must be rebuilt.
+// rows, or abandoned. Primary-key indexes built before that log index must be rebuilt.
 func (t *tx) notePurged(replaced []*pb.Segment) {
 	for _, seg := range replaced {
 		if p := t.Partition(seg.TableId, seg.Partition); p != nil && p.PurgedIndex < t.Index {

@@ -124,6 +124,10 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				TableId: seg.TableId, Partition: seg.Partition, Generation: seg.Generation, FromOffset: seg.StartOffset, ToOffset: seg.EndOffset,
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(missing), Reason: c.Reason,
 			})
+			// The lost rows must stop hiding other rows of their keys, as they do in an index that is built from now on.
+			if def, err := clusterstate.DecodeTable(t.Table(c.TableId)); err == nil && def.Model().HasKeyIndex() && clusterstate.Visible(seg) {
+				t.notePurged([]*pb.Segment{seg})
+			}
 		}
 		// Allow the batch loads that produced this segment to run again, since their rows are being
 		// deleted. For a retired segment (one kept only for snapshot reads), that was handled at

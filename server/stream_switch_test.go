@@ -10,7 +10,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/servertest"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -164,6 +166,35 @@ func TestResumeInNewStream(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A server must not resolve an offset in the former topic because it has yet to learn of the new one.
+func TestResumeWhileServerLags(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.open = func() ingest.Source {
+			if c.srv.View().State().TableByName("events").Def.Config.Stream.Topic == "events" {
+				return c.stream
+			}
+			other := servertest.NewStream(1)
+			other.SetIdentity("other")
+			other.Add(0, slices.Repeat([]string{`{"n":0}`}, 30)...)
+			return other
+		}
+		c.start()
+		c.makeTable(1, 1000, "")
+		c.add(0, 0, 10)
+		c.awaitEvents(10)
+		c.call("POST", "/tables/events/pauseConsumption", nil)
+		c.awaitPaused()
+		resumeView := c.link.lag.hold(t)
+		c.call("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 1000, "")), `topic.name":"events"`, `topic.name":"other"`, 1)))
+		time.AfterFunc(200*time.Millisecond, resumeView)
+		c.call("POST", "/tables/events/resumeConsumption?consumeFrom=largest", nil)
+		if g := c.gaps(1)[0]; g.ToText != "30" {
+			t.Errorf("gap %v", g)
+		}
+	})
 }
 
 // A seek must not duplicate the records of a stream to which the table returns.

@@ -21,6 +21,9 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 	}
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
+	if !rt.awaitLatestDef(ctx) { // the table may just have got another topic
+		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot look up stream offsets: this server's cluster state is out of date")
+	}
 	src, err := rt.external().Acquire(ctx)
 	if err != nil {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not open the stream: %v", err)

@@ -95,6 +95,7 @@ func (s *Service) EnsureTable(t *clusterview.Table) {
 	}
 	ctx, cancel := context.WithCancel(s.env.Ctx)
 	rt := &tableRuntime{Table: streams.NewTable(ctx, s.env, t.Def, s.cfg.Config), env: s.env, svc: s, cancel: cancel}
+	rt.version.Store(t.Def.Version)
 	fed, kind := t.Def.Source() == schema.SourceStreamAndSQL, "stream"
 	if fed {
 		kind = "writes"

@@ -5,9 +5,11 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/feed"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -25,6 +27,7 @@ type tableRuntime struct {
 	feed         *feed.Feed      // commits the table's stream; idle unless the table has both a stream and SQL writes
 	watermarks   sync.Map        // each partition's *watermark between one consumer and the next, by partition ID
 	discoveredAt time.Time       // when the partitions were listed; owned by register
+	version      atomic.Uint32   // no connection from now on uses a definition before this version
 }
 
 // connect opens the source of the table's consumers.
@@ -65,8 +68,24 @@ func (rt *tableRuntime) update(def *schema.Table) {
 		rt.feed.Stream.Disconnect()
 		rt.svc.deregisterStream(old)
 	}
+	rt.version.Store(def.Version)
 	rt.stream.RequestDiscovery()
 	rt.stream.Wake()
+}
+
+// awaitLatestDef waits until update has applied all changes that were committed before the call, and reports whether it has.
+func (rt *tableRuntime) awaitLatestDef(ctx context.Context) bool {
+	st, current := rt.env.LatestState(ctx)
+	t := st.Tables[rt.Def().ID]
+	if !current || t == nil || t.Def == nil {
+		return false
+	}
+	for rt.version.Load() < t.Def.Version {
+		if !retry.Sleep(ctx, 10*time.Millisecond) {
+			return false
+		}
+	}
+	return true
 }
 
 // sameStream reports whether two configs can share a connection.

@@ -220,6 +220,30 @@ func TestSeekInFormerStream(t *testing.T) {
 	})
 }
 
+// A table continues where it has left a stream, even if it no longer has a segment from that stream.
+func TestReturnToStreamWithoutSegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.stream.SetIdentity("first")
+		c.add(0, 100, 10)
+		c.awaitTotal(10, 1045)
+		c.stream.Recreate(1)
+		c.awaitDurable(1)
+		seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+		drop := &pb.DeleteSegments{TableId: seg.TableId, Segments: []string{seg.Name}}
+		if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: drop}}); err != nil {
+			t.Fatal(err)
+		}
+		c.add(0, 0, 5)
+		c.awaitTotal(5, 10)
+		c.stream.Recreate(1)
+		c.stream.SetIdentity("first")
+		c.add(0, 100, 10)
+		c.add(0, 5, 3)
+		c.awaitEvents(8)
+	})
+}
+
 // Transactional ingestion continues where it has left a stream, or where an operator says.
 func TestTransactionalStreamSwitches(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {

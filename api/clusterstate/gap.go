@@ -8,7 +8,7 @@ import (
 const GapNewStream = "the stream was recreated"
 
 // FormerPosition returns the position at which a stream partition has left the given stream, or nil. p is
-// the partition that holds the table's stream positions, and may be nil.
+// that partition or, with transactional ingestion, the one that holds the table's stream positions. It may be nil.
 func FormerPosition(p *pb.Partition, partition uint32, stream string) *pb.StreamPosition {
 	for _, at := range p.GetFormerPositions() {
 		if at.Partition == partition && at.Stream == stream {

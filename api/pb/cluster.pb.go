@@ -5044,7 +5044,8 @@ type Partition struct {
 	// Bucket 0 only: the committed offsets of transactional stream ingestion.
 	StreamPositions []*StreamPosition `protobuf:"bytes,51,rep,name=stream_positions,json=streamPositions,proto3" json:"stream_positions,omitempty"`
 	ChangeMarks     *ChangeMarks      `protobuf:"bytes,52,opt,name=change_marks,json=changeMarks,proto3" json:"change_marks,omitempty"` // as of stream_positions; cleared when an operator changes an offset
-	// Bucket 0 only: the last positions in streams that have since been replaced, oldest first.
+	// The last positions in streams that have since been replaced, oldest first. With transactional ingestion,
+	// bucket 0 has those of all stream partitions.
 	FormerPositions []*StreamPosition `protobuf:"bytes,53,rep,name=former_positions,json=formerPositions,proto3" json:"former_positions,omitempty"`
 	// Log index of the last purge, or 0. Older primary-key indexes must be rebuilt.
 	PurgedIndex uint64 `protobuf:"varint,320,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`

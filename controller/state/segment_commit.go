@@ -104,7 +104,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 		Serving: ended.Serving, Leaving: ended.Leaving,
 	}
 	if r.NewGeneration {
-		t.startGeneration(next, r.Stream)
+		t.startGeneration(ended, next, r.Stream)
 	}
 	if r.Gap != nil {
 		t.recordGap(ended, r.Gap, next.Generation)

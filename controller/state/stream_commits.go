@@ -46,7 +46,7 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, w *pb.TableWrites) e
 			if i := slices.IndexFunc(r.Gaps, func(g *pb.Gap) bool { return g.Reason == clusterstate.GapNewStream }); i >= 0 && r.From.Stream != "" {
 				p.FormerPositions = withFormerPosition(p.FormerPositions, &pb.StreamPosition{
 					Partition: r.To.Partition, Stream: r.From.Stream, Offset: r.Gaps[i].FromOffset, OffsetText: r.Gaps[i].FromText,
-				})
+				}, maxTransactionalFormerStreams)
 			}
 			p.StreamPositions[at] = r.To
 		}
@@ -66,15 +66,19 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, w *pb.TableWrites) e
 	return nil
 }
 
-// maxFormerStreams limits the replaced streams in which the position of one partition is remembered.
-const maxFormerStreams = 4
+// These constants limit the replaced streams in which the position of one partition is remembered. Transactional
+// ingestion keeps the positions of all partitions in one record, which every commit rewrites.
+const (
+	maxFormerStreams              = 64
+	maxTransactionalFormerStreams = 4
+)
 
 // withFormerPosition returns a copy of list with last added, and without the positions that it makes obsolete.
-func withFormerPosition(list []*pb.StreamPosition, last *pb.StreamPosition) []*pb.StreamPosition {
+func withFormerPosition(list []*pb.StreamPosition, last *pb.StreamPosition, limit int) []*pb.StreamPosition {
 	out, kept := []*pb.StreamPosition{last}, 1
 	for _, old := range slices.Backward(list) {
 		if old.Partition == last.Partition {
-			if old.Stream == last.Stream || kept == maxFormerStreams {
+			if old.Stream == last.Stream || kept == limit {
 				continue
 			}
 			kept++

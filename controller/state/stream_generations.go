@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -11,7 +12,7 @@ import (
 // sequence numbers keep increasing, so package ledger can verify continuity across generations.
 
 // startGeneration makes next the first segment that a partition reads from a re-created stream.
-func (t *tx) startGeneration(next *pb.Segment, stream string) {
+func (t *tx) startGeneration(ended, next *pb.Segment, stream string) {
 	next.Generation++
 	next.Stream = stream
 	p := t.Partition(next.TableId, next.Partition)
@@ -19,8 +20,18 @@ func (t *tx) startGeneration(next *pb.Segment, stream string) {
 		return
 	}
 	p = clone(p)
-	p.Stream, p.Generation = stream, next.Generation
+	switchStream(p, endOf(ended), stream)
+	p.Generation = next.Generation
 	t.setPartition(p)
+}
+
+// switchStream sets the stream of p, and remembers that p has read its former stream up to end.
+func switchStream(p *pb.Partition, end *pb.PartitionEnd, stream string) {
+	if p.Stream != "" && p.Stream != stream {
+		last := &pb.StreamPosition{Partition: p.Id, Stream: p.Stream, Offset: end.Offset, OffsetText: end.OffsetText}
+		p.FormerPositions = withFormerPosition(p.FormerPositions, last, maxFormerStreams)
+	}
+	p.Stream = stream
 }
 
 // changePartition updates the stream identity of a partition that has none yet or is not being
@@ -35,7 +46,7 @@ func (t *tx) changePartition(old, in *pb.Partition) {
 	case old.Stream == "" && !old.Done:
 		p.Stream = in.Stream
 		t.adoptStream(p)
-	case old.Done && old.Stream != "" && old.End != nil && !t.wasRead(old, in.Stream):
+	case old.Done && old.Stream != "" && old.End != nil && clusterstate.FormerPosition(old, old.Id, in.Stream) == nil:
 		t.reopenPartition(p, in)
 	case !old.Opened:
 		p.Stream, p.Parents = in.Stream, in.Parents
@@ -44,16 +55,6 @@ func (t *tx) changePartition(old, in *pb.Partition) {
 		return
 	}
 	t.setPartition(p)
-}
-
-// wasRead reports whether p has a segment from the stream.
-func (t *tx) wasRead(p *pb.Partition, stream string) bool {
-	for seg := range t.PartitionSegments(p.TableId, p.Id) {
-		if seg.Stream == stream {
-			return true
-		}
-	}
-	return false
 }
 
 // adoptStream copies the partition's stream ID to its consuming segment, if that segment has none
@@ -74,7 +75,8 @@ func (t *tx) adoptStream(p *pb.Partition) {
 // switch as an offset gap.
 func (t *tx) reopenPartition(p, in *pb.Partition) {
 	end := p.End
-	p.Stream, p.Parents = in.Stream, in.Parents
+	switchStream(p, end, in.Stream)
+	p.Parents = in.Parents
 	p.Generation++
 	p.Done, p.Opened = false, false
 	p.StartOffset, p.StartOffsetText = in.StartOffset, in.StartOffsetText

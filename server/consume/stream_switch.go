@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -54,11 +55,11 @@ func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) er
 	start, request := e.Start, c.resumeRequest()
 	if e.Is != "" && request.GetStream() == e.Is {
 		start = ingest.Offset(request.SkipTo)
-	} else if last := c.lastSegmentOf(e.Is); last != nil {
+	} else if last := c.formerPosition(e.Is); last != nil {
 		if !c.switchTimer.Confirm(e.Is) {
 			return fmt.Errorf("%w; the table has consumed this stream before, and will resume from its previous position if the change persists", e)
 		}
-		start = ingest.Offset(last.EndOffset)
+		start = ingest.Offset(last.Offset)
 	}
 	if request.GetFrom() != pinotconf.ResumeLast {
 		if id := c.serverWithMoreRows(ctx); id != "" {
@@ -97,18 +98,13 @@ func (c *Consumer) switchReason(e *ingest.ReplacedError) string {
 	return e.Error()
 }
 
-// lastSegmentOf returns the partition's last ended segment from a stream, or nil.
-func (c *Consumer) lastSegmentOf(stream string) (last *pb.Segment) {
+// formerPosition returns the position at which the partition has left a stream, or nil.
+func (c *Consumer) formerPosition(stream string) *pb.StreamPosition {
 	t := c.env.View.State().Tables[c.table.ID]
-	if t == nil || stream == "" {
+	if t == nil {
 		return nil
 	}
-	for s := range t.From(c.seg.Partition, 0) {
-		if s.Stream == stream && len(s.EndOffset) > 0 && (last == nil || s.Sequence > last.Sequence) {
-			last = s
-		}
-	}
-	return last
+	return clusterstate.FormerPosition(t.Partitions[c.seg.Partition], c.seg.Partition, stream)
 }
 
 // reconnectReplaced makes a table's consumers reconnect if parts shows a different stream identity

@@ -15,12 +15,15 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -136,6 +139,42 @@ func testPushAgain(t *testing.T) {
 	p.checkSegments("a~4:1")
 	p.checkRequests(t, []requestCase{{"POST", "/segments/events/delete", `["a"]`, 200, "Deleted 1"}})
 	p.checkSegments("")
+}
+
+// Pushing an Alluvium segment must not duplicate the rows that a task has moved from it to another segment.
+func TestPushAfterMerge(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		p := newPusher(t)
+		table := p.State().TableOfType("events", "OFFLINE").Id
+		apply := func(cmd *pb.Command) uint64 {
+			t.Helper()
+			res, err := p.Propose(t.Context(), cmd)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return res.Index
+		}
+		rewrite := func(from, to string) {
+			seg := proto.CloneOf(p.State().Segment(from))
+			seg.Name, seg.Uri = to, "file:///"+to
+			job := apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: schema.TaskMerge, TableId: table}}}})
+			load := apply(&pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: &pb.BeginSwap{Job: job, Worker: "w", TableId: table, Replaces: []string{from}}}})
+			apply(&pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{Load: load, Segments: []*pb.Segment{seg}}}})
+			apply(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: load, Segments: 1}}})
+			apply(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: table, Segments: []string{from}}}})
+		}
+		file, other := string(p.segmentFile("a", nil, 1, 2)), string(p.segmentFile("a", nil, 1, 2, 3))
+		p.push("/segments", file, 200, "segment: a of")
+		rewrite("a", "b")
+		rewrite("b", "c")
+		p.push("/segments", file, 200, "segment: a of") // a retry
+		p.push("/segments?allowRefresh=false", file, 409, "allowRefresh")
+		p.push("/segments", other, 409, "merged or compacted into segment c")
+		p.checkSegments("c:2")
+		p.checkRequests(t, []requestCase{{"DELETE", "/segments/events/c", "", 200, "c deleted"}})
+		p.push("/segments", other, 200, "segment: a of")
+		p.checkSegments("a:3")
+	})
 }
 
 // A segment push aborts an unfinished push of the same segment that a crashed controller left

@@ -2700,7 +2700,9 @@ type Segment struct {
 	// Set on segments that a background task produced: the batch loads that contributed rows, the
 	// sequence of the last input segment, and the numbers of input rows that were purged and rolled
 	// up.
-	Origins      []uint64 `protobuf:"varint,48,rep,packed,name=origins,proto3" json:"origins,omitempty"`
+	Origins []uint64 `protobuf:"varint,48,rep,packed,name=origins,proto3" json:"origins,omitempty"`
+	// The hashed names of the loaded segments whose rows tasks have moved, in any number of steps, into this one.
+	FormerNames  []uint64 `protobuf:"fixed64,710,rep,packed,name=former_names,json=formerNames,proto3" json:"former_names,omitempty"`
 	LastSequence uint64   `protobuf:"varint,49,opt,name=last_sequence,json=lastSequence,proto3" json:"last_sequence,omitempty"` // 0 means equal to sequence
 	// How many numbers from sequence to last_sequence no segment has had. The controller reserves them when it ends a
 	// segment of a write partition, so that the segment can be split.
@@ -3066,6 +3068,13 @@ func (x *Segment) GetReread() uint64 {
 func (x *Segment) GetOrigins() []uint64 {
 	if x != nil {
 		return x.Origins
+	}
+	return nil
+}
+
+func (x *Segment) GetFormerNames() []uint64 {
+	if x != nil {
+		return x.FormerNames
 	}
 	return nil
 }
@@ -20133,7 +20142,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
 	"configJson\x12#\n" +
 	"\fintermediate\x18\xa5\x03 \x01(\bR\fintermediate\x12,\n" +
-	"\x11converted_columns\x18\xa6\x03 \x03(\rR\x10convertedColumns\"\xc5\x0f\n" +
+	"\x11converted_columns\x18\xa6\x03 \x03(\rR\x10convertedColumns\"\xe9\x0f\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -20184,7 +20193,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"commitJobs\x12\x18\n" +
 	"\arereads\x18. \x01(\tR\arereads\x12\x16\n" +
 	"\x06reread\x18/ \x01(\x04R\x06reread\x12\x18\n" +
-	"\aorigins\x180 \x03(\x04R\aorigins\x12#\n" +
+	"\aorigins\x180 \x03(\x04R\aorigins\x12\"\n" +
+	"\fformer_names\x18\xc6\x05 \x03(\x06R\vformerNames\x12#\n" +
 	"\rlast_sequence\x181 \x01(\x04R\flastSequence\x12(\n" +
 	"\x0fspare_sequences\x18\xd9\x04 \x01(\x04R\x0espareSequences\x12\x16\n" +
 	"\x06purged\x182 \x01(\x04R\x06purged\x12\x1b\n" +

@@ -278,11 +278,23 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 	if tab, err = mgr.pushTarget(ctx, p, footer.Meta.Table, name); err != nil {
 		return nil, "", err
 	}
-	old := mgr.Cluster.State().Segment(name)
+	st, key := mgr.Cluster.State(), fmt.Sprintf("upload-%s-%08x", name, f.CRC)
+	old, merged := st.Segment(name), st.MergedInto(tab.Id, name)
+	if st.AnnouncedBy(tab.Id, name) != nil { // startReplaceSegments has said what the segment replaces
+		merged = nil
+	}
 	there := old != nil && old.TableId == tab.Id && clusterstate.Visible(old)
 	// The push is a no-op if the table already has a segment with this name and checksum.
-	if err := p.checkRefresh(name, there); err != nil || there && old.Crc == f.CRC {
+	if err := p.checkRefresh(name, there || merged != nil); err != nil || there && old.Crc == f.CRC {
 		return tab, name, err
+	}
+	if merged != nil {
+		for l := range st.TableLoads(tab.Id) {
+			if l.Key == key && l.Status == pb.LoadStatus_LOAD_COMMITTED && !l.Superseded {
+				return tab, name, nil // a retry
+			}
+		}
+		return nil, "", apierr.Conflict("cannot replace segment %s: it has been merged or compacted into segment %s", name, merged.Name)
 	}
 	if err := mgr.clearName(ctx, tab, name); err != nil {
 		return nil, "", err
@@ -292,7 +304,7 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 		_, err = mgr.stageFile(ctx, tab, l, name, f)
 		return tab, name, err
 	}
-	l, err := mgr.Begin(ctx, &pb.BeginLoad{TableId: tab.Id, Key: fmt.Sprintf("upload-%s-%08x", name, f.CRC), Mode: pb.LoadMode_LOAD_APPEND})
+	l, err := mgr.Begin(ctx, &pb.BeginLoad{TableId: tab.Id, Key: key, Mode: pb.LoadMode_LOAD_APPEND})
 	if err != nil || l.Status == pb.LoadStatus_LOAD_COMMITTED {
 		return tab, name, err
 	}

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -138,15 +139,33 @@ func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segme
 	if !clusterstate.CoversOffsetRange(t.Table(l.TableId).Type, seg) {
 		seg.Sequence = t.Index
 	}
-	seg.Origins = nil
+	seg.Origins, seg.FormerNames = nil, nil
 	for _, o := range old {
+		seg.FormerNames = append(seg.FormerNames, o.FormerNames...)
+		if !clusterstate.CoversOffsetRange(t.Table(l.TableId).Type, o) { // the files of other segments cannot be pushed
+			seg.FormerNames = append(seg.FormerNames, xxhash.Sum64String(o.Name))
+		}
 		for _, id := range originsOf(o) {
 			if !slices.Contains(seg.Origins, id) {
 				seg.Origins = append(seg.Origins, id)
 			}
 		}
 	}
+	slices.Sort(seg.FormerNames)
+	seg.FormerNames = slices.Compact(seg.FormerNames)
 	return seg
+}
+
+// MergedInto returns a visible segment into which tasks have moved rows of the loaded segment with that name, or nil.
+// It scans the table.
+func (s *State) MergedInto(tableID uint32, name string) *pb.Segment {
+	hash := xxhash.Sum64String(name)
+	for seg := range s.TableSegments(tableID) {
+		if _, found := slices.BinarySearch(seg.FormerNames, hash); found && clusterstate.Visible(seg) {
+			return seg
+		}
+	}
+	return nil
 }
 
 // originsOf returns the IDs of the batch loads that contributed rows to seg.

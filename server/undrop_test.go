@@ -90,3 +90,38 @@ func TestUndropFailsAfterAConcurrentRevoke(t *testing.T) {
 		}
 	})
 }
+
+// delayedDDL is a controller that calls before ahead of each DDL request.
+type delayedDDL struct {
+	api.Controller
+	before func()
+}
+
+func (d *delayedDDL) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	d.before()
+	return d.Controller.ApplyDDL(ctx, r)
+}
+
+// A statement on a dropped table fails if its owner or schema changes after the broker has authorized it.
+func TestDroppedTableChangesConcurrently(t *testing.T) {
+	f := func(statement, concurrent, want string) {
+		t.Run(statement+"/"+concurrent, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newArchivedCluster(t)
+				c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"24h"}`))
+				c.exec("CREATE ROLE eve; CREATE ROLE bob; CREATE SCHEMA s; GRANT ALL ON SCHEMA s TO eve; CREATE TABLE s.t (n int); ALTER TABLE s.t OWNER TO eve")
+				c.exec("DROP TABLE s.t")
+				conn := connectTo(t, &delayedDDL{c.ctl, func() { c.exec(concurrent) }}, &writeSteps{Controller: c.ctl, c: c.cluster})
+				if _, err := conn.Exec(t.Context(), "SET ROLE eve"); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := conn.Exec(t.Context(), statement); !strings.Contains(fmt.Sprint(err), want) {
+					t.Errorf("got %v, want %q", err, want)
+				}
+			})
+		})
+	}
+	f("UNDROP TABLE s.t", "REASSIGN OWNED BY eve TO bob", "was changed concurrently")
+	f("UNDROP TABLE s.t", "DROP SCHEMA s", "was dropped or replaced concurrently")
+	f("PURGE DROPPED TABLE s.t", "REASSIGN OWNED BY eve TO bob", "was changed concurrently")
+}

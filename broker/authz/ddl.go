@@ -42,6 +42,7 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 		return err
 	}
 	owners := expectedOwners{}
+	maps.Copy(owners, first.ExpectedOwners) // those of dropped tables
 	first.ExpectedOwners = owners
 	for _, cmd := range cmds {
 		err := checkDefinitionSize(cmd)
@@ -96,9 +97,13 @@ func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
 	return az.checkCreateIn(cmd, az.Privileges().Model().Schema(cmp.Or(space, schema.PublicSchema)))
 }
 
-// CheckUndrop authorizes UNDROP TABLE for the owner of the dropped table named raw. It sets cmd.Owner and cmd.ExpectedRoles.
+// CheckUndrop authorizes UNDROP TABLE for the owner of the dropped table named raw. It sets cmd.Owner,
+// cmd.ExpectedRoles and cmd.ExpectedSchemas.
 func (az *Checker) CheckUndrop(cmd *pb.Command, raw string) error {
 	cmd.ExpectedRoles = az.expectedRoles(nil)
+	if space, _ := schema.SplitSchema(raw); space != "" {
+		cmd.ExpectedSchemas = map[string]uint32{space: az.Identity().Model.Schema(space).ID}
+	}
 	if err := az.CheckDDL(); err != nil || az.Privileges().Can(access.Administer) {
 		return err
 	}

@@ -38,7 +38,11 @@ func (s *State) checkExpectations(cmd *pb.Command) error {
 		}
 	}
 	for id, owner := range cmd.ExpectedOwners {
-		if s.Owner(id) != owner && (s.Table(id) != nil || s.Object(id) != nil) {
+		actual, exists := s.Owner(id), s.Table(id) != nil || s.Object(id) != nil
+		if parts := s.DroppedParts(id); parts != nil {
+			actual, exists = s.TableOwner(parts[0].Table), true
+		}
+		if exists && actual != owner {
 			return apierr.Conflict("the owner of an object that the statement changes was changed concurrently")
 		}
 	}

@@ -36,7 +36,7 @@ func undropTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 		return tag, err
 	}
 	d := list[0]
-	cmds := []*pb.Command{{Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: d.Id}}}}
+	cmds := []*pb.Command{{ExpectedOwners: map[uint32]string{d.Id: d.Owner}, Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: d.Id}}}}
 	if err := env.Authz.CheckUndrop(cmds[0], d.Name); err != nil {
 		return tag, err
 	}
@@ -162,10 +162,11 @@ func purgeDroppedTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p
 		return tag, err
 	}
 	purge := &pb.PurgeDroppedTables{}
+	cmd := &pb.Command{ExpectedOwners: map[uint32]string{}, Body: &pb.Command_PurgeDroppedTables{PurgeDroppedTables: purge}}
 	for _, d := range list {
-		purge.TableIds = append(purge.TableIds, d.Id)
+		purge.TableIds, cmd.ExpectedOwners[d.Id] = append(purge.TableIds, d.Id), d.Owner
 	}
-	return tag, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, &pb.Command{Body: &pb.Command_PurgeDroppedTables{PurgeDroppedTables: purge}})
+	return tag, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
 }
 
 // findDropped returns the dropped tables of a name that the session owns, most recently dropped first.

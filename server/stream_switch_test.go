@@ -11,7 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/servertest"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -184,6 +186,35 @@ func TestResumeInNewStream(t *testing.T) {
 	}
 }
 
+// A server must not resolve an offset in the former topic because it has yet to learn of the new one.
+func TestResumeWhileServerLags(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.open = func() ingest.Source {
+			if c.srv.View().State().TableByName("events").Def.Config.Stream.Topic == "events" {
+				return c.stream
+			}
+			other := servertest.NewStream(1)
+			other.SetIdentity("other")
+			other.Add(0, slices.Repeat([]string{`{"n":0}`}, 30)...)
+			return other
+		}
+		c.start()
+		c.makeTable(1, 1000, "")
+		c.add(0, 0, 10)
+		c.awaitEvents(10)
+		c.call("POST", "/tables/events/pauseConsumption", nil)
+		c.awaitPaused()
+		resumeView := c.link.lag.hold(t)
+		c.call("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 1000, "")), `topic.name":"events"`, `topic.name":"other"`, 1)))
+		time.AfterFunc(200*time.Millisecond, resumeView)
+		c.call("POST", "/tables/events/resumeConsumption?consumeFrom=largest", nil)
+		if g := c.gaps(1)[0]; g.ToText != "30" {
+			t.Errorf("gap %v", g)
+		}
+	})
+}
+
 // A seek must not duplicate the records of a stream to which the table returns.
 func TestSeekInFormerStream(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
@@ -204,6 +235,30 @@ func TestSeekInFormerStream(t *testing.T) {
 		if len(plan.Moves) != 1 || !strings.Contains(plan.Moves[0].Problem, "up to offset 10") {
 			t.Errorf("plan: %+v", plan)
 		}
+	})
+}
+
+// A table continues where it has left a stream, even if it no longer has a segment from that stream.
+func TestReturnToStreamWithoutSegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.stream.SetIdentity("first")
+		c.add(0, 100, 10)
+		c.awaitTotal(10, 1045)
+		c.stream.Recreate(1)
+		c.awaitDurable(1)
+		seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+		drop := &pb.DeleteSegments{TableId: seg.TableId, Segments: []string{seg.Name}}
+		if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: drop}}); err != nil {
+			t.Fatal(err)
+		}
+		c.add(0, 0, 5)
+		c.awaitTotal(5, 10)
+		c.stream.Recreate(1)
+		c.stream.SetIdentity("first")
+		c.add(0, 100, 10)
+		c.add(0, 5, 3)
+		c.awaitEvents(8)
 	})
 }
 

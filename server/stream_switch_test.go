@@ -238,6 +238,27 @@ func TestSeekInFormerStream(t *testing.T) {
 	})
 }
 
+// A seek in a stream that the table never reaches is no permission to skip a later gap in its own stream.
+func TestSeekInOtherStreamSkipsNoGap(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.stream.SetIdentity("first")
+		c.add(0, 0, 10)
+		c.awaitEvents(10)
+		c.call("POST", "/tables/events/pauseConsumption", nil)
+		c.awaitPaused()
+		c.add(0, 10, 30)
+		c.stream.SetIdentity("second")
+		c.callJSON("POST", "/v1/tables/events/offsets", `{"to":"largest"}`, new(any))
+		c.stream.SetIdentity("first")
+		c.stream.Trim(0, 20)
+		c.call("POST", "/tables/events/resumeConsumption", nil)
+		c.awaitStopped()
+		c.call("POST", "/tables/events/resumeConsumption", nil)
+		c.awaitResumed(30)
+	})
+}
+
 // A table continues where it has left a stream, even if it no longer has a segment from that stream.
 func TestReturnToStreamWithoutSegments(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {

@@ -301,7 +301,10 @@ func checkColumn(col *segment.ColumnMeta, def *schema.Table) error {
 		if f.ID != col.ID {
 			continue
 		}
-		if f.Name != col.Name || f.Type != col.Type {
+		if f.Name != col.Name {
+			return fmt.Errorf("column %q with id %d is named %q in the table", col.Name, col.ID, f.Name)
+		}
+		if f.Type != col.Type {
 			return fmt.Errorf("column %q has type %v, but table column %q has type %v", col.Name, col.Type, f.Name, f.Type)
 		}
 		return nil

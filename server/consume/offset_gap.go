@@ -27,7 +27,8 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 		return c.handleLostWrites(ctx, out)
 	}
 	def := c.rt.Def() // any later config change triggers a retry
-	if request := c.resumeRequest(); request != nil {
+	// A pending seek in another stream says nothing about this one.
+	if request := c.resumeRequest(); request != nil && (request.Stream == "" || request.From == pinotconf.ResumeLast) {
 		s, err := c.resolveResume(ctx, request, out)
 		if err != nil {
 			c.rejectResume(ctx, def, request, fmt.Errorf("%w; %w", err, c.reader.GapError(out)))
@@ -179,10 +180,10 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	c.env.Health.Set(c.gapKey(), "stopped: "+why.Error())
 	c.stops.reportStopped(ctx, why)
 	for end := time.Now().Add(streams.GapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
+		c.reader.Sleep(ctx, 250*time.Millisecond) // first, because a request that cannot take effect stays pending
 		if c.endedSeg.Load() != nil || c.rt.Def() != def || c.resumeRequest() != nil || c.commitRequested() {
 			return
 		}
-		c.reader.Sleep(ctx, 250*time.Millisecond)
 	}
 }
 

@@ -98,7 +98,6 @@ func (c *Consumer) awaitRowsOf(ctx context.Context, server string) error {
 		"ingestion resumes when that server returns or is removed from the cluster; "+
 		"use POST /tables/%s/resumeConsumption to resume now without the rows",
 		server, c.src.FormatOffset(c.next), c.table.Name))
-	c.reader.Sleep(ctx, time.Second) // stop does not wait while a seek or a forced commit is pending
 	return nil
 }
 

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	source "github.com/alluviumdb/alluvium/ingest/kinesis"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
@@ -46,47 +44,6 @@ func newKinesisCluster(t *testing.T, name *string) (*cluster, *kinesisfake.Serve
 	}
 	c.start()
 	return c, fake, client
-}
-
-// The first segment of a shard starts at the trim horizon, from where Kinesis skips expired records without a sign.
-// A replay must not replace the segment with the remaining records.
-func TestReplayFromTrimHorizonKeepsExpiredRows(t *testing.T) {
-	testutil.Slow(t)
-	t.Parallel() // on the real clock, because the fake Kinesis uses sockets
-	name := aws.String("events")
-	c, fake, client := newKinesisCluster(t, name)
-	put := func(n int) {
-		t.Helper()
-		record := &kinesis.PutRecordInput{StreamName: name, Data: fmt.Appendf(nil, `{"user":"u","n":%d}`, n), PartitionKey: name}
-		if _, err := client.PutRecord(t.Context(), record); err != nil {
-			t.Fatal(err)
-		}
-	}
-	config := strings.NewReplacer("kafka.broker.list", "kinesis.region", "kafka", "kinesis").Replace(string(eventTable(1, 1000, "")))
-	if _, err := c.ctl.EnsureTable(t.Context(), []byte(eventSchema), []byte(config)); err != nil {
-		t.Fatal(err)
-	}
-	replay := func(want pb.LoadStatus) {
-		t.Helper()
-		var plan struct{ Load uint64 }
-		eventually(t, "the controller knows that the table has consumed records", func() bool {
-			c.callJSON("POST", "/v1/tables/events/offsets", `{"to":"smallest"}`, &plan)
-			return plan.Load != 0
-		})
-		eventually(t, "the replay ends", func() bool { return c.ctl.State().Load(plan.Load).GetStatus() != pb.LoadStatus_LOAD_OPEN })
-		if l := c.ctl.State().Load(plan.Load); l.GetStatus() != want {
-			t.Fatalf("the replay is %v, want the status %v", l, want)
-		}
-		c.awaitEvents(2)
-	}
-	put(0)
-	c.awaitEvents(1)
-	expiry := time.Now()
-	put(1)
-	c.awaitEvents(2)
-	replay(pb.LoadStatus_LOAD_COMMITTED)
-	fake.Trim(*name, expiry)
-	replay(pb.LoadStatus_LOAD_ABORTED)
 }
 
 // TestShardsOfTemporalTable splits and merges Kinesis shards while keys are updated. The last

@@ -127,6 +127,9 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 		if errors.Is(err, ingest.ErrEndOfPartition) {
 			return nil // the end offset is past the last record of a closed partition
 		}
+		if r.findsExpired(b, err) {
+			return r.abortReread(ctx)
+		}
 		if err != nil {
 			return r.replayError(err)
 		}
@@ -136,6 +139,31 @@ func (r *replayer) readToEnd(ctx context.Context, s *Service, rt *tableRuntime) 
 		}
 	}
 	return nil
+}
+
+// findsExpired reports whether the result of a fetch shows that the stream no longer has all records of the segment
+// that r.seg is to replace.
+func (r *replayer) findsExpired(b *ingest.RawBatch, err error) bool {
+	original := r.env.View.State().Segment(r.seg.TableId, r.seg.Rereads)
+	if original == nil || !r.seg.Staged || r.seg.Status != pb.SegmentStatus_SEGMENT_ENDED {
+		return false
+	}
+	if err != nil {
+		var out *ingest.OutOfRangeError
+		return errors.As(err, &out) && out.Earliest > out.Wanted
+	}
+	// Kinesis, which cannot count records, reports a loss only with the next record. Until then the shard looks idle.
+	end := ingest.Offset(r.seg.EndOffset)
+	return len(b.Records) == 0 && b.Lag == 0 && r.records < original.Records && b.Next < end && r.reader.Source().Distance(b.Next, end) < 0
+}
+
+// abortReread aborts the load that r.seg belongs to because records have expired. It always returns an error.
+func (r *replayer) abortReread(ctx context.Context) error {
+	why := fmt.Errorf("records of segment %s may have expired from the stream: seek to a time after the end of that segment", r.seg.Rereads)
+	ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
+	defer cancel()
+	_, err := r.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: r.seg.Load, Reason: why.Error()}}})
+	return errors.Join(why, err)
 }
 
 // proposeSplit asks the controller to split the segment after the rows that have been read.

@@ -41,6 +41,7 @@ type Position struct {
 	Offset Offset
 	// Mark is the fingerprint of a record before Offset (see RawBatch.Mark), or "" if unknown. The
 	// reader uses it to detect that the stream was truncated or, if the source has no stream IDs, recreated.
+	// It can also be a RawBatch.StartMark.
 	Mark string
 }
 
@@ -133,6 +134,9 @@ type RawBatch struct {
 	Mark string
 	// MarkOf returns the fingerprint of record i. It is nil if the source needs no fingerprint.
 	MarkOf func(i int) string
+	// StartMark identifies the first record if the reader's start offset does not, like the trim horizon of Kinesis,
+	// which moves. A reader that is opened at that offset with this mark starts at the same record, or reports its loss.
+	StartMark string
 	// Origin is the file that the records come from, if any.
 	Origin string
 	// SkippedRows is for sources whose offsets count rows, and whose batches hold one block of rows. It is
@@ -146,7 +150,7 @@ type RawBatch struct {
 func (b *RawBatch) SplitAt(n int) (first, second *RawBatch) {
 	x, y := *b, *b
 	x.Records, x.Next, x.Mark = b.Records[:n], b.Offset(n), ""
-	y.Records, y.Offset = b.Records[n:], func(i int) Offset { return b.Offset(n + i) }
+	y.Records, y.StartMark, y.Offset = b.Records[n:], "", func(i int) Offset { return b.Offset(n + i) }
 	if b.MarkOf != nil {
 		x.Mark, y.MarkOf = b.MarkOf(n-1), func(i int) string { return b.MarkOf(n + i) }
 	}

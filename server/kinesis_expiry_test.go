@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -120,4 +122,73 @@ func TestReplayOfExpiredSegmentsAborts(t *testing.T) {
 			c.awaitEvents(rows)
 		})
 	}
+}
+
+// A consuming segment that is read again must start at the same record, although the trim horizon has moved on.
+func TestUndropReportsExpiredFirstRecords(t *testing.T) {
+	c := newKinesisEvents(t, 0)
+	expire := c.put(0)
+	c.put(1)
+	c.createTable(1, 1000)
+	c.awaitEvents(2)
+	c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"24h"}`))
+	c.srv.Close()
+	c.dropAndUndrop("events", expire)
+	c.loseDisk()
+	if reason := c.awaitStopped(); !strings.Contains(reason, "expired") {
+		t.Errorf("the partition has stopped because %s", reason)
+	}
+	c.call("POST", "/tables/events/resumeConsumption", nil)
+	c.awaitResumed(1)
+	c.gaps(1)
+}
+
+// The oldest record of a full stream can expire as soon as a new table has fetched it.
+func TestFirstRecordExpiresAfterItsFetch(t *testing.T) {
+	c := newKinesisEvents(t, 0)
+	expire := c.put(0)
+	c.put(1)
+	loseResponse := func() (before, after bool) { expire(); return false, c.link.cut.Swap(nil) != nil }
+	c.link.cut.Store(&loseResponse)
+	c.createTable(1, 1000)
+	c.awaitEvents(2)
+	if c.link.cut.Load() != nil {
+		t.Error("the rows are visible before the controller knows the first record")
+	}
+	c.put(2)
+	c.awaitEvents(3)
+}
+
+// The slow replica has learned of the segment before the other replica has chosen its first record.
+func TestReplicasStartAtTheSameRecord(t *testing.T) {
+	c := newKinesisEvents(t, 0)
+	b := *c.cluster
+	b.id, b.data, b.link = "Server_test_2", c.data+"2", &link{Controller: c.ctl}
+	fetch := make(chan struct{})
+	b.open = func() ingest.Source { return delayedSource{c.open(), fetch} }
+	b.start()
+	eventually(t, "the second server is known", func() bool { return c.ctl.State().Instance(b.id) != nil })
+	c.createTable(2, 1000)
+	eventually(t, "the slow replica has a consumer", func() bool { return len(b.srv.consumers.All()) > 0 })
+	expire := c.put(0)
+	c.put(1)
+	c.awaitEvents(2)
+	c.flushJournals()
+	expire()
+	close(fetch)
+	b.awaitEvents(2)
+}
+
+// delayedSource opens no reader until ready is closed.
+type delayedSource struct {
+	ingest.Source
+	ready <-chan struct{}
+}
+
+func (s delayedSource) Open(ctx context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
+	select {
+	case <-s.ready:
+	case <-ctx.Done():
+	}
+	return s.Source.Open(ctx, partition, at)
 }

@@ -9778,7 +9778,7 @@ type EndSegmentRequest struct {
 	PartitionDone   bool                   `protobuf:"varint,9,opt,name=partition_done,json=partitionDone,proto3" json:"partition_done,omitempty"`
 	TimeMicros      int64                  `protobuf:"varint,10,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	// One of rows, bytes, blocks, time, memory, full, schema, force, pause, shard_end, gap, skip or
-	// new_stream.
+	// new_stream. See clusterstate.ReasonFirstRecord for a request that does not end the segment.
 	Reason string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
 	Gap    *Gap   `protobuf:"bytes,12,opt,name=gap,proto3" json:"gap,omitempty"` // the next segment starts at gap.to_offset
 	// The stream was re-created: gap.to_offset is in the new stream, and the next segment starts a

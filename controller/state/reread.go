@@ -125,7 +125,7 @@ func (t *tx) checkReservedSeqs(l *pb.Load) error {
 }
 
 // checkNoneExpired rejects a re-ingestion from Kinesis that has found fewer records than the original segment had.
-// The first segment of a shard can start at the trim horizon, which moves on without a sign. Kafka reports
+// Readers infer a loss from the age of their position, which fails if the retention has grown since. Kafka reports
 // expired offsets, and its compaction removes records on purpose.
 func (t *tx) checkNoneExpired(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_REREAD {

@@ -27,6 +27,9 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return &pb.EndSegmentResponse{Ended: seg, Next: t.following(seg)}, nil
 	}
+	if r.Reason == clusterstate.ReasonFirstRecord {
+		return &pb.EndSegmentResponse{Ended: t.markStart(seg, r.EndMark)}, nil
+	}
 	resume := t.Partition(seg.TableId, seg.Partition).GetResume()
 	if err := checkEnd(seg, r); err != nil {
 		return nil, err
@@ -54,6 +57,17 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	t.carryDeletes(ended, res.Next)
 	t.carrySkip(resume, ended, res.Next)
 	return res, nil
+}
+
+// markStart fixes the first record of a consuming segment whose start offset does not identify it. The first
+// proposal wins.
+func (t *tx) markStart(seg *pb.Segment, mark string) *pb.Segment {
+	if seg.StartMark == "" {
+		seg = clone(seg)
+		seg.StartMark = mark
+		t.setSegment(seg)
+	}
+	return seg
 }
 
 // ownSegment returns the named segment, or a fencing error if the instance is not one of its
@@ -102,6 +116,9 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 		StartOffset: ended.EndOffset, StartOffsetText: ended.EndOffsetText, StartMark: r.EndMark,
 		FirstSeq: ended.FirstSeq + ended.Rows + taken, Stream: ended.Stream, Generation: ended.Generation,
 		Serving: ended.Serving, Leaving: ended.Leaving,
+	}
+	if r.Gap == nil && r.EndMark == "" && ended.Records == 0 { // the proposer may have missed markStart
+		next.StartMark = ended.StartMark
 	}
 	if r.NewGeneration {
 		t.startGeneration(next, r.Stream)

@@ -329,6 +329,24 @@ func TestEndSegmentAgain(t *testing.T) {
 	}
 }
 
+// A replica can end an empty segment without knowing that another one has served rows from its first record.
+func TestFirstRecordOfEmptySegmentIsKept(t *testing.T) {
+	m := newMachine(t)
+	id := m.table()
+	seg := m.last(id, 0)
+	for _, r := range []*pb.EndSegmentRequest{
+		{Reason: clusterstate.ReasonFirstRecord, EndMark: "winner"},
+		{Reason: clusterstate.ReasonFirstRecord, EndMark: "loser"},
+		{Reason: "force", EndOffset: seg.StartOffset},
+	} {
+		r.Segment, r.InstanceId = seg.Name, seg.Replicas[0]
+		m.must(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: r}}})
+	}
+	if next := m.last(id, 0); next.Sequence != 1 || next.StartMark != "winner" {
+		t.Errorf("the next segment is %v", next)
+	}
+}
+
 func TestShards(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()

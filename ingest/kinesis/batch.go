@@ -73,6 +73,9 @@ func (bt *batcher) next() *ingest.RawBatch {
 		}
 	}
 	clear(bt.unpacked)
+	if bt.from.kind == atHorizon {
+		b.StartMark, bt.from = aws.ToString(records[0].SequenceNumber), to
+	}
 	b.Offset = func(i int) ingest.Offset {
 		at, err := sequencePosition(aws.ToString(records[origins[i].record].SequenceNumber))
 		if err != nil {

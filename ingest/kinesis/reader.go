@@ -15,6 +15,9 @@ import (
 // the buffer of a subscription. An empty batch signals that it is caught up.
 func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position) (ingest.Reader, error) {
 	at, err := decodeOffset(from.Offset)
+	if err == nil && at.kind == atHorizon && from.Mark != "" { // see ingest.RawBatch.StartMark
+		at, err = sequencePosition(from.Mark)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -97,6 +97,9 @@ func (c *Consumer) pollTimeout() time.Duration {
 
 // Append implements streams.Sink. It publishes the rows of a batch together with its offset.
 func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records int, err error) {
+	if !c.agreeOnFirstRecord(ctx, b) {
+		return 0, nil
+	}
 	if c.completion.catchingUp() {
 		b = truncateBatch(b, ingest.Offset(c.completion.goal.EndOffset))
 	} else if seg := c.endReachedInState(); seg != nil {

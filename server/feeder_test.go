@@ -400,6 +400,9 @@ func TestReplayIncludesClosedShards(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // the table reaches the end of each closed shard
 		c.stream.ExpirePartition(0)
+		// The table would end up with the old version of key 2.
+		c.post("/v1/tables/latest/offsets", `{"to":"smallest","partitions":[1]}`, http.StatusConflict)
+		c.post("/v1/tables/latest/offsets", `{"to":"smallest","offsets":{"4":"largest"}}`, http.StatusConflict)
 		var plan struct{ Moves []struct{ Partition int } }
 		c.callJSON("POST", "/v1/tables/latest/offsets", `{"to":"smallest"}`, &plan)
 		if got, want := fmt.Sprint(plan.Moves), "[{1} {2} {3} {4}]"; got != want {

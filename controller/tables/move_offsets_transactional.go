@@ -2,10 +2,12 @@ package tables
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -85,7 +87,7 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 	for _, o := range res.Partitions {
 		m, move := planTransactionalMove(positions[o.Partition], clusterstate.FormerPosition(streamState, o.Partition, o.Stream), o)
 		if m.Action == moveRecommit {
-			m.Problem = replayProblem(def)
+			m.Problem = cmp.Or(replayProblem(def), shardOrderProblem(positions, wanted, o.Partition))
 		}
 		if purged && m.Action == moveRecommit {
 			m.Note += "; " + purgedRowsWarning
@@ -106,6 +108,19 @@ func replayProblem(def *schema.Table) string {
 	for i, s := range def.MergedBy() {
 		if s == schema.Increment || s == schema.Append {
 			return fmt.Sprintf("a replay would repeat the %s of column %q; create a new table to read the stream again", s, def.Schema.Fields[i].Name)
+		}
+	}
+	return ""
+}
+
+// shardOrderProblem returns why a partition must not be replayed with the given other moves, or "". The records of a
+// closed shard would overwrite the newer ones of its descendants, unless those are replayed too. The positions do not
+// name parents, so every shard with a higher number counts as a descendant.
+func shardOrderProblem(positions map[uint32]*pb.StreamPosition, wanted map[uint32]string, shard uint32) string {
+	for id := range positions {
+		sameTime := wanted[id] == wanted[shard] && !strings.HasPrefix(wanted[id], "offset:")
+		if positions[shard].Done && id > shard && wanted[id] != "smallest" && !sameTime {
+			return "the shard is closed, and its records would overwrite the newer ones of its child shards; seek in all partitions instead"
 		}
 	}
 	return ""

@@ -125,6 +125,17 @@ func TestPurgeCoversRowsOfFasterReplica(t *testing.T) {
 		unaware.report("fast", 2, "CONSUMING") // by its clock, the stream has responded since the purge began
 		f.expectSeal("before a replica has asked for the end of the stream", false)
 	})
+	withPurge(t, "waiting child shard", func(f purgeFixture) {
+		child := &pb.Partition{Id: 1, Name: "1", Parents: []uint32{0}, StartOffset: offset(0), StartOffsetText: "0"}
+		if _, err := f.ProposePartitions(f.t.Context(), &pb.ProposePartitionsRequest{TableId: f.table, Partitions: []*pb.Partition{child}}); err != nil {
+			f.t.Fatal(err)
+		}
+		f.report("fast", 10, "CONSUMING")
+		f.expectSeal("at the end of the parent shard", false)
+		f.report("slow", 10, "PAUSED")
+		f.report("fast", 10, "PAUSED")
+		f.expectSeal("once all replicas have paused", true)
+	})
 	withPurge(t, "paused", func(f purgeFixture) {
 		f.report("slow", 0, "PAUSED")
 		f.report("fast", 0, "RETRYING")

@@ -135,6 +135,8 @@ type link struct {
 	rejectProposals atomic.Bool
 	// commits, while held, makes Propose hang.
 	commits gate
+	// partitions, while held, makes ProposePartitions hang.
+	partitions gate
 	// lose is the number of EndSegment calls that are applied but return an error.
 	lose atomic.Int32
 	// frozen, if set, blocks EndSegment until it is closed.
@@ -162,6 +164,12 @@ func (l *link) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse,
 		return nil, errLink
 	}
 	return res, err
+}
+
+func (l *link) ProposePartitions(ctx context.Context, r *pb.ProposePartitionsRequest) (*pb.ApplyResponse, error) {
+	l.partitions.RLock()
+	defer l.partitions.RUnlock()
+	return l.Controller.ProposePartitions(ctx, r)
 }
 
 func (l *link) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error) {

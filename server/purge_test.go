@@ -149,3 +149,23 @@ func TestReplayWarnsOfPurgedRows(t *testing.T) {
 		c.awaitEvents(100)
 	})
 }
+
+// A purge covers the records of child shards that were in the stream, but not registered, when it began.
+func TestPurgeCoversUndiscoveredShards(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 100, "")
+		c.startMinion()
+		c.add(0, 0, 10)
+		c.awaitEvents(10)
+		discover := c.link.partitions.hold(t)
+		c.stream.AddPartition(1, 0)
+		c.add(1, 10, 10)
+		c.stream.ClosePartition(0)
+		time.Sleep(5 * time.Second)
+		c.post("/v1/tables/events/purge", `{"where":"n >= 15"}`, http.StatusOK)
+		time.Sleep(10 * time.Minute)
+		discover()
+		time.Sleep(10 * time.Minute)
+		c.awaitEvents(15)
+	})
+}

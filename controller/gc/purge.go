@@ -135,7 +135,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab), Served: streamEnds{}, Measured: last.Measured}
 	maps.Copy(p.Served, last.Served)
 	if !p.Measured {
-		p.Phase, p.Detail = "SEALING", c.measureEnds(st, job, p.Served)
+		p.Phase, p.Detail = "SEALING", c.measureEnds(job, p.Served)
 		if p.Measured = p.Detail == ""; !p.Measured || len(p.Served) > len(last.Served) {
 			return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil // SegmentsToRewrite reads the stored progress
 		}

@@ -1,9 +1,10 @@
 package gc
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -18,13 +19,21 @@ type streamEnds map[uint32]uint64
 
 // measureEnds adds to ends the partitions of a job's table that have been read to their end since the job began, or
 // that have stopped for a pause. If another partition remains, it returns what it waits for.
-func (c *Collector) measureEnds(st *state.State, job *pb.Job, ends streamEnds) (waits string) {
+//
+// The end of a closed shard does not count while its children wait for it. Servers register the children before they
+// report that end or finish the shard, so the state must be read after the heartbeats.
+func (c *Collector) measureEnds(job *pb.Job, ends streamEnds) (waits string) {
 	observed := c.Liveness.Leases.All()
+	st := c.Cluster.State()
+	var parents []uint32
+	for _, child := range st.Waiting(job.TableId) {
+		parents = append(parents, child.Parents...)
+	}
 	for seg := range st.PendingSegments(job.TableId) {
 		if _, known := ends[seg.Partition]; known || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || schema.IsWritePartition(seg.Partition) {
 			continue
 		}
-		if p := progressOfReplicas(observed, seg, job); p.atEnd || p.halted {
+		if p := progressOfReplicas(observed, seg, job); p.atEnd && !slices.Contains(parents, seg.Partition) || p.halted {
 			ends[seg.Partition] = seg.FirstSeq + p.rows
 		} else {
 			waits = "segment " + seg.Name + " has yet to reach the end of its stream; to leave the unread records out of the purge, pause the table"

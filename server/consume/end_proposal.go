@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -149,9 +151,15 @@ func (c *Consumer) startNext(next *pb.Segment, carried *carryOver) {
 	}
 }
 
-// endPartition ends the last segment of a closed partition, retrying until it succeeds.
+// endPartition ends the last segment of a closed partition, retrying until it succeeds. Its children are registered
+// first, or a purge would find no partition to wait for, and miss their records.
 func (c *Consumer) endPartition(ctx context.Context) error {
-	c.rt.stream.RequestDiscovery() // discover the child partitions
+	c.rt.stream.RequestDiscovery()
+	if !c.completion.catchingUp() {
+		if ok, err := c.awaitChildren(ctx); !ok {
+			return err // the reader starts again, so the segment can still be sealed or paused
+		}
+	}
 	for ctx.Err() == nil {
 		if c.completeIfEnded() || !c.completion.catchingUp() && c.end(ctx, "shard_end", true) {
 			return streams.ErrDone
@@ -163,4 +171,21 @@ func (c *Consumer) endPartition(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitChildren waits briefly for the registration of the closed partition's children, and reports whether it is complete.
+func (c *Consumer) awaitChildren(ctx context.Context) (bool, error) {
+	parts, err := c.rt.stream.PartitionsAsOf(ctx, time.Now())
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, err = c.env.View.WaitFor(ctx, func(st *clusterview.State) bool {
+		t := st.Tables[c.table.ID]
+		return t == nil || !slices.ContainsFunc(parts, func(p ingest.Partition) bool {
+			return slices.Contains(p.Parents, c.seg.Partition) && t.Partitions[p.ID] == nil
+		})
+	})
+	return err == nil, nil
 }

@@ -58,14 +58,15 @@ func (s *Stream) RequestDiscovery() {
 }
 
 func (s *Stream) poll(register func(Listing) error) error {
-	ctx, listing := s.table.Ctx, Listing{Time: time.Now()}
+	ctx, listing, purge := s.table.Ctx, Listing{Time: time.Now()}, s.purge.Load()
 	src, err := s.Acquire(ctx)
 	if err == nil {
 		defer src.Release()
-		// A purge must not depend on the listing, which keeps failing if one of several topics has been deleted.
-		s.setPurgeGoals(ctx, src)
 		listing.Source = src
-		listing.Partitions, err = src.Partitions(ctx)
+		if listing.Partitions, err = src.Partitions(ctx); err != nil {
+			// A purge must not depend on the listing, which keeps failing if one of several topics has been deleted.
+			s.setPurgeGoals(ctx, src, purge)
+		}
 	}
 	if s.recordContact(err); err != nil {
 		return err
@@ -73,6 +74,7 @@ func (s *Stream) poll(register func(Listing) error) error {
 	if err := register(listing); err != nil {
 		return err
 	}
+	s.setPurgeGoals(ctx, src, purge) // the controller now knows the partitions that are older than the purge
 	if time.Since(s.retentionAt) > time.Minute {
 		s.retentionAt = time.Now()
 		ms, err := src.RetentionMillis(ctx)

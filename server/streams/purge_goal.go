@@ -27,11 +27,10 @@ func (s *Stream) SetPurge(job uint64) {
 	}
 }
 
-// setPurgeGoals gives each reader a goal for the open purge. The next poll retries those that fail.
-func (s *Stream) setPurgeGoals(ctx context.Context, src ingest.Source) {
+// setPurgeGoals gives each reader a goal for a purge. The next poll retries those that fail.
+func (s *Stream) setPurgeGoals(ctx context.Context, src ingest.Source, job uint64) {
 	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
 	defer cancel()
-	job := s.purge.Load()
 	for _, p := range s.Tracked() {
 		if !schema.IsWritePartition(p.Partition) {
 			p.setPurgeGoal(ctx, src, job)

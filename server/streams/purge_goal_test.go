@@ -23,8 +23,7 @@ func TestPurgeGoal(t *testing.T) {
 		p := &Progress{Partition: 1, stream: s}
 		p.report.State, p.report.LagRecords, p.report.LagMillis = state, lag, lag
 		s.tracked = append(s.tracked, p)
-		s.SetPurge(job)
-		s.setPurgeGoals(t.Context(), src)
+		s.setPurgeGoals(t.Context(), src, job)
 		p.recordStart(ingest.Offset(offset)) // a goal can precede the recovery of the journal
 		p.asOf = time.Now().Add(heard)
 		if got := p.describe(nil).ReadForPurge == job; got != want {
@@ -60,5 +59,24 @@ func TestPurgeGoalNeedsNoListing(t *testing.T) {
 	s.SetPurge(job)
 	if err := s.poll(nil); err == nil || p.goal.job != job {
 		t.Errorf("got the error %v and the goal %+v; want both", err, p.goal)
+	}
+}
+
+// withoutPartitions is a stream that can be listed.
+type withoutPartitions struct{ backlogInPartitionOne }
+
+func (withoutPartitions) Partitions(context.Context) ([]ingest.Partition, error) { return nil, nil }
+
+// The end of a shard is not the end of the stream if the shard has children that the controller does not know.
+func TestPurgeGoalFollowsRegistration(t *testing.T) {
+	connect := func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) {
+		return withoutPartitions{}, nil
+	}
+	s := NewTable(t.Context(), nil, &schema.Table{}, Config{}).NewStream("stream", connect)
+	p := &Progress{Partition: 1, stream: s}
+	s.tracked = append(s.tracked, p)
+	s.SetPurge(7)
+	if err := s.poll(func(Listing) error { return errors.New("no controller") }); err == nil || p.goal.job != 0 {
+		t.Errorf("got the error %v and the goal %+v; want only the error", err, p.goal)
 	}
 }

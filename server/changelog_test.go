@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -403,7 +404,8 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	repair := func() {
 		t.Helper()
 		awaitResult(t, w.conn, "SELECT bool_and(state = 'PAUSED' AND error LIKE '%omits values%') FROM system.consumers WHERE partition < 99", "true\n")
-		first.call("POST", "/tables/copy/resumeConsumption", nil)
+		first.post("/tables/copy/resumeConsumption", "", http.StatusConflict)
+		first.call("POST", "/tables/copy/resumeConsumption?force=true", nil)
 		s.next()
 		s.put("r", 91, s.bodies[91], false)
 		rejected++

@@ -169,3 +169,30 @@ func TestPurgeCoversUndiscoveredShards(t *testing.T) {
 		c.awaitEvents(15)
 	})
 }
+
+func TestReplayOfCloneWarnsOfPurgedRows(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		c.serveController()
+		c.startMinion()
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		create := "CREATE TABLE latest (id int PRIMARY KEY, n int) WITH (mode = upsert, stream.writable = true, " + fedStream + ")"
+		if _, err := conn.Exec(t.Context(), create); err != nil {
+			t.Fatal(err)
+		}
+		c.stream.Add(0, `{"id":0,"n":0}`, `{"id":1,"n":1}`)
+		awaitResult(t, conn, "SELECT count(*) FROM latest", "2\n")
+		c.post("/v1/tables/latest/purge", `{"where":"n = 1"}`, http.StatusOK)
+		time.Sleep(10 * time.Minute)
+		c.call("POST", "/v1/tables/latest/clone", []byte(`{"name":"twin"}`))
+		time.Sleep(10 * time.Second) // the server learns of the clone
+		for _, table := range []string{"latest", "twin"} {
+			var plan any
+			c.callJSON("POST", "/v1/tables/"+table+"/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
+			if !strings.Contains(fmt.Sprint(plan), "restores purged rows") {
+				t.Errorf("the plan for %s has no warning: %v", table, plan)
+			}
+		}
+	})
+}

@@ -33,15 +33,17 @@ const (
 	PauseByQuota = "STORAGE_QUOTA_EXCEEDED"
 )
 
-// GuardsKeys reports whether p keeps an upsert or dedup table from storing keys twice. p may be nil.
-func GuardsKeys(p *pb.TablePause) bool {
-	return p.GetCode() == clusterstate.TableRepartitioned || p.GetCode() == clusterstate.TableDuplicateKeys
+// NeedsDecision reports whether p warns of duplicate keys or missing rows, so that an operator must lift it
+// deliberately. p may be nil.
+func NeedsDecision(p *pb.TablePause) bool {
+	code := p.GetCode()
+	return code == clusterstate.TableRepartitioned || code == clusterstate.TableDuplicateKeys || code == clusterstate.TableValuesMissing
 }
 
 // pauseTable pauses or resumes consumption. It is idempotent. Quota enforcement never replaces or
 // lifts a manual pause. A pause for duplicate keys replaces no other pause, and is ignored once an
-// operator has resumed the table from such a pause. A manual pause does not replace a pause that guards
-// keys, because the operator would then lift both without knowing.
+// operator has resumed the table from such a pause. A manual pause does not replace a pause that needs
+// a decision, because the operator would then lift both without knowing.
 func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	tab, err := t.realtimeTable(c.TableId)
 	if err != nil {
@@ -51,7 +53,7 @@ func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	if c.Paused && old != nil && (c.Code == PauseByQuota || old.Code == c.Code) || !c.Paused && (old == nil || c.Code != "" && old.Code != c.Code) {
 		return nil, nil
 	}
-	if c.Paused && c.Code == PauseByHand && GuardsKeys(old) {
+	if c.Paused && c.Code == PauseByHand && NeedsDecision(old) {
 		return nil, nil
 	}
 	if c.Paused && c.Code == clusterstate.TableDuplicateKeys && (old != nil || tab.DuplicateKeysAccepted) {

@@ -39,12 +39,30 @@ func TestCloneKeepsPauseThatGuardsKeys(t *testing.T) {
 	pause := pauseTable(id, true)
 	pause.GetPauseTable().Code = clusterstate.TableDuplicateKeys
 	m.must(pause)
-	if p := cloneAs("paused").Pause; !GuardsKeys(p) {
+	if p := cloneAs("paused").Pause; !NeedsDecision(p) {
 		t.Errorf("the clone's pause is %v", p)
 	}
 	m.must(pauseTable(id, false))
 	if tab := cloneAs("resumed"); tab.Pause != nil || !tab.DuplicateKeysAccepted {
 		t.Errorf("after the operator has accepted the duplicates, the clone is %v", tab)
+	}
+}
+
+func TestPauseForMissingValuesIsKept(t *testing.T) {
+	m := newMachine(t)
+	id := m.table()
+	for _, code := range []string{clusterstate.TableValuesMissing, PauseByHand} {
+		pause := pauseTable(id, true)
+		pause.GetPauseTable().Code = code
+		m.must(pause)
+		clone := adoption(code, m.manifestOf(m.st.Table(id)))
+		clone.GetBatch().Commands[0].GetCreateTable().Table.Type = "REALTIME"
+		m.must(clone)
+		for _, tab := range []*pb.Table{m.st.Table(id), m.st.TableByName(code)} {
+			if tab.Pause.GetCode() != clusterstate.TableValuesMissing {
+				t.Errorf("after a pause with the code %s, table %s has the pause %v", code, tab.Name, tab.Pause)
+			}
+		}
 	}
 }
 

@@ -202,7 +202,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 		Layouts:       tab.Layouts,
 	}}
 	m.Table.FormerSortColumns, m.Table.DuplicateKeysAccepted = tab.FormerSortColumns, tab.DuplicateKeysAccepted
-	if GuardsKeys(tab.Pause) {
+	if NeedsDecision(tab.Pause) {
 		m.Table.Pause = tab.Pause
 	}
 	if tab.Temporal {
@@ -305,7 +305,12 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 			m.Segments = append(m.Segments, manifestSegment(seg, seal.Index))
 		}
 	}
-	m.Partitions = clusterstate.SealedPartitions(seal)
+	if m.Partitions = clusterstate.SealedPartitions(seal); len(m.Partitions) > 0 {
+		// A replay warns if any partition has been purged, including those of former layouts, which the copy lacks.
+		for p := range s.TablePartitions(seal.TableId) {
+			m.Partitions[0].PurgedIndex = max(m.Partitions[0].PurgedIndex, p.PurgedIndex)
+		}
+	}
 	for _, seg := range next {
 		m.Segments = append(m.Segments, emptySegmentAt(seg))
 	}
@@ -391,6 +396,9 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	for _, p := range m.Partitions {
 		p = clone(p)
 		p.TableId = tab.Id
+		if p.PurgedIndex > 0 {
+			p.PurgedIndex = t.Index // the manifest may come from a cluster with another log
+		}
 		t.setPartition(p)
 	}
 	made, from := t.TableVersion(tab.Id, tab.Version), m.Table
@@ -406,7 +414,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 	inheritSortColumns(tab, from)
 	tab.DuplicateKeysAccepted = from.DuplicateKeysAccepted
-	if GuardsKeys(from.Pause) { // the manifest has the added partitions, so discovery would not pause the table again
+	if NeedsDecision(from.Pause) { // the manifest is past the cause, so nothing would pause the table again
 		tab.Pause = from.Pause
 	} else if c.Pause != "" && (tab.Type == "REALTIME" || c.Manifest.Offline == nil) {
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}

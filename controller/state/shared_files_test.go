@@ -139,6 +139,19 @@ func TestCloneKnowsLoadedFiles(t *testing.T) {
 	}
 }
 
+// A manifest can come from another cluster, whose log indexes would hide the later purges of this one.
+func TestRestoreReplacesPurgedIndex(t *testing.T) {
+	m := newMachine(t)
+	manifest := m.manifestOf(m.st.Table(m.table()))
+	manifest.Partitions[0].PurgedIndex = 1 << 40
+	restore := adoption("restored", manifest)
+	restore.GetBatch().Commands[0].GetCreateTable().Table.Type = "REALTIME"
+	m.must(restore)
+	if p := m.st.Partition(m.st.TableByName("restored").Id, manifest.Partitions[0].Id); p.PurgedIndex != m.index {
+		t.Errorf("at index %d, the partition is %v", m.index, p)
+	}
+}
+
 // A multipart command takes effect only when its parts are joined. The parts survive a snapshot and
 // are removed by the join.
 func TestCommandInParts(t *testing.T) {

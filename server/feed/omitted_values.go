@@ -83,8 +83,8 @@ func (f *feeder) restoreOmitted(mb *microBatch) (err error) {
 	}
 	if e := r.lost; e != nil {
 		reason := fmt.Sprintf("the key change at offset %s of partition %d omits values that the table cannot restore, so that row may be missing or outdated; "+
-			"resume the table and take an incremental snapshot, and set REPLICA IDENTITY FULL on the source table to prevent this",
-			e.format(e.offset), e.lane.progress.Partition)
+			"call POST /tables/%s/resumeConsumption?force=true and take an incremental snapshot, and set REPLICA IDENTITY FULL on the source table to prevent this",
+			e.format(e.offset), e.lane.progress.Partition, f.table.Name)
 		pause := &pb.PauseTable{TableId: f.table.ID, Paused: true, Code: clusterstate.TableValuesMissing, Reason: reason}
 		mb.pause = &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}}
 	}

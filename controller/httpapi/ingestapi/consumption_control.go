@@ -33,7 +33,7 @@ func (h *Handlers) consumptionRoutes() []httpapi.Route {
 	topics := [2]string{"topicIndices", "accepted for Pinot compatibility; must be 0"}
 	from := [2]string{"consumeFrom", "lastConsumed (default), smallest, largest, a timestamp or offset:<position>; rewinding re-ingests and replaces rows"}
 	parts := [2]string{"partitions", "comma-separated list, such as 0,3; default: all"}
-	force := [2]string{"force", "if true, resume an upsert or dedup table although keys may then appear twice"}
+	force := [2]string{"force", "if true, resume an upsert or dedup table although keys may then appear twice or rows may be missing"}
 	return []httpapi.Route{
 		{Method: "POST", Path: one + "/pauseConsumption", Summary: "Seal the consuming segments and pause ingestion", Out: pauseStatus{},
 			Params: [][2]string{comment}, Handle: h.pauseConsumption},
@@ -179,8 +179,8 @@ func (h *Handlers) resumeConsumption(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The caller may only mean to end a pause of its own, during which the partitions were added.
-	if state.GuardsKeys(tab.Pause) && !force {
+	// The caller may only mean to end a pause of its own, during which the cluster has paused the table too.
+	if state.NeedsDecision(tab.Pause) && !force {
 		return nil, apierr.Conflict("%s", clusterstate.Paused(tab.Name, tab.Pause))
 	}
 	if tab.Pause != nil {
@@ -236,7 +236,7 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
 		return nil, err
 	}
-	if pause := h.Cluster.State().Table(tab.Id).GetPause(); state.GuardsKeys(pause) && pause.Code != cmd.Code {
+	if pause := h.Cluster.State().Table(tab.Id).GetPause(); state.NeedsDecision(pause) && pause.Code != cmd.Code {
 		return nil, apierr.Conflict("%s", clusterstate.Paused(tab.Name, pause))
 	}
 	h.Log.Info("consumption resumed", "table", tab.Name, "from", from)

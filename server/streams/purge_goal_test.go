@@ -3,11 +3,14 @@ package streams
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // uncounted is a stream that cannot count records, like Kinesis.
@@ -72,7 +75,8 @@ func TestPurgeGoalFollowsRegistration(t *testing.T) {
 	connect := func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) {
 		return withoutPartitions{}, nil
 	}
-	s := NewTable(t.Context(), nil, &schema.Table{Config: &schema.TableConfig{}}, Config{}).NewStream("stream", connect)
+	env := &instance.Env{Config: instance.Config{View: clusterview.New("server", slog.Default())}}
+	s := NewTable(t.Context(), env, &schema.Table{Config: &schema.TableConfig{}}, Config{}).NewStream("stream", connect)
 	p := &Progress{Partition: 1, stream: s}
 	s.tracked = append(s.tracked, p)
 	s.SetPurge(7)

@@ -113,6 +113,7 @@ func inSlices(fold func([]uint32, int, []*column.Vector) error, groups []uint32,
 func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, limits Limits) error {
 	if dst.Type.List && limits.Memory != nil { // an array can repeat a value of the state many times
 		dst.SetAccount(limits.Memory)
+		dst.Elems.SetAccount(limits.Memory)
 	}
 	switch a := acc.(type) {
 	case *distinct:

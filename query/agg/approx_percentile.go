@@ -73,9 +73,9 @@ func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value
 func openDigest(limit float64) func(s *Spec) accum.Accumulator {
 	return func(s *Spec) accum.Accumulator {
 		desc := s.descending()
-		return approx.NewTDigest(s.sketchConfig(1, digestCompression), func(d approx.Quantiler) column.Value {
+		return approx.NewTDigest(s.sketchConfig(1, digestCompression), func(d approx.Quantiler, dst *column.Vector) column.Value {
 			// Reading a quantile cannot fail.
-			v, _ := pickAll(s.Params[0], &column.Vector{Type: contResult(s)}, ranking{}, func(_ ranking, p float64) (column.Value, error) {
+			v, _ := pickAll(s.Params[0], dst, ranking{}, func(_ ranking, p float64) (column.Value, error) {
 				if p /= limit; desc {
 					p = 1 - p
 				}

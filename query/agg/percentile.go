@@ -159,7 +159,7 @@ func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 }
 
 // pickAll computes the percentile for the fraction p, or an array of percentiles for an
-// array of fractions. dst supplies the type of the result and the account that pays for it.
+// array of fractions. dst supplies the type of the result and the statement that it belongs to.
 func pickAll(p column.Value, dst *column.Vector, r ranking, pick pickFunc) (column.Value, error) {
 	t := dst.Type
 	switch {
@@ -175,6 +175,7 @@ func pickAll(p column.Value, dst *column.Vector, r ranking, pick pickFunc) (colu
 			list.AppendNull()
 			continue
 		}
+		dst.AbortIfCanceled() // pick can read the whole state
 		v, err := pick(r, p.List.Float64s[i])
 		if err != nil {
 			return v, err

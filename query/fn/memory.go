@@ -353,7 +353,8 @@ func (g *GrowingVector) Release() { g.Ctx.Account().Release(g.held) }
 // Reserved returns the number of bytes that the current row has reserved.
 func (c *Call) Reserved() int64 { return c.reserved }
 
-// TextSize estimates the length of a value's text and the number of quotes and backslashes in it.
+// TextSize estimates the length of a value's text and the number of quotes and backslashes in it. Each enclosing
+// record or array doubles those, so quotes must be an upper bound under all session settings.
 func TextSize(v column.Value) (size, quotes int) {
 	add := func(part column.Value) {
 		s, q := TextSize(part)
@@ -372,12 +373,28 @@ func TextSize(v column.Value) (size, quotes int) {
 		}
 	case v.Type.Kind() == schema.KindDecimal && len(v.B) > 0:
 		return column.NewConst(v, 1).WideDigits(0), 0
+	case v.Type.IsOID() && v.Type.ID != schema.TypeOID: // a name can consist of quotes
+		return textWidth(v.Type), textWidth(v.Type)
 	case v.Type.Kind() != schema.KindBytes:
 		return textWidth(v.Type), 0
+	case v.Type.ID == schema.TypeBytea:
+		return len(v.B), escapedByteaQuotes(v.B)
 	default:
 		return len(v.B), bytes.Count(v.B, []byte(`"`)) + bytes.Count(v.B, []byte(`\`))
 	}
 	return size, quotes
+}
+
+// escapedByteaQuotes returns the number of quotes and backslashes in the text of b if bytea_output is "escape".
+func escapedByteaQuotes(b []byte) (n int) {
+	for _, c := range b {
+		if c == '\\' {
+			n += 2
+		} else if c == '"' || c < ' ' || c > '~' {
+			n++
+		}
+	}
+	return n
 }
 
 // EscapeBytes returns how much the strings of a row grow when they are quoted. A control character takes six bytes in

@@ -172,8 +172,9 @@ func FindZone(name string) (*time.Location, bool) {
 // posixZone reads a name with an offset that counts west of Greenwich: UTC+3 or <-03>+3.
 func posixZone(name string) (*time.Location, bool) {
 	if label, offset, ok := strings.Cut(name, ">"); ok && name[0] == '<' {
+		// Timestamps can print the label, and fn.TextSize assumes that they have no quotes or backslashes.
 		secs, ok := ParseOffset(offset)
-		return time.FixedZone(label[1:], -secs), ok
+		return time.FixedZone(label[1:], -secs), ok && !strings.ContainsAny(label, `"\`)
 	}
 	end := ascii.SkipWhile(name, 0, ascii.IsAlpha)
 	if end < 3 || end == len(name) {

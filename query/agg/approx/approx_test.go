@@ -97,7 +97,9 @@ func TestEstimates(t *testing.T) {
 		}
 		quartile("kll", func() accum.Accumulator { return NewKLL(Config{Size: 200}, 0.25) })
 		quartile("t-digest", func() accum.Accumulator {
-			return NewTDigest(Config{Size: 100}, func(q Quantiler) column.Value { return column.FloatValue(schema.Float64, q.Quantile(0.25)) })
+			return NewTDigest(Config{Size: 100}, func(q Quantiler, _ *column.Vector) column.Value {
+				return column.FloatValue(schema.Float64, q.Quantile(0.25))
+			})
 		})
 	}
 }

@@ -270,20 +270,20 @@ type Quantiler interface {
 }
 
 // NewTDigest returns an accumulator of float64 values that uses t-digests with compression
-// cfg.Size. Final calls result for each non-empty group.
+// cfg.Size. Final calls result for each non-empty group, with the vector to which it appends the value.
 //
 // The state is one bytes column. After the header come five uvarints: the compression, the counts
 // of -Infinity, Infinity and NaN, and the number of centroids. If there are centroids, the minimum
 // and maximum (f64) follow, and then each centroid's mean (f64) and weight (uvarint) in ascending
 // order.
-func NewTDigest(cfg Config, result func(Quantiler) column.Value) accum.Accumulator {
+func NewTDigest(cfg Config, result func(Quantiler, *column.Vector) column.Value) accum.Accumulator {
 	return &tdigest{newSketches[digest](cfg), result}
 }
 
 // tdigest is an accumulator with one t-digest per group.
 type tdigest struct {
 	sketches[digest, *digest]
-	result func(Quantiler) column.Value
+	result func(Quantiler, *column.Vector) column.Value
 }
 
 func (a *tdigest) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -311,7 +311,7 @@ func (a *tdigest) Final(from, to int, dst *column.Vector) error {
 				return
 			}
 			s.fold(a.cfg.Size)
-			dst.Append(a.result(s))
+			dst.Append(a.result(s, dst))
 		})
 	}
 	return nil

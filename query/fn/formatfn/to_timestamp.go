@@ -154,8 +154,14 @@ func (r *templateReader) literal(text string) {
 	}
 }
 
+// lowerPrefix returns enough of the unread input for any name, in lower case. A template can have thousands of
+// fields, so none of them may read the whole input.
+func (r *templateReader) lowerPrefix() string {
+	return strings.ToLower(r.s[:min(len(r.s), len("september"))])
+}
+
 func (r *templateReader) monthName(t tplToken) error {
-	low := strings.ToLower(r.s)
+	low := r.lowerPrefix()
 	for i, m := range pgtime.MonthNames {
 		name := m
 		if t.field == "MON" {
@@ -170,9 +176,9 @@ func (r *templateReader) monthName(t tplToken) error {
 }
 
 func (r *templateReader) roman(t tplToken) error {
-	up := strings.ToUpper(r.s)
+	word := strings.ToUpper(firstWord(r.s))
 	for i := len(romanMonths) - 1; i >= 0; i-- {
-		if firstWord(up) == romanMonths[i] {
+		if word == romanMonths[i] {
 			r.m, r.s = i+1, r.s[len(romanMonths[i]):]
 			return nil
 		}
@@ -181,7 +187,7 @@ func (r *templateReader) roman(t tplToken) error {
 }
 
 func (r *templateReader) meridiem(t tplToken) error {
-	low := strings.ToLower(r.s)
+	low := r.lowerPrefix()
 	for _, form := range []string{"am", "pm", "a.m.", "p.m."} {
 		if strings.HasPrefix(low, form) {
 			r.pm = 1
@@ -196,7 +202,7 @@ func (r *templateReader) meridiem(t tplToken) error {
 }
 
 func (r *templateReader) era(t tplToken) error {
-	low := strings.ToLower(r.s)
+	low := r.lowerPrefix()
 	for _, form := range []string{"bc", "ad", "b.c.", "a.d."} {
 		if strings.HasPrefix(low, form) {
 			r.bc = form[0] == 'b'

@@ -150,6 +150,9 @@ func badSketch(k int, err error) error {
 
 // withSketch calls use with the serialized sketch in argument k. NULL is an empty sketch.
 func withSketch(c *fn.Call, k, i int, use func(encoded []byte) error) (err error) {
+	if err := c.CountSteps(c.ArgSize(k, i)); err != nil { // a union can have thousands of arguments
+		return err
+	}
 	var b []byte
 	switch v := c.Args[k]; {
 	case v.IsNull(i):

@@ -94,3 +94,10 @@ func TestClaimedRolesCannotAbuseCache(t *testing.T) {
 		t.Errorf("the cache keeps %d large entries", len(m.privileges))
 	}
 }
+
+func TestDisownHasNoRedundantCommands(t *testing.T) {
+	cmds := Disown([]string{"ann", "bob", "ann", "bob"}, "bob")
+	if len(cmds) != 1 || cmds[0].GetPutUser().GetUser().GetName() != "ann" {
+		t.Errorf("got %v, want one command for ann", cmds)
+	}
+}

@@ -118,8 +118,12 @@ func PutRole(old, next *pb.User) *pb.Command {
 }
 
 // Disown returns the commands that apply REASSIGN OWNED to the dropped tables, or DROP OWNED if heir is "".
+// Each command decodes the privileges of all dropped tables while the log waits, so none is redundant.
 func Disown(roles []string, heir string) (cmds []*pb.Command) {
-	for _, role := range roles {
+	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
+		if role == heir {
+			continue
+		}
 		cmds = append(cmds, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: role}, Disown: true, Heir: heir}}})
 	}
 	return cmds

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -52,20 +53,27 @@ type Index struct {
 
 // Fields returns the positions in s of the index's columns that still exist.
 func (x *Index) Fields(s *schema.Schema) (out []int) {
-	for i := range x.Columns {
-		if at := x.field(s, i); at >= 0 {
-			out = append(out, at)
-		}
+	for _, at := range x.positions(s) {
+		out = append(out, at)
 	}
 	return out
 }
 
-// field returns the position of index column i in s, or -1 if it was dropped.
-func (x *Index) field(s *schema.Schema, i int) int {
-	if i < len(x.IDs) {
-		return s.IndexID(x.IDs[i])
+// positions yields the position in the index and in s of each column that still exists.
+func (x *Index) positions(s *schema.Schema) iter.Seq2[int, int] {
+	return func(yield func(int, int) bool) {
+		for i, name := range x.Columns {
+			at := -1
+			if i < len(x.IDs) {
+				at = s.IndexID(x.IDs[i])
+			} else {
+				at = s.Index(name)
+			}
+			if at >= 0 && !yield(i, at) {
+				return
+			}
+		}
 	}
-	return s.Index(x.Columns[i])
 }
 
 // list returns the key of the list in tableIndexConfig that holds the index's ith column. at is the
@@ -75,17 +83,6 @@ func (x *Index) list(s *schema.Schema, i, at int) string {
 		return x.Lists[i]
 	}
 	return columnsKey(x.Method, s.Fields[at].Type)
-}
-
-// listed reports whether the index adds the column s.Fields[at] to the tableIndexConfig list with
-// the given key.
-func (x *Index) listed(s *schema.Schema, at int, key string) bool {
-	for i := range x.Columns {
-		if x.field(s, i) == at && x.list(s, i, at) == key {
-			return true
-		}
-	}
-	return false
 }
 
 // CreateIndex applies CREATE INDEX to the config. Each column gets a separate index, which servers
@@ -236,31 +233,35 @@ func (t *Table) addToList(key, name string) {
 	}
 }
 
-// DropIndex removes an index's columns from the config, except for entries that an index in others
-// also needs.
-func (t *Table) DropIndex(x *Index, name string, others []*Index) {
+// DropIndexes removes the columns of indexes from the config, except for entries that an index in others
+// also needs. dropped has the name of each index.
+func (t *Table) DropIndexes(dropped map[*Index]string, others []*Index) {
 	ix := &t.config.Indexing
-	if x.Unique {
-		t.Schema.Uniques = slices.DeleteFunc(slices.Clone(t.Schema.Uniques), func(u schema.Unique) bool { return u.Name == name && u.Index })
-		t.Schema.UniqueIndexes = slices.DeleteFunc(slices.Clone(t.Schema.UniqueIndexes), func(x schema.UniqueIndex) bool { return x.Name == name })
+	unlisted := map[string]map[string]bool{} // the columns to remove from each list, which is rewritten only once
+	for x, name := range dropped {
+		if x.Unique {
+			t.Schema.Uniques = slices.DeleteFunc(slices.Clone(t.Schema.Uniques), func(u schema.Unique) bool { return u.Name == name && u.Index })
+			t.Schema.UniqueIndexes = slices.DeleteFunc(slices.Clone(t.Schema.UniqueIndexes), func(x schema.UniqueIndex) bool { return x.Name == name })
+		}
+		for i, at := range x.positions(t.Schema) {
+			if path, isPath := x.Paths[i]; isPath {
+				t.dropPath(&t.Schema.Fields[at], path, others)
+			} else if x.Method == vectorMethod {
+				delete(ix.Vector, t.Schema.Fields[at].Name)
+			} else if key := x.list(t.Schema, i, at); unlisted[key] == nil {
+				unlisted[key] = map[string]bool{t.Schema.Fields[at].Name: true}
+			} else {
+				unlisted[key][t.Schema.Fields[at].Name] = true
+			}
+		}
 	}
-	for i := range x.Columns {
-		at := x.field(t.Schema, i)
-		if at < 0 {
-			continue
+	for _, x := range others {
+		for i, at := range x.positions(t.Schema) {
+			delete(unlisted[x.list(t.Schema, i, at)], t.Schema.Fields[at].Name)
 		}
-		if x.Method == vectorMethod {
-			delete(ix.Vector, t.Schema.Fields[at].Name)
-			continue
-		}
-		if path, ok := x.Paths[i]; ok {
-			t.dropPath(&t.Schema.Fields[at], path, others)
-			continue
-		}
-		name, key := t.Schema.Fields[at].Name, x.list(t.Schema, i, at)
-		if !slices.ContainsFunc(others, func(o *Index) bool { return o.listed(t.Schema, at, key) }) {
-			pinotconf.SetListedColumns(ix, key, slices.DeleteFunc(pinotconf.ListedColumns(ix, key), func(column string) bool { return column == name }))
-		}
+	}
+	for key, columns := range unlisted {
+		pinotconf.SetListedColumns(ix, key, slices.DeleteFunc(pinotconf.ListedColumns(ix, key), func(column string) bool { return columns[column] }))
 	}
 }
 

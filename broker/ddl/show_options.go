@@ -37,9 +37,11 @@ func tableOptions(t *schema.Table, indexes []*Index, rollups []*schema.StarTreeC
 	if !withTemporal {
 		def.config.Temporal = nil
 	}
+	unnamed := map[*Index]string{}
 	for _, x := range indexes {
-		def.DropIndex(x, "", nil)
+		unnamed[x] = ""
 	}
+	def.DropIndexes(unnamed, nil)
 	for _, tree := range rollups {
 		def.DropRollup(tree)
 	}

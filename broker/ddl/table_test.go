@@ -147,7 +147,7 @@ func TestDropIndexKeepsSharedColumns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	def.DropIndex(indexes[0], "x", indexes[1:])
+	def.DropIndexes(map[*ddl.Index]string{indexes[0]: "x"}, indexes[1:])
 	if got := ddl.TableOptions(stored(t, def), nil); !slices.Equal(got, []string{"range=b"}) {
 		t.Errorf("got %v, want range=b", got)
 	}

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -225,6 +226,26 @@ func (s *Schema) Lookup(name string, quoted bool) (int, error) {
 		}
 	}
 	return found, nil
+}
+
+// Finder returns a function like Lookup, for callers that resolve any number of names. Each call takes constant time,
+// whereas Lookup can take a millisecond in a wide table. It returns -1 for an ambiguous name too.
+func (s *Schema) Finder() func(name string, quoted bool) int {
+	exact, folded := make(map[string]int, len(s.Fields)), make(map[string]int, len(s.Fields)) // positions from 1
+	for i := range s.Fields {
+		name, key := s.Fields[i].Name, FoldName(s.Fields[i].Name)
+		if exact[name] = i + 1; folded[key] == 0 {
+			folded[key] = i + 1
+		} else {
+			folded[key] = -1
+		}
+	}
+	return func(name string, quoted bool) int {
+		if quoted {
+			return exact[name] - 1
+		}
+		return max(cmp.Or(exact[strings.ToLower(name)], folded[FoldName(name)])-1, -1)
+	}
 }
 
 // FoldName returns the same string for all names that are equal according to strings.EqualFold, for use as a map key.

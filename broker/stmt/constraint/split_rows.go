@@ -53,7 +53,13 @@ func SplitChecks(t *schema.Table) (checks []schema.Check) {
 	isBound := func(i int) bool {
 		return t.Schema.Fields[i].Name == x.ValidFrom || t.Schema.Fields[i].Name == x.ValidTo
 	}
-	changes := func(i int) bool { return isBound(i) || storedexpr.ComputedOnRead(x, &t.Schema.Fields[i]) }
+	known := map[int]bool{} // ComputedOnRead parses the column's expression
+	changes := func(i int) bool {
+		if _, ok := known[i]; !ok {
+			known[i] = isBound(i) || storedexpr.ComputedOnRead(x, &t.Schema.Fields[i])
+		}
+		return known[i]
+	}
 	for _, c := range t.Schema.Checks {
 		fields := storedexpr.ReferencedFields(t.Schema, c.Expression)
 		// Skip the common CHECK (start < end), which shortening a period cannot violate.

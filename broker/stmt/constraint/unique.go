@@ -73,9 +73,10 @@ func NewKeyChecker(env *stmt.Env, ex *stmt.Execution, t *schema.Table, set []str
 			k.AddKey(u)
 		}
 	}
+	isSet := func(field int) bool { return slices.Contains(set, t.Schema.Fields[field].Name) }
 	for i := range t.Schema.UniqueIndexes {
 		x := &t.Schema.UniqueIndexes[i]
-		if set == nil || slices.ContainsFunc(set, func(name string) bool { return storedexpr.ReferencesColumn(name, x.Expressions()...) }) {
+		if set == nil || slices.ContainsFunc(storedexpr.ReferencedFields(t.Schema, x.Expressions()...), isSet) {
 			k.addIndex(x)
 		}
 	}

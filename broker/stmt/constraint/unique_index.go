@@ -258,9 +258,10 @@ func readColumnExpression(t *schema.Table, text string) (*pg.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	find := t.Schema.Finder()
 	sql.Walk(e, func(n *pg.Node) {
 		if fields := n.GetColumnRef().GetFields(); len(fields) == 1 {
-			if i, err := t.Schema.Lookup(fields[0].GetString_().GetSval(), false); err == nil && i >= 0 {
+			if i := find(fields[0].GetString_().GetSval(), false); i >= 0 {
 				fields[0].GetString_().Sval = t.Schema.Fields[i].Name
 			}
 		}

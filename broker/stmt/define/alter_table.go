@@ -120,7 +120,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 // which depend on the table allow it.
 func resolveAlteration(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, t *ddl.Table) error {
 	space, name := schema.SplitSchema(rel.Raw)
-	if err := nameSequences(env, t, object.Name{Raw: rel.Raw, Schema: cmp.Or(space, schema.PublicSchema), Base: name}); err != nil {
+	if err := nameSequences(ctx, env, t, object.Name{Raw: rel.Raw, Schema: cmp.Or(space, schema.PublicSchema), Base: name}); err != nil {
 		return err
 	}
 	if err := resolveForeignKeys(ctx, env, t, rel.Raw); err != nil {
@@ -212,9 +212,10 @@ func dropBrokenDependents(ctx context.Context, env *stmt.Env, ex *stmt.Execution
 			broken = append(broken, o)
 		}
 	}
+	find := object.FieldFinder(rel.Table)
 	for _, n := range a.Cmds { // the CASCADE of one column does not cover the dependents of another
 		c := n.GetAlterTableCmd()
-		f, err := object.FieldNamed(rel.Table, c.Name)
+		f, err := find(c.Name)
 		if !cascade || c.Subtype != pg.AlterTableType_AT_DropColumn || c.Behavior == pg.DropBehavior_DROP_CASCADE || err != nil {
 			continue
 		}

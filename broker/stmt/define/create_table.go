@@ -90,7 +90,7 @@ func createWithAttachments(
 	ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name,
 	likes []*pg.TableLikeClause, sources map[*pg.RangeVar]*catalog.ResolvedRelation,
 ) error {
-	if err := nameSequences(env, t, at); err != nil {
+	if err := nameSequences(ctx, env, t, at); err != nil {
 		return err
 	}
 	if err := bindDefinition(ctx, env, t, nil); err != nil {

@@ -37,20 +37,21 @@ func indexesOf(env *stmt.Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index]
 // dropOrphanedIndexes returns commands that drop the indexes on dropped columns and those that have
 // become constraints, and removes these indexes from t's config.
 func dropOrphanedIndexes(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
-	all := maps.Collect(indexesOf(env, rel.ID))
-	for o, x := range all {
+	var kept []*ddl.Index
+	dropped := map[*ddl.Index]string{}
+	for o, x := range indexesOf(env, rel.ID) {
 		// Drop only the indexes that lose a column in this statement and had not lost one before.
 		orphaned := x.UsesDroppedColumn(t.Schema) && !x.UsesDroppedColumn(rel.Table.Schema)
 		// Only the schema has the expressions of a unique index, and it loses them with their columns.
 		named := func(u schema.UniqueIndex) bool { return u.Name == catalog.BaseName(o.Name) }
 		orphaned = orphaned || slices.ContainsFunc(rel.Table.Schema.UniqueIndexes, named) && !slices.ContainsFunc(t.Schema.UniqueIndexes, named)
 		if !orphaned && !slices.Contains(t.AdoptedIndexes, catalog.BaseName(o.Name)) {
+			kept = append(kept, x)
 			continue
 		}
-		delete(all, o)
-		t.DropIndex(x, catalog.BaseName(o.Name), slices.Collect(maps.Values(all)))
-		cmds = append(cmds, ddl.DropObject(o))
+		dropped[x], cmds = catalog.BaseName(o.Name), append(cmds, ddl.DropObject(o))
 	}
+	t.DropIndexes(dropped, kept)
 	return cmds
 }
 
@@ -245,7 +246,8 @@ func dropIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o *pb.SQL
 	}
 	var referrers []*pb.Command
 	cmds, err := editHybrid(env, ex, rel, func(t *ddl.Table) (err error) {
-		if err = t.Cascade(cascade, func() error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil }); err == nil {
+		dropped := map[*ddl.Index]string{&own: catalog.BaseName(o.Name)}
+		if err = t.Cascade(cascade, func() error { t.DropIndexes(dropped, others); return nil }); err == nil {
 			referrers, err = cascadeToReferrers(env, ex, rel, t)
 		}
 		return err

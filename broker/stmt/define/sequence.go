@@ -251,13 +251,15 @@ func ownSequence(ctx context.Context, env *stmt.Env, seq *catalog.Sequence, name
 
 // nameSequences chooses names for the sequences of serial and identity columns. As in PostgreSQL,
 // the default is table_column_seq, shortened to fit in an identifier and numbered if that name is taken.
-func nameSequences(env *stmt.Env, t *ddl.Table, at object.Name) error {
+func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.Name) error {
+	chosen := map[string]bool{}
 	taken := func(space, name string) bool {
-		raw := schema.JoinSchema(space, name)
-		chosen := func(n ddl.SerialColumn) bool { return strings.EqualFold(n.Sequence, raw) }
-		return isNameTaken(env, space, name) || slices.ContainsFunc(t.SerialColumns, chosen)
+		return chosen[schema.FoldName(schema.JoinSchema(space, name))] || isNameTaken(env, space, name)
 	}
 	for i := range t.SerialColumns {
+		if err := context.Cause(ctx); err != nil { // shortened names can all collide
+			return err
+		}
 		n := &t.SerialColumns[i]
 		v := &pg.RangeVar{Schemaname: at.Schema, Relname: pgname.Unused(at.Raw, n.Column, "seq", func(name string) bool { return taken(at.Schema, name) })}
 		own := func(o *pg.Node) bool { return o.GetDefElem().Defname == "sequence_name" }
@@ -272,7 +274,7 @@ func nameSequences(env *stmt.Env, t *ddl.Table, at object.Name) error {
 		if taken(name.Schema, name.Base) {
 			return ddl.DuplicateRelationError(name.Base)
 		}
-		n.Sequence = name.Raw
+		n.Sequence, chosen[schema.FoldName(name.Raw)] = name.Raw, true
 		t.SetSequence(n.Column, catalog.QualifiedName(n.Sequence))
 	}
 	return nil

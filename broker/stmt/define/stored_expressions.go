@@ -39,7 +39,9 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 	if old != nil {
 		next.Config, before = old.Config, old.Schema.Fields
 	}
-	qualifyFunctions(env, t, old)
+	if err := qualifyFunctions(ctx, env, t, old); err != nil {
+		return err
+	}
 	var added []int
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -77,10 +79,10 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 
 // qualifyFunctions adds the schema to each call that only the session's search path resolves, because writers use
 // catalog.ExpressionPath instead. It edits the expressions of t that old, which is nil for a new table, does not have.
-func qualifyFunctions(env *stmt.Env, t *ddl.Table, old *schema.Table) {
+func qualifyFunctions(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
 	tablePath := catalog.ExpressionPath(&schema.Table{Name: t.Schema.Name})
 	if !slices.ContainsFunc(env.Settings.SearchPath(), func(space string) bool { return !slices.Contains(tablePath, space) }) {
-		return // without parsing any expression
+		return nil // without parsing any expression
 	}
 	existing := map[string]bool{"": true}
 	if old != nil {
@@ -105,12 +107,13 @@ func qualifyFunctions(env *stmt.Env, t *ddl.Table, old *schema.Table) {
 			continue
 		}
 		*text = storedexpr.QualifyFunctions(*text, func(name string) string {
-			if schemaOnPath(tablePath, name) != "" {
+			if ctx.Err() != nil || schemaOnPath(tablePath, name) != "" {
 				return ""
 			}
 			return schemaOnPath(env.Settings.SearchPath(), name)
 		})
 	}
+	return context.Cause(ctx)
 }
 
 // expressionsOf returns pointers to the stored expressions of s, some of which may be empty.
@@ -161,7 +164,9 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 // expressions that depend on the time or on session settings, because such an index could not keep
 // rows unique.
 func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
-	qualifyFunctions(env, t, old)
+	if err := qualifyFunctions(ctx, env, t, old); err != nil {
+		return err
+	}
 	for _, index := range t.Unverified().UniqueIndexes {
 		for _, text := range index.Expressions() {
 			x, err := constraint.CompileRowExpr(ctx, env, old, text, "a unique index")

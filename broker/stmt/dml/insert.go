@@ -110,7 +110,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if ins.rules, err = constraint.RulesWithPolicies(ctx, env, p, t, access.Insert); err != nil {
 		return err
 	}
-	if err := ins.checkSourceOrder(n.SelectStmt, cols); err != nil {
+	if err := ins.checkSourceOrder(env.Planning, n.SelectStmt, cols); err != nil {
 		return err
 	}
 	if err := checkArbiterPredicate(ctx, env, p, n); err != nil {

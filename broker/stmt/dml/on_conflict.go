@@ -181,15 +181,15 @@ func arbiters(ctx context.Context, env *stmt.Env, t *schema.Table, c *pg.OnConfl
 		}
 		return all, nil, nil
 	}
-	named := map[string]bool{}
+	named, find := map[string]bool{}, t.Schema.Finder()
 	for _, n := range c.Infer.IndexElems {
 		if n.GetIndexElem().GetExpr() != nil {
 			clear(named) // the conflict target has an expression, so no key on plain columns can match
 			break
 		}
-		if i, err := t.Schema.Lookup(n.GetIndexElem().GetName(), false); err == nil && i >= 0 {
+		if i := find(n.GetIndexElem().GetName(), false); i >= 0 {
 			named[t.Schema.Fields[i].Name] = true
-		} else if name := n.GetIndexElem().GetName(); t.Schema.Index(name) < 0 {
+		} else if name := n.GetIndexElem().GetName(); find(name, true) < 0 {
 			return nil, nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name).At(loc)
 		}
 	}

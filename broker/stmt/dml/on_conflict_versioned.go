@@ -77,8 +77,9 @@ func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.Insert
 	}
 	if named := c.Infer.GetIndexElems(); c.Infer != nil && c.Infer.Conname != t.PrimaryKeyName() {
 		var key []string
+		find := t.Schema.Finder()
 		for _, e := range named {
-			if i, err := t.Schema.Lookup(e.GetIndexElem().GetName(), false); err == nil && i >= 0 {
+			if i := find(e.GetIndexElem().GetName(), false); i >= 0 {
 				key = append(key, t.Schema.Fields[i].Name)
 			}
 		}

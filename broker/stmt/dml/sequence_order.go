@@ -1,12 +1,14 @@
 package dml
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
@@ -18,16 +20,16 @@ import (
 
 // checkSourceOrder rejects a source that would have to see a default's call of nextval. cols maps the
 // source's columns to fields.
-func (ins *insertPlan) checkSourceOrder(source *pg.Node, cols []int) error {
+func (ins *insertPlan) checkSourceOrder(ctx *fn.Context, source *pg.Node, cols []int) error {
 	if ins.values != nil && ins.values.exprs == nil {
 		return nil // only constants, parameters and defaults
 	}
 	sel := source.GetSelectStmt()
 	if ins.values == nil || len(sel.ValuesLists) > 1 {
-		return ins.checkSequenceReads(source, len(ins.from))
+		return ins.checkSequenceReads(ctx, source, len(ins.from))
 	}
 	for k, value := range sel.ValuesLists[0].GetList().GetItems() {
-		if err := ins.checkSequenceReads(value, cols[k]); err != nil {
+		if err := ins.checkSequenceReads(ctx, value, cols[k]); err != nil {
 			return err
 		}
 	}
@@ -36,7 +38,7 @@ func (ins *insertPlan) checkSourceOrder(source *pg.Node, cols []int) error {
 
 // checkSequenceReads fails if n reads the last value of a sequence that the default of one of the first
 // fields advances.
-func (ins *insertPlan) checkSequenceReads(n *pg.Node, fields int) error {
+func (ins *insertPlan) checkSequenceReads(ctx *fn.Context, n *pg.Node, fields int) error {
 	read := storedexpr.SequenceArguments(n, "currval", "lastval")
 	if len(read) == 0 {
 		return nil
@@ -46,10 +48,13 @@ func (ins *insertPlan) checkSequenceReads(n *pg.Node, fields int) error {
 			continue
 		}
 		e, err := plan.ParseStoredExpression(f.Computed, false)
-		if err != nil {
+		if err := cmp.Or(err, ctx.Canceled()); err != nil { // each default is parsed for each value
 			return err
 		}
 		for _, advanced := range storedexpr.SequenceArguments(e.Root(), "nextval") {
+			if err := ctx.Canceled(); err != nil {
+				return err
+			}
 			if slices.ContainsFunc(read, func(name string) bool { return maybeSameSequence(name, advanced) }) {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "currval and lastval cannot read the sequence that the default of column %q advances in the same statement", f.Name).
 					WithHint("Call nextval first, and insert its result into both columns.")

@@ -55,7 +55,10 @@ func SecurityLabel(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *st
 		return tag, sqlerr.New(sqlerr.SyntaxError, "column name must be qualified")
 	}
 	text := fmt.Sprintf("CREATE MASK %s ON t (%s) %s", pgtype.QuoteIdent(name), pgtype.QuoteIdent(parts[len(parts)-1]), label.Label)
-	parsed, err := sql.Parse(text, false)
+	parsed, err := env.ParseInner(text)
+	if code := sqlerr.Code(err); code == sqlerr.OutOfMemory || code == sqlerr.QueryCanceled {
+		return tag, err
+	}
 	if err != nil || len(parsed) != 1 || parsed[0].Command == nil {
 		return tag, sqlerr.New(sqlerr.InvalidParameter, "%q is not a valid mask", label.Label).
 			WithHint("The label is the part of CREATE MASK that follows the column. To remove a mask, use DROP MASK.")
@@ -71,7 +74,7 @@ func createMask(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *sql.C
 		return err
 	}
 	m := c.Mask
-	f, err := object.FieldNamed(t.table, m.Column)
+	f, err := object.FieldFinder(t.table)(m.Column)
 	if err != nil {
 		return err
 	}

@@ -302,10 +302,10 @@ func MoveColumnGrants(env *stmt.Env, table uint32, ids map[uint32]uint32) []*pb.
 // without CASCADE. The column's own mask stays, because the table's history can still contain the
 // column.
 func DropColumnPolicies(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt) (out []*pb.Command, err error) {
-	policies := env.Authz.Privileges().Model().Policies(rel.ID)
+	policies, find := env.Authz.Privileges().Model().Policies(rel.ID), object.FieldFinder(rel.Table)
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()
-		f, err := object.FieldNamed(rel.Table, c.Name)
+		f, err := find(c.Name)
 		if c.Subtype != pg.AlterTableType_AT_DropColumn || err != nil {
 			continue
 		}

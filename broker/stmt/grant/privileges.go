@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -166,6 +167,7 @@ func grantObjects(ctx context.Context, env *stmt.Env, parsed *sql.Statement, g *
 // privilegesOf converts the privilege list of GRANT to grants that have no grantee yet.
 func privilegesOf(env *stmt.Env, list []*pg.Node, o access.Object) ([]access.Grant, error) {
 	out := []access.Grant{{}}
+	var find func(name string) (*schema.Field, error)
 	if len(list) == 0 {
 		out[0].Privileges = o.Kind.All()
 	}
@@ -188,9 +190,11 @@ func privilegesOf(env *stmt.Env, list []*pg.Node, o access.Object) ([]access.Gra
 		if rel == nil || o.Kind != access.Table || !access.OnColumns.Has(p) {
 			return nil, sqlerr.New(invalidGrant, "invalid privilege type %s for column", p)
 		}
-		t := rel.Columns
+		if find == nil {
+			find = object.FieldFinder(rel.Columns)
+		}
 		for _, name := range syntax.StringValues(a.Cols) {
-			f, err := object.FieldNamed(t, name)
+			f, err := find(name)
 			if err != nil {
 				return nil, err
 			}

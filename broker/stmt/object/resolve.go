@@ -6,6 +6,7 @@ package object
 import (
 	"context"
 	"strings"
+	"sync"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -21,12 +22,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
-// FieldNamed finds a column by a name that the parser has case-folded.
-func FieldNamed(t *schema.Table, name string) (*schema.Field, error) {
-	if i, _ := t.Schema.Lookup(name, name != strings.ToLower(name)); i >= 0 {
-		return &t.Schema.Fields[i], nil
+// FieldFinder returns a function that finds a column of t by a name that the parser has case-folded.
+func FieldFinder(t *schema.Table) func(name string) (*schema.Field, error) {
+	finder := sync.OnceValue(t.Schema.Finder)
+	return func(name string) (*schema.Field, error) {
+		if i := finder()(name, name != strings.ToLower(name)); i >= 0 {
+			return &t.Schema.Fields[i], nil
+		}
+		return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, catalog.BaseName(t.Name))
 	}
-	return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, catalog.BaseName(t.Name))
 }
 
 // Name is the resolved name of an object that is about to be created.
@@ -124,6 +128,9 @@ func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 // FindRelation resolves a relation, or returns nil if it does not exist. It rejects system
 // catalogs.
 func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.ResolvedRelation, error) {
+	if err := context.Cause(ctx); err != nil { // a statement can have thousands of names, and the path thousands of schemas
+		return nil, err
+	}
 	rel, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, er
 		return nil, false, sqlerr.New(sqlerr.SyntaxError, "expected a single expression: %s", text)
 	}
 	rule, simple = &plan.RowRule{Stmt: &list[0], Reads: map[uint32]string{}}, true
+	find := t.Schema.Finder()
 	sqltree.Walk(list[0].Node.ProtoReflect(), func(m protoreflect.Message) {
 		switch n := m.Interface().(type) {
 		case *pg.SubLink:
@@ -34,7 +35,7 @@ func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, er
 			err = sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n.Number)
 		case *pg.ColumnRef:
 			name := n.Fields[len(n.Fields)-1].GetString_().GetSval()
-			if i, _ := t.Schema.Lookup(name, name != strings.ToLower(name)); i >= 0 {
+			if i := find(name, name != strings.ToLower(name)); i >= 0 {
 				rule.Reads[t.Schema.Fields[i].ID] = t.Schema.Fields[i].Name
 			}
 		}

@@ -112,6 +112,11 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 		"format widths":     "SELECT format(repeat('%2$*1$s', 100000), repeat('0', 4000000), '')",
 		"jsonpath variables": "SELECT jsonb_path_exists(to_jsonb(array_fill(0, ARRAY[100000])), '$[*] ? (@ == $k49999)', " +
 			`'{` + numbered(50_000, `"k#": 1`) + "}')",
+		"template words": "SELECT to_timestamp(repeat('am', 4000) || repeat('É', 200000), repeat('AM', 4000))",
+		"many fractions": "SELECT percentile_disc('{" + numbered(400_000, "1") + "}'::float8[]) WITHIN GROUP (ORDER BY i::text) FROM generate_series(1, 80000) i",
+		"many quantiles": "SELECT approx_percentile(i, '{" + numbered(1_000_000, "1") + "}'::float8[], 10000) FROM generate_series(1, 50000) i",
+		"many sketches": pinot + "SELECT cpcSketchUnion(" + numbered(12_000, "s") + ") " +
+			"FROM (SELECT fromBase64(distinctCountRawCPCSketch(i, 16)) s FROM generate_series(1, 7000) i) t",
 		"submatches":     "SELECT regexp_match('b', '(?:()' || repeat('a?', 15000) || '(b))')",
 		"padded minimum": "SELECT min(('0' || repeat(' ', (i = 1)::int * 3000000))::bpchar) IS NULL FROM generate_series(1, 100000) i",
 		"sparse sketches": pinot + "SELECT frequentStringsSketch(hexToBytes('04010a0e0e000000' || repeat('0100000000000000', 2) || " +
@@ -169,6 +174,52 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 	}
 }
 
+// Each statement repeats work whose cost comes from a definition or a setting, outside the planner.
+func TestLoopsOverDefinitionsAreInterrupted(t *testing.T) {
+	testutil.Slow(t)
+	if testutil.RaceEnabled {
+		t.Skip("the race detector slows down the work between two checks")
+	}
+	longPath, ones, columns := "SET search_path = "+numbered(5000, "s#")+", public", numbered(5000, "1"), numbered(1500, "c# int8")
+	// Comparing these names regardless of case is slow.
+	wide, last := "CREATE TABLE t ("+numbered(1500, `"`+strings.Repeat("É", 25)+`#" int`)+")", strings.Repeat("é", 25)+"1499"
+	names, all := numbered(10_000, last), "("+numbered(1500, "c#")+")"
+	for name, c := range map[string]struct{ setup, text string }{
+		"called functions": {longPath, "CREATE TEMP TABLE t (c int CHECK (greatest(" + numbered(10_000, "F#()") + ")))"},
+		"used sequences":   {"CREATE SEQUENCE q; " + longPath, "CREATE TEMP TABLE t (c int DEFAULT greatest(" + numbered(10_000, "nextval('q')") + "))"},
+		"sequence names":   {"SELECT", "CREATE TABLE t (" + numbered(1000, strings.Repeat("c", 58)+"# serial") + ")"},
+		"dependent columns": {"CREATE TEMP TABLE t (a int, b int CHECK (b IN (" + ones + ")), " + numbered(1000, "g# int GENERATED ALWAYS AS (a) STORED") + ")",
+			"ALTER TABLE t DROP a CASCADE"},
+		"updated columns": {"CREATE TABLE t (n int, " + columns + "); CREATE UNIQUE INDEX ON t (n) WHERE n IN (" + ones + ")",
+			"UPDATE t SET " + numbered(1500, "c# = 1")},
+		"values and defaults": {"CREATE TEMP TABLE t (d int DEFAULT greatest(" + ones + "), " + columns + ")",
+			"INSERT INTO t " + all + " VALUES (" + numbered(1500, "lastval()") + ")"},
+		"shared index columns": {"CREATE TABLE t (" + columns + "); CREATE INDEX i ON t " + all + strings.Repeat("; CREATE INDEX ON t USING hash "+all, 12),
+			"DROP INDEX i"},
+		"granted columns":  {wide, "GRANT SELECT (" + names + ") ON t TO PUBLIC"},
+		"altered columns":  {wide, "ALTER TABLE t " + numbered(10_000, "CLUSTER ON "+last)},
+		"conflict columns": {wide + "; ALTER TABLE t ADD UNIQUE (" + last + ")", "INSERT INTO t VALUES (1) ON CONFLICT (" + names + ") DO NOTHING"},
+		"policy columns":   {wide, "CREATE POLICY p ON t USING (greatest(" + names + ") > 0)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)}), session.Options{})
+			mustAsk(t, s, c.setup)
+			stmts, err := s.Parse(c.text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			mustAsk(t, s, "SET statement_timeout = '1s'")
+			start := testutil.CPUTime()
+			if _, err := askParsed(s, stmts); err != nil && sqlerr.Code(err) != sqlerr.QueryCanceled {
+				t.Errorf("%.200v", err)
+			}
+			if used := testutil.CPUTime() - start; used > 4*time.Second {
+				t.Errorf("ended after %v of CPU time", used)
+			}
+		})
+	}
+}
+
 func TestChainOfMinusParsesInLinearTime(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	mustAsk(t, s, "SET dialect = pinot")
@@ -216,16 +267,26 @@ func TestExpansionsAreLimited(t *testing.T) {
 	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})
 	list := strings.Repeat("n+n,", 100_000) + "n"
 	shared, names := sharedColumns(500, 300_000)
+	quotes := strings.Repeat(`"`, 128)
+	nestedRows := func(depth int, fields string) string {
+		return "SELECT " + strings.Repeat("ROW(", depth) + fields + strings.Repeat(")", depth) + "::text FROM generate_series(1, 1) i"
+	}
 	keys, nestedGroups := numbered(500, "#::int8"), "repeat('(', 400) || '.*' || repeat(')', 400)"
 	for _, c := range []struct{ setup, text, copied, want string }{
 		{text: "SELECT 1 FROM numbers GROUP BY ROLLUP (n" + strings.Repeat(",n", 5000) + ")", want: sqlerr.OutOfMemory},
 		{text: "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT " + list + "'", want: sqlerr.OutOfMemory},
 		{setup: "SET dialect = pinot", text: "SELECT filterMv(ARRAY[1], 'v IN (" + list + ")')", want: sqlerr.OutOfMemory},
+		{text: `SECURITY LABEL FOR "mask:m" ON COLUMN numbers.n IS 'AS NULL; SELECT ` + list + "'", want: sqlerr.OutOfMemory},
 		{text: "COPY numbers TO STDOUT (NULL '" + list + "')", want: sqlerr.InvalidParameter},
 		{text: "SELECT 'a' LIKE repeat('%', 1000000)", want: sqlerr.StatementTooComplex},
 		{text: "SELECT repeat('1 ', 1000000)::date", want: sqlerr.InvalidDatetime},
 		{text: "SELECT repeat('a.', 1000000)::regclass", want: "54000"},
 		{text: "SELECT array_fill('numbers'::regclass, ARRAY[100000])::text", want: sqlerr.OutOfMemory},
+		{text: "SELECT count(p) FROM (SELECT percentile_cont('{" + numbered(10_000, "1") + "}'::float8[]) WITHIN GROUP (ORDER BY i) p " +
+			"FROM generate_series(1, 2000) i GROUP BY i) s", want: sqlerr.OutOfMemory},
+		{setup: "SET bytea_output = escape", text: nestedRows(10, "decode(repeat('00', 100000 + i), 'hex')"), want: sqlerr.OutOfMemory},
+		{setup: "CREATE TEMP TABLE " + quotes + " (c int)", text: nestedRows(19, "'"+quotes+"'::regclass, i"), want: sqlerr.OutOfMemory},
+		{text: `SET TimeZone = '<""">+1'`, want: sqlerr.InvalidParameter},
 		{text: "SELECT text_match(repeat('a ', 1000000), 'b')", want: sqlerr.OutOfMemory},
 		{text: `SELECT text_match('a', repeat('/\pL{990}/ ', 60))`, want: sqlerr.InvalidParameter},
 		{text: `SELECT text_match('a', repeat('/\pL/ ', 10000))`, want: sqlerr.InvalidParameter},

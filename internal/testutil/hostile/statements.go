@@ -209,6 +209,17 @@ var ExecutionShapes = []Shape{
 	sized("nested groups", 400, "SELECT count(*) FROM regexp_matches(repeat('a', 4000000), '^' || repeat('(', #) || 'a*' || repeat(')', #) || '$')"),
 	sized("wide percentiles", 2000,
 		"SELECT cardinality(percentile_disc(array_fill(0.5::float8, ARRAY[#])) WITHIN GROUP (ORDER BY repeat('x', 1000000))) FROM numbers WHERE n = 1"),
+	repeated("many fractions", 500_000, "SELECT cardinality(percentile_disc('{%s}'::float8[]) WITHIN GROUP (ORDER BY n::text)) FROM numbers", "1", ","),
+	repeated("fractions of groups", 100_000, "SELECT count(p) FROM (SELECT approx_percentile(n, '{%s}'::float8[]) p FROM numbers GROUP BY n) s", "1", ","),
+	repeated("escaped bytes in records", 14,
+		"SET bytea_output = escape; SELECT length(%s decode(repeat('00', 200000 + i), 'hex') %s::text) FROM generate_series(1, 1) i", "ROW(", "", ")", ""),
+	sized("template words", 5_000_000, "SELECT to_timestamp(repeat('am', 4000) || repeat('É', #), repeat('AM', 4000))"),
+	repeated("security label", 3_000_000, `SECURITY LABEL FOR "mask:m" ON COLUMN numbers.n IS 'AS NULL; SELECT %s'`, "1", ","),
+	repeated("calls on a long path", 30_000, "SET search_path = "+each(5000, "s#", ",")+"; CREATE TEMP TABLE calling (c int CHECK (greatest(%s)))", "f#()", ","),
+	repeated("dependent columns", 20_000, "CREATE TEMP TABLE generating (a int, b int CHECK (b IN (%s)), "+
+		each(1500, "g# int GENERATED ALWAYS AS (a) STORED", ",")+"); ALTER TABLE generating DROP a CASCADE", "#", ","),
+	repeated("folded conflict columns", 50_000, "CREATE TEMP TABLE folded ("+each(1600, `"`+strings.Repeat("É", 20)+`#" int`, ",")+"); "+
+		"INSERT INTO folded VALUES (1) ON CONFLICT (%s) DO NOTHING", strings.Repeat("é", 20)+"1599", ","),
 	sized("VARIADIC", 4_000_000, "SELECT length(concat(VARIADIC string_to_array(repeat('a', #), NULL)))"),
 	sized("large window states", 32_000,
 		"SELECT count(h) FROM (SELECT histogram(i, 0, 1, 10000) OVER (ORDER BY i ROWS CURRENT ROW) h FROM generate_series(1, #) i) s"),

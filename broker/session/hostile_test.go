@@ -347,6 +347,8 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{setup: "CREATE TEMP TABLE t (c text)", text: "PREPARE p AS INSERT INTO t VALUES " + numbered(1000, "(1e-16000)"), want: sqlerr.OutOfMemory},
 		{setup: "CREATE TEMP TABLE t (s text, " + numbered(128, "c# int DEFAULT 1, UNIQUE (s, c#)") + ")",
 			text: "INSERT INTO t SELECT repeat('x', 200000) FROM generate_series(1, 2)", want: sqlerr.OutOfMemory},
+		{setup: "CREATE TABLE indexed (n int); CREATE UNIQUE INDEX ON indexed (n, " + numbered(31, "repeat('x', 300000 + #)") + ")",
+			text: "INSERT INTO indexed SELECT generate_series(1, 10)", want: sqlerr.OutOfMemory},
 		{setup: "SET dialect = pinot", want: sqlerr.StatementTooComplex,
 			text: "SELECT filterMv(ARRAY[1], 'v = ANY (CAST(''{" + numbered(10, "9e131000") + "}'' AS numeric[]))')"},
 		{setup: "PREPARE p(bpchar" + strings.Repeat(", bpchar", 199) + ") AS SELECT $200 IS NULL",
@@ -368,6 +370,18 @@ func TestExpansionsAreLimited(t *testing.T) {
 			t.Errorf("%.50s: got %.100v after allocating %d MiB, want SQLSTATE %s", c.text, err, allocated>>20, c.want)
 		}
 		s.Close()
+	}
+}
+
+// To detect a second change of a version, MERGE keeps all keys that it has matched.
+func TestMergeChargesMatchedKeys(t *testing.T) {
+	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)}), session.Options{})
+	mustAsk(t, s, "CREATE TABLE t (k text PRIMARY KEY, n int) WITH SYSTEM VERSIONING")
+	mustAsk(t, s, "PUT INTO t SELECT repeat('x', 100000) || i, i FROM generate_series(1, 600) i")
+	mustAsk(t, s, "SET memory_limit = '32MB'")
+	_, err := ask(s, "MERGE INTO t USING generate_series(1, 600) i ON n = i WHEN MATCHED THEN DELETE")
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
 }
 

@@ -58,8 +58,9 @@ func CompileIndexKey(ctx context.Context, env *stmt.Env, t *schema.Table, x *sch
 	return out, nil
 }
 
-// values appends the key of each row to dst.
-func (k *IndexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vector) error {
+// values appends the key of each row to dst. It first calls reserve for each part, because a constant
+// is copied for every row.
+func (k *IndexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vector, reserve func(bytes int64) error) error {
 	var indexed column.Bitmap // nil selects all rows
 	if k.where != nil {
 		within, err := k.where.eval(ctx, rows)
@@ -77,6 +78,16 @@ func (k *IndexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vec
 	for i := range k.parts {
 		v, err := k.parts[i].evalSelected(ctx, rows, indexed)
 		if err != nil {
+			return err
+		}
+		v = v.Detached() // or dst would be charged a second time
+		var size int64
+		for row := range rows.N {
+			if indexed == nil || indexed.Get(row) {
+				size += int64(fn.TextBytes(v, row, row+1))
+			}
+		}
+		if err := reserve(2 * size); err != nil { // see keyBytes
 			return err
 		}
 		for row := range rows.N {
@@ -107,19 +118,7 @@ func (k *KeyChecker) compute(key *UniqueKey, rows *column.Batch) error {
 			key.cols = append(key.cols, column.New(rule.parts[i].Expr.Type(), rows.N))
 		}
 	}
-	before := textBytes(key.cols)
-	if err := rule.values(k.ctx, rows, key.cols); err != nil {
-		return err
-	}
-	return k.Reserve(2 * (textBytes(key.cols) - before))
-}
-
-// textBytes returns the size of the variable-length data in cols.
-func textBytes(cols []*column.Vector) (n int64) {
-	for _, v := range cols {
-		n += int64(len(v.Data))
-	}
-	return n
+	return rule.values(k.ctx, rows, key.cols, k.Reserve)
 }
 
 // lookupByIndex returns the lookup query for a unique index.

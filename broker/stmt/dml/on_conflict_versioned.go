@@ -267,7 +267,6 @@ func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *t
 	w.watchUpsertKeys(ex, seen)
 	overlaps := make([]spans, rows.N)
 	// Each new row can overlap every stored version.
-	const spanBytes = 16
 	held, size := resource.Reservation{Account: ex.Memory}, int64(0)
 	defer func() { _ = held.Set(0) }()
 	err := eachConflict(env, ex, w.table, rows, vc.action == skipUnchanged, nil, func(b *column.Batch) error {
@@ -285,7 +284,7 @@ func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *t
 	if vc.action == doUpdate {
 		return vc.write(ex, w, rows, overlaps, params)
 	}
-	earlier := newPeriodIndex(ex.Ctx, w.table, rows)
+	earlier := newPeriodIndex(ex, w.table, rows)
 	fresh := rows.Where(func(i int) bool {
 		from, to := earlier.of(i)
 		out := len(overlaps[i]) > 0 || earlier.overlaps(i)
@@ -307,7 +306,7 @@ func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *t
 // stored versions. For these periods, write appends the updated versions to w, and for all other
 // periods the new row.
 func (vc *versionedConflict) write(ex *stmt.Execution, w *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
-	times := newPeriodIndex(ex.Ctx, w.table, rows)
+	times := newPeriodIndex(ex, w.table, rows)
 	w.repeated = map[int]bool{}
 	for i := rows.N - 1; i >= 0; i-- {
 		if times.overlaps(i) {

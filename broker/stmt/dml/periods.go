@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -128,7 +129,7 @@ func checkNoOverlap(env *stmt.Env, ex *stmt.Execution, t *schema.Table, rows *co
 	if rows.N == 0 {
 		return nil
 	}
-	earlier := newPeriodIndex(ex.Ctx, t, rows)
+	earlier := newPeriodIndex(ex, t, rows)
 	taken := func(row int) error { return earlier.overlapError(ex.FnCtx, t, row) }
 	for i := range rows.N {
 		if earlier.overlaps(i) {
@@ -158,19 +159,20 @@ func (pi *periodIndex) overlapError(ctx *fn.Context, table *schema.Table, row in
 
 // addAll adds the rows of another batch, and returns false if one overlaps an earlier row.
 func (pi *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
-	next := newPeriodIndex(pi.ctx, table, rows)
-	next.added = pi.added
+	pi.setRows(table, rows)
 	for i := range rows.N {
-		if next.overlaps(i) {
+		if pi.overlaps(i) {
 			return false
 		}
-		next.add(i)
+		pi.add(i)
 	}
 	return true
 }
 
 // spans is a sorted list of disjoint half-open intervals.
 type spans [][2]int64
+
+const spanBytes = 16
 
 func (s spans) firstEndingAfter(at int64) int {
 	return sort.Search(len(s), func(i int) bool { return s[i][1] > at })
@@ -219,28 +221,36 @@ func (s *spans) add(ctx context.Context, from, to int64) {
 
 // periodIndex detects rows of one statement that have the same key and overlapping valid time.
 type periodIndex struct {
-	ctx  context.Context
+	ex   *stmt.Execution
 	keys []*column.Vector
 	// from and to hold the start and end of each row's valid-time period. from is nil for a table
 	// without valid time, and to is nil if each period is a single instant.
 	from, to *column.Vector
 	added    map[string]*spans
 	buf      []byte
+	size     int64 // estimated bytes of added
+	charge   resource.Buffers
 }
 
-func newPeriodIndex(ctx context.Context, t *schema.Table, rows *column.Batch) *periodIndex {
+func newPeriodIndex(ex *stmt.Execution, t *schema.Table, rows *column.Batch) *periodIndex {
+	pi := &periodIndex{ex: ex, added: map[string]*spans{}}
+	pi.setRows(t, rows)
+	return pi
+}
+
+// setRows sets the batch that row numbers refer to.
+func (pi *periodIndex) setRows(t *schema.Table, rows *column.Batch) {
 	k := conflictKeyOf(t)
-	out := &periodIndex{ctx: ctx, added: map[string]*spans{}}
 	if k.from != "" {
-		out.from = rows.Cols[t.Schema.Index(k.from)]
+		pi.from = rows.Cols[t.Schema.Index(k.from)]
 	}
 	if k.to != "" {
-		out.to = rows.Cols[t.Schema.Index(k.to)]
+		pi.to = rows.Cols[t.Schema.Index(k.to)]
 	}
+	pi.keys = nil
 	for _, name := range k.key {
-		out.keys = append(out.keys, rows.Cols[t.Schema.Index(name)])
+		pi.keys = append(pi.keys, rows.Cols[t.Schema.Index(name)])
 	}
-	return out
 }
 
 func (pi *periodIndex) of(row int) (from, to int64) {
@@ -262,15 +272,28 @@ func (pi *periodIndex) overlaps(row int) bool {
 	return s != nil && s.overlaps(from, to)
 }
 
+// add records the key and period of a row. It calls sqlerr.Abort if the statement is canceled or out of memory.
 func (pi *periodIndex) add(row int) {
 	pi.buf = rel.AppendRowKey(pi.buf[:0], pi.keys, row)
 	s := pi.added[string(pi.buf)]
 	if s == nil {
+		const entryBytes = 96 // the map entry and the slice header
+		pi.grow(entryBytes + len(pi.buf))
 		s = &spans{}
 		pi.added[string(pi.buf)] = s
 	}
 	from, to := pi.of(row)
-	s.add(pi.ctx, from, to)
+	before := cap(*s)
+	s.add(pi.ex.Ctx, from, to)
+	pi.grow(spanBytes * (cap(*s) - before))
+}
+
+// grow charges the statement for n more bytes, for as long as pi is reachable.
+func (pi *periodIndex) grow(n int) {
+	pi.size += int64(n)
+	if err := pi.charge.Cover(pi.ex.Memory, pi.size); err != nil {
+		sqlerr.Abort(err)
+	}
 }
 
 // appendCut appends a copy of a row to dst, with its valid-time period replaced by [part[0],

@@ -67,7 +67,7 @@ func (a *versionApplier) begin(verb string, _ []string) {
 	w.setBase()
 	w.watchUpsertKeys(a.ex, w.env.Txn.VisibleRows(t.ID))
 	if verb == "MERGE" {
-		a.deletes, a.matched, a.inserted = newTableWriter(w.ctx, w.memory, w.env, t), newPeriodIndex(w.ctx, t, w.emptyRows()), w.emptyRows()
+		a.deletes, a.matched, a.inserted = newTableWriter(w.ctx, w.memory, w.env, t), newPeriodIndex(a.ex, t, w.emptyRows()), w.emptyRows()
 		a.deletes.op, a.deletes.read = schema.OpDelete, w.read
 	}
 }

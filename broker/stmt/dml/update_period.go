@@ -22,17 +22,10 @@ func (up *updatePlan) movedColumn() string {
 // does not supersede the old row, so the old row is explicitly retracted. All retractions precede
 // all new rows, because a row can move into the period that another row leaves.
 func (up *updatePlan) collectMoved(ex *stmt.Execution, w *tableWriter, params []column.Value) (int64, error) {
-	before, after, reserved := w.emptyRows(), w.emptyRows(), int64(0)
-	defer func() { ex.FnCtx.Memory.Release(reserved) }()
+	before, after := w.emptyRows(), w.emptyRows()
 	returned := w.retained
 	w.op, w.retained = schema.OpDelete, nil
 	err := up.forEachTarget(w.env, ex, up.query, up.moved, params, func(b *column.Batch) error {
-		const indexBytes = 256 // estimated memory per row for the overlap check in checkMoved
-		size := indexBytes * int64(b.N)
-		if err := ex.FnCtx.Memory.Reserve(size); err != nil {
-			return err
-		}
-		reserved += size
 		old, err := up.moved.buildRows(ex.FnCtx, b)
 		if err != nil {
 			return err
@@ -76,7 +69,7 @@ func (up *updatePlan) collectMoved(ex *stmt.Execution, w *tableWriter, params []
 // new rows. The new rows must not overlap each other, nor any stored version other than the old
 // rows.
 func checkMoved(env *stmt.Env, ex *stmt.Execution, t *schema.Table, before, after *column.Batch) error {
-	retracted, moved := newPeriodIndex(ex.Ctx, t, before), newPeriodIndex(ex.Ctx, t, after)
+	retracted, moved := newPeriodIndex(ex, t, before), newPeriodIndex(ex, t, after)
 	for i := range after.N {
 		if moved.overlaps(i) {
 			return moved.overlapError(ex.FnCtx, t, i)

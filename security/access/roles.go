@@ -118,7 +118,7 @@ func PutRole(old, next *pb.User) *pb.Command {
 }
 
 // Disown returns the commands that apply REASSIGN OWNED to the dropped tables, or DROP OWNED if heir is "".
-// Each command decodes the privileges of all dropped tables while the log waits, so none is redundant.
+// It omits redundant commands, because each decodes the privileges of all dropped tables while the log waits.
 func Disown(roles []string, heir string) (cmds []*pb.Command) {
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
 		if role == heir {

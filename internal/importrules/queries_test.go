@@ -45,7 +45,7 @@ func TestOneWayToRunAQuery(t *testing.T) {
 		"compiler.Prepare": {"Compile"},
 		"rel.Run":          {"RunPlan"},
 		// These parse the text of a client's statement, view, function, index or mask.
-		"sql.Parse":        {"SecurityLabel"},
+		"sql.Parse":        {}, // charges no memory
 		"plan.ParseStored": {"copyIndexes", "pinotViewSource"},
 		"sql.ParseQuick":   {"parse"},
 		"sql.ParseUntil":   {"parse"},

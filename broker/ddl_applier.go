@@ -31,6 +31,7 @@ const controllerTimeout = 30 * time.Second
 
 // callController calls the controllers on behalf of a statement, for at most controllerTimeout.
 func callController[Req, Res any](ctx context.Context, call func(context.Context, Req) (Res, error), req Req) (Res, error) {
+	defer plan.HoldInterrupts()() // a controller in the same process runs on this goroutine
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
 	return call(ctx, req)

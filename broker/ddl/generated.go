@@ -79,9 +79,6 @@ func (t *Table) dropGenerated(column string, cascade bool) error {
 			WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 	}
 	for _, name := range users {
-		if err := t.interrupted(); err != nil { // each removal parses all constraints
-			return err
-		}
 		t.notice("drop cascades to column " + name + " of table " + t.Schema.Name)
 		t.remove(t.Schema.Index(name))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -276,6 +277,7 @@ func (s *Session) runNested(ctx context.Context, b *sql.Builder, root *pg.Node) 
 	if err != nil {
 		return 0, err
 	}
+	defer plan.HoldInterrupts()()
 	r := s.newResult(p)
 	defer r.Close()
 	if err := s.run(ctx, r, p, nil); err != nil {

@@ -188,6 +188,7 @@ func TestLoopsOverDefinitionsAreInterrupted(t *testing.T) {
 		"called functions": {longPath, "CREATE TEMP TABLE t (c int CHECK (greatest(" + numbered(10_000, "F#()") + ")))"},
 		"used sequences":   {"CREATE SEQUENCE q; " + longPath, "CREATE TEMP TABLE t (c int DEFAULT greatest(" + numbered(10_000, "nextval('q')") + "))"},
 		"sequence names":   {"SELECT", "CREATE TABLE t (" + numbered(1000, strings.Repeat("c", 58)+"# serial") + ")"},
+		"many sequences":   {"SELECT", "CREATE TABLE t (" + numbered(1000, "c# serial") + ")"},
 		"dependent columns": {"CREATE TEMP TABLE t (a int, b int CHECK (b IN (" + ones + ")), " + numbered(1000, "g# int GENERATED ALWAYS AS (a) STORED") + ")",
 			"ALTER TABLE t DROP a CASCADE"},
 		"updated columns": {"CREATE TABLE t (n int, " + columns + "); CREATE UNIQUE INDEX ON t (n) WHERE n IN (" + ones + ")",

@@ -72,8 +72,11 @@ type Env struct {
 	lookups   map[lookupID]*KeyLookup
 }
 
-// Catalog returns the session's view of the catalog.
-func (env *Env) Catalog() catalog.Reader { return env.Txn.Catalog() }
+// Catalog returns the session's view of the catalog. It aborts DDL that has been canceled (see plan.AllowInterrupts).
+func (env *Env) Catalog() catalog.Reader {
+	plan.PollNow()
+	return env.Txn.Catalog()
+}
 
 // Host is what statements need from the layer above them, which dispatches, caches and cancels
 // statements. Package session implements it.

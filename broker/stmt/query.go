@@ -97,7 +97,7 @@ func (r *watchedRows) Next() (*column.Batch, error) {
 }
 
 // Query runs a query on behalf of an enclosing statement. Closing the returned rows does not end
-// that statement.
+// that statement. DDL must hold interrupts until it has closed them (see plan.HoldInterrupts).
 func (env *Env) Query(ex *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
 	if ex.Runner == nil {
 		ex.Runner = env.OpenRunner(ex, false)
@@ -121,6 +121,7 @@ func (env *Env) Query(ex *Execution, p *Prepared, params []column.Value) (rel.Ro
 
 // ForEachBatch runs a query as a part of a statement and calls f with its rows.
 func (env *Env) ForEachBatch(ex *Execution, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
+	defer plan.HoldInterrupts()()
 	rows, err := env.Query(ex, p, params)
 	if err != nil {
 		return err
@@ -357,6 +358,7 @@ func (env *Env) ReadLatest(ex *Execution) (back func()) {
 // firstRowOf runs a prepared query within a statement and returns its first row, or nil if the
 // result is empty.
 func (env *Env) firstRowOf(ex *Execution, q *Prepared) (*column.Batch, error) {
+	defer plan.HoldInterrupts()()
 	rows, err := env.Query(ex, q, nil)
 	if err != nil {
 		return nil, err

@@ -81,25 +81,29 @@ func (tx *Txn) SharedVersion() uint64 {
 // must have authorized them. reauthorize becomes Change.Reauthorize, and warn receives the controller's warnings.
 func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, reauthorize func() error, warn func(string)) error {
 	req := tx.NewDDLRequest(cmds...)
-	if tx.DefersCommit() {
-		if err := tx.reserveIDs(ctx, cmds); err != nil {
-			return err
+	var res *pb.ApplyDDLResponse
+	send := func() (err error) {
+		if res, err = tx.DDLApplier.ApplyDDL(ctx, req); err != nil {
+			return DDLError(err, whenTaken)
 		}
-		if err := copyStrings(req); err != nil {
-			return err
+		for _, w := range res.Warnings {
+			warn(w)
 		}
-		req.Check, req.Before = true, tx.Writes.definitions()
-	}
-	version := tx.Shared.Version()
-	res, err := tx.DDLApplier.ApplyDDL(ctx, req)
-	if err != nil {
-		return DDLError(err, whenTaken)
-	}
-	for _, w := range res.Warnings {
-		warn(w)
+		return nil
 	}
 	if !tx.DefersCommit() {
-		return nil
+		return commitStatement(ctx, send)
+	}
+	if err := tx.reserveIDs(ctx, cmds); err != nil {
+		return err
+	}
+	if err := copyStrings(req); err != nil {
+		return err
+	}
+	req.Check, req.Before = true, tx.Writes.definitions()
+	version := tx.Shared.Version()
+	if err := send(); err != nil {
+		return err
 	}
 	tx.ddlValidAt = version
 	if err := tx.FlushWrites(ctx); err != nil {

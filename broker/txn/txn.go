@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -288,12 +289,27 @@ func (tx *Txn) Atomically(ctx context.Context, f func() error) error {
 		return f()
 	}
 	tx.inAtomic = true
-	err := f()
-	if err == nil {
-		err = tx.CommitWrites(ctx)
+	defer func() { // f can abort
+		tx.Writes.rollbackTo(0, tx.Writer)
+		tx.buffers, tx.ReadSet, tx.Referenced, tx.Deferred, tx.inAtomic = nil, nil, nil, DeferredChecks{}, false
+	}()
+	if err := f(); err != nil {
+		return err
 	}
-	tx.Writes.rollbackTo(0, tx.Writer)
-	tx.buffers, tx.ReadSet, tx.Referenced, tx.Deferred, tx.inAtomic = nil, nil, nil, DeferredChecks{}, false
+	return commitStatement(ctx, func() error { return tx.CommitWrites(ctx) })
+}
+
+// commitStatement calls commit, which makes the changes of a statement permanent, unless the statement has been canceled.
+// If commit may have succeeded, interrupts stay held, because a cancellation would tell the client that nothing has changed.
+func commitStatement(ctx context.Context, commit func() error) error {
+	if ctx.Err() != nil {
+		return sqlerr.Canceled(ctx)
+	}
+	resume := plan.HoldInterrupts()
+	err := commit()
+	if err != nil && sqlerr.Code(err) != sqlerr.TransactionUnknown {
+		resume()
+	}
 	return err
 }
 

@@ -39,7 +39,7 @@ const (
 )
 
 var (
-	// planners maps the ID of each goroutine inside Interruptible to its *fn.Context.
+	// planners maps the ID of each goroutine inside Interruptible to its innermost *scope.
 	planners sync.Map
 	// slowPlanners counts the calls of Interruptible that have run for longer than slowPlanning.
 	slowPlanners atomic.Int32
@@ -48,14 +48,29 @@ var (
 	clockStart = time.Now()
 )
 
+// scope is a call of Interruptible or AllowInterrupts. Only its own goroutine uses it.
+type scope struct {
+	ctx   *fn.Context
+	holds int // the calls of HoldInterrupts that have not been resumed
+}
+
 // Interruptible runs passes, and ends them early if ctx is canceled, if they recurse too deeply or
 // if Charge fails. It returns any other panic as an internal error. Planning holds no shared state,
 // so it can be abandoned at any point.
 func Interruptible(ctx *fn.Context, passes func() error) (err error) {
+	defer enterScope(ctx)()
+	defer Recover(&err)
+	if err := passes(); err != nil {
+		return err
+	}
+	return ctx.Canceled() // constant folding ignores all errors, including this one
+}
+
+func enterScope(ctx *fn.Context) (leave func()) {
 	id := goroutineID()
-	outer, nested := planners.Swap(id, ctx)
+	outer, nested := planners.Swap(id, &scope{ctx: ctx})
 	slow := time.AfterFunc(slowPlanning, func() { slowPlanners.Add(1) })
-	defer func() {
+	return func() {
 		if !slow.Stop() {
 			slowPlanners.Add(-1)
 		}
@@ -64,12 +79,7 @@ func Interruptible(ctx *fn.Context, passes func() error) (err error) {
 		} else {
 			planners.Delete(id)
 		}
-	}()
-	defer Recover(&err)
-	if err := passes(); err != nil {
-		return err
 	}
-	return ctx.Canceled() // constant folding ignores all errors, including this one
 }
 
 // Recover stores a panic in *err, as Interruptible does. It must be deferred.
@@ -119,12 +129,19 @@ func pollSample(steps int) {
 	}
 }
 
-// Current returns the context of the goroutine's innermost call of Interruptible, or nil. It takes
-// microseconds.
+// Current returns the context of the goroutine's innermost call of Interruptible or AllowInterrupts. It returns nil
+// if there is none, or if interrupts are held. It takes microseconds.
 func Current() *fn.Context {
+	if s := currentScope(); s != nil && s.holds == 0 {
+		return s.ctx
+	}
+	return nil
+}
+
+func currentScope() *scope {
 	stored, _ := planners.Load(goroutineID())
-	ctx, _ := stored.(*fn.Context)
-	return ctx
+	s, _ := stored.(*scope)
+	return s
 }
 
 // Check is like Poll, but notices a cancellation of ctx at once. It is for loops with few, expensive steps. The caller

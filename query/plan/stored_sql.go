@@ -33,6 +33,7 @@ func ParseStoredExpression(text string, pinot bool) (*sql.Expression, error) {
 }
 
 func admitText(text string) (done func()) {
+	PollNow()
 	if len(text) < minLimitedText {
 		return func() {}
 	}

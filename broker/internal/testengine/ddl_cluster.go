@@ -65,7 +65,9 @@ type ddlCluster struct {
 	overlays  uint64
 }
 
-func (c *ddlCluster) Abandon(string) {}
+func (c *ddlCluster) Abandon(table string) {
+	c.committed = slices.DeleteFunc(slices.Clone(c.committed), func(e *pb.Change) bool { return e.GetTable().GetName() == table })
+}
 
 func (c *ddlCluster) ApplyDDL(_ context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	state, res := c.committed, &pb.ApplyDDLResponse{Commands: r.Commands}

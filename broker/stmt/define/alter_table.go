@@ -120,7 +120,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 // which depend on the table allow it.
 func resolveAlteration(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, t *ddl.Table) error {
 	space, name := schema.SplitSchema(rel.Raw)
-	if err := nameSequences(ctx, env, t, object.Name{Raw: rel.Raw, Schema: cmp.Or(space, schema.PublicSchema), Base: name}); err != nil {
+	if err := nameSequences(env, t, object.Name{Raw: rel.Raw, Schema: cmp.Or(space, schema.PublicSchema), Base: name}); err != nil {
 		return err
 	}
 	if err := resolveForeignKeys(ctx, env, t, rel.Raw); err != nil {

@@ -90,7 +90,7 @@ func createWithAttachments(
 	ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name,
 	likes []*pg.TableLikeClause, sources map[*pg.RangeVar]*catalog.ResolvedRelation,
 ) error {
-	if err := nameSequences(ctx, env, t, at); err != nil {
+	if err := nameSequences(env, t, at); err != nil {
 		return err
 	}
 	if err := bindDefinition(ctx, env, t, nil); err != nil {
@@ -183,6 +183,12 @@ func addPendingTable(
 	create.ExpectedRoles, create.ExpectedSchemas = nil, nil
 	t.InheritKey(keyed)
 	_, tab.ConfigJson = t.Stored()
+	inTransaction := false
+	defer func() {
+		if !inTransaction { // even a request that was canceled can have created the table
+			env.Txn.DDLApplier.Abandon(hidden)
+		}
+	}()
 	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
 	if err != nil {
 		return nil, txn.DDLError(err, sqlerr.DuplicateTable)
@@ -196,9 +202,9 @@ func addPendingTable(
 	rename.ExpectedTables = t.ReferencedIDs // the foreign keys take effect with the rename
 	err = object.Apply(ctx, env, ex, sqlerr.DuplicateTable, rename)
 	if err != nil || env.Txn.Savepoint() == before {
-		env.Txn.DDLApplier.Abandon(hidden)
 		return nil, err
 	}
+	inTransaction = true
 	env.Txn.OnRollback(before, func() {
 		env.Txn.DDLApplier.Abandon(hidden)
 		env.Txn.ForgetReads(made.Id)

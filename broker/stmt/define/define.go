@@ -14,11 +14,15 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Handler executes one kind of DDL statement and returns its command tag. DDL resolves names at
 // execution, so it has no plan.
+//
+// A cancellation aborts the handler with a panic when it next uses the catalog, or parses or walks an expression.
+// The handler must therefore defer its cleanup.
 type Handler func(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error)
 
 // HandlerOf returns the handler of a statement, or nil if the statement is not DDL.
@@ -119,6 +123,7 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 		return err
 	}
 	defer env.Authz.BeginDDL()()
+	defer plan.AllowInterrupts(ex.FnCtx)()
 	return env.Txn.UndoTempsOnError(func() (err error) {
 		ex.Tag, err = h(ex.Ctx, env, ex, p)
 		return err

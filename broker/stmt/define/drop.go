@@ -44,9 +44,6 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 	}
 	if slices.Contains(relationKinds, d.RemoveType) {
 		for _, n := range d.Objects {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
 			// The loop below reports lookup errors.
 			if rel, err := object.FindRelation(ctx, env, syntax.RangeVarOf(syntax.NameParts(n))); err == nil && rel != nil {
 				dp.named = append(dp.named, rel.ID)
@@ -74,7 +71,7 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 			}
 			ex.NoticeSkipped(strings.ToLower(what), strings.Join(syntax.NameParts(n), "."), false)
 		}
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -306,7 +303,7 @@ func (dp *dropPlan) function(f *pg.ObjectWithArgs) error {
 func (dp *dropPlan) indexes(ctx context.Context, names []*pg.Node) error {
 	return dp.env.Txn.Atomically(ctx, func() error {
 		for _, n := range names {
-			if err := cmp.Or(dp.index(ctx, syntax.NameParts(n)), ctx.Err()); err != nil {
+			if err := dp.index(ctx, syntax.NameParts(n)); err != nil {
 				return err
 			}
 		}

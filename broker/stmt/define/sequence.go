@@ -251,15 +251,12 @@ func ownSequence(ctx context.Context, env *stmt.Env, seq *catalog.Sequence, name
 
 // nameSequences chooses names for the sequences of serial and identity columns. As in PostgreSQL,
 // the default is table_column_seq, shortened to fit in an identifier and numbered if that name is taken.
-func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.Name) error {
+func nameSequences(env *stmt.Env, t *ddl.Table, at object.Name) error {
 	chosen := map[string]bool{}
 	taken := func(space, name string) bool {
 		return chosen[schema.FoldName(schema.JoinSchema(space, name))] || isNameTaken(env, space, name)
 	}
 	for i := range t.SerialColumns {
-		if err := context.Cause(ctx); err != nil { // shortened names can all collide
-			return err
-		}
 		n := &t.SerialColumns[i]
 		v := &pg.RangeVar{Schemaname: at.Schema, Relname: pgname.Unused(at.Raw, n.Column, "seq", func(name string) bool { return taken(at.Schema, name) })}
 		own := func(o *pg.Node) bool { return o.GetDefElem().Defname == "sequence_name" }
@@ -283,18 +280,21 @@ func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.N
 // createSequences creates the sequences of the new serial and identity columns of t. table is the
 // stored table. names maps the columns of t to those of table where their names differ.
 func createSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, table *schema.Table, names map[string]string) error {
+	var cmds []*pb.Command // one request, because each request of a transaction repeats all earlier commands
 	for _, n := range t.SerialColumns {
 		seq, err := newSequence(ctx, env, n)
 		if err != nil {
 			return err
 		}
 		seq.Table, seq.Column = table.ID, table.Schema.Fields[table.Schema.Index(cmp.Or(names[n.Column], n.Column))].ID
-		if err := object.Create(ctx, env, ex, catalog.KindSequence, object.Name{Raw: n.Sequence},
-			catalog.Definition{Sequence: seq}, []uint32{table.ID}, sqlerr.DuplicateTable); err != nil {
+		o := &pb.SQLObject{Kind: catalog.KindSequence, Name: n.Sequence, Uses: []uint32{table.ID}, Owner: env.Authz.User}
+		cmd, err := ddl.PutObjectCommand(o, catalog.Definition{Sequence: seq})
+		if err != nil {
 			return err
 		}
+		cmds = append(cmds, cmd)
 	}
-	return nil
+	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, cmds...)
 }
 
 // changeSequences applies options to the sequences of a table's identity columns. The transaction must

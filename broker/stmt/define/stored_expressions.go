@@ -39,9 +39,7 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 	if old != nil {
 		next.Config, before = old.Config, old.Schema.Fields
 	}
-	if err := qualifyFunctions(ctx, env, t, old); err != nil {
-		return err
-	}
+	qualifyFunctions(env, t, old)
 	var added []int
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -79,10 +77,10 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 
 // qualifyFunctions adds the schema to each call that only the session's search path resolves, because writers use
 // catalog.ExpressionPath instead. It edits the expressions of t that old, which is nil for a new table, does not have.
-func qualifyFunctions(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
+func qualifyFunctions(env *stmt.Env, t *ddl.Table, old *schema.Table) {
 	tablePath := catalog.ExpressionPath(&schema.Table{Name: t.Schema.Name})
 	if !slices.ContainsFunc(env.Settings.SearchPath(), func(space string) bool { return !slices.Contains(tablePath, space) }) {
-		return nil // without parsing any expression
+		return // without parsing any expression
 	}
 	existing := map[string]bool{"": true}
 	if old != nil {
@@ -107,13 +105,12 @@ func qualifyFunctions(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sch
 			continue
 		}
 		*text = storedexpr.QualifyFunctions(*text, func(name string) string {
-			if ctx.Err() != nil || schemaOnPath(tablePath, name) != "" {
+			if schemaOnPath(tablePath, name) != "" {
 				return ""
 			}
 			return schemaOnPath(env.Settings.SearchPath(), name)
 		})
 	}
-	return context.Cause(ctx)
 }
 
 // expressionsOf returns pointers to the stored expressions of s, some of which may be empty.
@@ -164,9 +161,7 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 // expressions that depend on the time or on session settings, because such an index could not keep
 // rows unique.
 func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
-	if err := qualifyFunctions(ctx, env, t, old); err != nil {
-		return err
-	}
+	qualifyFunctions(env, t, old)
 	for _, index := range t.Unverified().UniqueIndexes {
 		for _, text := range index.Expressions() {
 			x, err := constraint.CompileRowExpr(ctx, env, old, text, "a unique index")

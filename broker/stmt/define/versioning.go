@@ -93,6 +93,7 @@ func (c *tableChange) version(ctx context.Context, def *schema.Table, cmd *pb.Co
 		return err
 	}
 	c.ex.Runner = c.env.OpenRunner(c.ex, false)
+	defer plan.HoldInterrupts()() // an abort would never release the blocks
 	blocks, err := c.stageEvents(ctx, def)
 	if err == nil {
 		err = object.Apply(ctx, c.env, c.ex, sqlerr.SerializationFailure, cmd)

@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -415,6 +416,7 @@ func FillTable(env *stmt.Env, ex *stmt.Execution, t *schema.Table, source *stmt.
 		return "", sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: the columns of the query of %q have changed concurrently", t.Name).
 			WithHint("The transaction might succeed if retried.")
 	}
+	defer plan.HoldInterrupts()()
 	ins := &insertPlan{table: t, query: source, from: make([]int, len(t.Schema.Fields)), exact: true}
 	for i := range ins.from {
 		ins.from[i] = i

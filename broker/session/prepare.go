@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/define"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
-	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/broker/stmt/history"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/shrink"
@@ -435,8 +434,6 @@ func (s *Session) prepareCommand(ctx context.Context, p *stmt.Prepared, c *sql.C
 	switch {
 	case c.Name == "REPEAT AUDIT":
 		return s.prepareRepeat(ctx, p, c.From)
-	case c.Mask != nil:
-		grant.PrepareMask(p, c)
 	case define.CommandHandler(c) != nil:
 		p.Statement, p.Kind = define.CommandHandler(c), stmt.KindDDL
 	case !prepareShowTables(p, c):

@@ -114,6 +114,7 @@ func TestCanceledDDLIsAtomic(t *testing.T) {
 		"create materialized view n as select k, sum(v) from plain group by k",
 		"refresh materialized view m",
 		"create policy r on t using (a > 0)",
+		"create mask k on t (b) as (upper(b))",
 		"grant select (a), insert on t to eve",
 		"comment on table t is 't'",
 		"drop index i, j",

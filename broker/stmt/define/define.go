@@ -95,6 +95,9 @@ func CommandHandler(c *sql.Command) Handler {
 	if c.Versioning != nil {
 		return addVersioning
 	}
+	if c.Mask != nil {
+		return grant.Mask
+	}
 	switch c.Name {
 	case "UNDROP TABLE":
 		return undropTable

@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/broker/txn"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -23,22 +22,16 @@ import (
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
-// maskCommand is a prepared CREATE MASK or DROP MASK.
-type maskCommand struct{ *sql.Command }
-
-// PrepareMask prepares CREATE MASK or DROP MASK.
-func PrepareMask(p *stmt.Prepared, c *sql.Command) { p.Statement = maskCommand{c} }
-
-// Execute implements stmt.Statement.
-func (m maskCommand) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+// Mask executes CREATE MASK and DROP MASK.
+func Mask(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
+	c := p.Parsed.Command
 	if err := env.Authz.CheckDDL(); err != nil {
-		return err
+		return c.Name, err
 	}
-	env.BeginWithRunner(ctx, ex, p.Text(), false)
-	if ex.Tag = m.Name; m.Name == "DROP MASK" {
-		return dropMask(env, ex, m.Command)
+	if c.Name == "DROP MASK" {
+		return c.Name, dropMask(env, ex, c)
 	}
-	return createMask(ex.Ctx, env, ex, m.Command)
+	return c.Name, createMask(ctx, env, ex, c)
 }
 
 // SecurityLabel executes SECURITY LABEL. The only labels are masks, in the form in which pg_dump reads them

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -54,7 +55,8 @@ func (c kinesisEvents) put(n int) (expire func()) {
 	return func() { c.fake.Trim(*name, after) }
 }
 
-// replay seeks back, and returns the load once it has ended.
+// replay moves the table's offset back to the position to, waits for the load that re-ingests the records to commit
+// or abort, and returns that load.
 func (c kinesisEvents) replay(to string) *pb.Load {
 	c.t.Helper()
 	var plan struct{ Load uint64 }
@@ -122,6 +124,25 @@ func TestReplayOfExpiredSegmentsAborts(t *testing.T) {
 			c.awaitEvents(rows)
 		})
 	}
+}
+
+// The end of a shard whose records have all expired is a time, which sorts before the position after any record.
+func TestSeekToEndOfExpiredShard(t *testing.T) {
+	c := newKinesisEvents(t, 0)
+	c.createTable(1, 2)
+	c.put(0)
+	expire := c.put(1)
+	c.awaitDurable(1)
+	expire()
+	c.restart() // the shard's buffer still has the records
+	c.awaitEvents(2)
+	var plan rest.MovePlan
+	c.callJSON("POST", "/v1/tables/events/offsets", `{"to":"largest"}`, &plan)
+	if len(plan.Moves) != 1 || plan.Moves[0].Action != "none" {
+		t.Fatalf("the plan is %+v", plan)
+	}
+	c.put(2)
+	c.awaitEvents(3)
 }
 
 // A consuming segment that is read again must start at the same record, although the trim horizon has moved on.

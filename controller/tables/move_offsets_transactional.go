@@ -142,7 +142,7 @@ func planTransactionalMove(at, former *pb.StreamPosition, o *pb.PartitionOffsets
 		return m, nil
 	}
 	m.Problem = outOfRange(o)
-	ahead, replaced := bytes.Compare(o.At, at.Offset), isReplaced(at.Stream, o)
+	ahead, replaced := bytes.Compare(o.At, o.Position), isReplaced(at.Stream, o)
 	// A closed shard is reopened even if its offset stays, so that its children wait for a replay of its parents.
 	if m.Problem != "" || ahead == 0 && !replaced && !at.Done {
 		return m, nil

@@ -88,6 +88,11 @@ func locate(ctx context.Context, src ingest.Source, spec *pb.OffsetSpec, o *pb.P
 		if at < position && src.Distance(at, position) == 0 {
 			at = position
 		}
+		// A Kinesis shard without records ends at a time, which sorts before the position after an expired record.
+		// Only a record has a known distance from itself. The target stays, because position may be in a former stream.
+		if at < position && start.Kind == ingest.StartLatest && src.Distance(at, at) < 0 {
+			position = at
+		}
 		o.Position, o.Ahead = []byte(position), -1
 		if position <= at {
 			o.Ahead = src.Distance(position, at)

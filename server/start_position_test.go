@@ -14,7 +14,7 @@ import (
 func TestLargestWithLateDiscovery(t *testing.T) {
 	const create = "CREATE TABLE t (n int PRIMARY KEY) WITH (mode = upsert, replication = 1, " +
 		"stream = kafka, stream.topic = 't', stream.brokers = 'none:1', stream.start = largest%s)"
-	f := func(name string, before, after func(c *cluster)) {
+	f := func(name string, before func(c *cluster), after func(c *cluster, exec func(sql string))) {
 		for kind, options := range map[string]string{"direct": "", "transactional": ", stream.writable = true"} {
 			t.Run(name+"/"+kind, func(t *testing.T) {
 				testutil.VirtualTime(t, func(t *testing.T) {
@@ -22,13 +22,16 @@ func TestLargestWithLateDiscovery(t *testing.T) {
 					c.start()
 					c.serveController()
 					conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+					exec := func(sql string) {
+						if _, err := conn.Exec(t.Context(), sql); err != nil {
+							t.Fatal(err)
+						}
+					}
 					c.add(0, 0, 1)
 					time.Sleep(time.Second)
 					before(c)
-					if _, err := conn.Exec(t.Context(), fmt.Sprintf(create, options)); err != nil {
-						t.Fatal(err)
-					}
-					after(c)
+					exec(fmt.Sprintf(create, options))
+					after(c, exec)
 					time.Sleep(time.Minute)
 					c.add(0, 2, 1)
 					awaitResult(t, conn, "SELECT string_agg(n::text, ' ' ORDER BY n) FROM t", "1 2\n")
@@ -36,18 +39,34 @@ func TestLargestWithLateDiscovery(t *testing.T) {
 			})
 		}
 	}
-	f("missing", func(c *cluster) { c.stream.Delete() }, func(c *cluster) {
+	f("missing", func(c *cluster) { c.stream.Delete() }, func(c *cluster, _ func(string)) {
 		time.Sleep(time.Minute + time.Millisecond)
 		c.stream.Recreate(1)
 		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1}) // producers can set any timestamp
 	})
-	f("unreachable", func(c *cluster) {
-		c.stream.Delete() // CREATE TABLE would reject another error
-	}, func(c *cluster) {
-		c.stream.Fail(errors.New("connection refused"))
+	f("created while the server is down", func(c *cluster) { c.stream.Delete() }, func(c *cluster, _ func(string)) {
+		time.Sleep(time.Minute)
+		c.srv.Close()
 		c.stream.Recreate(1)
-		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":0}`), Timestamp: 1})
-		c.restart() // forgets that the stream was missing
+		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1})
+		c.loseDisk()
+	})
+	f("missing, then replaced by an existing topic", func(c *cluster) { c.stream.Delete() }, func(c *cluster, exec func(string)) {
+		time.Sleep(time.Minute)
+		c.srv.Close()
+		c.stream.Recreate(1)
+		c.add(0, 0, 1)
+		time.Sleep(time.Second)
+		exec("ALTER TABLE t SET (stream.topic = 'other')")
+		c.add(0, 1, 1)
+		time.Sleep(time.Minute)
+		c.start()
+	})
+	f("unreachable", func(c *cluster) {
+		c.srv.Close() // CREATE TABLE would reject the error
+	}, func(c *cluster, _ func(string)) {
+		c.stream.Fail(errors.New("connection refused"))
+		c.start()
 		time.Sleep(time.Minute)
 		c.add(0, 1, 1)
 		c.stream.Fail(nil)

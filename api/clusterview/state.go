@@ -47,6 +47,14 @@ type Table struct {
 // clones, branches and backups.
 func (t *Table) Lineage() string { return clusterstate.Lineage(t.msg) }
 
+// MissingStream returns the fingerprint of a stream that a server has found not to exist, or 0. t may be nil.
+func (t *Table) MissingStream() uint64 {
+	if t == nil {
+		return 0
+	}
+	return t.msg.GetMissingStream()
+}
+
 // DeleteIndex returns the Raft log index at which rows of the table were last marked as deleted, or
 // 0.
 func (t *Table) DeleteIndex() uint64 {

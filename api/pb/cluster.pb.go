@@ -896,8 +896,11 @@ type Table struct {
 	Layouts           []*BucketLayout `protobuf:"bytes,700,rep,name=layouts,proto3" json:"layouts,omitempty"`
 	Rewrite           *Rewrite        `protobuf:"bytes,701,opt,name=rewrite,proto3" json:"rewrite,omitempty"`                                                        // the latest rewrite, which is in progress while its job is open
 	FormerSortColumns []uint32        `protobuf:"varint,702,rep,packed,name=former_sort_columns,json=formerSortColumns,proto3" json:"former_sort_columns,omitempty"` // column IDs; see schema.Table.FormerSortColumns
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The fingerprint of a stream that did not exist when a server looked for it, or 0. All records of
+	// that stream are newer than the table.
+	MissingStream uint64 `protobuf:"fixed64,26,opt,name=missing_stream,json=missingStream,proto3" json:"missing_stream,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Table) Reset() {
@@ -1138,6 +1141,13 @@ func (x *Table) GetFormerSortColumns() []uint32 {
 		return x.FormerSortColumns
 	}
 	return nil
+}
+
+func (x *Table) GetMissingStream() uint64 {
+	if x != nil {
+		return x.MissingStream
+	}
+	return 0
 }
 
 // BucketLayout is a division of a table's rows into buckets. See schema.BucketLayout.
@@ -9698,7 +9708,8 @@ type ProposePartitionsRequest struct {
 	Partitions      []*Partition           `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"` // the proposer has already resolved each start_offset
 	TimeMicros      int64                  `protobuf:"varint,5,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	// The table's first partitions start with records from a time when the stream had fewer partitions.
-	Repartitioned bool `protobuf:"varint,6,opt,name=repartitioned,proto3" json:"repartitioned,omitempty"`
+	Repartitioned bool   `protobuf:"varint,6,opt,name=repartitioned,proto3" json:"repartitioned,omitempty"`
+	MissingStream uint64 `protobuf:"fixed64,7,opt,name=missing_stream,json=missingStream,proto3" json:"missing_stream,omitempty"` // set instead of partitions if the stream does not exist; see Table.missing_stream
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9773,6 +9784,13 @@ func (x *ProposePartitionsRequest) GetRepartitioned() bool {
 		return x.Repartitioned
 	}
 	return false
+}
+
+func (x *ProposePartitionsRequest) GetMissingStream() uint64 {
+	if x != nil {
+		return x.MissingStream
+	}
+	return 0
 }
 
 type EndSegmentRequest struct {
@@ -19948,7 +19966,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\".alluvium.cluster.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xcb\f\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xf2\f\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -19983,7 +20001,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\arefresh\x18\xe3\x04 \x01(\v2\".alluvium.cluster.v1.RefreshStatusR\arefresh\x12<\n" +
 	"\alayouts\x18\xbc\x05 \x03(\v2!.alluvium.cluster.v1.BucketLayoutR\alayouts\x127\n" +
 	"\arewrite\x18\xbd\x05 \x01(\v2\x1c.alluvium.cluster.v1.RewriteR\arewrite\x12/\n" +
-	"\x13former_sort_columns\x18\xbe\x05 \x03(\rR\x11formerSortColumns\x1a:\n" +
+	"\x13former_sort_columns\x18\xbe\x05 \x03(\rR\x11formerSortColumns\x12%\n" +
+	"\x0emissing_stream\x18\x1a \x01(\x06R\rmissingStream\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -20850,7 +20869,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0fsuspect_objects\x18F \x03(\v2:.alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntryR\x0esuspectObjects\x1aA\n" +
 	"\x13SuspectObjectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x88\x02\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xaf\x02\n" +
 	"\x18ProposePartitionsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -20861,7 +20880,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"partitions\x12\x1f\n" +
 	"\vtime_micros\x18\x05 \x01(\x03R\n" +
 	"timeMicros\x12$\n" +
-	"\rrepartitioned\x18\x06 \x01(\bR\rrepartitioned\"\xcf\x04\n" +
+	"\rrepartitioned\x18\x06 \x01(\bR\rrepartitioned\x12%\n" +
+	"\x0emissing_stream\x18\a \x01(\x06R\rmissingStream\"\xcf\x04\n" +
 	"\x11EndSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +

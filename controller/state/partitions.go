@@ -15,12 +15,18 @@ import (
 
 // proposePartitions registers new stream partitions. It opens a consuming segment for each one,
 // unless the partition came from a shard split or merge and its parent shards are not fully
-// consumed yet.
+// consumed yet. If the stream does not exist, it records that instead.
 func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	r := c.Request
 	tab := t.Table(r.GetTableId())
 	if tab == nil {
 		return nil, apierr.NotFound("table with id %d does not exist", r.GetTableId())
+	}
+	if r.MissingStream != 0 {
+		tab = clone(tab)
+		tab.MissingStream = r.MissingStream
+		t.setTable(tab)
+		return nil, nil
 	}
 	if t.isOutdated(r) {
 		return nil, apierr.Conflict("another server has registered partitions of table %q concurrently", tab.Name)

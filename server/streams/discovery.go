@@ -4,13 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/redact"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // Listing is the result of one partition discovery.
@@ -71,10 +78,7 @@ func (s *Stream) poll(register func(Listing) error) error {
 			// A purge must not depend on the listing, which keeps failing if one of several topics has been deleted.
 			s.setPurgeGoals(ctx, src, purge)
 		}
-		if cfg := s.table.Def().Config.Stream; errors.Is(err, ingest.ErrNoStream) && cfg != nil && len(cfg.WithTransactionTopic().Others) == 0 {
-			src.wasMissing = true
-		}
-		listing.wasMissing = src.wasMissing
+		listing.wasMissing = s.trackMissing(ctx, src, errors.Is(err, ingest.ErrNoStream))
 	}
 	if s.recordContact(err); err != nil {
 		return err
@@ -95,6 +99,40 @@ func (s *Stream) poll(register func(Listing) error) error {
 	s.detectStuck(ctx, src)
 	s.probeLag(ctx, src)
 	return nil
+}
+
+// trackMissing reports whether this or an earlier listing, on any server, has found that the stream does not exist.
+// It records a new finding in the cluster state, because the first partitions may be registered after a restart
+// or by another server.
+func (s *Stream) trackMissing(ctx context.Context, src *Conn, missing bool) bool {
+	def, fingerprint := src.def, fingerprintOf(src.def.Config.Stream)
+	if fingerprint == 0 {
+		return false
+	}
+	recorded := s.env.View.State().Tables[def.ID].MissingStream() == fingerprint
+	src.wasMissing = src.wasMissing || missing || recorded
+	if missing && !recorded {
+		ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
+		defer cancel()
+		if _, err := s.env.Controller.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
+			ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, TableId: def.ID,
+			TimeMicros: time.Now().UnixMicro(), MissingStream: fingerprint,
+		}); err != nil { // the next listing retries
+			s.env.Log.Warn("could not record that the stream does not exist", "table", def.Name, "err", err)
+		}
+	}
+	return src.wasMissing
+}
+
+// fingerprintOf hashes the settings that locate a table's stream, without their secrets. It returns 0 unless the
+// table has exactly one stream, because a failed listing does not say which of several is missing.
+func fingerprintOf(cfg *schema.StreamConfig) uint64 {
+	if cfg == nil || len(cfg.WithTransactionTopic().Others) > 0 {
+		return 0
+	}
+	properties, secrets := maps.Clone(cfg.Properties), redact.SecretValues(cfg.Properties)
+	maps.DeleteFunc(properties, func(_, value string) bool { return slices.Contains(secrets, value) })
+	return xxhash.Sum64(fmt.Appendf(nil, "%q %q %q", cfg.Kind, cfg.Topic, properties))
 }
 
 // minListingInterval limits the rate of the requests that PartitionsAsOf makes.
@@ -212,7 +250,8 @@ func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p i
 	return offset, nil
 }
 
-// maxDiscoveryDelay is for how long after a table's creation the current end of its stream stands for the end at that time.
+// maxDiscoveryDelay is how old a table's definition can be for the table to start at the current end of its stream.
+// After a longer delay, that would skip the records produced in the meantime, so the start is found by timestamp.
 const maxDiscoveryDelay = time.Second
 
 // latestStart returns the start of a table that wants only the records that follow its creation. Record timestamps

@@ -68,7 +68,9 @@ type Conn struct {
 	ingest.Source
 	stream *Stream
 	users  int // guarded by Stream.mu
-	// wasMissing becomes Listing.wasMissing, and is owned by Poll. It is here because another topic gets another connection.
+	// def is the definition that the connection was opened with. The table may have got another topic since.
+	def *schema.Table
+	// wasMissing is true once a listing has not found the stream. It is owned by Poll.
 	wasMissing bool
 }
 
@@ -80,11 +82,12 @@ func (s *Stream) Acquire(ctx context.Context) (*Conn, error) {
 		return nil, instance.ErrNoTable
 	}
 	if s.conn == nil {
-		src, err := s.connect(ctx, s.table.Def(), s.reportRetry)
+		def := s.table.Def()
+		src, err := s.connect(ctx, def, s.reportRetry)
 		if err != nil {
 			return nil, err
 		}
-		s.conn = &Conn{Source: src, stream: s, users: 1} // the stream itself is a user until Disconnect
+		s.conn = &Conn{Source: src, stream: s, users: 1, def: def} // the stream itself is a user until Disconnect
 	}
 	s.conn.users++
 	return s.conn, nil

@@ -3,6 +3,7 @@ package admincmd
 import (
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,6 +53,7 @@ func waitUntilPaused(cmd *cobra.Command, c *rest.Client, table string) error {
 
 func tableResume(c *rest.Client) *cobra.Command {
 	var from string
+	var force bool
 	cmd := &cobra.Command{
 		Use: "resume TABLE", Short: "Resume paused or stopped ingestion", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,10 +62,11 @@ func tableResume(c *rest.Client) *cobra.Command {
 					return err
 				}
 			}
-			return postConsumption(cmd, c, args[0], "resumeConsumption", url.Values{"consumeFrom": {from}})
+			return postConsumption(cmd, c, args[0], "resumeConsumption", url.Values{"consumeFrom": {from}, "force": {strconv.FormatBool(force)}})
 		},
 	}
 	cmd.Flags().StringVar(&from, "from", "lastConsumed", "where to resume: lastConsumed, smallest, largest, a timestamp or offset:<position>")
+	cmd.Flags().BoolVar(&force, "force", false, "also resume a table that was paused because of added partitions, duplicate keys or missing values")
 	cli.AddYesFlag(cmd)
 	return cmd
 }

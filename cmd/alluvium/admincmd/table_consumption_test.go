@@ -27,6 +27,22 @@ func TestTablePauseWaitsForConsumers(t *testing.T) {
 	}
 }
 
+func TestTableResumeForcesOnlyOnRequest(t *testing.T) {
+	controller := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, `{"description": "force=`+r.URL.Query().Get("force")+`"}`)
+	}))
+	defer controller.Close()
+	for args, want := range map[string]string{"resume orders": "force=false\n", "resume orders --force": "force=true\n"} {
+		var out strings.Builder
+		cmd := newTable(nil)
+		cmd.SetOut(&out)
+		cmd.SetArgs(append(strings.Fields(args), "--controller", controller.URL))
+		if err := cmd.ExecuteContext(t.Context()); err != nil || out.String() != want {
+			t.Errorf("%s: got %q, %v; want %q", args, &out, err, want)
+		}
+	}
+}
+
 func TestSeekPrintsUnknownRecordCount(t *testing.T) {
 	controller := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `{"moves": [{"action": "recommit", "records": -1}]}`)

@@ -105,9 +105,11 @@ function resume(table: string) {
     fields: [{
       name: "consumeFrom", label: "Resume from", kind: "select",
       options: [["lastConsumed", "Last consumed offset (no records are skipped)"], ["smallest", "Earliest offset (replay and replace existing rows)"], ["largest", "Latest offset (skip unread records)"]],
+    }, {
+      name: "force", label: "Force", kind: "switch", hint: "Required if the table was paused because of added partitions, duplicate keys or missing values.",
     }],
     verb: "Resume",
-    run: async (v) => (await call("POST /tables/{table}/resumeConsumption", { table, consumeFrom: v["consumeFrom"] })).description,
+    run: async (v) => (await call("POST /tables/{table}/resumeConsumption", { table, consumeFrom: v["consumeFrom"], force: !!v["force"] })).description,
   });
 }
 

@@ -71,10 +71,9 @@ func (c *Consumer) serverWithMoreRows(ctx context.Context) string {
 		}
 	}
 	// Probe first, so that a long wait for one server does not copy the journals of the others repeatedly.
-	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: c.table.ID, Segment: c.Name(), Probe: true}
 	for _, in := range servers {
 		probeCtx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
-		err := c.svc.peers.CopyFrom(probeCtx, in, probe, func(r *peer.CopyReader) error { return r.RequireRows(0) })
+		err := c.probeRows(probeCtx, in, 0)
 		cancel()
 		if err != nil && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
 			return in.Id

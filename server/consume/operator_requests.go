@@ -6,13 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
-	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -117,9 +114,7 @@ func (c *Consumer) replicaHasMoreRows(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
 	defer cancel()
 	st := c.env.View.State()
-	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: c.table.ID, Segment: c.Name(), Probe: true}
 	return slices.ContainsFunc(st.Segment(c.table.ID, c.Name()).GetReplicas(), func(id string) bool {
-		return id != c.env.Instance.Id && st.Instances[id].GetGrpcAddr() != "" &&
-			c.svc.peers.CopyFrom(ctx, st.Instances[id], probe, func(r *peer.CopyReader) error { return r.RequireRows(c.live.Rows() + 1) }) == nil
+		return id != c.env.Instance.Id && st.Instances[id].GetGrpcAddr() != "" && c.probeRows(ctx, st.Instances[id], c.live.Rows()+1) == nil
 	})
 }

@@ -83,18 +83,23 @@ func (c *Consumer) confirmGap(ctx context.Context) error {
 	if seg == nil || s.env.Serves(seg) && !lostDisk {
 		return nil
 	}
-	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true}
 	for _, id := range seg.Serving {
 		replica := st.Instances[id]
 		if id == s.env.Instance.Id || replica.GetGrpcAddr() == "" {
 			continue
 		}
-		err := s.peers.CopyFrom(ctx, replica, probe, func(r *peer.CopyReader) error { return r.RequireRows(c.live.Rows() + 1) })
+		err := c.probeRows(ctx, replica, c.live.Rows()+1)
 		if !errors.Is(err, peer.ErrFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
 			return fmt.Errorf("the next records are no longer in the stream; waiting to copy the missing rows from server %s", id)
 		}
 	}
 	return nil
+}
+
+// probeRows returns nil if a server has at least the given number of rows of the segment. It copies no data.
+func (c *Consumer) probeRows(ctx context.Context, server *pb.Instance, rows uint32) error {
+	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: c.table.ID, Segment: c.Name(), Probe: true}
+	return c.svc.peers.CopyFrom(ctx, server, probe, func(r *peer.CopyReader) error { return r.RequireRows(rows) })
 }
 
 func (c *Consumer) refilled() bool { return c.nextSeq() >= c.refillTo }

@@ -181,8 +181,8 @@ func isReplaced(stream string, o *pb.PartitionOffsets) bool {
 // planSwitch plans the move of a partition to an offset in the stream that has replaced its own.
 func planSwitch(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, m rest.PartitionMove, move *pb.OffsetMove) (rest.PartitionMove, *pb.OffsetMove) {
 	last := clusterstate.FormerPosition(st.Partition(open.TableId, open.Partition), open.Partition, o.Stream)
-	if last != nil && bytes.Compare(o.At, last.Offset) < 0 {
-		m.Problem = "the table has read this stream before, up to offset " + last.OffsetText + ", and would duplicate those records"
+	if err := clusterstate.CheckUnread(last, o.At); err != nil {
+		m.Problem = err.Error()
 		return m, nil
 	}
 	m.Action, m.Records, m.Note, move.Stream = moveSkip, -1, newStreamNote, o.Stream

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -27,8 +28,8 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 		return c.handleLostWrites(ctx, out)
 	}
 	def := c.rt.Def() // any later config change triggers a retry
-	// A pending seek in another stream says nothing about this one.
-	if request := c.resumeRequest(); request != nil && (request.Stream == "" || request.From == pinotconf.ResumeLast) {
+	// An operator who seeks in another stream has not agreed to skip records of this stream.
+	if request := c.resumeRequest(); request != nil && (request.Stream == "" || !clusterstate.IsSeek(request)) {
 		s, err := c.resolveResume(ctx, request, out)
 		if err != nil {
 			c.rejectResume(ctx, def, request, fmt.Errorf("%w; %w", err, c.reader.GapError(out)))

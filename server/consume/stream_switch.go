@@ -53,15 +53,14 @@ func (c *Consumer) endWithSkip(ctx context.Context, s *offsetSkip, reason string
 // next segment reads a new stream from its start, and a previously consumed stream from where it left off.
 func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) error {
 	start, request := e.Start, c.resumeRequest()
-	// A request to resume a stopped partition accepts the loss of rows. A seek, which has SkipTo, does not.
-	resumed := request != nil && (request.From == pinotconf.ResumeLast || len(request.SkipTo) == 0)
+	resumed := request != nil && !clusterstate.IsSeek(request)
 	switch last := c.formerPosition(e.Is); {
 	case e.Is != "" && request.GetStream() == e.Is:
 		start = ingest.Offset(request.SkipTo)
 	case resumed && request.From != pinotconf.ResumeLast:
 		var err error
-		if start, err = c.resolvePosition(ctx, request.From); err == nil && start < ingest.Offset(last.GetOffset()) {
-			err = fmt.Errorf("the table has read this stream before, up to offset %s, and would duplicate those records", last.OffsetText)
+		if start, err = c.resolvePosition(ctx, request.From); err == nil {
+			err = clusterstate.CheckUnread(last, []byte(start))
 		}
 		if err != nil {
 			c.rejectResume(ctx, c.rt.Def(), request, fmt.Errorf("%w; %w", err, e))

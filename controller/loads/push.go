@@ -279,10 +279,11 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 		return nil, "", err
 	}
 	st, key := mgr.Cluster.State(), fmt.Sprintf("upload-%s-%08x", name, f.CRC)
-	old, merged := st.Segment(name), st.MergedInto(tab.Id, name)
-	if st.AnnouncedBy(tab.Id, name) != nil { // startReplaceSegments has said what the segment replaces
-		merged = nil
+	var merged *pb.Segment
+	if st.AnnouncedBy(tab.Id, name) == nil { // otherwise startReplaceSegments has said what the segment replaces
+		merged = st.MergedInto(tab.Id, name)
 	}
+	old := st.Segment(name)
 	there := old != nil && old.TableId == tab.Id && clusterstate.Visible(old)
 	// The push is a no-op if the table already has a segment with this name and checksum.
 	if err := p.checkRefresh(name, there || merged != nil); err != nil || there && old.Crc == f.CRC {

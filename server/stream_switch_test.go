@@ -408,8 +408,8 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	}
 }
 
-// Random stream recreations and restarts neither duplicate rows nor lose them without a recorded
-// gap.
+// Random stream recreations, seeks and restarts neither duplicate rows nor lose them without a
+// recorded gap.
 func TestRandomStreamRecreations(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testRandomStreamRecreations)
@@ -427,7 +427,7 @@ func testRandomStreamRecreations(t *testing.T) {
 				next += n
 			}
 			c.awaitEvents(next) // consume everything before the stream is deleted
-			switch rng.IntN(4) {
+			switch step := rng.IntN(6); step {
 			case 0:
 				c.stream.Recreate(2)
 			case 1:
@@ -436,6 +436,14 @@ func testRandomStreamRecreations(t *testing.T) {
 			case 2:
 				eventually(t, "all built", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_ENDED)) == 0 })
 				c.restart()
+			case 3, 4: // seek past some records, in this stream or in a new one
+				c.call("POST", "/tables/events/pauseConsumption", nil)
+				c.awaitPaused()
+				if step == 4 {
+					c.stream.Recreate(2)
+				}
+				c.add(0, 0, rng.IntN(100))
+				c.call("POST", "/tables/events/resumeConsumption?consumeFrom=largest", nil)
 			}
 		}
 		c.awaitEvents(next)

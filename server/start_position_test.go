@@ -71,4 +71,12 @@ func TestLargestWithLateDiscovery(t *testing.T) {
 		c.add(0, 1, 1)
 		c.stream.Fail(nil)
 	})
+	f("altered while the server is down", func(c *cluster) { c.srv.Close() }, func(c *cluster, exec func(string)) {
+		time.Sleep(time.Minute)
+		c.add(0, 1, 1)
+		time.Sleep(time.Minute)
+		exec("ALTER TABLE t ADD COLUMN s text")
+		exec("ALTER TABLE t SET (stream.brokers = 'other:1')")
+		c.start()
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -26,8 +27,8 @@ type Listing struct {
 	Partitions []ingest.Partition
 	Time       time.Time // when the partitions were requested
 
-	definedAt  time.Time // when the table was created or last altered; zero if unknown
-	wasMissing bool      // the table has a single stream, which an earlier listing found not to exist
+	subscribedAt func() time.Time // see Table.subscribedAt; it is slow, and only a table's first partitions need it
+	wasMissing   bool             // the table has a single stream, which an earlier listing found not to exist
 }
 
 // Poll lists the stream's partitions periodically and on request, and passes them to register. It also
@@ -83,7 +84,7 @@ func (s *Stream) poll(register func(Listing) error) error {
 	if s.recordContact(err); err != nil {
 		return err
 	}
-	listing.definedAt = s.table.definedAt()
+	listing.subscribedAt = sync.OnceValue(s.table.subscribedAt)
 	if err := register(listing); err != nil {
 		return err
 	}
@@ -237,7 +238,7 @@ func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p i
 	if err != nil {
 		return "", err
 	}
-	if start.Kind == ingest.StartLatest {
+	if initial && start.Kind == ingest.StartLatest {
 		start = l.latestStart()
 	}
 	if start = PartitionStart(p, start); !initial || start.Kind == ingest.StartEarliest {
@@ -250,18 +251,18 @@ func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p i
 	return offset, nil
 }
 
-// maxDiscoveryDelay is how old a table's definition can be for the table to start at the current end of its stream.
+// maxDiscoveryDelay is for how long after subscribing a table can still start at the current end of its stream.
 // After a longer delay, that would skip the records produced in the meantime, so the start is found by timestamp.
 const maxDiscoveryDelay = time.Second
 
 // latestStart returns the start of a table that wants only the records that follow its creation. Record timestamps
 // are the last resort, because producers can set them.
 func (l Listing) latestStart() ingest.Start {
-	switch {
-	case l.wasMissing:
+	if l.wasMissing {
 		return ingest.Start{Kind: ingest.StartEarliest}
-	case !l.definedAt.IsZero() && time.Since(l.definedAt) > maxDiscoveryDelay:
-		return ingest.Start{Kind: ingest.StartTimestamp, Timestamp: l.definedAt.UnixMilli()}
+	}
+	if at := l.subscribedAt(); !at.IsZero() && time.Since(at) > maxDiscoveryDelay {
+		return ingest.Start{Kind: ingest.StartTimestamp, Timestamp: at.UnixMilli()}
 	}
 	return ingest.Start{Kind: ingest.StartLatest}
 }

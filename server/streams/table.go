@@ -6,11 +6,15 @@ package streams
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/bucket"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -60,13 +64,29 @@ func (t *Table) Def() *schema.Table { return t.definition.Load() }
 // SetDef replaces the definition of the table.
 func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
 
-// definedAt returns when the table got its current definition, or zero if that is unknown.
-func (t *Table) definedAt() time.Time {
+// subscribedAt returns when the table got its current topic and start position, or zero if that is unknown.
+// Other changes of the table, such as new columns or credentials, do not count.
+func (t *Table) subscribedAt() (at time.Time) {
 	def := t.Def()
-	if table := t.env.View.State().Tables[def.ID]; table != nil && table.Versions[def.Version] != nil {
-		return time.UnixMicro(table.Versions[def.Version].TimeMicros)
+	table, stream := t.env.View.State().Tables[def.ID], def.Config.Stream
+	if table == nil || stream == nil {
+		return at
 	}
-	return time.Time{}
+	for _, version := range slices.Backward(slices.Sorted(maps.Keys(table.Versions))) {
+		if version > def.Version {
+			continue
+		}
+		if version < def.Version && !hasSubscription(table.Versions[version], stream) {
+			break
+		}
+		at = time.UnixMicro(table.Versions[version].TimeMicros)
+	}
+	return at
+}
+
+func hasSubscription(v *pb.TableVersion, stream *schema.StreamConfig) bool {
+	cfg, _, _, _, _ := pinotconf.ParsePartialPinotTable(v.ConfigJson) // the config lacks its secrets
+	return cfg != nil && cfg.Stream != nil && cfg.Stream.Kind == stream.Kind && cfg.Stream.Topic == stream.Topic && cfg.Stream.Start == stream.Start
 }
 
 // OpenSource opens the stream of a table.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -183,6 +184,38 @@ func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
 		if err := errors.Join(create("alluvium_operator", 102), create("alluvium_operator", 103)); err == nil {
 			t.Error("the second owner got more than the first has left")
 		}
+	})
+}
+
+func TestBatchThatWouldBlockTheLogIsRejected(t *testing.T) {
+	var clock, step time.Duration
+	threadTime := resource.ThreadTime
+	t.Cleanup(func() { resource.ThreadTime = threadTime })
+	resource.ThreadTime = func() time.Duration { clock += step; return clock }
+	testutil.Bubble(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("Server_a_1", 1))
+		var creates, drops []*pb.Command
+		for i := range 30 {
+			name := fmt.Sprint("t", i)
+			creates = append(creates, defined(name, false))
+			drops = append(drops, &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name}}})
+		}
+		f := func(user string, cmds []*pb.Command, rejected bool) {
+			t.Helper()
+			_, err := n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{User: user, Commands: cmds})
+			if rejected != (err != nil) || rejected && !strings.Contains(err.Error(), "would block all other writes") {
+				t.Errorf("%d commands of %q: got %v", len(cmds), user, err)
+			}
+		}
+		step = 100 * time.Millisecond
+		f(analyst, creates, true)
+		f(analyst, creates[:10], false)
+		f("", creates[10:], false)
+		f(analyst, drops, true)
+		step = 1500 * time.Millisecond // the limit is exceeded only with the slowest step
+		f(analyst, drops[:1], false)
+		f("", drops[1:], false)
 	})
 }
 

@@ -178,8 +178,7 @@ func (s *State) TableOwner(tab *pb.Table) string {
 	d := slices.MinFunc(parts, func(a, b *pb.DroppedTable) int { return cmp.Compare(a.Table.Id, b.Table.Id) })
 	for _, o := range d.Objects {
 		if o.Id == access.ACLID(d.Table.Id) {
-			acl, _ := access.ReadACL(o) // putObject has rejected unreadable ACLs
-			return acl.Owner
+			return access.ReadOwner(o)
 		}
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -51,16 +52,10 @@ func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
 	res := &Result{Index: index}
 	response, err := tx.run(cmd)
 	if err == nil {
-		err = cmp.Or(tx.checkForeignKeys(), tx.objects.CheckAcyclic(tx.replaced))
+		err = tx.checkReferences()
 	}
 	if err == nil {
-		tx.markReferenced()
-		tx.markRestarts()
-		tx.limitWindow()
-		tx.newCommit = tx.commits.WithDefinitions(tx.newCommit, cmd, s, &tx.State, tx.changes)
-	}
-	if err == nil && tx.newCommit != nil {
-		response = tx.finishCommit(response)
+		response = tx.finish(response)
 	}
 	if err == nil && response != nil {
 		res.Response, err = proto.MarshalOptions{Deterministic: true}.Marshal(response)
@@ -75,6 +70,41 @@ func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
 	}
 	next := tx.State // a pointer into tx would keep tx.base reachable, and with it every earlier state
 	return &next, res
+}
+
+// checkReferences validates what needs to be consistent only after a whole batch.
+func (t *tx) checkReferences() error {
+	return cmp.Or(t.checkForeignKeys(), t.objects.CheckAcyclic(t.replaced))
+}
+
+// finish does the work that follows all commands of a log entry, and returns the entry's response.
+func (t *tx) finish(response proto.Message) proto.Message {
+	t.markReferenced()
+	t.markRestarts()
+	t.limitWindow()
+	if t.newCommit = t.commits.WithDefinitions(t.newCommit, t.cmd, t.base, &t.State, t.changes); t.newCommit != nil {
+		return t.finishCommit(response)
+	}
+	return response
+}
+
+// DryRun does the work of Apply for a batch, and returns the resulting state and the changes. It skips the commands that
+// fail, because they may succeed by the time the batch is in the log. It calls afterStep after each command and
+// at the end, and stops if that returns an error.
+func (s *State) DryRun(batch *pb.Command, afterStep func() error) (*State, []*pb.Change, error) {
+	tx := newTx(s, s.Index+1, batch)
+	for part := range slices.Chunk(batch.GetBatch().GetCommands(), 1) {
+		before := *tx
+		if _, err := tx.batch(&pb.Batch{Commands: part}); err != nil {
+			*tx = before
+		}
+		if err := afterStep(); err != nil {
+			return nil, nil, err
+		}
+	}
+	_ = tx.checkReferences()
+	tx.finish(nil)
+	return &tx.State, tx.changes, afterStep()
 }
 
 // ApplyEntry is like Apply, for a committed log entry. It rejects a command that panics, which would otherwise stop
@@ -136,6 +166,8 @@ type tx struct {
 	refers    []string          // tables referenced by foreign keys that the command defines
 	lost      []string          // tables whose unique keys were changed or dropped
 	replaced  []uint32          // existing objects whose dependencies have changed
+
+	recorded map[tableBucket]*pb.TableCommit // indexes newCommit.Tables
 }
 
 func newTx(s *State, index uint64, cmd *pb.Command) *tx {
@@ -373,8 +405,17 @@ func (t *tx) segmentChanged(c *pb.Change, before *pb.Segment) {
 	t.changes, t.before = append(t.changes, c), append(t.before, before)
 }
 
+// putTable stores a table without notifying watchers.
+func (s *State) putTable(v *pb.Table) {
+	s.liveViews.Delete(liveViewKey(s.Table(v.GetId())))
+	s.tables.Set(key32(v.GetId()), v)
+	if v.GetView().GetBaseTable() != 0 {
+		s.liveViews.Set(liveViewKey(v), v.Id)
+	}
+}
+
 func (t *tx) setTable(v *pb.Table) {
-	t.tables.Set(key32(v.Id), v)
+	t.putTable(v)
 	t.changed(&pb.Change{Entity: &pb.Change_Table{Table: v}})
 }
 

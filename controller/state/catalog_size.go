@@ -25,12 +25,7 @@ const (
 
 // Owner returns the owner of a table or object, or "" if only administrators own it.
 func (s *State) Owner(id uint32) string {
-	o := s.Object(access.ACLID(id))
-	if o == nil {
-		return ""
-	}
-	acl, _ := access.ReadACL(o) // putObject has rejected unreadable ACLs
-	return acl.Owner
+	return access.ReadOwner(s.Object(access.ACLID(id)))
 }
 
 // IsLimited reports whether the limits on users apply to a role. Administrators are exempt, and "" means the administrators.

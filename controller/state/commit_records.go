@@ -17,10 +17,8 @@ func (t *tx) record(c *pb.TableCommit) {
 	if t.newCommit == nil {
 		t.newCommit = &pb.Commit{Author: t.cmd.User}
 	}
-	for _, old := range t.newCommit.Tables {
-		if old.TableId != c.TableId || schema.BucketOfSeq(old.FirstSeq) != schema.BucketOfSeq(c.FirstSeq) {
-			continue
-		}
+	key := tableBucket{c.TableId, schema.BucketOfSeq(c.FirstSeq)}
+	if old := t.recorded[key]; old != nil {
 		// The commit already has a change for this table and bucket, as happens when DDL splits a
 		// transaction's writes into several commands. Extend that change's row range.
 		old.EndSeq, old.SchemaVersion, old.Blocks = c.EndSeq, c.SchemaVersion, append(old.Blocks, c.Blocks...)
@@ -32,7 +30,15 @@ func (t *tx) record(c *pb.TableCommit) {
 		}
 		return
 	}
-	t.newCommit.Tables = append(t.newCommit.Tables, c)
+	if t.recorded == nil {
+		t.recorded = map[tableBucket]*pb.TableCommit{}
+	}
+	t.recorded[key], t.newCommit.Tables = c, append(t.newCommit.Tables, c)
+}
+
+type tableBucket struct {
+	table  uint32
+	bucket schema.Bucket
 }
 
 // emptyChange returns a commit record with an empty row range for one bucket (write partition) of a

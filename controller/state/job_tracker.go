@@ -208,7 +208,7 @@ func (tr *jobTracker) DeleteJobs(e logEntry, c *pb.DeleteJobs) error {
 
 // CancelJobsOf cancels the open jobs of a dropped table.
 func (tr *jobTracker) CancelJobsOf(e logEntry, tab *pb.Table) {
-	for _, j := range slices.Collect(tr.Jobs()) {
+	for j := range tr.Jobs() { // the map is copy-on-write, so the loop may modify it
 		if j.TableId == tab.Id && JobOpen(j) {
 			tr.finishJob(e, proto.CloneOf(j), pb.JobStatus_JOB_CANCELLED, "the table was deleted")
 		}

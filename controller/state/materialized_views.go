@@ -43,12 +43,17 @@ func (s *State) ViewOf(tab *pb.Table) *pb.SQLObject { return s.Object(tab.GetVie
 // FrozenInto returns, in ascending order, the IDs of the tables in which live views keep the groups of a
 // table's expired rows.
 func (s *State) FrozenInto(table uint32) (ids []uint32) {
-	for tab := range s.Tables() {
-		if tab.View.GetBaseTable() == table && s.ViewOf(tab) != nil {
-			ids = append(ids, tab.Id)
+	for id := range valuesWithPrefix(s.liveViews, key32(table)) {
+		if s.ViewOf(s.Table(id)) != nil {
+			ids = append(ids, id)
 		}
 	}
 	return ids
+}
+
+// liveViewKey returns the key of a view's storage table in State.liveViews. tab may be nil.
+func liveViewKey(tab *pb.Table) string {
+	return key32(tab.GetView().GetBaseTable()) + key32(tab.GetId())
 }
 
 // linkStorage records a new or changed materialized view in its storage table.
@@ -159,9 +164,6 @@ func (t *tx) acceptFreeze(c *pb.DeleteSegments) error {
 // checkFrozenColumns rejects a schema that drops or widens a column from which a view has computed its
 // frozen groups. The view's query would produce keys and states of other types.
 func (s *State) checkFrozenColumns(tab *pb.Table, next *pb.Schema) error {
-	if slices.EqualFunc(tab.Schema.GetColumns(), next.Columns, func(a, b *pb.Column) bool { return proto.Equal(a, b) }) {
-		return nil // FrozenInto visits every table
-	}
 	for _, id := range s.FrozenInto(tab.Id) {
 		view := s.ViewOf(s.Table(id))
 		used := definitionOf(view).BaseColumns

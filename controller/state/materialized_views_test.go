@@ -1,7 +1,9 @@
 package state
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -29,6 +31,9 @@ func TestExpiryMustFreezeEachSegmentOnce(t *testing.T) {
 		Kind: "materialized view", Name: "daily", Uses: []uint32{base, store}, Definition: keptFor(time.Hour),
 	}
 	m.must(&pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: view}}})
+	if read, err := Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil || !slices.Equal(read.FrozenInto(base), []uint32{store}) {
+		t.Fatalf("a snapshot has lost the view's storage table (error: %v)", err)
+	}
 	expire := func(segment string, readIndex uint64, into ...uint32) *pb.Command {
 		return &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
 			TableId: base, Segments: []string{segment}, Reason: clusterstate.ReasonRetention, Retain: true, FrozenInto: into, ReadIndex: readIndex,

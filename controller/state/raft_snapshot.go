@@ -223,7 +223,7 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_Schema:
 		s.schemas.Set(e.Schema.GetName(), e.Schema)
 	case *pb.Change_Table:
-		s.tables.Set(key32(e.Table.GetId()), e.Table)
+		s.putTable(e.Table)
 		s.tableNames.Set(nameKey(e.Table.GetName(), e.Table.GetType()), e.Table.GetId())
 	case *pb.Change_TableVersion:
 		s.versions.Set(versionKey(e.TableVersion), e.TableVersion)

@@ -128,6 +128,7 @@ func (t *tx) limitWindow() {
 				t.window.tables.Delete(key32(e.Table.Id))
 			case gone:
 				t.noteDrop(e.Table.Id, now)
+			case t.window.Table(e.Table.Id).GetChangedMicros() == now: // a batch can change a wide table many times
 			case !c.Deleted && old != nil && !sameDefinition(old, e.Table):
 				t.window.Edit(old.Id).ChangedMicros = now
 			}

@@ -29,6 +29,7 @@ type State struct {
 	schemas    sortedMap[*pb.Schema]       // table schemas, by name
 	tables     sortedMap[*pb.Table]        // current table definitions, by ID
 	tableNames sortedMap[uint32]           // table IDs, by lower-case name and type
+	liveViews  sortedMap[uint32]           // IDs of the storage tables of live views, by liveViewKey
 	versions   sortedMap[*pb.TableVersion] // definition history, by table and version
 	histories  sortedMap[*pb.TableHistory] // oldest readable snapshot, by table ID
 	partitions sortedMap[*pb.Partition]    // partition metadata, by table and number

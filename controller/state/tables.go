@@ -235,6 +235,7 @@ func (t *tx) dropTable(tab *pb.Table, kept bool) {
 	t.dropVersions(tab.Id)
 	t.transferAccess(tab)
 	t.objects.DropDependents(t.entry(), tab.Id)
+	t.liveViews.Delete(liveViewKey(tab))
 	t.tables.Delete(key32(tab.Id))
 	t.tableNames.Delete(nameKey(tab.Name, tab.Type))
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: tab}})

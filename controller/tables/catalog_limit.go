@@ -5,11 +5,15 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"runtime"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -108,9 +112,8 @@ func (mgr *Manager) RewriteWithinLimit(ctx context.Context, tab *pb.Table, layou
 	return begin()
 }
 
-// ProposeWithinLimit proposes any command. If it has definitions of a user other than an administrator, it
-// first calls checkCatalogSize on the latest state, because each of the user's concurrent transactions has
-// passed that check only alone.
+// ProposeWithinLimit proposes any command. If it has DDL of a user other than an administrator, it
+// first calls checkCommit, because each of the user's concurrent transactions has passed checkCatalogSize only alone.
 func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
 	if err := cmp.Or(mgr.checkNewTokens(mgr.Cluster.State(), cmd), mgr.checkNewRows(ctx, cmd)); err != nil {
 		return nil, err
@@ -127,7 +130,7 @@ func (mgr *Manager) ProposeWithinLimit(ctx context.Context, cmd *pb.Command) (re
 	return res, cmp.Or(ended, err)
 }
 
-// checkCommit applies the DDL of cmd to a copy of the latest state, and checks the size of the result.
+// checkCommit applies the DDL of cmd to a copy of the latest state, and checks the time that takes and the size of the result.
 func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user string) error {
 	if err := mgr.Cluster.CatchUp(ctx); err != nil {
 		return err
@@ -136,19 +139,42 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 	if _, done := before.Applied(cmd.Key); done {
 		return nil
 	}
-	d := &ddlChecker{mgr: mgr, st: before}
-	for _, part := range partsOf(cmd) {
-		if part.GetCommitWrites() == nil {
-			_ = d.apply(part, user) // the proposal reports a conflict
-		}
+	ddl := slices.DeleteFunc(slices.Clone(partsOf(cmd)), func(part *pb.Command) bool { return part.GetCommitWrites() != nil })
+	batch := proposer.BatchOf(ddl, user, cmd.Key)
+	batch.TimeMicros = mgr.Now().UnixMicro()
+	after, changes, err := dryRunWithinLimit(before, batch)
+	if err != nil {
+		return err
 	}
-	return cmp.Or(mgr.checkNewSegments(before, d.changes), mgr.checkCatalogSize(before, d.st, d.changes), mgr.checkNewDefinitions(before, d.st, d.changes, user))
+	return cmp.Or(mgr.checkNewSegments(before, changes), mgr.checkCatalogSize(before, after, changes), mgr.checkNewDefinitions(before, after, changes, user))
 }
 
-// definerOf returns the user for whom cmd creates, changes or undrops a table or an object, or "".
+// maxApplyTime limits the CPU time of a batch in the state machine, where all other writes wait for it.
+const maxApplyTime = 2 * time.Second
+
+// dryRunWithinLimit calls st.DryRun, and rejects a batch that exceeds maxApplyTime. The slowest step does not count,
+// because the user cannot split a single command, such as the drop of a table with many segments.
+func dryRunWithinLimit(st *state.State, batch *pb.Command) (*state.State, []*pb.Change, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	start := resource.ThreadTime()
+	last, slowest := start, time.Duration(0)
+	return st.DryRun(batch, func() error {
+		now := resource.ThreadTime()
+		if last, slowest = now, max(slowest, now-last); now-start-slowest <= maxApplyTime {
+			return nil
+		}
+		return api.Errorf(http.StatusInsufficientStorage, "the transaction's changes to definitions would block all other writes for more than %v: "+
+			"change fewer objects in each transaction, or have an administrator run it", maxApplyTime)
+	})
+}
+
+// definerOf returns the user for whom cmd changes tables, other objects or roles, or "".
 func definerOf(cmd *pb.Command) string {
 	for _, part := range partsOf(cmd) {
-		if part.GetCreateTable() != nil || part.GetChangeTable() != nil || part.GetUndropTable() != nil || part.GetPutObject() != nil {
+		switch part.Body.(type) {
+		case *pb.Command_CreateTable, *pb.Command_ChangeTable, *pb.Command_DeleteTable, *pb.Command_UndropTable, *pb.Command_PurgeDroppedTables,
+			*pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutUser:
 			return cmp.Or(part.User, cmd.User)
 		}
 	}

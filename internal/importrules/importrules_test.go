@@ -69,7 +69,7 @@ var rules = []rule{
 	{"security/certs", nil},
 	{"security/identity/identitytest", []string{"security/certs"}},
 	{"security/identity", []string{"security/auth", "security/certs"}},
-	{"security/access", []string{"api/pb", "security/auth"}},
+	{"security/access", []string{"api/pb", "security/auth", "internal/json/jsontext"}},
 	{"internal/column", []string{"internal/schema", "internal/resource", "internal/sqlerr"}},
 	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/resource", "internal/json/jsontext"}},
 	{"internal/json/ndjson", []string{"internal/json/jsonb", "internal/json/jsontext"}},

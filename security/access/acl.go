@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
 // The values of pb.SQLObject.Kind under which the cluster state stores ACLs and policies.
@@ -284,6 +285,17 @@ func (a *ACL) object(o Object, old *pb.SQLObject) *pb.SQLObject {
 func ReadACL(o *pb.SQLObject) (*ACL, error) {
 	a := &ACL{}
 	return a, json.Unmarshal(o.Definition, a)
+}
+
+// ReadOwner returns ACL.Owner of a valid ACL, or "" if o is nil. It does not decode the grants, which can take megabytes.
+func ReadOwner(o *pb.SQLObject) (owner string) {
+	jsontext.EachMember(o.GetDefinition(), func(key, value []byte) (more bool) {
+		if string(key) == `"owner"` {
+			owner = string(jsontext.Unquote(value))
+		}
+		return owner == ""
+	})
+	return owner
 }
 
 // Initial returns the ACL of a new object, or nil if none needs storing. maker is the creating

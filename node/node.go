@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/disconnect"
 	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
@@ -331,9 +332,9 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 		Metrics:     metrics,
 	})
 	mux.Handle("/", role.Handler())
-	srv := &http.Server{Handler: n.tls.Guard(auth.CloseUnauthenticated(obs.Recover(mux, n.log))),
+	srv := &http.Server{Handler: n.tls.Guard(auth.CloseUnauthenticated(disconnect.CancelRequests(obs.Recover(mux, n.log)))),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return certs.ConnContext(auth.ConnContext(ctx, c), c)
+			return certs.ConnContext(auth.ConnContext(disconnect.ConnContext(ctx, c), c), c)
 		},
 		ReadHeaderTimeout: auth.PreAuthTimeout, IdleTimeout: 6 * time.Minute, MaxHeaderBytes: auth.MaxHeaderBytes,
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/disconnect"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/shrink"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -72,8 +73,8 @@ type conn struct {
 	// writing guards out. The connection's goroutine holds it while busy; otherwise notify may take
 	// it.
 	writing sync.Mutex
-	// peerCheck calls checkPeer. It is nil if raw is not a socket.
-	peerCheck *time.Timer
+	// peer watches raw while the connection is busy. An idle connection notices that its client has left when it reads.
+	peer *disconnect.Watcher
 }
 
 // begin marks the connection as busy and locks the output until the next ReadyForQuery.
@@ -81,9 +82,7 @@ func (c *conn) begin() {
 	if !c.busy.Load() {
 		c.writing.Lock()
 		c.busy.Store(true)
-		if c.peerCheck != nil {
-			c.peerCheck.Reset(peerCheckInterval)
-		}
+		c.peer.Start()
 	}
 }
 
@@ -129,7 +128,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, raw: nc, preAuthSlot: s.preAuth.Acquire(nc), portals: map[string]*portal{}}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
 	c.attach(nc)
-	c.watchPeer()
+	c.peer = disconnect.NewWatcher(nc, func() { c.end(errClientLeft) })
 	return c
 }
 
@@ -180,9 +179,7 @@ func (c *conn) end(why error) {
 
 func (c *conn) close() {
 	c.cancel(nil)
-	if c.peerCheck != nil {
-		c.peerCheck.Stop()
-	}
+	c.peer.Stop()
 	c.closeAllPortals()
 	if c.session != nil {
 		c.session.Close()
@@ -196,6 +193,8 @@ func (c *conn) close() {
 
 // errShutdown is sent when the broker stops or the session is terminated.
 var errShutdown = session.ErrTerminated
+
+var errClientLeft = sqlerr.New(sqlerr.QueryCanceled, "canceling statement because the client has closed the connection")
 
 // reportDisconnect sends the client the reason for closing the connection, if there is one.
 func (c *conn) reportDisconnect(err error) {
@@ -463,6 +462,7 @@ func (c *conn) ready() error {
 	c.session.MarkIdle()
 	c.out.readyForQuery(c.session.TxStatus())
 	err := c.out.flush()
+	c.peer.Stop()
 	c.busy.Store(false)
 	c.inUse.Store(c.session.TxStatus() != 'I')
 	c.writing.Unlock()

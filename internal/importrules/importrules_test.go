@@ -48,6 +48,7 @@ var rules = []rule{
 	{"internal/plural", nil},
 	{"internal/retry", nil},
 	{"internal/interruptible", nil},
+	{"internal/disconnect", nil},
 	{"internal/timebudget", []string{"internal/retry", "internal/vfs"}},
 	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},

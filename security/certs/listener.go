@@ -64,6 +64,9 @@ type Conn struct {
 	secure atomic.Bool // true once the tls field is set
 }
 
+// NetConn returns the connection as it was accepted.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
 var errPlain = errors.New("the connection is not encrypted, but TLS is required")
 
 // A ClientHello starts with the record type, version 3.x, a length and the message type. Checking

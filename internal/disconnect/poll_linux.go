@@ -1,4 +1,4 @@
-package pgwire
+package disconnect
 
 import (
 	"syscall"

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -15,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/security/crypt"
@@ -136,8 +138,17 @@ func newS3Counter(r prometheus.Registerer) func(objstore.Request) {
 	}
 }
 
+// maxCheckTime bounds the binding of a table's expressions, because folding their constants can take any time.
+const maxCheckTime = 5 * time.Second
+
+var errSlowCheck = sqlerr.New(sqlerr.StatementTooComplex, "the table's expressions take more than %v to compile", maxCheckTime)
+
 // checkTable runs the table validations that need the query engine or the decoders, which the
 // controller does not import.
 func (n *Node) checkTable(t *schema.Table) error {
-	return errors.Join(startree.Check(t, n.memory), transform.Check(t), storedexpr.CheckConfiguredRollups(t), n.references().CheckPrivacyKeys(t.Config))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), maxCheckTime, errSlowCheck)
+	defer cancel()
+	ctx, endScope := n.memory.WithScope(ctx, "")
+	defer endScope()
+	return errors.Join(startree.Check(ctx, t), transform.Check(ctx, t), storedexpr.CheckConfiguredRollups(t), n.references().CheckPrivacyKeys(t.Config))
 }

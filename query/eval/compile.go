@@ -25,11 +25,10 @@ type scope struct {
 func compile(e plan.Expr, h scope) (node, error) {
 	switch e.(type) {
 	case *plan.ColRef, *plan.Const, *plan.Variable, *plan.Let:
-	default:
-		h.program.results = append(h.program.results, e.Type())
-		if h.bucketed {
-			break
-		}
+		return compileNode(e, h)
+	}
+	h.program.results = append(h.program.results, e.Type())
+	if !h.bucketed {
 		if x := matchTimeBucketed(e); x != nil {
 			var err error
 			h.bucketed = true
@@ -37,6 +36,11 @@ func compile(e plan.Expr, h scope) (node, error) {
 			return x, err
 		}
 	}
+	x, err := compileNode(e, h)
+	return h.program.chargeOutput(x, e.Type()), err
+}
+
+func compileNode(e plan.Expr, h scope) (node, error) {
 	switch e := e.(type) {
 	case *plan.ColRef:
 		return &colRef{index: e.Index}, nil

@@ -42,6 +42,9 @@ type Program struct {
 	results []schema.Type
 	buffers resource.Buffers
 	largest int
+	// outputs is the charge for outputBytes, the sum of what each chargedOutput has found.
+	outputs     resource.Buffers
+	outputBytes int64
 }
 
 // reserve charges for the vectors that evaluating a batch of the given size allocates.

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -61,20 +60,13 @@ func (c Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetri
 	return met, nil
 }
 
-// maxCheckTime bounds the folding of constants, which can take any time.
-const maxCheckTime = 5 * time.Second
-
 // Check returns an error for each aggregate in the table's star-tree configs that is unknown, does
 // not accept its column's type, or has no mergeable state, and for each invalid computed dimension.
-// It takes its memory from pool, which may be nil.
-func Check(t *schema.Table, pool *resource.Pool) error {
+// It fails if ctx is canceled, and takes its memory from the scope of ctx (see resource.Pool.WithScope).
+func Check(ctx context.Context, t *schema.Table) error {
 	if t.Config == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), maxCheckTime)
-	defer cancel()
-	ctx, endScope := pool.WithScope(ctx, "")
-	defer endScope()
 	c, release := Compiler{}.ForBuild(ctx)
 	defer release()
 	var errs []error

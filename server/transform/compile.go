@@ -2,6 +2,7 @@ package transform
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -55,13 +56,17 @@ type compiler struct {
 	// names lists the record fields to read, as spelled in the records.
 	names []string
 	// unnesting lists the arrays for which a call of levelOf is in progress.
-	unnesting []string
-	errs      []error
+	unnesting     []string
+	constantBytes int // of the rules that have been bound
+	errs          []error
 }
 
 func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, streamed bool) (*pipeline, error) {
 	c := &compiler{cfg: cfg, schema: s, streamed: streamed, opt: opt, p: &pipeline{read: &schema.Schema{Name: s.Name}},
 		byName: map[string]*rule{}, sources: map[string]schema.Field{}, values: map[string]*value{}}
+	if c.opt.Scope == nil {
+		c.opt.Scope = context.Background
+	}
 	c.opt.TimeColumn, c.opt.FillDefault, c.opt.Runs = "", nil, false
 	// Validate jsonb only in table columns. A value that no column stores must not reject the record.
 	c.opt.UncheckedJSONB = func(f *schema.Field) bool { return s.Index(f.Name) < 0 }
@@ -269,7 +274,7 @@ func (c *compiler) typeRule(r *rule) {
 			types[i], loose[i] = to.Type, schema.Field{Format: to.Format}
 		}
 	}
-	if r.types = types; len(c.errs) > before {
+	if r.types = types; len(c.errs) > before || c.constantBytes > maxConstantBytes {
 		return
 	}
 	var as schema.Type
@@ -282,8 +287,13 @@ func (c *compiler) typeRule(r *rule) {
 		}
 	}
 	var err error
-	if r.bound, err = r.expr.Bind(types, as); err != nil {
+	if r.bound, err = r.expr.Bind(c.opt.Scope(), types, as); err != nil {
 		c.fail(r.describe(), err)
+		return
+	}
+	if c.constantBytes += sqlbind.ConstantBytes(r.bound); c.constantBytes > maxConstantBytes {
+		r.bound = nil
+		c.fail(r.describe(), errConstantsTooLarge)
 		return
 	}
 	for i, f := range loose {

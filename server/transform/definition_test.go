@@ -1,10 +1,15 @@
 package transform
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 func firstRow(t *testing.T, tab *schema.Table, record string) string {
@@ -43,12 +48,52 @@ func TestTimePrecision(t *testing.T) {
 func TestTreatedColumnInCheck(t *testing.T) {
 	tab := table(t, "text:STRING n:INT", `"privacyConfigs":[{"columnName":"text","treatment":"DROP"}]`)
 	tab.Schema.Checks = []schema.Check{{Expression: "n::text <> ''"}}
-	if err := Check(tab); err != nil {
+	if err := Check(t.Context(), tab); err != nil {
 		t.Errorf("a type name was taken for the column: %v", err)
 	}
 	tab.Schema.Checks[0].Expression = "text <> ''"
-	if err := Check(tab); err == nil || !strings.Contains(err.Error(), "used by a CHECK") {
+	if err := Check(t.Context(), tab); err == nil || !strings.Contains(err.Error(), "used by a CHECK") {
 		t.Errorf("got %v, want a rejection", err)
+	}
+}
+
+// The owner of a stream table needs no further privilege to add a generated column.
+func TestBindingOfGeneratedColumnsIsLimited(t *testing.T) {
+	withConstants := func(n int) *schema.Table {
+		tab := table(t, "a:STRING b:BOOLEAN", "")
+		b := &tab.Schema.Fields[1]
+		b.Identity, b.Computed = schema.GeneratedStored, "a IN ('y'"+strings.Repeat(", repeat('x', 30000)", n)+")"
+		return tab
+	}
+	if err := Check(t.Context(), withConstants(100)); err != nil {
+		t.Error(err)
+	}
+	if err := Check(t.Context(), withConstants(200)); !errors.Is(err, errConstantsTooLarge) {
+		t.Errorf("got %v, want %v", err, errConstantsTooLarge)
+	}
+	ctx, cancel := resource.NewPool(1<<20).WithScope(t.Context(), "")
+	defer cancel()
+	if err := Check(ctx, withConstants(100)); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("with a small pool: got %v, want out of memory", err)
+	}
+	ctx, cancel = context.WithCancel(t.Context())
+	cancel()
+	if err := Check(ctx, withConstants(100)); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want a cancellation", err)
+	}
+}
+
+// Each of the values is too small for the allocator to charge for it.
+func TestManyMediumValuesAreCharged(t *testing.T) {
+	for _, value := range []string{"repeat('x', 60000)", "repeat(a, 60000)"} {
+		tab := table(t, "a:STRING b:BOOLEAN", "")
+		b := &tab.Schema.Fields[1]
+		b.Identity, b.Computed = schema.GeneratedStored, "false"+strings.Repeat(" OR a = "+value, 200)
+		ctx, cancel := resource.NewPool(4<<20).WithScope(t.Context(), "")
+		err := Decode(ctx, newDecoder(t, tab), []ingest.Record{{Value: []byte(`{"a":"x"}`)}}, &ingest.Decoded{}, nil)
+		if cancel(); !errors.Is(err, resource.ErrScopeEvicted) {
+			t.Errorf("%s: got %v, want out of memory", value, err)
+		}
 	}
 }
 
@@ -56,7 +101,7 @@ func TestCheckPaths(t *testing.T) {
 	for path, valid := range map[string]bool{"$.a[*].y": true, "$.a[*].b[*]": true, "$.b[*].y": false, "$.a[0]": false} {
 		tab := table(t, "x:INT y:INT", "")
 		tab.Schema.Fields[0].Path, tab.Schema.Fields[1].Path = "$.a[*].x", path
-		if err := Check(tab); (err == nil) != valid {
+		if err := Check(t.Context(), tab); (err == nil) != valid {
 			t.Errorf("%s: got %v", path, err)
 		}
 	}
@@ -74,7 +119,7 @@ func TestOrderOfUntypedFieldsMustBeKnown(t *testing.T) {
 		"nullif(a, '') > 'm'":                           true,
 		"CAST(nullif(a, '') AS DOUBLE) > nullif(b, '')": true,
 	} {
-		if err := Check(table(t, "x:BOOLEAN y:STRING", transforms("guarded", "nullif(g, '')", "y", "guarded", "x", expression))); (err == nil) != valid {
+		if err := Check(t.Context(), table(t, "x:BOOLEAN y:STRING", transforms("guarded", "nullif(g, '')", "y", "guarded", "x", expression))); (err == nil) != valid {
 			t.Errorf("%s: got %v", expression, err)
 		}
 	}

@@ -26,6 +26,12 @@ const maxKeptBytes = 32 << 20
 
 var errTooMuchComputed = fmt.Errorf("the computed values of the record exceed %d MB", maxComputedBytes>>20)
 
+// maxConstantBytes limits the constants of all expressions, which every decoder keeps without an account. Binding
+// computes some of them, so they can be far larger than their text.
+const maxConstantBytes = 4 << 20
+
+var errConstantsTooLarge = fmt.Errorf("the constants in the table's expressions exceed %d MB", maxConstantBytes>>20)
+
 // The memory that a pipeline takes for each row: its record's index in two buffers, and a typical result of a step.
 const originBytes, resultBytes = 8, 8
 

@@ -7,6 +7,7 @@
 package transform
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // Options returns the decoding options of t that all routes share: streams, files and HTTP.
@@ -71,10 +74,16 @@ func withoutSQLRules(s *schema.Schema) *schema.Schema {
 	return s
 }
 
-// Check validates the ingestion config of t.
-func Check(t *schema.Table) error {
+// Check validates the ingestion config of t, and the generated columns if t has a stream. It fails if ctx is canceled,
+// and takes its memory from the scope of ctx (see resource.Pool.WithScope).
+func Check(ctx context.Context, t *schema.Table) error {
+	return plan.Interruptible(&fn.Context{Context: ctx}, func() error { return check(ctx, t) })
+}
+
+func check(ctx context.Context, t *schema.Table) error {
 	cfg, streamed := t.Config, t.Source().HasStream()
 	opt, s := withRules(cfg, t.Schema, Options(t)), t.Schema
+	opt.Scope = func() context.Context { return ctx }
 	if err := checkTreatedColumns(t); err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func inBatches(t testing.TB, d ingest.Decoder, records []ingest.Record, size int
 
 func newDecoder(t testing.TB, tab *schema.Table) ingest.Decoder {
 	t.Helper()
-	if err := Check(tab); err != nil {
+	if err := Check(t.Context(), tab); err != nil {
 		t.Fatal(err)
 	}
 	d, err := NewDecoder(tab.Config, tab.Schema, Options(tab))
@@ -258,7 +258,7 @@ func TestComplexTypes(t *testing.T) {
 	expect(t, table(t, "id:INT op:STRING", complex(`"prefixesToRename":{"after.":""}`)), `{"op":"c","after":{"id":1}}`, "1|c")
 	expect(t, table(t, "id:INT x:INT", complex(`"fieldsToUnnest":["a"],"prefixesToRename":{"a.":""}`)), `{"id":7,"a":[{"x":1},{"x":2}]}`, "7|1; 7|2")
 	circular := table(t, "a.x:INT b.x:INT", complex(`"fieldsToUnnest":["a","b"],"prefixesToRename":{"a.y":"b","b.y":"a"}`))
-	if err := Check(circular); err == nil || !strings.Contains(err.Error(), "circular dependency") {
+	if err := Check(t.Context(), circular); err == nil || !strings.Contains(err.Error(), "circular dependency") {
 		t.Errorf("arrays that are read from each other: %v", err)
 	}
 	expect(t, table(t, "word:STRING", complex(`"fieldsToUnnest":["word"]`)+","+transforms("word", "split(text, ' ')")), `{"text":"a b"}`, "a; b")
@@ -319,7 +319,7 @@ func TestAggregations(t *testing.T) {
 func TestCheck(t *testing.T) {
 	f := func(columns, ingestion string, want ...string) {
 		t.Helper()
-		err := Check(table(t, columns, ingestion))
+		err := Check(t.Context(), table(t, columns, ingestion))
 		for _, w := range want {
 			if err == nil || !strings.Contains(err.Error(), w) {
 				t.Errorf("%s: %v, want %s", ingestion, err, w)
@@ -337,7 +337,7 @@ func TestCheck(t *testing.T) {
 	f("__metadata$color:STRING", "", "unknown record metadata")
 	tab := table(t, "__header$x:STRING", "")
 	tab.Config.Stream.Metadata = false
-	if err := Check(tab); err == nil || !strings.Contains(err.Error(), "metadata.populate") {
+	if err := Check(t.Context(), tab); err == nil || !strings.Contains(err.Error(), "metadata.populate") {
 		t.Errorf("reading a header without metadata.populate: %v", err)
 	}
 }
@@ -388,7 +388,7 @@ func TestFilesFollowSQLRules(t *testing.T) {
 	}
 
 	tab.Schema.Checks[0].Expression = "n < extract(year FROM now())"
-	if err := Check(tab); err != nil {
+	if err := Check(t.Context(), tab); err != nil {
 		t.Errorf("a constraint that only brokers can evaluate makes the table invalid: %v", err)
 	}
 	if _, err := OpenFile(t.Context(), file.Input{Format: file.CSV}, tab, file.Options{}); err == nil || !strings.Contains(err.Error(), `constraint "small"`) {
@@ -462,7 +462,7 @@ func FuzzExpressions(f *testing.F) {
 			{Column: "y", Expression: expression},
 			{Column: "z", Expression: expression},
 		}
-		if len(expression) > 60 || Check(tab) != nil {
+		if len(expression) > 60 || Check(t.Context(), tab) != nil {
 			return
 		}
 		d, records := newDecoder(t, tab), []ingest.Record{{Value: []byte(`{"a":2,"b":1,"s":"7"}`)}, {Value: []byte(record)}, {Value: []byte(`{}`)}}
@@ -532,7 +532,7 @@ func TestPrivacy(t *testing.T) {
 	}
 
 	t.Setenv("PRIVACY_KEY", "")
-	if _, err := NewDecoder(tab.Config, tab.Schema, Options(tab)); !errors.Is(err, privacy.ErrKey) || Check(tab) != nil {
+	if _, err := NewDecoder(tab.Config, tab.Schema, Options(tab)); !errors.Is(err, privacy.ErrKey) || Check(t.Context(), tab) != nil {
 		t.Errorf("without the key: %v", err)
 	}
 }

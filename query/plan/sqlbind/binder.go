@@ -5,7 +5,6 @@
 package sqlbind
 
 import (
-	"context"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -207,8 +206,8 @@ func (b *binder) source() sqltree.Source {
 
 // Standalone binds an expression n of stmt outside of any query or session. Parameter $i stands for
 // args[i-1], and clause names the expression in errors. The returned Checker can convert the result.
-func Standalone(stmt *sql.Statement, n *pg.Node, d fn.Dialect, args []plan.Expr, clause string) (plan.Expr, *typecheck.Checker, error) {
-	b := newBinder(&fn.Context{Context: context.Background(), Dialect: d}, stmt, plan.Options{Catalog: plan.OneTable{}, Dialect: d})
+func Standalone(ctx *fn.Context, stmt *sql.Statement, n *pg.Node, args []plan.Expr, clause string) (plan.Expr, *typecheck.Checker, error) {
+	b := newBinder(ctx, stmt, plan.Options{Catalog: plan.OneTable{}, Dialect: ctx.Dialect})
 	b.args = args
 	x := exprBinder{binder: b, sc: &scope{}, clause: clause}
 	e, err := x.expr(n)

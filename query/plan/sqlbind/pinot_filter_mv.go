@@ -62,13 +62,14 @@ func filterMVFunc(limits *fn.Context, name string, list schema.Type) (*fn.Func, 
 		return nil, sqlerr.Unsupported("this filterMv predicate").WithHint("Use only the array element, constants and immutable functions.")
 	}
 	// plan.ChargeNode estimates the cost of compiling each copy on a server from the text alone.
-	if int64(constantBytes(cond)) > sql.ParseBytes(name)+fn.SmallBytes {
+	if int64(ConstantBytes(cond)) > sql.ParseBytes(name)+fn.SmallBytes {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "the constants in the filterMv predicate are too large")
 	}
 	return elementFilterFunc(name, list, cond), nil
 }
 
-func constantBytes(e plan.Expr) (n int) {
+// ConstantBytes returns the memory of the constants in e.
+func ConstantBytes(e plan.Expr) (n int) {
 	plan.Walk(e, func(e plan.Expr) bool {
 		switch e := e.(type) {
 		case *plan.Const:

@@ -2,6 +2,7 @@ package sqlbind
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -37,6 +39,7 @@ type RowExpr struct {
 	// ReturnsUntyped is set by Bind if the result is text only because the fields that it can return are.
 	ReturnsUntyped bool
 
+	ctx     context.Context // that of Bind
 	dialect fn.Dialect
 	stmt    *sql.Statement
 	root    *pg.Node // the syntax tree, with Names[i] replaced by parameter $(i+1)
@@ -120,17 +123,27 @@ func (e *RowExpr) bindNode(n *pg.Node, types []schema.Type) (plan.Expr, *typeche
 	for i, t := range types {
 		args[i] = &plan.ColRef{Index: i, Name: e.Names[i].Name, Typ: t}
 	}
-	return Standalone(e.stmt, n, e.dialect, args, clauseName)
+	ctx := &fn.Context{Context: e.ctx, Dialect: e.dialect, Memory: resource.OpenScoped(e.ctx, maxBindBytes)}
+	defer func() {
+		ctx.Memory.Close()
+		ctx.Memory = nil // the Checker keeps ctx
+	}()
+	return Standalone(ctx, e.stmt, n, args, clauseName)
 }
+
+// maxBindBytes limits the memory of one attempt to bind a RowExpr. It is fixed, so that all replicas agree.
+const maxBindBytes = 64 << 20
 
 // candidateTypes are tried in order for an untyped field that does not bind as text.
 var candidateTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, schema.JSON, schema.Text.AsList(), schema.Float64.AsList(), schema.Int64.AsList()}
 
 // Bind resolves and type-checks the expression. Input column i is the field Names[i] and has type
 // types[i]; unset entries of types are inferred and filled in. Unless the parameter as is the zero
-// Type, the result is converted to that type.
-func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err error) {
+// Type, the result is converted to that type. Constant folding takes its memory from the scope of ctx
+// (see resource.OpenScoped). A caller whose ctx can be canceled should use plan.Interruptible.
+func (e *RowExpr) Bind(ctx context.Context, types []schema.Type, as schema.Type) (out plan.Expr, err error) {
 	defer plan.Recover(&err)
+	e.ctx = ctx
 	var loose []int
 	for i := range types {
 		if types[i].ID == schema.TypeInvalid {

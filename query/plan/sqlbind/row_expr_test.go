@@ -18,7 +18,7 @@ func TestBindInfersFieldTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 		types := make([]schema.Type, len(e.Names))
-		if _, err := e.Bind(types, schema.Type{}); err != nil || !slices.Equal(types, want) {
+		if _, err := e.Bind(t.Context(), types, schema.Type{}); err != nil || !slices.Equal(types, want) {
 			t.Errorf("%s: got %v, %v, want %v", text, types, err, want)
 		}
 	}
@@ -35,7 +35,7 @@ func TestRejectsNondeterministicExpressions(t *testing.T) {
 	} {
 		e, err := sqlbind.ParseRowExpr(text, fn.Postgres)
 		if err == nil {
-			_, err = e.Bind(nil, schema.Type{})
+			_, err = e.Bind(t.Context(), nil, schema.Type{})
 		}
 		if err == nil || sqlerr.Code(err) != code {
 			t.Errorf("%s: got %v, want SQLSTATE %s", text, err, code)

@@ -3,7 +3,6 @@ package pgwire
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -150,12 +149,6 @@ func TestIdleConnectionKeepsNothingUncharged(t *testing.T) {
 }
 
 func TestClosedPortalsAreFreed(t *testing.T) {
-	liveHeap := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
 	nc := rawConn(t, newServer(t, trusting))
 	bind := func(portals int) {
 		data, _ := (&pgproto3.Parse{Query: "RESET ALL"}).Encode(nil)
@@ -167,9 +160,9 @@ func TestClosedPortalsAreFreed(t *testing.T) {
 		readUntil(t, nc, 'Z')
 	}
 	bind(1)
-	before := liveHeap()
+	before := testutil.LiveBytes()
 	bind(20_000)
-	if bind(1); liveHeap()-before > 400<<10 {
-		t.Errorf("the connection keeps %d bytes", liveHeap()-before)
+	if bind(1); testutil.LiveBytes()-before > 400<<10 {
+		t.Errorf("the connection keeps %d bytes", testutil.LiveBytes()-before)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -347,7 +348,7 @@ func TestSmallBlocksOfAWideTemporaryTableAreCharged(t *testing.T) {
 func TestRolledBackTemporaryRowsAreChargedOrFreed(t *testing.T) {
 	const tables, rowBytes = 8, 4 << 20
 	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
-	before := liveHeap()
+	before := testutil.LiveBytes()
 	for i := range tables {
 		insert := fmt.Sprintf("INSERT INTO t%d VALUES ", i)
 		for _, text := range []string{
@@ -357,16 +358,9 @@ func TestRolledBackTemporaryRowsAreChargedOrFreed(t *testing.T) {
 			mustAsk(t, s, text)
 		}
 	}
-	if kept := liveHeap() - before; kept-s.HeldBytes() > tables*rowBytes/2 {
+	if kept := testutil.LiveBytes() - before; kept-s.HeldBytes() > tables*rowBytes/2 {
 		t.Errorf("the session keeps %d bytes, but is charged for %d", kept, s.HeldBytes())
 	}
-}
-
-func liveHeap() int64 {
-	var stats runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
 }
 
 // The maps and slices of a session keep their capacity when they lose their elements, and so do copies of the maps.
@@ -394,11 +388,11 @@ func TestSpareCapacityIsChargedOrFreed(t *testing.T) {
 			for _, text := range texts[max(len(texts)-500, 0):] {
 				ask(fillsCaches, text) // may fail without the earlier texts
 			}
-			before := liveHeap()
+			before := testutil.LiveBytes()
 			for _, text := range texts {
 				mustAsk(t, s, text)
 			}
-			if kept := liveHeap() - before; kept-s.HeldBytes() > tolerance {
+			if kept := testutil.LiveBytes() - before; kept-s.HeldBytes() > tolerance {
 				t.Errorf("the session keeps %d bytes, but is charged for %d", kept, s.HeldBytes())
 			}
 		})
@@ -412,14 +406,14 @@ func TestSettingsThatStatementsKeepAreCharged(t *testing.T) {
 		for _, keep := range []string{"PREPARE p%d AS SELECT 1", "DECLARE c%d NO SCROLL CURSOR FOR SELECT generate_series(1, 2)"} {
 			s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)}), session.Options{})
 			mustAsk(t, s, "CREATE TEMP TABLE bypasses_the_plan_cache (n int); BEGIN")
-			before := liveHeap()
+			before := testutil.LiveBytes()
 			for i := range statements {
 				if err := s.SetSetting(name, fmt.Sprintf(value, strings.Repeat(" ", valueBytes+i))); err != nil {
 					t.Fatal(err)
 				}
 				mustAsk(t, s, fmt.Sprintf(keep, i))
 			}
-			if kept := liveHeap() - before; kept-s.HeldBytes() > statements*valueBytes/3 {
+			if kept := testutil.LiveBytes() - before; kept-s.HeldBytes() > statements*valueBytes/3 {
 				t.Errorf("%s, %s: the session keeps %d bytes, but is charged for %d", name, keep, kept, s.HeldBytes())
 			}
 		}

@@ -23,9 +23,9 @@ func WithActivity(ctx context.Context, a *Activity) context.Context {
 	return context.WithValue(ctx, activityKey{}, a)
 }
 
-func (a *Activity) mark() {
-	if a != nil && !a.marked.Load() { // an unconditional store would make the statement's workers contend
-		a.marked.Store(true)
+func mark(active *atomic.Bool) {
+	if !active.Load() { // an unconditional store would make the statement's workers contend
+		active.Store(true)
 	}
 }
 

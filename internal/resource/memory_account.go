@@ -169,10 +169,9 @@ func (a *Account) MarkActive() {
 	if a == nil {
 		return
 	}
-	if !a.active.Load() { // an unconditional store would make the statement's workers contend
-		a.active.Store(true)
+	if mark(&a.active); a.observer != nil {
+		mark(&a.observer.marked)
 	}
-	a.observer.mark()
 }
 
 // Canceled reports whether the account's statement has been canceled but has not ended yet.

@@ -27,8 +27,8 @@ const (
 //     are then canceled too, because on a server they hold the memory of idle cursors.
 //
 // The guard cannot know who holds the memory, or whether any user does. It makes a guess (see heapLayers), and then
-// watches whether the memory returns. Users for whom it has not come last, and after ever longer waits. The zero value
-// is ready to use.
+// watches whether ending the sessions frees the memory. If it does not, the guard suspects other users first from then
+// on, and waits longer each time before it ends that user's sessions again. The zero value is ready to use.
 type sessionGuard struct {
 	layers heapLayers
 	// uncharged is the part of the live objects that the pool did not account for after collection number cycles.

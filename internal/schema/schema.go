@@ -228,19 +228,27 @@ func (s *Schema) Lookup(name string, quoted bool) (int, error) {
 	return found, nil
 }
 
-// Finder returns a function like Lookup, for callers that resolve any number of names. Each call takes constant time,
-// whereas Lookup can take a millisecond in a wide table. It returns -1 for an ambiguous name too.
+// Finder returns a function like Lookup, for one goroutine that resolves any number of names. Lookup can take a
+// millisecond in a wide table, so the function builds an index after a few calls. It returns -1 for an ambiguous name too.
 func (s *Schema) Finder() func(name string, quoted bool) int {
-	exact, folded := make(map[string]int, len(s.Fields)), make(map[string]int, len(s.Fields)) // positions from 1
-	for i := range s.Fields {
-		name, key := s.Fields[i].Name, FoldName(s.Fields[i].Name)
-		if exact[name] = i + 1; folded[key] == 0 {
-			folded[key] = i + 1
-		} else {
-			folded[key] = -1
-		}
-	}
+	var exact, folded map[string]int // positions from 1
+	lookupsLeft := 4
 	return func(name string, quoted bool) int {
+		if lookupsLeft--; lookupsLeft >= 0 {
+			i, _ := s.Lookup(name, quoted)
+			return i
+		}
+		if exact == nil {
+			exact, folded = make(map[string]int, len(s.Fields)), make(map[string]int, len(s.Fields))
+			for i := range s.Fields {
+				name, key := s.Fields[i].Name, FoldName(s.Fields[i].Name)
+				if exact[name] = i + 1; folded[key] == 0 {
+					folded[key] = i + 1
+				} else {
+					folded[key] = -1
+				}
+			}
+		}
 		if quoted {
 			return exact[name] - 1
 		}

@@ -384,7 +384,8 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 
 // checkNoRounding rejects the result columns of a view's query if store would round their values. That happens
 // after a source column has been widened. A value that is merely too large or too long fails when it is stored.
-// So does a numeric that an integer column would round: a sum of bigints is a numeric, but has no fraction.
+// A numeric result for an integer column is accepted, because a sum of bigints is a numeric without a fraction.
+// A value that does have a fraction fails when it is stored.
 func checkNoRounding(store *schema.Table, columns []plan.OutCol) error {
 	for i, f := range store.Schema.Fields[:min(len(columns), len(store.Schema.Fields))] {
 		from, to := columns[i].Type.Elem(), f.Type.Elem()

@@ -6,7 +6,6 @@ package object
 import (
 	"context"
 	"strings"
-	"sync"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -24,9 +23,9 @@ import (
 
 // FieldFinder returns a function that finds a column of t by a name that the parser has case-folded.
 func FieldFinder(t *schema.Table) func(name string) (*schema.Field, error) {
-	finder := sync.OnceValue(t.Schema.Finder)
+	find := t.Schema.Finder()
 	return func(name string) (*schema.Field, error) {
-		if i := finder()(name, name != strings.ToLower(name)); i >= 0 {
+		if i := find(name, name != strings.ToLower(name)); i >= 0 {
 			return &t.Schema.Fields[i], nil
 		}
 		return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, catalog.BaseName(t.Name))

@@ -57,6 +57,19 @@ var _ txn.DDLApplier = (*ddlApplier)(nil)
 
 // ApplyDDL implements txn.DDLApplier.
 func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	res, err := d.apply(ctx, r)
+	if sqlerr.Code(err) == sqlerr.TransactionUnknown && len(r.Commands) == 1 {
+		if t := r.Commands[0].GetCreateTable().GetTable(); t.GetPending() != nil {
+			d.dropPending(t.Name, r)
+			if ctx.Err() != nil {
+				return nil, sqlerr.Canceled(ctx) // the client will never see the table
+			}
+		}
+	}
+	return res, err
+}
+
+func (d *ddlApplier) apply(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	r.ProtocolVersion = api.ProtocolVersion
 	before := d.src.b.view.State()
 	res, err := d.send(ctx, r)
@@ -111,9 +124,17 @@ func (d *ddlApplier) AllocateSequence(ctx context.Context, sequence uint32, coun
 }
 
 // Abandon implements txn.DDLApplier.
-func (d *ddlApplier) Abandon(table string) {
+func (d *ddlApplier) Abandon(table string) { d.dropPending(table, nil) }
+
+// dropPending drops an uncommitted table in the background. unconfirmed is the request that creates the table if
+// its outcome is unknown, and otherwise nil.
+func (d *ddlApplier) dropPending(table string, unconfirmed *pb.ApplyDDLRequest) {
 	b := d.src.b
 	safego.BestEffort(&b.wg, func() {
+		if unconfirmed != nil {
+			// The drop could overtake the request. Whatever a retry returns, the first attempt has no effect after it.
+			b.cfg.Controller.ApplyDDL(b.ctx, unconfirmed)
+		}
 		_, err := b.cfg.Controller.ApplyDDL(b.ctx, &pb.ApplyDDLRequest{ProtocolVersion: api.ProtocolVersion, Commands: ddl.DropTable(table)})
 		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
 			b.cfg.Logger.Warn("could not drop table created by a rolled-back transaction", "table", table, "err", err)

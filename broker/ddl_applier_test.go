@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -55,6 +56,63 @@ func TestUnansweredDDLHasUnknownOutcome(t *testing.T) {
 			if got := sqlerr.Code(txn.DDLError(err, sqlerr.DuplicateTable)); got != want {
 				t.Errorf("Check = %v: got SQLSTATE %s, want %s", check, got, want)
 			}
+		}
+	})
+}
+
+// slowLog is a controller whose log applies a request after a second, even if the caller has left. It
+// rejects a drop at once if the table does not exist yet.
+type slowLog struct {
+	api.Controller
+	mu     sync.Mutex
+	keys   map[string]bool
+	tables int
+}
+
+func (l *slowLog) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	if r.Commands[0].GetCreateTable() == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.tables == 0 {
+			return nil, api.ErrNotFound
+		}
+		l.tables--
+		return &pb.ApplyDDLResponse{}, nil
+	}
+	applied := make(chan struct{})
+	time.AfterFunc(time.Second, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if !l.keys[r.Key] {
+			l.keys[r.Key] = true
+			l.tables++
+		}
+		close(applied)
+	})
+	select {
+	case <-applied:
+		return &pb.ApplyDDLResponse{}, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func TestCanceledPendingTableIsDropped(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		log := &slowLog{keys: map[string]bool{}}
+		d := newDDLApplier(&source{b: &Broker{ctx: t.Context(), cfg: Config{Controller: log}, view: clusterview.New("broker", slog.Default())}}, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		create := ddl.CreateTableCommand(&pb.Table{Name: "t~1", Pending: &pb.PendingTable{}})
+		_, err := d.ApplyDDL(ctx, &pb.ApplyDDLRequest{Key: "key", Commands: []*pb.Command{create}})
+		if sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("got %v, want SQLSTATE 57014", err)
+		}
+		time.Sleep(time.Minute)
+		log.mu.Lock()
+		defer log.mu.Unlock()
+		if log.tables != 0 {
+			t.Error("the hidden table remains")
 		}
 	})
 }

@@ -103,6 +103,7 @@ type HistoryPruner interface {
 type DDLApplier interface {
 	// ApplyDDL validates commands and, unless r.Check is set, executes them. When it returns, this
 	// broker sees the change. If the change may take effect despite an error, the SQLSTATE is 08007.
+	// If a request that creates a pending table fails, ApplyDDL itself abandons the table.
 	ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error)
 	// AllocateSequence allocates count values of the SQL sequence with the given ID, and returns
 	// the updated sequence. If the ID is 0, it instead reserves an ID for a new catalog object.

@@ -183,16 +183,16 @@ func addPendingTable(
 	create.ExpectedRoles, create.ExpectedSchemas = nil, nil
 	t.InheritKey(keyed)
 	_, tab.ConfigJson = t.Stored()
-	inTransaction := false
-	defer func() {
-		if !inTransaction { // even a request that was canceled can have created the table
-			env.Txn.DDLApplier.Abandon(hidden)
-		}
-	}()
 	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
 	if err != nil {
 		return nil, txn.DDLError(err, sqlerr.DuplicateTable)
 	}
+	inTransaction := false
+	defer func() {
+		if !inTransaction {
+			env.Txn.DDLApplier.Abandon(hidden)
+		}
+	}()
 	made := createdTable(res, hidden)
 	if made == nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")

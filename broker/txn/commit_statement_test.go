@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -23,7 +22,7 @@ func TestCancellationDuringCommit(t *testing.T) {
 	} {
 		testutil.Bubble(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
-			defer plan.AllowInterrupts(&fn.Context{Context: ctx})()
+			defer plan.AllowInterrupts(ctx)()
 			poll := func() (err error) {
 				defer sqlerr.RecoverAbort(&err)
 				plan.PollNow()

@@ -16,10 +16,13 @@ var openStatements, canceledStatements atomic.Int32
 
 // AllowInterrupts is like Interruptible, for a statement with side effects. Until the same goroutine calls end, Poll, PollNow
 // and ParseStored can abort the statement. The caller must run below sqlerr.RecoverAbort, and must defer all cleanup.
-func AllowInterrupts(ctx *fn.Context) (end func()) {
-	leave := enterScope(ctx)
+//
+// Unlike Interruptible, it charges no memory: DDL parses the definitions of all users, and must be able to drop a
+// definition whatever memory_limit is.
+func AllowInterrupts(ctx context.Context) (end func()) {
+	leave := enterScope(&fn.Context{Context: ctx})
 	openStatements.Add(1)
-	stop := context.AfterFunc(ctx.Context, func() { canceledStatements.Add(1) })
+	stop := context.AfterFunc(ctx, func() { canceledStatements.Add(1) })
 	return func() {
 		if !stop() {
 			canceledStatements.Add(-1)

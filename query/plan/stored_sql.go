@@ -1,11 +1,13 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"math/bits"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -46,10 +48,14 @@ func AdmitParse(bytes int64) (done func()) {
 	if bytes < minLimitedParse {
 		return func() {}
 	}
-	if ctx := Current(); ctx != nil && ctx.Memory != nil {
+	ctx := cmp.Or(Current(), &fn.Context{})
+	if ctx.Memory != nil {
 		Charge(ctx, int(bytes))
 		return func() { ctx.Memory.Release(bytes) }
 	}
-	done, _ = unchargedParses.Acquire(context.Background(), strconv.Itoa(bits.Len64(uint64(bytes))/3), 1)
+	done, err := unchargedParses.Acquire(cmp.Or(ctx.Context, context.Background()), strconv.Itoa(bits.Len64(uint64(bytes))/3), 1)
+	if err != nil {
+		interruptIf(ctx.Canceled())
+	}
 	return done
 }

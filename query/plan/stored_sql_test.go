@@ -1,9 +1,11 @@
 package plan
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -39,5 +41,24 @@ func TestUnchargedParsesTakeTurns(t *testing.T) {
 		}
 		first()
 		(<-admitted)()
+	})
+}
+
+func TestCancellationEndsWaitForParse(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		for range unchargedParses.PerKey {
+			defer AdmitParse(minLimitedParse)()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		defer AllowInterrupts(ctx)()
+		err := func() (err error) {
+			defer sqlerr.RecoverAbort(&err)
+			AdmitParse(minLimitedParse)()
+			return nil
+		}()
+		if sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("got %v, want SQLSTATE 57014", err)
+		}
 	})
 }

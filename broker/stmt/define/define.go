@@ -126,7 +126,7 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 		return err
 	}
 	defer env.Authz.BeginDDL()()
-	defer plan.AllowInterrupts(ex.FnCtx)()
+	defer plan.AllowInterrupts(ex.Ctx)()
 	return env.Txn.UndoTempsOnError(func() (err error) {
 		ex.Tag, err = h(ex.Ctx, env, ex, p)
 		return err

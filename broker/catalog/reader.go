@@ -88,7 +88,7 @@ type DefinitionReader interface {
 	Sequence(oid uint32) *ResolvedSequence
 	SequenceOf(table uint32, f *schema.Field) *ResolvedSequence
 	SequencesOf(table, column uint32) []*ResolvedSequence
-	ExpressionUses() map[uint32][]ExpressionUse
+	ExpressionUses(objects ...*pb.SQLObject) []ExpressionUse
 	Referring(table string) []Referrer
 	DroppedTables(ctx context.Context, names []string) ([]*pb.DroppedTableInfo, error)
 }

@@ -9,11 +9,13 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -173,21 +175,33 @@ func (c *Catalog) objectsOf(e *entry, expression string) (sequences, functions [
 
 // ExpressionUse is a stored expression that depends on a sequence or a function.
 type ExpressionUse struct {
+	Object      *pb.SQLObject // the sequence or function
 	Table       *schema.Table
 	Text        string
 	Description string // for example "constraint c on table t"
 }
 
-// ExpressionUses maps the OID of each sequence or function to the stored expressions, such as
-// column defaults, that use it. An expression is listed under all overloads of a function.
-func (c *Catalog) ExpressionUses() map[uint32][]ExpressionUse {
-	uses := map[uint32][]ExpressionUse{}
+// ExpressionUses returns the stored expressions, such as column defaults, that use one of the given sequences
+// and functions. A call uses all overloads of its function. Each expression is listed once, with a sequence if
+// it uses one of those.
+func (c *Catalog) ExpressionUses(objects ...*pb.SQLObject) (uses []ExpressionUse) {
+	if len(objects) == 0 {
+		return nil // without visiting every table
+	}
+	byOID := map[uint32]*pb.SQLObject{}
+	for _, o := range objects {
+		byOID[tableOID(o.Id)] = o
+	}
 	for _, e := range c.snapshot().entries {
 		add := func(what string, expressions ...string) {
 			for _, text := range expressions {
+				plan.PollNow()
 				sequences, functions := c.objectsOf(e, text)
 				for _, oid := range append(sequences, functions...) {
-					uses[oid] = append(uses[oid], ExpressionUse{e.table, text, what + " table " + e.name})
+					if o := byOID[oid]; o != nil {
+						uses = append(uses, ExpressionUse{o, e.table, text, what + " table " + e.name})
+						break
+					}
 				}
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -96,6 +97,7 @@ func New(name string) *Table {
 
 // Open returns a mutable copy of an existing table's definition.
 func Open(t *schema.Table) (_ *Table, err error) {
+	plan.PollNow() // a statement can edit any number of tables
 	out := &Table{Schema: t.Schema.Clone(), Type: t.Type, old: t, config: &schema.TableConfig{UniqueKey: t.Config.UniqueKey}}
 	if len(t.Config.Raw) == 0 { // A temporary table has no config document.
 		return out, nil

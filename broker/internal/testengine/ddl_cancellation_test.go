@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -54,6 +55,13 @@ func (c *cancelingCluster) run(ctx context.Context, text string, step int) error
 	ctx, c.cancel = context.WithCancel(ctx)
 	defer c.cancel()
 	c.steps = step
+	_, err := runLine(ctx, c.session, text, "")
+	return err
+}
+
+// stall executes a statement, and lets a minute pass at the given step.
+func (c *cancelingCluster) stall(ctx context.Context, text string, step int) error {
+	c.steps, c.cancel = step, func() { time.Sleep(time.Minute) }
 	_, err := runLine(ctx, c.session, text, "")
 	return err
 }
@@ -117,6 +125,7 @@ func TestCanceledDDLIsAtomic(t *testing.T) {
 		"create mask k on t (b) as (upper(b))",
 		"grant select (a), insert on t to eve",
 		"comment on table t is 't'",
+		"truncate t, child, tmp restart identity",
 		"drop index i, j",
 		"drop table t, tmp cascade",
 	} {
@@ -127,7 +136,7 @@ func TestCanceledDDLIsAtomic(t *testing.T) {
 func testCanceledDDLIsAtomic(t *testing.T, text string) {
 	c := newCancelingCluster(t, cancellationSetup)
 	describe := func() string {
-		got, err := runLine(t.Context(), c.session, `select relname, attname, atttypid, (select count(*) from m)
+		got, err := runLine(t.Context(), c.session, `select relname, attname, atttypid, (select count(*) from m), (select count(*) from tmp)
 			from pg_class c join pg_attribute on attrelid = c.oid where relpersistence = 't' order by 1, 2`, "")
 		if err != nil {
 			t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -105,11 +104,10 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 			return err
 		}
 		drops := slices.Concat(views, indexes)
-		allUses := sync.OnceValue(env.Catalog().ExpressionUses) // visits every table
+		if uses := env.Catalog().ExpressionUses(sequences...); len(uses) > 0 {
+			return referencedError("drop", uses[0])
+		}
 		for _, seq := range sequences {
-			if uses := allUses()[catalog.OID(seq.Id)]; len(uses) > 0 {
-				return referencedError("drop", seq, uses[0])
-			}
 			drops = append(drops, ddl.DropObject(seq))
 		}
 		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, drops...)

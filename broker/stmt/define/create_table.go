@@ -70,6 +70,10 @@ func limitTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.T
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
+		// Naming a constraint takes time quadratic in their number, and the controllers never see a temporary table.
+		if err := t.Schema.CheckConstraintCounts(); err != nil {
+			return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
+		}
 		return env.Authz.CheckTableSize(len(t.Schema.Fields), t.OptionBytes)
 	}
 }

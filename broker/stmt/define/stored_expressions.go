@@ -20,15 +20,11 @@ import (
 )
 
 // bindDefinition resolves and type-checks the stored expressions of a new or changed table, such as
-// defaults and CHECK constraints, and checks the table's options and its number of constraints. old is
-// the table before the change, or nil.
+// defaults and CHECK constraints, and checks the table's options. old is the table before the change, or nil.
 //
 // Sequence names and immutability are checked only in expressions that the statement adds. The
 // other expressions were checked when they were added.
 func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
-	if err := t.Schema.CheckConstraintCounts(); err != nil { // the controllers never see a temporary table
-		return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
-	}
 	if known := env.KnowsStreamProperty; known != nil {
 		if err := t.CheckStreamOptions(known); err != nil {
 			return err
@@ -208,22 +204,14 @@ func rewriteIndexExpressions(ctx context.Context, env *stmt.Env, t *schema.Table
 // still uses, unless the expression's table is dropped too. It returns the remaining expressions that
 // may call a dropped function.
 func (dp *dropPlan) checkUnreferenced() (callers []caller, _ error) {
-	var uses map[uint32][]catalog.ExpressionUse
-	for _, o := range dp.env.Catalog().Objects() {
-		if !dp.drops(o) {
-			continue
-		}
-		if uses == nil {
-			uses = dp.env.Catalog().ExpressionUses()
-		}
-		for _, use := range uses[catalog.OID(o.Id)] {
-			switch {
-			case slices.Contains(dp.tables, use.Table.Name):
-			case o.Kind == catalog.KindFunction:
-				callers = append(callers, caller{use, referencedError("drop", o, use)})
-			default:
-				return nil, referencedError("drop", o, use)
-			}
+	dropped := slices.DeleteFunc(slices.Clone(dp.env.Catalog().Objects()), func(o *pb.SQLObject) bool { return !dp.drops(o) })
+	for _, use := range dp.env.Catalog().ExpressionUses(dropped...) {
+		switch {
+		case slices.Contains(dp.tables, use.Table.Name):
+		case use.Object.Kind == catalog.KindFunction:
+			callers = append(callers, caller{use, referencedError("drop", use)})
+		default:
+			return nil, referencedError("drop", use)
 		}
 	}
 	return callers, nil
@@ -238,17 +226,13 @@ type caller struct {
 // findCallers returns the stored expressions whose calls a new function with this name could take over.
 func findCallers(env *stmt.Env, name string) (callers []caller) {
 	c := env.Catalog()
-	if len(c.Functions("", name)) == 0 {
-		return nil
-	}
-	for oid, uses := range c.ExpressionUses() {
-		if f := c.FunctionByID(catalog.ObjectID(oid)); f == nil || !strings.EqualFold(f.Name, name) {
-			continue
-		}
-		for _, use := range uses {
-			err := sqlerr.New(ddl.DependentObjects, "cannot create function %s because it would change which function %s calls", name, use.Description)
-			callers = append(callers, caller{use, err.WithHint("Use another name, or remove the expression with ALTER TABLE first.")})
-		}
+	namesakes := slices.DeleteFunc(slices.Clone(c.Objects()), func(o *pb.SQLObject) bool {
+		raw, _, _ := strings.Cut(o.Name, "(")
+		return o.Kind != catalog.KindFunction || !strings.EqualFold(catalog.BaseName(raw), name)
+	})
+	for _, use := range c.ExpressionUses(namesakes...) {
+		err := sqlerr.New(ddl.DependentObjects, "cannot create function %s because it would change which function %s calls", name, use.Description)
+		callers = append(callers, caller{use, err.WithHint("Use another name, or remove the expression with ALTER TABLE first.")})
 	}
 	return callers
 }
@@ -317,14 +301,14 @@ func renameInExpressions(env *stmt.Env, ex *stmt.Execution, seq *pb.SQLObject, r
 		}
 		return name, nil
 	}
-	for _, use := range env.Catalog().ExpressionUses()[oid] {
+	for _, use := range env.Catalog().ExpressionUses(seq) {
 		if done[use.Table.Name] {
 			continue
 		}
 		done[use.Table.Name] = true
 		rel := env.Catalog().ByTableID(env.Catalog().TableID(use.Table.Name))
 		if rel == nil || rel.Temporary {
-			return nil, referencedError("change", seq, use)
+			return nil, referencedError("change", use)
 		}
 		cmd, err := object.EditCommand(env, ex, rel, func(t *ddl.Table) error { return t.RenameSequences(rename) })
 		if err != nil {
@@ -337,7 +321,8 @@ func renameInExpressions(env *stmt.Env, ex *stmt.Execution, seq *pb.SQLObject, r
 	return cmds, nil
 }
 
-func referencedError(verb string, o *pb.SQLObject, use catalog.ExpressionUse) error {
+func referencedError(verb string, use catalog.ExpressionUse) error {
+	o := use.Object
 	return sqlerr.New(ddl.DependentObjects, "cannot %s %s %s because other objects depend on it", verb, o.Kind, o.Name).
 		WithDetail("%s depends on %s %s", use.Description, o.Kind, o.Name).WithHint("Remove the dependent expression with ALTER TABLE first.")
 }

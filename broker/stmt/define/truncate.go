@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
@@ -57,11 +58,14 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 }
 
 // Execute implements stmt.Statement.
-func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+func (truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if err := env.ReprepareIfStale(ctx, p); err != nil {
 		return err
 	}
-	t = p.Statement.(truncatePlan)
+	return env.Txn.UndoTempsOnError(func() error { return p.Statement.(truncatePlan).run(ctx, env, ex, p) })
+}
+
+func (t truncatePlan) run(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) error {
 	var changes []txn.Change
 	for _, tab := range t.tables {
 		switch {
@@ -92,7 +96,9 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 	if !t.restart {
 		return env.Txn.Apply(ctx, changes...)
 	}
-	env.Begin(ctx, ex, p.Text()) // so that a cancellation or timeout ends the retries
+	env.Begin(ctx, ex, p.Text()) // restarting sequences is DDL, which can be slow
+	ctx = ex.Ctx
+	defer plan.AllowInterrupts(ctx)()
 	for attempt := 1; ; attempt++ {
 		err := env.Txn.Atomically(ctx, func() error {
 			if err := env.Txn.Apply(ctx, changes...); err != nil {
@@ -101,7 +107,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 			return restartSequences(ctx, env, ex, t.tables)
 		})
 		// Retry after a serialization failure, which a concurrent nextval can cause.
-		if env.Txn.DefersCommit() || attempt == stmt.MaxAttempts || !env.CatchUpAfterConflict(ex.Ctx, err) {
+		if env.Txn.DefersCommit() || attempt == stmt.MaxAttempts || !env.CatchUpAfterConflict(ctx, err) {
 			return err
 		}
 	}
@@ -110,20 +116,19 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 // restartSequences restarts the sequences that the tables own.
 func restartSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, tables []*schema.Table) error {
 	restart := []*pg.Node{{Node: &pg.Node_DefElem{DefElem: &pg.DefElem{Defname: "restart", Location: -1}}}}
+	var cmds []*pb.Command // one request, because each request of a transaction repeats all earlier commands
 	for _, t := range tables {
 		for i := range t.Schema.Fields {
 			for _, seq := range env.Catalog().SequencesOf(t.ID, t.Schema.Fields[i].ID) {
 				cmd, err := changedSequence(ctx, env, seq.Object, restart)
-				if err == nil {
-					err = object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
-				}
 				if err != nil {
 					return err
 				}
+				cmds = append(cmds, cmd)
 			}
 		}
 	}
-	return nil
+	return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...)
 }
 
 // tableSet holds the tables of a TRUNCATE without repetitions.

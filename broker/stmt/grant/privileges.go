@@ -86,9 +86,6 @@ var grantedKinds = map[pg.ObjectType]access.Kind{
 // objectsNamed resolves the objects of a GRANT.
 func objectsNamed(ctx context.Context, env *stmt.Env, typ pg.ObjectType, names []*pg.Node) (out []access.Object, err error) {
 	for _, n := range names {
-		if err := context.Cause(ctx); err != nil {
-			return nil, err
-		}
 		var o access.Object
 		switch name := n.GetString_().GetSval(); grantedKinds[typ] {
 		case access.Table, access.Sequence:

@@ -90,6 +90,17 @@ func SignatureType(name *pg.TypeName) (schema.Type, error) {
 // FindFunction resolves a user-defined function by name and optional argument types.
 func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 	name := syntax.RangeVarOf(syntax.StringValues(f.Objname))
+	signature := sync.OnceValues(func() (string, error) { // an unknown type is an error only if the name exists
+		var args []catalog.Column
+		for _, a := range f.Objargs {
+			t, err := SignatureType(a.GetTypeName())
+			if err != nil {
+				return "", err
+			}
+			args = append(args, catalog.Column{Type: t.String()})
+		}
+		return Signature("", args), nil
+	})
 	var found []*pb.SQLObject
 	for _, o := range env.Catalog().Objects() {
 		space, local := schema.SplitSchema(o.Name)
@@ -100,20 +111,13 @@ func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 		if o.Kind != catalog.KindFunction || !strings.EqualFold(local, name.Relname) || name.Schemaname != "" && name.Schemaname != space {
 			continue
 		}
-		if !f.ArgsUnspecified {
-			var want []catalog.Column
-			for _, a := range f.Objargs {
-				t, err := SignatureType(a.GetTypeName())
-				if err != nil {
-					return nil, err
-				}
-				want = append(want, catalog.Column{Type: t.String()})
-			}
-			if Signature("", want) != "("+args {
-				continue
-			}
+		want, err := signature()
+		if err != nil {
+			return nil, err
 		}
-		found = append(found, o)
+		if f.ArgsUnspecified || want == "("+args {
+			found = append(found, o)
+		}
 	}
 	switch len(found) {
 	case 0:
@@ -128,9 +132,6 @@ func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 // FindRelation resolves a relation, or returns nil if it does not exist. It rejects system
 // catalogs.
 func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.ResolvedRelation, error) {
-	if err := context.Cause(ctx); err != nil { // a statement can have thousands of names, and the path thousands of schemas
-		return nil, err
-	}
 	rel, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
 	if err != nil {
 		return nil, err

@@ -80,3 +80,21 @@ func TestRestartIdentityObeysStatementTimeout(t *testing.T) {
 		}
 	})
 }
+
+// Each drop copies the list of temporary tables, and cannot be interrupted.
+func TestRepeatedTemporaryTableIsDroppedOnce(t *testing.T) {
+	allocated := func(tables int) uint64 {
+		c := newCancelingCluster(t, repeated(tables, "create temp table t# (a int)", ";"))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if err := c.run(t.Context(), "drop table "+repeated(5000, "t0", ","), 0); err != nil {
+			t.Fatal(err)
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	const tables = 200
+	if few, many := allocated(2), allocated(tables); many > few+5000*tables*8/2 {
+		t.Errorf("allocated %d bytes with 2 tables, and %d with %d", few, many, tables)
+	}
+}

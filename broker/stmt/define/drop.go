@@ -85,7 +85,7 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 	if len(dp.temporary) > 0 {
 		env.Txn.SaveTemps()
 	}
-	for _, name := range dp.temporary {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(dp.temporary))) {
 		env.Txn.Temps.Drop(name)
 	}
 	trees, err := dp.starTreeCommands(ctx)

@@ -70,6 +70,10 @@ func limitTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.T
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
+		// Naming a constraint takes time quadratic in their number, and the controllers never see a temporary table.
+		if err := t.Schema.CheckConstraintCounts(); err != nil {
+			return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
+		}
 		return env.Authz.CheckTableSize(len(t.Schema.Fields), t.OptionBytes)
 	}
 }
@@ -183,16 +187,16 @@ func addPendingTable(
 	create.ExpectedRoles, create.ExpectedSchemas = nil, nil
 	t.InheritKey(keyed)
 	_, tab.ConfigJson = t.Stored()
-	inTransaction := false
-	defer func() {
-		if !inTransaction { // even a request that was canceled can have created the table
-			env.Txn.DDLApplier.Abandon(hidden)
-		}
-	}()
 	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
 	if err != nil {
 		return nil, txn.DDLError(err, sqlerr.DuplicateTable)
 	}
+	inTransaction := false
+	defer func() {
+		if !inTransaction {
+			env.Txn.DDLApplier.Abandon(hidden)
+		}
+	}()
 	made := createdTable(res, hidden)
 	if made == nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")

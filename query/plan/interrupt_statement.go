@@ -34,7 +34,7 @@ func AllowInterrupts(ctx context.Context) (end func()) {
 
 // HoldInterrupts suspends the goroutine's call of AllowInterrupts, if any, until resume is called. It protects code that
 // changes shared state, like PostgreSQL's HOLD_INTERRUPTS. That code must watch its context itself.
-// A call of Interruptible within it is not affected.
+// A call of Interruptible within it is not affected. If resume is never called, the hold lasts until the statement ends.
 func HoldInterrupts() (resume func()) {
 	if openStatements.Load() > 0 {
 		if s := currentScope(); s != nil {

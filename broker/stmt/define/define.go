@@ -21,8 +21,8 @@ import (
 // Handler executes one kind of DDL statement and returns its command tag. DDL resolves names at
 // execution, so it has no plan.
 //
-// A cancellation aborts the handler with a panic when it next uses the catalog, or parses or walks an expression.
-// The handler must therefore defer its cleanup.
+// A cancellation aborts the handler with a panic when it next calls Env.Catalog or ddl.Open, or parses or walks an
+// expression. The handler must therefore defer its cleanup. A slow loop that does none of these must check ctx itself.
 type Handler func(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error)
 
 // HandlerOf returns the handler of a statement, or nil if the statement is not DDL.

@@ -6,6 +6,7 @@ package object
 import (
 	"context"
 	"strings"
+	"sync"
 
 	pg "github.com/sqlc-dev/oliphant"
 

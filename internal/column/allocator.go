@@ -80,9 +80,13 @@ func (v *Vector) AbortIfCanceled() {
 	}
 }
 
-// ReserveScratch reserves n bytes of working memory for the statement of v, or calls sqlerr.Abort.
+// ReserveScratch reserves n bytes of working memory for the statement of v, or calls sqlerr.Abort. If v belongs
+// to no statement, the memory must fit in the heap; see resource.CheckUncharged.
 func (v *Vector) ReserveScratch(n int) (release func()) {
 	account := v.mem.account
+	if account == nil {
+		resource.CheckUncharged(uint64(n))
+	}
 	if err := account.Reserve(int64(n)); err != nil {
 		sqlerr.Abort(err)
 	}

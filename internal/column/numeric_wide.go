@@ -176,38 +176,26 @@ func (v *Vector) appendDecimal(d Decimal, digits []byte) {
 
 // AdoptWide completes a raw copy of decimals from src into v.Decimals[row:]. Numbers too long for a
 // Decimal still refer to digits in src.Data, so AdoptWide copies the digits to v.Data and updates
-// the offsets. It never copies more than len(src.Data) bytes, even if many rows share digits.
+// the offsets. Each row gets its own copy, as for strings. If rows shared their digits, the size of
+// a vector would not bound the memory and time of code that copies or encodes it row by row.
 func (v *Vector) AdoptWide(src *Vector, row int) {
 	if !src.Wide() {
 		return
 	}
-	need := 0
-	for _, d := range v.Decimals[row:] {
+	rows, need := Vector{Data: src.Data, Decimals: v.Decimals[row:]}, 0
+	for i, d := range rows.Decimals {
 		if d.IsWide() {
-			need += int(d.Coef.Lo)
+			need += len(rows.digits(i))
 		}
 	}
 	v.Inherit(src)
-	v.Grow(0, min(need, len(src.Data)))
-	at := int64(len(v.Data))
-	if need >= len(src.Data) {
-		v.Data = append(v.Data, src.Data...)
-		for i := range v.Decimals[row:] {
-			if d := &v.Decimals[row+i]; d.IsWide() {
-				d.Coef.Hi += at
-			}
+	v.Grow(0, need)
+	for i, d := range rows.Decimals {
+		if d.IsWide() {
+			b := rows.digits(i)
+			rows.Decimals[i].Coef = Int128{Hi: int64(len(v.Data)), Lo: uint64(len(b))}
+			v.Data = append(v.Data, b...)
 		}
-		return
-	}
-	for i := range v.Decimals[row:] {
-		d := &v.Decimals[row+i]
-		if !d.IsWide() {
-			continue
-		}
-		from := Vector{Data: src.Data, Decimals: []Decimal{*d}}
-		b := from.digits(0)
-		d.Coef = Int128{Hi: int64(len(v.Data)), Lo: uint64(len(b))}
-		v.Data = append(v.Data, b...)
 	}
 }
 

@@ -90,8 +90,8 @@ func TestWideRows(t *testing.T) {
 	if len(d.Data) >= len(v.Data) {
 		t.Error("digits of other rows were copied")
 	}
-	if f := NewConst(v.Value(2), 1000).Flatten(); len(f.Data) > 100 || f.Numeric(999).String() != "1"+strings.Repeat("0", 40) {
-		t.Errorf("flattened: %d bytes of digits", len(f.Data))
+	if f := NewConst(v.Value(2), 1000).Flatten(); f.Numeric(999).String() != "1"+strings.Repeat("0", 40) {
+		t.Errorf("flattened: the last row is %s", f.Numeric(999))
 	}
 }
 

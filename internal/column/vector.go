@@ -357,14 +357,6 @@ func (v *Vector) Flatten() *Vector {
 	}
 	out := New(v.Type, v.N)
 	out.Inherit(v)
-	if v.Wide() && !x.Null {
-		out.Resize(v.N)
-		for i := range out.Decimals {
-			out.Decimals[i] = v.Decimals[0]
-		}
-		out.AdoptWide(v, 0)
-		return out
-	}
 	out.Grow(0, v.N*len(x.B))
 	for range v.N {
 		out.Append(x)

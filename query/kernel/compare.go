@@ -33,21 +33,31 @@ func CompareRows(a *column.Vector, i int, b *column.Vector, j int) int {
 		return CompareFloats(a.Float64s[i], b.Float64s[j])
 	case schema.KindDecimal:
 		if a.Decimals[i].IsWide() || b.Decimals[j].IsWide() {
-			a.AbortIfCanceled()
-			b.AbortIfCanceled()
+			abortIfCanceled(a, b)
 			return column.CompareNumerics(a.Value(i), b.Value(j))
 		}
 		return a.Decimals[i].Cmp(b.Decimals[j])
 	case schema.KindInterval:
 		return CompareIntervals(a.Intervals[i], b.Intervals[j])
 	case schema.KindBytes:
-		if IsStructured(a.Type) {
-			a.AbortIfCanceled()
-			b.AbortIfCanceled()
+		x, y := a.Bytes(i), b.Bytes(j)
+		if len(x)+len(y) > longBytes || IsStructured(a.Type) {
+			abortIfCanceled(a, b)
 		}
-		return CompareBytes(a.Type, a.Bytes(i), b.Bytes(j))
+		return CompareBytes(a.Type, x, y)
 	}
+	abortIfCanceled(a, b)
 	return compareLists(a, i, b, j)
+}
+
+// longBytes is the size from which comparing or copying strings takes far longer than a check for cancellation.
+const longBytes = 1 << 10
+
+// abortIfCanceled precedes a comparison that can be slow. The size of a caller's input does not bound the time of its
+// loop, because it can compare the same two values for each row, as for a constant or the maximum of a window frame.
+func abortIfCanceled(a, b *column.Vector) {
+	a.AbortIfCanceled()
+	b.AbortIfCanceled()
 }
 
 // CompareFloats orders floats with NaN above all numbers and equal to itself.

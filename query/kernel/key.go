@@ -67,6 +67,9 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 			// escape, which would move the stack buffers of all callers to the heap.
 			return append(dst, appendStructuredKey(make([]byte, 0, len(b)+16), v.Type, b)...)
 		}
+		if len(b) > longBytes {
+			v.AbortIfCanceled()
+		}
 		dst = binary.AppendUvarint(dst, uint64(len(b)))
 		return append(dst, b...)
 	case schema.KindDecimal:
@@ -89,6 +92,30 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 		release()
 	}
 	return dst
+}
+
+// reserveKey reserves the memory for building the key of array i, and returns a function that releases it.
+// The key can be far larger than the array: a boolean takes nine bytes, and a document four times its text.
+func reserveKey(v *column.Vector, i int) (release func()) {
+	const largeBytes = 1 << 20
+	const growth = 3 // the key is copied as it grows
+	e, from, to, size := v, i, i+1, 0
+	for e.Kind() == schema.KindList && from < to {
+		e, from, to = e.Elems, int(e.Offsets[from]), int(e.Offsets[to])
+		size += (to - from) * (1 + max(int(column.RowWidth(e.Type)), 8))
+	}
+	switch {
+	case from == to:
+	case IsStructured(e.Type):
+		size += 4 * int(e.Offsets[to]-e.Offsets[from])
+	case e.Kind() == schema.KindBytes:
+		size += int(e.Offsets[to] - e.Offsets[from])
+	}
+	if size < largeBytes {
+		return func() {}
+	}
+	v.AbortIfCanceled()
+	return v.ReserveScratch(growth * size)
 }
 
 func appendDecimalKey(dst []byte, d column.Decimal) []byte {

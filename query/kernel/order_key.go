@@ -59,7 +59,11 @@ func appendOrdered(dst []byte, v *column.Vector, i int) []byte {
 			v.AbortIfCanceled()
 			return appendStructuredKey(dst, v.Type, v.Bytes(i))
 		}
-		return appendOrderedBytes(dst, v.Bytes(i))
+		b := v.Bytes(i)
+		if len(b) > longBytes {
+			v.AbortIfCanceled()
+		}
+		return appendOrderedBytes(dst, b)
 	case schema.KindList:
 		release := reserveKey(v, i)
 		for j := int(v.Offsets[i]); j < int(v.Offsets[i+1]); j++ {

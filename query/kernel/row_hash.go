@@ -155,8 +155,8 @@ func sameKey(kind schema.Kind, a *column.Vector, i int, b *column.Vector, j int)
 	case schema.KindInt64:
 		return a.Int64s[i] == b.Int64s[j]
 	case schema.KindBytes:
-		if !IsStructured(a.Type) {
-			return bytes.Equal(a.Data[a.Offsets[i]:a.Offsets[i+1]], b.Data[b.Offsets[j]:b.Offsets[j+1]])
+		if x := a.Data[a.Offsets[i]:a.Offsets[i+1]]; len(x) <= longBytes && !IsStructured(a.Type) {
+			return bytes.Equal(x, b.Data[b.Offsets[j]:b.Offsets[j+1]])
 		}
 	case schema.KindDecimal:
 		if x, y := &a.Decimals[i], &b.Decimals[j]; !x.IsWide() && !y.IsWide() {

@@ -45,20 +45,6 @@ func CompareBytes(t schema.Type, a, b []byte) int {
 	return bytes.Compare(a, b)
 }
 
-// reserveKey reserves the memory for building the key of array i, and returns a function that releases it.
-// The key of a document can be four times larger than its text, and is copied as it grows.
-func reserveKey(v *column.Vector, i int) (release func()) {
-	const largeBytes, growth = 1 << 20, 12
-	e, from, to := v, i, i+1
-	for e.Kind() == schema.KindList && from < to {
-		e, from, to = e.Elems, int(e.Offsets[from]), int(e.Offsets[to])
-	}
-	if from == to || !IsStructured(e.Type) || e.Offsets[to]-e.Offsets[from] < largeBytes {
-		return func() {}
-	}
-	return v.ReserveScratch(growth * int(e.Offsets[to]-e.Offsets[from]))
-}
-
 // keyBuffers holds scratch space for compareStructured, which sorts and array operators call once
 // per pair of values.
 var keyBuffers = sync.Pool{New: func() any { return new([]byte) }}

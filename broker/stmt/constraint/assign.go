@@ -72,7 +72,10 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 	if f.RoundsTimes() {
 		v = pgtime.RoundTimes(v, f.TimeDigits())
 	}
-	v = roundWideNumerics(v)
+	v, err := roundWideNumerics(ctx, v)
+	if err != nil {
+		return nil, err
+	}
 	if f.Type.ID == schema.TypeChar {
 		if err := ctx.CheckMemory(paddingBytes(t, v)); err != nil {
 			return nil, err
@@ -100,20 +103,26 @@ func paddingBytes(t *schema.Table, v *column.Vector) (n int64) {
 }
 
 // roundWideNumerics applies pgtype.RoundWide to each numeric. The write rejects those that stay wide.
-func roundWideNumerics(v *column.Vector) *column.Vector {
+func roundWideNumerics(ctx *fn.Context, v *column.Vector) (_ *column.Vector, err error) {
 	if v.Kind() == schema.KindList && v.Elems.Wide() {
 		own := *v
-		own.Elems = roundWideNumerics(v.Elems)
-		return &own
+		own.Elems, err = roundWideNumerics(ctx, v.Elems)
+		return &own, err
 	}
 	if !v.Wide() {
-		return v
+		return v, nil
+	}
+	if v.Const {
+		return column.NewConst(pgtype.RoundWide(v.Value(0)), v.N), nil
 	}
 	out := column.New(v.Type, v.N)
 	for i := range v.N {
+		if err := ctx.Canceled(); err != nil { // a number can take milliseconds
+			return nil, err
+		}
 		out.Append(pgtype.RoundWide(v.Value(i)))
 	}
-	return out
+	return out, nil
 }
 
 // InColumn adds the column's name to an error that has no detail.

@@ -373,6 +373,37 @@ func TestExpansionsAreLimited(t *testing.T) {
 	}
 }
 
+// Each statement reads a value that fits in memory, and must not allocate many times its size for it.
+func TestLargeValuesAreNotExpanded(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector changes how much is allocated")
+	}
+	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)})
+	const from = " FROM (SELECT ARRAY(SELECT i > 0 FROM generate_series(1, 8000) i, generate_series(1, 1000) j) a OFFSET 0) s"
+	allocatedBy := func(column string) (int64, error) {
+		s := openSession(t, e, session.Options{})
+		defer s.Close()
+		mustAsk(t, s, "SET memory_limit = '64MB'")
+		before := testutil.AllocatedBytes()
+		_, err := ask(s, "SELECT "+column+from)
+		return testutil.AllocatedBytes() - before, err
+	}
+	// The array takes 8 MB, and each reference to it makes one copy.
+	base, err := allocatedBy("(SELECT count(*) FROM generate_series(1, 2) j WHERE (a IS NULL) = (random() < 0))")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, column := range []string{
+		"(SELECT count(*) FROM generate_subscripts(a, 1) WHERE random() < 0)",
+		"(SELECT max(n) FROM unnest(a) WITH ORDINALITY u(b, n) WHERE random() < 0)",
+		numbered(5, "(SELECT CASE WHEN j < 0 THEN a IS NULL END FROM generate_series(#, 9) j LIMIT 1)"),
+	} {
+		if n, err := allocatedBy(column); n > base+48<<20 || err != nil && sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("%.50s: got %v after allocating %d MiB, of which the array takes %d", column, err, n>>20, base>>20)
+		}
+	}
+}
+
 // To detect a second change of a version, MERGE keeps all keys that it has matched.
 func TestMergeChargesMatchedKeys(t *testing.T) {
 	s := openSession(t, testengine.NewWritable(t, session.Config{Memory: resource.NewPool(1 << 30)}), session.Options{})

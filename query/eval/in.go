@@ -19,7 +19,6 @@ type in struct {
 	charge  resource.Buffers // for ints and keys
 	hasNull bool
 	negated bool
-	buf     []byte
 	list    *column.Vector
 	// plain is a buffer for converting a constant left operand from a scaled integer to a Decimal.
 	plain column.Vector
@@ -81,8 +80,9 @@ func (x *in) truth(fr *frame, t, null column.Bitmap) error {
 	if k := v.Kind(); x.list.N <= maxShortList && (k == schema.KindInt32 || k == schema.KindInt64) {
 		x.matchShort(v, fr.n, t)
 	} else {
+		key := make([]byte, 0, 128)
 		for i := range fr.n {
-			if x.contains(v, i) {
+			if x.contains(v, i, &key) {
 				t.Set(i)
 			}
 		}
@@ -150,7 +150,7 @@ func integerItem(list *column.Vector, i int, scale uint8) (int64, bool) {
 
 // constTruth evaluates IN for a constant vector with a single lookup.
 func (x *in) constTruth(v *column.Vector, fr *frame, t, null column.Bitmap) {
-	hit := !v.IsNull(0) && x.contains(v, 0)
+	hit := !v.IsNull(0) && x.contains(v, 0, new([]byte))
 	switch {
 	case hit:
 		t.SetAll(fr.n)
@@ -170,12 +170,14 @@ func (x *in) finish(fr *frame, t, null column.Bitmap) {
 	}
 }
 
-func (x *in) contains(v *column.Vector, i int) bool {
+// contains reports whether row i of v is in the list. key is scratch space. x does not keep it, because it is not
+// charged, and thousands of expressions can read one wide value.
+func (x *in) contains(v *column.Vector, i int, key *[]byte) bool {
 	if k, ok := kernel.WordKey(v, i); ok {
 		_, hit := x.ints[k]
 		return hit
 	}
-	x.buf = kernel.AppendKey(x.buf[:0], v, i)
-	_, hit := x.keys[string(x.buf)]
+	*key = kernel.AppendKey((*key)[:0], v, i)
+	_, hit := x.keys[string(*key)]
 	return hit
 }

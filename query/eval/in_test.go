@@ -2,11 +2,13 @@ package eval
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -51,4 +53,27 @@ func TestShortListsAgreeWithHashing(t *testing.T) {
 			t.Fatalf("%s: got %v, want %v", plan.ExprString(&e), got.Bools, want.Bools)
 		}
 	}
+}
+
+func TestInKeepsNoCopyOfItsArgument(t *testing.T) {
+	const size, expressions = 1 << 20, 50
+	wide, list := column.New(schema.Text, 1), column.New(schema.Text, 1)
+	wide.AppendBytes(make([]byte, size))
+	list.AppendBytes([]byte("a"))
+	before := testutil.LiveBytes()
+	var programs []*Program
+	for range expressions {
+		p, err := Compile(&plan.In{Arg: ref(0, schema.Text), List: list}, nil)
+		if err == nil {
+			_, err = p.Eval(&fn.Context{}, &column.Batch{N: 1, Cols: []*column.Vector{wide}}, nil)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		programs = append(programs, p)
+	}
+	if kept := testutil.LiveBytes() - before; kept > expressions*size/4 {
+		t.Errorf("the expressions keep %d bytes", kept)
+	}
+	runtime.KeepAlive(programs)
 }

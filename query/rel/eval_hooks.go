@@ -26,11 +26,12 @@ var _ eval.Hooks = (*hooks)(nil)
 
 // OuterRef implements eval.Hooks.
 func (h *hooks) OuterRef(ref *plan.OuterRef) (column.Value, error) {
-	v, ok := h.sub.outerValue(ref.Depth, ref.Index)
+	v, row, ok := h.sub.outerColumn(ref.Depth, ref.Index)
 	if !ok {
-		return v, sqlerr.New(sqlerr.InternalError, "cannot evaluate outer reference %d.%d: no row of the outer query is available", ref.Depth, ref.Index)
+		return column.Value{}, sqlerr.New(sqlerr.InternalError,
+			"cannot evaluate outer reference %d.%d: no row of the outer query is available", ref.Depth, ref.Index)
 	}
-	return v, nil
+	return v.Value(row), nil
 }
 
 // Subquery implements eval.Hooks.

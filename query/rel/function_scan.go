@@ -59,7 +59,8 @@ func (f *functionScan) rows() (*column.Batch, error) {
 	}
 	cols := b.Cols
 	if f.ordinality {
-		n := column.New(schema.Int64, b.N)
+		n := f.rt.Ctx.NewVector(schema.Int64)
+		n.Grow(b.N, 0)
 		for i := range b.N {
 			n.Int64s = append(n.Int64s, int64(i+1))
 		}

@@ -103,10 +103,10 @@ func (e epoch) now() (sum uint64) {
 	return sum
 }
 
-// outerValue returns a column of the outer row depth levels up.
-func (s *subplan) outerValue(depth, index int) (column.Value, bool) {
+// outerColumn returns a column of the outer rows depth levels up, and the position of the current row.
+func (s *subplan) outerColumn(depth, index int) (v *column.Vector, row int, ok bool) {
 	if s = s.ancestor(depth - 1); s == nil || s.batch == nil || index >= len(s.batch.Cols) {
-		return column.Value{}, false
+		return nil, 0, false
 	}
-	return s.batch.Cols[index].Value(s.row), true
+	return s.batch.Cols[index], s.row, true
 }

@@ -109,19 +109,12 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 	}
 	s.key = s.key[:0]
 	for _, r := range s.refs {
-		if len(s.key) > fn.WideBytes { // the key is not charged, and many columns can share one wide value
-			s.key = nil
+		v, row, ok := s.outerColumn(r, in, i)
+		// The key is not charged, and thousands of columns and subqueries can share one wide value.
+		if !ok || len(s.key)+fn.TextBytes(v, row, row+1) > fn.SmallBytes {
 			return s.run(in, i)
 		}
-		if r.depth == 1 {
-			s.key = appendMemoKey(s.key, in.Cols[r.index], i)
-			continue
-		}
-		v, ok := s.plan.parent.outerValue(r.depth-1, r.index)
-		if !ok {
-			return s.run(in, i)
-		}
-		s.key = appendMemoKey(s.key, column.NewConst(v, 1), 0)
+		s.key = appendMemoKey(s.key, v, row)
 	}
 	if r, ok := s.memo[string(s.key)]; ok {
 		return r, nil
@@ -132,6 +125,14 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 		return nil, err
 	}
 	return r, s.memoize(key, r)
+}
+
+// outerColumn returns the vector and the row that r refers to, if the enclosing operator is at row i of in.
+func (s *subquery) outerColumn(r outerKey, in *column.Batch, i int) (v *column.Vector, row int, ok bool) {
+	if r.depth == 1 {
+		return in.Cols[r.index], i, true
+	}
+	return s.plan.parent.outerColumn(r.depth-1, r.index)
 }
 
 // memoize caches a result. It empties the cache first if the result does not fit.

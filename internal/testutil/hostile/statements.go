@@ -135,6 +135,12 @@ var PlanningShapes = []Shape{
 	repeated("missing tables", 300_000, "DROP TABLE IF EXISTS %s", "t#", ","),
 }
 
+const (
+	// booleans is an array with more elements than a function would return.
+	booleans  = "ARRAY(SELECT i > 0 FROM generate_series(1, 8000) i, generate_series(1, #) j)"
+	wideValue = "(SELECT repeat('x', 30000000 + i) a FROM generate_series(1, 1) i OFFSET 0) s"
+)
+
 // ExecutionShapes are short, but expensive to run.
 var ExecutionShapes = []Shape{
 	sized("record fields", 20_000_000, "SELECT record_field('(' || repeat(',', #) || ')', 0, 2000000000)"),
@@ -317,6 +323,18 @@ var ExecutionShapes = []Shape{
 	repeated("many series", 1600, "SELECT time_bucket_gapfill(1, i, 0, 2) b, count(*) FROM generate_series(1, 20000) i GROUP BY b, %s", "i + #", ","),
 	sized("recursive duplicates", 50_000,
 		"WITH RECURSIVE r(n) AS (SELECT generate_series(1::int8, #) UNION SELECT n + # FROM r) SELECT count(*) FROM r"),
+	sized("key of booleans", 7000, "SELECT count(*) FROM (SELECT DISTINCT "+booleans+") s"),
+	sized("subscripts of booleans", 7000, "SELECT count(*) FROM generate_subscripts("+booleans+", 1)"),
+	sized("numbered booleans", 7000, "SELECT count(*) FROM unnest("+booleans+") WITH ORDINALITY"),
+	sized("constant group key", 4_000_000,
+		"SELECT count(*) FROM generate_series(1, 9000) i GROUP BY (SELECT array_fill(j, ARRAY[#]) FROM generate_series(1, 1) j), i % 2"),
+	sized("two maximums", 10_000_000, "SELECT count(m) FROM (SELECT max(CASE WHEN i IN (1, 200000) THEN repeat('x', #) ELSE 'a' END) "+
+		"OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING EXCLUDE CURRENT ROW) m FROM generate_series(1, 200000) i) s"),
+	repeated("lists for a wide value", 1600, "SELECT %s FROM "+wideValue, "a IN ('#', 'b')", ","),
+	repeated("subqueries for a wide value", 200, "SELECT %s FROM "+wideValue,
+		"(SELECT j + # FROM generate_series(1, 2) j WHERE a IS NOT NULL LIMIT 1)", ","),
+	sized("shared digits", 100_000, "CREATE TEMP TABLE digits AS "+
+		"SELECT first_value(CASE WHEN i = 1 THEN 9e131000 + i ELSE 0 END) OVER (ORDER BY i) x FROM generate_series(1, #) i"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

@@ -221,12 +221,13 @@ func unnestSet(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 	return fn.OneColumn(out), nil
 }
 
-func subscripts(_ *fn.Context, args []column.Value) (*column.Batch, error) {
-	out := column.New(schema.Int32, 0)
+func subscripts(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+	out := ctx.NewVector(schema.Int32)
 	if fn.AnyNull(args) {
 		return fn.OneColumn(out), nil
 	}
 	first, n := firstIndex(args[0].Type), dimensionLength(args[0].List, int32(args[1].I))
+	out.Grow(int(n), 0)
 	for k := range n {
 		x := first + k
 		if len(args) > 2 && args[2].I != 0 {
@@ -237,8 +238,8 @@ func subscripts(_ *fn.Context, args []column.Value) (*column.Batch, error) {
 	return fn.OneColumn(out), nil
 }
 
-func expandArray(_ *fn.Context, args []column.Value) (*column.Batch, error) {
-	x, n := column.New(args[0].Type.Elem(), 0), column.New(schema.Int32, 0)
+func expandArray(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+	x, n := ctx.NewVector(args[0].Type.Elem()), ctx.NewVector(schema.Int32)
 	if !args[0].Null {
 		kernel.Concat(x, args[0].List)
 		for k := range x.N {

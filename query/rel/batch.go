@@ -146,6 +146,19 @@ func (s *batchScan) Next() *column.Batch {
 	return out
 }
 
+// NextOr is like Next, but continues with the rows of fill at the end. It is for operators that expand one input row
+// at a time, and can thus build a batch of millions of rows. The operators above them do not charge for all of their
+// working memory, which grows with the rows of a batch.
+func (s *batchScan) NextOr(fill func() (*column.Batch, error)) (*column.Batch, error) {
+	if b := s.Next(); b != nil {
+		return b, nil
+	}
+	*s = batchScan{} // free the previous rows first
+	b, err := fill()
+	s.Batch = b
+	return s.Next(), err
+}
+
 func (s *batchScan) bytesUpTo(end int) (n int64) {
 	for _, v := range s.Batch.Cols {
 		n += rangeBytes(v, s.pos, end)

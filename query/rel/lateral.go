@@ -24,6 +24,7 @@ type lateral struct {
 	batch *column.Batch
 	keys  []*column.Vector
 	row   int
+	out   batchScan
 }
 
 func (b *builder) lateral(n *plan.Join) (operator, error) {
@@ -72,16 +73,19 @@ func (b *builder) unnest(n *plan.Join, j *unnestJoin) (operator, error) {
 }
 
 func (l *lateral) Open() error {
-	l.batch = nil
+	l.batch, l.out = nil, batchScan{}
 	return l.left.Open()
 }
 
 func (l *lateral) Close() {
 	l.left.Close()
 	l.right.op.Close()
+	l.out = batchScan{}
 }
 
-func (l *lateral) Next() (*column.Batch, error) {
+func (l *lateral) Next() (*column.Batch, error) { return l.out.NextOr(l.expandRows) }
+
+func (l *lateral) expandRows() (*column.Batch, error) {
 	out := l.rt.newOutput(l.outTypes())
 	for !isFull(out) {
 		if l.batch == nil || l.row >= l.batch.N {

@@ -75,6 +75,7 @@ type projectSet struct {
 	batch *column.Batch // the current input
 	plain []*column.Vector
 	row   int
+	out   batchScan
 }
 
 // setColumn is an output column of a projection with set-returning functions. A scalar column uses
@@ -107,13 +108,18 @@ func (b *builder) projectSet(n *plan.Project, input operator) (operator, error) 
 }
 
 func (p *projectSet) Open() error {
-	p.batch = nil
+	p.batch, p.out = nil, batchScan{}
 	return p.input.Open()
 }
 
-func (p *projectSet) Close() { p.input.Close() }
+func (p *projectSet) Close() {
+	p.input.Close()
+	p.out = batchScan{}
+}
 
-func (p *projectSet) Next() (*column.Batch, error) {
+func (p *projectSet) Next() (*column.Batch, error) { return p.out.NextOr(p.expandRows) }
+
+func (p *projectSet) expandRows() (*column.Batch, error) {
 	out := p.rt.newOutput(p.types)
 	for !isFull(out) {
 		if p.batch == nil || p.row >= p.batch.N {

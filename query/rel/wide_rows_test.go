@@ -176,3 +176,28 @@ func TestCopiesOfASubqueryValueStayCharged(t *testing.T) {
 		t.Errorf("got %v, want an out-of-memory error", err)
 	}
 }
+
+func TestExpandedRowsComeInSmallBatches(t *testing.T) {
+	for _, text := range []string{
+		"SELECT generate_series(1, 10000), generate_series(1, 2) FROM generate_series(1, 2)",
+		"SELECT * FROM generate_series(1, 2) i, LATERAL (SELECT generate_series(i, 20000) LIMIT 10000) s",
+	} {
+		ctx := limited(wideLimit)
+		root, err := bind(ctx, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows, err := Run(ctx, root, Env{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		total, largest := 0, 0
+		b, err := rows.Next()
+		for ; b != nil; b, err = rows.Next() {
+			total, largest = total+b.N, max(largest, b.N)
+		}
+		if rows.Close(); err != nil || total != 20_000 || largest > batchRows {
+			t.Errorf("%s: got %d rows in batches of up to %d, and error %v", text, total, largest, err)
+		}
+	}
+}

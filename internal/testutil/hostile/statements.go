@@ -333,6 +333,8 @@ var ExecutionShapes = []Shape{
 	repeated("lists for a wide value", 1600, "SELECT %s FROM "+wideValue, "a IN ('#', 'b')", ","),
 	repeated("subqueries for a wide value", 200, "SELECT %s FROM "+wideValue,
 		"(SELECT j + # FROM generate_series(1, 2) j WHERE a IS NOT NULL LIMIT 1)", ","),
+	repeated("filters of a long batch", 300, "SELECT %s FROM (SELECT generate_series(1, 4000000) i, generate_series(1, 2)) s",
+		"count(*) FILTER (WHERE i > -#)", ","),
 	sized("shared digits", 100_000, "CREATE TEMP TABLE digits AS "+
 		"SELECT first_value(CASE WHEN i = 1 THEN 9e131000 + i ELSE 0 END) OVER (ORDER BY i) x FROM generate_series(1, #) i"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),

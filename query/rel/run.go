@@ -123,11 +123,16 @@ func (r *rows) Next() (*column.Batch, error) {
 	return nil, nil
 }
 
+// Close implements Rows. It drops the operators, whose buffers are no longer charged. The statement can stay
+// reachable for seconds, as it does after the pool has canceled it to get that memory back.
 func (r *rows) Close() {
-	r.done = true
-	r.q.stop()
-	r.op.Close()
-	r.q.closeAllFiles()
+	q, op := r.q, r.op
+	if *r = (rows{done: true}); q == nil {
+		return
+	}
+	q.stop()
+	op.Close()
+	q.closeAllFiles()
 }
 
 // builder creates operators from plan nodes. sub is the enclosing subquery or lateral input, or nil

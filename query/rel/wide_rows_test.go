@@ -201,3 +201,25 @@ func TestExpandedRowsComeInSmallBatches(t *testing.T) {
 		}
 	}
 }
+
+func TestClosedRowsKeepNoMemory(t *testing.T) {
+	const size = 16 << 20
+	ctx := limited(1 << 30)
+	root, err := bind(ctx, "WITH c AS MATERIALIZED (SELECT repeat('x', 16384) || i x FROM generate_series(1, 1024) i) SELECT x FROM c ORDER BY x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := testutil.LiveBytes()
+	rows, err := Run(ctx, root, Env{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := rows.Next(); err != nil {
+		t.Error(err)
+	}
+	rows.Close()
+	if kept := testutil.LiveBytes() - before; kept > size/2 {
+		t.Errorf("the closed rows keep %s", resource.Bytes(kept))
+	}
+	rows.Close()
+}

@@ -293,9 +293,14 @@ func ParsedBytes(b []byte) int {
 func ResultBytes(v *column.Vector) int {
 	n := len(v.Data)
 	if v.Elems != nil {
-		n += 8*v.Elems.N + ResultBytes(v.Elems)
+		n += elementBytes(v.Elems)
 	}
 	return n
+}
+
+// elementBytes estimates the size of array elements. A narrow element counts as a word, which code that reads it may need.
+func elementBytes(list *column.Vector) int {
+	return max(8, int(column.RowWidth(list.Type)))*list.N + ResultBytes(list)
 }
 
 // ConstantBytes returns the ResultBytes of one row of the constant vectors among cols.
@@ -311,7 +316,7 @@ func ConstantBytes(cols []*column.Vector) (n int) {
 // ValueBytes estimates the size of the variable-length data and array elements of v.
 func ValueBytes(v column.Value) int {
 	if v.List != nil {
-		return 8*v.List.N + ResultBytes(v.List)
+		return elementBytes(v.List)
 	}
 	return len(v.B)
 }

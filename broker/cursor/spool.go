@@ -25,6 +25,8 @@ type spool struct {
 	// time. latest is that block's index in blocks.
 	latest int
 	batch  *column.Batch
+	// batchBytes is the memory of batch. Decoded rows can be far larger than their block.
+	batchBytes int
 }
 
 // spoolBlock is a batch of rows.
@@ -113,7 +115,7 @@ func (s *spool) at(ctx *fn.Context, n int64, reserve func(int64) error) (*column
 		if err != nil {
 			return nil, 0, err
 		}
-		s.batch, s.latest = batch, i
+		s.batch, s.latest, s.batchBytes = batch, i, int(column.MemoryBytes(batch.Cols))
 	}
 	return s.batch, int(n - b.first), nil
 }
@@ -126,7 +128,7 @@ func (s *spool) bytes() int64 {
 	const blockBytes = 64
 	n := s.memoryBytes + len(s.blocks)*blockBytes
 	if s.batch != nil {
-		n += s.blocks[s.latest].size
+		n += s.batchBytes
 	}
 	return int64(n)
 }

@@ -46,9 +46,11 @@ type TempTable struct {
 
 // TempBlock is a batch of rows in memory or in the session's spill file.
 type TempBlock struct {
-	rows     *column.Batch // nil if the rows were moved to the spill file
-	n        int
-	at, size int64
+	rows *column.Batch // nil if the rows were moved to the spill file
+	n    int
+	size int64 // the memory of the rows, which can be far larger than their encoding
+	// at and length locate the encoding in the spill file.
+	at, length int64
 }
 
 // tempMemoryBytes bounds the memory of a session's temporary tables, provided that spilling is
@@ -171,11 +173,11 @@ func (t *TempSpace) reader(memory *resource.Account, x *TempTable) func() (*colu
 	var largest int64
 	for _, b := range x.Blocks {
 		if b.rows == nil {
-			largest = max(largest, b.size)
+			largest = max(largest, b.length+b.size)
 		}
 	}
 	return func() (*column.Batch, error) {
-		if err := buffers.Cover(memory, 2*largest); err != nil { // encoded and decoded
+		if err := buffers.Cover(memory, largest); err != nil {
 			return nil, err
 		}
 		b, err := next()
@@ -204,7 +206,7 @@ func (t *TempSpace) Rows(x *TempTable) func() (*column.Batch, error) {
 		if b.rows != nil {
 			return b.rows, nil
 		}
-		data := make([]byte, b.size)
+		data := make([]byte, b.length)
 		if _, err := t.file.ReadAt(data, b.at); err != nil {
 			return nil, err
 		}
@@ -266,7 +268,7 @@ func (tx *Txn) AddTempRows(x *TempTable, rows *column.Batch) error {
 				return err
 			}
 		}
-		b = TempBlock{n: rows.N, at: t.file.Size(), size: int64(len(data))}
+		b = TempBlock{n: rows.N, size: size, at: t.file.Size(), length: int64(len(data))}
 		if _, err := t.file.Write(data); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -98,6 +99,8 @@ type spoolReader struct {
 	scan batchScan
 	rest []*column.Batch // batches to read once scan is exhausted
 	file *rowReader      // reads the spill file; nil if the rows are in memory
+	// buffers is the charge for one block of the file. A CTE can have thousands of readers.
+	buffers resource.Buffers
 }
 
 // newBatchReader returns a reader over rows that are already in memory.
@@ -106,6 +109,9 @@ func newBatchReader(b *column.Batch) *spoolReader { return &spoolReader{scan: ba
 // Next returns the next batch, or nil at the end.
 func (r *spoolReader) Next() (*column.Batch, error) {
 	if r.file != nil {
+		if err := r.buffers.Cover(r.file.f.rt.Ctx.Memory, r.file.f.largest); err != nil {
+			return nil, err
+		}
 		return r.file.next()
 	}
 	for {

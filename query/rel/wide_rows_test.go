@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -222,4 +223,31 @@ func TestClosedRowsKeepNoMemory(t *testing.T) {
 		t.Errorf("the closed rows keep %s", resource.Bytes(kept))
 	}
 	rows.Close()
+}
+
+func TestReadersOfSpilledRowsAreCharged(t *testing.T) {
+	rt := newQueryRuntime(limited(8<<20), newSpill(t, 1<<30))
+	defer rt.CloseFiles()
+	s := newSpool(rt, "test", []schema.Type{schema.Int64})
+	zeros := column.NewConst(column.IntValue(schema.Int64, 0), 128<<10).Flatten() // 1 MiB
+	for s.file == nil {
+		if err := s.Add(&column.Batch{N: zeros.N, Cols: []*column.Vector{zeros}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var readers []*spoolReader
+	for len(readers) < 100 {
+		r, err := s.Reader()
+		if err == nil {
+			_, err = r.Next()
+		}
+		if err != nil {
+			if sqlerr.Code(err) != sqlerr.OutOfMemory {
+				t.Error(err)
+			}
+			return
+		}
+		readers = append(readers, r)
+	}
+	t.Errorf("%d readers hold a block each", len(readers))
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -175,4 +176,78 @@ func TestCopiesOfASubqueryValueStayCharged(t *testing.T) {
 	if sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("got %v, want an out-of-memory error", err)
 	}
+}
+
+func TestExpandedRowsComeInSmallBatches(t *testing.T) {
+	for _, text := range []string{
+		"SELECT generate_series(1, 10000), generate_series(1, 2) FROM generate_series(1, 2)",
+		"SELECT * FROM generate_series(1, 2) i, LATERAL (SELECT generate_series(i, 20000) LIMIT 10000) s",
+	} {
+		ctx := limited(wideLimit)
+		root, err := bind(ctx, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows, err := Run(ctx, root, Env{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		total, largest := 0, 0
+		b, err := rows.Next()
+		for ; b != nil; b, err = rows.Next() {
+			total, largest = total+b.N, max(largest, b.N)
+		}
+		if rows.Close(); err != nil || total != 20_000 || largest > batchRows {
+			t.Errorf("%s: got %d rows in batches of up to %d, and error %v", text, total, largest, err)
+		}
+	}
+}
+
+func TestClosedRowsKeepNoMemory(t *testing.T) {
+	const size = 16 << 20
+	ctx := limited(1 << 30)
+	root, err := bind(ctx, "WITH c AS MATERIALIZED (SELECT repeat('x', 16384) || i x FROM generate_series(1, 1024) i) SELECT x FROM c ORDER BY x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := testutil.LiveBytes()
+	rows, err := Run(ctx, root, Env{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := rows.Next(); err != nil {
+		t.Error(err)
+	}
+	rows.Close()
+	if kept := testutil.LiveBytes() - before; kept > size/2 {
+		t.Errorf("the closed rows keep %s", resource.Bytes(kept))
+	}
+	rows.Close()
+}
+
+func TestReadersOfSpilledRowsAreCharged(t *testing.T) {
+	rt := newQueryRuntime(limited(8<<20), newSpill(t, 1<<30))
+	defer rt.CloseFiles()
+	s := newSpool(rt, "test", []schema.Type{schema.Int64})
+	zeros := column.NewConst(column.IntValue(schema.Int64, 0), 128<<10).Flatten() // 1 MiB
+	for s.file == nil {
+		if err := s.Add(&column.Batch{N: zeros.N, Cols: []*column.Vector{zeros}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var readers []*spoolReader
+	for len(readers) < 100 {
+		r, err := s.Reader()
+		if err == nil {
+			_, err = r.Next()
+		}
+		if err != nil {
+			if sqlerr.Code(err) != sqlerr.OutOfMemory {
+				t.Error(err)
+			}
+			return
+		}
+		readers = append(readers, r)
+	}
+	t.Errorf("%d readers hold a block each", len(readers))
 }

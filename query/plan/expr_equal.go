@@ -106,11 +106,20 @@ func equalValue(a, b column.Value) bool {
 		return a.Null || a.I == b.I
 	case schema.KindBytes:
 		return a.Null || bytes.Equal(a.B, b.B)
+	case schema.KindList:
+		return a.Null || equalVectors(a.List, b.List)
 	}
 	return a.Null || slices.Equal(column.AppendValueOf(nil, a), column.AppendValueOf(nil, b))
 }
 
+// equalVectors compares one element at a time, because nobody is charged for a copy. A nil vector is empty.
 func equalVectors(a, b *column.Vector) bool {
+	if emptyA, emptyB := a == nil || a.N == 0, b == nil || b.N == 0; emptyA || emptyB {
+		return emptyA && emptyB
+	}
+	if a == b {
+		return true
+	}
 	if a.N != b.N || a.Type != b.Type {
 		return false
 	}

@@ -324,6 +324,7 @@ var ExecutionShapes = []Shape{
 	sized("recursive duplicates", 50_000,
 		"WITH RECURSIVE r(n) AS (SELECT generate_series(1::int8, #) UNION SELECT n + # FROM r) SELECT count(*) FROM r"),
 	sized("key of booleans", 7000, "SELECT count(*) FROM (SELECT DISTINCT "+booleans+") s"),
+	sized("filter on booleans", 7000, "SELECT count(*) FROM numbers WHERE ARRAY[n > 0] < "+booleans),
 	sized("subscripts of booleans", 7000, "SELECT count(*) FROM generate_subscripts("+booleans+", 1)"),
 	sized("numbered booleans", 7000, "SELECT count(*) FROM unnest("+booleans+") WITH ORDINALITY"),
 	sized("constant group key", 4_000_000,

@@ -56,11 +56,16 @@ type encoder struct {
 	// level is the number of enclosing subqueries and right sides of lateral joins, whose outer rows are in scope.
 	level     int
 	variables []*plan.Variable // of the enclosing Lets, from the outermost
+	isKey     bool             // true if dst is a cache key; see maxKeyBytes
 }
 
 func (enc *encoder) typ(t schema.Type) { enc.dst = column.AppendType(enc.dst, t) }
 
-func (enc *encoder) value(v column.Value) { enc.dst = column.AppendValue(enc.dst, v) }
+func (enc *encoder) value(v column.Value) {
+	if enc.hasRoom(fn.ValueBytes(v)) {
+		enc.dst = column.AppendValue(enc.dst, v)
+	}
+}
 
 func (enc *encoder) optional(e plan.Expr) {
 	if e == nil {
@@ -178,6 +183,9 @@ func (enc *encoder) in(e *plan.In) {
 	enc.expr(e.Arg)
 	enc.typ(e.List.Type)
 	enc.uvarint(uint64(e.List.N))
+	if !enc.hasRoom(fn.ValueBytes(column.Value{List: e.List})) {
+		return
+	}
 	for i := range e.List.N {
 		enc.dst = column.AppendValueOf(enc.dst, e.List.Value(i))
 	}
@@ -550,12 +558,4 @@ func (d *decoder) resolve(name string, args []schema.Type) (*fn.Func, error) {
 		}
 	}
 	return plan.ResolveExact(name, args, d.dialect)
-}
-
-// AppendExpr appends the canonical encoding of an expression, for use as a cache key. The key does
-// not cover the referenced columns' identities, the dialect or the time zone.
-func AppendExpr(dst []byte, e plan.Expr) ([]byte, error) {
-	enc := encoder{dst: dst}
-	enc.expr(e)
-	return enc.dst, enc.err
 }

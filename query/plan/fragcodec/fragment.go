@@ -25,18 +25,17 @@ var ErrFragment = errors.New("malformed query fragment")
 // Encode serializes a fragment: the version, the dialect, the length-prefixed leaf, and
 // then the other fields. Maps are sorted by key, so equal fragments yield equal bytes.
 func Encode(f *plan.Fragment) ([]byte, error) {
-	var leaf []byte
+	var leaf encoder
 	if f.Stage == nil {
-		var err error
-		if leaf, err = AppendLeaf(nil, f.Leaf); err != nil {
-			return nil, err
+		if leaf.leaf(f.Leaf); leaf.err != nil {
+			return nil, leaf.err
 		}
 	}
-	enc := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments))}
+	enc := encoder{dst: make([]byte, 0, len(leaf.dst)+64+24*len(f.Segments))}
 	enc.byte(FragmentVersion)
 	enc.byte(byte(f.Dialect))
-	enc.uvarint(uint64(len(leaf)))
-	enc.dst = append(enc.dst, leaf...)
+	enc.uvarint(uint64(len(leaf.dst)))
+	enc.dst = append(enc.dst, leaf.dst...)
 	enc.strings(f.Segments)
 	enc.strings(f.Consuming)
 	enc.marks(f.ReadWatermarks)

@@ -88,13 +88,6 @@ func (d *decoder) sample() *plan.Sample {
 	return s
 }
 
-// AppendPushdown appends the canonical encoding of x, for use as a cache key.
-func AppendPushdown(dst []byte, x *plan.GroupPushdown) ([]byte, error) {
-	enc := encoder{dst: dst}
-	enc.pushdown(x)
-	return enc.dst, enc.err
-}
-
 func (enc *encoder) pushdown(x *plan.GroupPushdown) {
 	enc.optional(x.Having)
 	enc.keys(x.OrderBy)
@@ -129,10 +122,8 @@ func (d *decoder) first() *plan.PartitionTopN {
 	return top
 }
 
-// AppendLeaf appends the canonical encoding of a leaf, for use as a cache key. It omits output
-// names and the rows of build sides.
-func AppendLeaf(dst []byte, l *plan.Leaf) ([]byte, error) {
-	enc := encoder{dst: dst}
+// leaf appends l without its output names and the rows of its build sides.
+func (enc *encoder) leaf(l *plan.Leaf) {
 	enc.uvarint(uint64(l.Table.ID))
 	enc.uvarint(uint64(l.Table.Version))
 	enc.string(l.Table.Name)
@@ -162,7 +153,6 @@ func AppendLeaf(dst []byte, l *plan.Leaf) ([]byte, error) {
 	enc.varint(l.Limit)
 	enc.temporal(l.Temporal)
 	enc.sample(l.Sample)
-	return enc.dst, enc.err
 }
 
 func (d *decoder) leaf() *plan.Leaf {

@@ -24,6 +24,8 @@ type allocator struct {
 const (
 	// minChargedBytes is the size from which an array is charged.
 	minChargedBytes = 64 << 10
+	// longVectorRows is the length from which an array of fixed-width values is worth a charge or a check of the heap.
+	longVectorRows = minChargedBytes / 8
 	// copyStepBytes is how much of a growing array is copied at a time. The Go runtime cannot preempt
 	// a copy, so a garbage collection that starts during a long one stalls every query.
 	copyStepBytes = 256 << 10

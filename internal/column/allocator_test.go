@@ -32,6 +32,27 @@ func TestVectorWithoutAccountMustFitInTheHeap(t *testing.T) {
 	}
 }
 
+func TestEveryWayToGrowChecksTheHeap(t *testing.T) {
+	const limit = 64 << 20
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit))
+	const rows = 2 * limit / 16
+	repeat := func(add func(v *Vector)) {
+		for v := New(schema.Interval, 0); v.N < rows; {
+			add(v)
+		}
+	}
+	for name, grow := range map[string]func(){
+		"New":        func() { New(schema.Interval, rows) },
+		"Resize":     func() { New(schema.Interval, 0).Resize(rows) },
+		"Append":     func() { repeat(func(v *Vector) { v.Append(Value{Type: schema.Interval}) }) },
+		"AppendNull": func() { repeat((*Vector).AppendNull) },
+	} {
+		if err := resource.Abortable(func() error { grow(); return nil }); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("%s: got %v, want an out-of-memory error", name, err)
+		}
+	}
+}
+
 func TestAppendAllIsInterrupted(t *testing.T) {
 	const rows = 100_000
 	for _, x := range []Value{IntValue(schema.Int64, 1), TextValue("")} {

@@ -8,7 +8,9 @@ package column
 import (
 	"fmt"
 	"slices"
+	"unsafe"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -47,6 +49,9 @@ type Vector struct {
 
 // New returns an empty vector of type t with capacity for capacity rows.
 func New(t schema.Type, capacity int) *Vector {
+	if capacity >= longVectorRows {
+		resource.CheckUncharged(uint64(capacity) * uint64(RowWidth(t)))
+	}
 	v := &Vector{Type: t}
 	v.Reset(t)
 	switch t.Kind() {
@@ -124,6 +129,7 @@ func grow[T any](s []T, n int) []T {
 	if cap(s) >= n {
 		return s[:n]
 	}
+	resource.CheckUncharged(uint64(n) * uint64(unsafe.Sizeof(s[0])))
 	return append(s[:cap(s)], make([]T, n-cap(s))...)
 }
 
@@ -186,6 +192,9 @@ func (v *Vector) Bytes(i int) []byte {
 
 // AppendNull appends a NULL row.
 func (v *Vector) AppendNull() {
+	if v.N >= longVectorRows {
+		v.Grow(1, 0)
+	}
 	switch v.Kind() {
 	case schema.KindBool:
 		v.Bools = append(v.Bools, false)
@@ -232,7 +241,7 @@ func (v *Vector) AppendString(s string) {
 
 // Append appends a value, which must be of the vector's kind or NULL.
 func (v *Vector) Append(x Value) {
-	if v.mem.account != nil {
+	if v.mem.account != nil || v.N >= longVectorRows {
 		v.Grow(1, len(x.B))
 	}
 	if x.Null {

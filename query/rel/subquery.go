@@ -107,13 +107,33 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 	if !s.memoizes {
 		return s.run(in, i)
 	}
-	s.key = s.key[:0]
+	size := int64(0) // of the key, roughly
 	for _, r := range s.refs {
 		v, row, ok := s.outerColumn(r, in, i)
-		// The key is not charged, and thousands of columns and subqueries can share one wide value.
-		if !ok || len(s.key)+fn.TextBytes(v, row, row+1) > fn.SmallBytes {
+		if !ok {
 			return s.run(in, i)
 		}
+		if size += int64(fn.TextBytes(v, row, row+1)); size > maxMemoBytes {
+			return s.run(in, i)
+		}
+	}
+	// Thousands of subqueries can share one wide value, so a wide key is reserved, and its buffer is not kept.
+	if size > fn.SmallBytes {
+		scratch := 3 * size // the buffer as it grows, and its copy
+		if s.q.Mem.UnderPressure(scratch) {
+			return s.run(in, i)
+		}
+		if err := s.q.Ctx.Memory.Reserve(scratch); err != nil {
+			return nil, err
+		}
+		defer func() {
+			s.key = nil
+			s.q.Ctx.Memory.Release(scratch)
+		}()
+	}
+	s.key = s.key[:0]
+	for _, r := range s.refs {
+		v, row, _ := s.outerColumn(r, in, i)
 		s.key = appendMemoKey(s.key, v, row)
 	}
 	if r, ok := s.memo[string(s.key)]; ok {

@@ -36,19 +36,30 @@ func (s *spool) Add(b *column.Batch) error {
 		s.file = f
 		s.sealChunk()
 		for _, chunk := range s.chunks {
-			if err := f.Add(chunk); err != nil {
+			if err := s.write(chunk); err != nil {
 				return err
 			}
 		}
 		s.dropChunks()
 	}
 	if s.file != nil {
-		return s.file.Add(b)
+		return s.write(b)
 	}
 	if s.rows.Batch.N >= batchRows/2 {
 		s.sealChunk()
 	}
 	return nameOperator(s.rows.Add(b), s.owner)
+}
+
+// write adds b to the file in small blocks, because each reader holds one.
+func (s *spool) write(b *column.Batch) error {
+	blocks := batchScan{Batch: b, MaxBytes: s.rt.BlockBytes()}
+	for block := blocks.Next(); block != nil; block = blocks.Next() {
+		if err := s.file.Add(block); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // sealChunk moves the buffered rows and their reservation to a new chunk.

@@ -228,10 +228,12 @@ func TestClosedRowsKeepNoMemory(t *testing.T) {
 func TestReadersOfSpilledRowsAreCharged(t *testing.T) {
 	rt := newQueryRuntime(limited(8<<20), newSpill(t, 1<<30))
 	defer rt.CloseFiles()
-	s := newSpool(rt, "test", []schema.Type{schema.Int64})
+	s := newSpool(rt, "test", []schema.Type{schema.Int64.AsList()})
 	zeros := column.NewConst(column.IntValue(schema.Int64, 0), 128<<10).Flatten() // 1 MiB
+	// One row cannot be split into smaller blocks.
+	row := column.NewConst(column.Value{Type: schema.Int64.AsList(), List: zeros}, 1)
 	for s.file == nil {
-		if err := s.Add(&column.Batch{N: zeros.N, Cols: []*column.Vector{zeros}}); err != nil {
+		if err := s.Add(&column.Batch{N: 1, Cols: []*column.Vector{row}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -250,4 +252,12 @@ func TestReadersOfSpilledRowsAreCharged(t *testing.T) {
 		readers = append(readers, r)
 	}
 	t.Errorf("%d readers hold a block each", len(readers))
+}
+
+func TestManyScansOfASpilledCTE(t *testing.T) {
+	text := "WITH c AS MATERIALIZED (SELECT repeat('x', 1000) || i x FROM generate_series(1, 12000) i) " +
+		"SELECT count(m) FROM (SELECT max(x) m FROM c" + strings.Repeat(" UNION ALL SELECT max(x) FROM c", 19) + ") s"
+	if got := result(limited(16<<20), text, Env{Spill: newSpill(t, 1<<30)}); got != "20" {
+		t.Errorf("got %s, want 20", got)
+	}
 }

@@ -152,6 +152,19 @@ func (v *Vector) digits(i int) []byte {
 	return v.Data[from:to:to]
 }
 
+// DigitBytes returns the bytes of Data that the wide numbers in v use. A slice also keeps those of other rows.
+func (v *Vector) DigitBytes() (n int) {
+	if len(v.Data) == 0 {
+		return 0
+	}
+	for i, d := range v.Decimals {
+		if d.IsWide() {
+			n += len(v.digits(i))
+		}
+	}
+	return n
+}
+
 // WideDigits returns an upper bound on the number of decimal digits of the wide number in row i,
 // or 0 if the number is not wide. A number such as 1e-16000 has far more digits than bytes.
 func (v *Vector) WideDigits(i int) int {
@@ -182,14 +195,9 @@ func (v *Vector) AdoptWide(src *Vector, row int) {
 	if !src.Wide() {
 		return
 	}
-	rows, need := Vector{Data: src.Data, Decimals: v.Decimals[row:]}, 0
-	for i, d := range rows.Decimals {
-		if d.IsWide() {
-			need += len(rows.digits(i))
-		}
-	}
+	rows := Vector{Data: src.Data, Decimals: v.Decimals[row:]}
 	v.Inherit(src)
-	v.Grow(0, need)
+	v.Grow(0, rows.DigitBytes())
 	for i, d := range rows.Decimals {
 		if d.IsWide() {
 			b := rows.digits(i)

@@ -258,3 +258,21 @@ func TestNestedArraysOfWideNumerics(t *testing.T) {
 		}
 	}
 }
+
+func TestSliceOmitsDigitsOfOtherRows(t *testing.T) {
+	v := column.New(schema.Numeric, 0)
+	for i := range 1000 {
+		v.AppendNumeric(column.Numeric{Coef: column.Pow10(100 + i)})
+	}
+	data, err := Encode(&column.Batch{N: 2, Cols: []*column.Vector{v.Slice(10, 12)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := Decode(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(data) > 1000 || kernel.CompareRows(b.Cols[0], 1, v, 11) != 0 {
+		t.Errorf("got %d bytes, and last row %s", len(data), b.Cols[0].Numeric(1))
+	}
+}

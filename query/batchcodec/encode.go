@@ -108,6 +108,11 @@ func (e *encoder) vector(v *column.Vector) error {
 	case schema.KindList:
 		return e.vector(v.Elems.Slice(e.offsets(v)).Flatten())
 	case schema.KindDecimal:
+		if v.DigitBytes() < len(v.Data) { // a slice, whose copy omits the digits of other rows
+			own := column.New(v.Type, v.N)
+			kernel.Concat(own, v)
+			v = own
+		}
 		lo, hi, scales := e.split(v.N)
 		for i, d := range v.Decimals[:v.N] {
 			lo[i], hi[i], scales[i] = int64(d.Coef.Lo), d.Coef.Hi, int64(d.Scale)

@@ -53,7 +53,8 @@ func batchBytes(b *column.Batch) int64 {
 	return n
 }
 
-// vectorBytes estimates the memory of a copy of a vector, in which a constant is expanded.
+// vectorBytes estimates the memory of a copy of a vector, in which a constant is expanded. The copy of a slice
+// omits the array elements and digits of other rows.
 func vectorBytes(v *column.Vector) int64 {
 	n := int64(len(v.Nulls))*8 + 64
 	rows, copies := int64(v.N), int64(1)
@@ -68,15 +69,19 @@ func vectorBytes(v *column.Vector) int64 {
 	case schema.KindInt64, schema.KindFloat64:
 		n += 8 * rows
 	case schema.KindDecimal:
-		n += 24*rows + copies*int64(len(v.Data))
+		n += 24*rows + copies*int64(v.DigitBytes())
 	case schema.KindInterval:
 		n += 16 * rows
 	case schema.KindBytes:
 		n += 4*rows + int64(v.DataBytes())
 	case schema.KindList:
 		n += 4 * rows
-		if v.Elems != nil && v.Elems.N > 0 {
-			n += copies * vectorBytes(v.Elems)
+		if v.N > 0 && v.Elems != nil && v.Elems.N > 0 {
+			last := v.N
+			if v.Const {
+				last = 1
+			}
+			n += copies * vectorBytes(v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[last])))
 		}
 	}
 	return n

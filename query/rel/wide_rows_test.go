@@ -261,3 +261,14 @@ func TestManyScansOfASpilledCTE(t *testing.T) {
 		t.Errorf("got %s, want 20", got)
 	}
 }
+
+// The slices of a long batch share its array elements and digits.
+func TestSlicesAreChargedForTheirOwnRows(t *testing.T) {
+	for _, value := range []string{"ARRAY[k, k]", "1e60 + k"} {
+		text := "WITH c AS MATERIALIZED (SELECT " + value + " x, generate_series(1, 200000) i, generate_series(1, 2) j " +
+			"FROM generate_series(1, 1) k) SELECT count(x) FROM c"
+		if got := result(limited(64<<20), text, Env{}); got != "200000" {
+			t.Errorf("%s: got %s, want 200000", value, got)
+		}
+	}
+}

@@ -120,6 +120,16 @@ func TestStoredExpressionsKeepTheirOverload(t *testing.T) {
 	}
 }
 
+// A function is stored as "schema.name(types)", but the schema's name can have a parenthesis too.
+func TestOverloadIsKeptInSchemaWithParenthesis(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema "lib (old)"
+		create function "lib (old)".f(bigint) returns int language sql as 'select 1'
+		create table t (a int default "lib (old)".f(1))
+		create function "lib (old)".f(int) returns int language sql as 'select 2' => 2BP01
+	`)
+}
+
 func TestStoredExpressionsKeepTheirFunctionSchema(t *testing.T) {
 	testengine.RunScript(t, `
 		create schema lib

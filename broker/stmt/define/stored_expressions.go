@@ -227,8 +227,8 @@ type caller struct {
 func findCallers(env *stmt.Env, name string) (callers []caller) {
 	c := env.Catalog()
 	namesakes := slices.DeleteFunc(slices.Clone(c.Objects()), func(o *pb.SQLObject) bool {
-		raw, _, _ := strings.Cut(o.Name, "(")
-		return o.Kind != catalog.KindFunction || !strings.EqualFold(catalog.BaseName(raw), name)
+		base, _, _ := strings.Cut(catalog.BaseName(o.Name), "(")
+		return o.Kind != catalog.KindFunction || !strings.EqualFold(base, name)
 	})
 	for _, use := range c.ExpressionUses(namesakes...) {
 		err := sqlerr.New(ddl.DependentObjects, "cannot create function %s because it would change which function %s calls", name, use.Description)

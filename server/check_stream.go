@@ -19,7 +19,8 @@ const (
 
 // CheckStream verifies that this server can read the stream of a table config: the settings are
 // valid, the stream accepts the credentials, and the start position exists. A missing stream is
-// only a warning, because it may be created later. The response includes up to sample records.
+// only a warning, because it may be created later. The response includes up to sample records,
+// or the ends of the streams if sample is 0.
 func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint32) *pb.CheckStreamResponse {
 	res := &pb.CheckStreamResponse{}
 	cfg, _, _, _, err := pinotconf.ParsePinotTable(configJSON)
@@ -44,6 +45,11 @@ func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint
 	case sample > 0:
 		if res.Sample, err = ingest.Sample(ctx, src, int(min(sample, maxSample)), maxSampleBytes); err != nil {
 			res.Error = "could not read the stream: " + err.Error()
+		}
+	}
+	if res.Error == "" && sample == 0 {
+		if res.StreamEnds, err = streams.FindEnds(ctx, s.cfg.OpenSource, cfg.Stream); err != nil {
+			res.Warnings = append(res.Warnings, fmt.Sprintf("%v; if ingestion starts late, it finds its start by record timestamp", err))
 		}
 	}
 	return res

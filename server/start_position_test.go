@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -62,6 +63,26 @@ func TestLargestWithLateDiscovery(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.start()
 	})
+	startCheckOnly := func(c *cluster) {
+		c.srv.Close()
+		c.open = func() ingest.Source { return checkOnlyStream{c.stream} }
+		c.start()
+		time.Sleep(time.Minute)
+	}
+	addBackdated := func(c *cluster, exec func(string)) {
+		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1})
+		time.Sleep(time.Minute)
+		exec("ALTER TABLE t SET (stream.brokers = 'other:1')") // must not move the start
+		c.srv.Close()
+		c.open = nil
+		c.loseDisk()
+	}
+	f("unreachable after the check", startCheckOnly, addBackdated)
+	f("unreachable after the check of another topic", startCheckOnly, func(c *cluster, exec func(string)) {
+		c.add(0, 0, 1)
+		exec("ALTER TABLE t SET (stream.topic = 'other')")
+		addBackdated(c, exec)
+	})
 	f("unreachable", func(c *cluster) {
 		c.srv.Close() // CREATE TABLE would reject the error
 	}, func(c *cluster, _ func(string)) {
@@ -79,4 +100,14 @@ func TestLargestWithLateDiscovery(t *testing.T) {
 		exec("ALTER TABLE t SET (stream.brokers = 'other:1')")
 		c.start()
 	})
+}
+
+// checkOnlyStream is reachable for the check of DDL, which has a deadline, but not for partition discovery.
+type checkOnlyStream struct{ ingest.Source }
+
+func (s checkOnlyStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
+	if _, ok := ctx.Deadline(); !ok {
+		return nil, errors.New("connection refused")
+	}
+	return s.Source.Partitions(ctx)
 }

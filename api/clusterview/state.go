@@ -47,12 +47,12 @@ type Table struct {
 // clones, branches and backups.
 func (t *Table) Lineage() string { return clusterstate.Lineage(t.msg) }
 
-// MissingStream returns the fingerprint of a stream that a server has found not to exist, or 0. t may be nil.
-func (t *Table) MissingStream() uint64 {
+// StreamEnds returns where the table's streams ended when it subscribed to them, as far as that is known. t may be nil.
+func (t *Table) StreamEnds() []*pb.StreamEnd {
 	if t == nil {
-		return 0
+		return nil
 	}
-	return t.msg.GetMissingStream()
+	return t.msg.GetStreamEnds()
 }
 
 // DeleteIndex returns the Raft log index at which rows of the table were last marked as deleted, or

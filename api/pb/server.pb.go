@@ -789,7 +789,8 @@ type CheckStreamResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // the sampled records
+	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"`                           // the sampled records
+	StreamEnds    []*StreamEnd           `protobuf:"bytes,4,rep,name=stream_ends,json=streamEnds,proto3" json:"stream_ends,omitempty"` // see Table.stream_ends
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -841,6 +842,13 @@ func (x *CheckStreamResponse) GetWarnings() []string {
 func (x *CheckStreamResponse) GetSample() [][]byte {
 	if x != nil {
 		return x.Sample
+	}
+	return nil
+}
+
+func (x *CheckStreamResponse) GetStreamEnds() []*StreamEnd {
+	if x != nil {
+		return x.StreamEnds
 	}
 	return nil
 }
@@ -1719,11 +1727,13 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
 	"configJson\x12\x16\n" +
-	"\x06sample\x18\x03 \x01(\rR\x06sample\"_\n" +
+	"\x06sample\x18\x03 \x01(\rR\x06sample\"\xa0\x01\n" +
 	"\x13CheckStreamResponse\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x16\n" +
-	"\x06sample\x18\x03 \x03(\fR\x06sample\"\x93\x01\n" +
+	"\x06sample\x18\x03 \x03(\fR\x06sample\x12?\n" +
+	"\vstream_ends\x18\x04 \x03(\v2\x1e.alluvium.cluster.v1.StreamEndR\n" +
+	"streamEnds\"\x93\x01\n" +
 	"\x14StreamOffsetsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x125\n" +
@@ -1852,6 +1862,7 @@ var file_pb_server_proto_goTypes = []any{
 	nil,                           // 24: alluvium.cluster.v1.ProgressResponse.ActiveWithinMillisEntry
 	(*WriteBlock)(nil),            // 25: alluvium.cluster.v1.WriteBlock
 	(*SegmentRows)(nil),           // 26: alluvium.cluster.v1.SegmentRows
+	(*StreamEnd)(nil),             // 27: alluvium.cluster.v1.StreamEnd
 }
 var file_pb_server_proto_depIdxs = []int32{
 	25, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
@@ -1861,35 +1872,36 @@ var file_pb_server_proto_depIdxs = []int32{
 	3,  // 4: alluvium.cluster.v1.ProgressResponse.lagging:type_name -> alluvium.cluster.v1.PartitionProgress
 	3,  // 5: alluvium.cluster.v1.ProgressResponse.fed:type_name -> alluvium.cluster.v1.PartitionProgress
 	24, // 6: alluvium.cluster.v1.ProgressResponse.active_within_millis:type_name -> alluvium.cluster.v1.ProgressResponse.ActiveWithinMillisEntry
-	14, // 7: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
-	16, // 8: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
-	0,  // 9: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
-	19, // 10: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
-	20, // 11: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
-	21, // 12: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
-	13, // 13: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
-	11, // 14: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
-	1,  // 15: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
-	22, // 16: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
-	7,  // 17: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
-	4,  // 18: alluvium.cluster.v1.Server.Progress:input_type -> alluvium.cluster.v1.ProgressRequest
-	9,  // 19: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
-	17, // 20: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
-	19, // 21: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
-	2,  // 22: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
-	15, // 23: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
-	12, // 24: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
-	2,  // 25: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
-	23, // 26: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
-	8,  // 27: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
-	5,  // 28: alluvium.cluster.v1.Server.Progress:output_type -> alluvium.cluster.v1.ProgressResponse
-	10, // 29: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
-	18, // 30: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
-	21, // [21:31] is the sub-list for method output_type
-	11, // [11:21] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	27, // 7: alluvium.cluster.v1.CheckStreamResponse.stream_ends:type_name -> alluvium.cluster.v1.StreamEnd
+	14, // 8: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
+	16, // 9: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
+	0,  // 10: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
+	19, // 11: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
+	20, // 12: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
+	21, // 13: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
+	13, // 14: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
+	11, // 15: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
+	1,  // 16: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
+	22, // 17: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
+	7,  // 18: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
+	4,  // 19: alluvium.cluster.v1.Server.Progress:input_type -> alluvium.cluster.v1.ProgressRequest
+	9,  // 20: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
+	17, // 21: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
+	19, // 22: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
+	2,  // 23: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
+	15, // 24: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
+	12, // 25: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
+	2,  // 26: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
+	23, // 27: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
+	8,  // 28: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
+	5,  // 29: alluvium.cluster.v1.Server.Progress:output_type -> alluvium.cluster.v1.ProgressResponse
+	10, // 30: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
+	18, // 31: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
+	22, // [22:32] is the sub-list for method output_type
+	12, // [12:22] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_pb_server_proto_init() }

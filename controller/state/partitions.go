@@ -24,7 +24,7 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	}
 	if r.MissingStream != 0 {
 		tab = clone(tab)
-		tab.MissingStream = r.MissingStream
+		tab.StreamEnds = []*pb.StreamEnd{{Fingerprint: r.MissingStream}}
 		t.setTable(tab)
 		return nil, nil
 	}

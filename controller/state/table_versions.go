@@ -137,6 +137,9 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
+	if len(c.StreamEnds) > 0 {
+		tab.StreamEnds = c.StreamEnds
+	}
 	var converted []uint32
 	if c.Validated {
 		converted = c.ReplacedColumns // a rollback also replaces columns, but rewrites no rows

@@ -91,6 +91,7 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 		Id: t.nextTableID, Name: in.Name, Type: in.Type,
 		Schema: in.Schema, ConfigJson: in.ConfigJson, Secrets: in.Secrets, SchemaVersion: 1,
 		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, UniqueKey: in.UniqueKey, LastBucket: in.LastBucket,
+		StreamEnds: in.StreamEnds,
 	}
 	if other == nil {
 		t.replaceSchema(in.Name, in.Schema)

@@ -328,6 +328,9 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated, UniqueKey: d.Config.UniqueKey,
 		AddsVersioning: o.addsVersioning, AddedBuckets: uint32(max(d.Config.Buckets, 1)) - uint32(def.Buckets()),
 	}
+	if !def.Config.Stream.SameSubscription(d.Config.Stream) { // new credentials, for example, must not move the start
+		cmd.StreamEnds = d.streamEnds
+	}
 	if o.Restore {
 		cmd.ReplacedColumns = replacedByRollback(old, d.Schema)
 		if err := mgr.Cluster.State().CheckUnmasked(tab, cmd.ReplacedColumns); err != nil { // also for a dry run

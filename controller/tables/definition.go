@@ -78,6 +78,7 @@ type Definition struct {
 	Type          schema.TableType
 	ConfigJSON    []byte // the table config, with its secrets removed
 	secrets       redact.Secrets
+	streamEnds    []*pb.StreamEnd // set by CheckStream
 	Warnings      []string
 }
 
@@ -318,6 +319,7 @@ func CreateCommand(d *Definition) *pb.Command {
 			Temporal:   d.Config.Model() == schema.ModelTemporal,
 			UniqueKey:  d.Config.UniqueKey,
 			LastBucket: uint32(max(d.Config.Buckets, 1) - 1),
+			StreamEnds: d.streamEnds,
 		},
 		ExpectedSchemaVersion: d.schemaVersion,
 	}

@@ -14,7 +14,7 @@ import (
 
 // CheckStream rejects a table whose stream is permanently unreadable, and adds transient errors
 // to the warnings of d. A server runs the check, because controllers may have no route to the
-// stream.
+// stream. It also notes in d where the stream ends, which CreateCommand and PlanChange store.
 func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 	if !d.Config.Source().HasStream() {
 		return nil
@@ -30,6 +30,7 @@ func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 	case res.Error != "":
 		return apierr.Invalid("table config: %s", d.secrets.Redact(res.Error))
 	default:
+		d.streamEnds = res.StreamEnds
 		for _, w := range res.Warnings {
 			d.Warnings = append(d.Warnings, d.secrets.Redact(w))
 		}

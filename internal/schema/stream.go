@@ -131,6 +131,11 @@ func (s *StreamConfig) WithTransactionTopic() *StreamConfig {
 	return &both
 }
 
+// SameSubscription reports whether two configs have the same topic and start position. It is false if either is nil.
+func (s *StreamConfig) SameSubscription(other *StreamConfig) bool {
+	return s != nil && other != nil && s.Kind == other.Kind && s.Topic == other.Topic && s.Start == other.Start
+}
+
 // PartitionSubset returns Kafka's property partition.ids, under any of its spellings.
 func (s *StreamConfig) PartitionSubset() (ids string) {
 	for key, value := range s.Properties {

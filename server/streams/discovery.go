@@ -4,21 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/security/redact"
-	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // Listing is the result of one partition discovery.
@@ -27,8 +21,9 @@ type Listing struct {
 	Partitions []ingest.Partition
 	Time       time.Time // when the partitions were requested
 
-	subscribedAt func() time.Time // see Table.subscribedAt; it is slow, and only a table's first partitions need it
-	wasMissing   bool             // the table has a single stream, which an earlier listing found not to exist
+	config       *schema.StreamConfig // what Source was opened with
+	ends         []*pb.StreamEnd      // see pb.Table.StreamEnds
+	subscribedAt func() time.Time     // see Table.subscribedAt; it is slow, and only a table's first partitions need it
 }
 
 // Poll lists the stream's partitions periodically and on request, and passes them to register. It also
@@ -74,12 +69,12 @@ func (s *Stream) poll(register func(Listing) error) error {
 	src, err := s.Acquire(ctx)
 	if err == nil {
 		defer src.Release()
-		listing.Source = src
+		listing.Source, listing.config = src, src.def.Config.Stream
 		if listing.Partitions, err = src.Partitions(ctx); err != nil {
 			// A purge must not depend on the listing, which keeps failing if one of several topics has been deleted.
 			s.setPurgeGoals(ctx, src, purge)
 		}
-		listing.wasMissing = s.trackMissing(ctx, src, errors.Is(err, ingest.ErrNoStream))
+		listing.ends = s.trackEnds(ctx, src, errors.Is(err, ingest.ErrNoStream))
 	}
 	if s.recordContact(err); err != nil {
 		return err
@@ -100,40 +95,6 @@ func (s *Stream) poll(register func(Listing) error) error {
 	s.detectStuck(ctx, src)
 	s.probeLag(ctx, src)
 	return nil
-}
-
-// trackMissing reports whether this or an earlier listing, on any server, has found that the stream does not exist.
-// It records a new finding in the cluster state, because the first partitions may be registered after a restart
-// or by another server.
-func (s *Stream) trackMissing(ctx context.Context, src *Conn, missing bool) bool {
-	def, fingerprint := src.def, fingerprintOf(src.def.Config.Stream)
-	if fingerprint == 0 {
-		return false
-	}
-	recorded := s.env.View.State().Tables[def.ID].MissingStream() == fingerprint
-	src.wasMissing = src.wasMissing || missing || recorded
-	if missing && !recorded {
-		ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
-		defer cancel()
-		if _, err := s.env.Controller.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
-			ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, TableId: def.ID,
-			TimeMicros: time.Now().UnixMicro(), MissingStream: fingerprint,
-		}); err != nil { // the next listing retries
-			s.env.Log.Warn("could not record that the stream does not exist", "table", def.Name, "err", err)
-		}
-	}
-	return src.wasMissing
-}
-
-// fingerprintOf hashes the settings that locate a table's stream, without their secrets. It returns 0 unless the
-// table has exactly one stream, because a failed listing does not say which of several is missing.
-func fingerprintOf(cfg *schema.StreamConfig) uint64 {
-	if cfg == nil || len(cfg.WithTransactionTopic().Others) > 0 {
-		return 0
-	}
-	properties, secrets := maps.Clone(cfg.Properties), redact.SecretValues(cfg.Properties)
-	maps.DeleteFunc(properties, func(_, value string) bool { return slices.Contains(secrets, value) })
-	return xxhash.Sum64(fmt.Appendf(nil, "%q %q %q", cfg.Kind, cfg.Topic, properties))
 }
 
 // minListingInterval limits the rate of the requests that PartitionsAsOf makes.
@@ -239,7 +200,7 @@ func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p i
 		return "", err
 	}
 	if initial && start.Kind == ingest.StartLatest {
-		start = l.latestStart()
+		start = l.latestStart(p)
 	}
 	if start = PartitionStart(p, start); !initial || start.Kind == ingest.StartEarliest {
 		start = ingest.Start{Kind: ingest.StartEarliest, Timestamp: createdAfter}
@@ -255,11 +216,11 @@ func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p i
 // After a longer delay, that would skip the records produced in the meantime, so the start is found by timestamp.
 const maxDiscoveryDelay = time.Second
 
-// latestStart returns the start of a table that wants only the records that follow its creation. Record timestamps
-// are the last resort, because producers can set them.
-func (l Listing) latestStart() ingest.Start {
-	if l.wasMissing {
-		return ingest.Start{Kind: ingest.StartEarliest}
+// latestStart returns the start of a partition for a table that wants only the records that follow its creation.
+// Record timestamps are the last resort, because producers can set them.
+func (l Listing) latestStart(p ingest.Partition) ingest.Start {
+	if start, ok := startAfterEnd(l.ends, l.config, p); ok {
+		return start
 	}
 	if at := l.subscribedAt(); !at.IsZero() && time.Since(at) > maxDiscoveryDelay {
 		return ingest.Start{Kind: ingest.StartTimestamp, Timestamp: at.UnixMilli()}

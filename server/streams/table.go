@@ -86,7 +86,7 @@ func (t *Table) subscribedAt() (at time.Time) {
 
 func hasSubscription(v *pb.TableVersion, stream *schema.StreamConfig) bool {
 	cfg, _, _, _, _ := pinotconf.ParsePartialPinotTable(v.ConfigJson) // the config lacks its secrets
-	return cfg != nil && cfg.Stream != nil && cfg.Stream.Kind == stream.Kind && cfg.Stream.Topic == stream.Topic && cfg.Stream.Start == stream.Start
+	return cfg != nil && stream.SameSubscription(cfg.Stream)
 }
 
 // OpenSource opens the stream of a table.

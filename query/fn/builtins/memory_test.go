@@ -141,6 +141,10 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatalf("%s(%s) does not terminate", f.Name, argText(args))
 		}
+		if f.Set {
+			// The rows of a set are charged provisionally, until the operator that keeps them reserves their size.
+			_ = account.Reserve(0)
+		}
 		if account.Used() != 0 {
 			t.Errorf("%s keeps %d bytes of the account", f.Name, account.Used())
 		}

@@ -103,6 +103,7 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 	shared, _ := sharedColumns(1600, 18_000_000)
 	const text, part = "repeat('abcdefghijklmnopqrst', 400000)", "concat(repeat('abcdefghijklmnopqrst', 200000), '!')"
 	longPath := "SET search_path = " + numbered(5000, "s#") + ", public; "
+	const wideElements = "array_cat(ARRAY['9e131000'::numeric + '1e-16000'::numeric], generateIntArray(1, 10000, 1)::numeric[])"
 	for name, text := range map[string]string{
 		"ALL of an array":   where + "i > ALL (array_fill(0, ARRAY[500000]))",
 		"ALL of a subquery": where + "(i > ALL (SELECT -j FROM generate_series(1, 500000) j)) IS NULL",
@@ -149,8 +150,10 @@ func TestSlowLoopsAreInterrupted(t *testing.T) {
 			strings.ReplaceAll(numbered(5000, "i < ANY ('{#}')"), ",", " AND"),
 		"nested zone casts": "SET TimeZone = 'Europe/Paris'; SELECT count(*) FROM numbers WHERE " + strings.Repeat("CASE WHEN (", 17) + "current_date + n::int" +
 			strings.Repeat(")::timestamptz = (SELECT now() FROM numbers LIMIT 1) THEN current_date + n::int END", 17) + " IS NULL",
-		"wide state":  "SELECT sum(DISTINCT CASE WHEN i = 1 THEN 9e131000 + 1e-16383 ELSE i END) > 0 FROM generate_series(1, 100000) i",
-		"constructor": "SELECT count(ARRAY[" + numbered(30_000, "b") + "]) FROM (SELECT i > 5 b FROM generate_series(1, 100000) i OFFSET 0) s",
+		"wide state":                    "SELECT sum(DISTINCT CASE WHEN i = 1 THEN 9e131000 + 1e-16383 ELSE i END) > 0 FROM generate_series(1, 100000) i",
+		"wide sum of elements":          pinot + "SELECT sumMV(" + wideElements + ")",
+		"wide sum of distinct elements": pinot + "SELECT distinctSumMV(" + wideElements + ")",
+		"constructor":                   "SELECT count(ARRAY[" + numbered(30_000, "b") + "]) FROM (SELECT i > 5 b FROM generate_series(1, 100000) i OFFSET 0) s",
 		"sketch elements": pinot + "SELECT percentileRawTDigestMV(array_fill(hexToBytes(" +
 			"'000000013ff00000000000003ff000000000000040c3880000000000000000013ff00000000000003ff0000000000000'), ARRAY[100000]), 50)",
 		"gaps between input rows": "SELECT time_bucket_gapfill('1 s', timestamp '2000-01-01' + (i * 4096 - 1) * interval '1 s', " +

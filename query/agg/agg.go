@@ -74,10 +74,14 @@ func rowsPerCheck(vectors []*column.Vector) int {
 
 // Update is like acc.Update, but stops within a slow batch if check returns an error.
 func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, check func() error) error {
-	if step := rowsPerCheck(args); n >= step || step <= slowStep {
-		return inSlices(acc.Update, groups, n, args, step, check)
+	update := acc.Update
+	if a, ok := acc.(*elements); ok { // one row can have millions of values
+		update = func(groups []uint32, n int, args []*column.Vector) error { return a.update(groups, n, args[0], check) }
 	}
-	return acc.Update(groups, n, args)
+	if step := rowsPerCheck(args); n >= step || step <= slowStep {
+		return inSlices(update, groups, n, args, step, check)
+	}
+	return update(groups, n, args)
 }
 
 // Merge is like acc.Merge, but stops within a slow batch if check returns an error.
@@ -124,6 +128,8 @@ func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, li
 		}
 		return s.Final(a.Accumulator, from, to, dst, limits)
 	case *stateDecoder:
+		return a.spec.Final(a.Accumulator, from, to, dst, limits)
+	case *elements:
 		return a.spec.Final(a.Accumulator, from, to, dst, limits)
 	case *sortedRows:
 		return a.final(from, to, dst, limits)

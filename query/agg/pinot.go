@@ -1,6 +1,7 @@
 package agg
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -111,15 +112,19 @@ func overElements(id accum.ID, name string, of *definition, distinct bool) *defi
 		}
 		return []schema.Type{castTo[0].AsList()}, true
 	}
-	d.open = func(s *Spec) accum.Accumulator { return &elements{Accumulator: d.inner(s).New()} }
+	d.open = func(s *Spec) accum.Accumulator {
+		inner := d.inner(s)
+		return &elements{Accumulator: inner.New(), spec: inner}
+	}
 	return d
 }
 
 // elements unnests list arguments and passes their elements to an accumulator.
 type elements struct {
 	accum.Accumulator
+	spec      *Spec // of the wrapped accumulator
 	numGroups int
-	groups    []uint32 // group of each element in the current batch
+	groups    []uint32 // group of each element in the current step
 }
 
 func (a *elements) Grow(n int) {
@@ -143,32 +148,46 @@ func (a *elements) Entries() int {
 }
 
 func (a *elements) Update(groups []uint32, n int, args []*column.Vector) error {
-	v, from := flat(args[0]), 0
+	return a.update(groups, n, args[0], Limits{}.check)
+}
+
+// update stops within a long list if check returns an error.
+func (a *elements) update(groups []uint32, n int, lists *column.Vector, check func() error) error {
+	v, from := flat(lists), 0
 	for i := 0; i < n && len(v.Nulls) > 0; i++ {
 		if v.IsNull(i) && v.Offsets[i] != v.Offsets[i+1] { // skip elements stored under a NULL list
-			if err := a.fold(groups, v, from, i); err != nil {
+			if err := a.fold(groups, v, from, i, check); err != nil {
 				return err
 			}
 			from = i + 1
 		}
 	}
-	return a.fold(groups, v, from, n)
+	return a.fold(groups, v, from, n, check)
 }
 
-// fold passes the list elements of rows [from, to) to the wrapped accumulator.
-func (a *elements) fold(groups []uint32, v *column.Vector, from, to int) error {
-	if from == to || v.Offsets[from] == v.Offsets[to] {
+// fold passes the list elements of rows [from, to) to the wrapped accumulator, at most fastStep at a time.
+func (a *elements) fold(groups []uint32, v *column.Vector, from, to int, check func() error) error {
+	if from == to {
 		return nil
 	}
-	elems := v.Elems.Slice(int(v.Offsets[from]), int(v.Offsets[to]))
-	if groups != nil {
-		a.groups = a.groups[:0]
-		for i := from; i < to; i++ {
-			for range v.Offsets[i+1] - v.Offsets[i] {
-				a.groups = append(a.groups, groups[i])
+	for at, end, row := v.Offsets[from], v.Offsets[to], from; at < end; {
+		stop := at + min(end-at, fastStep)
+		var ids []uint32
+		if groups != nil {
+			ids = a.groups[:0]
+			for next := at; next < stop; next++ {
+				for next >= v.Offsets[row+1] {
+					row++
+				}
+				ids = append(ids, groups[row])
 			}
+			a.groups = ids
 		}
-		groups = a.groups
+		elems := v.Elems.Slice(int(at), int(stop))
+		if err := cmp.Or(Update(a.Accumulator, ids, elems.N, []*column.Vector{elems}, check), check()); err != nil {
+			return err
+		}
+		at = stop
 	}
-	return a.Accumulator.Update(groups, elems.N, []*column.Vector{elems})
+	return nil
 }

@@ -135,6 +135,29 @@ func TestMemoryIsCounted(t *testing.T) {
 	}
 }
 
+func TestManyAggregatesStopWithinAChunk(t *testing.T) {
+	const limit, rows = 8 << 20, 4000
+	a, b := column.New(schema.Int64, rows), column.New(schema.Text, rows)
+	for i := range rows {
+		a.Append(column.IntValue(schema.Int64, int64(i)))
+		if i < rows-100 { // short values let the chunks grow
+			b.AppendNull()
+		} else {
+			b.AppendString(strings.Repeat("x", 10_000))
+		}
+	}
+	seg := testseg.New("s", rows, testseg.Col{ID: 1, Name: "a", Vec: a}, testseg.Col{ID: 2, Name: "b", Vec: b})
+	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1}
+	for i := range 200 { // each keeps a megabyte
+		leaf.Aggs = append(leaf.Aggs, aggOf(t, "string_agg", manyB, konst(column.TextValue(fmt.Sprint(i)))))
+	}
+	start := allocated()
+	_, _, err := runLeaf(t, New(Config{Workers: 1}), leaf, []segment.Segment{seg}, Options{MemoryLimit: limit})
+	if got := allocated() - start; sqlerr.Code(err) != sqlerr.OutOfMemory || got > 200<<20 {
+		t.Errorf("allocated %d MB with a limit of %d MB (error: %v)", got>>20, limit>>20, err)
+	}
+}
+
 // TestQueryOverLimitFailsAlone checks that leaves exceeding their limit do not affect concurrent
 // small ones.
 func TestQueryOverLimitFailsAlone(t *testing.T) {

@@ -63,7 +63,7 @@ func (s *spillingAccumulator) Entries() int { return s.values.Entries() }
 
 // Update implements accum.Accumulator.
 func (s *spillingAccumulator) Update(groups []uint32, n int, args []*column.Vector) error {
-	return s.add(n, func() error { return s.Accumulator.Update(groups, n, args) })
+	return s.add(n, func() error { return agg.Update(s.Accumulator, groups, n, args, s.rt.Check) })
 }
 
 // Merge implements accum.Accumulator.

@@ -338,6 +338,8 @@ var ExecutionShapes = []Shape{
 		"count(*) FILTER (WHERE i > -#)", ","),
 	sized("shared digits", 100_000, "CREATE TEMP TABLE digits AS "+
 		"SELECT first_value(CASE WHEN i = 1 THEN 9e131000 + i ELSE 0 END) OVER (ORDER BY i) x FROM generate_series(1, #) i"),
+	sized("wide sum of elements", 300_000, "SET dialect = pinot; SELECT sumMV(a) > 0, distinctSumMV(a) > 0 FROM (SELECT "+
+		"array_cat(ARRAY['9e131000'::numeric + '1e-16000'::numeric], generateIntArray(1, # + n::int, 1)::numeric[]) a FROM numbers WHERE n = 1) s"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

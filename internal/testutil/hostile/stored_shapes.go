@@ -89,6 +89,8 @@ var StoredShapes = []Shape{
 	sized("one long value", 30_000_000, steps("CREATE TABLE t (s text) WITH (inverted = s, bloom = s)", "INSERT INTO t SELECT repeat('x', #)", seal)),
 	sized("long arrays", 300, steps("CREATE TABLE t (a int[]) WITH (inverted = a)",
 		"INSERT INTO t SELECT array_fill(i, ARRAY[1000000]) FROM generate_series(1, #) i", seal, "SELECT sum(cardinality(a)) FROM t")),
+	repeated("aggregates of long arrays", 1000, steps("CREATE TABLE t AS SELECT array_fill(i::bigint, ARRAY[2500]) a FROM generate_series(1, 1500) i",
+		seal, "SET dialect = pinot", "SELECT %s FROM t"), "percentileMV(a, 0.#)", ","),
 	repeated("many long arrays", 30, steps("CREATE TABLE t (a bigint[])", "%s", seal),
 		"INSERT INTO t SELECT array_fill(0::bigint, ARRAY[100000]) FROM generate_series(1, 40)", Then),
 	sized("documents with many keys", 400_000, steps("CREATE TABLE t (d jsonb) WITH (json_index = d)",

@@ -428,7 +428,7 @@ func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) err
 	if acc, ok := a.acc.(agg.Fresh); ok && fresh {
 		return acc.UpdateFresh(groups, v.N, []*column.Vector{v})
 	}
-	return a.acc.Update(groups, v.N, []*column.Vector{v})
+	return agg.Update(a.acc, groups, v.N, []*column.Vector{v}, a.inp.Ctx.Canceled)
 }
 
 // gather decodes the buffered IDs in f.pos into f.buf.

@@ -304,6 +304,8 @@ type Sink struct {
 	grown int // number of groups for which the accumulators have allocated states
 	// emptyBytes is the size of the sink before its first row.
 	emptyBytes int64
+	// unreserved is how much the accumulators have grown since updateMemory.
+	unreserved int64
 	// partitioner splits the groups by key hash (radix partitioning). It is nil until the sink
 	// switches to that mode. parent is set in a sink that aggregates one such hash partition, and
 	// is the sink to which it charges its memory.
@@ -392,10 +394,8 @@ func (s *Sink) Consume(c *scan.Chunk) error {
 			return err
 		}
 	}
-	for _, a := range s.aggs {
-		if err := a.update(s.r, groups, c); err != nil {
-			return err
-		}
+	if err := s.updateEach(func(_ int, a *aggState) error { return a.update(s.r, groups, c) }); err != nil {
+		return err
 	}
 	if s.partitioner != nil {
 		return nil

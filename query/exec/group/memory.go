@@ -1,6 +1,8 @@
 package group
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -23,7 +25,33 @@ func (s *Sink) reserve(n int64) error {
 }
 
 // updateMemory sets the reservation to the sink's current size.
-func (s *Sink) updateMemory() error { return s.mem.Set(s.Bytes()) }
+func (s *Sink) updateMemory() error {
+	s.unreserved = 0
+	return s.mem.Set(s.Bytes())
+}
+
+// maxUnreservedBytes is how much the accumulators may grow before the reservation follows. Less growth is reserved
+// between chunks, when the sink can still flush if it does not fit.
+const maxUnreservedBytes = 16 << 20
+
+// updateEach calls update for each aggregate. Their growth cannot be predicted if a row is a long string or array,
+// and a statement can have thousands of aggregates that each copy it.
+func (s *Sink) updateEach(update func(i int, a *aggState) error) error {
+	owner := cmp.Or(s.parent, s)
+	for i, a := range s.aggs {
+		if owner.unreserved > maxUnreservedBytes {
+			if err := owner.updateMemory(); err != nil {
+				return err
+			}
+		}
+		before := a.bytes()
+		if err := update(i, a); err != nil {
+			return err
+		}
+		owner.unreserved += a.bytes() - before
+	}
+	return nil
+}
 
 func (s *Sink) newState(call *Call) *aggState {
 	a := newAggState(s.op.inp, call, s.op.plan)

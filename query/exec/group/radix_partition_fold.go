@@ -2,6 +2,7 @@ package group
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -60,10 +61,8 @@ func (pt *partitioner) foldInto(s *Sink, p *partition) error {
 		if err := s.reserve(s.growth(to - from)); err != nil {
 			return err
 		}
-		for i, a := range s.aggs {
-			if err := a.foldBuffered(&pt.use[i], groups, vecs); err != nil {
-				return err
-			}
+		if err := s.updateEach(func(i int, a *aggState) error { return a.foldBuffered(&pt.use[i], groups, vecs) }); err != nil {
+			return err
 		}
 	}
 	p.clearBuffer()
@@ -99,7 +98,7 @@ func (a *aggState) foldBuffered(u *aggColumns, groups []uint32, vecs []*column.V
 		a.vecs[k] = vecs[at]
 	}
 	if u.filter < 0 {
-		return a.acc.Update(groups, len(groups), a.vecs)
+		return agg.Update(a.acc, groups, len(groups), a.vecs, a.inp.Ctx.Canceled)
 	}
 	if a.passing(vecs[u.filter], groups, len(groups)); len(a.pos) == 0 {
 		return nil
@@ -108,7 +107,7 @@ func (a *aggState) foldBuffered(u *aggColumns, groups []uint32, vecs []*column.V
 		a.vecs[k] = &column.Vector{}
 		kernel.Gather(v, a.pos, a.vecs[k])
 	}
-	return a.acc.Update(a.groups, len(a.pos), a.vecs)
+	return agg.Update(a.acc, a.groups, len(a.pos), a.vecs, a.inp.Ctx.Canceled)
 }
 
 // takeGroups moves the groups of the sink's own table to the partitions.

@@ -3,9 +3,11 @@ package agg
 import (
 	"errors"
 	"math"
+	"runtime/debug"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
@@ -53,6 +55,20 @@ func TestHistogramCorruptStates(t *testing.T) {
 		if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Bytea, b)}); !errors.Is(err, accum.ErrCorruptState) {
 			t.Errorf("%x: %v", b, err)
 		}
+	}
+}
+
+// The states of a DISTINCT aggregate are created only when it is finalized, for all groups at once.
+func TestDistinctHistogramsMustFitInTheHeap(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(256 << 20))
+	const groups = 10_000
+	s := resolve(t, "histogram", true, fn.Postgres, schema.Float64)
+	s.Params[2].I = maxBins
+	acc, out := s.New(), column.New(s.ResultType(), 0)
+	acc.Grow(groups)
+	err := resource.Abortable(func() error { return s.Final(acc, 0, groups, out, Limits{}) })
+	if sqlerr.Code(err) != sqlerr.OutOfMemory || out.N > 0 {
+		t.Errorf("got %d results and error %v, want SQLSTATE 53200 before the first", out.N, err)
 	}
 }
 

@@ -2,7 +2,10 @@
 // state encoding that its implementations share. agg.Spec.New creates accumulators.
 package accum
 
-import "github.com/alluviumdb/alluvium/internal/column"
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
 
 // Accumulator holds the states of one aggregation for groups 0..n-1. It is
 // used by one goroutine.
@@ -93,7 +96,8 @@ func Group(groups []uint32, i int) uint32 {
 	return groups[i]
 }
 
-// Extend returns s with at least n elements; new ones are zero.
+// Extend returns s with at least n elements; new ones are zero. Not every caller can predict the size
+// of the states, so a large array must also fit in the heap; see resource.CheckUncharged.
 func Extend[T any](s []T, n int) []T {
 	if n <= len(s) {
 		return s
@@ -104,7 +108,7 @@ func Extend[T any](s []T, n int) []T {
 		clear(s[old:])
 		return s
 	}
-	out := make([]T, n, max(n, 2*cap(s)))
+	out := resource.Make[T](max(n, 2*cap(s)))[:n]
 	copy(out, s)
 	return out
 }

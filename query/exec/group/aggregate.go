@@ -117,6 +117,8 @@ func New(t *scan.Task, pushdown *plan.GroupPushdown, domains *domain.Cache, forc
 // Method names the grouping algorithm for the trace.
 func (op *Operator) Method() string {
 	switch {
+	case op.plan == nil: // the query has failed before Prepare chose one
+		return "none"
 	case op.partitioned:
 		return op.plan.kind.String() + " (partitioned)"
 	case op.passed.Load() > 0:

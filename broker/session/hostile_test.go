@@ -281,6 +281,8 @@ func TestExpansionsAreLimited(t *testing.T) {
 		{text: "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT " + list + "'", want: sqlerr.OutOfMemory},
 		{setup: "SET dialect = pinot", text: "SELECT filterMv(ARRAY[1], 'v IN (" + list + ")')", want: sqlerr.OutOfMemory},
 		{text: `SECURITY LABEL FOR "mask:m" ON COLUMN numbers.n IS 'AS NULL; SELECT ` + list + "'", want: sqlerr.OutOfMemory},
+		{setup: "SET dialect = pinot", want: sqlerr.OutOfMemory,
+			text: "SELECT * FROM numbers a, LATERAL (SELECT " + numbered(100, "distinctCountRawULL(n, 20) FILTER (WHERE n > #) c#") + " FROM numbers WHERE n = a.n) s"},
 		{text: "COPY numbers TO STDOUT (NULL '" + list + "')", want: sqlerr.InvalidParameter},
 		{text: "SELECT 'a' LIKE repeat('%', 1000000)", want: sqlerr.StatementTooComplex},
 		{text: "SELECT repeat('1 ', 1000000)::date", want: sqlerr.InvalidDatetime},

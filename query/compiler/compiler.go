@@ -196,7 +196,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		rewrite.InlineSharedCTEs(b.Query, trials)
 	}
 	rewrite.Simplify(ctx, b.Query, rules)
-	rewrite.Decorrelate(b.Query, opt.Dialect, stats, trials, rules)
+	rewrite.Decorrelate(ctx, b.Query, opt.Dialect, stats, trials, rules)
 	rewrite.PushJSONPaths(b.Query, opt.Dialect, rules)
 	p, err := physical.Build(ctx, b.Query, stats, rules, opt.Portable)
 	if err != nil {

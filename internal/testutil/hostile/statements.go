@@ -342,6 +342,8 @@ var ExecutionShapes = []Shape{
 		"array_cat(ARRAY['9e131000'::numeric + '1e-16000'::numeric], generateIntArray(1, # + n::int, 1)::numeric[]) a FROM numbers WHERE n = 1) s"),
 	sized("large states of distinct values", 1_000_000,
 		"SELECT count(h) FROM (SELECT histogram(DISTINCT i, 0, 1, 10000) h FROM generate_series(1, #) i GROUP BY i) s"),
+	repeated("empty sketches", 1600, "SET dialect = pinot; SELECT * FROM numbers a, LATERAL (SELECT %s FROM numbers WHERE n = a.n) s",
+		"distinctCountRawULL(n + #, 20) c#", ","),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

@@ -25,6 +25,7 @@ import (
 //
 // EXISTS and IN at the top level of WHERE become semi joins in package physical instead.
 type unnester struct {
+	ctx        *fn.Context
 	dialect    fn.Dialect
 	statistics plan.StatisticsOf
 	estimator  Estimator
@@ -33,8 +34,8 @@ type unnester struct {
 }
 
 // Decorrelate applies decorrelation and eager aggregation to q and all nested queries.
-func Decorrelate(q *logical.Query, d fn.Dialect, s plan.StatisticsOf, est Estimator, rules optrule.Config) {
-	u := unnester{dialect: d, statistics: s, estimator: est, rules: rules, seen: map[*logical.Query]bool{}}
+func Decorrelate(ctx *fn.Context, q *logical.Query, d fn.Dialect, s plan.StatisticsOf, est Estimator, rules optrule.Config) {
+	u := unnester{ctx: ctx, dialect: d, statistics: s, estimator: est, rules: rules, seen: map[*logical.Query]bool{}}
 	u.query(q)
 }
 

@@ -62,6 +62,7 @@ func (j *subJoins) aggregated(b *logical.SelectBody, c *correlation, results ...
 		if err != nil || !c.inside.Covers(a) || logical.HasSubquery(a) || aggregateCanFail(a) {
 			return nil
 		}
+		plan.Charge(j.ctx, fn.ValueBytes(v)) // an empty sketch can have a megabyte
 		outputs[i], empty[i] = a, v
 	}
 	if slices.ContainsFunc(results, func(e plan.Expr) bool { return outsideAggs(e, computedInPlace) }) {

@@ -100,6 +100,9 @@ func rangeBytes(v *column.Vector, from, to int) int64 {
 		return copies * (4*rows + int64(v.Offsets[to]-v.Offsets[from]))
 	case v.Kind() == schema.KindList:
 		return copies * (4*rows + rangeBytes(v.Elems, int(v.Offsets[from]), int(v.Offsets[to])))
+	case v.Wide():
+		digits := column.Vector{Data: v.Data, Decimals: v.Decimals[from:to]}
+		return copies * (rows*column.RowWidth(v.Type) + int64(digits.DigitBytes()))
 	default:
 		return copies * rows * column.RowWidth(v.Type)
 	}

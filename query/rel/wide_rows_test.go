@@ -255,10 +255,12 @@ func TestReadersOfSpilledRowsAreCharged(t *testing.T) {
 }
 
 func TestManyScansOfASpilledCTE(t *testing.T) {
-	text := "WITH c AS MATERIALIZED (SELECT repeat('x', 1000) || i x FROM generate_series(1, 12000) i) " +
-		"SELECT count(m) FROM (SELECT max(x) m FROM c" + strings.Repeat(" UNION ALL SELECT max(x) FROM c", 19) + ") s"
-	if got := result(limited(16<<20), text, Env{Spill: newSpill(t, 1<<30)}); got != "20" {
-		t.Errorf("got %s, want 20", got)
+	for _, value := range []string{"repeat('x', 1000) || i", "repeat('7', 2400)::numeric + i"} { // about 1 kB each
+		text := "WITH c AS MATERIALIZED (SELECT " + value + " x FROM generate_series(1, 12000) i) " +
+			"SELECT count(m) FROM (SELECT max(x) m FROM c" + strings.Repeat(" UNION ALL SELECT max(x) FROM c", 19) + ") s"
+		if got := result(limited(16<<20), text, Env{Spill: newSpill(t, 1<<30)}); got != "20" {
+			t.Errorf("%s: got %s, want 20", value, got)
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ package kafka
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -95,31 +98,58 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 
 // Resolve turns a start position into an offset.
 func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
-	var l kadm.ListedOffsets
-	var err error
-	switch {
-	case start.Kind == ingest.StartExplicit:
+	at, committed := int64(latestTimestamp), s.committed
+	switch start.Kind {
+	case ingest.StartExplicit:
 		return s.ParseOffset(start.Offset)
-	case start.Kind == ingest.StartTimestamp:
-		l, err = s.admin.ListOffsetsAfterMilli(ctx, start.Timestamp, s.topic)
-	case start.Kind == ingest.StartEarliest:
-		l, err = s.admin.ListStartOffsets(ctx, s.topic)
-	case s.committed:
-		l, err = s.admin.ListCommittedOffsets(ctx, s.topic)
-	default:
-		l, err = s.admin.ListEndOffsets(ctx, s.topic)
+	case ingest.StartTimestamp:
+		at, committed = max(start.Timestamp, 0), false // negative timestamps have special meanings
+	case ingest.StartEarliest:
+		at, committed = earliestTimestamp, false
 	}
-	if err != nil {
-		return "", fmt.Errorf("kafka: could not list the offsets of %s: %w", s.topic, s.explain(offsetsRequest, err))
+	offset, err := s.listOffset(ctx, partition, at, committed)
+	if err == nil && offset < 0 && at >= 0 { // all records are older
+		offset, err = s.listOffset(ctx, partition, latestTimestamp, committed)
 	}
-	o, ok := l.Lookup(s.topic, int32(partition))
-	if !ok {
+	if errors.Is(err, kerr.UnknownTopicOrPartition) && s.lacksPartition(ctx, partition) {
 		return "", fmt.Errorf("kafka: %s partition %d: %w", s.topic, partition, ingest.ErrUnknownPartition)
+	} else if err != nil {
+		return "", fmt.Errorf("kafka: could not list the offsets of %s partition %d: %w", s.topic, partition, s.explain(offsetsRequest, err))
 	}
-	if o.Err != nil {
-		return "", fmt.Errorf("kafka: %s partition %d: %w", s.topic, partition, s.explain(offsetsRequest, o.Err))
+	return encodeOffset(offset), nil
+}
+
+// lacksPartition reports whether the topic's metadata confirms that a partition does not exist. A broker also calls a
+// partition unknown if it has moved to other brokers.
+func (s *Source) lacksPartition(ctx context.Context, partition uint32) bool {
+	t, err := s.describe(ctx, s.client)
+	_, has := t.leaders[int32(partition)]
+	return !has && (err == nil || errors.Is(err, ingest.ErrNoStream))
+}
+
+// In a ListOffsets request, these timestamps stand for the end and the beginning of a partition.
+const latestTimestamp, earliestTimestamp = -1, -2
+
+// listOffset returns the offset of a partition's first record at or after a time in Unix ms, or -1 if there is none.
+// If committed is true, the partition ends at its first open transaction.
+//
+// It does not use package kadm, which can only list all partitions of a topic.
+func (s *Source) listOffset(ctx context.Context, partition uint32, at int64, committed bool) (int64, error) {
+	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition, p.Timestamp = int32(partition), at
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: s.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	if committed {
+		req.IsolationLevel = 1
 	}
-	return encodeOffset(o.Offset), nil
+	resp, err := req.RequestWith(ctx, s.client)
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return 0, errors.New("the broker's response lacks the partition")
+	}
+	answer := resp.Topics[0].Partitions[0]
+	return answer.Offset, kerr.ErrorForCode(answer.ErrorCode)
 }
 
 // Bounds returns the earliest retained offset and the end offset of a partition.

@@ -539,3 +539,25 @@ func BenchmarkFetch(b *testing.B) {
 	}
 	b.ReportMetric(float64(n)*float64(b.N)/b.Elapsed().Seconds(), "records/s")
 }
+
+// Callers resolve one partition at a time, so requests for the whole topic would take quadratic time.
+func TestResolveRequestsOnePartition(t *testing.T) {
+	fx := newFixture(t, 8, nil)
+	fx.produce(0, 3)
+	fx.cluster.ControlKey(kmsg.ListOffsets.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if n := len(r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions); n != 1 {
+			t.Errorf("requested %d partitions, want 1", n)
+		}
+		return nil, nil, false
+	})
+	for start, want := range map[ingest.Start]string{
+		{Kind: ingest.StartEarliest}:                      "0",
+		{Kind: ingest.StartLatest}:                        "3",
+		{Kind: ingest.StartTimestamp, Timestamp: -1}:      "0",
+		{Kind: ingest.StartTimestamp, Timestamp: 1 << 50}: "3",
+	} {
+		if got, err := fx.src.Resolve(fx.ctx, 0, start); err != nil || fx.src.FormatOffset(got) != want {
+			t.Errorf("%+v: got offset %s and error %v, want %s", start, fx.src.FormatOffset(got), err, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -69,18 +70,79 @@ func TestLargestWithLateDiscovery(t *testing.T) {
 		c.start()
 		time.Sleep(time.Minute)
 	}
+	startListing := func(c *cluster) {
+		c.srv.Close()
+		c.open = nil
+		c.loseDisk()
+	}
 	addBackdated := func(c *cluster, exec func(string)) {
 		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1})
 		time.Sleep(time.Minute)
 		exec("ALTER TABLE t SET (stream.brokers = 'other:1')") // must not move the start
-		c.srv.Close()
-		c.open = nil
-		c.loseDisk()
+		startListing(c)
 	}
 	f("unreachable after the check", startCheckOnly, addBackdated)
 	f("unreachable after the check of another topic", startCheckOnly, func(c *cluster, exec func(string)) {
 		c.add(0, 0, 1)
 		exec("ALTER TABLE t SET (stream.topic = 'other')")
+		addBackdated(c, exec)
+	})
+	f("partition added before the first listing", startCheckOnly, func(c *cluster, exec func(string)) {
+		c.stream.AddPartition(1)
+		c.stream.AddRecord(1, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1})
+		exec("ALTER TABLE t SET (stream.brokers = 'other:1')")
+		startListing(c)
+	})
+	f("reported missing by a stale broker", startCheckOnly, func(c *cluster, _ func(string)) {
+		c.add(0, 1, 1)
+		c.stream.Fail(ingest.ErrNoStream)
+		startListing(c)
+		time.Sleep(time.Minute)
+		c.stream.Fail(nil)
+	})
+	f("former topic reported missing after the change", func(c *cluster) { c.srv.Close() }, func(c *cluster, exec func(string)) {
+		c.stream.Delete()
+		deliverReport := c.link.partitions.hold(c.t)
+		c.start()
+		time.Sleep(time.Second)
+		c.stream.Recreate(1)
+		c.add(0, 0, 1)
+		exec("ALTER TABLE t SET (stream.topic = 'other')")
+		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1})
+		c.stream.Fail(errors.New("connection refused"))
+		deliverReport()
+		time.Sleep(time.Minute)
+		c.stream.Fail(nil)
+	})
+	f("missing when its settings change", func(c *cluster) {
+		c.stream.Delete()
+		startCheckOnly(c)
+	}, func(c *cluster, exec func(string)) {
+		exec("ALTER TABLE t SET (stream.brokers = 'other:1')")
+		c.stream.Recreate(1)
+		c.stream.AddRecord(0, ingest.Record{Value: []byte(`{"n":1}`), Timestamp: 1})
+		startListing(c)
+	})
+	f("start changed without a check", startCheckOnly, func(c *cluster, exec func(string)) {
+		exec("ALTER TABLE t SET (stream.start = smallest)")
+		c.add(0, 7, 1)
+		c.srv.Close()
+		time.Sleep(time.Minute)
+		exec("ALTER TABLE t SET (stream.start = largest)")
+		time.Sleep(time.Minute)
+		c.add(0, 1, 1)
+		startListing(c)
+	})
+	f("branched before the first listing", startCheckOnly, func(c *cluster, exec func(string)) {
+		c.add(0, 1, 1)
+		time.Sleep(time.Minute)
+		c.post("/v1/tables/t/branch", `{"name":"twin"}`, http.StatusOK)
+		exec("DROP TABLE t")
+		exec("ALTER TABLE twin RENAME TO t")
+		startListing(c)
+	})
+	f("undropped before the first listing", startCheckOnly, func(c *cluster, exec func(string)) {
+		c.dropAndUndrop("t", func() { time.Sleep(time.Minute) })
 		addBackdated(c, exec)
 	})
 	f("unreachable", func(c *cluster) {

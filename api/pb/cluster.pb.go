@@ -14376,8 +14376,11 @@ type ChangeTable struct {
 	// that have written rows with the old schema can still commit.
 	AppendsColumns bool `protobuf:"varint,70,opt,name=appends_columns,json=appendsColumns,proto3" json:"appends_columns,omitempty"`
 	// The table becomes temporal and loses its rows, which the same transaction writes again.
-	AddsVersioning bool         `protobuf:"varint,700,opt,name=adds_versioning,json=addsVersioning,proto3" json:"adds_versioning,omitempty"`
-	StreamEnds     []*StreamEnd `protobuf:"bytes,27,rep,name=stream_ends,json=streamEnds,proto3" json:"stream_ends,omitempty"` // replaces Table.stream_ends unless it is empty
+	AddsVersioning bool `protobuf:"varint,700,opt,name=adds_versioning,json=addsVersioning,proto3" json:"adds_versioning,omitempty"`
+	// If the topic or the start position changes, stream_ends replaces Table.stream_ends, even if it is empty.
+	// Otherwise, the table keeps its ends, and only learns from stream_ends which streams are missing.
+	NewSubscription bool         `protobuf:"varint,28,opt,name=new_subscription,json=newSubscription,proto3" json:"new_subscription,omitempty"`
+	StreamEnds      []*StreamEnd `protobuf:"bytes,27,rep,name=stream_ends,json=streamEnds,proto3" json:"stream_ends,omitempty"`
 	// In ApplyDDL only: start a rewrite to the layout in config_json. The response's index is its job.
 	Rewrite      bool   `protobuf:"varint,701,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
 	AddedBuckets uint32 `protobuf:"varint,702,opt,name=added_buckets,json=addedBuckets,proto3" json:"added_buckets,omitempty"` // only in a table whose rows can be in any bucket
@@ -14511,6 +14514,13 @@ func (x *ChangeTable) GetAppendsColumns() bool {
 func (x *ChangeTable) GetAddsVersioning() bool {
 	if x != nil {
 		return x.AddsVersioning
+	}
+	return false
+}
+
+func (x *ChangeTable) GetNewSubscription() bool {
+	if x != nil {
+		return x.NewSubscription
 	}
 	return false
 }
@@ -21346,7 +21356,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"unique_key\x18\xa4\x03 \x01(\bR\tuniqueKey\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xba\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe5\x06\n" +
 	"\vChangeTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\x124\n" +
@@ -21363,7 +21373,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tvalidated\x182 \x01(\bR\tvalidated\x12#\n" +
 	"\rnew_ingestion\x18< \x01(\bR\fnewIngestion\x12'\n" +
 	"\x0fappends_columns\x18F \x01(\bR\x0eappendsColumns\x12(\n" +
-	"\x0fadds_versioning\x18\xbc\x05 \x01(\bR\x0eaddsVersioning\x12?\n" +
+	"\x0fadds_versioning\x18\xbc\x05 \x01(\bR\x0eaddsVersioning\x12)\n" +
+	"\x10new_subscription\x18\x1c \x01(\bR\x0fnewSubscription\x12?\n" +
 	"\vstream_ends\x18\x1b \x03(\v2\x1e.alluvium.cluster.v1.StreamEndR\n" +
 	"streamEnds\x12\x19\n" +
 	"\arewrite\x18\xbd\x05 \x01(\bR\arewrite\x12$\n" +

@@ -200,6 +200,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 		Lineage:       clusterstate.Lineage(tab),
 		LastBucket:    tab.LastBucket,
 		Layouts:       tab.Layouts,
+		StreamEnds:    tab.StreamEnds,
 	}}
 	m.Table.FormerSortColumns, m.Table.DuplicateKeysAccepted = tab.FormerSortColumns, tab.DuplicateKeysAccepted
 	if NeedsDecision(tab.Pause) {
@@ -414,7 +415,8 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 	inheritSortColumns(tab, from)
 	tab.DuplicateKeysAccepted = from.DuplicateKeysAccepted
-	if NeedsDecision(from.Pause) { // the manifest is past the cause, so nothing would pause the table again
+	tab.StreamEnds = from.StreamEnds // the source may not have listed its partitions yet
+	if NeedsDecision(from.Pause) {   // the manifest is past the cause, so nothing would pause the table again
 		tab.Pause = from.Pause
 	} else if c.Pause != "" && (tab.Type == "REALTIME" || c.Manifest.Offline == nil) {
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}

@@ -24,7 +24,7 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	}
 	if r.MissingStream != 0 {
 		tab = clone(tab)
-		tab.StreamEnds = []*pb.StreamEnd{{Fingerprint: r.MissingStream}}
+		tab.StreamEnds, _ = clusterstate.WithMissingStream(tab.StreamEnds, r.MissingStream)
 		t.setTable(tab)
 		return nil, nil
 	}

@@ -137,9 +137,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
-	if len(c.StreamEnds) > 0 {
-		tab.StreamEnds = c.StreamEnds
-	}
+	tab.StreamEnds = streamEndsAfter(tab.StreamEnds, c)
 	var converted []uint32
 	if c.Validated {
 		converted = c.ReplacedColumns // a rollback also replaces columns, but rewrites no rows
@@ -156,6 +154,20 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	}
 	t.define(tab, c.Change, converted...)
 	return tab, nil
+}
+
+// streamEndsAfter returns the stream ends of a table after the change c. Only a new subscription moves the table's
+// start; new credentials, for example, do not.
+func streamEndsAfter(ends []*pb.StreamEnd, c *pb.ChangeTable) []*pb.StreamEnd {
+	if c.NewSubscription {
+		return c.StreamEnds
+	}
+	for _, end := range c.StreamEnds {
+		if len(end.Offsets) == 0 {
+			ends, _ = clusterstate.WithMissingStream(ends, end.Fingerprint)
+		}
+	}
+	return ends
 }
 
 // CloneWithoutHistory returns a deep copy of tab without its old schemas, which can be far larger than the rest.

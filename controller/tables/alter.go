@@ -328,8 +328,8 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated, UniqueKey: d.Config.UniqueKey,
 		AddsVersioning: o.addsVersioning, AddedBuckets: uint32(max(d.Config.Buckets, 1)) - uint32(def.Buckets()),
 	}
-	if !def.Config.Stream.SameSubscription(d.Config.Stream) { // new credentials, for example, must not move the start
-		cmd.StreamEnds = d.streamEnds
+	if d.Config.Stream != nil {
+		cmd.NewSubscription, cmd.StreamEnds = !d.Config.Stream.SameSubscription(def.Config.Stream), d.streamEnds
 	}
 	if o.Restore {
 		cmd.ReplacedColumns = replacedByRollback(old, d.Schema)

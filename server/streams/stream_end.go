@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -81,18 +82,16 @@ func startAfterEnd(ends []*pb.StreamEnd, cfg *schema.StreamConfig, p ingest.Part
 	if all := cfg.WithTransactionTopic().All(); len(all) > 1 {
 		cfg, number = all[p.ID/schema.TopicPartitions], p.ID%schema.TopicPartitions
 	}
-	fingerprint := fingerprintOf(cfg)
+	fingerprint, found := fingerprintOf(cfg), false
 	for _, end := range ends {
-		offset, existed := end.Offsets[number]
-		// The stream's identity recognizes it even after its connection settings were altered.
-		if existed && end.Stream == p.Stream && (p.Stream != "" || end.Fingerprint == fingerprint) {
+		// The stream's ID identifies it even after its connection settings were altered.
+		sameStream := end.Stream == p.Stream && (p.Stream != "" || end.Fingerprint == fingerprint)
+		if offset, existed := end.Offsets[number]; sameStream && existed {
 			return ingest.Start{Kind: ingest.StartExplicit, Offset: offset}, true
 		}
-		if end.Fingerprint == fingerprint { // the partition or the whole stream is newer than the table
-			return ingest.Start{Kind: ingest.StartEarliest}, true
-		}
+		found = found || sameStream || end.Fingerprint == fingerprint
 	}
-	return ingest.Start{}, false
+	return ingest.Start{Kind: ingest.StartEarliest}, found // the partition or the whole stream is newer than the table
 }
 
 // trackEnds returns the known ends of the table's streams. If a listing has found that the table's only stream is
@@ -108,8 +107,8 @@ func (s *Stream) trackEnds(ctx context.Context, src *Conn, missing bool) []*pb.S
 		return ends
 	}
 	fingerprint := fingerprintOf(cfg)
-	recorded := slices.ContainsFunc(ends, func(end *pb.StreamEnd) bool { return end.Fingerprint == fingerprint && len(end.Offsets) == 0 })
-	if missing && !recorded {
+	ends, changed := clusterstate.WithMissingStream(ends, fingerprint)
+	if missing && changed {
 		ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
 		defer cancel()
 		if _, err := s.env.Controller.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
@@ -119,7 +118,7 @@ func (s *Stream) trackEnds(ctx context.Context, src *Conn, missing bool) []*pb.S
 			s.env.Log.Warn("could not record that the stream does not exist", "table", def.Name, "err", err)
 		}
 	}
-	return []*pb.StreamEnd{{Fingerprint: fingerprint}}
+	return ends
 }
 
 // fingerprintOf hashes the settings that locate the first stream of cfg, without their secrets.

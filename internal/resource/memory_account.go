@@ -112,6 +112,15 @@ func (a *Account) Reserve(n int64) error {
 	return a.take(n)
 }
 
+// Check fails and blocks like Reserve, but keeps nothing reserved. n must not be negative.
+func (a *Account) Check(n int64) error {
+	if err := a.Reserve(n); err != nil {
+		return err
+	}
+	a.Release(n)
+	return nil
+}
+
 // TryReserve reserves n bytes if they are free, and reports whether it did. It neither waits nor cancels a statement.
 func (a *Account) TryReserve(n int64) bool {
 	if a == nil {

@@ -46,6 +46,17 @@ func (l Limits) check() error {
 	return l.Check()
 }
 
+// checkSize is like check, but also fails if the given number of bytes would exceed the memory limit. Sizes up to
+// fn.SmallBytes always pass.
+func (l Limits) checkSize(bytes int64) error {
+	if bytes > fn.SmallBytes {
+		if err := l.Memory.Check(bytes); err != nil {
+			return err
+		}
+	}
+	return l.check()
+}
+
 // These are the numbers of rows between two checks.
 const (
 	slowStep    = 32      // see hasSlowRows

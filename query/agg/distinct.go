@@ -433,7 +433,7 @@ func (a *distinct) final(from, to int, dst *column.Vector, limits Limits) error 
 	words, starts := a.members(from, to)
 	vals := a.values(words)
 	inner := a.spec.WithoutDistinct()
-	acc := inner.New()
+	acc := inner.NewBounded(limits.checkSize) // a state can be far larger than its set
 	acc.Grow(to - from)
 	groups := make([]uint32, len(words))
 	for g := range to - from {
@@ -444,7 +444,7 @@ func (a *distinct) final(from, to int, dst *column.Vector, limits Limits) error 
 	if a.spec.OrderSensitive() {
 		vals = sorted(vals, groups)
 	}
-	if err := Update(acc, groups, len(words), vals, limits.check); err != nil {
+	if err := acc.Update(groups, len(words), vals); err != nil {
 		return err
 	}
 	return inner.Final(acc, 0, to-from, dst, limits)

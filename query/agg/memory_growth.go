@@ -58,6 +58,14 @@ func (a *bytesExtreme) Growth(groups, _ int) int64 { return accum.ExtendGrowth(c
 func (a *bytesExtreme) Entries() int { return 0 }
 
 // Growth implements Grower.
+func (a *histogram) Growth(groups, _ int) int64 {
+	return accum.ExtendGrowth(cap(a.counts), groups*a.bins, 8)
+}
+
+// Entries implements Grower.
+func (a *histogram) Entries() int { return 0 }
+
+// Growth implements Grower.
 func (a *argExtreme) Growth(groups, _ int) int64 { return accum.ExtendGrowth(cap(a.st), groups, 346) }
 
 // Entries implements Grower.

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
@@ -284,15 +283,7 @@ func sortRows(v *column.Vector, rows []uint32, limits Limits) ([]uint32, error) 
 type groupLimits struct{ limits Limits }
 
 // Check implements pinotfn.Group.
-func (l groupLimits) Check(bytes int64) error {
-	if bytes > fn.SmallBytes {
-		if err := l.limits.Memory.Reserve(bytes); err != nil {
-			return err
-		}
-		l.limits.Memory.Release(bytes)
-	}
-	return l.limits.check()
-}
+func (l groupLimits) Check(bytes int64) error { return l.limits.checkSize(bytes) }
 
 // InTurn implements pinotfn.Group.
 func (l groupLimits) InTurn(work func()) error { return l.limits.Memory.InTurn(work) }

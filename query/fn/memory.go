@@ -44,11 +44,7 @@ func (ctx *Context) CheckMemory(n int64) error {
 	if err := ctx.Canceled(); err != nil {
 		return err
 	}
-	if err := ctx.Memory.Reserve(n); err != nil {
-		return err
-	}
-	ctx.Memory.Release(n)
-	return nil
+	return ctx.Memory.Check(n)
 }
 
 // NewVector returns an empty vector that charges the statement before it grows. Functions use it for

@@ -160,6 +160,9 @@ func newAggregateSorter(rt *queryRuntime, types []schema.Type, order []reduce.So
 func (rt *queryRuntime) aggregateRows(spec *agg.Spec, rows operator, n int, dst *column.Vector) error {
 	acc, held := rt.newAccumulator(spec), int64(0)
 	defer func() { rt.Mem.Release(held) }()
+	if err := rt.Mem.Check(accum.Growth(acc, 0, n, 0)); err != nil {
+		return err
+	}
 	acc.Grow(n)
 	var groups []uint32
 	err := drain(rt, rows, func(b *column.Batch, _ bool) error {

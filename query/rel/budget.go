@@ -34,11 +34,7 @@ func (b *budget) Check(n int64) error {
 	if err := b.share.Set(b.used); err != nil {
 		return err
 	}
-	if err := b.share.Account.Reserve(n); err != nil {
-		return err
-	}
-	b.share.Account.Release(n)
-	return nil
+	return b.share.Account.Check(n)
 }
 
 // UnderPressure reports whether the operator should spill instead of reserving n more bytes.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -271,6 +272,27 @@ func TestSlicesAreChargedForTheirOwnRows(t *testing.T) {
 			"FROM generate_series(1, 1) k) SELECT count(x) FROM c"
 		if got := result(limited(64<<20), text, Env{}); got != "200000" {
 			t.Errorf("%s: got %s, want 200000", value, got)
+		}
+	}
+}
+
+// A histogram of one row has 80 kB. Each route must fail before it allocates the states of all groups.
+func TestLargeStatesOfManyGroups(t *testing.T) {
+	const limit, rows = 16 << 20, " FROM generate_series(1, 4000) i"
+	for _, text := range []string{
+		"SELECT histogram(i, 0, 1, 10000)" + rows + " GROUP BY i",
+		"SELECT histogram(DISTINCT i, 0, 1, 10000)" + rows + " GROUP BY i",
+		"SELECT histogram(i, 0, 1, 10000 ORDER BY i)" + rows + " GROUP BY i",
+		"SELECT histogram(i, 0, 1, 10000) OVER (PARTITION BY i)" + rows,
+		"SELECT histogram(i, 0, 1, 10000) OVER (ORDER BY i)" + rows,
+		"SELECT histogram(i, 0, 1, 10000) OVER (ORDER BY i ROWS 1 PRECEDING)" + rows,
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		got := result(limited(limit), text, Env{})
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; got != sqlerr.OutOfMemory || allocated > 12*limit {
+			t.Errorf("%s: got %.40s after allocating %d MB, want %s", text, got, allocated>>20, sqlerr.OutOfMemory)
 		}
 	}
 }

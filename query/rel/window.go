@@ -415,14 +415,7 @@ type windowLimits struct{ rt *queryRuntime }
 
 func (l windowLimits) Check() error { return l.rt.Check() }
 
-func (l windowLimits) CheckMemory(n int64) error {
-	account := l.rt.Ctx.Memory
-	if err := account.Reserve(n); err != nil {
-		return err
-	}
-	account.Release(n)
-	return nil
-}
+func (l windowLimits) CheckMemory(n int64) error { return l.rt.Ctx.Memory.Check(n) }
 
 // permute reorders cols by rows, one column at a time to limit peak memory.
 func permute(rt *queryRuntime, cols []*column.Vector, rows []uint32) error {

@@ -164,7 +164,7 @@ simulation:
 chaos: export CLUSTER_S3 ?= versitygw
 chaos: build
 	@[ "$$(id -u)" = 0 ] || { echo "make chaos needs root, to create firewall rules and mount disks." >&2; exit 1; }
-	scripts/ci/packages.sh curl nftables default-jdk-headless maven
+	scripts/ci/packages.sh curl nftables
 	$(GO) test -tags integration,grpcnotrace -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./test/clustertest -long
 	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration,grpcnotrace -count=1 -timeout 3h -v -run TestChaos ./test/clustertest
 
@@ -175,7 +175,7 @@ vulncheck: build
 nightly: bench-tools
 	scripts/ci/nightly.sh $(SUITES)
 
-# Builds the documentation site in dist/docs and fails on broken links. Requires Python 3.11.
+# Builds the documentation site in dist/docs and fails on broken links. Requires Python.
 docs:
 	scripts/build/docs.sh
 

@@ -26,7 +26,7 @@ jobs:
     # The integration suites install Debian 12 packages, create firewall rules and mount small
     # disks as root.
     container:
-      image: buildpack-deps:bookworm
+      image: python:3.14-bookworm # the version in .python-version
       options: --init --cap-add=NET_ADMIN --cap-add=SYS_ADMIN --security-opt apparmor=unconfined
     env:
       TESTFLAGS: -count=1
@@ -38,5 +38,14 @@ jobs:
           go-version-file: go.mod
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
+      - uses: actions/setup-java@v5
+        if: matrix.target == 'integration'
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: stCarolas/setup-maven@v5
+        if: matrix.target == 'integration'
+        with:
+          maven-version: 3.10.3
       - run: make ${{ matrix.target }}

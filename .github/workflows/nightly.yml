@@ -29,7 +29,7 @@ jobs:
     # The checks install Debian 12 packages, create firewall rules and mount small disks as root.
     # The scale-out benchmark creates cgroups.
     container:
-      image: buildpack-deps:bookworm
+      image: python:3.14-bookworm # the version in .python-version
       options: --init --privileged --cgroupns=host
     defaults:
       run:
@@ -44,7 +44,14 @@ jobs:
           go-version-file: go.mod
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       # Vault, Trino and the Kubernetes control plane come from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         if: matrix.suite == 'services'

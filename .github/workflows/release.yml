@@ -36,7 +36,7 @@ jobs:
           cache: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - run: make release docs
       - run: scripts/build/release-assemble.sh

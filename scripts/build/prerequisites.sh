@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Prints one line that says what to install if a prerequisite is missing or outdated, and nothing
 # otherwise. The Makefile decides whether that is an error.
-#   scripts/build/prerequisites.sh go|node
+#   scripts/build/prerequisites.sh go|node|java
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-# at_least VERSION MAJOR MINOR succeeds if VERSION, such as go1.26.3 or v20.19.0, is MAJOR.MINOR or newer.
+# at_least VERSION MAJOR MINOR succeeds if VERSION, such as go1.26.3 or v26.15.1, is MAJOR.MINOR or newer.
 at_least() {
   [[ $1 =~ ([0-9]+)\.([0-9]+) ]] && ((BASH_REMATCH[1] > $2 || BASH_REMATCH[1] == $2 && BASH_REMATCH[2] >= $3))
 }
@@ -26,16 +26,28 @@ check_go() {
 check_node() {
   local found
   found=$(node --version 2> /dev/null) || found=
-  # These are the releases that Vite supports.
-  if ! { at_least "$found" 22 12 || { at_least "$found" 20 19 && ! at_least "$found" 21 0; }; }; then
-    echo "install Node.js 20.19 or 22.12 or newer from https://nodejs.org (found ${found:-none})"
+  if ! at_least "$found" 26 0; then
+    echo "install Node.js 26 or newer from https://nodejs.org (found ${found:-none})"
   elif ! command -v npm > /dev/null; then
     echo "install npm (found Node.js $found without it)"
   fi
 }
 
+check_java() {
+  local found
+  found=$(javac --version 2> /dev/null) || found=
+  # The first release of a JDK has no minor version.
+  if ! at_least "$found.0" 25 0; then
+    echo "install JDK 25 or newer from https://adoptium.net (found ${found:-none})"
+    return
+  fi
+  found=$(mvn --batch-mode --quiet --version 2> /dev/null) || found=
+  at_least "$found" 3 10 || echo "install Maven 3.10 or newer from https://maven.apache.org (found ${found:-none})"
+}
+
 case ${1:-} in
   go) check_go ;;
   node) check_node ;;
-  *) echo "usage: $0 go|node" >&2; exit 2 ;;
+  java) check_java ;;
+  *) echo "usage: $0 go|node|java" >&2; exit 2 ;;
 esac

@@ -16,8 +16,7 @@ await() {
   return 1
 }
 
-venv=${MOTO_VENV:-.tools/moto}
-[ -x "$venv/bin/moto_server" ] || { python3 -m venv "$venv" && "$venv/bin/pip" install -q 'moto[server]==5.2.7'; }
+venv=${MOTO_VENV:-$(scripts/build/python-env.sh moto 'moto[server]==5.2.7')}
 "$venv/bin/moto_server" -H 127.0.0.1 -p "$port" > /dev/null 2>&1 &
 pids+=($!)
 export ALLUVIUM_TEST_MOTO=http://127.0.0.1:$port

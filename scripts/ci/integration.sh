@@ -148,6 +148,8 @@ for suite; do
 done
 node_problem=$(scripts/build/prerequisites.sh node)
 [ -z "$node_problem" ] || { echo "The integration tests need Node.js: $node_problem" >&2; exit 1; }
+java_problem=$(scripts/build/prerequisites.sh java)
+[ -z "$java_problem" ] || { echo "The integration tests need Java: $java_problem" >&2; exit 1; }
 
 step "integration: packages" scripts/ci/packages.sh
 foreground=() background=()

@@ -42,7 +42,7 @@ run() {
 failed=0 enabled=1
 { echo "# Nightly test results for $(date -u +%F)"; echo; } > "$out"
 run "Debian packages of the integration tests" scripts/ci/packages.sh
-run "compilers for the race detector and for Python packages" scripts/ci/packages.sh gcc g++ python3-dev
+run "compilers for the race detector and for Python packages" scripts/ci/packages.sh gcc g++
 
 suite race
 run "make race, with the slow tests of all packages" make race RACEFLAGS= PKGS=./...

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs those of the given Debian packages that are missing. Installing needs root.
 #   scripts/ci/packages.sh [PACKAGE...]     default: all that the integration tests need
+# Debian's Python, JDK and Maven are too old, so they are prerequisites; see docs/getting-started/install.md.
 set -euo pipefail
 
 # installed PACKAGE also accepts a program that was installed by other means than apt.
@@ -8,16 +9,12 @@ installed() {
   case $1 in
     postgresql-client) command -v psql ;;
     nftables) command -v nft ;;
-    default-jdk-headless) command -v javac ;;
-    maven) command -v mvn ;;
     slapd) [ -x /usr/sbin/slapd ] ;;
-    python3-venv) python3 -c 'import ensurepip, venv' ;;
-    python3-dev) command -v python3-config ;;
     *) command -v "$1" ;;
   esac > /dev/null 2>&1
 }
 
-[ $# -gt 0 ] || set -- postgresql-client chromium curl nftables default-jdk-headless maven slapd python3-venv
+[ $# -gt 0 ] || set -- postgresql-client chromium curl nftables slapd
 missing=()
 for package; do
   installed "$package" || missing+=("$package")

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests OpenID Connect against Keycloak: console and shell logins in Chromium, and service tokens
-# with curl and psql. Downloads Keycloak into .tools (150 MB). Needs Java 17, Maven, and a binary
+# with curl and psql. Downloads Keycloak into .tools (150 MB). Needs JDK 25, Maven, and a binary
 # with the console.
 # usage: scripts/compat/keycloak-check.sh DIR
 set -euo pipefail

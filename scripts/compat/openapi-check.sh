@@ -7,8 +7,7 @@ cd "$(dirname "$0")/../.."
 dir=$1 port=${2:-18260}
 alluvium=${ALLUVIUM:-bin/alluvium}
 mkdir -p "$dir"
-venv=.tools/schemathesis
-[ -x $venv/bin/schemathesis ] || { python3 -m venv $venv && $venv/bin/pip install -q 'schemathesis>=4,<5'; }
+venv=$(scripts/build/python-env.sh schemathesis 'schemathesis>=4.32,<5')
 
 ALLUVIUM_ADMIN_PASSWORD=openapi "$alluvium" standalone --demo --data-dir "$dir/data" --controller-addr 127.0.0.1:$port --pg-addr 127.0.0.1:$((port + 1)) \
   --broker-addr 127.0.0.1:$((port + 2)) --controller-grpc-addr 127.0.0.1:$((port + 3)) --raft-addr 127.0.0.1:$((port + 4)) \
@@ -36,7 +35,7 @@ END
 # Exclude user and log level changes, which would lock the run out or flood the log, and deletions,
 # because other operations need the objects. Logical tables return 501 for undocumented methods,
 # like other unsupported Pinot operations.
-$venv/bin/schemathesis --config-file "$dir/schemathesis.toml" run "http://127.0.0.1:$port/openapi.json" --auth admin:openapi --seed 1 --max-examples "${EXAMPLES:-2}" \
+"$venv/bin/schemathesis" --config-file "$dir/schemathesis.toml" run "http://127.0.0.1:$port/openapi.json" --auth admin:openapi --seed 1 --max-examples "${EXAMPLES:-2}" \
   --phases examples,coverage,fuzzing --workers 2 --suppress-health-check all --request-timeout 30 --generation-database none \
   --exclude-path-regex '^/(users|loggers|logicalTables)' --exclude-method DELETE \
   --checks status_code_conformance,content_type_conformance,response_schema_conformance,not_a_server_error

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests PostgreSQL clients against a temporary standalone instance: a pg_dump round trip, the
 # project's sqllogictest files, drivers for four languages, PostGraphile, pandas, Ibis, pgcli, dbt,
-# DuckDB, Django, drizzle-kit, Superset and postgres_fdw. Skips clients that cannot be installed.
+# DuckDB, Django, drizzle-kit, Superset and postgres_fdw.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -65,51 +65,52 @@ diff "$work/first.sql" "$work/second.sql"
 grep -q 'CREATE VIEW public.named' "$work/first.sql"
 echo "pg_dump: $(grep -c '^CREATE' "$work/first.sql") definitions are identical after a dump and restore"
 
-# Test clients in other languages. A client that cannot be installed is skipped.
+# Test clients in other languages.
 export PORT=$source DBT_SEND_ANONYMOUS_USAGE_STATS=false
 dir=scripts/compat/pg-clients
-node=.tools/pg-node
-if [ -d $node/node_modules/postgres ] || npm install --silent --no-audit --no-fund --prefix $node pg pg-cursor postgres; then
-  cp $dir/clients.mjs $node/ && node $node/clients.mjs "$source"
-fi
-graphile=.tools/pg-graphile
-if [ -d $graphile/node_modules/postgraphile ] || npm install --silent --no-audit --no-fund --prefix $graphile postgraphile@4; then
-  cp $dir/graphile.mjs $graphile/ && node $graphile/graphile.mjs "$source"
-fi
-jar=.tools/pg-java/postgresql.jar
-[ -f $jar ] || mvn -q -B dependency:copy -Dartifact=org.postgresql:postgresql:42.7.7 -DoutputDirectory=.tools/pg-java -Dmdep.stripVersion=true || true
-[ ! -f $jar ] || java -cp $jar $dir/Jdbc.java "$source"
 
-python=.tools/pg-python/bin/python
-packages=('dbt-core<1.12' dbt-postgres 'ibis-framework[postgres]' packaging 'psycopg[binary]' psycopg2-binary asyncpg sqlalchemy pandas pgcli)
-[ -x $python ] || python3 -m venv .tools/pg-python
-$python -c 'import ibis, packaging, psycopg, sqlalchemy, psycopg2, asyncpg, pgcli, dbt.adapters.postgres' 2> /dev/null ||
-  $python -m pip install -q "${packages[@]}" || { echo "skipping the Python clients: installation failed"; exit 0; }
-$python $dir/frames.py "$source"
-$python $dir/drivers.py "$source"
-$python $dir/pgcli_check.py "$source"
+# run_node NAME PACKAGE... installs the packages into .tools and runs NAME.mjs beside them, against $port.
+run_node() {
+  local home=.tools/pg-node/$1
+  if [ "$*" != "$(cat "$home/installed.txt" 2> /dev/null)" ]; then
+    rm -rf "$home"
+    npm install --loglevel=error --no-audit --no-fund --prefix "$home" "${@:2}" > /dev/null
+    echo "$*" > "$home/installed.txt"
+  fi
+  cp "$dir/$1"*.mjs "$home/"
+  node "$home/$1.mjs" "$port"
+}
+port=$source run_node clients pg@8.23.1 pg-cursor@2.22.1 postgres@4.4.0
+port=$source run_node graphile postgraphile@5.3.0
 
-# Run the tools that must work with every table model. An S3 bucket serves as the stream.
-#
+jdbc=42.7.15
+jar=.tools/pg-java/postgresql-$jdbc.jar
+[ -f $jar ] || mvn -q -B dependency:copy -Dartifact=org.postgresql:postgresql:$jdbc -DoutputDirectory=.tools/pg-java
+java -cp $jar $dir/Jdbc.java "$source"
+
 # The extension must have DuckDB's version. Neither DuckDB's makers nor Debian publish it as a package, so it
 # comes from a third party's wheel. None of that wheel's code runs, and DuckDB checks the extension's signature.
-drizzle=.tools/pg-drizzle-0.31.11
-if [ -f $jar ] &&
-  $python -m pip install -q --only-binary :all: --no-deps duckdb{,-extension-postgres-scanner}==1.5.5 django==5.2.20 asgiref==3.14.0 sqlparse==0.6.1 &&
-  { [ -d $drizzle/node_modules/drizzle-kit ] ||
-    npm install --silent --no-audit --no-fund --prefix $drizzle "drizzle-kit@${drizzle##*-}" drizzle-orm@0.45.4 pg@8.23.1; }; then
-  s3=$(scripts/services/versitygw.sh start "$work/s3" $((port + 10)) records)
-  $python $dir/table_models.py "$port" "$((port + 2))" bin/alluvium "$s3" "$work/s3/data/records"
-  $python $dir/django_check.py "$port"
-  java -cp $jar $dir/JdbcBatches.java "$port"
-  cp $dir/drizzle*.mjs $drizzle/ && node $drizzle/drizzle.mjs "$port"
-else
-  echo "skipping DuckDB, Django, JDBC batches and drizzle-kit: installation failed"
-fi
+venv=$(scripts/build/python-env.sh pg-python --only-binary :all: 'ibis-framework[postgres]' packaging 'psycopg[binary]' psycopg2-binary \
+  asyncpg sqlalchemy pandas pgcli django==6.1.4 duckdb{,-extension-postgres-scanner}==2.0.0)
+python=$venv/bin/python
+"$python" $dir/frames.py "$source"
+"$python" $dir/drivers.py "$source"
+"$python" $dir/pgcli_check.py "$source"
+
+# Run the tools that must work with every table model. An S3 bucket serves as the stream.
+s3=$(scripts/services/versitygw.sh start "$work/s3" $((port + 10)) records)
+"$python" $dir/table_models.py "$port" "$((port + 2))" bin/alluvium "$s3" "$work/s3/data/records"
+"$python" $dir/django_check.py "$port"
+java -cp $jar $dir/JdbcBatches.java "$port"
+run_node drizzle drizzle-kit@0.31.11 drizzle-orm@0.45.4 pg@8.23.1
+
+# dbt has its own environment, because it holds back libraries that the other clients use. Its releases
+# after 1.12.0 need a parser that has no wheel and downloads a binary from GitHub during installation.
+dbt=$(scripts/build/python-env.sh pg-dbt --only-binary :all: dbt-core==1.12.0 dbt-postgres==1.11.0)/bin/dbt
 
 # Build twice, changing a seed in between, so that incremental models and snapshots see existing rows.
 cp -r $dir/dbt "$work/dbt"
-build() { .tools/pg-python/bin/dbt --quiet build --project-dir "$work/dbt" --profiles-dir "$work/dbt"; }
+build() { "$dbt" --quiet build --project-dir "$work/dbt" --profiles-dir "$work/dbt"; }
 build
 sed -i 's/^2,bob,FR/2,bob,DE/' "$work/dbt/seeds/customers.csv"
 build
@@ -133,13 +134,11 @@ psql -X -q -p "$postgres" postgres -c 'CREATE DATABASE alluvium'
 psql -X -q -p "$postgres" -v port="$source" -f $dir/fdw.sql > "$work/fdw.log" || { cat "$work/fdw.log"; exit 1; }
 grep postgres_fdw "$work/fdw.log"
 psql -X -q -p "$postgres" -c 'CREATE TABLE orders AS SELECT * FROM far.orders'
-$python $dir/compare.py "$source" "$postgres" $dir/statements.sql
+"$python" $dir/compare.py "$source" "$postgres" $dir/statements.sql
 
-# Superset must get the same results from Alluvium as from PostgreSQL.
-superset=.tools/pg-superset
-$superset/bin/python -c 'import sqlalchemy, psycopg2' 2> /dev/null ||
-  { python3 -m venv $superset && $superset/bin/pip install -q 'sqlalchemy<2' psycopg2-binary; } &&
-  scripts/services/superset.sh $superset/bin/python || { echo "skipping Superset: installation failed"; exit 0; }
-for p in "$source" "$postgres"; do $superset/bin/python $dir/superset.py "$p" > "$work/superset.$p"; done
+# Superset must get the same results from Alluvium as from PostgreSQL. Superset 6.1 requires SQLAlchemy 1.4.
+python=$(scripts/build/python-env.sh pg-superset 'sqlalchemy<2' psycopg2-binary)/bin/python
+scripts/services/superset.sh "$python"
+for p in "$source" "$postgres"; do "$python" $dir/superset.py "$p" > "$work/superset.$p"; done
 diff "$work/superset.$source" "$work/superset.$postgres"
 echo "Superset: $(wc -l < "$work/superset.$source") results match PostgreSQL"

@@ -9,9 +9,7 @@ cd "$(dirname "$0")/../.."
 alluvium=${ALLUVIUM:-bin/alluvium} port=$((20000 + RANDOM % 10000))
 bin=/usr/lib/postgresql/15/bin
 [ -x "$bin/initdb" ] || { apt-get update -qq && apt-get install -y -qq postgresql-15 > /dev/null; }
-python=.tools/pg-python/bin/python
-[ -x $python ] || python3 -m venv .tools/pg-python
-$python -c 'import psycopg' 2> /dev/null || $python -m pip install -q 'psycopg[binary]'
+python=$(scripts/build/python-env.sh pg-regress-python 'psycopg[binary]')/bin/python
 
 work=$(mktemp -d)
 as=()
@@ -58,6 +56,6 @@ for _ in $(seq 300); do
 done
 
 mkdir -p dist
-$python scripts/compat/pg-regress/compare.py "$corpus" --details dist/pg-regress.txt --timeout "${PG_REGRESS_TIMEOUT:-30}" \
+"$python" scripts/compat/pg-regress/compare.py "$corpus" --details dist/pg-regress.txt --timeout "${PG_REGRESS_TIMEOUT:-30}" \
   --alluvium "host=127.0.0.1 port=$port user=admin password=secret dbname=alluvium" \
   --postgres "host=127.0.0.1 port=$((port + 7)) user=postgres dbname=postgres"

@@ -5,7 +5,7 @@
 # usage: scripts/compat/pinot-clients.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-dir=$1 clients=scripts/compat/pinot-clients jars=.tools/pinot-java python=.tools/pinot-python/bin/python
+dir=$1 clients=scripts/compat/pinot-clients jars=.tools/pinot-java
 mkdir -p .tools
 base=${PINOT_BASE:-18300}
 export PYTHONDONTWRITEBYTECODE=1
@@ -15,16 +15,15 @@ if ! cmp -s $clients/pom.xml $jars/pom.xml; then
   { rm -rf $jars && MAVEN_OPTS="${java[*]}" mvn -q -B -f $clients/pom.xml dependency:copy -DoutputDirectory="$PWD/$jars" && cp $clients/pom.xml $jars; } &
   fetching=$!
 fi
-[ -x $python ] || python3 -m venv .tools/pinot-python
-$python -c 'import pinotdb.sqlalchemy, duckdb, numpy' 2> /dev/null || $python -m pip install -q 'pinotdb[sqlalchemy]==9.2.2' duckdb==1.5.5 numpy==2.4.6
-scripts/services/superset.sh $python
+python=$(scripts/build/python-env.sh pinot-python 'pinotdb[sqlalchemy]==10.0.3' duckdb==2.0.1 numpy==2.6.0)/bin/python
+scripts/services/superset.sh "$python"
 [ -z "${fetching:-}" ] || wait "$fetching"
 
-$python scripts/compat/pinot-corpus.py
+"$python" scripts/compat/pinot-corpus.py
 
 . $clients/demo.sh
 for client in cluster dbapi superset_spec grafana; do
-  run $python $clients/$client.py
+  run "$python" $clients/$client.py
 done
 run java "${java[@]}" -Duser.timezone=UTC -Dslf4j.internal.verbosity=ERROR -cp "$jars/*" $clients/Clients.java "$dir"
-run $python $clients/operations.py
+run "$python" $clients/operations.py

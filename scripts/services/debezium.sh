@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # debezium.sh [CHANGES] [SEED]: makes random changes in a private PostgreSQL 15, captures them with
 # the real Debezium connector, and compares the resulting tables with their sources.
-# The jars come from Maven into .tools/debezium; needs Java 17 and Maven.
+# The jars come from Maven into .tools/debezium; needs JDK 25 and Maven.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 changes=${1:-1000} seed=${2:-$(date +%s)} port=${DEBEZIUM_POSTGRES_PORT:-18433}

@@ -2,15 +2,17 @@
 # A real Apache Kafka broker (KRaft, one node) for tests.
 #   scripts/services/kafka.sh start DIR PORT    prints host:port when it is ready
 #   scripts/services/kafka.sh stop DIR PORT
-# The jars come from Maven into .tools/kafka; needs Java 17 and Maven.
+# The jars come from Maven into .tools/kafka; needs JDK 25 and Maven.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-version=4.1.1
+version=4.4.0
 libs=$PWD/.tools/kafka/$version
 
 install() {
   [ -f "$libs/.complete" ] && return
-  local pom
+  local pom problem
+  problem=$(scripts/build/prerequisites.sh java)
+  [ -z "$problem" ] || { echo "Kafka needs Java: $problem" >&2; exit 1; }
   pom=$(mktemp --suffix=.xml)
   cat > "$pom" << EOF
 <project><modelVersion>4.0.0</modelVersion><groupId>tools</groupId><artifactId>kafka-runtime</artifactId><version>1</version>

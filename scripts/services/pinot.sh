@@ -5,7 +5,7 @@
 # The controller listens on PORT and the broker on PORT+1. The next seven ports are used as well.
 # DIR holds the data, which survives a restart, and ROLE.pid and ROLE.log for each process.
 # The jars come from Maven into .tools/pinot, unless PINOT_CLASSPATH names an installed Pinot and
-# the plugins below. Needs JDK 17 and Maven.
+# the plugins below. Needs JDK 25 and Maven.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 version=1.5.1

@@ -87,7 +87,7 @@ export class Functions extends Construct {
   private function(id: string, module: string, timeout: Duration, environment: Record<string, string>): lambda.Function {
     const { vpc, securityGroup, controllers, password } = this.p;
     const f = new lambda.Function(this, id, {
-      runtime: lambda.Runtime.PYTHON_3_13,
+      runtime: lambda.Runtime.PYTHON_3_15,
       code: lambda.Code.fromAsset(path.join(deploy, "autoscaling", "aws"), { exclude: ["test_*", "__pycache__"] }),
       handler: `${module}.handler`,
       memorySize: 256,

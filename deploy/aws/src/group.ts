@@ -57,7 +57,7 @@ export class Group extends Construct {
       statement(["logs:CreateLogStream", "logs:DescribeLogStreams", "logs:PutLogEvents"], [p.logGroup.logGroupArn]),
       statement(shell, ["*"]),
     ]) {
-      role.addToPolicy(s);
+      role.addToPrincipalPolicy(s);
     }
 
     const userData = ec2.UserData.forLinux();

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Regenerates ingest/registry/testdata/glue.jsonl with AWS's Glue Schema Registry serializer.
-# Needs Maven and Java 17, but no AWS account.
+# Needs JDK 25 and Maven, but no AWS account.
 set -euo pipefail
 cd "$(dirname "$0")"
 work=$(mktemp -d)

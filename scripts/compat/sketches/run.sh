@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares sketches and H3 cells with the libraries that Apache Pinot uses. The libraries read
-# Alluvium's sketches and index 200,000 locations. Needs Java 17 and Maven.
+# Alluvium's sketches and index 200,000 locations. Needs JDK 25 and Maven.
 # -rewrite also regenerates the expected results for `make test`.
 # PINOT_CLASSPATH may point to Pinot's own classes, to test its q-digest.
 set -euo pipefail

@@ -5,10 +5,10 @@
 # usage: scripts/compat/keycloak-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-dir=$(realpath -m "$1") base=${IDENTITY_BASE:-17720} version=26.4.7
+dir=$(realpath -m "$1") base=${IDENTITY_BASE:-17720} version=26.8.4
 . scripts/services/identity-lib.sh
-zip=.tools/keycloak/keycloak-quarkus-dist.zip
-[ -f $zip ] || mvn -q -B dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:$version:zip -DoutputDirectory=.tools/keycloak -Dmdep.stripVersion=true
+zip=.tools/keycloak/keycloak-quarkus-dist-$version.zip
+[ -f $zip ] || mvn -q -B dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:$version:zip -DoutputDirectory=.tools/keycloak
 python3 -m zipfile -e $zip "$dir"
 home=$dir/keycloak-$version issuer=https://127.0.0.1:$((base + 7))/realms/example
 chmod +x "$home/bin/kc.sh"

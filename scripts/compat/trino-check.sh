@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests Trino's Pinot connector against the demo. Requires micromamba, which downloads conda-forge's
-# Trino into .tools (1 GB).
+# Trino into .tools (1 GB). Its latest build there is 434, which requires JDK 17 and comes with it.
 # usage: scripts/compat/trino-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."

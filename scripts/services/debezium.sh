@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 changes=${1:-1000} seed=${2:-$(date +%s)} port=${DEBEZIUM_POSTGRES_PORT:-18433}
-version=2.7.4.Final
+version=3.8.0.Final
 libs=$PWD/.tools/debezium/$version
 bin=/usr/lib/postgresql/15/bin
 [ -x "$bin/initdb" ] || { apt-get update -qq && apt-get install -y -qq postgresql-15 > /dev/null; }

@@ -8,7 +8,7 @@
 # the plugins below. Needs JDK 25 and Maven.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-version=1.5.1
+version=1.6.1
 libs=$root/.tools/pinot/$version
 classpath=${PINOT_CLASSPATH:-$libs/*}
 

@@ -17,8 +17,8 @@ import java.util.concurrent.Callable;
 import java.util.regex.Pattern;
 import java.util.zip.GZIPInputStream;
 import java.util.zip.GZIPOutputStream;
-import org.apache.http.Header;
-import org.apache.http.message.BasicHeader;
+import org.apache.hc.core5.http.Header;
+import org.apache.hc.core5.http.message.BasicHeader;
 import org.apache.pinot.client.ConnectionFactory;
 import org.apache.pinot.client.JsonAsyncHttpPinotClientTransportFactory;
 import org.apache.pinot.client.PinotClientException;
@@ -146,7 +146,7 @@ public class Clients {
         .getResponse()).get("segmentLineageEntryId").asText();
     files.uploadSegment(to, "old", made.resolve("old.tar.gz").toFile(), HEADERS, table, 60_000);
     same(rows("SELECT count(*) FROM samples"), "[[170]]");
-    files.endReplaceSegments(FileUploadDownloadClient.getEndReplaceSegmentsURI(at(""), "samples", "OFFLINE", entry), 60_000, null, login);
+    files.endReplaceSegments(FileUploadDownloadClient.getEndReplaceSegmentsURI(at(""), "samples", "OFFLINE", entry, false), 60_000, null, login);
     eventually(() -> rows("SELECT DISTINCT $segmentName FROM samples"), "[[\"old\"]]");
     System.out.println("pushes of segments ok");
   }

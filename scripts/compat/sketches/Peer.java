@@ -7,6 +7,7 @@ import com.google.common.hash.Funnels;
 import com.tdunning.math.stats.MergingDigest;
 import com.uber.h3core.H3Core;
 import java.io.*;
+import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
 import java.nio.file.*;
 import java.security.MessageDigest;
@@ -16,8 +17,7 @@ import org.apache.datasketches.common.ArrayOfStringsSerDe;
 import org.apache.datasketches.cpc.*;
 import org.apache.datasketches.frequencies.*;
 import org.apache.datasketches.kll.KllDoublesSketch;
-import org.apache.datasketches.memory.Memory;
-import org.apache.datasketches.theta.UpdateSketch;
+import org.apache.datasketches.theta.UpdatableThetaSketch;
 import org.apache.datasketches.tuple.*;
 import org.apache.datasketches.tuple.aninteger.*;
 import org.roaringbitmap.RoaringBitmap;
@@ -97,14 +97,14 @@ public class Peer {
     return u.getResult();
   }
 
-  static CompactSketch<IntegerSummary> tuple(int from, int to, int lgK, int value) {
-    var s = new IntegerSketch(lgK, IntegerSummary.Mode.Sum);
+  static CompactTupleSketch<IntegerSummary> tuple(int from, int to, int lgK, int value) {
+    var s = new IntegerTupleSketch(lgK, IntegerSummary.Mode.Sum);
     for (long i = from; i < to; i++) s.update(i, value + (int) i % 3);
     s.trim();
     return s.compact();
   }
 
-  static double sum(Sketch<IntegerSummary> s) {
+  static double sum(TupleSketch<IntegerSummary> s) {
     double sum = 0;
     for (var it = s.iterator(); it.next(); ) sum += it.getSummary().getValue();
     return sum;
@@ -170,10 +170,10 @@ public class Peer {
       line("md5(toUtf8(cpcSketchToString(" + bytes(s.toByteArray()) + ")))", "STRING", md5(CpcSketch.heapify(s.toByteArray()).toString()));
     }
     for (int rows : new int[] {0, 1, 100}) {
-      var s = UpdateSketch.builder().setNominalEntries(16).build();
+      var s = UpdatableThetaSketch.builder().setNominalEntries(16).build();
       for (int i = 0; i < rows; i++) s.update(i);
       byte[] encoded = s.rebuild().compact().toByteArray();
-      line("thetaSketchToString(" + bytes(encoded) + ")", "STRING", quoted(org.apache.datasketches.theta.Sketch.wrap(Memory.wrap(encoded)).toString()));
+      line("thetaSketchToString(" + bytes(encoded) + ")", "STRING", quoted(org.apache.datasketches.theta.ThetaSketch.wrap(MemorySegment.ofArray(encoded)).toString()));
     }
     KllDoublesSketch kll = KllDoublesSketch.newHeapInstance(8), one = KllDoublesSketch.newHeapInstance(8);
     MergingDigest digest = new MergingDigest(100), other = new MergingDigest(100);
@@ -187,8 +187,8 @@ public class Peer {
     ofTwo("percentileKLL($, 30)", kll.toByteArray(), one.toByteArray(), "DOUBLE", (long) kll.getQuantile(0.3));
     one.update(2000);
     ofTwo("percentileKLL($, 100)", kll.toByteArray(), one.toByteArray(), "DOUBLE", 2000);
-    var longs = new LongsSketch(8);
-    var texts = new ItemsSketch<String>(8);
+    var longs = new FrequentLongsSketch(8);
+    var texts = new FrequentItemsSketch<String>(8);
     longs.update(7, 2);
     texts.update("é", 2);
     byte[] twoLongs = longs.toByteArray(), twoTexts = texts.toByteArray(new ArrayOfStringsSerDe());
@@ -199,19 +199,19 @@ public class Peer {
   }
 
   static void tuples() {
-    CompactSketch<IntegerSummary> a = tuple(0, 30, 4, 1), b = tuple(20, 32, 4, 10);
+    CompactTupleSketch<IntegerSummary> a = tuple(0, 30, 4, 1), b = tuple(20, 32, 4, 10);
     String pair = "(" + bytes(a.toByteArray()) + ", '" + base64(b.toByteArray()) + "')";
-    BiConsumer<String, Sketch<IntegerSummary>> answers = (sql, s) -> line(
+    BiConsumer<String, TupleSketch<IntegerSummary>> answers = (sql, s) -> line(
         "SELECT getIntTupleSketchEstimate(min(s)), distinctCountTupleSketch(s), sumValuesIntegerSumTupleSketch(s), avgValueIntegerSumTupleSketch(s) FROM (SELECT " + sql + " AS s) t",
         "LONG LONG LONG LONG",
         "[[" + Math.round(s.getEstimate()) + "," + (long) s.getEstimate() + "," + Math.round(sum(s) / s.getTheta()) + "," + Math.round(sum(s) / s.getRetainedEntries()) + "]]");
     for (var mode : List.of(IntegerSummary.Mode.Sum, IntegerSummary.Mode.Min, IntegerSummary.Mode.Max)) {
       var operations = new IntegerSummarySetOperations(mode, mode);
-      answers.accept("int" + mode + "TupleSketchUnion" + pair, new Union<>(1 << 14, operations).union(a, b));
-      answers.accept("int" + mode + "TupleSketchIntersect" + pair, new Intersection<>(operations).intersect(a, b));
+      answers.accept("int" + mode + "TupleSketchUnion" + pair, new TupleUnion<>(1 << 14, operations).union(a, b));
+      answers.accept("int" + mode + "TupleSketchIntersect" + pair, new TupleIntersection<>(operations).intersect(a, b));
     }
-    answers.accept("intSumTupleSketchUnion(16, " + pair.substring(1), new Union<>(16, new IntegerSummarySetOperations(IntegerSummary.Mode.Sum, IntegerSummary.Mode.Sum)).union(a, b));
-    answers.accept("intSumTupleSketchDiff" + pair, AnotB.aNotB(a, b));
+    answers.accept("intSumTupleSketchUnion(16, " + pair.substring(1), new TupleUnion<>(16, new IntegerSummarySetOperations(IntegerSummary.Mode.Sum, IntegerSummary.Mode.Sum)).union(a, b));
+    answers.accept("intSumTupleSketchDiff" + pair, TupleAnotB.aNotB(a, b));
     line("toIntegerSumTupleSketch(3, 4)", "BYTES", quoted(hex(tuple(3, 4, 14, 4).toByteArray())));
     var all = tuple(0, ROWS, 10, 1);
     over(ROWS, "sumValuesIntegerSumTupleSketch(toIntegerSumTupleSketch(n, 1 + n % 3), 'nominalEntries=1000;accumulatorThreshold=2')", "LONG", Math.round(sum(all) / all.getTheta()));
@@ -250,7 +250,7 @@ public class Peer {
   static void check(String line) {
     String[] words = line.split(" ");
     int n = Integer.parseInt(words[1]);
-    Supplier<Memory> memory = () -> Memory.wrap(Base64.getDecoder().decode(words[2]));
+    Supplier<MemorySegment> memory = () -> MemorySegment.ofArray(Base64.getDecoder().decode(words[2]));
     DoublePredicate isMedian = x -> Math.abs(x - n / 2.0) <= 1 + 0.05 * n;
     switch (words[0]) {
       case "percentilerawkll" -> {
@@ -268,15 +268,15 @@ public class Peer {
       }
       case "percentilerawest" -> checkQDigest(line, HexFormat.of().parseHex(words[2]), n, isMedian);
       case "frequentlongssketch" -> {
-        var s = LongsSketch.getInstance(memory.get());
+        var s = FrequentLongsSketch.getInstance(memory.get());
         expect(s.getStreamLength() == n && s.getLowerBound(0) <= n / 2 + 1 && s.getUpperBound(0) >= n / 2, line);
       }
       case "frequentstringssketch" -> {
-        var s = ItemsSketch.getInstance(memory.get(), new ArrayOfStringsSerDe());
+        var s = FrequentItemsSketch.getInstance(memory.get(), new ArrayOfStringsSerDe());
         expect(s.getStreamLength() == n && s.getLowerBound("0") <= n / 2 + 1 && s.getUpperBound("0") >= n / 2, line);
       }
       default -> {
-        var s = Sketches.heapifySketch(memory.get(), new IntegerSummaryDeserializer());
+        var s = TupleSketch.heapifySketch(memory.get(), new IntegerSummaryDeserializer());
         expect(Math.abs(s.getEstimate() - n) <= 0.03 * n && sum(s) == s.getRetainedEntries(), line);
       }
     }

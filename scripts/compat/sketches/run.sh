@@ -9,8 +9,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mvn -q -B -f scripts/compat/sketches/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/classpath"
 classpath=$work:$(cat "$work/classpath"):${PINOT_CLASSPATH:-}
-javac -encoding UTF-8 -cp "$classpath" -d "$work" scripts/compat/sketches/Peer.java
-peer() { java -Dfile.encoding=UTF-8 --add-modules jdk.incubator.foreign -cp "$classpath" Peer "$@"; }
+javac --release 25 -cp "$classpath" -d "$work" scripts/compat/sketches/Peer.java
+peer() { java -Dstdout.encoding=UTF-8 --enable-native-access=ALL-UNNAMED -cp "$classpath" Peer "$@"; }
 if [[ ${1:-} == -rewrite ]]; then
   peer corpus > broker/httpapi/testdata/pinot/sketches.txt
   peer h3 600 > query/fn/geofn/h3/testdata/answers.txt

@@ -24,7 +24,7 @@ func (o *operand4) at(i int) archsimd.Int64x4 {
 	if o.v == nil {
 		return o.x
 	}
-	return archsimd.LoadInt64x4((*[4]int64)(o.v[i:]))
+	return archsimd.LoadInt64x4Array((*[4]int64)(o.v[i:]))
 }
 
 func addInt64AVX2(dst, a, b []int64) (n int, suspect bool) {
@@ -35,7 +35,7 @@ func addInt64AVX2(dst, a, b []int64) (n int, suspect bool) {
 		x, y := l.at(i), r.at(i)
 		s := x.Add(y)
 		over = over.Or(x.Xor(s).And(y.Xor(s)))
-		s.Store((*[4]int64)(dst[i:]))
+		s.StoreArray((*[4]int64)(dst[i:]))
 	}
 	suspect = over.Less(archsimd.Int64x4{}).ToBits() != 0
 	archsimd.ClearAVXUpperBits()
@@ -50,7 +50,7 @@ func subInt64AVX2(dst, a, b []int64) (n int, suspect bool) {
 		x, y := l.at(i), r.at(i)
 		s := x.Sub(y)
 		over = over.Or(x.Xor(y).And(x.Xor(s)))
-		s.Store((*[4]int64)(dst[i:]))
+		s.StoreArray((*[4]int64)(dst[i:]))
 	}
 	suspect = over.Less(archsimd.Int64x4{}).ToBits() != 0
 	archsimd.ClearAVXUpperBits()
@@ -76,7 +76,7 @@ func operand8Of(v []int32, n int, lanes *[8]int32) operand8 {
 }
 
 func (o operand8) at(i int) archsimd.Int32x8 {
-	return archsimd.LoadInt32x8((*[8]int32)(unsafe.Add(o.first, 4*(i&o.mask))))
+	return archsimd.LoadInt32x8Array((*[8]int32)(unsafe.Add(o.first, 4*(i&o.mask))))
 }
 
 func addInt32AVX2(dst, a, b []int32) (n int, suspect bool) {
@@ -88,7 +88,7 @@ func addInt32AVX2(dst, a, b []int32) (n int, suspect bool) {
 		x, y := l.at(i), r.at(i)
 		s := x.Add(y)
 		over = over.Or(x.Xor(s).And(y.Xor(s)))
-		s.Store((*[8]int32)(dst[i : i+8 : i+8]))
+		s.StoreArray((*[8]int32)(dst[i : i+8 : i+8]))
 	}
 	suspect = over.Less(archsimd.Int32x8{}).ToBits() != 0
 	archsimd.ClearAVXUpperBits()
@@ -104,7 +104,7 @@ func subInt32AVX2(dst, a, b []int32) (n int, suspect bool) {
 		x, y := l.at(i), r.at(i)
 		s := x.Sub(y)
 		over = over.Or(x.Xor(y).And(x.Xor(s)))
-		s.Store((*[8]int32)(dst[i : i+8 : i+8]))
+		s.StoreArray((*[8]int32)(dst[i : i+8 : i+8]))
 	}
 	suspect = over.Less(archsimd.Int32x8{}).ToBits() != 0
 	archsimd.ClearAVXUpperBits()
@@ -122,7 +122,7 @@ func mulInt32AVX2(dst, a, b []int32) (n int, suspect bool) {
 		s := x.Mul(y)
 		estimate := x.ConvertToFloat32().Mul(y.ConvertToFloat32())
 		largest = largest.Max(estimate.Mul(estimate))
-		s.Store((*[8]int32)(dst[i : i+8 : i+8]))
+		s.StoreArray((*[8]int32)(dst[i : i+8 : i+8]))
 	}
 	suspect = largest.Greater(archsimd.BroadcastFloat32x8(0.999*(1<<62))).ToBits() != 0
 	archsimd.ClearAVXUpperBits()

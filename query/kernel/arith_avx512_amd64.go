@@ -7,7 +7,7 @@ import "simd/archsimd"
 func widenInt32AVX512(dst []int64, src []int32) int {
 	n := len(dst) &^ 7
 	for i := 0; i < n; i += 8 {
-		archsimd.LoadInt32x8((*[8]int32)(src[i:])).ExtendToInt64().Store((*[8]int64)(dst[i:]))
+		archsimd.LoadInt32x8Array((*[8]int32)(src[i:])).ExtendToInt64().StoreArray((*[8]int64)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -30,7 +30,7 @@ func (o *operand) at(i int) archsimd.Int64x8 {
 	if o.v == nil {
 		return o.x
 	}
-	return archsimd.LoadInt64x8((*[8]int64)(o.v[i:]))
+	return archsimd.LoadInt64x8Array((*[8]int64)(o.v[i:]))
 }
 
 func anyNegative(v archsimd.Int64x8) bool {
@@ -45,7 +45,7 @@ func addInt64AVX512(dst, a, b []int64) (n int, suspect bool) {
 		x, y := l.at(i), r.at(i)
 		s := x.Add(y)
 		over = over.Or(x.Xor(s).And(y.Xor(s)))
-		s.Store((*[8]int64)(dst[i:]))
+		s.StoreArray((*[8]int64)(dst[i:]))
 	}
 	suspect = anyNegative(over)
 	archsimd.ClearAVXUpperBits()
@@ -60,7 +60,7 @@ func subInt64AVX512(dst, a, b []int64) (n int, suspect bool) {
 		x, y := l.at(i), r.at(i)
 		s := x.Sub(y)
 		over = over.Or(x.Xor(y).And(x.Xor(s)))
-		s.Store((*[8]int64)(dst[i:]))
+		s.StoreArray((*[8]int64)(dst[i:]))
 	}
 	suspect = anyNegative(over)
 	archsimd.ClearAVXUpperBits()
@@ -76,9 +76,9 @@ func mulInt64AVX512(dst, a, b []int64) (n int, suspect bool) {
 	for i := 0; i < n; i += 8 {
 		x, y := l.at(i), r.at(i)
 		wide = wide.Or(x.Add(half).Or(y.Add(half)))
-		x.Mul(y).Store((*[8]int64)(dst[i:]))
+		x.Mul(y).StoreArray((*[8]int64)(dst[i:]))
 	}
-	suspect = wide.AsUint64x8().Greater(archsimd.BroadcastUint64x8(1<<32-1)).ToBits() != 0
+	suspect = wide.ToBits().Greater(archsimd.BroadcastUint64x8(1<<32-1)).ToBits() != 0
 	archsimd.ClearAVXUpperBits()
 	return n, suspect
 }

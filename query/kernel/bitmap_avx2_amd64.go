@@ -10,14 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-func load4(b []uint64) archsimd.Uint64x4 { return archsimd.LoadUint64x4((*[4]uint64)(b)) }
+func load4(b []uint64) archsimd.Uint64x4 { return archsimd.LoadUint64x4Array((*[4]uint64)(b)) }
 
 func andAVX2(dst, src []uint64) int {
 	n := len(dst) &^ (wideWords - 1)
 	for i := 0; i < n; i += wideWords {
 		d, s := dst[i:i+wideWords], src[i:i+wideWords]
-		load4(d).And(load4(s)).Store((*[4]uint64)(d))
-		load4(d[4:]).And(load4(s[4:])).Store((*[4]uint64)(d[4:]))
+		load4(d).And(load4(s)).StoreArray((*[4]uint64)(d))
+		load4(d[4:]).And(load4(s[4:])).StoreArray((*[4]uint64)(d[4:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -27,8 +27,8 @@ func orAVX2(dst, src []uint64) int {
 	n := len(dst) &^ (wideWords - 1)
 	for i := 0; i < n; i += wideWords {
 		d, s := dst[i:i+wideWords], src[i:i+wideWords]
-		load4(d).Or(load4(s)).Store((*[4]uint64)(d))
-		load4(d[4:]).Or(load4(s[4:])).Store((*[4]uint64)(d[4:]))
+		load4(d).Or(load4(s)).StoreArray((*[4]uint64)(d))
+		load4(d[4:]).Or(load4(s[4:])).StoreArray((*[4]uint64)(d[4:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -38,8 +38,8 @@ func andNotAVX2(dst, src []uint64) int {
 	n := len(dst) &^ (wideWords - 1)
 	for i := 0; i < n; i += wideWords {
 		d, s := dst[i:i+wideWords], src[i:i+wideWords]
-		load4(d).AndNot(load4(s)).Store((*[4]uint64)(d))
-		load4(d[4:]).AndNot(load4(s[4:])).Store((*[4]uint64)(d[4:]))
+		load4(d).AndNot(load4(s)).StoreArray((*[4]uint64)(d))
+		load4(d[4:]).AndNot(load4(s[4:])).StoreArray((*[4]uint64)(d[4:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -59,7 +59,7 @@ var setBits = func() (t [257]uint64) {
 // eightPositions returns base plus the positions of the set bits of m. The remaining lanes are
 // unspecified.
 func eightPositions(m uint8, base archsimd.Uint32x8) archsimd.Uint32x8 {
-	return archsimd.LoadUint64x2((*[2]uint64)(setBits[m:])).AsUint8x16().ExtendLo8ToUint32().Add(base)
+	return archsimd.LoadUint64x2Array((*[2]uint64)(setBits[m:])).ReshapeToUint8s().ExtendLo8ToUint32().Add(base)
 }
 
 // positionsAVX2 is like positionsAVX512, but uses a lookup table because AVX2 has no compress
@@ -82,7 +82,7 @@ func positionsAVX2(b column.Bitmap, base uint32, dst []uint32) []uint32 {
 		}
 		at := archsimd.BroadcastUint32x8(from)
 		for range 8 {
-			eightPositions(uint8(w), at).Store((*[8]uint32)(out[n:]))
+			eightPositions(uint8(w), at).StoreArray((*[8]uint32)(out[n:]))
 			n += bits.OnesCount8(uint8(w))
 			at = at.Add(step)
 			w >>= 8

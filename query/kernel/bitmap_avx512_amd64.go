@@ -13,12 +13,12 @@ import (
 // wideWords is the number of 64-bit words in an AVX-512 register.
 const wideWords = 8
 
-func load8(b []uint64) archsimd.Uint64x8 { return archsimd.LoadUint64x8((*[wideWords]uint64)(b)) }
+func load8(b []uint64) archsimd.Uint64x8 { return archsimd.LoadUint64x8Array((*[wideWords]uint64)(b)) }
 
 func andAVX512(dst, src []uint64) int {
 	n := len(dst) &^ (wideWords - 1)
 	for i := 0; i < n; i += wideWords {
-		load8(dst[i:]).And(load8(src[i:])).Store((*[wideWords]uint64)(dst[i:]))
+		load8(dst[i:]).And(load8(src[i:])).StoreArray((*[wideWords]uint64)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -27,7 +27,7 @@ func andAVX512(dst, src []uint64) int {
 func orAVX512(dst, src []uint64) int {
 	n := len(dst) &^ (wideWords - 1)
 	for i := 0; i < n; i += wideWords {
-		load8(dst[i:]).Or(load8(src[i:])).Store((*[wideWords]uint64)(dst[i:]))
+		load8(dst[i:]).Or(load8(src[i:])).StoreArray((*[wideWords]uint64)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -36,7 +36,7 @@ func orAVX512(dst, src []uint64) int {
 func andNotAVX512(dst, src []uint64) int {
 	n := len(dst) &^ (wideWords - 1)
 	for i := 0; i < n; i += wideWords {
-		load8(dst[i:]).AndNot(load8(src[i:])).Store((*[wideWords]uint64)(dst[i:]))
+		load8(dst[i:]).AndNot(load8(src[i:])).StoreArray((*[wideWords]uint64)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -52,7 +52,7 @@ const compressBits = 12
 func positionsAVX512(b column.Bitmap, base uint32, dst []uint32) []uint32 {
 	dst = slices.Grow(dst, b.Count()+16)
 	out, n := dst[:cap(dst)], len(dst)
-	first, step := archsimd.LoadUint32x16(&iota16), archsimd.BroadcastUint32x16(16)
+	first, step := archsimd.LoadUint32x16Array(&iota16), archsimd.BroadcastUint32x16(16)
 	for i, w := range b {
 		if w == 0 {
 			continue
@@ -67,7 +67,7 @@ func positionsAVX512(b column.Bitmap, base uint32, dst []uint32) []uint32 {
 		}
 		at := archsimd.BroadcastUint32x16(from).Add(first)
 		for range 4 {
-			at.Compress(archsimd.Mask32x16FromBits(uint16(w))).Store((*[16]uint32)(out[n:]))
+			at.Compress(archsimd.Mask32x16FromBits(uint16(w))).StoreArray((*[16]uint32)(out[n:]))
 			n += bits.OnesCount16(uint16(w))
 			at = at.Add(step)
 			w >>= 16

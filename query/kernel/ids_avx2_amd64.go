@@ -12,7 +12,7 @@ import (
 
 const sign32 = 1 << 31
 
-func load8x32(v []uint32) archsimd.Uint32x8 { return archsimd.LoadUint32x8((*[8]uint32)(v)) }
+func load8x32(v []uint32) archsimd.Uint32x8 { return archsimd.LoadUint32x8Array((*[8]uint32)(v)) }
 
 // idRange tests IDs against a range. AVX2 has only signed comparisons, so IDs are biased to map the
 // lower bound to math.MinInt32.
@@ -27,7 +27,7 @@ func newIDRange(lo, hi uint32) idRange {
 
 // outside returns a bit for each id that is not in the range.
 func (r *idRange) outside(ids []uint32) uint8 {
-	return load8x32(ids).Sub(r.least).AsInt32x8().Greater(r.most).ToBits()
+	return load8x32(ids).Sub(r.least).BitsToInt32().Greater(r.most).ToBits()
 }
 
 func matchIDRangeAVX2(ids []uint32, lo, hi uint32, dst column.Bitmap) int {
@@ -55,7 +55,7 @@ func selectIDsAVX2(ids []uint32, lo, hi uint32, dst []uint32) ([]uint32, int) {
 	pos, step := archsimd.BroadcastUint32x8(0), archsimd.BroadcastUint32x8(8)
 	for i := 0; i < n; i += 8 {
 		in := ^r.outside(ids[i:])
-		eightPositions(in, pos).Store((*[8]uint32)(out[at:]))
+		eightPositions(in, pos).StoreArray((*[8]uint32)(out[at:]))
 		at += bits.OnesCount8(in)
 		pos = pos.Add(step)
 	}
@@ -67,7 +67,7 @@ func setScaledAVX2(dst, ids []uint32, stride, base uint32) int {
 	n := len(ids) &^ 7
 	s, b := archsimd.BroadcastUint32x8(stride), archsimd.BroadcastUint32x8(base)
 	for i := 0; i < n; i += 8 {
-		load8x32(ids[i:]).Mul(s).Add(b).Store((*[8]uint32)(dst[i:]))
+		load8x32(ids[i:]).Mul(s).Add(b).StoreArray((*[8]uint32)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -77,7 +77,7 @@ func addScaledAVX2(dst, ids []uint32, stride, base uint32) int {
 	n := len(ids) &^ 7
 	s, b := archsimd.BroadcastUint32x8(stride), archsimd.BroadcastUint32x8(base)
 	for i := 0; i < n; i += 8 {
-		load8x32(ids[i:]).Mul(s).Add(b).Add(load8x32(dst[i:])).Store((*[8]uint32)(dst[i:]))
+		load8x32(ids[i:]).Mul(s).Add(b).Add(load8x32(dst[i:])).StoreArray((*[8]uint32)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -90,10 +90,10 @@ const smallTableAVX2 = 32
 // bits of an index select the element within a register. Comparing the index with the thresholds
 // isB, isC and isD selects the register.
 func lookUp(a, b, c, d, i archsimd.Uint32x8, isB, isC, isD archsimd.Int32x8) archsimd.Uint32x8 {
-	n := i.AsInt32x8()
-	x := b.Permute(i).Merge(a.Permute(i), n.Greater(isB))
-	x = c.Permute(i).Merge(x, n.Greater(isC))
-	return d.Permute(i).Merge(x, n.Greater(isD))
+	n := i.BitsToInt32()
+	x := b.Permute(i).IfElse(n.Greater(isB), a.Permute(i))
+	x = c.Permute(i).IfElse(n.Greater(isC), x)
+	return d.Permute(i).IfElse(n.Greater(isD), x)
 }
 
 func setTableAVX2(dst, ids, table []uint32) int {
@@ -106,7 +106,7 @@ func setTableAVX2(dst, ids, table []uint32) int {
 	isB, isC, isD := archsimd.BroadcastInt32x8(7), archsimd.BroadcastInt32x8(15), archsimd.BroadcastInt32x8(23)
 	n := len(ids) &^ 7
 	for i := 0; i < n; i += 8 {
-		lookUp(a, b, c, d, load8x32(ids[i:]), isB, isC, isD).Store((*[8]uint32)(dst[i:]))
+		lookUp(a, b, c, d, load8x32(ids[i:]), isB, isC, isD).StoreArray((*[8]uint32)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -122,7 +122,7 @@ func addTableAVX2(dst, ids, table []uint32) int {
 	isB, isC, isD := archsimd.BroadcastInt32x8(7), archsimd.BroadcastInt32x8(15), archsimd.BroadcastInt32x8(23)
 	n := len(ids) &^ 7
 	for i := 0; i < n; i += 8 {
-		lookUp(a, b, c, d, load8x32(ids[i:]), isB, isC, isD).Add(load8x32(dst[i:])).Store((*[8]uint32)(dst[i:]))
+		lookUp(a, b, c, d, load8x32(ids[i:]), isB, isC, isD).Add(load8x32(dst[i:])).StoreArray((*[8]uint32)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -149,7 +149,7 @@ func matchIDBitsAVX2(ids []uint32, set, dst column.Bitmap) int {
 		for j := 0; j < 64; j += 8 {
 			v := load8x32(part[j:])
 			bit := lookUp(a, b, c, d, v.ShiftRight(five), isB, isC, isD).ShiftLeft(low.AndNot(v))
-			word = word>>8 | uint64(bit.AsInt32x8().Less(archsimd.Int32x8{}).ToBits())<<56
+			word = word>>8 | uint64(bit.BitsToInt32().Less(archsimd.Int32x8{}).ToBits())<<56
 		}
 		dst[i] = word
 	}

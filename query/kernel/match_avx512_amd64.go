@@ -20,7 +20,7 @@ func matchInt32AVX512(v []int32, lo, hi int32, dst column.Bitmap) int {
 		var word uint64
 		part := (*[64]int32)(v[i*64:])
 		for j := range 4 {
-			x := archsimd.LoadInt32x16((*[16]int32)(part[j*16:])).Sub(least).AsUint32x16()
+			x := archsimd.LoadInt32x16Array((*[16]int32)(part[j*16:])).Sub(least).ToBits()
 			word |= uint64(x.LessEqual(span).ToBits()) << (j * 16)
 		}
 		dst[i] = word
@@ -36,7 +36,7 @@ func matchInt64AVX512(v []int64, lo, hi int64, dst column.Bitmap) int {
 		var word uint64
 		part := (*[64]int64)(v[i*64:])
 		for j := range 8 {
-			x := archsimd.LoadInt64x8((*[8]int64)(part[j*8:])).Sub(least).AsUint64x8()
+			x := archsimd.LoadInt64x8Array((*[8]int64)(part[j*8:])).Sub(least).ToBits()
 			word |= uint64(x.LessEqual(span).ToBits()) << (j * 8)
 		}
 		dst[i] = word
@@ -58,7 +58,7 @@ func matchFloat32AVX512(v []float32, lo, hi float32, dst column.Bitmap) int {
 		var word uint64
 		part := (*[64]float32)(v[i*64:])
 		for j := range 4 {
-			x := archsimd.LoadFloat32x16((*[16]float32)(part[j*16:]))
+			x := archsimd.LoadFloat32x16Array((*[16]float32)(part[j*16:]))
 			word |= uint64(^x.Less(least).ToBits()&(x.LessEqual(most).ToBits()|all)) << (j * 16)
 		}
 		dst[i] = word
@@ -79,7 +79,7 @@ func matchFloat64AVX512(v []float64, lo, hi float64, dst column.Bitmap) int {
 		var word uint64
 		part := (*[64]float64)(v[i*64:])
 		for j := range 8 {
-			x := archsimd.LoadFloat64x8((*[8]float64)(part[j*8:]))
+			x := archsimd.LoadFloat64x8Array((*[8]float64)(part[j*8:]))
 			word |= uint64(^x.Less(least).ToBits()&(x.LessEqual(most).ToBits()|all)) << (j * 8)
 		}
 		dst[i] = word
@@ -115,7 +115,7 @@ func matchIDBitsAVX512(ids []uint32, set, dst column.Bitmap) int {
 	}
 	var table [setTableWords]uint64
 	copy(table[:], set)
-	low, high := load8(table[:]).AsUint32x16(), load8(table[8:]).AsUint32x16()
+	low, high := load8(table[:]).ReshapeToUint32s(), load8(table[8:]).ReshapeToUint32s()
 	one, five := archsimd.BroadcastUint32x16(1), archsimd.BroadcastUint32x16(5)
 	n := len(ids) / 64
 	for i := range dst[:n] {
@@ -138,10 +138,10 @@ func selectIDsAVX512(ids []uint32, lo, hi uint32, dst []uint32) ([]uint32, int) 
 	dst = slices.Grow(dst, n+16)
 	out, at := dst[:cap(dst)], len(dst)
 	least, span := archsimd.BroadcastUint32x16(lo), archsimd.BroadcastUint32x16(hi-lo)
-	pos, step := archsimd.LoadUint32x16(&iota16), archsimd.BroadcastUint32x16(16)
+	pos, step := archsimd.LoadUint32x16Array(&iota16), archsimd.BroadcastUint32x16(16)
 	for i := 0; i < n; i += 16 {
 		in := load16(ids[i:]).Sub(least).LessEqual(span)
-		pos.Compress(in).Store((*[16]uint32)(out[at:]))
+		pos.Compress(in).StoreArray((*[16]uint32)(out[at:]))
 		at += bits.OnesCount16(in.ToBits())
 		pos = pos.Add(step)
 	}

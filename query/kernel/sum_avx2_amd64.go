@@ -11,13 +11,13 @@ import (
 
 func total4(v archsimd.Int64x4) int64 {
 	var lanes [4]int64
-	v.Store(&lanes)
+	v.StoreArray(&lanes)
 	return lanes[0] + lanes[1] + lanes[2] + lanes[3]
 }
 
 // widen4 loads the first four values of v and sign-extends them to 64 bits.
 func widen4(v []int32) archsimd.Int64x4 {
-	return archsimd.LoadInt32x4((*[4]int32)(v)).ExtendToInt64()
+	return archsimd.LoadInt32x4Array((*[4]int32)(v)).ExtendToInt64()
 }
 
 func sumInt32AVX2(v []int32) int64 {
@@ -47,7 +47,7 @@ func newSplitConstants() splitConstants {
 }
 
 func (c *splitConstants) add(ss *splitSum, x archsimd.Int64x4) {
-	ss.hi = ss.hi.Add(x.Xor(c.sign).AsUint64x4().ShiftRight(c.half).AsInt64x4())
+	ss.hi = ss.hi.Add(x.Xor(c.sign).ToBits().ShiftRight(c.half).BitsToInt64())
 	ss.lo = ss.lo.Add(x.And(c.low))
 }
 
@@ -64,8 +64,8 @@ func sumInt64AVX2(v []int64) column.Int128 {
 		n := min(len(v), sumPart) &^ 7
 		var a, b splitSum
 		for part := v[:n]; len(part) >= 8; part = part[8:] {
-			c.add(&a, archsimd.LoadInt64x4((*[4]int64)(part)))
-			c.add(&b, archsimd.LoadInt64x4((*[4]int64)(part[4:])))
+			c.add(&a, archsimd.LoadInt64x4Array((*[4]int64)(part)))
+			c.add(&b, archsimd.LoadInt64x4Array((*[4]int64)(part[4:])))
 		}
 		total = total.Add(a.total(n / 2)).Add(b.total(n / 2))
 		v = v[n:]
@@ -77,13 +77,13 @@ func sumInt64AVX2(v []int64) column.Int128 {
 func sumFloat64AVX2(v []float64) float64 {
 	var a, b, c, d archsimd.Float64x4
 	for ; len(v) >= 16; v = v[16:] {
-		a = a.Add(archsimd.LoadFloat64x4((*[4]float64)(v)))
-		b = b.Add(archsimd.LoadFloat64x4((*[4]float64)(v[4:])))
-		c = c.Add(archsimd.LoadFloat64x4((*[4]float64)(v[8:])))
-		d = d.Add(archsimd.LoadFloat64x4((*[4]float64)(v[12:])))
+		a = a.Add(archsimd.LoadFloat64x4Array((*[4]float64)(v)))
+		b = b.Add(archsimd.LoadFloat64x4Array((*[4]float64)(v[4:])))
+		c = c.Add(archsimd.LoadFloat64x4Array((*[4]float64)(v[8:])))
+		d = d.Add(archsimd.LoadFloat64x4Array((*[4]float64)(v[12:])))
 	}
 	var lanes [4]float64
-	a.Add(b).Add(c.Add(d)).Store(&lanes)
+	a.Add(b).Add(c.Add(d)).StoreArray(&lanes)
 	archsimd.ClearAVXUpperBits()
 	return sumFloat64(lanes[:]) + sumFloat64(v)
 }
@@ -106,7 +106,7 @@ func sumInt32ExceptAVX2(v []int32, nulls column.Bitmap) (sum int64, n int) {
 		n += bits.OnesCount64(keep)
 		part := (*[64]int32)(v[i*64:])
 		for j := 0; j < 64; j += 4 {
-			acc = acc.Add(widen4(part[j:]).And(archsimd.LoadInt64x4(&fourMasks[keep&15])))
+			acc = acc.Add(widen4(part[j:]).And(archsimd.LoadInt64x4Array(&fourMasks[keep&15])))
 			keep >>= 4
 		}
 	}
@@ -125,7 +125,7 @@ func sumInt64ExceptAVX2(v []int64, nulls column.Bitmap) (sum column.Int128, n in
 		n += bits.OnesCount64(keep)
 		part := (*[64]int64)(v[i*64:])
 		for j := 0; j < 64; j += 4 {
-			c.add(&ss, archsimd.LoadInt64x4((*[4]int64)(part[j:])).And(archsimd.LoadInt64x4(&fourMasks[keep&15])))
+			c.add(&ss, archsimd.LoadInt64x4Array((*[4]int64)(part[j:])).And(archsimd.LoadInt64x4Array(&fourMasks[keep&15])))
 			keep >>= 4
 		}
 	}
@@ -139,15 +139,15 @@ func minMaxInt32AVX2(v []int32) (lo, hi int32) {
 	if len(v) < 8 {
 		return minMax(v)
 	}
-	low := archsimd.LoadInt32x8((*[8]int32)(v))
+	low := archsimd.LoadInt32x8Array((*[8]int32)(v))
 	high, rest := low, v[8:]
 	for ; len(rest) >= 8; rest = rest[8:] {
-		x := archsimd.LoadInt32x8((*[8]int32)(rest))
+		x := archsimd.LoadInt32x8Array((*[8]int32)(rest))
 		low, high = low.Min(x), high.Max(x)
 	}
 	var lows, highs [8]int32
-	low.Store(&lows)
-	high.Store(&highs)
+	low.StoreArray(&lows)
+	high.StoreArray(&highs)
 	archsimd.ClearAVXUpperBits()
 	lo, _ = minMax(lows[:])
 	_, hi = minMax(highs[:])
@@ -160,12 +160,12 @@ func minMaxInt32AVX2(v []int32) (lo, hi int32) {
 func magnitudeAVX2(v []int64) uint64 {
 	var a, b, zero archsimd.Int64x4
 	for ; len(v) >= 8; v = v[8:] {
-		x, y := archsimd.LoadInt64x4((*[4]int64)(v)), archsimd.LoadInt64x4((*[4]int64)(v[4:]))
+		x, y := archsimd.LoadInt64x4Array((*[4]int64)(v)), archsimd.LoadInt64x4Array((*[4]int64)(v[4:]))
 		a = a.Or(x.Xor(zero.Greater(x).ToInt64x4()))
 		b = b.Or(y.Xor(zero.Greater(y).ToInt64x4()))
 	}
 	var lanes [4]int64
-	a.Or(b).Store(&lanes)
+	a.Or(b).StoreArray(&lanes)
 	archsimd.ClearAVXUpperBits()
 	all := uint64(lanes[0] | lanes[1] | lanes[2] | lanes[3])
 	return (all | (magnitude(v) - 1)) + 1

@@ -27,7 +27,7 @@ func newRegTable32(table []uint32) regTable32 {
 
 func (t *regTable32) at(id archsimd.Uint32x16) archsimd.Uint32x16 {
 	upper := id.GreaterEqual(t.half)
-	return t.c.ConcatPermute(t.d, id).Merge(t.a.ConcatPermute(t.b, id), upper)
+	return t.c.ConcatPermute(t.d, id).IfElse(upper, t.a.ConcatPermute(t.b, id))
 }
 
 func setTableAVX512(dst, ids, table []uint32) int {
@@ -37,7 +37,7 @@ func setTableAVX512(dst, ids, table []uint32) int {
 	n := len(ids) &^ 15
 	t := newRegTable32(table)
 	for i := 0; i < n; i += 16 {
-		t.at(load16(ids[i:])).Store((*[16]uint32)(dst[i:]))
+		t.at(load16(ids[i:])).StoreArray((*[16]uint32)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -50,7 +50,7 @@ func addTableAVX512(dst, ids, table []uint32) int {
 	n := len(ids) &^ 15
 	t := newRegTable32(table)
 	for i := 0; i < n; i += 16 {
-		t.at(load16(ids[i:])).Add(load16(dst[i:])).Store((*[16]uint32)(dst[i:]))
+		t.at(load16(ids[i:])).Add(load16(dst[i:])).StoreArray((*[16]uint32)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n
@@ -68,8 +68,8 @@ func gather64AVX512(dst []uint64, ids []uint32, table []uint64) int {
 	half := archsimd.BroadcastUint64x8(16)
 	n := len(ids) &^ 7
 	for i := 0; i < n; i += 8 {
-		id := archsimd.LoadUint32x8((*[8]uint32)(ids[i:])).ExtendToUint64()
-		c.ConcatPermute(d, id).Merge(a.ConcatPermute(b, id), id.GreaterEqual(half)).Store((*[8]uint64)(dst[i:]))
+		id := archsimd.LoadUint32x8Array((*[8]uint32)(ids[i:])).ExtendToUint64()
+		c.ConcatPermute(d, id).IfElse(id.GreaterEqual(half), a.ConcatPermute(b, id)).StoreArray((*[8]uint64)(dst[i:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	return n

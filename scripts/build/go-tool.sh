@@ -6,9 +6,9 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 case ${1:-} in
   actionlint) package=github.com/rhysd/actionlint/cmd/actionlint version=v1.7.12 ;;
-  golangci-lint) package=github.com/golangci/golangci-lint/v2/cmd/golangci-lint version=v2.15.0 ;;
-  govulncheck) package=golang.org/x/vuln/cmd/govulncheck version=v1.10.0 ;;
-  versitygw) package=github.com/versity/versitygw/cmd/versitygw version=v1.8.0 ;;
+  golangci-lint) package=github.com/golangci/golangci-lint/v2/cmd/golangci-lint version=v2.16.0 ;;
+  govulncheck) package=golang.org/x/vuln/cmd/govulncheck version=v1.11.0 ;;
+  versitygw) package=github.com/versity/versitygw/cmd/versitygw version=v1.12.0 ;;
   *) echo "usage: $0 actionlint|golangci-lint|govulncheck|versitygw" >&2; exit 2 ;;
 esac
 dir=$PWD/.tools/$1-$version

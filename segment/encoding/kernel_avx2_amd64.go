@@ -36,8 +36,8 @@ var (
 	}()
 )
 
-func load32(v *[8]uint32) archsimd.Uint32x8 { return archsimd.LoadUint32x8(v) }
-func load64(v *[4]uint64) archsimd.Uint64x4 { return archsimd.LoadUint64x4(v) }
+func load32(v *[8]uint32) archsimd.Uint32x8 { return archsimd.LoadUint32x8Array(v) }
+func load64(v *[4]uint64) archsimd.Uint64x4 { return archsimd.LoadUint64x4Array(v) }
 
 // rows32 reinterprets a block packed at w <= 32 bits per value as w rows of 64 bytes.
 func rows32(src []uint64, w uint) []row32 {
@@ -71,8 +71,8 @@ func unpack32AVX2(dst *[BlockLen]uint32, src []uint64, w uint) {
 			left += 32 - w
 			at++
 		}
-		x.And(mask).Store(&out[s][0])
-		y.And(mask).Store(&out[s][1])
+		x.And(mask).StoreArray(&out[s][0])
+		y.And(mask).StoreArray(&out[s][1])
 	}
 	archsimd.ClearAVXUpperBits()
 }
@@ -109,8 +109,8 @@ func matchRange32AVX2(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint
 				x, y = x.Or(a.ShiftLeft(up)), y.Or(b.ShiftLeft(up))
 				at++
 			}
-			p := x.And(mask).Sub(least).AsInt32x8().Greater(most).ToBits()
-			q := y.And(mask).Sub(least).AsInt32x8().Greater(most).ToBits()
+			p := x.And(mask).Sub(least).BitsToInt32().Greater(most).ToBits()
+			q := y.And(mask).Sub(least).BitsToInt32().Greater(most).ToBits()
 			out = out>>16 | uint64(p)<<48 | uint64(q)<<56
 		}
 		dst[i] = ^out
@@ -135,9 +135,9 @@ func matchRange8AVX2(dst *[blockWords]uint64, rows []row32, w uint, lo, hi uint3
 	two, one := lowMask(2*w), lowMask(w)*0x00010001
 	lowTwo, highTwo, byTwo := archsimd.BroadcastUint32x8(two), archsimd.BroadcastUint32x8(two<<16), load32(&counts32[(16-2*w)&63])
 	lowOne, highOne, byOne := archsimd.BroadcastUint32x8(one), archsimd.BroadcastUint32x8(one<<8), load32(&counts32[(8-w)&63])
-	least := archsimd.BroadcastUint32x8((lo ^ sign) * eachByte).AsInt8x32()
-	most := archsimd.BroadcastUint32x8(((hi - lo) ^ sign) * eachByte).AsInt8x32()
-	transpose, order := archsimd.LoadInt8x32(&bySlot), load32(&slotOrder)
+	least := archsimd.BroadcastUint32x8((lo ^ sign) * eachByte).ReshapeToUint8s().BitsToInt8()
+	most := archsimd.BroadcastUint32x8(((hi - lo) ^ sign) * eachByte).ReshapeToUint8s().BitsToInt8()
+	transpose, order := archsimd.LoadInt8x32Array(&bySlot), load32(&slotOrder)
 	for i := range dst {
 		bit := uint(i) * 4 * w
 		// Each lane's next four values may straddle two rows, so always load both. If the values
@@ -148,10 +148,10 @@ func matchRange8AVX2(dst *[blockWords]uint64, rows []row32, w uint, lo, hi uint3
 		y := load32(&row[1]).ShiftRight(down).Or(load32(&next[1]).ShiftLeft(up))
 		x, y = x.And(lowTwo).Or(x.ShiftLeft(byTwo).And(highTwo)), y.And(lowTwo).Or(y.ShiftLeft(byTwo).And(highTwo))
 		x, y = x.And(lowOne).Or(x.ShiftLeft(byOne).And(highOne)), y.And(lowOne).Or(y.ShiftLeft(byOne).And(highOne))
-		a := x.AsInt8x32().PermuteOrZeroGrouped(transpose).AsUint32x8().Permute(order).AsUint64x4()
-		b := y.AsInt8x32().PermuteOrZeroGrouped(transpose).AsUint32x8().Permute(order).AsUint64x4()
-		p := a.InterleaveLoGrouped(b).AsInt8x32().Sub(least).Greater(most).ToBits()
-		q := a.InterleaveHiGrouped(b).AsInt8x32().Sub(least).Greater(most).ToBits()
+		a := x.ReshapeToUint8s().BitsToInt8().PermuteOrZeroGrouped(transpose).ToBits().ReshapeToUint32s().Permute(order).ReshapeToUint64s()
+		b := y.ReshapeToUint8s().BitsToInt8().PermuteOrZeroGrouped(transpose).ToBits().ReshapeToUint32s().Permute(order).ReshapeToUint64s()
+		p := a.InterleaveLoGrouped(b).ReshapeToUint8s().BitsToInt8().Sub(least).Greater(most).ToBits()
+		q := a.InterleaveHiGrouped(b).ReshapeToUint8s().BitsToInt8().Sub(least).Greater(most).ToBits()
 		dst[i] = ^(uint64(p) | uint64(q)<<32)
 	}
 	archsimd.ClearAVXUpperBits()
@@ -179,8 +179,8 @@ func unpack64AVX2(dst *[BlockLen]uint64, src []uint64, w uint) {
 			left += 64 - w
 			at++
 		}
-		x.And(mask).Store(&out[s][0])
-		y.And(mask).Store(&out[s][1])
+		x.And(mask).StoreArray(&out[s][0])
+		y.And(mask).StoreArray(&out[s][1])
 	}
 	archsimd.ClearAVXUpperBits()
 }

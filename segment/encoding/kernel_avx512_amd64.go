@@ -13,16 +13,16 @@ import (
 // and the number of those bits.
 
 func loadRow(src []uint64) archsimd.Uint32x16 {
-	return archsimd.LoadUint64x8((*[lanePairs]uint64)(src)).AsUint32x16()
+	return archsimd.LoadUint64x8Array((*[lanePairs]uint64)(src)).ReshapeToUint32s()
 }
 
 // wideCount32 and wideCount64 load a shift count from a table, for the same reason as the AVX2 kernels.
 func wideCount32(n uint) archsimd.Uint32x16 {
-	return archsimd.LoadUint32x4Slice(counts32[n&63][:]).Broadcast1To16()
+	return archsimd.BroadcastUint32x16(counts32[n&63][0])
 }
 
 func wideCount64(n uint) archsimd.Uint64x8 {
-	return archsimd.LoadUint64x2Slice(counts64[n&127][:]).Broadcast1To8()
+	return archsimd.BroadcastUint64x8(counts64[n&127][0])
 }
 
 func unpack32AVX512(dst *[BlockLen]uint32, src []uint64, w uint) {
@@ -46,7 +46,7 @@ func unpack32AVX512(dst *[BlockLen]uint32, src []uint64, w uint) {
 			rest = rest.ShiftRight(wideCount32(w - left))
 			left += 32 - w
 		}
-		v.And(mask).Store((*[16]uint32)(dst[s*16:]))
+		v.And(mask).StoreArray((*[16]uint32)(dst[s*16:]))
 	}
 	archsimd.ClearAVXUpperBits()
 }
@@ -103,7 +103,7 @@ func matchSet32AVX512(dst *[blockWords]uint64, src *[BlockLen]uint32, set column
 	for i := range dst {
 		var word uint64
 		for j := range 4 {
-			v := archsimd.LoadUint32x16((*[16]uint32)(src[i*64+j*16:]))
+			v := archsimd.LoadUint32x16Array((*[16]uint32)(src[i*64+j*16:]))
 			bit := low.ConcatPermute(high, v.ShiftRight(wideCount32(5))).RotateRight(v).And(one)
 			in := bit.Equal(one).And(v.Less(limit))
 			word |= uint64(in.ToBits()) << (j * 16)
@@ -119,7 +119,7 @@ func unpack64AVX512(dst *[BlockLen]uint64, src []uint64, w uint) {
 		return
 	}
 	mask := archsimd.BroadcastUint64x8(lowMask64(w))
-	rest := archsimd.LoadUint64x8((*[lanes64]uint64)(src))
+	rest := archsimd.LoadUint64x8Array((*[lanes64]uint64)(src))
 	src = src[lanes64:]
 	left := uint(64)
 	for s := range slots64 {
@@ -128,13 +128,13 @@ func unpack64AVX512(dst *[BlockLen]uint64, src []uint64, w uint) {
 			rest = rest.ShiftRight(wideCount64(w))
 			left -= w
 		} else {
-			rest = archsimd.LoadUint64x8((*[lanes64]uint64)(src))
+			rest = archsimd.LoadUint64x8Array((*[lanes64]uint64)(src))
 			src = src[lanes64:]
 			v = v.Or(rest.ShiftLeft(wideCount64(left)))
 			rest = rest.ShiftRight(wideCount64(w - left))
 			left += 64 - w
 		}
-		v.And(mask).Store((*[lanes64]uint64)(dst[s*lanes64:]))
+		v.And(mask).StoreArray((*[lanes64]uint64)(dst[s*lanes64:]))
 	}
 	archsimd.ClearAVXUpperBits()
 }
@@ -144,7 +144,7 @@ func matchUintsAVX512(dst *[blockWords]uint64, v *[BlockLen]uint64, lo, hi uint6
 	for i := range dst {
 		var word uint64
 		for j := range 8 {
-			x := archsimd.LoadUint64x8((*[lanes64]uint64)(v[i*64+j*8:]))
+			x := archsimd.LoadUint64x8Array((*[lanes64]uint64)(v[i*64+j*8:]))
 			word |= uint64(x.Sub(least).LessEqual(span).ToBits()) << (j * 8)
 		}
 		dst[i] = word

@@ -21,7 +21,7 @@ var prefixCounts = func() (t [257]uint64) {
 }()
 
 func loadCounts(m uint64) archsimd.Uint8x16 {
-	return archsimd.LoadUint64x2((*[2]uint64)(prefixCounts[m&0xff:])).AsUint8x16()
+	return archsimd.LoadUint64x2Array((*[2]uint64)(prefixCounts[m&0xff:])).ReshapeToUint8s()
 }
 
 // expandRuns32AVX512 expands eight rows per permute. It reads up to runPad values past the last
@@ -37,8 +37,8 @@ func expandRuns32AVX512(dst, vals []uint32, starts *[blockWords]uint64, lo int) 
 		for j := range 8 {
 			at := loadCounts(w).ExtendLo8ToUint32()
 			from := (*[16]uint32)(vals[run:])
-			a, b := archsimd.LoadUint32x8((*[8]uint32)(from[:8])), archsimd.LoadUint32x8((*[8]uint32)(from[8:]))
-			a.ConcatPermute(b, at).Store((*[8]uint32)(out[j*8:]))
+			a, b := archsimd.LoadUint32x8Array((*[8]uint32)(from[:8])), archsimd.LoadUint32x8Array((*[8]uint32)(from[8:]))
+			a.ConcatPermute(b, at).StoreArray((*[8]uint32)(out[j*8:]))
 			run += bits.OnesCount8(uint8(w))
 			w >>= 8
 		}
@@ -58,8 +58,8 @@ func expandRuns64AVX512(dst, vals []uint64, starts *[blockWords]uint64, lo int) 
 		for j := range 8 {
 			at := loadCounts(w).ExtendLo8ToUint64()
 			from := (*[16]uint64)(vals[run:])
-			a, b := archsimd.LoadUint64x8((*[8]uint64)(from[:8])), archsimd.LoadUint64x8((*[8]uint64)(from[8:]))
-			a.ConcatPermute(b, at).Store((*[8]uint64)(out[j*8:]))
+			a, b := archsimd.LoadUint64x8Array((*[8]uint64)(from[:8])), archsimd.LoadUint64x8Array((*[8]uint64)(from[8:]))
+			a.ConcatPermute(b, at).StoreArray((*[8]uint64)(out[j*8:]))
 			run += bits.OnesCount8(uint8(w))
 			w >>= 8
 		}

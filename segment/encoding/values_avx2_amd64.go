@@ -17,9 +17,9 @@ const sign64 = 1 << 63
 func addBase32AVX2(dst []int32, src []uint32, base int32) {
 	b := archsimd.BroadcastInt32x8(base)
 	for ; len(dst) >= 16 && len(src) >= 16; dst, src = dst[16:], src[16:] {
-		x, y := load32((*[8]uint32)(src)).AsInt32x8(), load32((*[8]uint32)(src[8:])).AsInt32x8()
-		x.Add(b).Store((*[8]int32)(dst))
-		y.Add(b).Store((*[8]int32)(dst[8:]))
+		x, y := load32((*[8]uint32)(src)).BitsToInt32(), load32((*[8]uint32)(src[8:])).BitsToInt32()
+		x.Add(b).StoreArray((*[8]int32)(dst))
+		y.Add(b).StoreArray((*[8]int32)(dst[8:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	addBasePlain(dst, src, base)
@@ -28,10 +28,10 @@ func addBase32AVX2(dst []int32, src []uint32, base int32) {
 func addBase64AVX2(dst []int64, src []uint32, base int64) {
 	b := archsimd.BroadcastInt64x4(base)
 	for ; len(dst) >= 8 && len(src) >= 8; dst, src = dst[8:], src[8:] {
-		x := archsimd.LoadUint32x4((*[4]uint32)(src)).ExtendToUint64().AsInt64x4()
-		y := archsimd.LoadUint32x4((*[4]uint32)(src[4:])).ExtendToUint64().AsInt64x4()
-		x.Add(b).Store((*[4]int64)(dst))
-		y.Add(b).Store((*[4]int64)(dst[4:]))
+		x := archsimd.LoadUint32x4Array((*[4]uint32)(src)).ExtendToUint64().BitsToInt64()
+		y := archsimd.LoadUint32x4Array((*[4]uint32)(src[4:])).ExtendToUint64().BitsToInt64()
+		x.Add(b).StoreArray((*[4]int64)(dst))
+		y.Add(b).StoreArray((*[4]int64)(dst[4:]))
 	}
 	archsimd.ClearAVXUpperBits()
 	addBasePlain(dst, src, base)
@@ -43,7 +43,7 @@ func matchUintsAVX2(dst *[blockWords]uint64, v *[BlockLen]uint64, lo, hi uint64)
 		var out uint64
 		part := (*[64]uint64)(v[i*64:])
 		for j := 0; j < 64; j += 4 {
-			x := load64((*[4]uint64)(part[j:])).Sub(least).AsInt64x4()
+			x := load64((*[4]uint64)(part[j:])).Sub(least).BitsToInt64()
 			out = out>>4 | uint64(x.Greater(most).ToBits())<<60
 		}
 		dst[i] = ^out
@@ -57,7 +57,7 @@ func matchInt32sAVX2(v []int32, lo, hi int32, dst []uint64) {
 		var out uint64
 		part := (*[64]int32)(v[i*64:])
 		for j := 0; j < 64; j += 8 {
-			x := archsimd.LoadInt32x8((*[8]int32)(part[j:]))
+			x := archsimd.LoadInt32x8Array((*[8]int32)(part[j:]))
 			out = out>>8 | uint64(least.Greater(x).Or(x.Greater(most)).ToBits())<<56
 		}
 		dst[i] = ^out
@@ -71,7 +71,7 @@ func matchUint16sAVX2(v []uint16, lo, hi uint16, dst []uint64) {
 		var out uint64
 		part := (*[64]uint16)(v[i*64:])
 		for j := 0; j < 64; j += 8 {
-			x := archsimd.LoadUint16x8((*[8]uint16)(part[j:])).ExtendToUint32().AsInt32x8()
+			x := archsimd.LoadUint16x8Array((*[8]uint16)(part[j:])).ExtendToUint32().BitsToInt32()
 			out = out>>8 | uint64(least.Greater(x).Or(x.Greater(most)).ToBits())<<56
 		}
 		dst[i] = ^out
@@ -85,7 +85,7 @@ func matchInt64sAVX2(v []int64, lo, hi int64, dst []uint64) {
 		var out uint64
 		part := (*[64]int64)(v[i*64:])
 		for j := 0; j < 64; j += 4 {
-			x := archsimd.LoadInt64x4((*[4]int64)(part[j:]))
+			x := archsimd.LoadInt64x4Array((*[4]int64)(part[j:]))
 			out = out>>4 | uint64(least.Greater(x).Or(x.Greater(most)).ToBits())<<60
 		}
 		dst[i] = ^out
@@ -99,7 +99,7 @@ func matchFloat32sAVX2(v []float32, lo, hi float32, dst []uint64) {
 		var word uint64
 		part := (*[64]float32)(v[i*64:])
 		for j := 0; j < 64; j += 8 {
-			x := archsimd.LoadFloat32x8((*[8]float32)(part[j:]))
+			x := archsimd.LoadFloat32x8Array((*[8]float32)(part[j:]))
 			word = word>>8 | uint64(x.GreaterEqual(least).And(x.LessEqual(most)).ToBits())<<56
 		}
 		dst[i] = word
@@ -113,7 +113,7 @@ func matchFloat64sAVX2(v []float64, lo, hi float64, dst []uint64) {
 		var word uint64
 		part := (*[64]float64)(v[i*64:])
 		for j := 0; j < 64; j += 4 {
-			x := archsimd.LoadFloat64x4((*[4]float64)(part[j:]))
+			x := archsimd.LoadFloat64x4Array((*[4]float64)(part[j:]))
 			word = word>>4 | uint64(x.GreaterEqual(least).And(x.LessEqual(most)).ToBits())<<60
 		}
 		dst[i] = word
@@ -141,12 +141,12 @@ func matchSet32AVX2(dst *[blockWords]uint64, src *[BlockLen]uint32, set column.B
 		for j := 0; j < 64; j += 8 {
 			v := load32((*[8]uint32)(part[j:]))
 			at := v.ShiftRight(five)
-			n := at.AsInt32x8()
-			bits := b.Permute(at).Merge(a.Permute(at), n.Greater(isB))
-			bits = c.Permute(at).Merge(bits, n.Greater(isC))
-			bits = d.Permute(at).Merge(bits, n.Greater(isD))
+			n := at.BitsToInt32()
+			bits := b.Permute(at).IfElse(n.Greater(isB), a.Permute(at))
+			bits = c.Permute(at).IfElse(n.Greater(isC), bits)
+			bits = d.Permute(at).IfElse(n.Greater(isD), bits)
 			bits = bits.ShiftLeft(low.AndNot(v))
-			word = word>>8 | uint64(bits.AsInt32x8().Less(archsimd.Int32x8{}).ToBits()&^n.Greater(none).ToBits())<<56
+			word = word>>8 | uint64(bits.BitsToInt32().Less(archsimd.Int32x8{}).ToBits()&^n.Greater(none).ToBits())<<56
 		}
 		dst[i] = word
 	}
@@ -165,8 +165,8 @@ func expandRuns32AVX2(dst, vals []uint32, starts *[blockWords]uint64, lo int) {
 		out := (*[64]uint32)(dst[i*64:])
 		for j := 0; j < 64; j += 8 {
 			run += int(w & 1)
-			at := archsimd.LoadUint64x2((*[2]uint64)(prefixCounts[w&0xfe:])).AsUint8x16().ExtendLo8ToUint32()
-			load32((*[8]uint32)(vals[run:])).Permute(at).Store((*[8]uint32)(out[j:]))
+			at := archsimd.LoadUint64x2Array((*[2]uint64)(prefixCounts[w&0xfe:])).ReshapeToUint8s().ExtendLo8ToUint32()
+			load32((*[8]uint32)(vals[run:])).Permute(at).StoreArray((*[8]uint32)(out[j:]))
 			run += bits.OnesCount8(uint8(w) &^ 1)
 			w >>= 8
 		}
@@ -199,8 +199,8 @@ func expandRuns64AVX2(dst, vals []uint64, starts *[blockWords]uint64, lo int) {
 		out := (*[64]uint64)(dst[i*64:])
 		for j := 0; j < 64; j += 4 {
 			run += int(w & 1)
-			x := load64((*[4]uint64)(vals[run:])).AsUint32x8()
-			x.Permute(load32(&runPairs[w>>1&7])).AsUint64x4().Store((*[4]uint64)(out[j:]))
+			x := load64((*[4]uint64)(vals[run:])).ReshapeToUint32s()
+			x.Permute(load32(&runPairs[w>>1&7])).ReshapeToUint64s().StoreArray((*[4]uint64)(out[j:]))
 			run += bits.OnesCount8(uint8(w & 0xe))
 			w >>= 4
 		}

@@ -20,11 +20,11 @@ func productsAVX2(q, codes []int16, docs []uint32, dst []int32) {
 }
 
 func pairs16(a, b []int16) archsimd.Int32x8 {
-	return archsimd.LoadInt16x16((*[16]int16)(a)).DotProductPairs(archsimd.LoadInt16x16((*[16]int16)(b)))
+	return archsimd.LoadInt16x16Array((*[16]int16)(a)).DotProductPairs(archsimd.LoadInt16x16Array((*[16]int16)(b)))
 }
 
 func total(v archsimd.Int32x8) int32 {
 	x := v.GetLo().Add(v.GetHi())
-	x = x.AddPairs(x)
+	x = x.ConcatAddPairs(x)
 	return x.GetElem(0) + x.GetElem(1)
 }

@@ -84,7 +84,7 @@ func DescribeCPC(encoded []byte) ([]byte, error) {
 	if !state.MergeFlag {
 		errorConst = math.Sqrt(math.Ln2 / 2)
 	}
-	r := report{[]byte("### CPD SKETCH - PREAMBLE:\n"), "  %-15s: "}
+	r := report{[]byte("### CPC SKETCH - PREAMBLE:\n"), "  %-15s: "}
 	r.line("Flavor", cpcFlavor(coupons, k))
 	r.line("LgK", state.LgK)
 	r.line("Merge Flag", state.MergeFlag)

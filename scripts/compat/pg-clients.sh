@@ -81,7 +81,8 @@ run_node() {
   node "$home/$1.mjs" "$port"
 }
 port=$source run_node clients pg@8.23.1 pg-cursor@2.22.1 postgres@4.4.0
-port=$source run_node graphile postgraphile@5.3.0
+# PostGraphile 5 casts catalog columns to anyarray, which Alluvium rejects.
+port=$source run_node graphile postgraphile@4
 
 jdbc=42.7.15
 jar=.tools/pg-java/postgresql-$jdbc.jar

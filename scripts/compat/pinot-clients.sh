@@ -25,5 +25,5 @@ scripts/services/superset.sh "$python"
 for client in cluster dbapi superset_spec grafana; do
   run "$python" $clients/$client.py
 done
-run java "${java[@]}" -Duser.timezone=UTC -Dslf4j.internal.verbosity=ERROR -cp "$jars/*" $clients/Clients.java "$dir"
+run java "${java[@]}" --enable-native-access=ALL-UNNAMED -Duser.timezone=UTC -Dslf4j.internal.verbosity=ERROR -cp "$jars/*" $clients/Clients.java "$dir"
 run "$python" $clients/operations.py

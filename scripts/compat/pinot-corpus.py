@@ -128,7 +128,7 @@ def difference(db, query, want, twin):
 
 
 def main():
-    db, counts = duckdb.connect(config={"autoinstall_known_extensions": False}), collections.Counter()
+    db, counts = duckdb.connect(config={"autoinstall_known_extensions": False, "error_on_division_by_zero": False}), collections.Counter()
     load(db)
     for place, query, want, twin in cases():
         kind, fault = "have a reason why not", None

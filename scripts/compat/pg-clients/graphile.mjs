@@ -1,10 +1,8 @@
 // graphile.mjs PORT: tests PostGraphile, which generates a GraphQL schema from the catalog.
 import assert from 'node:assert/strict'
+import graphql from 'graphql'
 import pg from 'pg'
-import { postgraphile } from 'postgraphile'
-import { makePgService } from 'postgraphile/adaptors/pg'
-import { grafast } from 'postgraphile/grafast'
-import { PostGraphileAmberPreset } from 'postgraphile/presets/amber'
+import postgraphile from 'postgraphile'
 
 const pool = new pg.Pool({ host: '127.0.0.1', port: Number(process.argv[2]), user: 'admin', password: 'secret', database: 'alluvium' })
 await pool.query('create schema graph')
@@ -13,18 +11,16 @@ await pool.query('create table graph.book (id int primary key, title text, autho
 await pool.query("insert into graph.author values (1, 'Ann')")
 await pool.query("insert into graph.book values (7, 'Silt', 1)")
 
-const instance = postgraphile({ extends: [PostGraphileAmberPreset], pgServices: [makePgService({ pool, schemas: ['graph'], pubsub: false })] })
-const { schema, resolvedPreset } = await instance.getSchemaResult()
+const schema = await postgraphile.createPostGraphileSchema(pool, 'graph')
 async function ask(source) {
-  const answer = await grafast({ schema, source, resolvedPreset, requestContext: {} })
+  const answer = await postgraphile.withPostGraphileContext({ pgPool: pool }, (context) => graphql.graphql(schema, source, null, context))
   assert.equal(answer.errors, undefined, source)
   return JSON.parse(JSON.stringify(answer.data))
 }
 
 assert.deepEqual(await ask('{ allAuthors { nodes { name booksByAuthorId { totalCount nodes { title } } } } }'),
   { allAuthors: { nodes: [{ name: 'Ann', booksByAuthorId: { totalCount: 1, nodes: [{ title: 'Silt' }] } }] } })
-assert.deepEqual(await ask('{ bookByRowId(rowId: 7) { authorByAuthorId { name } } }'), { bookByRowId: { authorByAuthorId: { name: 'Ann' } } })
+assert.deepEqual(await ask('{ bookById(id: 7) { authorByAuthorId { name } } }'), { bookById: { authorByAuthorId: { name: 'Ann' } } })
 await pool.query('drop schema graph cascade')
-await instance.release()
 await pool.end()
 console.log('PostGraphile makes a schema of the catalog and answers')

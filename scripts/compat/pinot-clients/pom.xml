@@ -1,4 +1,4 @@
-<!-- Pinot's clients, and those of their dependencies that Clients.java loads, in the versions that Maven chooses for them.
+<!-- Pinot's clients, and those of their dependencies that Clients.java loads, in the versions that Pinot was released with.
      They are listed because resolving them takes minutes: Pinot's parent imports hundreds of other documents. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -7,43 +7,50 @@
   <version>1</version>
   <build><plugins><plugin>
     <artifactId>maven-dependency-plugin</artifactId>
+    <version>3.11.0</version>
     <configuration><artifactItems>
-      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-common</artifactId><version>1.2.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-java-client</artifactId><version>1.2.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-jdbc-client</artifactId><version>1.2.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-segment-spi</artifactId><version>1.2.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-spi</artifactId><version>1.2.0</version></artifactItem>
-      <artifactItem><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-annotations</artifactId><version>2.12.7</version></artifactItem>
-      <artifactItem><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-core</artifactId><version>2.12.7</version></artifactItem>
-      <artifactItem><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId><version>2.12.7.1</version></artifactItem>
+      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-common</artifactId><version>1.6.1</version></artifactItem>
+      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-java-client</artifactId><version>1.6.1</version></artifactItem>
+      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-jdbc-client</artifactId><version>1.6.1</version></artifactItem>
+      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-segment-spi</artifactId><version>1.6.1</version></artifactItem>
+      <artifactItem><groupId>org.apache.pinot</groupId><artifactId>pinot-spi</artifactId><version>1.6.1</version></artifactItem>
+      <artifactItem><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-annotations</artifactId><version>2.22</version></artifactItem>
+      <artifactItem><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-core</artifactId><version>2.22.4</version></artifactItem>
+      <artifactItem><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId><version>2.22.4</version></artifactItem>
+      <artifactItem><groupId>com.fasterxml.jackson.dataformat</groupId><artifactId>jackson-dataformat-yaml</artifactId><version>2.22.4</version></artifactItem>
+      <artifactItem><groupId>com.fasterxml.jackson.datatype</groupId><artifactId>jackson-datatype-jsr310</artifactId><version>2.22.4</version></artifactItem>
+      <artifactItem><groupId>com.github.luben</groupId><artifactId>zstd-jni</artifactId><version>1.6.0-1</version></artifactItem>
       <artifactItem><groupId>com.google.code.findbugs</groupId><artifactId>jsr305</artifactId><version>3.0.2</version></artifactItem>
-      <artifactItem><groupId>com.google.guava</groupId><artifactId>guava</artifactId><version>33.1.0-jre</version></artifactItem>
-      <artifactItem><groupId>com.typesafe.netty</groupId><artifactId>netty-reactive-streams</artifactId><version>2.0.4</version></artifactItem>
-      <artifactItem><groupId>commons-codec</groupId><artifactId>commons-codec</artifactId><version>1.17.0</version></artifactItem>
-      <artifactItem><groupId>io.github.hakky54</groupId><artifactId>sslcontext-kickstart</artifactId><version>8.3.6</version></artifactItem>
-      <artifactItem><groupId>io.netty</groupId><artifactId>netty-buffer</artifactId><version>4.1.60.Final</version></artifactItem>
-      <artifactItem><groupId>io.netty</groupId><artifactId>netty-codec</artifactId><version>4.1.60.Final</version></artifactItem>
-      <artifactItem><groupId>io.netty</groupId><artifactId>netty-codec-http</artifactId><version>4.1.60.Final</version></artifactItem>
-      <artifactItem><groupId>io.netty</groupId><artifactId>netty-common</artifactId><version>4.1.60.Final</version></artifactItem>
-      <artifactItem><groupId>io.netty</groupId><artifactId>netty-handler</artifactId><version>4.1.60.Final</version></artifactItem>
-      <artifactItem><groupId>io.netty</groupId><artifactId>netty-resolver</artifactId><version>4.1.60.Final</version></artifactItem>
-      <artifactItem><groupId>io.netty</groupId><artifactId>netty-transport</artifactId><version>4.1.60.Final</version></artifactItem>
-      <artifactItem><groupId>joda-time</groupId><artifactId>joda-time</artifactId><version>2.12.7</version></artifactItem>
-      <artifactItem><groupId>org.apache.calcite</groupId><artifactId>calcite-core</artifactId><version>1.37.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.calcite</groupId><artifactId>calcite-linq4j</artifactId><version>1.37.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.calcite.avatica</groupId><artifactId>avatica-core</artifactId><version>1.25.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.commons</groupId><artifactId>commons-compress</artifactId><version>1.26.2</version></artifactItem>
-      <artifactItem><groupId>org.apache.commons</groupId><artifactId>commons-configuration2</artifactId><version>2.11.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.commons</groupId><artifactId>commons-lang3</artifactId><version>3.14.0</version></artifactItem>
-      <artifactItem><groupId>org.apache.httpcomponents</groupId><artifactId>httpclient</artifactId><version>4.5.14</version></artifactItem>
-      <artifactItem><groupId>org.apache.httpcomponents</groupId><artifactId>httpcore</artifactId><version>4.4.16</version></artifactItem>
-      <artifactItem><groupId>org.apache.httpcomponents</groupId><artifactId>httpmime</artifactId><version>4.5.14</version></artifactItem>
-      <artifactItem><groupId>org.apache.thrift</groupId><artifactId>libthrift</artifactId><version>0.18.1</version></artifactItem>
-      <artifactItem><groupId>org.asynchttpclient</groupId><artifactId>async-http-client</artifactId><version>2.12.3</version></artifactItem>
-      <artifactItem><groupId>org.asynchttpclient</groupId><artifactId>async-http-client-netty-utils</artifactId><version>2.12.3</version></artifactItem>
-      <artifactItem><groupId>org.reactivestreams</groupId><artifactId>reactive-streams</artifactId><version>1.0.3</version></artifactItem>
-      <artifactItem><groupId>org.slf4j</groupId><artifactId>jcl-over-slf4j</artifactId><version>2.0.13</version></artifactItem>
-      <artifactItem><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>2.0.13</version></artifactItem>
+      <artifactItem><groupId>com.google.guava</groupId><artifactId>guava</artifactId><version>33.8.0-jre</version></artifactItem>
+      <artifactItem><groupId>commons-codec</groupId><artifactId>commons-codec</artifactId><version>1.22.1</version></artifactItem>
+      <artifactItem><groupId>io.github.hakky54</groupId><artifactId>ayza</artifactId><version>10.0.7</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-buffer</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-codec-base</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-codec-compression</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-codec-http</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-codec-http2</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-common</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-handler</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-resolver</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-transport</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-transport-classes-epoll</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>io.netty</groupId><artifactId>netty-transport-native-unix-common</artifactId><version>4.2.22.Final</version></artifactItem>
+      <artifactItem><groupId>jakarta.servlet</groupId><artifactId>jakarta.servlet-api</artifactId><version>4.0.4</version></artifactItem>
+      <artifactItem><groupId>jakarta.ws.rs</groupId><artifactId>jakarta.ws.rs-api</artifactId><version>2.1.6</version></artifactItem>
+      <artifactItem><groupId>joda-time</groupId><artifactId>joda-time</artifactId><version>2.14.3</version></artifactItem>
+      <artifactItem><groupId>org.apache.calcite</groupId><artifactId>calcite-core</artifactId><version>1.42.0</version></artifactItem>
+      <artifactItem><groupId>org.apache.calcite</groupId><artifactId>calcite-linq4j</artifactId><version>1.42.0</version></artifactItem>
+      <artifactItem><groupId>org.apache.calcite.avatica</groupId><artifactId>avatica-core</artifactId><version>1.28.0</version></artifactItem>
+      <artifactItem><groupId>org.apache.commons</groupId><artifactId>commons-collections4</artifactId><version>4.6.0</version></artifactItem>
+      <artifactItem><groupId>org.apache.commons</groupId><artifactId>commons-compress</artifactId><version>1.28.0</version></artifactItem>
+      <artifactItem><groupId>org.apache.commons</groupId><artifactId>commons-configuration2</artifactId><version>2.15.1</version></artifactItem>
+      <artifactItem><groupId>org.apache.commons</groupId><artifactId>commons-lang3</artifactId><version>3.20.0</version></artifactItem>
+      <artifactItem><groupId>org.apache.httpcomponents.client5</groupId><artifactId>httpclient5</artifactId><version>5.6.4</version></artifactItem>
+      <artifactItem><groupId>org.apache.httpcomponents.core5</groupId><artifactId>httpcore5</artifactId><version>5.4.3</version></artifactItem>
+      <artifactItem><groupId>org.apache.httpcomponents.core5</groupId><artifactId>httpcore5-h2</artifactId><version>5.4.3</version></artifactItem>
+      <artifactItem><groupId>org.asynchttpclient</groupId><artifactId>async-http-client</artifactId><version>3.0.15</version></artifactItem>
+      <artifactItem><groupId>org.glassfish.hk2</groupId><artifactId>hk2-metadata-generator</artifactId><version>2.6.1</version></artifactItem>
+      <artifactItem><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>2.0.19</version></artifactItem>
     </artifactItems></configuration>
   </plugin></plugins></build>
 </project>

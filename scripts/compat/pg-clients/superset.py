@@ -94,6 +94,7 @@ metadata(engine)
 raw = engine.raw_connection()
 queries(raw.cursor())
 cancel(engine, raw.cursor())
+raw.invalidate()  # the session is gone, so the pool must not try to roll it back
 with engine.connect() as c:
     c.execute(sa.text("DROP VIEW super_names"))
     c.execute(sa.text("DROP TABLE super"))

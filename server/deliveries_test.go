@@ -346,7 +346,8 @@ func TestSnapshotKeepsValidTimePast(t *testing.T) {
 // A connector that resumes within a transaction repeats BEGIN and counts only the remaining events.
 func TestResumedTransactions(t *testing.T) {
 	// In a script, "B2" begins transaction 2, and "E2,3" ends it with a count of 3. "2,4,1" is its change of
-	// row 4, with the ordinal 1. Each transaction sets all four rows to its number.
+	// row 4, with the ordinal 1. Each transaction sets all four rows to its number. "R1,4" is the END record that
+	// Debezium 3 resends, which also counts the events before the checkpoint and has the commit's position.
 	const first, second = "B1 1,1,1 1,2,2 1,3,3 1,4,4 E1,4 pause ", "B2 2,1,1 2,2,2 2,3,3 2,4,4 E2,4 pause "
 	for name, script := range map[string]string{
 		"late remainder":  "B2 2,1,1 2,2,2 2,3,3 pause B2 E2,2 pause 2,3,1 pause 2,4,2",
@@ -354,6 +355,7 @@ func TestResumedTransactions(t *testing.T) {
 		"lost event":      "B2 2,1,1 2,2,2 2,3,3 E2,4 pause B2 2,3,1 2,4,2 E2,2",
 		"late resent END": second + "B2 2,4,1 pause restart E2,1",
 		"rejected event":  "B2 2,1,1 2,2,2 2,3,3 2,4,4 2,x,5 E2,5",
+		"committed END":   second + "restart R1,4",
 		"committed":       second + "restart B1 1,3,1 1,4,2 E1,2 pause " + second,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -371,6 +373,9 @@ func TestResumedTransactions(t *testing.T) {
 						f.send(schema.TopicPartitions, `{"status":"BEGIN","id":"%c"}`, step[1])
 					case step[0] == 'E':
 						f.send(schema.TopicPartitions, `{"status":"END","id":"%c","data_collections":[{"data_collection":"s.a","event_count":%c}]}`, step[1], step[3])
+					case step[0] == 'R':
+						f.send(schema.TopicPartitions, `{"status":"END","id":"%c:%c0","ts_ms":1,"data_collections":[{"data_collection":"s.a","event_count":%c}]}`,
+							step[1], step[1]+1, step[3])
 					default:
 						f.send(int(step[2]%2), `{"op":"u","after":{"n":%[1]c,"id":"%[2]c"},"transaction":{"id":"%[1]c","data_collection_order":%[3]c},`+
 							`"source":{"schema":"s","table":"a","ts_ms":1,"txId":%[1]c,"sequence":"[%[1]c0]","lsn":%[1]c%[2]d}}`, step[0], step[2], step[4])

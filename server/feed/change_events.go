@@ -30,6 +30,7 @@ type changeEvent struct {
 	deletedKey uint64 // see pb.StreamPosition
 	resent     bool   // the connector has gone back to send the event; set by the sequencer
 	begins     bool   // the event is a BEGIN record of the transaction topic
+	commitLSN  int64  // for an END record of PostgreSQL's connector, the position of the commit; otherwise 0
 
 	// The event's rows are [first, first+n) of rows. An event without rows only moves the position.
 	rows     *column.Batch

@@ -57,6 +57,12 @@ func (e *changeEvent) rewinds(m *pb.ChangeMark) bool {
 	return e.compareToMark(m) <= 0 && e.order.sent.Sub(time.UnixMicro(m.SentMicros)) > reorderWindow
 }
 
+// endsBefore reports whether e is the END record of a transaction that precedes the one of mark m, which may be nil.
+// Debezium 3 resends an END record with the counts of the whole transaction, but only the events after its checkpoint.
+func (e *changeEvent) endsBefore(m *pb.ChangeMark) bool {
+	return e.commitLSN != 0 && e.commitLSN <= m.GetPreviousCommit() && e.Time-m.GetCommitMicros() <= maxCommitTimeInversion.Microseconds()
+}
+
 // sourceMarks maintains the marks of one connector.
 type sourceMarks struct{ *pb.SourceMarks }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -23,8 +24,9 @@ import (
 // each transaction, in commit order, which states the number of events for each source table. The log only
 // decides where units end. It never drops or reorders events.
 //
-// A connector that resumes within a transaction sends another BEGIN record and counts from 1 again. Its END record
+// Debezium 2, when it resumes within a transaction, sends another BEGIN record and counts from 1 again. Its END record
 // then omits the events before the checkpoint, so an END record also waits for the events that the stream already has.
+// Debezium 3 continues the count instead.
 //
 // BEGIN and END records are queued as changeEvents without rows. Ordinal is the number of events for this table.
 type transactionLog struct {
@@ -276,6 +278,9 @@ func (r *blockSink) endRecords(b *ingest.RawBatch) []changeEvent {
 		}
 		if e.Transaction, e.Time = decode.TransactionID(string(id.Bytes(row))), b.Records[i].Timestamp; !millis.IsNull(row) {
 			e.Time = millis.Int64s[row] * 1000
+		}
+		if lsn, ok := strings.CutPrefix(string(id.Bytes(row)), e.Transaction+":"); ok {
+			e.commitLSN, _ = strconv.ParseInt(lsn, 10, 64) // TransactionID has checked the digits
 		}
 		for _, c := range counts {
 			if topicHolds(r.f.table.Config.Stream.Topic, c.Name) {

@@ -59,7 +59,8 @@ func (s *sequencer) beginEvent(e *changeEvent) (ready bool, err error) {
 // wasCommitted reports whether e is resent from before the table's latest commit, or belongs to its last transaction.
 func (s *sequencer) wasCommitted(e *changeEvent) bool {
 	return slices.ContainsFunc(s.f.state().StreamState().GetChangeMarks().GetSources(), func(m *pb.SourceMarks) bool {
-		return m.Source == e.WAL.Source && e.rewinds(m.Latest) || e.Transaction == strconv.FormatInt(m.Latest.GetTransaction(), 10)
+		return m.Source == e.WAL.Source && e.rewinds(m.Latest) || e.endsBefore(m.Latest) ||
+			e.Transaction == strconv.FormatInt(m.Latest.GetTransaction(), 10)
 	})
 }
 

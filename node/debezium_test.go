@@ -225,7 +225,7 @@ func relayDebezium(t *testing.T, producer *kgo.Client, offsets, settings string,
 connector.class=io.debezium.connector.postgresql.PostgresConnector
 offset.storage.file.filename=%s
 offset.flush.interval.ms=0
-flush.lsn.source=false
+lsn.flush.mode=manual
 database.hostname=127.0.0.1
 database.port=%d
 database.user=postgres

@@ -5,7 +5,7 @@
 # usage: scripts/compat/keycloak-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-dir=$(realpath -m "$1") base=${IDENTITY_BASE:-17720} version=26.8.4
+dir=$(realpath -m "$1") base=${IDENTITY_BASE:-17720} version=26.7.3
 . scripts/services/identity-lib.sh
 zip=.tools/keycloak/keycloak-quarkus-dist-$version.zip
 [ -f $zip ] || mvn -q -B dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:$version:zip -DoutputDirectory=.tools/keycloak

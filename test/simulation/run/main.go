@@ -66,8 +66,8 @@ var patches = []patch{
 	{"internal/runtime/maps/map.go", "typ.Hasher(", "simHash(typ, "},
 	{"internal/runtime/maps/table.go", "typ.Hasher(", "simHash(typ, "},
 	{"internal/runtime/maps/runtime.go", "typ.Hasher(", "simHash(typ, "},
-	{"internal/runtime/maps/runtime_fast32.go", "typ.Hasher(", "simHash(typ, "},
-	{"internal/runtime/maps/runtime_fast64.go", "typ.Hasher(", "simHash(typ, "},
+	{"internal/runtime/maps/runtime_fast64.go", "if memHashAESImplemented && UseAeshash {",
+		"if typ.Key.Pointers() { hash = simHash(typ, abi.NoEscape(unsafe.Pointer(&key)), m.seed) } else if memHashAESImplemented && UseAeshash {"},
 	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 8192"},
 
 	// System calls.
